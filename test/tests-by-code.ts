@@ -46,6 +46,7 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
     'GET_BROKER_HA_STATUS',
     'TERN_GET_REPLICATION',
     'TERN_GET_SLAVE_READS',
+    'TERN_GET_EXPIRED_ENDS',
   ],
   'src/gateways/rocketmq/admin/role-requests.test.ts': [
     'TERN_PROMOTE_SLAVE',

@@ -265,6 +265,18 @@ tests:
           - exp_labels: { severity: critical, slave: s }
             exp_annotations: { summary: 'The slave s has messages that its master lacks, and must be rebuilt.' }
 
+  - name: a member has diverged
+    interval: 1m
+    input_series:
+      - { series: 'ternmq_raft_diverged{member="n1"}', values: '0x3 1x3' }
+    alert_rule_test:
+      - { alertname: TernMQRaftMemberDiverged, eval_time: 3m, exp_alerts: [] }
+      - alertname: TernMQRaftMemberDiverged
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: { severity: critical, member: n1 }
+            exp_annotations: { summary: 'The member n1 has messages that its group lacks, and must be rebuilt.' }
+
   - name: a connected member falls behind
     interval: 1m
     input_series:

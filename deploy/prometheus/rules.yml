@@ -125,6 +125,11 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: 'The slave {{ $labels.slave }} has messages that its master lacks, and must be rebuilt.'
+      - alert: TernMQRaftMemberDiverged
+        expr: max by (cluster, node_id, member) (ternmq_raft_diverged) == 1
+        labels: { severity: critical }
+        annotations:
+          summary: 'The member {{ $labels.member }} has messages that its group lacks, and must be rebuilt.'
       - alert: TernMQRaftMemberBehind
         expr: min by (cluster, node_id, peer) (ternmq_raft_peer_up * ternmq_raft_peer_in_sync) == 0
         for: 2m

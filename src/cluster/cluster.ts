@@ -1,7 +1,7 @@
-import { type RecoveryOrder } from '../protocol/body/recovery-order.ts'
 import type { Turn } from '../base/turn.ts'
 import type { Broker } from '../broker/broker.ts'
 import type { RoleChanges } from '../broker/replication/role-changes.ts'
+import type { RecoveryOrder } from '../protocol/body/recovery-order.ts'
 import type { RequestSigner } from '../protocol/frame/signature.ts'
 import type { DirectAddresses } from '../remoting/direct-addresses.ts'
 import { RemotingClient } from '../remoting/remoting-client.ts'
@@ -25,6 +25,8 @@ export interface MemberChanges {
   remove(name: string): void
   /** Begins to continue with this member's store. The only one of these that needs no leader. */
   recover(order: RecoveryOrder): void
+  /** Requested from a member that has diverged: lets it copy the group again. @returns what the operator should know */
+  rebuild(): string[]
 }
 
 /** A Raft group, as one of its members sees it. */

@@ -40,6 +40,9 @@ export const raftMetrics: readonly Metric<Source>[] = [
   ofGroup('ternmq_raft_slow', '1 if the syncs of this member are persistently slower than those of the others', (raft) =>
     Number(selfOf(raft)?.isSlow === true),
   ),
+  ofGroup('ternmq_raft_diverged', '1 if the log of this member differs from that of its group', ({ members, name }) =>
+    Number(members.some((each) => each.name === name && each.isDiverged)),
+  ),
   ofOthers('ternmq_raft_peer_up', '1 if another member is connected to the leader', (peer) =>
     Number(isMemberUp(peer)),
   ),

@@ -9,6 +9,13 @@ export const RAFT_FOLDER = new StoreFile('ternmq/raft/', {
   backup: 'leftOut',
 })
 
+export const SEAL_FILE = new StoreFile('ternmq/raft-seal', {
+  about: 'term, vote and durable end of the Raft log. It shows that a journal is short, old or missing',
+  detectedBy: 'checksums',
+  repairedFrom: 'scratch',
+  backup: 'leftOut',
+})
+
 /** Folder of a member of `--replicas` in a folder of the settings, or in that of its shard. */
 export function replicaFolder(dir: string, index: number): string {
   return `${dir}/replica-${index}`

@@ -1,6 +1,6 @@
 import type { StoreFile } from '../base/store-file.ts'
 import { EPOCHS_FILE } from './epochs.ts'
-import { RAFT_FOLDER } from './replica-folder.ts'
+import { RAFT_FOLDER, SEAL_FILE } from './replica-folder.ts'
 
 /** The files of this layer. */
-export const replicationFiles: readonly StoreFile[] = [EPOCHS_FILE, RAFT_FOLDER]
+export const replicationFiles: readonly StoreFile[] = [EPOCHS_FILE, RAFT_FOLDER, SEAL_FILE]

@@ -452,6 +452,8 @@ export class MessageStore {
   /** The queues that have no message in the log. */
   get expiredQueues(): ExpiredQueues {
     return new ExpiredQueues({
+      store: this,
+      logger: this.#host.log,
       queues: this.queues,
       clock: this.clock,
       save: () => this.#checkpointer.saveQueues(),

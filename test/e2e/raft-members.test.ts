@@ -198,7 +198,7 @@ describe('the members of a Raft group', () => {
     await group.expectTexts(survivor.texts())
   })
 
-  it('replace one whose Raft log is damaged, because it may have lost a vote', async (t) => {
+  it('replace one whose Raft log and seal are damaged, because it may have lost a vote', async (t) => {
     const group = await RaftGroup.start(t)
     const [tool, leader, damaged] = [new RaftTool(t), group.member(0), group.member(2)]
     await group.topic()
@@ -212,6 +212,7 @@ describe('the members of a Raft group', () => {
     await damaged.stop()
     const bytes = readFile(damaged.disk, path) ?? assert.fail()
     writeSparse(damaged.disk, path, bytes.fill(0x55, afterBeginning, afterBeginning + 8))
+    damaged.disk.unlinkSync('/store/ternmq/raft-seal')
     await group.startAll()
     await until(() => leader.log.includes('the former store of n2 has left the group'))
     await group.expectTexts(['a', 'b', 'c'])

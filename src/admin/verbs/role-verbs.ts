@@ -47,7 +47,7 @@ const promote = verb('broker', 'promote', {
 
 const rebuild = verb('broker', 'rebuild', {
   about:
-    'let a slave that its master refuses copy it again. Messages that only the slave has are saved first',
+    'let a refused slave or a diverged member of a Raft group copy the log again. Messages that only it has are saved first',
   options: {
     slave,
     force: flag('also if the master has none of its messages, as after the loss of a disk'),
@@ -61,11 +61,11 @@ const rebuild = verb('broker', 'rebuild', {
     'Only TernMQ brokers can do this. To save the messages of a RocketMQ slave, start TernMQ on its store as a slave, and run this command again. If they are not needed, delete its store',
   async run(context, { force, slave: chosen }) {
     const broker = await slaveOf(context.cluster, chosen)
-    const { raft } = await statusOf(context.cluster, broker)
-    if (raft) throw notForMembers(broker, raft)
+    const { raft, self } = await statusOf(context.cluster, broker)
+    if (raft && !self.isDiverged) throw notForMembers(broker, raft)
     const notes = await change(context, broker, RequestCode.TERN_REBUILD_SLAVE, { isForced: force })
     await untilRole(context, broker, () => true)
-    return done([`${broker.address} copies its master again.`, ...notes], {
+    return done([`${broker.address} copies its ${raft ? 'group' : 'master'} again.`, ...notes], {
       notes: notes.join(' '),
     })
   },
@@ -117,7 +117,7 @@ async function makeLeader(
 function notForMembers({ address }: BrokerAddress, { group, name }: RaftStatus): ClientError {
   return new ClientError(
     'refused',
-    `${address} is member ${name} of the Raft group ${group}, which keeps the logs of its members equal. Nothing was changed. ` +
+    `${address} is member ${name} of the Raft group ${group}, and has not diverged. Nothing was changed. ` +
       'To let it copy the group again, check with ternmq broker replication that the other members are in sync. Then stop it, empty its store folder, and start it.',
   )
 }

@@ -1,3 +1,4 @@
+import { takeQueueEnds } from './slave-queue-ends.ts'
 import type { Timer } from '../../base/host.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { RemotingClient } from '../../remoting/remoting-client.ts'
@@ -104,6 +105,14 @@ export class MasterSearch {
     // an operator has decided against what others had then
     const since = note.decision?.logEnd === end ? note.decision.epoch : written?.id
     return slaveAhead(this.#slaves, { epochs: epochs.map(({ id }) => id), since, end, isPromised })
+  }
+
+  /** See `takeQueueEnds`. */
+  takeQueueEnds({ store }: Broker): Promise<void> {
+    const { config, host } = this.#parts
+    const { log } = host
+    const requests = new GroupRequests({ brokerName: config.brokerName, client: this.#client, log })
+    return takeQueueEnds({ requests, store, log }, this.#slaves)
   }
 
   /** Takes over the offsets that consumers have committed at the slaves. */

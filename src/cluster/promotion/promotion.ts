@@ -1,3 +1,4 @@
+import { takeQueueEnds } from './slave-queue-ends.ts'
 import { MqError } from '../../base/errors.ts'
 import type { ChangeProgress } from '../../broker/replication/role-changes.ts'
 import type { ReplicationStatus } from '../../protocol/body/replication-status.ts'
@@ -129,6 +130,7 @@ export class Promotion {
       replication.takeCommits(
         await commitsAtSlaves({ requests: this.#requests, store, log: host.log }, slaves),
       )
+      if (!replication.hasReachedMaster) await takeQueueEnds({ requests: this.#requests, store, log: host.log }, slaves)
       if (this.#yieldsTo !== undefined)
         throw new MqError('refused', `the slave ${this.#yieldsTo} is becoming the master at the same time`)
       return this.#takeOver(replication, { former, isForced })

@@ -116,6 +116,7 @@ export class RunningBroker {
       await broker.close()
       return this.start({ competitor: ahead })
     }
+    await search?.takeQueueEnds(broker)
     broker.begin()
     if (!competitor) note.settled()
     this.#noteRole(note, broker, known)

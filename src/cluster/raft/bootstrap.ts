@@ -1,22 +1,23 @@
-import { RESTORED_FILE } from '../../broker/offsets/restore-point.ts'
-import { replaceAloneSync } from '../../base/lone-file.ts'
-import { highestOf } from '../../base/lists.ts'
-import { storeStandingOf } from './store-standing.ts'
-import { holderText } from '../../protocol/model/group-lineage.ts'
 import { MqError } from '../../base/errors.ts'
-import { type RecoveryOrder } from '../../protocol/body/recovery-order.ts'
-import { majorityOf } from '../../protocol/model/majority.ts'
-import { type NameGuard } from './identity/name-guard.ts'
 import type { Host } from '../../base/host.ts'
+import { highestOf } from '../../base/lists.ts'
+import { replaceAloneSync } from '../../base/lone-file.ts'
+import { RESTORED_FILE } from '../../broker/offsets/restore-point.ts'
+import type { RecoveryOrder } from '../../protocol/body/recovery-order.ts'
+import { holderText } from '../../protocol/model/group-lineage.ts'
+import { majorityOf } from '../../protocol/model/majority.ts'
 import { firstStep } from '../../replication/raft/founding.ts'
 import type { MemberReport } from '../../replication/raft/links/member-report.ts'
 import type { Peer } from '../../replication/raft/links/peer.ts'
 import type { RaftFolder } from '../../replication/raft/log/raft-folder.ts'
+import { NO_SNAPSHOT } from '../../replication/raft/log/snapshot.ts'
 import { ticksOf } from '../../replication/raft/timing.ts'
-import { CUT_FOLDER } from '../../store/commit-log/cut-tail.ts'
 import { LogTruncation } from '../../store/copy/log-truncation.ts'
 import type { ClusterSettings } from '../cluster-config.ts'
+import type { NameGuard } from './identity/name-guard.ts'
 import type { MemberBroker } from './member-broker.ts'
+import { rejoinedState } from './rejoin.ts'
+import { storeStandingOf } from './store-standing.ts'
 
 /** A reason to wait is logged after this time: the others need a moment to start and to connect. */
 const QUIET_TICKS = ticksOf(3000)
@@ -105,20 +106,30 @@ export class Bootstrap {
   }
 
   /**
-   * Empties the closed store. A damaged one joins the group as a new one. Any other keeps its seat, because
-   * the group may need it for a majority.
+   * Called while the member has no node. See `rejoinedState`.
+   * @returns what to do with the closed store; undefined unless it can return to its group now
+   */
+  rejoining({ loss }: MemberBroker): (() => void) | undefined {
+    const { config, folder, host, peers } = this.#parts
+    const reports = [...peers.values()].map(({ report }) => report)
+    const state = loss && rejoinedState(loss, { name: config.dLegerSelfId, random: host.random, reports })
+    if (!state) return undefined
+    this.problem = ''
+    return () => {
+      folder.create(state, NO_SNAPSHOT)
+      host.log.warn({}, 'this member gets its Raft log from the group again, and keeps its messages')
+    }
+  }
+
+  /**
+   * Empties the closed store. It keeps its seat, because the group may need it for a majority.
    * @throws the disk's error
    */
-  empty(isDamaged: boolean): void {
+  empty(): void {
     const { config, folder, host } = this.#parts
-    const rootDir = config.storePathRootDir
-    if (!isDamaged) folder.forgetEntries()
-    new LogTruncation(host.disk, rootDir).plan({ endsAt: 0, isKept: isDamaged, completeAt: 0 })
-    if (isDamaged) folder.clear()
-    const why = isDamaged
-      ? `its store is damaged. The old log is kept in ${CUT_FOLDER.pathIn(rootDir)}: delete it when this member is in sync`
-      : 'the messages after its own have expired at the leader'
-    host.log.warn({}, `this member copies all messages of the group again, because ${why}`)
+    folder.forgetEntries()
+    new LogTruncation(host.disk, config.storePathRootDir).plan({ endsAt: 0, isKept: false, completeAt: 0 })
+    host.log.warn({}, 'this member copies all messages of the group again, because the messages after its own have expired at the leader')
   }
 
   #found(member: MemberBroker, votersAwaited: number): void {

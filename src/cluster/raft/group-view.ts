@@ -138,6 +138,8 @@ export class GroupView {
     if (own.standing === 'new') return `${group} has no leader yet: ${own.problem}`
     if (own.standing === 'damaged')
       return `${group} has no leader, and this member cannot help: ${own.problem}`
+    const disagreement = this.#parts.member()?.node?.disagreement
+    if (disagreement !== undefined) return `${group} has no leader for this member: ${disagreement}`
     if (own.roster.votersAwaited > 0)
       return `${group} is new, and accepts messages when a majority has copied its first store`
     const { reachableCount, voterCount } = this.#counts(own, own.roster)
@@ -288,6 +290,7 @@ export class GroupView {
       logEnd,
       lagBytes,
       lagMs,
+      isDiverged: report?.isDiverged === true,
       isInSync: this.#isLed(role, own) && isInSync && !report?.isCopying && !report?.lacksData,
       ...(report?.syncMs !== undefined && { syncMs: Math.round(report.syncMs * 100) / 100 }),
       ...(report?.isSlow && { isSlow: true }),

@@ -1,22 +1,23 @@
-import { type GroupGate } from '../registration/broker-registration.ts'
-import { type Seal } from '../../broker/retention/retained-format.ts'
-import { meshTransport } from '../../replication/raft/links/mesh-transport.ts'
-import { ReplicaCalls } from '../../replication/calls/replica-calls.ts'
-import { Fitness, type Handicap } from '../../replication/raft/fitness.ts'
-import { MqError, messageOf } from '../../base/errors.ts'
+import { messageOf, MqError } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import type { StepRunner, Steps } from '../../base/steps.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import { Broker } from '../../broker/broker.ts'
 import type { Replication } from '../../broker/replication/replication.ts'
+import type { Seal } from '../../broker/retention/retained-format.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
+import { ReplicaCalls } from '../../replication/calls/replica-calls.ts'
+import { localLog, serveLog } from '../../replication/compare/compared-log.ts'
+import { serveExpiredEnds } from '../../replication/compare/expired-ends.ts'
 import { DerivedFiles } from '../../replication/raft/derived-files.ts'
+import { Fitness, type Handicap } from '../../replication/raft/fitness.ts'
 import { FrameKind } from '../../replication/raft/links/frame-link.ts'
 import type { MemberReport } from '../../replication/raft/links/member-report.ts'
+import { meshTransport } from '../../replication/raft/links/mesh-transport.ts'
 import type { Peer } from '../../replication/raft/links/peer.ts'
 import { encodeChanges, NO_POSITION } from '../../replication/raft/log/entry.ts'
 import type { Journaled } from '../../replication/raft/log/journal-format.ts'
-import type { Found, RaftFolder } from '../../replication/raft/log/raft-folder.ts'
+import { type Divergence, type Found, type RaftFolder, recoverableEnd } from '../../replication/raft/log/raft-folder.ts'
 import { RaftLog, type RaftLogParts } from '../../replication/raft/log/raft-log.ts'
 import { NO_SNAPSHOT, type Snapshot } from '../../replication/raft/log/snapshot.ts'
 import { type NodeEvents, type NodeParts, RaftNode } from '../../replication/raft/raft-node.ts'
@@ -27,7 +28,9 @@ import { LogTruncation } from '../../store/copy/log-truncation.ts'
 import { MessageStore } from '../../store/message-store.ts'
 import { Cluster, type Membership } from '../cluster.ts'
 import type { Advertised, ProcessParts } from '../process-parts.ts'
+import type { GroupGate } from '../registration/broker-registration.ts'
 import { ownAddressOf } from './member-mesh.ts'
+import { withSavedMessages } from './member-rebuild.ts'
 import { MemberTables } from './member-tables.ts'
 import { followerIdOf } from './raft-peers.ts'
 
@@ -66,6 +69,9 @@ export class MemberBroker {
   damage: string | undefined
   /** What the store has promised before it lost its Raft log. */
   seal: Seal | undefined
+  /** What is left of the Raft log of a store that has messages or damage, and no node. */
+  loss: Found | undefined
+  divergence: Divergence | undefined
   readonly #parts: MemberParts
   readonly #follower: LogFollower
   readonly #tables: MemberTables
@@ -87,8 +93,8 @@ export class MemberBroker {
     })
     const cut = new LogTruncation(host.disk, values.storePathRootDir)
     await cut.finish(host, turn, settings, recovery, setup.files)
-    const found = await recovery.run(folder.read())
-    const committedEnd = found.kind === 'journal' ? found.committedEnd : undefined
+    const found = await recovery.run(folder.read(parts.bootId))
+    const committedEnd = recoverableEnd(found)
     const opened = new MemberBroker(parts, new MessageStore(host, turn, { ...settings, committedEnd }, parts.groupClock))
     // a new broker has taken its share of this turn
     await new WorkSlices(host.clock).pause()
@@ -225,11 +231,12 @@ export class MemberBroker {
     const { config, folder, setup } = this.#parts
     const { broker } = this
     setup.opened(broker)
+    serveLog(this.calls, localLog(broker.store))
+    serveExpiredEnds(this.calls, broker.store)
     broker.follow()
     if (found.kind !== 'journal') this.seal = found.seal
     this.#groupId = (found.kind === 'journal' ? found.journaled.state : found.seal)?.groupId ?? ''
-    if (found.kind === 'damaged') this.damage = found.reason
-    if (found.kind !== 'journal') return
+    if (found.kind !== 'journal') return this.#noteLoss(found)
     const { name } = found.journaled.state
     if (name !== config.values.dLegerSelfId)
       throw new MqError(
@@ -240,11 +247,22 @@ export class MemberBroker {
     if (confirmedEnd < found.committedEnd)
       this.damage = `its log ends at ${confirmedEnd}, before the committed offset ${found.committedEnd}`
     else if ((recovery?.gapCount ?? 0) > 0) this.damage = 'its log has damaged messages'
-    if (this.damage !== undefined) return folder.markDamaged(this.damage)
+    if (this.damage !== undefined) {
+      folder.markDamaged(this.damage)
+      return this.#noteLoss(await runner.run(folder.read()))
+    }
     await runner.run(broker.tableCopies.asOneChange(restoreTables(this.#tables, found.journaled)))
     const log = this.#logOf(found.journaled)
     await log.prepareOpen(runner)
     await runner.run(this.#startingNode(log))
+  }
+
+  #noteLoss(found: Found): void {
+    const { store } = this.broker
+    if (found.kind === 'damaged' || store.log.end > 0) this.loss = found
+    if (found.kind !== 'damaged') return
+    this.damage = found.reason
+    this.divergence = found.divergence && withSavedMessages({ ...this.#parts, store }, found.divergence)
   }
 
   /** As a step, it does not run after a stop. */
@@ -277,7 +295,7 @@ export class MemberBroker {
     this.#groupId = log.state.groupId
     this.#isInDoubt = log.state.isInDoubt
     this.node = new RaftNode(
-      { ...this.#storage, host, turn, tables: this.#tables, address, peers, events, syncTimes, timing, fitness: this.fitness },
+      { ...this.#storage, host, turn, tables: this.#tables, address, peers, events, syncTimes, timing, fitness: this.fitness, calls: this.calls },
       log,
     )
   }

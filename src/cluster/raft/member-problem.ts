@@ -1,3 +1,4 @@
+import { endpointText } from '../../base/written/address.ts'
 import { IF_MAJORITY_LOST } from '../../protocol/body/replication-status.ts'
 import type { MemberReport } from '../../replication/raft/links/member-report.ts'
 import type { MemberBroker } from './member-broker.ts'
@@ -21,9 +22,13 @@ export function isRemovedStore(
 /** What is wrong with a member whose store is open, and what to do. Empty if nothing is. */
 export function memberProblem(member: MemberBroker | undefined, isRemoved: boolean): string {
   if (!member) return ''
+  if (member.divergence)
+    return `its log has diverged from that of its group at offset ${member.divergence.logOffset}, so the group may lack messages that were acknowledged. To keep them in a file and let it copy the group again, run: ternmq broker rebuild ${endpointText(member.broker.settings.advertised)}`
   if (member.damage !== undefined)
-    return `its store is damaged: ${member.damage}. It copies the group again by itself if the others can elect a leader. ${IF_MAJORITY_LOST}`
+    return `its store is damaged: ${member.damage}. Start the other members: it votes again when they have all that it may have lost. ${IF_MAJORITY_LOST}`
   if (isRemoved) return REMOVED
+  const disagreement = member.node?.disagreement
+  if (disagreement !== undefined) return disagreement
   if (member.node?.isInDoubt)
     return 'it may have lost messages that it had confirmed, by a power loss or damage. It votes again when it reaches a leader, or all other members'
   const { handicap } = member.fitness

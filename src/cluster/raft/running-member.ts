@@ -1,16 +1,14 @@
-import { type RecoveryOrder } from '../../protocol/body/recovery-order.ts'
-import { NameGuard } from './identity/name-guard.ts'
-import { MemberHealth } from './member-health.ts'
-import { type Handicap, staysReady } from '../../replication/raft/fitness.ts'
-import { MqError, messageOf } from '../../base/errors.ts'
+import { messageOf, MqError } from '../../base/errors.ts'
 import type { Endpoint, Timer } from '../../base/host.ts'
 import { StepRunner } from '../../base/steps.ts'
 import { waitUntil } from '../../base/wait-until.ts'
 import { endpointText } from '../../base/written/address.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { Replication } from '../../broker/replication/replication.ts'
+import type { RecoveryOrder } from '../../protocol/body/recovery-order.ts'
 import { FIRST_LEVEL } from '../../protocol/model/group-features.ts'
 import type { Ending } from '../../replication/raft/ending.ts'
+import { type Handicap, staysReady } from '../../replication/raft/fitness.ts'
 import { type MemberReport, NO_NODE } from '../../replication/raft/links/member-report.ts'
 import type { Mesh } from '../../replication/raft/links/mesh.ts'
 import type { Peer } from '../../replication/raft/links/peer.ts'
@@ -23,10 +21,13 @@ import type { Advertised, ProcessParts } from '../process-parts.ts'
 import { Bootstrap } from './bootstrap.ts'
 import { GroupView } from './group-view.ts'
 import { HandOver } from './hand-over.ts'
+import { NameGuard } from './identity/name-guard.ts'
 import { LeaderRoute } from './leader-route.ts'
 import { MemberBroker, type MemberParts } from './member-broker.ts'
+import { MemberHealth } from './member-health.ts'
 import { listenForMembers, meshOf } from './member-mesh.ts'
 import { memberProblem, REMOVED } from './member-problem.ts'
+import { planRebuild } from './member-rebuild.ts'
 import { MemberRegistration } from './member-registration.ts'
 import { MemberRestart, RETRY_MS } from './member-restart.ts'
 import { preferredLeadersOf, raftPeersOf } from './raft-peers.ts'
@@ -196,6 +197,7 @@ export class RunningMember {
       peers: [...raftPeersOf(config.values).keys()].sort(),
       preferred: preferredLeadersOf(config.values),
       features: member?.broker.store.features.state ?? this.#features,
+      isDiverged: member?.divergence !== undefined,
       hasTables: member?.broker.topics.isFound ?? false,
       logStart: log?.minOffset ?? 0,
       logEnd: log?.end ?? 0,
@@ -239,10 +241,9 @@ export class RunningMember {
 
   /** Lets a store that is in no group become part of one, as soon as it can. */
   #enter(member: MemberBroker): void {
-    if (member.damage !== undefined) {
-      if (this.#view.leader) this.#restart(member, () => this.#bootstrap.empty(true), 0)
-      return
-    }
+    const rejoin = this.#bootstrap.rejoining(member)
+    if (rejoin) this.#restart(member, rejoin, 0)
+    if (rejoin || member.damage !== undefined) return
     try {
       if (!this.#bootstrap.tick(member, this.#report)) return
     } catch (error) {
@@ -321,7 +322,8 @@ export class RunningMember {
     const member = this.#member
     if (!member) return
     if (ending.kind === 'outdated') this.#restart(member, () => undefined, 0)
-    else if (ending.kind === 'tooFarBehind') this.#restart(member, () => this.#bootstrap.empty(false), 0)
+    else if (ending.kind === 'tooFarBehind') this.#restart(member, () => this.#bootstrap.empty(), 0)
+    else if (ending.kind === 'diverged') this.#restart(member, () => this.#folder.markDiverged(ending), 0)
     else {
       const { error } = ending
       const isDamage = error instanceof MqError && error.kind === 'storeUnreadable'
@@ -425,6 +427,15 @@ export class RunningMember {
       nodes: () => this.#view.nodes(),
       transfer: (name: string): void => this.#node && this.#handOver.request(name, this.#node),
       recover: (order) => this.#recover(order),
+      rebuild: (): string[] => {
+        const member = this.#member
+        if (!member) throw new MqError('busy', 'the broker of this member starts again. Try again')
+        const parts = { host: this.#parts.host, folder: this.#folder, store: member.broker.store }
+        const notes = planRebuild(parts, member.divergence, this.#view.leader !== undefined)
+        // the response is sent first
+        parts.host.clock.after(TICK_MS, () => member === this.#member && this.#ended({ kind: 'outdated' }))
+        return notes
+      },
       remove: (name: string): void => {
         this.#handOver.checkRemoval(name)
         this.#node?.leadership?.remove(name)

@@ -1,3 +1,5 @@
+import { takeLostEnds } from '../compare/expired-ends.ts'
+import { localLog, serveLog } from '../compare/compared-log.ts'
 import { slaveTransport } from './slave-transport.ts'
 import { ReplicaCalls } from '../calls/replica-calls.ts'
 import { DeadlineTimer } from '../../base/deadline-timer.ts'
@@ -95,6 +97,7 @@ export class HaMaster implements CopyRule {
   constructor(parts: Parts) {
     this.#parts = parts
     this.calls = new ReplicaCalls(parts.host, slaveTransport(this.#links))
+    serveLog(this.calls, localLog(parts.store))
     const { copiesNeeded, slaveTimeoutMs } = parts.settings
     this.#wait = new CopyWait(copiesNeeded - 1, slaveTimeoutMs)
     if (parts.settings.isStrict) this.#held = new HeldMessages(parts.store, parts.host.log)
@@ -392,6 +395,7 @@ export class HaMaster implements CopyRule {
     this.sendReplicas()
     this.#settle()
     if (hello.wantsExpired && store.log.minOffset > 0) void this.#sendExpired(link)
+    void takeLostEnds({ calls: this.calls, logger: host.log, store }, hello.address)
   }
 
   /** The search opens all queues, so the log does not wait for it. */

@@ -4,5 +4,7 @@ export type Ending =
   | { readonly kind: 'outdated' }
   /** The leader no longer has the messages that follow those here. */
   | { readonly kind: 'tooFarBehind' }
+  /** Its group has committed other messages from this offset on. */
+  | { readonly kind: 'diverged'; readonly logOffset: number }
   /** MqError storeUnreadable means that the commit log is damaged. */
   | { readonly kind: 'failed'; readonly error: unknown }

@@ -2,6 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import type { Clock, Logger } from '../../base/host.ts'
 import type { LogFollower } from '../../store/copy/log-follower.ts'
 import type { MessageStore } from '../../store/message-store.ts'
+import type { Agreement } from './agreement.ts'
 import type { Elections } from './elections.ts'
 import type { Ending } from './ending.ts'
 import type { Engine } from './engine/engine.ts'
@@ -27,6 +28,7 @@ interface Parts {
   readonly follower: LogFollower
   readonly machine: StateMachine
   readonly elections: Elections
+  readonly agreement: Agreement
   readonly isServing: () => boolean
   /** Handles the engine's readies after a message with entries or a snapshot. */
   readonly drain: (received: LogBytes) => void
@@ -46,10 +48,10 @@ export class Inbox {
   }
 
   receive(peer: Peer, envelope: Envelope): void {
-    const { drain, engine } = this.#parts
+    const { agreement, drain, engine } = this.#parts
     const { beside, bytes, kind, logFrom } = envelope
     const node = peer.report?.node ?? 0
-    if (!this.#admits(peer, envelope)) return
+    if (!agreement.admits(peer, envelope) || !this.#admits(peer, envelope)) return
     if (kind === 'snapshot' && this.#beginsCopy(peer, envelope)) return
     engine.step(node, bytes)
     if (kind === 'append' || kind === 'snapshot') drain({ from: logFrom, bytes: beside })
@@ -84,11 +86,12 @@ export class Inbox {
 
   /** @returns false if the engine can handle the snapshot without its messages */
   #beginsCopy(peer: Peer, { beside, bytes, position, term }: Envelope): boolean {
-    const { clock, end, log, logger, run, store, tables } = this.#parts
+    const { agreement, clock, end, log, logger, run, store, tables } = this.#parts
     if (term < log.state.term) return true
     if (!this.copy && (position.index <= log.applied || log.endAt(position.index)?.term === position.term))
       return false
     const snapshot = decodeSnapshot(Buffer.from(beside))
+    if (this.copy?.offer.term !== term && !agreement.mayCopy(peer, snapshot)) return true
     const offer = { snapshot, peer, node: peer.report?.node ?? 0, term, message: Buffer.from(bytes) }
     log.change({ positionMin: laterOf(log.state.positionMin, position) })
     if (!this.copy) log.cutAfter(log.applied)

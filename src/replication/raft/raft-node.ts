@@ -1,3 +1,5 @@
+import { type ReplicaCalls } from '../calls/replica-calls.ts'
+import { Agreement } from './agreement.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
 import type { Turn } from '../../base/turn.ts'
@@ -47,6 +49,7 @@ export interface NodeParts {
   readonly peers: ReadonlyMap<string, Peer>
   readonly events: NodeEvents
   readonly fitness: Fitness
+  readonly calls: ReplicaCalls
   readonly syncTimes: SyncTimes
   readonly timing: Timing
 }
@@ -67,6 +70,7 @@ export class RaftNode {
   readonly #outbox: Outbox
   readonly #snapshots: Snapshots
   readonly #elections: Elections
+  readonly #agreement: Agreement
   readonly #inbox: Inbox
   /** Undefined until this member serves. */
   #proposals: Proposals | undefined
@@ -129,8 +133,10 @@ export class RaftNode {
       fitness: parts.fitness,
       timing: parts.timing,
     })
+    this.#agreement = new Agreement({ ...parts, ...shared, roster })
     this.#inbox = new Inbox({
       ...shared,
+      agreement: this.#agreement,
       clock: host.clock,
       tables,
       machine: this.#machine,
@@ -148,6 +154,11 @@ export class RaftNode {
     return this.#log.state.isInDoubt
   }
 
+  /** See `Agreement.problem`. */
+  get disagreement(): string | undefined {
+    return this.leadership ? undefined : this.#agreement.problem
+  }
+
   get report(): NodeReport {
     const { follower, store } = this.#parts
     const { last, state } = this.#log
@@ -158,13 +169,14 @@ export class RaftNode {
       node: state.node,
       term: state.term,
       last: { index: last.index, term: last.term },
+      committed: this.#log.committed,
       roster: this.roster,
       isLeader: this.leadership !== undefined,
       isServing,
       isAccepting: isServing && store.refusal === undefined,
       isFit: weight === 0,
       weight,
-      lacksData: this.#parts.fitness.lacksData,
+      lacksData: this.#parts.fitness.lacksData || this.disagreement !== undefined,
       isFull: follower.refusal !== undefined,
       hasSomeSpace: store.hasSomeSpace,
       needsSpace: store.needsSpace,
@@ -174,7 +186,7 @@ export class RaftNode {
 
   /** Catches up with the reports of the others. Begins an election at once if this member is the only voter. */
   start(): void {
-    for (const peer of this.#peers()) this.#run(() => this.#takeFeatures(peer))
+    for (const peer of this.#peers()) this.peerChanged(peer)
     if (this.#elections.mayLeadAlone) this.#run(() => this.#engine.campaign())
   }
 
@@ -187,6 +199,10 @@ export class RaftNode {
       this.leadership?.tick()
       this.#parts.store.refuseForGroup(this.leadership?.refusal, this.leadership?.hasSomeSpace)
       this.#snapshots.tick()
+      this.#log.tick()
+      this.#agreement.tick()
+      // it may have waited for the ends of queues
+      if (this.leadership && !this.#proposals) this.#takeRole(this.#lastReady as Ready, false)
       this.#persistence.tick()
       if (this.#proposals || this.#snapshots.isDue) this.#schedule()
     })
@@ -195,6 +211,7 @@ export class RaftNode {
   /** Called when a report of another member has arrived, or its connection is lost. */
   peerChanged(peer: Peer): void {
     if (peer.name === this.#leaderName && peer.report?.standing !== 'running') this.#elections.leaderGone()
+    if (!this.#hasEnded) this.#agreement.peerChanged(peer)
     if (!this.#isOfGroup(peer)) return
     this.#run(() => {
       this.#takeFeatures(peer)
@@ -358,6 +375,7 @@ export class RaftNode {
   #sendPersisted(message: EngineMessage, isPromise: boolean): void {
     const isRequest = message.kind === 'vote'
     if (isRequest && (this.#inbox.copy || !this.#elections.mayStand)) return
+    if (isRequest && !this.#agreement.commits.admits(this.#log.last)) return
     if ((isPromise || isRequest) && this.#persisted < this.#number)
       this.#promises.push({ number: this.#number, message })
     else this.#outbox.send(message)
@@ -409,7 +427,7 @@ export class RaftNode {
       if (leader !== 0) this.#elections.leaderFound()
     }
     const isReady = role === 'leader' && !this.#proposals && log.endAt(log.applied)?.term === log.state.term
-    if (isReady && this.roster.votersAwaited === 0) this.#serve()
+    if (isReady && this.roster.votersAwaited === 0 && !this.#agreement.awaitsQueueEnds) this.#serve()
     else if (isChanged) events.changed()
   }
 

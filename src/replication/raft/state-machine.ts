@@ -58,6 +58,7 @@ export class StateMachine {
         else takeTableSync(tables, name, content)
       }
     log.applied = entry.index
+    if (entry.change) log.keepRoster()
     if (!isOwn && this.#slices.isDue(ENTRY_BYTES + entry.data.length)) this.#pause()
     return entry
   }

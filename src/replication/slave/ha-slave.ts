@@ -1,3 +1,5 @@
+import { serveExpiredEnds } from '../compare/expired-ends.ts'
+import { MasterComparison } from './master-comparison.ts'
 import { MASTER, ReplicaCalls, takesCalls } from '../calls/replica-calls.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Connection, Endpoint, Host, Net, Timer } from '../../base/host.ts'
@@ -97,6 +99,9 @@ export class HaSlave implements CopyRule {
   #missedCount = 0
   /** See `SlaveHandshake`. */
   #hasExpired = false
+  #comparison: MasterComparison | undefined
+  /** The master whose log differs from this one in a part that its handshake does not compare. */
+  #divergedFrom: MasterAddress | undefined
   #isMasterCallable = false
   #isStopped = false
 
@@ -107,6 +112,7 @@ export class HaSlave implements CopyRule {
       peers: () => (this.#isMasterCallable ? [MASTER] : []),
       send: (_, message) => this.#isMasterCallable && (this.#link?.sendCall(message) ?? false),
     })
+    serveExpiredEnds(this.calls, store)
     this.#copier = store.copyLog()
     this.#confirms = new SlicedConfirms({ clock: host.clock, store, onConfirmed: () => this.#link?.report() })
   }
@@ -118,6 +124,7 @@ export class HaSlave implements CopyRule {
   stop(): void {
     this.#isStopped = true
     this.calls.stop()
+    this.#comparison?.stop()
     this.#timer?.cancel()
     this.#link?.destroy()
   }
@@ -186,6 +193,8 @@ export class HaSlave implements CopyRule {
       }
       this.#missedCount = 0
       this.master = master
+      if (this.#divergedFrom && this.#divergedFrom.address === master.address) return this.#again(REFUSED_RETRY_MS)
+      this.#divergedFrom = undefined
       const isTernmq = master.address === undefined || (await requests.isTernmq(master.address))
       const logStart = isTernmq ? 0 : await this.#plainLogStart(master)
       const refusal = isTernmq ? undefined : await this.#plainRefusal(master)
@@ -294,6 +303,7 @@ export class HaSlave implements CopyRule {
       },
       onWelcome: ({ release }) => {
         this.#isMasterCallable = takesCalls(release)
+        if (this.#isMasterCallable) this.#compare()
         this.#begun()
       },
       onCall: (message) => this.calls.take(MASTER, message),
@@ -322,6 +332,14 @@ export class HaSlave implements CopyRule {
     })
   }
 
+  #compare(): void {
+    const onDiverged = (refusal: Refusal): void => {
+      this.#divergedFrom = this.master
+      this.#refuse(refusal)
+    }
+    this.#comparison = new MasterComparison({ ...this.#parts, calls: this.calls, onDiverged })
+  }
+
   #begun(): void {
     const { host, store } = this.#parts
     this.status = 'copying'
@@ -347,6 +365,7 @@ export class HaSlave implements CopyRule {
     this.#copier.restart()
     this.#isMasterCallable = false
     this.calls.disconnected(MASTER)
+    this.#comparison?.stop()
     onPlainMaster(undefined)
     if (this.#isStopped) return
     if (this.status === 'copying') {

@@ -1,4 +1,6 @@
-import type { Clock } from '../../base/host.ts'
+import { orIfUnreadable } from '../consume-queue/unreadable-queues.ts'
+import { type TopicDeletions } from '../consume-queue/topic-deletions.ts'
+import type { Clock, Logger } from '../../base/host.ts'
 import { runToEnd, type Steps } from '../../base/steps.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
@@ -9,6 +11,9 @@ import { EXPIRED_SIZE } from '../consume-queue/queue-entry.ts'
 /** Queues that are opened per turn. */
 const SLICE_QUEUES = 32
 
+/** A page ends with the topic that reaches this number of queues. */
+const PAGE_QUEUES = 4096
+
 /** The offset at which a queue continues. */
 export interface ExpiredEnd {
   readonly topic: string
@@ -16,7 +21,20 @@ export interface ExpiredEnd {
   readonly end: number
 }
 
+/** Asks for the queues without a message from a log offset on, of the topics after a name. */
+interface PageRequest {
+  readonly logStart: number
+  readonly after: string
+}
+
 interface Parts {
+  readonly store: {
+    readonly isOpen: boolean
+    readonly confirmedEnd: number
+    readonly log: { readonly minOffset: number }
+    readonly deletions: Pick<TopicDeletions, 'all'>
+  }
+  readonly logger: Logger
   readonly queues: ConsumeQueueTable
   readonly clock: Clock
   /** Makes the entries of all queues durable. */
@@ -36,27 +54,75 @@ export class ExpiredQueues {
 
   /** @throws the disk's error */
   async encode(): Promise<Buffer> {
-    const ends = [...(await this.#find())]
-      // a topic may have been deleted meanwhile
-      .filter(([queue]) => !queue.isDeleted)
-      .map(([{ queueId, topic }, end]): ExpiredEnd => ({ topic, queueId, end }))
+    const { ends } = await this.#find({ logStart: 0, after: '' }, Number.POSITIVE_INFINITY)
     return Buffer.from(JSON.stringify({ ends }))
   }
 
-  async #find(): Promise<Map<ConsumeQueue, number>> {
+  /**
+   * Responds to `completeFrom` of another replica.
+   * @throws the disk's error
+   */
+  async page(request: PageRequest): Promise<Buffer> {
+    const { confirmedEnd: logEnd, log } = this.#parts.store
+    const found = await this.#find(request, logEnd < request.logStart ? 0 : PAGE_QUEUES)
+    return Buffer.from(JSON.stringify({ logStart: log.minOffset, logEnd, ...found }))
+  }
+
+  /**
+   * Durably continues the queues that end later at another replica of this log, because this one has lost entries
+   * of expired messages.
+   * @returns false if the two logs are too far apart to tell
+   * @throws what `ask` throws; MqError badBody; the disk's error
+   */
+  async completeFrom(ask: (request: PageRequest) => Promise<Buffer>): Promise<boolean> {
+    const { clock, logger, store } = this.#parts
+    const slices = new WorkSlices(clock, SLICE_QUEUES)
+    for (let after: string | undefined = ''; after !== undefined; ) {
+      const page = JsonFields.ofBody(await ask({ logStart: store.log.minOffset, after }), 'expired queues')
+      const logEnd = page.integer('logEnd')
+      const logStart = page.integer('logStart')
+      const isNear = (): boolean => store.isOpen && logEnd >= store.log.minOffset && logStart <= store.confirmedEnd
+      const lost: ExpiredEnd[] = []
+      for (const each of readEnds(page)) {
+        if (slices.isDue()) await slices.pause()
+        // the other replica may not have got the deletion yet
+        const isDeleted = (store.deletions.all.get(each.topic) ?? -1) >= store.log.minOffset
+        if (isNear() && !isDeleted && orIfUnreadable(false, () => this.#continue(each))) lost.push(each)
+      }
+      if (!isNear()) return false
+      if (lost.length > 0) {
+        logger.warn({ count: lost.length, first: lost[0] }, 'got the lost ends of queues from another replica')
+        await this.save()
+      }
+      after = page.optionalText('next')
+    }
+    return true
+  }
+
+  /** @returns `next` if topics are left */
+  async #find({ after, logStart }: PageRequest, countMax: number): Promise<{ ends: ExpiredEnd[]; next: string | undefined }> {
     const { clock, queues } = this.#parts
     const slices = new WorkSlices(clock, SLICE_QUEUES)
     const found = new Map<ConsumeQueue, number>()
-    for (const topic of await queues.folders.listNames(new WorkSlices(clock))) {
+    const names = await queues.folders.listNames(new WorkSlices(clock))
+    const topics = [...names].filter((topic) => topic > after).sort()
+    let [count, last] = [0, after]
+    for (const topic of topics) {
+      if (count >= countMax) break
       if (slices.isDue()) await slices.pause()
       for (const queueId of queues.folders.hasFolder(topic) ? queues.folders.queueIdsOnDisk(topic) : []) {
         if (slices.isDue()) await slices.pause()
-        const queue = queues.existing(topic, queueId)
-        if (queue && queue.maxOffset > 0 && queue.localStart === queue.maxOffset)
-          found.set(queue, queue.maxOffset)
+        const queue = orIfUnreadable(undefined, () => queues.existing(topic, queueId))
+        if (queue && endsBefore(queue, logStart)) found.set(queue, queue.maxOffset)
+        count++
       }
+      last = topic
     }
-    return found
+    const ends = [...found]
+      // a topic may have been deleted meanwhile
+      .filter(([queue]) => !queue.isDeleted)
+      .map(([{ queueId, topic }, end]): ExpiredEnd => ({ topic, queueId, end }))
+    return { ends, next: last === (topics.at(-1) ?? after) ? undefined : last }
   }
 
   /**
@@ -70,13 +136,8 @@ export class ExpiredQueues {
 
   /** Like `take`, in steps. `save` must follow. */
   *taking(content: Buffer): Steps {
-    const ends = JsonFields.ofBody(content, 'expired queues').objects('ends', (each) => ({
-      topic: each.text('topic'),
-      queueId: each.integer('queueId'),
-      end: each.integer('end'),
-    }))
-    for (const each of ends) {
-      if (!this.#parts.queues.reaches(each.topic, each.queueId, each.end)) this.#continue(each)
+    for (const each of readEnds(JsonFields.ofBody(content, 'expired queues'))) {
+      orIfUnreadable(false, () => this.#continue(each))
       yield
     }
   }
@@ -92,11 +153,26 @@ export class ExpiredQueues {
     return this.#parts.save()
   }
 
-  #continue({ end, queueId, topic }: ExpiredEnd): void {
+  /** @returns whether the queue ended earlier */
+  #continue({ end, queueId, topic }: ExpiredEnd): boolean {
     const { queues } = this.#parts
     const queue = queues.queue(queues.topic(topic), queueId)
-    if (queue.maxOffset >= end || queue.localStart < queue.maxOffset) return
+    if (queue.maxOffset >= end || queue.localStart < Math.max(queue.maxOffset, queue.nextOffset)) return false
     queue.appendAgain(end - 1, 0, EXPIRED_SIZE, 0)
     queues.markDirty(queue)
+    return true
   }
+}
+
+/** Whether the last message of a queue has expired, or is before a log offset. */
+function endsBefore(queue: ConsumeQueue, logOffset: number): boolean {
+  return queue.maxOffset > 0 && (queue.entrySync(queue.maxOffset - 1)?.physicalOffset ?? -1) < logOffset
+}
+
+function readEnds(fields: JsonFields): ExpiredEnd[] {
+  return fields.objects('ends', (each) => ({
+    topic: each.text('topic'),
+    queueId: each.integer('queueId'),
+    end: each.integer('end'),
+  }))
 }

@@ -41,7 +41,7 @@ export const COUNTED_LINES = [
   'handing over the leadership',
   'this member is no longer the leader',
   'this member knows how much it may have lost',
-  'this member copies all messages of the group again, because its store is damaged',
+  'this member gets its Raft log from the group again',
   'the broker of this member has failed',
   'the former store of',
   'is removed from the group',

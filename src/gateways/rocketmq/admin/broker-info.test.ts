@@ -256,6 +256,13 @@ describe('brokerInfoHandlers', () => {
     assert.deepEqual(await read(), { from: '3', to: '5' })
   })
 
+  it('lists no ends of queues for a log that begins after its own', async (t) => {
+    const { family, test } = setUp(t)
+    const fields = { logStart: String(2 ** 40) }
+    const page = JSON.parse(bodyOf(await ask(family, RequestCode.TERN_GET_EXPIRED_ENDS, { fields })).toString())
+    assert.deepEqual([page.ends, page.logEnd], [[], test.broker.store.confirmedEnd])
+  })
+
   it('leaves out brokerVersion for mqadmin 5.5.0 only, as RocketMQ 5.5.0 does', async (t) => {
     const { family } = setUp(t)
     const keysFor = async (version: number): Promise<string[]> => [

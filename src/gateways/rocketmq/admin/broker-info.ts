@@ -38,6 +38,7 @@ export const brokerInfoRequests = {
   GET_BROKER_HA_STATUS: asQuery(onCluster('Get'), { atMember: 'own' }),
   TERN_GET_REPLICATION: asQuery(onCluster('Get'), { atMember: 'own' }),
   TERN_GET_SLAVE_READS: asQuery(both(onTopic('topic', 'Get'), onGroup('group', 'Get'))),
+  TERN_GET_EXPIRED_ENDS: asQuery(onCluster('Get')),
   GET_TIMER_CHECK_POINT: asQuery(onCluster('Get')),
   GET_TIMER_METRICS: asQuery(onCluster('Get')),
 } satisfies Declarations
@@ -130,6 +131,10 @@ function replicaHandlers(
       const queue = { group: request.text('group'), topic: request.text('topic') }
       const range = broker.slaveReads.rangeOf({ ...queue, queueId: request.integer('queueId') })
       return { extFields: range ? { from: String(range.from), to: String(range.to) } : {} }
+    },
+    [RequestCode.TERN_GET_EXPIRED_ENDS]: async (request) => {
+      const page = { logStart: request.integer('logStart'), after: request.optionalText('after') ?? '' }
+      return { body: await broker.store.expiredQueues.page(page) }
     },
     [RequestCode.GET_TIMER_CHECK_POINT]: () => ({ body: timerCheckpoint(broker) }),
     [RequestCode.GET_TIMER_METRICS]: () => ({ body: timerMetrics(broker) }),

@@ -10,7 +10,7 @@ export const roleRequests = {
   TERN_PROMOTE_SLAVE: asLocalChange(onCluster('Update')),
   TERN_HAND_OVER: asLocalChange(onCluster('Update')),
   TERN_LEAVE_MASTER: asLocalChange(onCluster('Update')),
-  TERN_REBUILD_SLAVE: asLocalChange(onCluster('Update')),
+  TERN_REBUILD_SLAVE: asLocalChange(onCluster('Update'), { atMember: 'own' }),
   TERN_SET_REPLICAS: asLocalChange(onCluster('Update')),
 } satisfies Declarations
 

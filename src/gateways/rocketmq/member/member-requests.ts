@@ -1,9 +1,9 @@
-import { decodeRecoveryOrder } from '../../../protocol/body/recovery-order.ts'
 import { asLocalChange, type Declarations } from '../../../auth/requests/declaration.ts'
 import { onCluster } from '../../../auth/requests/rights.ts'
 import type { MemberChanges } from '../../../cluster/cluster.ts'
-import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
+import { decodeRecoveryOrder } from '../../../protocol/body/recovery-order.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
+import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
 
 export const memberRequests = {
   TERN_TRANSFER_LEADER: asLocalChange(onCluster('Update')),
@@ -23,6 +23,10 @@ export function memberHandlers(changes: MemberChanges, check: (request: Request)
       check(request)
       changes.recover(decodeRecoveryOrder(request.body))
       return {}
+    },
+    [RequestCode.TERN_REBUILD_SLAVE]: (request) => {
+      check(request)
+      return { body: Buffer.from(JSON.stringify({ isDone: true, notes: changes.rebuild() })) }
     },
     [RequestCode.TERN_REMOVE_MEMBER]: (request) => {
       check(request)

@@ -52,10 +52,17 @@ export class Leadership {
   }
 
   /** Called for each report of a running member, before its next message. */
-  reported({ report }: Peer): void {
-    const { engine } = this.#parts
-    if (report && report.last.index < (engine.progressOf(report.node)?.matched ?? 0) && !report.isCopying)
-      engine.resetProgress(report.node)
+  reported({ name, report }: Peer): void {
+    const { engine, logger } = this.#parts
+    if (!report || report.isCopying) return
+    const confirmed = engine.progressOf(report.node)?.matched ?? 0
+    if (report.last.index >= confirmed) return
+    engine.resetProgress(report.node)
+    if (report.last.index > 0)
+      logger.warn(
+        { member: name, confirmed, last: report.last.index },
+        'a member lacks entries that it had confirmed, as after a power loss or on an old copy of its disk; sending them again',
+      )
   }
 
   /** End of the commit log that a node has confirmed; undefined if that is not known. */

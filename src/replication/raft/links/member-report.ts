@@ -3,14 +3,14 @@ import { JsonFields } from '../../../protocol/json/json-fields.ts'
 import { FIRST_LEVEL, featuresIn, type GroupFeatures } from '../../../protocol/model/group-features.ts'
 import type { LogPosition } from '../engine/engine.ts'
 import { BARRED } from '../fitness.ts'
-import { NO_POSITION } from '../log/entry.ts'
+import { type EntryEnd, NO_POSITION } from '../log/entry.ts'
 import { NO_ROSTER, type Roster, readRoster } from '../log/roster.ts'
 import { type ReportedClock, readClock } from './reported-clock.ts'
 import { portsJson, type ReportedPorts, readPorts } from './reported-ports.ts'
 
 /**
- * `new`: its store belongs to no group. `paused`: its broker starts again, or cannot. `damaged`: it waits
- * for a leader, to copy everything again.
+ * `new`: its store belongs to no group. `paused`: its broker starts again, or cannot. `damaged`: it has lost
+ * its Raft log, or has diverged.
  */
 const STANDINGS = ['new', 'running', 'paused', 'damaged'] as const
 
@@ -50,11 +50,15 @@ export interface MemberReport extends MemberHealthReport {
   readonly servedMs: number
   /** How long ago the last changes of the leader were. A member that has restarted learns them from the others. */
   readonly electionAgesMs: readonly number[]
+  /** Whether it is `damaged` because its log differs from that of its group. */
+  readonly isDiverged?: boolean
   /** The following are empty unless it is `running`. */
   readonly groupId: string
   readonly node: number
   readonly term: number
   readonly last: LogPosition
+  /** The last entry that it has applied. Releases before 0.4.0 do not tell, and cannot compare logs. */
+  readonly committed?: EntryEnd | undefined
   readonly roster: Roster
   /** Whether the engine has made it the leader. */
   readonly isLeader: boolean
@@ -133,6 +137,7 @@ export function encodeReport(report: MemberReport): Buffer {
 export function decodeReport(content: Buffer): MemberReport {
   const fields = JsonFields.ofBody(content, 'report of a member')
   const last = fields.object('last')
+  const committed = fields.optionalObject('committed')
   return {
     standing: fields.word('standing', STANDINGS),
     address: fields.text('address'),
@@ -153,6 +158,8 @@ export function decodeReport(content: Buffer): MemberReport {
     node: fields.integer('node'),
     term: fields.integer('term'),
     last: { index: last.integer('index'), term: last.integer('term') },
+    committed: committed && { index: committed.integer('index'), term: committed.integer('term'), logEnd: committed.integer('logEnd') },
+    isDiverged: fields.flag('isDiverged', false),
     roster: readRoster(fields.object('roster')),
     isLeader: fields.flag('isLeader'),
     isServing: fields.flag('isServing'),

@@ -36,6 +36,8 @@ export class Peer {
   hangUps = 0
   /** Whether it has stopped sending without closing a connection: it hangs, or its machine or network is down. */
   hasFallenSilent = false
+  /** See `QueueEndsCheck`. It outlasts the changes of role. */
+  hasToldQueueEnds = false
   /** The connections, oldest first, and for how many ticks each has been silent. */
   readonly #links = new Map<FrameLink, number>()
   #first: FrameLink | undefined

@@ -35,8 +35,20 @@ export interface Journaled {
   readonly durable: number
   /** The last entry that was known to be applied and durable. */
   readonly applied: number
-  /** Whether durable records are missing, because one before them is damaged. */
+  /** Whether durable records are missing, because the file is damaged, cut or old. */
   readonly hasLost: boolean
+}
+
+/** The last record of a journal at some time: the number of the file, and offset and CRC of the record. */
+export interface JournalEnd {
+  readonly journal: number
+  readonly at: number
+  readonly crc: number
+}
+
+/** What was known when a journal had this end. */
+export interface SealedEnd extends Pick<Journaled, 'durable' | 'applied'> {
+  readonly end: JournalEnd
 }
 
 /**
@@ -122,23 +134,33 @@ export function markRecord(durable: number, applied: number, syncedBytes: number
   })
 }
 
+export function crcOfRecord(bytes: Buffer, at = 0): number {
+  return int32At(bytes, at + 4)
+}
+
 /**
  * Reads a journal up to its first invalid record. The result shares its memory with the bytes.
+ * @param sealed an end that this journal must reach
  * @returns undefined if its beginning is incomplete
  */
-export function* decodeJournal(bytes: Buffer): Steps<Journaled | undefined> {
+export function* decodeJournal(bytes: Buffer, sealed?: SealedEnd): Steps<Journaled | undefined> {
   const read = new JournalReader()
   let at = 0
+  let isShort = sealed !== undefined
   for (let count = 1; ; count++) {
     const content = int32At(bytes, at) > PIECE_BYTES ? yield* largeContentAt(bytes, at) : contentAt(bytes, at)
     if (!content) break
     read.take(content[0] as number, content.subarray(1))
+    if (at === sealed?.end.at && crcOfRecord(bytes, at) === sealed.end.crc) {
+      isShort = false
+      read.mark(sealed.durable, sealed.applied)
+    }
     at += HEAD_BYTES + content.length
     if (count % ENTRIES_PER_STEP === 0) yield
   }
   const { applied, durable, entries, isOpened, snapshot, state } = read
   if (!isOpened || !state || !snapshot) return undefined
-  const hasLost = syncedBytesAfter(bytes, at) > at
+  const hasLost = isShort || syncedBytesAfter(bytes, at) > at
   return { state, snapshot, entries, durable, applied: Math.max(applied, snapshot.index), hasLost }
 }
 
@@ -150,12 +172,17 @@ class JournalReader {
   durable = 0
   applied = 0
 
+  mark(durable: number, applied: number): void {
+    this.durable = Math.max(this.durable, durable)
+    this.applied = Math.max(this.applied, applied)
+  }
+
   take(kind: number, content: Buffer): void {
     if (kind === Kind.ENTRY) this.entries.push(decodeEntry(content))
     else if (kind === Kind.STATE) this.state = decodeState(content)
     else if (kind === Kind.SNAPSHOT) this.snapshot = decodeSnapshot(content)
     else if (kind === Kind.OPENED) this.isOpened = true
-    else if (kind === Kind.MARK) [this.durable, this.applied] = [int64At(content, 0), int64At(content, 8)]
+    else if (kind === Kind.MARK) this.mark(int64At(content, 0), int64At(content, 8))
     else if (kind === Kind.CUT) {
       const index = int64At(content, 0)
       this.entries.length = index - (this.snapshot?.index ?? 0)

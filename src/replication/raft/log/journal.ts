@@ -4,18 +4,23 @@ import { writeAll } from '../../../store/files/file-sequence.ts'
 import type { EngineEntry } from '../engine/engine.ts'
 import {
   beginningRecords,
+  crcOfRecord,
   ENTRIES_PER_STEP,
   entryRecord,
+  type JournalEnd,
   markRecord,
   type NodeState,
   snapshotRecord,
 } from './journal-format.ts'
-import type { RaftFolder } from './raft-folder.ts'
+import { journalNumberOf, type RaftFolder } from './raft-folder.ts'
 import type { Snapshot } from './snapshot.ts'
+
+const NO_END: JournalEnd = { journal: 0, at: 0, crc: 0 }
 
 interface OpenFile {
   readonly file: File
   readonly path: string
+  readonly number: number
   end: number
   syncedEnd: number
   /** Whether its name is durable. */
@@ -31,6 +36,9 @@ interface OpenFile {
 export class Journal {
   /** Whether records were added since the last sync began. */
   isDirty = false
+  /** The last record that the kernel has, and the last durable one. */
+  written = NO_END
+  synced = NO_END
   readonly #disk: Disk
   readonly #folder: RaftFolder
   #open: OpenFile | undefined
@@ -89,7 +97,8 @@ export class Journal {
     if (prepared) this.#disk.renameSync(this.#folder.preparedPath, path)
     const file = this.#disk.openSync(path, 'create')
     this.close()
-    this.#open = { file, path, end: prepared?.end ?? 0, syncedEnd: 0, isNamed: false, isAlone: false }
+    const number = journalNumberOf(path)
+    this.#open = { file, path, number, end: prepared?.end ?? 0, syncedEnd: 0, isNamed: false, isAlone: false }
     this.#unwritten = prepared
       ? beginningRecords(state, undefined, entries.slice(prepared.entryCount))
       : beginningRecords(state, snapshot, entries)
@@ -109,11 +118,13 @@ export class Journal {
   /** Passes the added records to the kernel. */
   write(): void {
     const open = this.#open
-    if (!open || this.#unwritten.length === 0) return
+    const last = this.#unwritten.at(-1)
+    if (!open || !last) return
     const bytes = Buffer.concat(this.#unwritten)
     this.#unwritten = []
     writeAll(open.file, bytes, open.end)
     open.end += bytes.length
+    this.written = { journal: open.number, at: open.end - last.length, crc: crcOfRecord(last) }
   }
 
   /** Makes the added records durable. Only one call may be under way. */
@@ -124,11 +135,14 @@ export class Journal {
     this.isDirty = false
     this.#syncing = open
     const { end } = open
+    const { synced, written } = this
     try {
       await open.file.datasync(true)
       open.syncedEnd = Math.max(open.syncedEnd, end)
       if (!open.isNamed) await this.#disk.syncDir(this.#folder.dir)
       open.isNamed = true
+      // `syncNow` may have got further meanwhile
+      if (this.synced === synced) this.synced = written
       if (open === this.#open) this.#deleteOlder(open)
     } finally {
       this.#syncing = undefined
@@ -145,6 +159,7 @@ export class Journal {
     open.syncedEnd = open.end
     if (!open.isNamed) this.#disk.syncDirSync(this.#folder.dir)
     open.isNamed = true
+    this.synced = this.written
     if (!this.#syncing) this.#deleteOlder(open)
   }
 

@@ -5,11 +5,12 @@ import { crc32OfAll } from '../../../protocol/bytes/crc32.ts'
 import type { LogFollower } from '../../../store/copy/log-follower.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
 import type { EngineEntry } from '../engine/engine.ts'
-import { crcOf, type EntryEnd, type RaftEntry, withRange } from './entry.ts'
+import { crcOf, type EntryEnd, laterOf, type RaftEntry, withRange } from './entry.ts'
 import { Journal } from './journal.ts'
 import { cutRecord, entryRecord, type Journaled, type NodeState, stateRecord } from './journal-format.ts'
 import type { RaftFolder } from './raft-folder.ts'
 import { isLearner } from './roster.ts'
+import { SealWriter } from './seal.ts'
 import type { Snapshot } from './snapshot.ts'
 
 /** A part of the leader's commit log. */
@@ -42,6 +43,7 @@ export class RaftLog {
   applied: number
   readonly #parts: RaftLogParts
   readonly #journal: Journal
+  readonly #seal: SealWriter
   /** The entry before `#entries`. Memory has some entries before the snapshot, for members that are behind. */
   #base: EntryEnd
   #entries: RaftEntry[] = []
@@ -59,6 +61,7 @@ export class RaftLog {
     const { snapshot, state } = journaled
     this.#parts = parts
     this.#journal = new Journal(host.disk, folder)
+    this.#seal = new SealWriter(host, folder.sealPath)
     this.snapshot = snapshot
     this.#base = snapshot
     this.applied = journaled.applied
@@ -88,6 +91,20 @@ export class RaftLog {
     this.#journal.mark(this.applied, this.applied)
     this.#journal.syncNow()
     follower.adopt(end)
+    this.#seal.open()
+    this.#writeSeal()
+  }
+
+  /** Lets the seal follow the applied entries, also when no sync follows them. */
+  tick(): void {
+    if (this.#durableApplied > this.#seal.applied) this.#writeSeal()
+    this.#seal.tick()
+  }
+
+  /** The last applied entry. */
+  get committed(): EntryEnd {
+    const { index, logEnd, term } = this.endAt(this.applied) ?? this.#base
+    return { index, term, logEnd }
   }
 
   get last(): EntryEnd {
@@ -162,6 +179,16 @@ export class RaftLog {
     this.#journal.syncNow()
     this.#mark()
     this.#journal.write()
+    this.#writeSeal()
+  }
+
+  /**
+   * Durably notes the applied entries, after a change of the members. A start would otherwise return to the voters
+   * before it, whose majority may need the leader that has failed.
+   */
+  keepRoster(): void {
+    this.#mark()
+    this.#journal.syncNow()
   }
 
   /** Writes a snapshot ahead, so that `beginWith` is quick however large it is. */
@@ -192,6 +219,7 @@ export class RaftLog {
     this.#journal.syncNow()
     this.#durable = snapshot.index
     this.#changeIndex = 0
+    this.#writeSeal()
   }
 
   /** Passes new entries and the messages of the leader to the kernel. */
@@ -199,7 +227,9 @@ export class RaftLog {
     const { log } = this.#parts.store
     if (this.#hasReceived) log.writeSync()
     this.#hasReceived = false
+    const { written } = this.#journal
     this.#journal.write()
+    if (this.#parts.isLazy && this.#journal.written !== written) this.#writeSeal()
   }
 
   /** Makes all entries and their messages durable. Only one call may be under way. */
@@ -213,6 +243,7 @@ export class RaftLog {
     const results = await Promise.allSettled([this.#journal.sync(), hasMessages && log.datasync()])
     for (const result of results) if (result.status === 'rejected') throw result.reason
     this.#durable = Math.max(this.#durable, this.#syncingIndex)
+    this.#writeSeal()
   }
 
   /** Like `sync`, but blocking. */
@@ -226,10 +257,12 @@ export class RaftLog {
   markSynced(): void {
     this.#mark()
     this.change({ unsyncedBoot: undefined })
+    this.#seal.syncNow()
   }
 
   close(): void {
     this.#journal.close()
+    this.#seal.close()
   }
 
   #push(entry: RaftEntry): void {
@@ -238,7 +271,28 @@ export class RaftLog {
   }
 
   #mark(): void {
-    this.#journal.mark(this.#durable, Math.min(this.applied, this.#durable))
+    this.#journal.mark(this.#durable, this.#durableApplied)
+  }
+
+  get #durableApplied(): number {
+    return Math.min(this.applied, this.#durable)
+  }
+
+  #writeSeal(): void {
+    const { groupId, node, positionMin, term, unsyncedBoot, vote } = this.state
+    const applied = this.#durableApplied
+    this.#seal.write({
+      groupId,
+      node,
+      term,
+      vote,
+      unsyncedBoot,
+      last: laterOf(this.last, positionMin),
+      end: unsyncedBoot === undefined ? this.#journal.synced : this.#journal.written,
+      durable: this.#durable,
+      applied,
+      committedEnd: (this.endAt(applied) ?? this.#base).logEnd,
+    })
   }
 
   #appendRange(entry: RaftEntry, { bytes, from }: LogBytes): void {
@@ -251,7 +305,7 @@ export class RaftLog {
     const hasSome = log.end > logFrom
     if (logEnd > log.end) follower.append(bytes.subarray(log.end - from, logEnd - from))
     this.#hasReceived = true
-    if (hasSome && logFrom >= log.minOffset && !this.hasRange(entry))
+    if (hasSome && logFrom >= log.minOffset && !this.hasRange(entry) && !store.damage.overlaps(logFrom, logEnd))
       throw new MqError(
         'storeUnreadable',
         `its messages after log offset ${logFrom} are not those of the group`,

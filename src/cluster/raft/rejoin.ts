@@ -1,0 +1,49 @@
+import type { Random } from '../../base/host.ts'
+import type { MemberReport } from '../../replication/raft/links/member-report.ts'
+import { isBefore, laterOf } from '../../replication/raft/log/entry.ts'
+import type { NodeState } from '../../replication/raft/log/journal-format.ts'
+import type { Found } from '../../replication/raft/log/raft-folder.ts'
+import { isReplaced, votersOf } from '../../replication/raft/log/roster.ts'
+import type { Seal } from '../../replication/raft/log/seal.ts'
+
+interface Parts {
+  readonly name: string
+  readonly random: Random
+  /** Of all other members; undefined for one that cannot be reached. */
+  readonly reports: readonly (MemberReport | undefined)[]
+}
+
+/**
+ * Decides when a member that has lost its Raft log takes part again: when another member has all that it may have
+ * confirmed. Until then its commit log stays untouched, because it may be the last copy.
+ * @returns the state for its next journal; undefined while it must wait
+ */
+export function rejoinedState(found: Found, { name, random, reports }: Parts): NodeState | undefined {
+  if (found.kind === 'journal' || (found.kind === 'nothing' ? !found.seal : found.divergence)) return undefined
+  const running = reports
+    .flatMap((each) => (each?.standing === 'running' ? each : []))
+    .filter(({ groupId }) => groupId === (found.seal?.groupId ?? groupId))
+  // without its folder, nothing shows that the seal is recent
+  const seal = found.kind === 'damaged' ? found.seal : undefined
+  const term = Math.max(...running.map((each) => each.term))
+  const leader = running.find((each) => each.isServing && each.term === term)
+  const reachesAll = reports.every((each) => each !== undefined && each.standing !== 'paused')
+  const witness = leader ?? (seal && reachesAll ? bestVoter(running, seal) : undefined)
+  if (!witness) return undefined
+  const { groupId, last, roster } = witness
+  const state = { groupId, name, positionMin: last, isInDoubt: false, unsyncedBoot: undefined }
+  const hasSeat = roster.seats.some((each) => each.node === seal?.node && each.name === name && !isReplaced(roster, each.node))
+  // its votes are unknown, so it joins as a new node
+  if (!seal || !hasSeat) return leader && { ...state, node: Math.max(random.u32(), 1), term: 0, vote: 0 }
+  // a leader of an earlier term may have been replaced with the help of this member
+  if (term < seal.last.term && !reachesAll) return undefined
+  // it gives no second vote in a term whose first one the seal may lack
+  return { ...state, node: seal.node, term: Math.max(term, seal.term), vote: seal.node }
+}
+
+/** The voter with the best log, unless that ends before the lost one. */
+function bestVoter(running: readonly MemberReport[], seal: Seal): MemberReport | undefined {
+  const voters = running.filter(({ node, roster }) => votersOf(roster).includes(node))
+  const best = voters.map(({ last }) => last).reduce(laterOf, seal.last)
+  return voters.find(({ last }) => !isBefore(last, best))
+}

@@ -1,0 +1,60 @@
+import { JsonFields } from '../../protocol/json/json-fields.ts'
+import type { MessageStore } from '../../store/message-store.ts'
+import type { ReplicaCalls } from '../calls/replica-calls.ts'
+import { type Mark, marksIn, type Span } from './record-marks.ts'
+
+/** Longest spans of one call. */
+export const MARKS_BYTES_MAX = 32 * 1024
+export const DIGEST_BYTES_MAX = 1024 * 1024 * 1024
+
+/** The confirmed part of a commit log, here or at another replica. Calls reject with errors of disk and network. */
+export interface ComparedLog {
+  span(): Promise<Span>
+  /** Undefined if the log cannot tell now. */
+  digest(span: Span): Promise<number | undefined>
+  marks(span: Span): Promise<readonly Mark[]>
+}
+
+export function localLog(store: MessageStore): ComparedLog {
+  const { checksums, log } = store
+  const has = ({ end, from }: Span, bytesMax: number): boolean =>
+    store.isOpen && log.minOffset <= from && from < end && end <= Math.min(store.confirmedEnd, from + bytesMax)
+  return {
+    span: async () => ({ from: log.minOffset, end: log.files.isEmpty ? log.minOffset : store.confirmedEnd }),
+    digest: async (span) => (has(span, DIGEST_BYTES_MAX) ? checksums.digest(span.from, span.end) : undefined),
+    marks: async (span) => (has(span, MARKS_BYTES_MAX) ? marksIn(log.files, span) : []),
+  }
+}
+
+export function remoteLog(calls: Pick<ReplicaCalls, 'call'>, peer: string): ComparedLog {
+  const ask = async (name: string, request: object): Promise<JsonFields> =>
+    fieldsOf(await calls.call(peer, name, jsonOf(request)))
+  return {
+    span: async () => readSpan(await ask('logSpan', {})),
+    digest: async (span) => {
+      const fields = await ask('logDigest', span)
+      return fields.has('digest') ? fields.integer('digest') : undefined
+    },
+    marks: async (span) =>
+      (await ask('logMarks', span)).objects('marks', (each) => ({ crc: each.integer('crc'), ...readSpan(each) })),
+  }
+}
+
+/** Responds to the calls of `remoteLog`. */
+export function serveLog(calls: Pick<ReplicaCalls, 'serve'>, log: ComparedLog): void {
+  calls.serve('logSpan', async () => jsonOf(await log.span()))
+  calls.serve('logDigest', async (request) => jsonOf({ digest: await log.digest(readSpan(fieldsOf(request))) }))
+  calls.serve('logMarks', async (request) => jsonOf({ marks: await log.marks(readSpan(fieldsOf(request))) }))
+}
+
+function readSpan(fields: JsonFields): Span {
+  return { from: fields.integer('from'), end: fields.integer('end') }
+}
+
+function fieldsOf(content: Buffer): JsonFields {
+  return JsonFields.ofBody(content, 'comparison of logs')
+}
+
+function jsonOf(value: object): Buffer {
+  return Buffer.from(JSON.stringify(value))
+}

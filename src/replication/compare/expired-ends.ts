@@ -1,0 +1,33 @@
+import { type Logger } from '../../base/host.ts'
+import { messageOf } from '../../base/errors.ts'
+import { JsonFields } from '../../protocol/json/json-fields.ts'
+import type { MessageStore } from '../../store/message-store.ts'
+import type { ReplicaCalls } from '../calls/replica-calls.ts'
+
+const CALL = 'expiredEnds'
+
+/** Responds to `callForExpiredEnds`. */
+export function serveExpiredEnds(calls: Pick<ReplicaCalls, 'serve'>, store: MessageStore): void {
+  calls.serve(CALL, (request) => {
+    const fields = JsonFields.ofBody(request, 'request for the ends of queues')
+    return store.expiredQueues.page({ logStart: fields.integer('logStart'), after: fields.text('after') })
+  })
+}
+
+/** See `ExpiredQueues.completeFrom`. */
+export function callForExpiredEnds(calls: Pick<ReplicaCalls, 'call'>, peer: string, store: MessageStore): Promise<boolean> {
+  return store.expiredQueues.completeFrom((page) => calls.call(peer, CALL, Buffer.from(JSON.stringify(page))))
+}
+
+/** Asks a slave that has just connected, if its master has started with lost queues. */
+export async function takeLostEnds(
+  { calls, logger, store }: { readonly calls: ReplicaCalls; readonly logger: Logger; readonly store: MessageStore },
+  slave: string,
+): Promise<void> {
+  if (!store.recovery?.wereQueuesRebuilt || store.log.minOffset === 0 || !calls.peers().includes(slave)) return
+  try {
+    await callForExpiredEnds(calls, slave, store)
+  } catch (error) {
+    logger.warn({ slave, error: messageOf(error) }, 'a slave did not tell the ends of its queues')
+  }
+}

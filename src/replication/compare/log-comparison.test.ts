@@ -1,0 +1,68 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { MemoryDisk } from '../../base/host/simulated/memory-disk.ts'
+import { writeAll } from '../../store/files/file-sequence.ts'
+import type { TestStore } from '../../store/test-kit/test-store.ts'
+import { TestGroup } from '../test-kit/test-group.ts'
+import { type ComparedLog, localLog } from './compared-log.ts'
+import { LogComparison } from './log-comparison.ts'
+
+const FILE_BYTES = 16 * 1024
+const usual = (): string => 'x'.repeat(1000)
+
+/** A log of 100 messages, and its end before each of them. Equal bodies give equal logs. */
+async function logOf(bodyOf: (index: number) => string) {
+  const group = new TestGroup(FILE_BYTES)
+  const disk = new MemoryDisk({ clock: group.clock })
+  const test = group.alone(disk)
+  const ends: number[] = []
+  for (let index = 0; index < 100; index++) {
+    ends.push(test.store.log.end)
+    await test.send({ topic: 'orders', body: bodyOf(index) })
+  }
+  return { group, disk, test, ends }
+}
+
+async function divergenceOf(own: TestStore, other: ComparedLog): Promise<number | undefined> {
+  const comparison = new LogComparison({ own: localLog(own.store), other })
+  await comparison.run()
+  return comparison.divergedAt
+}
+
+describe('the comparison of two logs', () => {
+  it('finds the first record that differs, also if all later ones are the same', async () => {
+    const { ends, test } = await logOf(usual)
+    for (const odd of [0, 37, 99, 100])
+      for (const body of ['y'.repeat(1000), 'y'.repeat(15_500)]) {
+        const other = await logOf((index) => (index === odd ? body : usual()))
+        assert.equal(await divergenceOf(test, localLog(other.test.store)), ends[odd])
+      }
+  })
+
+  it('finds a lasting divergence without digests', async () => {
+    const { ends, test } = await logOf(usual)
+    const other = await logOf((index) => (index < 37 ? usual() : 'y'.repeat(1000)))
+    assert.equal(await divergenceOf(test, { ...localLog(other.test.store), digest: async () => undefined }), ends[37])
+  })
+
+  it('does not take damage for a divergence, even if the digests differ', async () => {
+    const [{ ends, test }, other] = [await logOf(usual), await logOf(usual)]
+    const { files } = other.test.store.log
+    // a store time, which the CRC of a record does not cover, and a body
+    for (const at of [(ends[37] ?? 0) + 63, (ends[99] ?? 0) + 500]) writeAll(files.fileAt(at), Buffer.from('?'), at % FILE_BYTES)
+    assert.equal(await divergenceOf(test, { ...localLog(other.test.store), digest: async () => 1 }), undefined)
+  })
+
+  it('stops a slave whose last record is that of its master', async () => {
+    const [own, other] = [await logOf((index) => (index === 37 ? 'y'.repeat(1000) : usual())), await logOf(usual)]
+    for (const { group, test } of [own, other]) await group.close(test)
+    const { group } = own
+    const master = await group.master({}, other.disk)
+    const { slave, test } = group.slave(1, { disk: own.disk })
+    await group.clock.advance(2000)
+    await master.test.send({ topic: 'orders' })
+    await group.clock.advance(20_000)
+    assert.deepEqual([slave.status, slave.refusal?.isDiverged, slave.refusal?.commonEnd], ['refused', true, own.ends[37]])
+    assert.ok(test.store.log.end < master.test.store.log.end)
+  })
+})

@@ -1,0 +1,74 @@
+import { type ComparedLog, DIGEST_BYTES_MAX, MARKS_BYTES_MAX } from './compared-log.ts'
+import { firstConflict, type Span } from './record-marks.ts'
+
+/** Pause between two runs of a comparison. */
+export const COMPARE_MS = 10_000
+
+/** The last records within this size are compared first. */
+const TAIL_BYTES = 1024
+
+/**
+ * Compares the confirmed part of this log with that of one other replica, as long as both stay open. Digests lead
+ * to the place of a difference. Only two intact records there prove a divergence: anything else is damage.
+ */
+export class LogComparison {
+  /** Whether the last records that both logs have are the same. Known soon, however long the logs are. */
+  isTailSame = false
+  /** End of the common span at the last complete run; -1 before the first. */
+  comparedEnd = -1
+  /** Offset of the first own record that the other log contradicts. */
+  divergedAt: number | undefined
+  readonly #own: ComparedLog
+  readonly #other: ComparedLog
+  /** Spans for which a log had no digest. Each run tries them again. */
+  #unknown: readonly Span[] = []
+
+  constructor({ other, own }: { readonly own: ComparedLog; readonly other: ComparedLog }) {
+    this.#own = own
+    this.#other = other
+  }
+
+  /** Whether a run could tell more, if this log is confirmed up to an offset. */
+  isDue(confirmedEnd: number): boolean {
+    return this.divergedAt === undefined && (this.comparedEnd < confirmedEnd || this.#unknown.length > 0)
+  }
+
+  /**
+   * Compares what earlier runs have not. Only one may be under way.
+   * @throws see `ComparedLog`
+   */
+  async run(): Promise<void> {
+    const [own, other] = await Promise.all([this.#own.span(), this.#other.span()])
+    const [from, end] = [Math.max(own.from, other.from), Math.min(own.end, other.end)]
+    const inTail = await this.#conflictIn({ from: Math.max(from, this.comparedEnd, end - TAIL_BYTES), end })
+    this.isTailSame = inTail === undefined
+    const unknown: Span[] = []
+    for (const span of [...this.#unknown, { from: this.comparedEnd, end }])
+      for (let at = Math.max(span.from, from); at < span.end; at += DIGEST_BYTES_MAX)
+        this.divergedAt ??= await this.#search({ from: at, end: Math.min(at + DIGEST_BYTES_MAX, span.end) }, unknown)
+    this.divergedAt ??= inTail
+    this.#unknown = unknown
+    this.comparedEnd = end
+  }
+
+  /** @returns the offset of the first conflict */
+  async #search(span: Span, unknown: Span[]): Promise<number | undefined> {
+    const { end, from } = span
+    const [own, other] = await Promise.all([this.#own.digest(span), this.#other.digest(span)])
+    const isKnown = own !== undefined && other !== undefined
+    if (isKnown && own === other) return undefined
+    if (end - from <= MARKS_BYTES_MAX) return this.#conflictIn(span)
+    // without digests, the last records still show a divergence that has lasted
+    if (!isKnown && (await this.#conflictIn({ from: end - TAIL_BYTES, end })) === undefined) {
+      unknown.push(span)
+      return undefined
+    }
+    const middle = Math.floor((from + end) / 2)
+    return (await this.#search({ from, end: middle }, unknown)) ?? this.#search({ from: middle, end }, unknown)
+  }
+
+  async #conflictIn(span: Span): Promise<number | undefined> {
+    if (span.from >= span.end) return undefined
+    return firstConflict(...(await Promise.all([this.#own.marks(span), this.#other.marks(span)])))
+  }
+}

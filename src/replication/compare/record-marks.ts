@@ -1,0 +1,51 @@
+import { int32At } from '../../protocol/bytes/big-endian.ts'
+import { crc32Of } from '../../protocol/bytes/crc32.ts'
+import { BLANK_BYTES } from '../../protocol/message/record-draft.ts'
+import { RecordScan } from '../../protocol/message/record-scan.ts'
+import { lastWhole, nextWhole, wholeBytesAt } from '../../store/commit-log/whole-records.ts'
+import type { FileSequence } from '../../store/files/file-sequence.ts'
+
+export interface Span {
+  readonly from: number
+  readonly end: number
+}
+
+/** An intact record, or the unused end of a file. */
+export interface Mark extends Span {
+  readonly crc: number
+}
+
+/**
+ * Returns the marks that overlap a short part of the log. Damaged records have none.
+ * @throws the disk's error
+ */
+export function marksIn(files: FileSequence, { end, from }: Span): Mark[] {
+  const marks: Mark[] = []
+  if (from >= end) return marks
+  let at = (files.has(from) ? lastWhole(files, from, Number.POSITIVE_INFINITY)?.at : undefined) ?? from
+  while (at < end) {
+    const mark = markAt(files, at)
+    if (mark && mark.end > from && !files.isDamaged(at, mark.end)) marks.push(mark)
+    at = mark?.end ?? nextWhole(files, Math.max(at + 1, from), end)
+  }
+  return marks
+}
+
+/** Offset of the first own record in whose place the other log has another intact one; undefined if there is none. */
+export function firstConflict(own: readonly Mark[], other: readonly Mark[]): number | undefined {
+  return own.find(({ crc, end, from }) =>
+    other.some(
+      (each) => each.from < end && from < each.end && (each.from !== from || each.end !== end || each.crc !== crc),
+    ),
+  )?.from
+}
+
+function markAt(files: FileSequence, from: number): Mark | undefined {
+  const size = wholeBytesAt(files, from)
+  const bytes = Buffer.alloc(size || BLANK_BYTES)
+  files.readSync(bytes, from)
+  if (size > 0) return { from, end: from + size, crc: crc32Of(bytes) }
+  const end = files.startOf(from) + files.fileBytes
+  const isBlank = int32At(bytes, 0) === end - from && new RecordScan().read(bytes, 0, bytes.length, from) === 'blank'
+  return isBlank ? { from, end, crc: 0 } : undefined
+}

@@ -1,0 +1,51 @@
+import { messageOf } from '../../base/errors.ts'
+import type { Host, Timer } from '../../base/host.ts'
+import type { MessageStore } from '../../store/message-store.ts'
+import { MASTER, type ReplicaCalls } from '../calls/replica-calls.ts'
+import { localLog, remoteLog } from '../compare/compared-log.ts'
+import { COMPARE_MS, LogComparison } from '../compare/log-comparison.ts'
+import type { Member, Refusal } from '../stream/handshake.ts'
+
+interface Parts {
+  readonly host: Host
+  readonly store: MessageStore
+  readonly calls: ReplicaCalls
+  readonly self: Member
+  readonly onDiverged: (refusal: Refusal) => void
+}
+
+/** Compares the log of a slave with that of its master, for one connection. The handshake compares only their ends. */
+export class MasterComparison {
+  readonly #parts: Parts
+  readonly #comparison: LogComparison
+  #timer: Timer | undefined
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+    this.#comparison = new LogComparison({ own: localLog(parts.store), other: remoteLog(parts.calls, MASTER) })
+    this.#runAfter(0)
+  }
+
+  stop(): void {
+    this.#timer?.cancel()
+    this.#timer = undefined
+  }
+
+  #runAfter(delayMs: number): void {
+    this.#timer = this.#parts.host.clock.after(delayMs, () => void this.#run())
+  }
+
+  async #run(): Promise<void> {
+    const { host, onDiverged, self, store } = this.#parts
+    try {
+      if (this.#comparison.isDue(store.confirmedEnd)) await this.#comparison.run()
+    } catch (error) {
+      host.log.debug({ error: messageOf(error) }, 'could not compare the log with that of the master; retrying')
+    }
+    if (!this.#timer) return
+    const commonEnd = this.#comparison.divergedAt
+    if (commonEnd === undefined) return this.#runAfter(COMPARE_MS)
+    const reason = `it has messages after log offset ${commonEnd} that its master does not have. Run: ternmq broker rebuild ${self.address}`
+    onDiverged({ reason, isDiverged: true, commonEnd })
+  }
+}
