@@ -3,7 +3,7 @@ import { describe, it } from 'node:test'
 import { readFile } from '#ternmq/base/atomic-file.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net.ts'
-import { VirtualClock } from '#ternmq/base/host/simulated/virtual-clock.ts'
+import { SimulationClock } from '../machine/simulation-clock.ts'
 import { Turn } from '#ternmq/base/turn.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { RemotingClient } from '#ternmq/remoting/remoting-client.ts'
@@ -23,7 +23,7 @@ const RAFT = '/store/ternmq/raft'
 
 /** A NameServer, and the machines of a group that is not started yet. */
 class Scene {
-  readonly clock = new VirtualClock(1_795_000_000_000)
+  readonly clock = new SimulationClock(1_795_000_000_000)
   readonly lines: string[] = []
   readonly world: World
   readonly group: SimulatedGroup
@@ -82,7 +82,7 @@ class Scene {
   }
 
   async rebuild({ address, host }: ServerMachine): Promise<void> {
-    const client = new RemotingClient({ ...host, turn: new Turn(host.clock, host.log), dispatcher: new RequestDispatcher(host.log) })
+    const client = new RemotingClient({ ...host, turn: new Turn(host.clock), dispatcher: new RequestDispatcher(host.log) })
     const { body, remark } = await this.settle(client.invoke(`${address}:10911`, { code: RequestCode.TERN_REBUILD_SLAVE }, 3000))
     assert.match(body.toString(), /ternmq store restore/, remark)
   }
