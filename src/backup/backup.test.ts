@@ -1,3 +1,4 @@
+import { noteExclusion } from '../replication/exclusion.ts'
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { readFile, replaceFileSync } from '../base/atomic-file.ts'
@@ -212,6 +213,14 @@ describe('a backup', () => {
     const again = await machine.backup()
     assert.deepEqual([again.problems, again.knownProblems], [[], problems])
     assert.deepEqual(await machine.restoredBodies('/new'), bodies.toSpliced(PER_FILE, PER_FILE).slice(1))
+  })
+
+  it('reports a replica that does not copy its group, until it does again', async () => {
+    const { machine } = await withMessages(1)
+    noteExclusion(machine.host, '/store', 'it has diverged')
+    assert.match((await machine.backup()).problems.join(), /does not copy its group.*it has diverged/)
+    noteExclusion(machine.host, '/store', undefined)
+    assert.deepEqual((await machine.backup()).problems, [])
   })
 
   it('reports damage outside of a body, and does not restore that message', async () => {

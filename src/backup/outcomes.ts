@@ -100,7 +100,7 @@ function startAdvice({ stores }: Manifest, setFileBytes: number): string[] {
       ? 'Start with --replicas as before. The first member has the messages, and the others copy them.'
       : '',
     !hasReplicas && stores.some(({ raftTerm }) => raftTerm !== undefined)
-      ? 'This store begins a new Raft group: start all other members with empty folders. If the old group still works, do not use this store: start the member with an empty folder. If only one member is left, its store is probably newer than this one.'
+      ? 'This store begins a new Raft group: start all other members with empty folders. If the old group still works, do not use this store: start the member with an empty folder. If only one member is left, its store is probably newer than this one: see ternmq broker recover.'
       : '',
   ].filter((line) => line !== '')
 }

@@ -1,3 +1,4 @@
+import { exclusionOf } from '../replication/exclusion.ts'
 import { readFile } from '../base/atomic-file.ts'
 import { MqError } from '../base/errors.ts'
 import type { FileCatalogue } from '../base/file-catalogue.ts'
@@ -128,6 +129,9 @@ export class StoreBackup {
         const files = await this.#save(cut.files)
         const log = await this.#saveLog(cut, chain)
         refuseIncomplete(disk, this.#settings.rootDir)
+        const exclusion = exclusionOf(disk, this.#settings.rootDir)
+        if (exclusion !== undefined)
+          this.problems.push(`${this.#settings.rootDir} does not copy its group, so back up another replica too: ${exclusion}`)
         return { ...store, ...place, files, log }
       } finally {
         cut.log.close()

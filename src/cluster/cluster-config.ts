@@ -8,6 +8,7 @@ export interface Role {
 export interface ClusterSettings extends Role {
   readonly brokerClusterName: string
   readonly brokerName: string
+  readonly namesrvAddr: string
   readonly storePathRootDir: string
   readonly mappedFileSizeCommitLog: number
   readonly bindAddress: string

@@ -1,6 +1,7 @@
+import { EXCLUSION_FILE } from './exclusion.ts'
 import type { StoreFile } from '../base/store-file.ts'
 import { EPOCHS_FILE } from './epochs.ts'
 import { RAFT_FOLDER, SEAL_FILE } from './replica-folder.ts'
 
 /** The files of this layer. */
-export const replicationFiles: readonly StoreFile[] = [EPOCHS_FILE, RAFT_FOLDER, SEAL_FILE]
+export const replicationFiles: readonly StoreFile[] = [EPOCHS_FILE, EXCLUSION_FILE, RAFT_FOLDER, SEAL_FILE]

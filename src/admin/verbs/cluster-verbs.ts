@@ -1,4 +1,4 @@
-import { messageOf } from '../../base/errors.ts'
+import { MqError, messageOf } from '../../base/errors.ts'
 import { highestOf } from '../../base/lists.ts'
 import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
@@ -82,7 +82,8 @@ const probe = verb('cluster', 'probe', {
       for (let i = 0; i < count && !signal.aborted; i++) {
         const beganMs = context.clock.monoMs()
         try {
-          await producer.send({ topic: brokerName, body: Buffer.alloc(size, 0x61) }, { queueIndex: i })
+          const { status } = await producer.send({ topic: brokerName, body: Buffer.alloc(size, 0x61) }, { queueIndex: i })
+          if (status !== 'SEND_OK') throw new MqError('timeout', `the send ended with ${status}`)
           took.push(context.clock.monoMs() - beganMs)
         } catch (error) {
           failed++
@@ -101,7 +102,8 @@ const probe = verb('cluster', 'probe', {
       })
     }
     const failed = rows.reduce((sum, row) => sum + Number(row.failed), 0)
-    return { ...table(rows), failure: failed > 0 ? `${failed} sends failed` : undefined }
+    const leftOut = cluster.hasLeftOutBroker ? 'not all brokers have a master' : undefined
+    return { ...table(rows), failure: failed > 0 ? `${failed} sends failed` : leftOut }
   },
 })
 

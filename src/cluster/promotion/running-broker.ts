@@ -1,3 +1,5 @@
+import { MASTER_ID } from '../../protocol/model/master-id.ts'
+import { noteExclusion } from '../../replication/exclusion.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Endpoint } from '../../base/host.ts'
 import { StepRunner } from '../../base/steps.ts'
@@ -136,6 +138,9 @@ export class RunningBroker {
     const { isSlave } = role
     const isNewMaster = note.wasSlave && !isSlave
     note.began(isSlave)
+    // a slave learns of that from its master
+    if (role.brokerId === MASTER_ID)
+      noteExclusion(this.#parts.host, this.#parts.config.values.storePathRootDir, isSlave ? 'it was refused as the master' : undefined)
     if (!isNewMaster) return
     const address = endpointText(settings.advertised)
     const { host, leaders } = this.#parts

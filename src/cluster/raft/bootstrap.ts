@@ -62,7 +62,7 @@ export class Bootstrap {
       return true
     }
     const others = [...peers.values()].flatMap(({ name, report }) =>
-      report && !report.lineage?.replacedBy ? [[name, report] as const] : [],
+      report && (own.peers.includes(name) || !report.lineage?.replacedBy) ? [[name, report] as const] : [],
     )
     const step = firstStep(config.dLegerSelfId, own, new Map(others))
     if (step.kind === 'wait') {
@@ -113,7 +113,7 @@ export class Bootstrap {
     const { config, folder, host, peers } = this.#parts
     const reports = [...peers.values()].map(({ report }) => report)
     const state = loss && rejoinedState(loss, { name: config.dLegerSelfId, random: host.random, reports })
-    if (!state) return undefined
+    if (!state || this.#recovery) return undefined
     this.problem = ''
     return () => {
       folder.create(state, NO_SNAPSHOT)

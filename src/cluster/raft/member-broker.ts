@@ -4,7 +4,7 @@ import type { StepRunner, Steps } from '../../base/steps.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import { Broker } from '../../broker/broker.ts'
 import type { Replication } from '../../broker/replication/replication.ts'
-import type { Seal } from '../../broker/retention/retained-format.ts'
+import type { Seal } from '../../replication/raft/log/seal.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import { ReplicaCalls } from '../../replication/calls/replica-calls.ts'
 import { localLog, serveLog } from '../../replication/compare/compared-log.ts'
@@ -234,7 +234,6 @@ export class MemberBroker {
     serveLog(this.calls, localLog(broker.store))
     serveExpiredEnds(this.calls, broker.store)
     broker.follow()
-    if (found.kind !== 'journal') this.seal = found.seal
     this.#groupId = (found.kind === 'journal' ? found.journaled.state : found.seal)?.groupId ?? ''
     if (found.kind !== 'journal') return this.#noteLoss(found)
     const { name } = found.journaled.state
@@ -259,6 +258,7 @@ export class MemberBroker {
 
   #noteLoss(found: Found): void {
     const { store } = this.broker
+    if (found.kind !== 'journal') this.seal = found.seal
     if (found.kind === 'damaged' || store.log.end > 0) this.loss = found
     if (found.kind !== 'damaged') return
     this.damage = found.reason

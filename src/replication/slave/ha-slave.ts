@@ -1,3 +1,4 @@
+import { noteExclusion } from '../exclusion.ts'
 import { serveExpiredEnds } from '../compare/expired-ends.ts'
 import { MasterComparison } from './master-comparison.ts'
 import { MASTER, ReplicaCalls, takesCalls } from '../calls/replica-calls.ts'
@@ -346,6 +347,7 @@ export class HaSlave implements CopyRule {
     this.hasBegun = true
     this.problem = ''
     this.refusal = undefined
+    noteExclusion(host, store.settings.rootDir, undefined)
     host.log.info({ master: this.master?.address, from: store.log.end }, 'copying the log of the master')
     this.#link?.begin()
     this.#parts.onBegun?.()
@@ -356,6 +358,7 @@ export class HaSlave implements CopyRule {
     if (this.refusal?.reason !== refusal.reason)
       this.#parts.host.log.error(refusal, `this slave does not copy its master: ${refusal.reason}`)
     this.refusal = refusal
+    noteExclusion(this.#parts.host, this.#parts.store.settings.rootDir, refusal.reason)
     this.#link?.destroy()
   }
 

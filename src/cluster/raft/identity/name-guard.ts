@@ -1,3 +1,4 @@
+import { noteExclusion } from '../../../replication/exclusion.ts'
 import { type Handicap } from '../../../replication/raft/fitness.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { Host } from '../../../base/host.ts'
@@ -78,7 +79,8 @@ export class NameGuard implements GroupGate {
       own: () => (this.#isInGroup ? this.#own : { ...this.#own, id: '' }),
       onLook: () => this.review(),
     }
-    this.#watches = namesrvAddrs.map((namesrv) => new NameWatch(namesrv, watchParts))
+    const weightOf = (namesrv: string): number => (config.namesrvAddr.includes(namesrv) ? 1 : 0.5)
+    this.#watches = namesrvAddrs.map((namesrv) => new NameWatch(namesrv, { ...watchParts, weight: weightOf(namesrv) }))
   }
 
   /** That of the present group. */
@@ -130,7 +132,7 @@ export class NameGuard implements GroupGate {
   }
 
   review(): void {
-    const { host, onChange, store } = this.#parts
+    const { config, host, onChange, store } = this.#parts
     if (!store() || this.#isClosed) return
     this.#reviewedMs = host.clock.monoMs()
     this.#roster = this.#leader?.roster ?? store()?.node?.roster ?? NO_ROSTER
@@ -141,6 +143,7 @@ export class NameGuard implements GroupGate {
     else if (fence !== this.fence) host.log.info({}, 'this member is no longer fenced')
     this.fence = fence
     this.isAdmitted = isAdmitted
+    noteExclusion(host, config.storePathRootDir, fence || undefined)
     onChange()
   }
 

@@ -4,6 +4,8 @@ import type { NameHolder } from '../../../protocol/model/group-lineage.ts'
 export interface Sighting {
   /** The group that has the name there. */
   readonly holder: NameHolder | undefined
+  /** Below 1 for an embedded NameServer that namesrvAddr lacks, or has under another address. */
+  readonly weight: number
   /** Whether that is another group, and its leader has responded. */
   readonly isLed: boolean
   /** Whether the routes have had no other group's broker for a while; and no other group's leader. */
@@ -37,8 +39,8 @@ export function rivalOfMember({ hasLeader, own, remembered, sightings, surroundi
   if (successor) return { holder: successor, isLasting: true }
   if (hasLeader) return undefined
   if (surrounding && !isEarlier(surrounding, own)) return { holder: surrounding, isLasting: true }
-  // NameServers can disagree, because an embedded one comes with its store. Both groups compute the same order
-  const countOf = ({ id }: NameHolder): number => sightings.filter(({ holder }) => holder?.id === id).length
+  // NameServers can disagree, because an embedded one comes with its store
+  const countOf = ({ id }: NameHolder): number => sightings.reduce((sum, { holder, weight }) => sum + (holder?.id === id ? weight : 0), 0)
   const holder = others.find(
     (other) => (countOf(other) - countOf(own) || sizeOf(other) - sizeOf(own) || (other.id < own.id ? 1 : -1)) > 0,
   )

@@ -22,6 +22,8 @@ interface Parts {
   readonly host: Pick<Host, 'clock' | 'log'>
   readonly client: Pick<RemotingClient, 'invoke'>
   readonly brokerName: string
+  /** See `Sighting`. */
+  readonly weight: number
   /** `host:port` of this member for the other members. */
   readonly raftAddress: string
   /** Longer than an election, and than brokers need to register after a NameServer restart. */
@@ -110,7 +112,7 @@ export class NameWatch {
       nowMs - this.#heldSinceMs >= SETTLED_MS && this.sighting?.holder?.id === own.id && !stored?.follows.includes(own.id)
     if (stored?.id === own.id || isForgotten) {
       this.#heldSinceMs = Math.min(this.#heldSinceMs, nowMs)
-      this.sighting = { holder: own, isLed: false, isDeserted: false, isLeaderless: false }
+      this.sighting = { holder: own, weight: this.#parts.weight, isLed: false, isDeserted: false, isLeaderless: false }
     } else {
       this.#heldSinceMs = Number.POSITIVE_INFINITY
       this.sighting = await this.#readRoutes(stored)
@@ -128,6 +130,7 @@ export class NameWatch {
     const led = master === undefined ? undefined : await this.#groupLedAt(master)
     return {
       holder: stored ?? led,
+      weight: this.#parts.weight,
       isLed: led !== undefined,
       isDeserted: nowMs - this.#strangerMs >= absentMs,
       isLeaderless: nowMs - this.#leaderMs >= absentMs,
