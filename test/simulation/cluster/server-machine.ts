@@ -9,7 +9,7 @@ const PROCESS_ID = 1
 const RESTART_MS = 1000
 
 interface ServerOptions {
-  readonly part: 'namesrv' | 'broker'
+  readonly part: 'namesrv' | 'broker' | 'both'
   readonly flags: Readonly<Record<string, string>>
   readonly capacityBytes: number
   readonly onStart?: (aheadMs: number) => void
@@ -21,7 +21,7 @@ export class ServerMachine extends Machine {
   /** Undefined while the server is not ready. */
   system: System | undefined
   #flags: Readonly<Record<string, string>>
-  readonly #part: 'namesrv' | 'broker'
+  readonly #part: ServerOptions['part']
   readonly #world: World
   readonly #onStart: (aheadMs: number) => void
   readonly #onServing: () => void
@@ -109,13 +109,12 @@ export class ServerMachine extends Machine {
       isInsecureOpen: true,
       environment: {},
     })
-    const isBroker = this.#part === 'broker'
     const system = new System({
       host,
       config,
       processId: PROCESS_ID,
-      hasNamesrv: !isBroker,
-      hasBroker: isBroker,
+      hasNamesrv: this.#part !== 'broker',
+      hasBroker: this.#part !== 'namesrv',
     })
     await system.start()
     return system

@@ -1,0 +1,125 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { exclusionOf } from '#ternmq/replication/exclusion.ts'
+import { copyFolder } from '../../harness/raft-member.ts'
+import { deleteRaftFolder, forgetGroup, NamedGroups, retire } from './named-groups.ts'
+
+const REPLACED = /fenced: its group \w+ was replaced/
+const KEPT_OUT = /fenced: its store is of group \w+, but group \w+ at .* has the name broker-a/
+
+describe('members that a manual recovery has given up', () => {
+  it('never lead again, also if they start first, or reach nobody later', async () => {
+    const site = new NamedGroups()
+    const [kept, ...lost] = await site.begin()
+    retire([kept, ...lost])
+    deleteRaftFolder(kept)
+    const next = site.members([1, 4, 5])
+    await site.start(next)
+    await site.expectInService(next)
+    retire(next)
+    site.namesrv.crash('lost')
+    await site.clock.advance(1500)
+    site.leaders.clear()
+    for (const machine of lost) machine.start()
+    await site.untilRefusing(lost, REPLACED)
+    assert.match(exclusionOf(lost[0].disk, '/store') ?? '', /was replaced/)
+
+    site.namesrv.loseDisk()
+    for (const machine of lost) machine.crash('lost')
+    await site.clock.advance(5000)
+    await site.untilRefusing(lost, REPLACED)
+    // the old members connect to it first, under the names of the new ones
+    kept.start()
+    await site.clock.advance(1000)
+    await site.start(next)
+    await site.expectInService(next)
+    assert.ok(!lost.some((machine) => site.leaders.has(machine)))
+    const { error, exitCode, out } = await site.run('broker replication')
+    assert.match(out, /in service.*10\.0\.0\.4.*fenced.*10\.0\.0\.2.*move their stores aside/s)
+    assert.deepEqual([exitCode, /two Raft groups/.test(error)], [1, true])
+  })
+
+  it('learn of it from a handshake, if they use another NameServer', async () => {
+    const site = new NamedGroups()
+    const [kept, ...lost] = await site.begin()
+    retire([kept, ...lost])
+    deleteRaftFolder(kept)
+    await site.start(site.members([1, 4, 5]))
+    site.members([1, 2, 3], { namesrvAddr: '10.0.0.8:9876' })
+    site.leaders.clear()
+    for (const machine of lost) machine.start()
+    await site.untilRefusing(lost, REPLACED)
+    assert.equal(site.leaders.size, 0)
+  })
+
+  it('yield to a store without a trace of their group, although most NameServers are theirs', async () => {
+    const site = new NamedGroups(true)
+    const [kept, ...lost] = await site.begin()
+    retire([kept, ...lost])
+    forgetGroup(kept)
+    const next = site.members([1])
+    await site.start(next)
+    site.leaders.clear()
+    for (const machine of lost) machine.start()
+    await site.untilRefusing(lost, KEPT_OUT)
+    await site.clock.advance(10_000)
+    await site.expectInService(next)
+    assert.equal(site.leaders.size, 0)
+  })
+})
+
+describe('a group in service', () => {
+  for (const isEmbedded of [false, true])
+    it(`keeps its name from a member on another store, with ${isEmbedded ? 'embedded NameServers' : 'a NameServer that loses its disk'}`, async () => {
+      const site = new NamedGroups(isEmbedded)
+      const [trial] = site.members([7], { dLegerSelfId: 'n2', dLegerPeers: 'n2-10.0.0.7:40911', namesrvAddr: '10.0.0.7:9876' })
+      // each start raises its term
+      for (let starts = 0; starts < 3; starts++) {
+        await site.start([trial])
+        trial.retire()
+      }
+      const [leader, other, wrong] = await site.begin()
+      wrong.retire()
+      wrong.replaceDisk()
+      copyFolder(trial.disk, '/store', wrong.disk)
+      wrong.start()
+      await site.untilRefusing([wrong], KEPT_OUT)
+      const { out } = await site.run('broker replication')
+      assert.match(out, /n0 .*LEADER.*n1 .*FOLLOWER.*n2 .*FAULTY.*in service.*n0 at.*fenced.*n2 at/s)
+      assert.doesNotMatch(out, /empty/)
+
+      site.namesrv.loseDisk()
+      for (const machine of [leader, wrong]) machine.crash('kill')
+      await site.clock.advance(10_000)
+      await site.expectInService([leader, other])
+      assert.ok(!site.leaders.has(wrong))
+    })
+
+  it('is not fenced by a trial restore, and takes a member back that has lost ternmq/raft', async () => {
+    const site = new NamedGroups()
+    const group = await site.begin()
+    const [[, , member], [trial]] = [group, site.members([7])]
+    member.retire()
+    copyFolder(member.disk, '/store', trial.disk)
+    forgetGroup(trial)
+    deleteRaftFolder(member)
+    await site.start(group)
+
+    trial.start()
+    await site.untilRefusing([trial], /it begins no group, because group \w+ .* For a trial/)
+    // with a copy of the NameServer, it takes the name there
+    const copy = site.startNamesrv(8)
+    retire([trial, copy])
+    copyFolder(site.namesrv.disk, '/store/namesrv', copy.disk, '/store/namesrv')
+    copy.start()
+    await site.start(site.members([7], { namesrvAddr: '10.0.0.8:9876' }))
+    site.members([7])
+    trial.crash('kill')
+    await site.untilRefusing([trial], KEPT_OUT)
+
+    retire(group)
+    await site.clock.advance(8000)
+    await site.start(group)
+    await site.expectInService(group)
+  })
+})
