@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { describe, it, type TestContext } from 'node:test'
+import { exclusionOf } from '#ternmq/replication/exclusion.ts'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Disk } from '#ternmq/base/host.ts'
 import type { Replication } from '#ternmq/broker/replication/replication.ts'
@@ -298,6 +299,8 @@ describe('a slave becomes the master', () => {
     await master.start()
     await slave.start()
     await until(() => slave.status?.self.isDiverged === true)
+    assert.match((await cli.run('broker', 'replication')).error, /has diverged/)
+    assert.match(exclusionOf(slave.disk, '/store') ?? '', /broker rebuild/)
     await master.stop()
     const { out } = await cli.run('doctor')
     assert.match(out, /start the master, which has messages that are missing at/)
@@ -305,6 +308,7 @@ describe('a slave becomes the master', () => {
     assert.match(early.error, /had refused this slave.*To lose these messages, add --force/)
     const { error } = await cli.run('broker', 'promote', slave.address, '--force')
     assert.equal(error, '')
+    assert.equal(exclusionOf(slave.disk, '/store'), undefined)
   })
 
   it('not in a planned change that would confirm messages with fewer copies', async (t) => {

@@ -6,6 +6,8 @@ import { Listeners } from '#ternmq/gateways/contract/listeners.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { KAFKA_CALL } from '#ternmq/protocol/peer/kafka-calls.ts'
 import { until } from '../harness/eventually.ts'
+import { RAFT_GROUPS_NAMESPACE } from '#ternmq/protocol/model/group-lineage.ts'
+import { drivers } from './drivers/drivers.ts'
 import { grpc } from './drivers/grpc.ts'
 import { line } from './drivers/line.ts'
 import { addressAt, clientAt, raftGroupOf, sites } from './sites.ts'
@@ -48,6 +50,26 @@ describe('gateways in a cluster', () => {
     assert.equal(read.mock.callCount(), 0)
     assert.equal(nodes.find(({ name }) => name === follower.name)?.isInSync, false)
     assert.equal(read.mock.callCount(), 1)
+  })
+
+  it('acknowledge nothing after their Raft group was replaced', async (t) => {
+    const group = await raftGroupOf(t)
+    const { admin } = await group.topic()
+    const leader = await group.settled()
+    const connected = await Promise.all(drivers.map((driver) => clientAt(t, leader.system, driver)))
+    for (const client of connected) await client.send('orders', 'before')
+    const value = JSON.stringify({ id: 'next', replaces: [group.status?.lineage?.id], members: { n0: '' } })
+    const extFields = { namespace: RAFT_GROUPS_NAMESPACE, key: 'group', value }
+    await admin.askNamesrv({ code: RequestCode.PUT_KV_CONFIG, extFields })
+    await until(() => group.members.every(({ status }) => status?.raft?.isFenced))
+    const later = drivers.map((driver) => clientAt(t, leader.system, driver))
+    await Promise.all(
+      [...connected, ...later].map((client) => assert.rejects(async () => (await client).send('orders', 'after'))),
+    )
+    for (const member of group.members) {
+      assert.match(member.errors.splice(0).join('\n'), /^this member is fenced: its group \w+ was replaced.*$/)
+      assert.ok(!member.texts().includes('after'))
+    }
   })
 
   it('leave the running information of their consumers to the broker', async (t) => {

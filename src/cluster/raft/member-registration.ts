@@ -31,7 +31,8 @@ export class MemberRegistration {
 
   /** Resolves when the NameServers have responded, or have had their time. */
   get settled(): Promise<void> {
-    return this.#announcing
+    const announcing = this.#announcing
+    return announcing.then(() => (announcing === this.#announcing ? undefined : this.settled))
   }
 
   opened(cluster: Cluster): void {
