@@ -29,7 +29,7 @@ async function withNewMessages(machine: TestMachine): Promise<BrokerFixture> {
 }
 
 /** @returns the status and the next offset */
-async function pull(test: BrokerFixture, group: string, queueOffset: number): Promise<string> {
+async function pull(test: BrokerFixture, group: string, queueOffset: number, commitOffset = -1): Promise<string> {
   let result = ''
   const waiter: PullWaiter = {
     peer: { id: 1, address: '10.0.0.1:1', isClosed: false, began() {}, ended() {} },
@@ -39,7 +39,7 @@ async function pull(test: BrokerFixture, group: string, queueOffset: number): Pr
     failed: assert.fail,
   }
   const filter = { hasSubscription: true, subscription: '*', expressionType: 'TAG' }
-  const place = { topic: 't', queueId: 0, queueOffset, countMax: 32, bytesMax: 1e6 }
+  const place = { topic: 't', queueId: 0, queueOffset, commitOffset, countMax: 32, bytesMax: 1e6 }
   test.broker.pulls.pull({ ...PLAIN_PULL, ...filter, ...place, connectionId: 1, group }, 0, waiter)
   await test.clock.settle()
   return result
@@ -63,9 +63,21 @@ describe('a consumer that has read beyond a restored backup', () => {
     const second = machine.open('/new')
     assert.equal(await pull(second, 'audit', AHEAD), FOUND)
     assert.equal(await pull(second, 'billing', AHEAD), `OFFSET_RESET ${COMMITTED}`)
-    await second.close()
-    await machine.clock.advance(FIVE_MINUTES_MS)
-    assert.equal(await pull(machine.open('/new'), 'billing', AHEAD), FOUND)
+  })
+
+  it('is moved until it has followed, however late it returns, and then never again', async () => {
+    const machine = await restoredMachine()
+    const first = await withNewMessages(machine)
+    await first.clock.advance(FIVE_MINUTES_MS)
+    assert.equal(await pull(first, 'billing', AHEAD, AHEAD), `OFFSET_RESET ${COMMITTED}`)
+    assert.equal(await pull(first, 'own', AHEAD), `OFFSET_RESET ${OLD}`)
+    assert.equal(await pull(first, 'own', OLD), FOUND)
+    await first.close()
+    const second = machine.open('/new')
+    assert.equal(await pull(second, 'billing', AHEAD), `OFFSET_RESET ${COMMITTED}`)
+    assert.equal(await pull(second, 'own', AHEAD), FOUND)
+    second.broker.lateReaders.told(1, { topic: 't', queueId: 0 }, AHEAD)
+    assert.equal(await pull(second, 'new', AHEAD), FOUND, 'it has looked up its offset in this log')
   })
 
   it('is expected long after a start that has stored nothing', async () => {

@@ -37,6 +37,8 @@ export interface Host {
    * the process that wrote them was killed. Omitted if the system does not provide it.
    */
   readonly bootId?: string | undefined
+  /** The name of the machine, and the wall clock minus its uptime. See `bootMarkOf`. */
+  readonly bootTime?: () => { readonly machine: string; readonly atMs: number }
 }
 
 /** The wall clock may jump; the monotonic clock never does. */

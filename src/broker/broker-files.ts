@@ -1,8 +1,9 @@
+import { CAUGHT_UP_FILE } from './replication/caught-up.ts'
 import type { StoreFile } from '../base/store-file.ts'
 import { AUDIT_FOLDER } from './audit/audit-log.ts'
 import { BROKER_NAME_FILE } from './broker-name.ts'
 import { DEDUP_FOLDER } from './dedup/dedup-files.ts'
-import { RESTORED_FILE } from './offsets/restore-point.ts'
+import { RESTORED_FILE } from './replication/log-takeover.ts'
 import { RESTORED_MARKS_FILE } from './producers/restored-marks.ts'
 import { TIMER_CHECK_FILE } from './timer/timer-rocketmq.ts'
 import { TIMERS_FOLDER } from './timer/timer-snapshot.ts'
@@ -13,6 +14,7 @@ export const brokerFiles: readonly StoreFile[] = [
   DEDUP_FOLDER,
   AUDIT_FOLDER,
   RESTORED_FILE,
+  CAUGHT_UP_FILE,
   RESTORED_MARKS_FILE,
   BROKER_NAME_FILE,
   TIMER_CHECK_FILE,

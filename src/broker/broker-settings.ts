@@ -46,6 +46,8 @@ export interface BrokerSettings {
   /** Milliseconds that pulls wait for messages if `longPollingEnable` is off. */
   readonly shortPollingTimeMills: number
   readonly litePullMessageEnable: boolean
+  /** See `LateReaders`. */
+  readonly checkLateConsumers: boolean
   /** Whether consumers may filter by SQL92. */
   readonly enablePropertyFilter: boolean
   /**

@@ -1,3 +1,6 @@
+import { Confirmations } from './replication/confirmations.ts'
+import { LogEpochs } from './offsets/log-epochs.ts'
+import { LateReaders } from './offsets/late-readers.ts'
 import { MqError } from '../base/errors.ts'
 import type { Metric } from '../base/metric.ts'
 import { SparseLog } from '../base/sparse-log.ts'
@@ -133,6 +136,9 @@ export class Broker extends Lifecycle {
   readonly popNotifications: PopNotifications
   readonly requestModes: MessageRequestModes
   readonly tableCopies: TableCopies
+  readonly history: LogTakeover
+  readonly lateReaders: LateReaders
+  readonly confirmations: Confirmations
   /** Set if the process checks for alerts. */
   alerting: Alerting | undefined
   /** The metrics of the protocols that serve this broker. */
@@ -141,7 +147,6 @@ export class Broker extends Lifecycle {
   replication: Replication | undefined
   /** Set by the part that registers the broker at NameServers. */
   registrations: () => readonly RegistrationState[] = () => []
-  protected readonly history: LogTakeover
   readonly #added = new Map<FeatureFactory, BrokerFeature>()
 
   /** @throws MqError internal if two tables have the same name or journal key */
@@ -198,12 +203,16 @@ export class Broker extends Lifecycle {
       ...core,
       readAtSlaves: (queue) => this.replication?.readAtSlaves?.(queue),
     })
+    const epochs = new LogEpochs(clock)
+    const replication = (): Replication | undefined => this.replication
+    this.lateReaders = new LateReaders({ ...core, epochs, readersAhead })
+    this.confirmations = new Confirmations({ ...core, replication })
     this.commitGuard = new OffsetCommitGuard(core)
     this.queries = new OffsetQueries({ ...core, readersAhead })
     const { coldReads, commitGuard, metadata, queries, retry, slaveReads } = this
     const reading = { ...copying, coldReads, commitGuard, queries, readersAhead, retry, slaveReads }
     const isMasterUp = (): boolean => this.replication?.isMasterUp ?? false
-    const requests = { ...reading, isMasterUp, log: new SparseLog(log, clock) }
+    const requests = { ...reading, isMasterUp, lateReaders: this.lateReaders, log: new SparseLog(log, clock) }
     this.puller = new MessagePuller(requests)
     this.pulls = new Pulls({ ...requests, puller: this.puller })
     this.members = new GroupMembers(requests)
@@ -214,7 +223,7 @@ export class Broker extends Lifecycle {
     this.popRequests = new PopRequests({ ...requests, pops: this.pops })
     this.popNotifications = new PopNotifications({ ...core, pops: this.pops })
     this.requestModes = new MessageRequestModes(core)
-    this.history = new LogTakeover(reading)
+    this.history = new LogTakeover({ ...reading, epochs, host: this.host, replication })
     this.tableCopies = new TableCopies({ ...reading, metadata, ownCommits: this.history.ownCommits })
     const compactor = new Compactor({ ...copying, random: random.fork('kept') })
     this.#followRetention(compactor, new DeletedUnread(core))
@@ -226,7 +235,7 @@ export class Broker extends Lifecycle {
     this.register(systemNames(core), this.closingQueues, this.stats)
     this.register(this.delays, this.timers, this.transactions, this.dedup, consumerFilters)
     this.register(this.pulls, this.pops, this.popRequests, this.popNotifications, this.requestModes)
-    this.register(new ClientUpkeep({ ...core, pulls: this.pulls }))
+    this.register(new ClientUpkeep({ ...core, pulls: this.pulls }), this.lateReaders, this.confirmations)
     this.register(this.history, { tables: [this.alerts, this.ownAlerts] }, this.producers)
     for (const factory of parts.features) this.#added.set(factory, factory.create(this))
     // a new leader deletes topics, for which all other features must have started

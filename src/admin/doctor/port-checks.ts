@@ -50,6 +50,8 @@ export async function checkPorts(
     if (address === undefined) continue
     const { finding, isSkipped, todo } = await verdictOf(context, broker, checks, address)
     report(what, finding, todo, isSkipped ? 'skipped' : undefined)
+    const warning = checks.warningKey && info.get(checks.warningKey)
+    if (warning) report(`${checks.title} settings of ${name}`, `Warning: ${warning}`)
   }
 }
 

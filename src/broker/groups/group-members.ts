@@ -1,3 +1,5 @@
+import { type ConsumerOffsets } from '../offsets/consumer-offsets.ts'
+import { type LateReaders } from '../offsets/late-readers.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Clock, Logger } from '../../base/host.ts'
 import type { Steps } from '../../base/steps.ts'
@@ -23,6 +25,8 @@ interface Parts {
   readonly commitGuard: OffsetCommitGuard
   readonly queries: OffsetQueries
   readonly readersAhead: ReadersAhead
+  readonly lateReaders: LateReaders
+  readonly offsets: ConsumerOffsets
   readonly store: MessageStore
 }
 
@@ -56,11 +60,12 @@ export class GroupMembers {
 
   /**
    * Commits the offset that a group has reached in a queue.
+   * @param isConsumer whether the client is known to be no tool. A consumer can commit before its first heartbeat
    * @throws MqError noPermission if `OffsetCommitGuard` rejects the connection;
    *   groupNotExist, topicNotExist, invalidParameter
    */
-  commit(connectionId: number, group: string, queue: TopicQueue, offset: number): void {
-    const { claims, commitGuard, queries } = this.#parts
+  commit(connectionId: number, group: string, queue: TopicQueue, offset: number, isConsumer = false): void {
+    const { claims, clients, commitGuard, lateReaders, readersAhead, queries } = this.#parts
     claims.admit(group)
     if (!commitGuard.allows(group, queue, connectionId, offset)) {
       throw new MqError(
@@ -68,16 +73,18 @@ export class GroupMembers {
         `cannot commit queue ${queue.queueId} of topic ${queue.topic}: it is or was assigned to another client of group ${group}`,
       )
     }
-    if (this.#isAhead(connectionId, group, queue, offset)) return
+    const isChecked = (readersAhead.isExpecting || lateReaders.isExpecting) && (isConsumer || clients.consumerGroup(group)?.member(connectionId))
+    if (isChecked && this.#isAhead(connectionId, group, queue, offset)) return
     queries.commit(group, queue, offset)
   }
 
   /** Whether a member commits messages that this broker has never given to it. */
   #isAhead(connectionId: number, group: string, { queueId, topic }: TopicQueue, offset: number): boolean {
-    const { clients, readersAhead, store } = this.#parts
-    if (!readersAhead.isExpecting || !clients.consumerGroup(group)?.member(connectionId)) return false
+    const { groups, lateReaders, offsets, readersAhead, store } = this.#parts
     const queue = store.queues.existing(topic, queueId)
-    return queue !== undefined && !readersAhead.mayCommit(connectionId, group, queue, offset)
+    if (!queue || !groups.get(group)) return false
+    if (readersAhead.isExpecting && !readersAhead.mayCommit(connectionId, group, queue, offset)) return true
+    return !lateReaders.mayCommit(connectionId, offsets.of(group, topic), queue, offset)
   }
 
   /** Whether a group may consume. Creates the group and its retry topic if that is allowed. */

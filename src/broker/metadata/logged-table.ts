@@ -1,3 +1,4 @@
+import { bootMarkOf, isMarkOutdated, isPresentBoot } from '../../base/boot-mark.ts'
 import type { Feature } from '../../base/release.ts'
 import type { AppendOutcome } from '../../store/append/pending-appends.ts'
 import { KeyedTable } from './keyed-table.ts'
@@ -18,6 +19,8 @@ export interface LogEnd {
   readonly isUnsynced: boolean
   /** Whether the tables come from the journal of a process that has crashed. */
   readonly hasCrashed: boolean
+  /** After a promotion: the log has all messages that this many slaves have confirmed. Otherwise 0. */
+  readonly coveredSlaves: number
 }
 
 type TableName = Pick<StoredTable, 'fileName' | 'about' | 'journalKind'>
@@ -142,15 +145,16 @@ export class LoggedTable<Value extends object> {
 
   /**
    * Makes the tables match the log. Their last changes follow at the end of the turn.
-   * @param onLost called if confirmed records may be lost, before the table notes that it has recovered
+   * @param onLost called if confirmed records may be lost, before the table notes that it has recovered. It gets
+   *   `coveredSlaves`, or 0 if the log lacks records that the table had
    */
-  start({ hasCrashed, isUnsynced, mayHaveLost }: LogEnd, onLost?: () => void): void {
+  start({ coveredSlaves, hasCrashed, isUnsynced, mayHaveLost }: LogEnd, onLost?: (coveredSlaves: number) => void): void {
     this.#isStarted = true
     if (this.#values.isUnused && this.#log.end === 0) return
-    const hasBooted = this.#parts.host.bootId !== this.#progress.bootId
+    const hasBooted = !isPresentBoot(this.#parts.host, this.#progress.bootId)
     if (hasCrashed) this.#fillGaps()
-    const hasLost = this.#reconcile() || mayHaveLost || (isUnsynced && hasBooted)
-    if (hasLost) onLost?.()
+    const hasLost = this.#reconcile()
+    if (hasLost || mayHaveLost || (isUnsynced && hasBooted)) onLost?.(hasLost ? 0 : coveredSlaves)
     this.#noteBoot()
   }
 
@@ -168,8 +172,8 @@ export class LoggedTable<Value extends object> {
   }
 
   #noteBoot(): void {
-    const { bootId = '' } = this.#parts.host
-    if (bootId !== this.#progress.bootId) this.#note({ bootId })
+    const { host } = this.#parts
+    if (isMarkOutdated(host, this.#progress.bootId)) this.#note({ bootId: bootMarkOf(host) })
   }
 
   #stored(logged: Logged<Value>): void {

@@ -28,10 +28,10 @@ interface Parts {
 export function offsetsAhead(parts: Parts): BrokerFeature {
   const { log, scope, store } = parts
   return {
-    start: ({ isElected }) => {
+    start: ({ isElected, mayHaveLost }) => {
       const steps = settleAll(parts)
       // this can open each queue, and a new leader must not be silent for long
-      if (isElected && !store.recovery?.lostCountMax)
+      if (isElected && !mayHaveLost && !store.recovery?.lostCountMax)
         scope
           .runner()
           .begin(steps, (error) =>

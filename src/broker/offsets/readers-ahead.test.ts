@@ -79,8 +79,8 @@ describe('a consumer that has read messages of a lost master', () => {
     assert.equal(await pull('audit', OLD + 1), 'OFFSET_RESET 0')
   })
 
-  it('can commit again after five minutes, also if it reads from a slave', async (t) => {
-    const { test } = await start(t, 'slave')
+  it('is moved by a commit after five minutes, and can then commit what it reads from a slave', async (t) => {
+    const { pull, test } = await start(t, 'slave')
     const queue = { topic: 'orders', queueId: 0 }
     const commit = (): number | undefined => {
       test.broker.members.commit(7, 'billing', queue, OLD + NEW)
@@ -90,6 +90,8 @@ describe('a consumer that has read messages of a lost master', () => {
     assert.equal(commit(), 2)
     await test.clock.advance(300_001)
     test.consume('billing', ['orders'], 7) // the first heartbeat has expired
+    assert.equal(commit(), 2)
+    assert.equal(await pull('billing', OLD + NEW), 'OFFSET_RESET 2')
     assert.equal(commit(), OLD + NEW)
   })
 

@@ -1,3 +1,4 @@
+import { queueEndAt } from './log-epochs.ts'
 import type { Clock, Logger } from '../../base/host.ts'
 import { highestOf } from '../../base/lists.ts'
 import { isSystemGroup } from '../../protocol/model/names.ts'
@@ -9,9 +10,11 @@ import type { GroupQueue, ReadRange } from './slave-reads.ts'
 
 /**
  * How long consumers are expected after a start. They ask for new routes every 30 s, and may have
- * been suspended.
+ * been suspended. Each connection is checked in this time, so nobody can seek forward. Then `LateReaders` continues.
  */
 const EXPECTED_MS = 300_000
+
+export const MOVED_BACK = 'a consumer has read messages that this broker does not have; it continues with those that are here'
 
 /** What a pull says about the position of its client. */
 interface OffsetsOfPull {
@@ -40,8 +43,7 @@ export class ReadersAhead {
   /** End of the log at the start. Later messages cannot have been read before. */
   #logEnd = Number.POSITIVE_INFINITY
   #untilMs = 0
-  /** `resumed`: restored, and an earlier broker has begun to expect the consumers. */
-  #cause: 'loss' | 'restore' | 'resumed' = 'loss'
+  #cause: 'loss' | 'restore' = 'loss'
   /** Offsets at the start, by queue id. */
   readonly #before = new Map<GroupTopicState, readonly number[]>()
   /** Groups and queues for which a client has asked where to begin, and there was no offset. */
@@ -75,21 +77,16 @@ export class ReadersAhead {
   }
 
   /** Called before the log gets new messages. */
-  expect(logEnd: number): void {
+  expect(logEnd: number, cause: 'loss' | 'restore'): void {
+    this.#cause = cause
     this.#logEnd = logEnd
     this.#untilMs = this.#clock.monoMs() + EXPECTED_MS
     for (const group of this.#offsets.all()) this.#before.set(group, [...group.offsets])
   }
 
-  /**
-   * Like `expect`, for a restored log.
-   * @param passedMs time since an earlier broker began to add to it; undefined if none has
-   */
-  expectAfterRestore(logEnd: number, passedMs: number | undefined): void {
-    if (Math.abs(passedMs ?? 0) >= EXPECTED_MS) return
-    this.expect(logEnd)
-    this.#untilMs -= Math.max(passedMs ?? 0, 0)
-    this.#cause = passedMs === undefined ? 'restore' : 'resumed'
+  /** Whether consumers of the loss at this log offset are expected now. */
+  covers(logEnd: number): boolean {
+    return logEnd === this.#logEnd && this.isExpecting
   }
 
   /** Called when a group has no offset in a queue. It is new there, and may begin anywhere. */
@@ -132,7 +129,7 @@ export class ReadersAhead {
     const offset = Math.min(before < 0 ? processed : before, end)
     this.#log.warn(
       { group: group.group, topic: group.topic, queueId, pullOffset, offset },
-      'a consumer has read messages that this broker does not have; it continues with those that are here',
+      MOVED_BACK,
     )
     this.#offsets.reset(group.group, group.topic, queueId, offset)
     return false
@@ -156,16 +153,9 @@ export class ReadersAhead {
   }
 
   #reachedBy(connectionId: number, group: string, queue: ConsumeQueue): number {
-    if (this.#wasChecked(group, queue)) return Number.POSITIVE_INFINITY
     const key = keyOf(group, queue)
     const reached = Math.max(this.#reached.get(`${connectionId} ${key}`) ?? 0, this.#reached.get(key) ?? 0)
     return Math.max(this.#endOf(queue), reached)
-  }
-
-  /** Whether an earlier broker has accepted a commit of the group beyond the restored messages. */
-  #wasChecked(group: string, queue: ConsumeQueue): boolean {
-    const state = this.#cause === 'resumed' ? this.#offsets.find(group, queue.topic) : undefined
-    return state !== undefined && (this.#before.get(state)?.[queue.queueId] ?? -1) > this.#endOf(queue)
   }
 
   #note(key: string, offset: number): void {
@@ -175,7 +165,7 @@ export class ReadersAhead {
   #endOf(queue: ConsumeQueue): number {
     const known = this.#ends.get(queue)
     if (known !== undefined) return known
-    const end = queue.firstWhere(({ physicalOffset }) => physicalOffset >= this.#logEnd)
+    const end = queueEndAt(queue, this.#logEnd)
     this.#ends.set(queue, end)
     return end
   }

@@ -1,3 +1,4 @@
+import { type LateReaders } from '../offsets/late-readers.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Clock, Logger } from '../../base/host.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
@@ -105,6 +106,7 @@ export class MessagePuller {
   readonly #filterBudget: FilterBudget
   readonly #commitGuard: OffsetCommitGuard
   readonly #readersAhead: ReadersAhead
+  readonly #lateReaders: LateReaders
   readonly #slaveReads: SlaveReads
   readonly #log: Logger
   readonly #isMasterUp: () => boolean
@@ -125,6 +127,7 @@ export class MessagePuller {
     filterBudget: FilterBudget
     commitGuard: OffsetCommitGuard
     readersAhead: ReadersAhead
+    lateReaders: LateReaders
     slaveReads: SlaveReads
     log: Logger
     /** Whether this slave is connected to its master. */
@@ -145,6 +148,7 @@ export class MessagePuller {
     this.#filterBudget = parts.filterBudget
     this.#commitGuard = parts.commitGuard
     this.#readersAhead = parts.readersAhead
+    this.#lateReaders = parts.lateReaders
     this.#slaveReads = parts.slaveReads
     this.#log = parts.log
     this.#isMasterUp = parts.isMasterUp
@@ -191,6 +195,7 @@ export class MessagePuller {
     }
     offsets.notePull(queueId, request.queueOffset)
     offsets.activity.pulled(queueId, request.connectionId, request.queueOffset)
+    if (this.#lateReaders.isExpecting) this.#lateReaders.checkPull(request.connectionId, offsets, queue, request.queueOffset)
     this.#commit(request, queue, offsets)
     return {
       request,
@@ -227,6 +232,7 @@ export class MessagePuller {
     if (!readers.isExpecting) return this.#read(pull)
     if (readers.check(offsets, pull.view, request)) return this.#keepOffset(pull)
     const status = this.#read(pull)
+    if (status !== 'OFFSET_RESET') this.#lateReaders.pass(request.connectionId, offsets, queue)
     readers.served(offsets, queue, request, this.#store.reader.nextBeginOffset)
     return status
   }

@@ -1,63 +1,123 @@
-import type { Clock, Disk } from '../../base/host.ts'
+import type { Host } from '../../base/host.ts'
+import { StoreFile } from '../../base/store-file.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
 import type { BrokerFeature, ReplicaKind } from '../lifecycle/broker-feature.ts'
 import type { LogEnd } from '../metadata/logged-table.ts'
+import type { StoredTable } from '../metadata/metadata.ts'
+import type { LogEpochs } from '../offsets/log-epochs.ts'
 import { OwnCommits } from '../offsets/own-commits.ts'
 import type { ReadersAhead } from '../offsets/readers-ahead.ts'
-import { RestorePoint } from '../offsets/restore-point.ts'
+import { CaughtUp } from './caught-up.ts'
+import type { Replication } from './replication.ts'
+
+export const RESTORED_FILE = new StoreFile('ternmq/restored', {
+  about: 'left by a restore until a broker accepts messages',
+  detectedBy: 'nothing',
+  repairedFrom: 'nowhere',
+  backup: 'leftOut',
+})
 
 interface Parts {
   readonly settings: BrokerSettings
   readonly store: MessageStore
-  readonly clock: Clock
-  readonly disk: Disk
+  readonly host: Host
+  readonly epochs: LogEpochs
   readonly readersAhead: ReadersAhead
+  readonly replication: () => Replication | undefined
 }
 
 /** Knows whether the log may have lost its end: in a crash, by a restore, or because it is a slave's copy. */
 export class LogTakeover implements BrokerFeature {
   readonly ownCommits = new OwnCommits()
-  readonly #restorePoint = new RestorePoint()
-  readonly tables = [this.ownCommits, this.#restorePoint]
+  readonly caughtUp: CaughtUp
+  readonly epochs: LogEpochs
+  readonly tables: readonly StoredTable[]
   readonly #parts: Parts
+  /** End of the log at the takeover. */
+  #start: number | undefined
+  #wantsEpochs = false
+  /** The epoch before one that a Raft group has not committed yet. */
+  #committedEpoch: number | undefined
 
   constructor(parts: Parts) {
     this.#parts = parts
+    this.caughtUp = new CaughtUp(parts.host, parts.store)
+    this.epochs = parts.epochs
+    this.tables = [this.ownCommits, parts.epochs.table]
+  }
+
+  /** The epoch for clients. An uncommitted one could be above that of the next leader. */
+  get epoch(): number {
+    return this.#committedEpoch ?? this.epochs.last
+  }
+
+  /** Called by a protocol whose clients use epochs. Otherwise a log has none before its first loss. */
+  useEpochs(): void {
+    this.#wantsEpochs = true
+    if (this.#start !== undefined && this.epochs.list.length === 0) this.epochs.begin(this.#start, 'start')
+  }
+
+  /** Called with an epoch that a client or another broker knows. */
+  sawEpoch(number: number): void {
+    if (this.#start !== undefined) this.epochs.outbid(number, this.#parts.store.log.writtenEnd)
   }
 
   follow(kind: ReplicaKind): void {
-    if (kind === 'slave') this.ownCommits.isIncomplete = true
+    if (kind !== 'slave') return
+    this.ownCommits.isIncomplete = true
+    this.caughtUp.follow()
+  }
+
+  /** Called before this store founds a Raft group. Another member can be the first to lead it. */
+  founding(): void {
+    if (this.#takeRestored()) this.epochs.begin(this.#parts.store.confirmedEnd, 'restore')
   }
 
   /** Called before the features of a master or leader start. */
   takeOver({ isElected, isInDoubt }: { isInDoubt: boolean; isElected: boolean }): LogEnd {
-    const { recovery, settings } = this.#parts.store
-    const hasLost = (recovery?.lostCountMax ?? 0) > 0
-    const isIncomplete = this.ownCommits.isIncomplete && !isElected
-    const isRestored = this.#expectReaders(isIncomplete || hasLost)
-    this.ownCommits.isIncomplete = false
-    const mayHaveLost = isInDoubt || isIncomplete || isRestored
+    const { readersAhead, store } = this.#parts
+    const { log, settings } = store
     // what the recovery of a Raft member removes was not committed, or comes back from the others
-    if (this.#parts.settings.isRaftMember || !recovery)
-      return { mayHaveLost, isUnsynced: false, hasCrashed: false }
-    const hasCrashed = !recovery.wasCleanStop
+    const recovery = this.#parts.settings.isRaftMember ? undefined : store.recovery
+    const isIncomplete = this.ownCommits.isIncomplete && !isElected
+    const isRestored = this.#takeRestored()
+    const mayHaveLost = isInDoubt || isIncomplete || isRestored || (recovery?.lostCountMax ?? 0) > 0
+    const slaveCount = this.caughtUp.take()
+    this.#start = log.end
+    if (mayHaveLost) {
+      const cause = isRestored ? 'restore' : 'loss'
+      this.epochs.begin(log.end, cause)
+      readersAhead.expect(log.end, cause)
+    } else this.#continueEpochs(log.end)
+    this.ownCommits.isIncomplete = false
+    const hasCrashed = recovery?.wasCleanStop === false
     const isUnsynced = hasCrashed && settings.flushDiskType === 'ASYNC_FLUSH'
-    return { mayHaveLost: mayHaveLost || hasLost, isUnsynced, hasCrashed }
+    return { mayHaveLost, isUnsynced, hasCrashed, coveredSlaves: isIncomplete ? slaveCount : 0 }
   }
 
-  /**
-   * @param hasLost whether the end of the log may have been lost since a broker last added to it
-   * @returns whether the log is as a restore has left it
-   */
-  #expectReaders(hasLost: boolean): boolean {
-    const { clock, disk, readersAhead, store } = this.#parts
-    const [logEnd, nowMs] = [store.log.end, clock.nowMs()]
-    const isRestored = this.#restorePoint.begin(disk, store.settings.rootDir, { logEnd, nowMs })
-    const { point } = this.#restorePoint
-    if (isRestored) readersAhead.expectAfterRestore(logEnd, undefined)
-    else if (hasLost) readersAhead.expect(logEnd)
-    else if (point) readersAhead.expectAfterRestore(point.logEnd, nowMs - point.beganMs)
-    return isRestored
+  /** Each start begins an epoch, because it cannot see that a disk has gone back to a snapshot. */
+  #continueEpochs(logEnd: number): void {
+    const { last, list } = this.epochs
+    if (list.length === 0 && !this.#wantsEpochs) return
+    this.epochs.begin(logEnd, 'start')
+    const committed = list.length > 0 ? this.#parts.replication()?.committed?.() : undefined
+    if (!committed) return
+    this.#committedEpoch = last
+    void committed.then(() => {
+      this.#committedEpoch = undefined
+    })
+  }
+
+  /** Whether the log is as a restore has left it. */
+  #takeRestored(): boolean {
+    const { host, store } = this.#parts
+    const { rootDir } = store.settings
+    if (RESTORED_FILE.existsIn(host.disk, rootDir)) {
+      RESTORED_FILE.deleteIn(host.disk, rootDir)
+      return true
+    }
+    const last = this.epochs.list.at(-1)
+    return last?.cause === 'restore' && last.start === store.log.end
   }
 }

@@ -22,6 +22,14 @@ export interface TopicPolicy {
   readonly batchBytesMax: number | undefined
   /** Whether the time of a record is its store time. */
   readonly hasAppendTime: boolean
+  /** How far the time of a record may be before and after that of the broker. */
+  readonly pastMsMax: number
+  readonly futureMsMax: number
+  /** Copies for a producer that asks for all. Undefined: the default of its protocol. */
+  readonly copiesMin: number | undefined
+  /** A queue is synced after this many records, and a record after this time. */
+  readonly unsyncedCountMax: number
+  readonly unsyncedMsMax: number
 }
 
 /** @param configs their values must be valid */
@@ -30,6 +38,7 @@ function policyOf(configs: ReadonlyMap<string, string>): TopicPolicy {
     configs.has(name) ? Number(configs.get(name)) : undefined
   const cleanup = configs.get('cleanup.policy') ?? 'delete'
   const retentionMs = numberOf('retention.ms')
+  const differenceMs = numberOf('message.timestamp.difference.max.ms') ?? Number.POSITIVE_INFINITY
   return {
     configs,
     isCompacted: cleanup.includes('compact'),
@@ -39,6 +48,11 @@ function policyOf(configs: ReadonlyMap<string, string>): TopicPolicy {
     compactionLagMs: numberOf('min.compaction.lag.ms') ?? 0,
     batchBytesMax: numberOf('max.message.bytes'),
     hasAppendTime: configs.get('message.timestamp.type') === 'LogAppendTime',
+    pastMsMax: numberOf('message.timestamp.before.max.ms') ?? differenceMs,
+    futureMsMax: numberOf('message.timestamp.after.max.ms') ?? differenceMs,
+    copiesMin: numberOf('min.insync.replicas'),
+    unsyncedCountMax: numberOf('flush.messages') ?? Number.POSITIVE_INFINITY,
+    unsyncedMsMax: numberOf('flush.ms') ?? Number.POSITIVE_INFINITY,
   }
 }
 

@@ -76,6 +76,7 @@ function testBrokerSettings(overrides: Partial<BrokerSettings> = {}): BrokerSett
     maxMessageSize: 4 * 1024 * 1024,
     longPollingEnable: true,
     shortPollingTimeMills: 1000,
+    checkLateConsumers: true,
     litePullMessageEnable: true,
     enablePropertyFilter: true,
     filterSupportRetry: false,

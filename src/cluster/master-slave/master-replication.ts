@@ -90,6 +90,7 @@ export class MasterReplication implements Replication {
       onSlave: (slave) => this.#noteSlave(slave),
       replicas: () => parts.note.replicas,
       count: this.#count,
+      onCopied: () => parts.broker.confirmations.check(),
       onDiverged: (slave) => this.#refused(slave),
       onRocketmqSlave: () => void this.#rocketmqCopies.learn().then(() => this.#master.sendReplicas()),
       checkRocketmq: (remoteHost, end) => this.#rocketmqCopies.check(remoteHost, end),

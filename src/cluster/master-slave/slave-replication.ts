@@ -81,6 +81,7 @@ export class SlaveReplication implements Replication {
         // an older master sends no number
         parts.note.setReplicaCount(Math.max(parts.note.replicaCount, PAIR))
       },
+      onCaughtUp: () => parts.broker.history.caughtUp.reached(),
       onReplicas: ({ count, replicas }) => {
         parts.note.addOthers(replicas)
         if (count !== undefined) parts.note.setReplicaCount(Math.max(count, PAIR))
@@ -180,6 +181,11 @@ export class SlaveReplication implements Replication {
   /** Called when this slave has all messages of its master, which accepts no more. */
   hasAllMessages(): void {
     this.#parts.broker.hasAllMessages()
+  }
+
+  /** See `CaughtUp.compared`. */
+  compared(slaveCount: number): void {
+    this.#parts.broker.history.caughtUp.compared(slaveCount)
   }
 
   /** Address of the present or last master; undefined if it is unknown. */

@@ -133,6 +133,7 @@ export class Promotion {
       if (!replication.hasReachedMaster) await takeQueueEnds({ requests: this.#requests, store, log: host.log }, slaves)
       if (this.#yieldsTo !== undefined)
         throw new MqError('refused', `the slave ${this.#yieldsTo} is becoming the master at the same time`)
+      replication.compared(slaves.filter(({ logEnd }) => logEnd > 0).length)
       return this.#takeOver(replication, { former, isForced })
     } catch (error) {
       this.#takesOver = false

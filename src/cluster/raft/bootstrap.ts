@@ -2,7 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
 import { highestOf } from '../../base/lists.ts'
 import { replaceAloneSync } from '../../base/lone-file.ts'
-import { RESTORED_FILE } from '../../broker/offsets/restore-point.ts'
+import { RESTORED_FILE } from '../../broker/replication/log-takeover.ts'
 import type { RecoveryOrder } from '../../protocol/body/recovery-order.ts'
 import { holderText } from '../../protocol/model/group-lineage.ts'
 import { majorityOf } from '../../protocol/model/majority.ts'
@@ -138,6 +138,7 @@ export class Bootstrap {
     // as after a restore, consumers may have read further than this store
     if (formerTerm > 0) replaceAloneSync(host.disk, RESTORED_FILE.pathIn(config.storePathRootDir), Buffer.alloc(0))
     const { id, replaces } = guard.begin(this.#recovery?.givenUp)
+    member.broker.history.founding()
     member.found({ groupId: id, term: formerTerm > 0 ? formerTerm + RECOVERY_TERMS : 1, votersAwaited })
     this.#recovery = undefined
     this.problem = ''

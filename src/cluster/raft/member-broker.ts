@@ -1,3 +1,4 @@
+import { votersOf } from '../../replication/raft/log/roster.ts'
 import { messageOf, MqError } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import type { StepRunner, Steps } from '../../base/steps.ts'
@@ -124,7 +125,12 @@ export class MemberBroker {
     this.broker = broker
     this.calls = new ReplicaCalls(host, meshTransport(parts.peers, () => this.#groupId))
     broker.replication = parts.replication
+    const voterCount = (): number => (this.node ? votersOf(this.node.roster).length : 1)
     store.copyRule = {
+      get copiesNeeded() {
+        return majorityOf(voterCount())
+      },
+      replicaEnds: () => this.node?.leadership?.replicaEnds ?? [],
       waits: true,
       isRevocable: true,
       stored: (position) => this.node?.stored(position),
@@ -185,6 +191,7 @@ export class MemberBroker {
     else if (kind === FrameKind.FILE) this.#derived.take(content)
     else if (kind !== FrameKind.READ_FILE) this.node?.frame(peer, kind, content)
     else if (!this.broker.role.isSlave) this.#derived.respond(peer, content)
+    this.broker.confirmations.check()
   }
 
   /** Called when the node serves. */

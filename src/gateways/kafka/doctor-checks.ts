@@ -1,6 +1,6 @@
 import { encodeKafkaProbe } from '../../protocol/bytes/kafka-probe.ts'
 import type { PortChecks } from '../../protocol/model/port-checks.ts'
-import { KAFKA_ADDRESS_INFO, KAFKA_MARKS_INFO, KAFKA_REFUSED_INFO } from '../../protocol/model/port-facts.ts'
+import { KAFKA_ADDRESS_INFO, KAFKA_MARKS_INFO, KAFKA_REFUSED_INFO, KAFKA_WARNING_INFO } from '../../protocol/model/port-facts.ts'
 
 export const kafkaChecks: PortChecks = {
   title: 'Kafka',
@@ -8,6 +8,7 @@ export const kafkaChecks: PortChecks = {
   addressSetting: 'advertisedKafkaAddress',
   addressKey: KAFKA_ADDRESS_INFO,
   marksKey: KAFKA_MARKS_INFO,
+  warningKey: KAFKA_WARNING_INFO,
   refusedTopics: { key: KAFKA_REFUSED_INFO, portSetting: 'kafkaListenPort' },
   encodeProbe: encodeKafkaProbe,
 

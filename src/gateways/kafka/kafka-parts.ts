@@ -12,6 +12,8 @@ import type { KafkaState } from './state/kafka-state.ts'
 export interface KafkaSettings {
   /** Partitions of a topic that is created without a number. */
   readonly kafkaNumPartitions: number
+  /** The default of `min.insync.replicas`. */
+  readonly kafkaMinInsyncReplicas: number
   /** Longest timeout that a producer may give its transactions. */
   readonly kafkaTransactionTimeoutMsMax: number
   /** How long an empty group waits for more members after each new one. */

@@ -1,8 +1,9 @@
+import { cappedText } from './min-insync.ts'
 import { boundTo, type Metric } from '../../base/metric.ts'
 import { endpointOf } from '../../base/written/address.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import { KAFKA_ADDRESS_INFO, KAFKA_MARKS_INFO, KAFKA_REFUSED_INFO } from '../../protocol/model/port-facts.ts'
+import { KAFKA_ADDRESS_INFO, KAFKA_MARKS_INFO, KAFKA_REFUSED_INFO, KAFKA_WARNING_INFO } from '../../protocol/model/port-facts.ts'
 import { KAFKA_CALL, refuseAsFollower } from '../../protocol/peer/kafka-calls.ts'
 import type { GatewayFactory } from '../contract/gateway.ts'
 import type { Service, ServiceContext } from '../contract/service.ts'
@@ -16,6 +17,7 @@ export class KafkaService implements Service {
   /** Undefined if the port is off. */
   notes: CallNotes | undefined
   readonly #context: ServiceContext<KafkaSettings>
+  #broker: Broker | undefined
 
   constructor(context: ServiceContext<KafkaSettings>) {
     this.#context = context
@@ -35,13 +37,16 @@ export class KafkaService implements Service {
   }
 
   /** Other brokers can forward calls before the first gateway exists. */
-  opened(_: Broker, cluster: Cluster): void {
+  opened(broker: Broker, cluster: Cluster): void {
+    this.#broker = broker
     if (this.#context.port.isServed) cluster.calls.serve(KAFKA_CALL, refuseAsFollower)
   }
 
   facts(): Record<string, string> {
     if (!this.notes) return {}
+    const warning = this.#broker && cappedText(this.#broker, this.#context.settings)
     return {
+      ...(warning && { [KAFKA_WARNING_INFO]: warning }),
       [KAFKA_ADDRESS_INFO]: this.#context.port.address,
       [KAFKA_MARKS_INFO]: this.notes.marks.join(' '),
       [KAFKA_REFUSED_INFO]: this.notes.refusedTopics.join(' '),

@@ -1,5 +1,5 @@
 // Kafka's settings of a topic. All are accepted and reported, because programs set them. `TopicPolicy` has
-// those with an effect.
+// those with an effect, and docs/kafka/topic-settings.md says why the others need none.
 import { MqError } from '../../base/errors.ts'
 
 /** Kafka's numbers for the types of values. */
@@ -9,6 +9,7 @@ export const ConfigType = { BOOLEAN: 1, STRING: 2, INT: 3, LONG: 5, DOUBLE: 6, L
 interface BrokerDefaults {
   readonly maxMessageSize: number
   readonly fileReservedHours: number
+  readonly kafkaMinInsyncReplicas: number
 }
 
 interface Rule {
@@ -91,7 +92,7 @@ export const KAFKA_SETTINGS: ReadonlyMap<string, Rule> = new Map(
       isValid: (value: string) => value !== '' && Number(value) >= 0 && Number(value) <= 1,
     },
     'min.compaction.lag.ms': long('0'),
-    'min.insync.replicas': int('1', 1),
+    'min.insync.replicas': int(({ kafkaMinInsyncReplicas }) => kafkaMinInsyncReplicas, 1),
     preallocate: flag('false', 'true'),
     'remote.log.copy.disable': flag('false', 'true'),
     'remote.log.delete.on.disable': flag('false', 'true'),

@@ -10,6 +10,8 @@ export interface PortChecks {
   readonly addressKey: string
   /** Has the reason why the port is off. */
   readonly offKey?: string
+  /** Has a warning about the settings for its clients. */
+  readonly warningKey?: string
   /** Has the marks of the last probes, joined by spaces. */
   readonly marksKey: string
   /** `key` has the topics that are refused as static or on several brokers, joined by spaces. */

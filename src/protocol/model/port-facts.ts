@@ -15,5 +15,8 @@ export const KAFKA_MARKS_INFO = 'kafkaProbeMarks'
 /** Some topics that it refuses to Kafka clients, joined by spaces. */
 export const KAFKA_REFUSED_INFO = 'kafkaRefusedTopics'
 
+/** The settings for Kafka clients that the broker cannot fulfil. Missing if there are none. */
+export const KAFKA_WARNING_INFO = 'kafkaWarning'
+
 /** Why gRPC is off. */
 export const GRPC_OFF_INFO = 'grpcOffReason'

@@ -5,11 +5,11 @@ import { type KafkaNodes, NO_KAFKA_NODES } from '../model/kafka-nodes.ts'
 import { decodeKafkaNodes, encodeKafkaNodes } from './kafka-nodes.ts'
 import { type PeerCall, RAW_RESULT } from './peer-call.ts'
 
-/** Requests the brokers that a master or slave lists for Kafka clients. */
-export const KAFKA_NODES: PeerCall<undefined, KafkaNodes> = {
+/** Requests the brokers that a master or slave lists for Kafka clients. It has the last leader epoch of the caller. */
+export const KAFKA_NODES: PeerCall<number, KafkaNodes> = {
   code: RequestCode.TERN_GET_KAFKA_NODES,
-  encode: () => ({}),
-  decode: () => undefined,
+  encode: (epoch) => ({ extFields: { epoch: String(epoch) } }),
+  decode: (request) => Number(request.optionalText('epoch') ?? -1),
   encodeResult: encodeKafkaNodes,
   decodeResult: decodeKafkaNodes,
   unserved: () => NO_KAFKA_NODES,

@@ -55,6 +55,8 @@ interface Parts {
   readonly self: Member
   /** Called for each TernMQ slave that begins to copy. */
   readonly onSlave?: (slave: Member) => void
+  /** Called when a slave has reported the end of its log. */
+  readonly onCopied?: () => void
   /** Returns the addresses of all known replicas. */
   readonly replicas?: () => readonly string[]
   /** The stored number of replicas. `seen` gets `caughtUpCount` when that may be higher. */
@@ -79,6 +81,7 @@ export interface SlaveState {
 
 /** The master of a group of brokers: sends its log to the slaves, and waits for their copies. */
 export class HaMaster implements CopyRule {
+  hasHadSlave = false
   readonly calls: ReplicaCalls
   readonly #parts: Parts
   readonly #links = new Set<SlaveLink>()
@@ -107,6 +110,14 @@ export class HaMaster implements CopyRule {
 
   get waits(): boolean {
     return this.#wait.slavesNeeded > 0
+  }
+
+  get copiesNeeded(): number {
+    return this.#wait.slavesNeeded + 1
+  }
+
+  replicaEnds(): number[] {
+    return this.slaves.map(({ ackedEnd }) => ackedEnd)
   }
 
   get lacksSlaves(): boolean {
@@ -184,7 +195,7 @@ export class HaMaster implements CopyRule {
   }
 
   copiedEnd(): number | undefined {
-    return this.waits ? this.#wait.copiedEnd(this.slaves.map(({ ackedEnd }) => ackedEnd)) : undefined
+    return this.waits ? this.#wait.copiedEnd(this.replicaEnds()) : undefined
   }
 
   #settle(): void {
@@ -192,6 +203,8 @@ export class HaMaster implements CopyRule {
     if (count && this.#links.size >= count.value) count.seen(this.caughtUpCount)
     const copied = this.copiedEnd()
     if (copied !== undefined) this.#confirm(copied)
+    this.hasHadSlave = true
+    this.#parts.onCopied?.()
   }
 
   #confirm(copied: number): void {

@@ -67,6 +67,7 @@ interface Parts {
   readonly findMaster: () => Promise<MasterAddress | undefined>
   /** Called when this slave begins to copy a master. */
   readonly onBegun?: () => void
+  readonly onCaughtUp?: () => void
   readonly onReplicas?: (known: KnownReplicas) => void
   /** See `CopyRule.forcibleEnd`. */
   readonly forcibleEnd?: () => number

@@ -39,6 +39,8 @@ interface Parts {
   /** Whether this process has saved the ends of a master's expired queues. */
   readonly hasExpired: boolean
   readonly onExpired: () => void
+  /** Called for each frame that the master sends only after all messages that it had then. */
+  readonly onCaughtUp?: () => void
   readonly onReplicas?: (known: KnownReplicas) => void
   readonly onWelcome: (master: Member) => void
   readonly onCall: (message: Buffer) => void
@@ -86,6 +88,7 @@ export class SlaveHandshake {
   /** @throws MqError badFrame when this log lacks bytes that the master has sent */
   heartbeat(offset: number): void {
     this.#checkNext(offset)
+    this.#parts.onCaughtUp?.()
   }
 
   #checkNext(offset: number): void {
@@ -113,8 +116,10 @@ export class SlaveHandshake {
   /** Handles a control frame that follows the welcome. */
   #takeState(kind: number, content: Buffer): Steps | undefined {
     const { onReplicas, store, tables } = this.#parts
-    if (kind === ControlKind.CHANGES) tables.apply(content.toString())
-    else if (kind === ControlKind.TABLE) return this.#takeTable(content)
+    if (kind === ControlKind.CHANGES) {
+      tables.apply(content.toString())
+      this.#parts.onCaughtUp?.()
+    } else if (kind === ControlKind.TABLE) return this.#takeTable(content)
     else if (kind === ControlKind.EXPIRED) return this.#takeExpired(content)
     else if (kind === ControlKind.FEATURES) store.features.follow(decodeFeatures(content))
     else if (kind === ControlKind.CALL) this.#parts.onCall(content)

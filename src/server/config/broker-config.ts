@@ -75,6 +75,9 @@ export function brokerSettingsOf(config: Config, { direct, host, ip, port }: Adv
     get filterSupportRetry() {
       return config.filterSupportRetry
     },
+    get checkLateConsumers() {
+      return config.checkLateConsumers
+    },
     get litePullMessageEnable() {
       return config.litePullMessageEnable
     },

@@ -325,6 +325,7 @@ export const settings = {
       'longest time that a pull is held if longPollingEnable is off',
     ),
   ),
+  checkLateConsumers: dynamic(flag(true, 'move consumers back that may have read lost messages, also more than five minutes after a restore or promotion')),
   litePullMessageEnable: dynamic(flag(true, 'allow lite pull consumers')),
   enablePropertyFilter: dynamic(flag(false, 'allow consumers to filter with SQL92 expressions')),
   filterSupportRetry: dynamic(flag(false, 'apply SQL92 filters to retry topics too')),

@@ -39,6 +39,12 @@ export interface CopyRule {
   readonly isRevocable?: boolean
   /** Offset before which enough slaves have everything, if messages without their copies are confirmed too. */
   copiedEnd?(): number | undefined
+  /** Copies that a stored message has, with that of this machine. Default: 2 if `waits`, else 1. */
+  readonly copiesNeeded?: number
+  /** The offset before which each connected replica has everything. */
+  replicaEnds?(): readonly number[]
+  /** Whether a slave has begun to copy from this master. */
+  readonly hasHadSlave?: boolean
   /** Whether fewer slaves are connected than a message waits for. */
   readonly lacksSlaves?: boolean
   /** Called at the end of a turn whose messages are written in a later one. */

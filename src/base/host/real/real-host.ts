@@ -1,4 +1,4 @@
-import { totalmem } from 'node:os'
+import { hostname, totalmem, uptime } from 'node:os'
 import { getHeapStatistics } from 'node:v8'
 import type { Host, Logger } from '../../host.ts'
 import { Slabs } from '../../slabs.ts'
@@ -24,6 +24,7 @@ export function realHost(log: Logger): Host {
     largeBuffers: () => new Slabs(collectGarbageSoon),
     trimMemory: trimMemorySoon,
     bootId: bootId() || undefined,
+    bootTime: () => ({ machine: hostname(), atMs: Math.round(Date.now() - uptime() * 1000) }),
   }
 }
 

@@ -55,7 +55,11 @@ export class BrokerCluster implements KafkaCluster {
       placements: cluster.placements,
       has: (topic) => topics.get(topic) !== undefined,
     })
-    this.close = cluster.calls.serve(KAFKA_NODES, () => this.#source.list())
+    this.close = cluster.calls.serve(KAFKA_NODES, (epoch) => {
+      // clients that a former master has served would ignore a lower epoch
+      broker.history.sawEpoch(epoch)
+      return this.#source.list()
+    })
     this.#source.tick()
   }
 

@@ -13,8 +13,8 @@ export class NodeHistory {
   readonly #sources = new WeakMap<Cluster, NodeSource>()
 
   /** @param own the address of this broker for Kafka clients */
-  sourceOf({ host: { clock, log }, settings }: Broker, cluster: Cluster, own: Endpoint): NodeSource {
-    const parts = { clock, log, cluster, own, heardMs: this.#heardMs, former: this.#former }
+  sourceOf({ history, host: { clock, log }, settings }: Broker, cluster: Cluster, own: Endpoint): NodeSource {
+    const parts = { clock, log, cluster, history, own, heardMs: this.#heardMs, former: this.#former }
     const source =
       this.#sources.get(cluster) ?? (settings.isRaftMember ? new MemberNodes(parts) : new ReplicaNodes(parts))
     this.#sources.set(cluster, source)

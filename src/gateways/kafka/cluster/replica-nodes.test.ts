@@ -13,6 +13,7 @@ for (const isSlave of [false, true])
       throw new Error('EIO: i/o error, read')
     }
     const nodes = new ReplicaNodes({
+      history: { epoch: -1 },
       clock,
       former: new Map(),
       log,

@@ -22,6 +22,7 @@ interface Parts {
   /** The other brokers by id, with the time when they were last listed. The map outlasts a gateway. */
   readonly former: Map<number, { readonly node: KafkaNode; readonly atMs: number }>
   readonly log: Logger
+  readonly history: { readonly epoch: number }
   /** The address of this broker for Kafka clients. */
   readonly own: Endpoint
   readonly cluster: Pick<Cluster, 'calls' | 'leaderAddress' | 'nodes' | 'role' | 'slavesAtStart'>
@@ -123,7 +124,7 @@ export class ReplicaNodes implements NodeSource {
   async #ask(address: string): Promise<KafkaNodes> {
     const { cluster, log } = this.#parts
     try {
-      return await cluster.calls.forward(address, KAFKA_NODES, undefined, REQUEST_MS_MAX)
+      return await cluster.calls.forward(address, KAFKA_NODES, this.#parts.history.epoch, REQUEST_MS_MAX)
     } catch (error) {
       const isDenied = error instanceof PeerRefusal && error.isDenied
       if (isDenied && this.#refusing.size < this.#refusing.add(address).size)

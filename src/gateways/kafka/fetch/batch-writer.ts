@@ -29,6 +29,7 @@ export interface BatchTarget {
   writtenEnd: number
   /** Whether a record with this offset may be its next one. */
   canContinueAt(offset: number): boolean
+  leaderEpochOf(offset: number, logOffset: number): number
   /** Called for each batch of a transaction, also for its marker. */
   noteTransactional(producerId: number, offset: number): void
 }
@@ -43,6 +44,7 @@ export interface BatchLimits {
 /** The fields of a batch that are not computed from its bytes. */
 class BatchHeader {
   baseOffset = 0
+  leaderEpoch = -1
   lastOffsetDelta = 0
   attributes = 0
   baseMs = -1
@@ -56,7 +58,7 @@ class BatchHeader {
   put(buffer: Buffer, view: DataView, at: number, end: number): void {
     setInt64(view, at + BatchAt.BASE_OFFSET, this.baseOffset)
     view.setInt32(at + BatchAt.LENGTH, end - at - BatchAt.LEADER_EPOCH)
-    view.setInt32(at + BatchAt.LEADER_EPOCH, -1)
+    view.setInt32(at + BatchAt.LEADER_EPOCH, this.leaderEpoch)
     view.setInt8(at + BatchAt.MAGIC, BATCH_MAGIC)
     view.setInt16(at + BatchAt.ATTRIBUTES, this.attributes)
     view.setInt32(at + BatchAt.LAST_OFFSET_DELTA, this.lastOffsetDelta)
@@ -71,10 +73,11 @@ class BatchHeader {
 }
 
 /** Returns an empty batch that moves a consumer to this offset. Kafka's compaction leaves such batches too. */
-export function emptyBatchBefore(offset: number): Buffer {
+export function emptyBatchBefore(offset: number, leaderEpoch: number): Buffer {
   const batch = Buffer.allocUnsafe(BatchAt.RECORDS)
   const header = new BatchHeader()
   header.baseOffset = offset - 1
+  header.leaderEpoch = leaderEpoch
   header.put(batch, viewOf(batch), 0, batch.length)
   return batch
 }
@@ -121,6 +124,7 @@ export class BatchWriter {
       scan.readChecked(messages.buffer, this.takenBytes)
       if (!target.canContinueAt(scan.queueOffset)) break
       const contentBytes = this.#read(target.hasAppendTime)
+      this.#own.leaderEpoch = target.leaderEpochOf(scan.queueOffset, scan.physicalOffset)
       const joinedBytes = this.#joinedBytes(contentBytes)
       const isJoining = joinedBytes > 0 && memory.has(joinedBytes)
       const bytes = isJoining ? joinedBytes : BatchAt.RECORDS + recordBytes(contentBytes, 0, 0)
@@ -164,6 +168,7 @@ export class BatchWriter {
     const own = this.#own
     if (header.count === 0 || this.#control || own.attributes !== header.attributes) return 0
     if (own.producerId !== header.producerId || own.producerEpoch !== header.producerEpoch) return 0
+    if (own.leaderEpoch !== header.leaderEpoch) return 0
     const offsetDelta = own.baseOffset - header.baseOffset
     const timeDelta = own.baseMs - header.baseMs
     // clients compute the sequence of a record from its offset, and take its append time from the batch
@@ -177,6 +182,7 @@ export class BatchWriter {
     const header = this.#header
     const own = this.#own
     header.baseOffset = own.baseOffset
+    header.leaderEpoch = own.leaderEpoch
     header.attributes = own.attributes
     header.baseMs = own.baseMs
     header.maxMs = own.baseMs

@@ -1,3 +1,4 @@
+import { offsetForLeaderEpoch } from './leader-epochs.ts'
 import { QueueWatches } from '../../../broker/pull/queue-watches.ts'
 import { BufferPool } from '../../../transport/buffer-pool.ts'
 import { defineHandler, type Feature } from '../call.ts'
@@ -11,9 +12,10 @@ import { FetchingGroups } from './fetching-groups.ts'
 import { OffsetLister } from './list-offsets.ts'
 import { type FetchParts, RunningFetch } from './running-fetch.ts'
 
-/** Fetch and ListOffsets. */
+/** Fetch, ListOffsets and OffsetForLeaderEpoch. */
 export function fetchFeature(given: GatewayParts, coordinator: GroupCoordinator): Feature {
-  const { arrivals, host, topics } = given.broker
+  const { arrivals, history, host, topics } = given.broker
+  history.useEpochs()
   const addWork = (callback: () => void): void => given.turn.addWork(callback)
   const parts: FetchParts = {
     ...given,
@@ -52,7 +54,7 @@ export function fetchFeature(given: GatewayParts, coordinator: GroupCoordinator)
     }),
   })
   return {
-    handlers: [fetchHandler, lister.handler],
+    handlers: [fetchHandler, lister.handler, offsetForLeaderEpoch(given)],
     connectionClosed: (connection) => {
       running.get(connection)?.cancel()
       running.delete(connection)

@@ -1,3 +1,4 @@
+import { epochAt } from './leader-epochs.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
 import type { GroupTopicState } from '../../../broker/offsets/consumer-offsets.ts'
@@ -36,8 +37,12 @@ export class FetchedPartition implements BatchTarget {
   errorCode: number = ErrorCode.NONE
   /** Offset of the first transactional record in `pieces`, by producer id. */
   #firstOffsets: Map<number, number> | undefined
+  readonly #broker: Broker
+  /** Leader epoch of the offset before `next`, if that has no record. */
+  #skippedEpoch = -1
 
-  constructor(of: FetchedTopic, view: QueueView, wanted: { fetchOffset: number; partitionMaxBytes: number }) {
+  constructor(broker: Broker, of: FetchedTopic, view: QueueView, wanted: { fetchOffset: number; partitionMaxBytes: number }) {
+    this.#broker = broker
     this.of = of
     this.view = view
     this.queue = view.queue
@@ -56,6 +61,16 @@ export class FetchedPartition implements BatchTarget {
     return offset === this.writtenEnd || this.#firstOffsets === undefined
   }
 
+  leaderEpochOf(offset: number, logOffset: number): number {
+    return epochAt(this.#broker, this.queue, offset, logOffset)
+  }
+
+  /** @throws the disk's error */
+  continueAt(next: number): void {
+    if (next > this.writtenEnd) this.#skippedEpoch = epochAt(this.#broker, this.queue, next - 1)
+    this.next = next
+  }
+
   noteTransactional(producerId: number, offset: number): void {
     this.#firstOffsets ??= new Map()
     if (!this.#firstOffsets.has(producerId)) this.#firstOffsets.set(producerId, offset)
@@ -71,7 +86,7 @@ export class FetchedPartition implements BatchTarget {
     else this.errorCode = ErrorCode.OFFSET_OUT_OF_RANGE
   }
 
-  response(broker: Broker, isolationLevel: number): Draft<PartitionResponse> {
+  response(isolationLevel: number): Draft<PartitionResponse> {
     const { errorCode, from, next, pieces, queue } = this
     const partition = queue.queueId
     if (errorCode !== ErrorCode.NONE) return { partition, errorCode }
@@ -81,9 +96,9 @@ export class FetchedPartition implements BatchTarget {
       highWatermark: queue.maxOffset,
       lastStableOffset: this.view.stableEnd,
       logStartOffset: this.view.start,
-      abortedTransactions: isCommitted ? this.#aborted(broker) : null,
+      abortedTransactions: isCommitted ? this.#aborted(this.#broker) : null,
       // otherwise the client would ask for the offsets without records again and again
-      records: next > Math.max(from, this.writtenEnd) ? [...pieces, emptyBatchBefore(next)] : pieces,
+      records: next > Math.max(from, this.writtenEnd) ? [...pieces, emptyBatchBefore(next, this.#skippedEpoch)] : pieces,
     }
   }
 

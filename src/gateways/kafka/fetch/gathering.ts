@@ -157,8 +157,8 @@ export class Gathering {
       countMax: quotas.has('pull') ? QUOTA_COUNT_MAX : undefined,
     })
     if (loading) {
-      partition.next = ranges.next
-      return loading
+      const { next } = ranges
+      return loading.then(() => partition.continueAt(next))
     }
     const codecs = codecsFor(ranges)
     if (codecs) return codecs
@@ -171,7 +171,7 @@ export class Gathering {
     this.#wastedBytes += ranges.bytes - writer.takenBytes
     this.#count(partition)
     partition.isFull = writer.takenBytes < ranges.bytes
-    partition.next = partition.isFull ? partition.writtenEnd : ranges.next
+    partition.continueAt(partition.isFull ? partition.writtenEnd : ranges.next)
     return undefined
   }
 

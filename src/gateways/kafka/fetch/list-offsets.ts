@@ -1,3 +1,4 @@
+import { epochAt, epochErrorOf } from './leader-epochs.ts'
 import { MqError } from '../../../base/errors.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
@@ -70,27 +71,30 @@ export class OffsetLister {
 
   async #find(
     topic: Topic,
-    { partition, timestamp }: WantedPartition,
+    { currentLeaderEpoch, partition, timestamp }: WantedPartition,
     isolationLevel: number,
     search: TimeSearch,
   ): Promise<Listed> {
     const { broker } = this.#parts
     const unknown = { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }
     if (topic.isDeleted || !hasPartition(topic, partition)) return unknown
+    const errorCode = epochErrorOf(this.#parts, currentLeaderEpoch)
+    if (errorCode !== ErrorCode.NONE) return { errorCode }
     // Kafka's answer to a kind of offset that this version does not have
     if (timestamp < Wanted.MAX_TIMESTAMP) return { errorCode: ErrorCode.UNSUPPORTED_VERSION }
     try {
       const view = partitionView(broker, topic, partition, isolationLevel)
-      if (timestamp === Wanted.EARLIEST) return { offset: view.start }
+      const listed = (offset: number): Listed => ({ offset, leaderEpoch: epochAt(broker, view.queue, offset) })
+      if (timestamp === Wanted.EARLIEST) return listed(view.start)
       // after a start the last stable offset is too low for a while
       if (!view.isReady) await view.whenReady()
       const { end, queue } = view
-      if (timestamp === Wanted.LATEST) return { offset: end }
+      if (timestamp === Wanted.LATEST) return listed(end)
       const index = this.#indexOf(topic, queue)
       const found = await (timestamp === Wanted.MAX_TIMESTAMP
         ? index.latest(end, search)
         : index.firstSince(timestamp, end, search))
-      return topic.isDeleted ? unknown : { ...found }
+      return topic.isDeleted ? unknown : { ...found, ...(found && listed(found.offset)) }
     } catch (error) {
       return { errorCode: unreadableCode(this.#parts, topic, partition, error) }
     }

@@ -1,3 +1,4 @@
+import { epochErrorOf } from './leader-epochs.ts'
 import { MqError } from '../../../base/errors.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
@@ -130,9 +131,11 @@ export class RunningFetch {
     const { topic } = found
     if (topic.isDeleted || !hasPartition(topic, partition))
       return { partition, errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }
+    const errorCode = epochErrorOf(this.#parts, wanted.currentLeaderEpoch)
+    if (errorCode !== ErrorCode.NONE) return { partition, errorCode }
     try {
       const view = partitionView(this.#parts.broker, topic, partition, this.#request.isolationLevel)
-      return new FetchedPartition(found, view, wanted)
+      return new FetchedPartition(this.#parts.broker, found, view, wanted)
     } catch (error) {
       return { partition, errorCode: unreadableCode(this.#parts, topic, partition, error) }
     }
@@ -217,7 +220,7 @@ export class RunningFetch {
   #responseOf(entry: Entry, isAllowed: boolean): Draft<PartitionResponse> {
     if (!(entry instanceof FetchedPartition)) return entry
     if (!isAllowed) entry.errorCode = ErrorCode.TOPIC_AUTHORIZATION_FAILED
-    return entry.response(this.#parts.broker, this.#request.isolationLevel)
+    return entry.response(this.#request.isolationLevel)
   }
 
   /** A client sends nothing to this broker during that time. So it is 0 while one of the topics may be read. */

@@ -109,10 +109,10 @@ export function offsetCommitHandler(parts: GatewayParts, coordinator: GroupCoord
         parts,
         call,
         request.topics,
-        ({ name: topic }, { metadata, offset, partition }) => {
+        ({ name: topic }, { leaderEpoch, metadata, offset, partition }) => {
           if ((metadata?.length ?? 0) > OFFSET_METADATA_LENGTH_MAX) return ErrorCode.OFFSET_METADATA_TOO_LARGE
           const queue = { topic, queueId: partition }
-          kafkaOffsets.commit(group, queue, { offset, metadata: metadata ?? '' })
+          kafkaOffsets.commit(group, queue, { offset, leaderEpoch, metadata: metadata ?? '' })
           producerTransactions.offsetReplaced(group, queue)
           return ErrorCode.NONE
         },

@@ -162,6 +162,6 @@ class OffsetReading {
     this.#bytes += OFFSET_BYTES + (commit?.metadata.length ?? 0)
     if (this.#bytes > RESPONSE_BYTES_MAX)
       throw new MqError('invalidParameter', 'the offsets are too many for one response: ask for fewer groups')
-    return { partition, offset: commit?.offset, metadata: commit?.metadata }
+    return { partition, offset: commit?.offset, leaderEpoch: commit?.leaderEpoch, metadata: commit?.metadata }
   }
 }

@@ -1,3 +1,4 @@
+import { minInsyncOf } from '../min-insync.ts'
 import { MqError } from '../../../base/errors.ts'
 import { remoteOf } from '../../../base/peer.ts'
 import type { Broker } from '../../../broker/broker.ts'
@@ -79,6 +80,7 @@ export class BatchAppender {
       bornHosts.set(connection, bornHost)
     }
     this.#sender.begin(topic, sent.index, bornHost)
+    if (sent.owner.request.acks === -1) sent.copies = this.#broker.confirmations.copiesFor(minInsyncOf(this.#parts, topic.name))
     this.#batch = batch
     this.#records = records
     this.#walk.begin(records, 0, records.length, header.count)
@@ -98,6 +100,7 @@ export class BatchAppender {
   check(stepsMax: number): boolean {
     const { header, policy } = this.#present
     const { maxMessageSize } = this.#broker.settings
+    const nowMs = this.#broker.host.clock.nowMs()
     const walk = this.#walk
     for (let steps = 0; steps < stepsMax; steps += stepsOf(1, walk.bytes)) {
       if (!walk.next()) return this.#checkSize()
@@ -107,6 +110,12 @@ export class BatchAppender {
         throw new Refusal(
           ErrorCode.INVALID_TIMESTAMP,
           `record ${index} has the time ${timeMs}. Give it milliseconds since 1970`,
+        )
+      const isOutside = nowMs - timeMs > policy.pastMsMax || timeMs - nowMs > policy.futureMsMax
+      if (isOutside && timeMs !== NO_TIME && !policy.hasAppendTime)
+        throw new Refusal(
+          ErrorCode.INVALID_TIMESTAMP,
+          `record ${index} has the time ${timeMs}, further from ${nowMs} than message.timestamp.${timeMs < nowMs ? 'before' : 'after'}.max.ms allows`,
         )
       if (walk.keyBytes < 0 && policy.isCompacted)
         throw new Refusal(ErrorCode.INVALID_RECORD, `record ${index} has no key, but the topic is compacted`)
@@ -131,7 +140,7 @@ export class BatchAppender {
     const { queue } = this.#sender
     this.#storedCount = 0
     if (header.producerId < 0) return true
-    if (header.isTransactional) verifyTransactional(this.#parts, this.#present)
+    if (header.isTransactional) sent.copies = Math.max(sent.copies, verifyTransactional(this.#parts, this.#present))
     const verdict = producers.check(queue, header)
     if (verdict.kind === 'new') return true
     if (verdict.kind === 'rest') {
@@ -141,6 +150,7 @@ export class BatchAppender {
     }
     if (verdict.kind !== 'duplicate') throw refusalOf(verdict.kind, this.#present)
     sent.baseOffset = verdict.firstOffset
+    this.#noteSync()
     producers.whenConfirmed(queue, verdict.endOffset).then(
       (outcome) => sent.appended(outcome),
       (error) => sent.owner.call.fail(error),
@@ -155,10 +165,10 @@ export class BatchAppender {
   open(isStaged: boolean): void {
     const { header, policy, sent } = this.#present
     // this code tells the client that nothing of the batch is stored
-    if (sent.needsCopies && this.#storedCount === 0 && this.#broker.store.copyRule?.lacksSlaves)
+    if (this.#storedCount === 0 && this.#broker.confirmations.lacks(sent.copies))
       throw new Refusal(
         ErrorCode.NOT_ENOUGH_REPLICAS,
-        'the batch is not stored, because fewer slaves are connected than inSyncReplicas requires',
+        `the batch is not stored, because fewer than ${sent.copies} replicas are in sync (min.insync.replicas, inSyncReplicas)`,
       )
     const count = header.count - this.#storedCount
     this.#isStaged = isStaged
@@ -203,6 +213,8 @@ export class BatchAppender {
     this.#sender.commit()
     if (header.producerId >= 0) this.#broker.producers.note(queue, header, this.#offset, storedCount)
     sent.baseOffset = storedCount > 0 ? this.#storedOffset : this.#offset
+    sent.logEnd = this.#broker.store.log.end
+    this.#noteSync()
     sent.logStartOffset = this.#broker.views.of(queue, 'topic').start
   }
 
@@ -214,6 +226,15 @@ export class BatchAppender {
 
   get #present(): AdmittedBatch {
     return this.#batch as AdmittedBatch
+  }
+
+  /** `flush.messages` counts by offsets. A `flush.ms` that the broker's own interval does not meet syncs each batch. */
+  #noteSync(): void {
+    const { header, policy, sent } = this.#present
+    const { unsyncedCountMax, unsyncedMsMax } = policy
+    sent.needsSync =
+      (sent.baseOffset % unsyncedCountMax) + header.count >= unsyncedCountMax ||
+      unsyncedMsMax < this.#broker.store.settings.flushIntervalMs
   }
 
   #checkSize(): true {

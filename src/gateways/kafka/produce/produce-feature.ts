@@ -5,7 +5,6 @@ import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
 import { BatchStore } from './batch-store.ts'
 import { FirstBatches } from './first-batches.ts'
-import { LateBatches } from './late-batches.ts'
 import { PRODUCE } from './produce-api.ts'
 import { RunningProduce } from './running-produce.ts'
 import { SendQuota } from './send-quota.ts'
@@ -15,13 +14,14 @@ import { SequenceGaps } from './sequence-gaps.ts'
 export function produceFeature(given: GatewayParts): Feature {
   const { broker, log } = given
   const quota = new SendQuota(broker)
+  let isStopped = false
   const parts = {
     ...given,
     quota,
     batches: new BatchStore(given),
     firstBatches: new FirstBatches(),
     gaps: new SequenceGaps(),
-    late: new LateBatches(broker),
+    isStopped: () => isStopped,
     slices: new WorkSlices(broker.host.clock),
   }
   const handler = defineHandler({
@@ -60,7 +60,8 @@ export function produceFeature(given: GatewayParts): Feature {
   })
   const stop = (): void => {
     quota.stop()
-    parts.late.stop()
+    isStopped = true
+    broker.confirmations.check()
   }
   return { handlers: [handler], stop }
 }

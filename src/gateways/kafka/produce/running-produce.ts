@@ -9,7 +9,6 @@ import { admitted } from './admission.ts'
 import { stepsOf } from './batch-appender.ts'
 import type { BatchStore } from './batch-store.ts'
 import type { FirstBatches } from './first-batches.ts'
-import type { LateBatches } from './late-batches.ts'
 import type { ProduceRequest, ProduceResponse } from './produce-api.ts'
 import type { SendQuota } from './send-quota.ts'
 import { type AdmittedBatch, type BatchOwner, SentBatch } from './sent-batch.ts'
@@ -24,12 +23,15 @@ const SLOW_STEPS = 128
 /** Steps of a batch itself. */
 const BATCH_STEPS = 16
 
+/** A batch waits for more copies or a sync for at least this time, as it does for the usual ones. */
+const WAIT_MS_MIN = 1000
+
 /** What all requests share. */
 export interface ProduceParts extends GatewayParts {
   readonly batches: BatchStore
   readonly firstBatches: FirstBatches
   readonly gaps: SequenceGaps
-  readonly late: LateBatches
+  readonly isStopped: () => boolean
   readonly quota: SendQuota
   readonly slices: WorkSlices
 }
@@ -83,8 +85,23 @@ export class RunningProduce implements BatchOwner {
     else call.endSilently()
   }
 
-  batchLate(sent: SentBatch): void {
-    this.#parts.late.add(sent, this.#arrivedMs + this.request.timeoutMs)
+  /**
+   * A batch waits up to the timeout of its request, as in Kafka. Clients repeat it after an error, which can store it twice.
+   * The limits of a connection for open requests also limit the number of such batches.
+   */
+  batchWritten(sent: SentBatch, isConfirmed: boolean): void {
+    const { confirmations, store } = this.#parts.broker
+    const { copies, needsSync } = sent
+    if (isConfirmed && !needsSync && copies <= confirmations.usualCopies) sent.end('stored')
+    else
+      confirmations.wait({
+        end: sent.logEnd ?? store.confirmedEnd,
+        copies,
+        needsSync,
+        dueMs: this.#arrivedMs + Math.max(this.request.timeoutMs, WAIT_MS_MIN),
+        isWanted: () => !this.#parts.isStopped() && !this.call.connection.isClosed,
+        ended: (outcome) => sent.end(outcome),
+      })
   }
 
   errorOf(sent: SentBatch, error: ErrorFields): ErrorFields {

@@ -16,12 +16,9 @@ const NONE: Buffer = Buffer.alloc(0)
 
 const PROBLEMS: Readonly<Record<Exclude<AppendOutcome, 'stored'>, string>> = {
   flushTimeout: 'the batch is written, but the disk has not confirmed it in time',
-  replicaTimeout: 'the batch is stored, but slaves have not copied it in time',
+  replicaTimeout: 'the batch is stored, but too few replicas have copied it in time',
   notWritable: 'the batch could not be written',
 }
-
-/** The batch is written, and can still be confirmed. */
-export type LateOutcome = Extract<AppendOutcome, 'flushTimeout' | 'replicaTimeout'>
 
 /** The request of a batch. */
 export interface BatchOwner {
@@ -29,8 +26,8 @@ export interface BatchOwner {
   readonly request: ProduceRequest
   /** Called once for each batch, when it has its result. */
   batchEnded(): void
-  /** Called for a batch that was not confirmed within the broker's timeouts. Its `end` must follow. */
-  batchLate(sent: SentBatch): void
+  /** Called for a batch that the store has confirmed, or not within its timeouts. Its `end` must follow. */
+  batchWritten(sent: SentBatch, isConfirmed: boolean): void
   /** Called for each batch that fails. @returns the error for its response */
   errorOf(sent: SentBatch, error: ErrorFields): ErrorFields
 }
@@ -48,6 +45,11 @@ export class SentBatch implements AppendWaiter {
   readonly owner: BatchOwner
   /** A view of the request, or a copy. Empty after its records are appended. */
   bytes: Buffer
+  /** See `Requirement`. */
+  copies = 1
+  needsSync = false
+  /** Log offset after its records. Undefined for a repeated batch. */
+  logEnd: number | undefined
 
   constructor(owner: BatchOwner, topicName: string, index: number, bytes: Buffer | null) {
     this.owner = owner
@@ -61,15 +63,9 @@ export class SentBatch implements AppendWaiter {
     this.bytes = NONE
   }
 
-  /** Only acks=all asks for copies. */
-  get needsCopies(): boolean {
-    return this.owner.request.acks === -1
-  }
-
   appended(outcome: AppendOutcome): void {
-    if (outcome === 'stored' || outcome === 'notWritable') this.end(outcome)
-    else if (outcome === 'replicaTimeout' && !this.needsCopies) this.end('stored')
-    else this.owner.batchLate(this)
+    if (outcome === 'notWritable') this.end(outcome)
+    else this.owner.batchWritten(this, outcome === 'stored')
   }
 
   end(outcome: AppendOutcome): void {

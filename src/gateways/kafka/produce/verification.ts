@@ -1,3 +1,4 @@
+import { isOverpromised } from '../transactions/transaction-copies.ts'
 import { isStreams } from '../client-kinds.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
@@ -8,9 +9,10 @@ import type { AdmittedBatch } from './sent-batch.ts'
 /**
  * Checks that a batch belongs to an open transaction that has its partition. Nothing would end any other one, and
  * it would hold up the partition for ever. The batch must be appended before anything else runs.
+ * @returns the copies that were promised for its records
  * @throws Refusal
  */
-export function verifyTransactional(parts: GatewayParts, { header, sent, topic }: AdmittedBatch): void {
+export function verifyTransactional(parts: GatewayParts, { header, sent, topic }: AdmittedBatch): number {
   const { producerIds, producerTransactions } = parts.state
   const { epoch, producerId } = header
   const { call: caller, request } = sent.owner
@@ -26,7 +28,7 @@ export function verifyTransactional(parts: GatewayParts, { header, sent, topic }
       ErrorCode.INVALID_PRODUCER_ID_MAPPING,
       'the transactional id has expired, or has another producer',
     )
-  if (producerIds.isRetired(producerId))
+  if (producerIds.isRetired(epoch > state.epoch ? header : state))
     throw new Refusal(
       isStreams(caller) ? ErrorCode.INVALID_PRODUCER_EPOCH : ErrorCode.INVALID_TXN_STATE,
       'the broker may have lost a part of the transaction: abort it',
@@ -39,4 +41,7 @@ export function verifyTransactional(parts: GatewayParts, { header, sent, topic }
     )
   if (!producerTransactions.accepts(id, { topic: topic.name, queueId: sent.index }))
     throw new Refusal(ErrorCode.INVALID_TXN_STATE, 'the partition was not added to an open transaction')
+  if (!isOverpromised(parts, state)) return producerTransactions.promises.copiesOf(state)
+  producerTransactions.revoke(state)
+  throw new Refusal(ErrorCode.INVALID_PRODUCER_EPOCH, 'records now get fewer copies than before: initialize again')
 }

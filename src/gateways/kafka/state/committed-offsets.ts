@@ -18,7 +18,7 @@ const KEPT_MS = 600_000
 
 const NO_OFFSET = -1
 
-type GroupOffset = Omit<PendingOffset, 'metadata' | 'sentAt'>
+type GroupOffset = Omit<PendingOffset, 'leaderEpoch' | 'metadata' | 'sentAt'>
 
 /** Commits of transactions that follow each other in one queue of a group. */
 interface Run extends GroupOffset {

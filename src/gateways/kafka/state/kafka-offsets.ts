@@ -13,6 +13,8 @@ import type { KafkaGroups } from './kafka-groups.ts'
 export interface KafkaCommit {
   readonly offset: number
   readonly metadata: string
+  /** That of the last record that it has read. Default: -1, for none. */
+  readonly leaderEpoch?: number
 }
 
 /** Kafka's name for the start of a queue. The admin of kafkajs commits it to reset a group. */
@@ -30,11 +32,12 @@ interface Parts {
   readonly offsets: ConsumerOffsets
   readonly queries: OffsetQueries
   readonly views: QueueViews
+  readonly history: { readonly epoch: number }
 }
 
 /**
  * The offsets of groups as Kafka clients see them. They are those of `ConsumerOffsets`. A table has what these
- * cannot hold: a text of the client, `EARLIEST`, or an offset beyond the end of its queue, which Kafka allows.
+ * cannot hold: a text of the client, a leader epoch, `EARLIEST`, or an offset beyond the end of its queue, which Kafka allows.
  */
 export class KafkaOffsets implements OffsetMetadata {
   readonly table = new KeyedTable<Note>({
@@ -47,6 +50,7 @@ export class KafkaOffsets implements OffsetMetadata {
       read: (fields) => ({
         offset: fields.integer('offset'),
         metadata: fields.text('metadata'),
+        leaderEpoch: fields.integer('leaderEpoch', -1),
         stored: fields.integer('stored'),
       }),
       write: (note) => ({ ...note }),
@@ -78,7 +82,7 @@ export class KafkaOffsets implements OffsetMetadata {
    * Commits without a check of the group's members. A negative offset other than `EARLIEST` means none. Does
    * nothing if the topic was deleted.
    */
-  commit(group: string, queue: TopicQueue, { metadata, offset: given }: KafkaCommit): void {
+  commit(group: string, queue: TopicQueue, { leaderEpoch: epoch = -1, metadata, offset: given }: KafkaCommit): void {
     const { groups, kafkaGroups, offsets, queries, topics, views } = this.#parts
     const { queueId, topic } = queue
     if (!topics.get(topic)) return
@@ -98,9 +102,11 @@ export class KafkaOffsets implements OffsetMetadata {
     offsets.of(group, topic).commit(queueId, stored)
     const key = keyOf(group, queue)
     const note = this.table.get(key)
-    if (metadata === '' && offset === stored) this.table.delete(key)
-    else if (note?.offset !== offset || note.stored !== stored || note.metadata !== metadata)
-      this.table.set(key, { offset, metadata, stored })
+    // the next Java consumer would wait for a leader with a later epoch
+    const leaderEpoch = epoch > this.#parts.history.epoch ? -1 : epoch
+    if (metadata === '' && offset === stored && leaderEpoch < 0) this.table.delete(key)
+    else if (note?.offset !== offset || note.stored !== stored || note.metadata !== metadata || note.leaderEpoch !== leaderEpoch)
+      this.table.set(key, { offset, metadata, leaderEpoch, stored })
   }
 
   /** Deletes an offset. With its last one, the group has no lag in the topic any more. */

@@ -1,3 +1,4 @@
+import { CopyPromises } from './copy-promises.ts'
 import { SparseLog } from '../../../base/sparse-log.ts'
 import type { Broker, FeatureFactory } from '../../../broker/broker.ts'
 import type { BrokerFeature, Takeover } from '../../../broker/lifecycle/broker-feature.ts'
@@ -25,7 +26,7 @@ export class KafkaState implements BrokerFeature {
     const kafkaOffsets = new KafkaOffsets({ ...broker, kafkaGroups })
     const ids = new ProducerIds(host.clock, host.random.fork('producer ids'))
     const log = new SparseLog(host.log, host.clock)
-    const transactions = new ProducerTransactions({ ...broker, ids, kafkaOffsets, log })
+    const transactions = new ProducerTransactions({ ...broker, ids, kafkaOffsets, log, promises: new CopyPromises(broker) })
     this.kafkaGroups = kafkaGroups
     this.kafkaOffsets = kafkaOffsets
     this.producerIds = ids

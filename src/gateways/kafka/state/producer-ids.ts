@@ -1,3 +1,4 @@
+import { type ProducerEpoch } from './transaction-state.ts'
 import type { Clock, Random } from '../../../base/host.ts'
 import { KeyedTable } from '../../../broker/metadata/keyed-table.ts'
 import { jsonEntries } from '../../../broker/metadata/table-codec.ts'
@@ -15,11 +16,16 @@ const UNNOTED_MIN = 2 ** 52 + 2 ** 50
 
 const KEY = 'ids'
 
+/** The reservation of the last `retire`, with its exceptions. TernMQ 0.3 drops them, and so retires all. */
+const SPARED_KEY = 'spared'
+
 interface Reservation {
   /** All ids that were given out are lower. */
   readonly end: number
   /** See `retire`. */
   readonly validFrom: number
+  /** See `sparedKeyOf`. */
+  readonly spared?: ReadonlySet<string> | undefined
 }
 
 /**
@@ -34,8 +40,8 @@ export class ProducerIds {
     journalKind: 'I',
     syncsAtOnce: true,
     codec: jsonEntries({
-      read: (fields) => ({ end: fields.integer('end'), validFrom: fields.integer('validFrom') }),
-      write: (reservation) => ({ ...reservation }),
+      read: (fields) => ({ end: fields.integer('end'), validFrom: fields.integer('validFrom'), spared: fields.has('spared') ? new Set(fields.texts('spared')) : undefined }),
+      write: ({ end, spared, validFrom }) => ({ end, validFrom, spared: spared && [...spared] }),
     }),
   })
   readonly #clock: Clock
@@ -66,12 +72,22 @@ export class ProducerIds {
   /**
    * Ends the transactions of all present producers for good. They need a new id.
    * @param highest the highest id that is known to be in use
+   * @param spared producers that have lost nothing. They continue to the end of their epoch
    */
-  retire(highest: number): void {
+  retire(highest: number, spared: readonly ProducerEpoch[] = []): void {
     this.#reserve(highest + 1, true)
+    if (spared.length === 0) this.table.delete(SPARED_KEY)
+    else this.table.set(SPARED_KEY, { ...this.#stored, spared: new Set(spared.map(sparedKeyOf)) })
   }
 
-  isRetired(producerId: number): boolean {
+  isRetired(producer: ProducerEpoch): boolean {
+    if (!this.isOld(producer.producerId)) return false
+    const last = this.table.get(SPARED_KEY)
+    return last?.validFrom !== this.#stored.validFrom || !last.spared?.has(sparedKeyOf(producer))
+  }
+
+  /** Whether an id is from before the last `retire`. It gets no new epoch, because a lost master may have given that out. */
+  isOld(producerId: number): boolean {
     return producerId < this.#stored.validFrom
   }
 
@@ -92,4 +108,8 @@ export class ProducerIds {
     this.#end = this.#next + BLOCK
     this.table.set(KEY, { end: this.#end, validFrom: retires ? this.#next : validFrom })
   }
+}
+
+function sparedKeyOf({ epoch, producerId }: ProducerEpoch): string {
+  return `${producerId}/${epoch}`
 }

@@ -1,3 +1,4 @@
+import { type CopyPromises, isCoveredBy } from './copy-promises.ts'
 import { MqError, messageOf } from '../../../base/errors.ts'
 import type { Timer } from '../../../base/host.ts'
 import { highestOf } from '../../../base/lists.ts'
@@ -40,6 +41,7 @@ const GRACE_MS = 5000
 
 interface Parts extends MarkerParts, StateLogParts, CommittedOffsetsParts {
   readonly ids: ProducerIds
+  readonly promises: CopyPromises
   readonly topics: TopicTable
 }
 
@@ -52,6 +54,7 @@ interface Parts extends MarkerParts, StateLogParts, CommittedOffsetsParts {
  */
 export class ProducerTransactions {
   readonly pendingOffsets: PendingOffsets = new PendingOffsets(() => this.#offsetCancelled())
+  readonly promises: CopyPromises
   readonly #parts: Parts
   readonly #table: LoggedTable<TransactionState>
   readonly #committed: CommittedOffsets
@@ -69,6 +72,7 @@ export class ProducerTransactions {
 
   constructor(parts: Parts) {
     this.#parts = parts
+    this.promises = parts.promises
     this.#committed = new CommittedOffsets(parts)
     this.#table = new LoggedTable(parts, TRANSACTION_TABLE, {
       effects: this.#committed,
@@ -141,7 +145,7 @@ export class ProducerTransactions {
    *   messageIllegal, refused
    */
   async change(given: Omit<TransactionState, 'changedMs'>): Promise<TransactionState> {
-    const state = { ...given, offsets: this.pendingOffsets.validOf(given.offsets), changedMs: this.nowMs }
+    const state = { ...given, offsets: this.pendingOffsets.validOf(given.offsets), promise: this.promises.next(given), changedMs: this.nowMs }
     const { epoch, id, offsets, producerId, status } = state
     const known = this.all.get(id)
     if (status === 'open' && known?.status === 'committed') this.#outdated.add(known)
@@ -179,6 +183,17 @@ export class ProducerTransactions {
       epoch: Math.min(state.epoch + 1, EPOCH_MAX),
       heir,
       status,
+      minCopies: 1,
+      promise: undefined,
+    })
+  }
+
+  /** Ends the epoch of a producer whose promise cannot be kept. Like a timeout. */
+  revoke({ epoch, id, producerId }: TransactionState): void {
+    this.#changeLater(id, async (state) => {
+      if (state.producerId !== producerId || state.epoch !== epoch) return
+      await this.fence(state, { producerId, epoch })
+      this.#parts.log.warn({ transactionalId: id }, 'fenced a Kafka producer, because its records now get fewer copies than before')
     })
   }
 
@@ -200,7 +215,7 @@ export class ProducerTransactions {
   start(logEnd: LogEnd): void {
     const { log, producers } = this.#parts
     this.#isStarted = true
-    this.#table.start(logEnd, () => this.#retireProducers())
+    this.#table.start(logEnd, (slaveCount) => this.#retireProducers(slaveCount))
     this.#watchOpen()
     this.#starting = producers
       .whenKnown()
@@ -209,6 +224,9 @@ export class ProducerTransactions {
       .finally(() => {
         this.#starting = undefined
       })
+    const isReleased = (state: TransactionState): boolean => state.status === 'open' && this.promises.isReleased(state) && !this.promises.next(state)
+    for (const id of this.#open.idsWhere(isReleased))
+      this.#changeLater(id, async (state) => isReleased(state) && this.change(state))
   }
 
   clockSet(byMs: number): void {
@@ -228,19 +246,33 @@ export class ProducerTransactions {
     return state && this.#outdated.has(state) ? { ...state, status: 'empty' } : state
   }
 
-  /** A producer would continue a transaction that has lost some of its messages, or even its beginning. */
-  #retireProducers(): void {
+  #changeLater(id: string, change: (state: TransactionState) => Promise<unknown>): void {
+    this.exclusive(id, async (state) => state && change(state)).catch((error) =>
+      this.#parts.log.warn({ transactionalId: id, error: messageOf(error) }, 'could not store the number of copies of a Kafka transaction'),
+    )
+  }
+
+  /**
+   * A producer would continue a transaction that has lost some of its messages, or even its beginning.
+   * @param slaveCount see `LogEnd.coveredSlaves`
+   */
+  #retireProducers(slaveCount: number): void {
     const { addWork, ids, log } = this.#parts
+    const spared = [...this.all.values()].filter((state) => isCoveredBy(slaveCount, state) && !ids.isRetired(state))
+    if (slaveCount > 0) this.promises.promoted()
     ids.retire(
       highestOf(
         [...this.all.values()].map(({ producerId }) => producerId),
         0,
       ),
+      spared,
     )
     // new records take the places of lost ones, so the tables must not come back as they were
     addWork(() => ids.sync())
+    if (spared.length > 0) log.info({ count: spared.length }, 'Kafka transactions continue: this broker has all their acknowledged records')
+    if (spared.length > 0 && spared.length === this.all.size) return
     log.warn(
-      { count: this.all.size },
+      { count: this.all.size - spared.length },
       'the end of the log may be lost: open Kafka transactions are aborted, and their producers must initialize again',
     )
   }
@@ -248,9 +280,9 @@ export class ProducerTransactions {
   #watchOpen(): void {
     const { ids } = this.#parts
     for (const state of this.all.values()) {
-      const { beganMs, producerId, timeoutMs } = state
+      const { beganMs, timeoutMs } = state
       const leftMs = Math.min(Math.max(beganMs + timeoutMs - this.nowMs, GRACE_MS), timeoutMs)
-      this.#open.set(state, ids.isRetired(producerId) ? 0 : leftMs)
+      this.#open.set(state, ids.isRetired(state) ? 0 : leftMs)
     }
     this.#armSweep()
   }
@@ -323,7 +355,7 @@ export class ProducerTransactions {
     const abort = async (state: TransactionState | undefined): Promise<void> => {
       if (state?.status !== 'open' || state.beganMs !== beganMs) return
       await this.fence(state, { producerId, epoch })
-      if (!ids.isRetired(producerId))
+      if (!ids.isRetired(state))
         log.warn({ transactionalId: id, timeoutMs }, 'aborted a Kafka transaction that has timed out')
     }
     this.exclusive(id, abort).catch((error) => {

@@ -24,8 +24,15 @@ export interface PendingOffset extends TopicQueue {
   readonly group: string
   readonly offset: number
   readonly metadata: string
+  readonly leaderEpoch: number
   /** `ProducerTransactions.position` at its arrival. It orders the offsets of different transactions. */
   readonly sentAt: number
+}
+
+/** See `CopyPromises`. Both numbers include the master. */
+export interface CopyPromise {
+  readonly copies: number
+  readonly replicas: number
 }
 
 /** All that is known of one transactional id. Times are those of `ProducerTransactions.nowMs`. */
@@ -40,6 +47,9 @@ export interface TransactionState extends ProducerEpoch {
   readonly groups: readonly string[]
   /** Of an open transaction, and in the record of its commit. */
   readonly offsets: readonly PendingOffset[]
+  /** See `minCopiesOf`. Default: 1. */
+  readonly minCopies?: number
+  readonly promise?: CopyPromise | undefined
   readonly beganMs: number
   readonly changedMs: number
 }
@@ -82,10 +92,11 @@ export function offsetKeyOf({ group, queueId, topic }: TopicQueue & { readonly g
   return `${topic}@${group}/${queueId}`
 }
 
-function stateJson({ heir, offsets, queues, ...state }: TransactionState): FastJsonObject {
+function stateJson({ heir, offsets, promise, queues, ...state }: TransactionState): FastJsonObject {
   return {
     ...state,
     heir: heir && { producerId: heir.producerId, epoch: heir.epoch },
+    promise: promise && { ...promise },
     queues: queues.map((queue) => ({ ...queue })),
     offsets: offsets.map((offset) => ({ ...offset })),
   }
@@ -94,6 +105,7 @@ function stateJson({ heir, offsets, queues, ...state }: TransactionState): FastJ
 /** @throws MqError badBody */
 function readState(fields: JsonFields): TransactionState {
   const heir = fields.optionalObject('heir')
+  const promise = fields.optionalObject('promise')
   return {
     id: fields.text('id'),
     ...readProducer(fields),
@@ -107,8 +119,11 @@ function readState(fields: JsonFields): TransactionState {
       group: each.text('group'),
       offset: each.integer('offset'),
       metadata: each.text('metadata'),
+      leaderEpoch: each.integer('leaderEpoch', -1),
       sentAt: each.integer('sentAt', 0),
     })),
+    minCopies: fields.integer('minCopies', 1),
+    promise: promise && { copies: promise.integer('copies'), replicas: promise.integer('replicas') },
     beganMs: fields.integer('beganMs'),
     changedMs: fields.integer('changedMs'),
   }

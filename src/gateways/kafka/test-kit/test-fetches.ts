@@ -17,6 +17,7 @@ export interface FetchedBatch {
   readonly baseOffset: number
   /** The offset at which a consumer continues. */
   readonly nextOffset: number
+  readonly leaderEpoch: number
   readonly attributes: number
   readonly maxMs: number
   readonly producerId: number
@@ -80,6 +81,7 @@ function batchIn(batch: Buffer): FetchedBatch {
   return {
     baseOffset,
     nextOffset: baseOffset + batch.readInt32BE(BatchAt.LAST_OFFSET_DELTA) + 1,
+    leaderEpoch: batch.readInt32BE(BatchAt.LEADER_EPOCH),
     attributes: batch.readInt16BE(BatchAt.ATTRIBUTES),
     maxMs: int64(BatchAt.MAX_TIME),
     producerId: int64(BatchAt.PRODUCER_ID),

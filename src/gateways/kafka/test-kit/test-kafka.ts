@@ -31,6 +31,7 @@ export class TestKafka {
   readonly gateway: KafkaGateway
   readonly budget: ConnectionBudget
   readonly settings: Changeable<KafkaSettings> = {
+    kafkaMinInsyncReplicas: 1,
     kafkaNumPartitions: 1,
     kafkaTransactionTimeoutMsMax: 900_000,
     kafkaInitialRebalanceDelayMs: 0,

@@ -1,3 +1,4 @@
+import { type Host } from '../../../base/host.ts'
 import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
 import type { Authority } from '../../../auth/authority.ts'
@@ -21,6 +22,8 @@ export class Stage {
   disk: FaultyDisk
   /** Versions of calls, by name. Default: the newest. */
   readonly versions: Record<string, number> = {}
+  /** If it is set, the machine has no boot id. */
+  bootTime: Host['bootTime']
   #kafka: TestKafka | undefined
   #boots = 0
   readonly #flushDiskType: Flush
@@ -53,7 +56,8 @@ export class Stage {
   /** Its clock has stood still, and that of the old process does now. */
   get options(): NonNullable<Parameters<typeof BrokerFixture.open>[0]> {
     const clock = new VirtualClock(this.#kafka?.test.clock.nowMs() ?? TEST_START_MS)
-    const host = { ...testHost(this.disk, clock), bootId: String(this.#boots) }
+    const { bootTime } = this
+    const host = { ...testHost(this.disk, clock), ...(bootTime ? { bootId: undefined, bootTime } : { bootId: String(this.#boots) }) }
     return { host, store: { flushDiskType: this.#flushDiskType, commitLogFileBytes: 64 * 1024 } }
   }
 

@@ -1,4 +1,3 @@
-import type { Broker } from '../../../broker/broker.ts'
 import { ConfigType, itemsOf } from '../../../protocol/model/kafka-settings.ts'
 import { type AuditItem, configText, type Result, topicSubject } from '../audit/audit-items.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
@@ -20,7 +19,7 @@ import type { GatewayParts } from '../kafka-parts.ts'
 import { type ErrorFields, Refusal } from '../refusal.ts'
 import { ResourceType } from './describe-configs.ts'
 import { requireRight, requireTopic, resultsOf } from './each-item.ts'
-import { checkedConfig, checkedConfigs, configOf } from './topic-configs.ts'
+import { checkedConfig, checkedConfigs, checkFulfilled, configOf } from './topic-configs.ts'
 
 export const Operation = { SET: 0, DELETE: 1, APPEND: 2, SUBTRACT: 3 } as const
 
@@ -94,7 +93,7 @@ export function alterConfigsHandlers(parts: GatewayParts): AnyHandler[] {
       permissions: 'perItem',
       audit: alteredItems,
       handle: (request, call) =>
-        alter(parts, request, call, (changes, before) => changed(parts.broker, before, changes)),
+        alter(parts, request, call, (changes, before) => changed(parts, before, changes)),
       refuse,
     }),
   ]
@@ -115,16 +114,18 @@ async function alter<Config>(
       )
     requireRight(caller, name, ['Update', 'Create'])
     const topic = requireTopic(parts, name)
-    const next = nextOf(configs, policies.of(topic.name).configs)
+    const before = policies.of(topic.name).configs
+    const next = nextOf(configs, before)
+    checkFulfilled(parts, next, before)
     if (!validateOnly) policies.set(topic.name, next)
   })
   return { resources: resources.map(({ name, type }, index) => ({ name, type, ...errors[index] })) }
 }
 
-function changed(broker: Broker, before: Configs, changes: readonly ValueOf<typeof change>[]): Configs {
+function changed(parts: GatewayParts, before: Configs, changes: readonly ValueOf<typeof change>[]): Configs {
   const configs = new Map(before)
   for (const { name, operation, value } of changes) {
-    const present = configOf(broker, configs, name)
+    const present = configOf(parts, configs, name)
     if (operation === Operation.DELETE) configs.delete(name)
     else if (operation === Operation.SET) configs.set(name, checkedConfig(name, value))
     else if (present.type !== ConfigType.LIST)

@@ -24,7 +24,7 @@ import { findTopic, isTopic, partitionCountOf } from '../partitions.ts'
 import { Refusal } from '../refusal.ts'
 import { replicaIdsOf } from './cluster-calls.ts'
 import { requireRight, requireTopic, resultsOf } from './each-item.ts'
-import { allConfigsOf, checkedConfigs } from './topic-configs.ts'
+import { allConfigsOf, checkedConfigs, checkFulfilled } from './topic-configs.ts'
 
 const createdTopic = struct({
   name: string,
@@ -169,7 +169,8 @@ function create(parts: GatewayParts, wanted: Wanted, validateOnly: boolean, call
   const replicationFactor = replicaIdsOf(cluster).length
   checkReplicas(wanted, replicationFactor)
   const own = checkedConfigs(wanted.configs)
-  const created = { name, partitionCount, replicationFactor, configs: allConfigsOf(broker, own) }
+  checkFulfilled(parts, own)
+  const created = { name, partitionCount, replicationFactor, configs: allConfigsOf(parts, own) }
   if (validateOnly) return created
   // the policy first: a compacted topic must never exist without it
   broker.policies.set(stored, own)

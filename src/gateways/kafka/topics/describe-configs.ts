@@ -86,14 +86,15 @@ function entriesOf(parts: GatewayParts, type: number, name: string, caller: Kafk
   if (type !== ResourceType.TOPIC)
     throw new Refusal(ErrorCode.INVALID_REQUEST, 'only topics and brokers have settings')
   requireRight(caller, name, SEEING)
-  return allConfigsOf(broker, broker.policies.of(requireTopic(parts, name).name).configs)
+  return allConfigsOf(parts, broker.policies.of(requireTopic(parts, name).name).configs)
 }
 
 /** The defaults for topics, under the names that Kafka's brokers have for them. Each user may know them. */
-function brokerConfigsOf({ broker, cluster, settings }: GatewayParts): ConfigEntry[] {
+function brokerConfigsOf(parts: GatewayParts): ConfigEntry[] {
+  const { broker, cluster, settings } = parts
   const source = ConfigSource.BROKER
   const ofTopics = (name: string, topicName: string): ConfigEntry => ({
-    ...configOf(broker, new Map(), topicName),
+    ...configOf(parts, new Map(), topicName),
     name,
     source,
   })
@@ -112,6 +113,7 @@ function brokerConfigsOf({ broker, cluster, settings }: GatewayParts): ConfigEnt
     ofTopics('log.retention.bytes', 'retention.bytes'),
     ofTopics('log.retention.ms', 'retention.ms'),
     ofTopics('message.max.bytes', 'max.message.bytes'),
+    ofTopics('min.insync.replicas', 'min.insync.replicas'),
     entry('num.partitions', settings.kafkaNumPartitions),
     entry('transaction.max.timeout.ms', settings.kafkaTransactionTimeoutMsMax),
   ]

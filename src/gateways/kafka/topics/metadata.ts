@@ -224,7 +224,7 @@ class TopicLists {
   }
 
   #described(name: string, topic: Topic): Entry {
-    const { cluster } = this.#parts
+    const { broker, cluster } = this.#parts
     const leaderId = leaderIdOf(cluster)
     const errorCode = leaderId < 0 ? ErrorCode.LEADER_NOT_AVAILABLE : ErrorCode.NONE
     const replicas = replicaIdsOf(cluster)
@@ -235,6 +235,7 @@ class TopicLists {
       errorCode,
       partition,
       leaderId,
+      leaderEpoch: broker.history.epoch,
       replicas,
       inSyncReplicas,
       offlineReplicas: cluster.downIds,

@@ -1,5 +1,5 @@
 import { MqError } from '../../../base/errors.ts'
-import type { Broker } from '../../../broker/broker.ts'
+import type { GatewayParts } from '../kafka-parts.ts'
 import { checkedKafkaSetting, KAFKA_SETTINGS, kafkaRuleOf } from '../../../protocol/model/kafka-settings.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { Refusal } from '../refusal.ts'
@@ -31,7 +31,7 @@ export function checkedConfig(name: string, given: string | null): string {
 }
 
 /** @throws Refusal if there is no such setting */
-export function configOf(broker: Broker, own: ReadonlyMap<string, string>, name: string): ConfigEntry {
+export function configOf({ broker, settings }: GatewayParts, own: ReadonlyMap<string, string>, name: string): ConfigEntry {
   const { fallback, type } = asInvalidConfig(() => kafkaRuleOf(name))
   const value = own.get(name)
   if (value !== undefined) return { name, value, type, source: ConfigSource.TOPIC }
@@ -39,14 +39,29 @@ export function configOf(broker: Broker, own: ReadonlyMap<string, string>, name:
   if (name === 'retention.ms' && own.get('cleanup.policy')?.includes('compact'))
     return { name, value: '-1', type, source: ConfigSource.DEFAULT }
   const [{ maxMessageSize }, { fileReservedHours }] = [broker.settings, broker.store.settings.retention]
+  const { kafkaMinInsyncReplicas } = settings
   const byDefault =
-    typeof fallback === 'string' ? fallback : String(fallback({ maxMessageSize, fileReservedHours }))
+    typeof fallback === 'string' ? fallback : String(fallback({ maxMessageSize, fileReservedHours, kafkaMinInsyncReplicas }))
   return { name, value: byDefault, type, source: ConfigSource.DEFAULT }
 }
 
+/**
+ * Refuses a new value that this broker would not fulfil. A stored one may stay, so that other settings can change.
+ * @throws Refusal
+ */
+export function checkFulfilled({ broker }: GatewayParts, next: ReadonlyMap<string, string>, before?: ReadonlyMap<string, string>): void {
+  const { maxMessageSize } = broker.settings
+  const value = next.get('max.message.bytes')
+  if (Number(value) > maxMessageSize && value !== before?.get('max.message.bytes'))
+    throw new Refusal(
+      ErrorCode.INVALID_CONFIG,
+      `max.message.bytes must be at most ${maxMessageSize}, got ${value}. Raise maxMessageSize of the broker first`,
+    )
+}
+
 /** Returns all settings of a topic that has these of its own. */
-export function allConfigsOf(broker: Broker, own: ReadonlyMap<string, string>): ConfigEntry[] {
-  return Array.from(KAFKA_SETTINGS.keys(), (name) => configOf(broker, own, name))
+export function allConfigsOf(parts: GatewayParts, own: ReadonlyMap<string, string>): ConfigEntry[] {
+  return Array.from(KAFKA_SETTINGS.keys(), (name) => configOf(parts, own, name))
 }
 
 /**

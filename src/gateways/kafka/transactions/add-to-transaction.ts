@@ -1,3 +1,4 @@
+import { minCopiesOf } from './transaction-copies.ts'
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { isLibrdkafka } from '../client-kinds.ts'
@@ -62,8 +63,8 @@ export function addPartitionsToTxn(parts: GatewayParts, coordinator: Coordinator
           }
         })
         if (hasFailed) return refusal
-        const queues = [...state.queues, ...added.values()]
-        if (added.size > 0) await transactions.change({ ...opened(state, transactions.nowMs), queues })
+        const next = { ...opened(state, transactions.nowMs), queues: [...state.queues, ...added.values()] }
+        if (added.size > 0) await transactions.change({ ...next, minCopies: minCopiesOf(parts, next) })
         return responseOf(request, () => () => ErrorCode.NONE)
       }),
     refuse: (request, { errorCode }, caller) =>
@@ -91,11 +92,8 @@ export function addOffsetsToTxn(
         }
         const state = coordinator.present(known, request, call)
         const group = requireGroup(call, request.groupId, ['Sub'])
-        if (!state.groups.includes(group))
-          await transactions.change({
-            ...opened(state, transactions.nowMs),
-            groups: [...state.groups, group],
-          })
+        const next = { ...opened(state, transactions.nowMs), groups: [...state.groups, group] }
+        if (!state.groups.includes(group)) await transactions.change({ ...next, minCopies: minCopiesOf(parts, next) })
         stuck.expectOffsets(state.id, call.connection)
         return {}
       }),

@@ -1,3 +1,4 @@
+import { type CallKind, isOverpromised, whenCopied } from './transaction-copies.ts'
 import { groupAccess } from '../../../auth/accesses.ts'
 import type { Action } from '../../../auth/policy.ts'
 import { MqError, messageOf } from '../../../base/errors.ts'
@@ -80,15 +81,20 @@ export class Coordinator {
     id: string,
     caller: KafkaCaller,
     work: (state: TransactionState | undefined) => Promise<Result>,
+    kind: CallKind = 'setup',
   ): Promise<Result> {
     const { log } = this.#parts
     if (!mayUseId(this.#parts, caller, { id, anyOf: ['Pub'] }))
       throw new Refusal(ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, 'no permission')
     try {
-      return await this.#parts.state.producerTransactions.exclusive(id, (state) => {
+      let before: TransactionState | undefined
+      const result = await this.#parts.state.producerTransactions.exclusive(id, (state) => {
         if (caller.connection.isClosed) throw new MqError('closed', 'the client has given up')
+        before = state
         return work(state)
       })
+      await whenCopied(this.#parts, caller, { id, before, kind })
+      return result
     } catch (error) {
       // the responses of these calls have no text
       const fields = {
@@ -106,8 +112,16 @@ export class Coordinator {
     request: ProducerRequest,
     caller: KafkaCaller,
     work: (state: TransactionState) => Promise<Result>,
+    kind: CallKind = 'setup',
   ): Promise<Result> {
-    return this.withId(request.transactionalId, caller, (state) => work(this.present(state, request, caller)))
+    return this.withId(request.transactionalId, caller, (state) => work(this.present(state, request, caller)), kind)
+  }
+
+  /** @throws Refusal if a call of the kind `content` would wait for replicas that the settings no longer require */
+  checkPromise(state: TransactionState): void {
+    if (!isOverpromised(this.#parts, state)) return
+    this.#parts.state.producerTransactions.revoke(state)
+    throw fenced()
   }
 
   /** @throws Refusal unless the request comes from the present producer of the id */
@@ -133,8 +147,10 @@ export class Coordinator {
 
   /** Whether this was the producer of the id before the broker may have lost data. Its last epochs can be lost too. */
   isRetired(state: TransactionState, request: ProducerRequest): boolean {
-    if (!this.#parts.state.producerIds.isRetired(state.producerId)) return false
+    const { producerIds } = this.#parts.state
+    if (!producerIds.isOld(state.producerId)) return false
     const newer = request.producerId - state.producerId || request.producerEpoch - state.epoch
+    if (!producerIds.isRetired(state)) return newer > 0
     return newer >= 0 || isSame(state.heir, request)
   }
 

@@ -1,3 +1,4 @@
+import { minCopiesOf } from './transaction-copies.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { isLibrdkafka } from '../client-kinds.ts'
 import { defineApi, type RequestOf } from '../codec/api.ts'
@@ -34,8 +35,9 @@ export function endTxn(parts: GatewayParts, coordinator: Coordinator): AnyHandle
     }
     const state = coordinator.present(known, request, call)
     coordinator.refuseOvertaken('end', request, call)
+    if (!isCommit) coordinator.checkPromise(state)
     if (isCommit || state.status !== 'empty')
-      await parts.state.producerTransactions.change(ended(state, isCommit))
+      await parts.state.producerTransactions.change({ ...ended(state, isCommit), minCopies: minCopiesOf(parts, state) })
     return {}
   }
   return defineHandler({
@@ -44,7 +46,7 @@ export function endTxn(parts: GatewayParts, coordinator: Coordinator): AnyHandle
     permissions: 'perItem',
     audit: 'none',
     handle: (request, call) =>
-      coordinator.withId(request.transactionalId, call, (state) => end(state, request, call)),
+      coordinator.withId(request.transactionalId, call, (state) => end(state, request, call), request.isCommit ? 'commit' : 'content'),
     refuse: (_, { errorCode }, caller) => ({ errorCode: fencedByVersion(errorCode, caller, 2) }),
   })
 }

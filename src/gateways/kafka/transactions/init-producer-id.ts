@@ -81,11 +81,11 @@ async function nextEpoch(
   if (known) {
     const isHeir = isSame(known.heir, init)
     if (heir && !isHeir && !isSame(known, init) && !coordinator.isRetired(known, init)) throw fenced()
-    const isRetired = producerIds.isRetired(known.producerId)
+    const isOld = producerIds.isOld(known.producerId)
     // stored again, because the first record may not be confirmed
-    if (isHeir && !isRetired && known.epoch < EPOCH_MAX) return producerTransactions.change(known)
+    if (isHeir && !isOld && known.epoch < EPOCH_MAX) return producerTransactions.change(known)
     const state = await producerTransactions.fence({ ...known, timeoutMs }, heir)
-    if (!isRetired && state.epoch < EPOCH_MAX) return state
+    if (!isOld && state.epoch < EPOCH_MAX) return state
   }
   const first = { id, producerId: producerIds.take(), epoch: 0, heir, timeoutMs, beganMs: 0 }
   return producerTransactions.change({ ...first, ...NOTHING_OPEN, status: 'empty' })

@@ -30,7 +30,7 @@ export class StuckProducers {
   noteSearch(transactionalId: string, connection: KafkaConnection): void {
     const state = this.#stateOf(transactionalId)
     if (!state || this.#watched.has(transactionalId)) return
-    if (this.#parts.state.producerIds.isRetired(state.producerId)) {
+    if (this.#parts.state.producerIds.isRetired(state)) {
       // the loss may have taken its AddOffsetsToTxn
       if (!this.#woken.has(state)) this.expectNewId(state, connection)
       return

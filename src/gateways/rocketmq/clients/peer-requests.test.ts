@@ -43,7 +43,7 @@ describe('calls between gateways', () => {
       { isSlave: true, ports: undefined, topic: undefined },
     )
     await check(GRPC_CALL, { method: 'SendMessage', address, queueId: 2, body: bytes }, Buffer.from('a'))
-    await check(KAFKA_NODES, undefined, { nodes: [], ownId: 1, leaderId: 2 })
+    await check(KAFKA_NODES, 7, { nodes: [], ownId: 1, leaderId: 2 })
     await check(KAFKA_CALL, KAFKA, Buffer.from('b'))
     assert.deepEqual(sent, [
       '31023 {"topic":"t","create":"true"} ',
@@ -61,6 +61,6 @@ describe('calls between gateways', () => {
     assert.equal(String(await calls.forward('b:1', KAFKA_CALL, KAFKA, 1)), 'new')
     endNew()
     await assert.rejects(calls.forward('b:1', KAFKA_CALL, KAFKA, 1), { kind: 'notSupported' })
-    assert.deepEqual(await calls.forward('b:1', KAFKA_NODES, undefined, 1), NO_KAFKA_NODES)
+    assert.deepEqual(await calls.forward('b:1', KAFKA_NODES, -1, 1), NO_KAFKA_NODES)
   })
 })

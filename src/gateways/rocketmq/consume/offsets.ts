@@ -34,7 +34,7 @@ export function consumerOffsetHandlers(
   starts: GroupStarts,
   statics: StaticTopics,
 ): Readonly<Record<number, FastHandler>> {
-  const { mappings, members, queries } = broker
+  const { lateReaders, mappings, members, queries } = broker
   return {
     [RequestCode.QUERY_CONSUMER_OFFSET]: (connection, header) => {
       const group = header.requiredText('consumerGroup')
@@ -55,7 +55,8 @@ export function consumerOffsetHandlers(
         return
       }
       try {
-        answerOffset(connection, header, queries.consumerOffset(group, queue, isZeroAllowed))
+        const offset = queries.consumerOffset(group, queue, isZeroAllowed)
+        answerOffset(connection, header, lateReaders.told(connection.id, queue, offset))
       } catch (error) {
         notFound(error)
       }
@@ -70,7 +71,7 @@ export function consumerOffsetHandlers(
         if (led) done = statics.offsets.commit(connection.id, group, led, offset)
         // the broker that leads the queue has checked its lock
         else queries.commit(group, queue, offset)
-      } else members.commit(connection.id, group, queue, offset)
+      } else members.commit(connection.id, group, queue, offset, header.isOneway)
       if (done) statics.later(connection, header)(done.then(() => ({})))
       else if (!header.isOneway) connection.respond(header.opaque, { code: ResponseCode.SUCCESS })
     },
@@ -79,7 +80,7 @@ export function consumerOffsetHandlers(
 
 /** Requests for the first and last offset of queues, and for offsets by time. */
 export function queueOffsetHandlers(
-  { queries }: Broker,
+  { lateReaders, queries }: Broker,
   ends: StartEnds,
   statics: StaticTopics,
 ): HandlerFamily {
@@ -91,7 +92,7 @@ export function queueOffsetHandlers(
       const led = ledOf(request)
       if (led && led.newest.logicOffset < 0) return logical.max(led).then(offsetResponse)
       const queue = led?.physical ?? queueOf(request)
-      const end = ends.take(request.peer, queue) ?? queries.max(queue)
+      const end = lateReaders.told(request.peer.id, queue, ends.take(request.peer, queue) ?? queries.max(queue))
       return offsetResponse(led ? logicalOffset(led.newest, end) : end)
     },
     [RequestCode.GET_MIN_OFFSET]: (request) => {
@@ -106,7 +107,8 @@ export function queueOffsetHandlers(
     [RequestCode.SEARCH_OFFSET_BY_TIMESTAMP]: (request) => {
       const [led, timestampMs, boundary] = [ledOf(request), request.integer('timestamp'), boundaryOf(request)]
       if (led) return logical.byTime(led, timestampMs, boundary).then(offsetResponse)
-      return queries.byTime(queueOf(request), timestampMs, boundary).then(offsetResponse)
+      const [queue, { id }] = [queueOf(request), request.peer]
+      return queries.byTime(queue, timestampMs, boundary).then((offset) => offsetResponse(lateReaders.told(id, queue, offset)))
     },
   }
 }

@@ -71,6 +71,11 @@ export class Leadership {
     return log.endAt(engine.progressOf(node)?.matched ?? -1)?.logEnd
   }
 
+  /** `logEndOf` for each connected member. */
+  get replicaEnds(): number[] {
+    return this.#parts.peers().map(({ report }) => this.logEndOf(report?.node ?? 0) ?? 0)
+  }
+
   hasCaughtUp(node: number): boolean {
     const { engine, log } = this.#parts
     return (engine.progressOf(node)?.matched ?? 0) >= (this.#lasts[0] ?? log.last.index)

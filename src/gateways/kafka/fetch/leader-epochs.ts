@@ -1,0 +1,108 @@
+import { WorkSlices } from '../../../base/work-slices.ts'
+import type { Broker } from '../../../broker/broker.ts'
+import type { Topic } from '../../../broker/metadata/topic-table.ts'
+import { queueEndAt } from '../../../broker/offsets/log-epochs.ts'
+import type { ConsumeQueue } from '../../../broker/view/queue-view.ts'
+import { type AnyHandler, defineHandler } from '../call.ts'
+import { defineApi } from '../codec/api.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import { array, type Draft, int16, int32, int64, since, string, struct, type ValueOf, withDefault } from '../codec/schema.ts'
+import type { GatewayParts } from '../kafka-parts.ts'
+import { hasPartition } from '../partitions.ts'
+import { permittedTopic, unreadableCode } from './readable.ts'
+
+const askedPartition = struct({ partition: int32, currentLeaderEpoch: withDefault(int32, -1), leaderEpoch: int32 })
+
+const epochEnd = struct({
+  errorCode: int16,
+  partition: int32,
+  leaderEpoch: withDefault(int32, -1),
+  endOffset: withDefault(int64, -1),
+})
+
+type EpochEnd = Draft<ValueOf<typeof epochEnd>>
+
+/** Earlier versions are for brokers. */
+export const OffsetForLeaderEpoch = defineApi({
+  key: 23,
+  name: 'OffsetForLeaderEpoch',
+  versionMin: 2,
+  versionMax: 4,
+  flexibleSince: 4,
+  request: struct({
+    replicaId: since(3, withDefault(int32, -2)),
+    topics: array(struct({ topic: string, partitions: array(askedPartition) })),
+  }),
+  response: struct({ throttleTimeMs: int32, topics: array(struct({ topic: string, partitions: array(epochEnd) })) }),
+})
+
+/** Compares the epoch that a client has from Metadata with the present one. After an error, it checks its position (KIP-320). */
+export function epochErrorOf({ broker: { history }, log }: GatewayParts, given: number): number {
+  if (given < 0 || given === history.epoch) return ErrorCode.NONE
+  history.sawEpoch(given)
+  if (given < history.epoch) return ErrorCode.FENCED_LEADER_EPOCH
+  log.warn(
+    { clientEpoch: given, epoch: history.epoch },
+    'a Kafka client knows a later leader epoch than this broker. If that continues, check the clocks and restart the client',
+  )
+  return ErrorCode.UNKNOWN_LEADER_EPOCH
+}
+
+/**
+ * The epoch of an offset. Retained records count as the oldest of the log.
+ * @param logOffset that of its record, if it is known
+ * @throws the disk's error, without `logOffset`
+ */
+export function epochAt({ history, store }: Broker, queue: ConsumeQueue, offset: number, logOffset?: number): number {
+  if (offset >= queue.maxOffset) return history.epoch
+  const at = offset < queue.localStart ? store.log.minOffset : (logOffset ?? queue.entrySync(offset)?.physicalOffset)
+  return history.epochs.numberAt(at ?? store.confirmedEnd)
+}
+
+/** Tells a consumer up to where a partition still has the records that it has read. */
+export function offsetForLeaderEpoch(parts: GatewayParts): AnyHandler {
+  return defineHandler({
+    api: OffsetForLeaderEpoch,
+    role: 'leader',
+    permissions: 'perItem',
+    audit: 'none',
+    handle: async (request, call) => {
+      const slices = new WorkSlices(parts.broker.host.clock, 4096)
+      const topics: { topic: string; partitions: EpochEnd[] }[] = []
+      for (const { partitions: asked, topic: name } of request.topics) {
+        const topic = permittedTopic(parts, call, name, ['Sub', 'Get'])
+        const partitions: EpochEnd[] = []
+        for (const each of asked) {
+          const found = typeof topic === 'number' ? { errorCode: topic } : endOf(parts, topic, each)
+          partitions.push({ partition: each.partition, ...found })
+          if (slices.isDue()) await slices.pause()
+        }
+        topics.push({ topic: name, partitions })
+        if (slices.isDue()) await slices.pause()
+      }
+      return { topics }
+    },
+    refuse: ({ topics }, { errorCode }) => ({
+      topics: topics.map(({ partitions, topic }) => ({
+        topic,
+        partitions: partitions.map(({ partition }) => ({ partition, errorCode })),
+      })),
+    }),
+  })
+}
+
+function endOf(parts: GatewayParts, topic: Topic, asked: ValueOf<typeof askedPartition>): EpochEnd {
+  const { history, store } = parts.broker
+  const { currentLeaderEpoch, leaderEpoch, partition } = asked
+  if (topic.isDeleted || !hasPartition(topic, partition)) return { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }
+  // Kafka responds to a later epoch with no offset. The client would then skip to `auto.offset.reset`
+  const errorCode = epochErrorOf(parts, leaderEpoch > history.epoch ? leaderEpoch : currentLeaderEpoch)
+  if (errorCode !== ErrorCode.NONE || leaderEpoch < 0) return { errorCode }
+  try {
+    const queue = store.queues.queue(topic.queues, partition)
+    const { next, number } = history.epochs.sharedWith(leaderEpoch)
+    return { leaderEpoch: number, endOffset: next ? queueEndAt(queue, next.start) : queue.nextOffset }
+  } catch (error) {
+    return { errorCode: unreadableCode(parts, topic, partition, error) }
+  }
+}

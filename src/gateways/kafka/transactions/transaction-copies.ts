@@ -1,0 +1,62 @@
+import { MqError } from '../../../base/errors.ts'
+import { highestOf } from '../../../base/lists.ts'
+import type { AppendOutcome } from '../../../broker/send/message-sender.ts'
+import type { KafkaCaller } from '../call.ts'
+import type { GatewayParts } from '../kafka-parts.ts'
+import { minInsyncOf } from '../min-insync.ts'
+import type { TransactionState } from '../state/transaction-state.ts'
+
+/** These calls have no timeout of their own. Clients repeat them. */
+const WAIT_MS_MAX = 3000
+
+/**
+ * The copies for which a call of a transaction waits, besides those of each message:
+ * - `setup`: the promised ones, if they are connected. Its loss harms no transaction.
+ * - `content`: the promised ones. A slave that lacks offsets or an abort would commit another transaction than the producer.
+ * - `commit`: as `setup`, and `min.insync.replicas`. The decision is stored in any case, so that it cannot time out.
+ */
+export type CallKind = 'setup' | 'content' | 'commit'
+
+/** The highest `min.insync.replicas` of the open or last transaction. Offsets have the default of the broker. */
+export function minCopiesOf(parts: GatewayParts, { groups, minCopies = 1, queues, status }: TransactionState): number {
+  if (status !== 'open') return minCopies
+  const ofGroups = groups.length > 0 ? parts.settings.kafkaMinInsyncReplicas : 1
+  return highestOf(queues.map(({ topic }) => minInsyncOf(parts, topic)), ofGroups)
+}
+
+/** Whether only its promise holds up a producer: replicas are missing, and the settings no longer require them. */
+export function isOverpromised(parts: GatewayParts, state: TransactionState): boolean {
+  const { confirmations } = parts.broker
+  const { promises } = parts.state.producerTransactions
+  const copies = promises.copiesOf(state)
+  if (copies <= confirmations.usualCopies || promises.isReleased(state)) return false
+  const { connectedCount } = confirmations
+  return copies > connectedCount && confirmations.copiesFor(minCopiesOf(parts, state)) <= connectedCount
+}
+
+/**
+ * Waits until enough replicas have what a call has stored.
+ * @param before the state of the id before the call
+ * @throws MqError replicaTimeout
+ */
+export async function whenCopied(
+  parts: GatewayParts,
+  { connection }: KafkaCaller,
+  { before, id, kind }: { id: string; before: TransactionState | undefined; kind: CallKind },
+): Promise<void> {
+  const { confirmations, host, store } = parts.broker
+  const { all, promises } = parts.state.producerTransactions
+  const state = all.get(id)
+  if (!state) return
+  const promised = Math.max(promises.copiesOf(state), kind === 'setup' && before ? promises.copiesOf(before) : 1)
+  const copies = Math.max(
+    confirmations.copiesFor(kind === 'commit' ? minCopiesOf(parts, state) : 1),
+    kind === 'content' || promised <= confirmations.connectedCount ? promised : 1,
+  )
+  if (copies === 1) return
+  const [end, dueMs] = [store.confirmedEnd, host.clock.monoMs() + WAIT_MS_MAX]
+  const outcome = await new Promise<AppendOutcome>((ended) =>
+    confirmations.wait({ end, copies, needsSync: false, dueMs, isWanted: () => !connection.isClosed, ended }),
+  )
+  if (outcome !== 'stored') throw new MqError(outcome, `fewer than ${copies} replicas have the state of the transaction`)
+}
