@@ -11,6 +11,7 @@ import { join } from 'node:path'
 import { JAVA_CHECK, namesIn } from '../../interop/runner/check-names.mjs'
 import { runProgram } from '../../interop/runner/program.mjs'
 import { connectSuite } from '../suites/connect.mjs'
+import { failoverSuite } from '../suites/failover.mjs'
 import { faultsSuite } from '../suites/faults.mjs'
 import { groupsSuite } from '../suites/groups.mjs'
 import { pausedSlaveSuite } from '../suites/paused-slave.mjs'
@@ -45,6 +46,7 @@ export const suites = [
   connectSuite,
   schemasSuite,
   faultsSuite,
+  failoverSuite,
   pausedSlaveSuite,
 ]
 

@@ -56,6 +56,10 @@ export class GroupServers implements Servers {
     return this.hasLost
   }
 
+  get mayRetire(): boolean {
+    return this.#isLazy
+  }
+
   strike(): string {
     const fault = draw(this.#world.random, { ...raftFaults, ...LEFT_OUT, blackout: 3 })
     return this.#faults.begin(fault, this.#group.drawTarget()) ? fault : 'none'

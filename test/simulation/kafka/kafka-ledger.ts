@@ -26,6 +26,8 @@ export interface Init {
 export class KafkaLedger {
   /** Values that the RocketMQ consumer has got. */
   readonly delivered = new Set<string>()
+  /** Values of `in` that the present process of the consumer with leader epochs has read. */
+  readonly followed = new Set<string>()
   readonly #transactions = new Map<string, Transaction>()
   /** `partition@offset` of the first value of each acknowledged batch. After a crash, others can come between its records. */
   readonly #acknowledged = new Map<string, string>()

@@ -1,3 +1,4 @@
+import { following } from './epoch-reader.ts'
 import { SimulationClock } from '../machine/simulation-clock.ts'
 import assert from 'node:assert/strict'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
@@ -42,6 +43,7 @@ export const clientFaults = {
 /** Lines of the brokers' logs that show which paths a run has taken. */
 export const COUNTED_LINES = [
   'the end of the log may be lost',
+  'Kafka transactions continue',
   'aborted a Kafka transaction that has timed out',
 ] as const
 
@@ -90,6 +92,7 @@ export class KafkaSchedule {
       ...notes,
       log,
       hosts,
+      mayRetire: () => servers.mayRetire,
       ledger: new KafkaLedger(),
       isSending: true,
       isCalm: false,
@@ -111,6 +114,7 @@ export class KafkaSchedule {
       ...['own', 'shared', 'shared'].map((id) => transacting(stage, id, onCommit)),
       ...[copying(stage, 'worker-1'), copying(stage, 'worker-2')],
       ...[sendingIdempotently(stage, () => servers.hasLost), observing(stage), consumingAsRocketmq(stage)],
+      following(stage),
     ].map((program, index) => new ClientMachine(world, `10.0.1.${index + 1}`, { namesrv, program }))
     const broker = (): string => `${servers.leading?.address ?? hosts()[0]}:10911`
     const program = administering({ trail: notes.trail, isSending: false }, { commands, broker, bytesMax: 0 })
@@ -208,6 +212,8 @@ export class KafkaSchedule {
     const [input, out, copy] = [await read('in'), await read('out'), await read('copy')]
     stage.ledger.checkIdempotent(input, servers.hasLost)
     checkCopied(input, copy)
+    const isFollowed = (): boolean => input.flat().every(({ value }) => stage.ledger.followed.has(value))
+    await this.#until(isFollowed, 'the consumer with leader epochs has all records (I30)')
     const isDelivered = (): boolean => out.flat().every(({ value }) => stage.ledger.delivered.has(value))
     if (!servers.hasLostSeen) await this.#until(isDelivered, 'the RocketMQ consumer has all commits')
     stage.ledger.checkTransactions(out, servers.hasLost, servers.hasLostSeen)

@@ -30,6 +30,7 @@ export const kafkaSchedules: ScheduleKind = {
       `${shape} with losses`,
     ]),
     'transfer of a group',
+    'truncation detected',
   ],
   run: (seed, notes) => new KafkaSchedule(seed, notes).run(),
 }

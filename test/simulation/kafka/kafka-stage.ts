@@ -15,6 +15,8 @@ export interface KafkaStage extends Notes {
   readonly ledger: KafkaLedger
   /** Addresses of the machines that may have a broker. */
   readonly hosts: () => readonly string[]
+  /** See `Servers`. */
+  readonly mayRetire: () => boolean
   isSending: boolean
   /** Whether all faults have ended. */
   isCalm: boolean

@@ -21,6 +21,7 @@ export class MasterServers implements Servers {
   readonly shape: 'single' | 'pair'
   hasLost = false
   hasLostSeen = false
+  mayRetire = false
   leading: ServerMachine
   readonly #world: World
   readonly #flags: Flags
@@ -46,10 +47,12 @@ export class MasterServers implements Servers {
     // a master that has lost what its slave has waits for an operator
     this.#mayLose = !hasSlave && below(random, 3) > 0
     const isSync = hasSlave && below(random, 2) === 0
+    const isByTopic = hasSlave && !isSync && below(random, 2) === 0
     this.#masterFlags = { brokerRole: isSync ? 'SYNC_MASTER' : 'ASYNC_MASTER', brokerId: '0' }
     this.#flags = {
       ...{ ...serverFlags, ...flags, flushDiskType: this.#isSyncFlush ? 'SYNC_FLUSH' : 'ASYNC_FLUSH' },
       ...(hasSlave && { brokerName: 'pair', haSecret: 'secret', inSyncReplicas: isSync ? '2' : '1' }),
+      ...(isByTopic && { kafkaMinInsyncReplicas: '2' }),
     }
     this.leading = this.#machineAt('10.0.0.1', this.#masterFlags)
     if (hasSlave) this.#slave = this.#machineAt('10.0.0.2', SLAVE)
@@ -99,6 +102,8 @@ export class MasterServers implements Servers {
   #losePower(): void {
     const how = below(this.#world.random, 2) === 0 ? 'lost' : 'torn'
     const isLoss = !this.#isSyncFlush && this.#mayLose
+    // a torn end looks like damage
+    this.mayRetire = true
     this.hasLost ||= isLoss
     this.hasLostSeen ||= isLoss
     this.#world.log.info({ how, isLoss, isSyncFlush: this.#isSyncFlush }, 'POWER LOSS')
@@ -111,7 +116,9 @@ export class MasterServers implements Servers {
     if (!next || this.#hasChanged) return 'none'
     this.#hasChanged = true
     this.hasLostSeen = true
-    this.hasLost = this.#masterFlags.brokerRole === 'ASYNC_MASTER'
+    const isAsync = this.#masterFlags.brokerRole === 'ASYNC_MASTER'
+    this.hasLost = isAsync && this.#flags.kafkaMinInsyncReplicas === undefined
+    this.mayRetire ||= isAsync
     old.retire()
     this.endFaults()
     this.leading = next

@@ -1,0 +1,204 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
+import { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net.ts'
+import { VirtualClock } from '#ternmq/base/host/simulated/virtual-clock.ts'
+import type { Broker } from '#ternmq/broker/broker.ts'
+import type { Api } from '#ternmq/gateways/kafka/codec/api.ts'
+import { ErrorCode } from '#ternmq/gateways/kafka/codec/error-code.ts'
+import type { Draft } from '#ternmq/gateways/kafka/codec/schema.ts'
+import { Fetch } from '#ternmq/gateways/kafka/fetch/fetch-api.ts'
+import { TestKafkaClient } from '#ternmq/gateways/kafka/test-kit/test-client.ts'
+import { fetchOf, partitionsOf } from '#ternmq/gateways/kafka/test-kit/test-fetches.ts'
+import { committedRecords, TestProducer } from '#ternmq/gateways/kafka/test-kit/test-transactions.ts'
+import { CreateTopics } from '#ternmq/gateways/kafka/topics/create-topics.ts'
+// a server loads it on demand, which would take real time
+import '#ternmq/gateways/kafka/gateway-code.ts'
+import { flags as serverFlags } from '../cluster/server-flags.ts'
+import { ServerMachine } from '../cluster/server-machine.ts'
+import type { World } from '../machine/machine.ts'
+import { CAPACITY_BYTES, SimulatedGroup } from '../raft/simulated-group.ts'
+import { KAFKA_PORT } from './kafka-link.ts'
+
+const { COORDINATOR_NOT_AVAILABLE, NONE, NOT_ENOUGH_REPLICAS, NOT_ENOUGH_REPLICAS_AFTER_APPEND, UNKNOWN_PRODUCER_ID } = ErrorCode
+const COMMON = { namesrvAddr: '10.0.0.9:9876', kafkaListenPort: String(KAFKA_PORT), brokerName: 'one' }
+const SYNC = { brokerRole: 'SYNC_MASTER', inSyncReplicas: '2' }
+
+const nothing = (): void => undefined
+
+/** Brokers, and a producer with an open transaction that has the record `a`. No request is repeated. */
+class Scene {
+  readonly clock = new VirtualClock(1_795_000_000_000)
+  readonly world: World
+  readonly producer = new TestProducer(async (api, request, codeOf) => codeOf(await this.ask(api, request)), 'sink')
+  /** The master or leader is first. */
+  machines: ServerMachine[] = []
+  readonly #namesrv: ServerMachine
+
+  constructor() {
+    const { clock } = this
+    const random = new SeededRandom('failover')
+    const log = { debug: nothing, info: nothing, warn: nothing, error: nothing }
+    this.world = { clock, log, random, network: new SimulatedNetwork(clock, random.fork('network')) }
+    this.#namesrv = new ServerMachine(this.world, '10.0.0.9', { part: 'namesrv', flags: serverFlags, capacityBytes: CAPACITY_BYTES })
+    this.#namesrv.start()
+  }
+
+  static async withSlaves(count: number, master: Record<string, string>, minInsync = 1): Promise<Scene> {
+    const scene = new Scene()
+    for (let id = 0; id <= count; id++) {
+      const role = id === 0 ? master : { brokerRole: 'SLAVE', brokerId: String(id) }
+      const flags = { ...serverFlags, ...COMMON, haSecret: 'secret', ...role }
+      const machine = new ServerMachine(scene.world, `10.0.0.${id + 1}`, { part: 'broker', flags, capacityBytes: CAPACITY_BYTES })
+      scene.machines.push(machine)
+      machine.start()
+      await scene.until(() => scene.broker?.confirmations.connectedCount === id + 1)
+    }
+    return scene.#begin(minInsync)
+  }
+
+  static async withRaft(minInsync: number): Promise<Scene> {
+    const scene = new Scene()
+    const group = new SimulatedGroup(scene.world, 3, COMMON)
+    for (const machine of group.machines) machine.start()
+    await scene.until(() => group.isWhole)
+    scene.machines = [...new Set([...group.leaders, ...group.machines])]
+    return scene.#begin(minInsync)
+  }
+
+  get leading(): ServerMachine {
+    return this.machines[0] as ServerMachine
+  }
+
+  get next(): ServerMachine {
+    return this.machines[1] as ServerMachine
+  }
+
+  get broker(): Broker | undefined {
+    return this.leading.system?.broker
+  }
+
+  async until(isSo: () => boolean): Promise<void> {
+    for (let steps = 0; !isSo(); steps++) {
+      assert(steps < 600, `still waiting for ${isSo}`)
+      await this.clock.advance(100)
+    }
+  }
+
+  ask<Request, Response>(api: Api<Request, Response>, request: Draft<Request>): Promise<Response> {
+    const asking = this.#namesrv.host.net.connect({ host: this.leading.address, port: KAFKA_PORT }, 1000).then((connection) => {
+      const client = new TestKafkaClient(connection)
+      return client.ask(api, request).finally(() => client.close())
+    })
+    return this.clock.advanceUntilSettled(asking, 60_000)
+  }
+
+  send(value: string): Promise<number | undefined> {
+    return this.producer.send('out', 0, [value])
+  }
+
+  async committed(): Promise<string[]> {
+    const [partition] = partitionsOf(await this.ask(Fetch, fetchOf('out', [0], { isolationLevel: 1 })))
+    return committedRecords(partition).map(({ value }) => value)
+  }
+
+  cutOffNext(): void {
+    this.world.network.partition(this.leading.address, this.next.address)
+  }
+
+  async restartAsAsync(how: 'kill' | 'lost' = 'kill'): Promise<void> {
+    this.leading.configure({ brokerRole: 'ASYNC_MASTER', brokerId: '0' })
+    this.leading.crash(how)
+    await this.until(() => this.broker !== undefined)
+  }
+
+  failOver(how?: 'lost'): Promise<void> {
+    this.machines.shift()?.retire()
+    return this.restartAsAsync(how)
+  }
+
+  async #begin(minInsync: number): Promise<Scene> {
+    const configs = [{ name: 'min.insync.replicas', value: String(minInsync) }]
+    await this.ask(CreateTopics, { topics: [{ name: 'out', partitionCount: 1, configs }] })
+    this.producer.timeoutMs = 900_000
+    assert.deepEqual([await this.producer.init(), await this.producer.add('out', [0]), await this.send('a')], [NONE, NONE, NONE])
+    return this
+  }
+}
+
+describe('an open Kafka transaction at a promoted slave', () => {
+  it('continues and commits after a sync master, also after another restart', async () => {
+    const scene = await Scene.withSlaves(1, SYNC)
+    await scene.failOver()
+    assert.equal(await scene.send('b'), NONE)
+    await scene.restartAsAsync()
+    assert.equal(await scene.producer.end(true), NONE)
+    assert.deepEqual(await scene.committed(), ['a', 'b'])
+  })
+
+  it('commits with min.insync.replicas, which still holds', async () => {
+    const scene = await Scene.withSlaves(1, {}, 2)
+    await scene.failOver()
+    assert.equal(await scene.send('b'), NOT_ENOUGH_REPLICAS)
+    assert.equal(await scene.producer.end(true), COORDINATOR_NOT_AVAILABLE)
+    assert.deepEqual(await scene.committed(), ['a'])
+  })
+
+  const uncopied = { 'the master did not wait': [1, {}], 'another slave has confirmed a record': [2, SYNC] } as const
+  for (const [why, [slaveCount, flags]] of Object.entries(uncopied))
+    it(`is aborted if ${why}`, async () => {
+      const scene = await Scene.withSlaves(slaveCount, flags)
+      await scene.clock.advance(1000)
+      scene.cutOffNext()
+      assert.equal(await scene.send('b'), NONE)
+      scene.machines[2]?.retire()
+      await scene.failOver()
+      assert.equal(await scene.producer.end(true), UNKNOWN_PRODUCER_ID)
+      assert.deepEqual(await scene.committed(), [])
+    })
+
+  it('is aborted if the slave has lost power', async () => {
+    const scene = await Scene.withSlaves(1, SYNC)
+    await scene.clock.advance(6000)
+    assert.equal(await scene.send('b'), NONE)
+    await scene.failOver('lost')
+    assert.equal(await scene.producer.end(true), UNKNOWN_PRODUCER_ID)
+  })
+
+  it('has no more records from a master that has stopped waiting for the slave', async () => {
+    const scene = await Scene.withSlaves(1, SYNC)
+    const { producer } = scene
+    scene.cutOffNext()
+    await scene.restartAsAsync()
+    assert.equal(await scene.send('b'), ErrorCode.INVALID_PRODUCER_EPOCH)
+    assert.deepEqual([await producer.init(), await producer.add('out', [0]), await scene.send('c')], [NONE, NONE, NONE])
+    await scene.failOver()
+    assert.equal(await producer.end(true), UNKNOWN_PRODUCER_ID)
+    assert.equal(await producer.init(), NONE)
+    assert.deepEqual(await scene.committed(), [])
+  })
+})
+
+describe('min.insync.replicas', () => {
+  const groups = { 'an asynchronous slave': () => Scene.withSlaves(1, {}, 2), 'the third Raft member': () => Scene.withRaft(3) }
+  for (const [replica, start] of Object.entries(groups))
+    it(`lets batches and commits wait for ${replica}`, async () => {
+      const scene = await start()
+      const plain = new TestProducer(scene.producer.ask, '')
+      await plain.init()
+      scene.cutOffNext()
+      for (const what of ['a batch', 'its repetition'])
+        assert.equal(await plain.send('out', 0, ['b']), NOT_ENOUGH_REPLICAS_AFTER_APPEND, what)
+      await scene.clock.advance(6000)
+      assert.equal(await scene.send('refused'), NOT_ENOUGH_REPLICAS)
+      for (const what of ['a commit', 'its repetition']) assert.equal(await scene.producer.end(true), COORDINATOR_NOT_AVAILABLE, what)
+      scene.world.network.healAll()
+      await scene.until(() => scene.broker?.confirmations.lacks(scene.machines.length) === false)
+      assert.deepEqual([await scene.producer.end(true), await plain.send('out', 0, ['b'])], [NONE, NONE])
+      assert.deepEqual(await scene.committed(), ['a', 'b'])
+    })
+
+  it('asks for no more copies than the group has had replicas', async () => {
+    for (const slaveCount of [0, 1]) assert.equal(await (await Scene.withSlaves(slaveCount, {}, 3)).producer.end(true), NONE)
+  })
+})
