@@ -27,12 +27,13 @@ export const kafkaDialect: Dialect = {
     of: ({ kafka }) => kafka,
     changes: {
       names: [...KAFKA_SETTINGS.keys()],
-      // those with an effect
+      // the common ones with an effect
       usual: [
         'cleanup.policy',
         'retention.ms',
         'delete.retention.ms',
         'min.compaction.lag.ms',
+        'min.insync.replicas',
         'max.message.bytes',
         'message.timestamp.type',
       ],

@@ -37,7 +37,7 @@ const checks = {
       await scene.promote(slave)
     })
     await scene.step(`send ${TOPIC}`, 'NOT_ENOUGH_REPLICAS')
-    await scene.commands.values('broker', 'set-replicas', '1', '--yes')
+    await scene.commands.values('broker', 'set-replicas', 'group', '1', '--yes')
     await scene.step(`send ${TOPIC}`)
   },
 
@@ -154,10 +154,10 @@ class Scene {
     await this.step(`strict ${TOPIC}`)
     await this.put(numbered('lost', 5))
     await this.printed(['got lost-4', 'strict lost-4'])
-    for (const { child } of this.#clients) process.kill(child.pid, 'SIGSTOP')
+    for (const { child } of this.#clients) child.kill('SIGSTOP')
     await lose()
     await this.put(numbered('new', 8))
-    for (const { child } of this.#clients) process.kill(child.pid, 'SIGCONT')
+    for (const { child } of this.#clients) child.kill('SIGCONT')
     await this.printed([...numbered('got new', 8), 'truncated'])
   }
 }
