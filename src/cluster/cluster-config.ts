@@ -25,6 +25,7 @@ export interface ClusterSettings extends Role {
   readonly inSyncReplicas: number
   readonly slaveTimeout: number
   readonly strictReplication: boolean
+  readonly waitForAbsentReplicas: boolean
 
   readonly dLegerGroup: string
   readonly dLegerPeers: string

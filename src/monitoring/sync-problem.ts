@@ -8,13 +8,13 @@ const LAG_BYTES_MAX = 16 * 1024 * 1024
 
 /**
  * Why the group of a broker could not do without one of the others. Undefined for a broker that accepts messages
- * itself, and for a copy that is in sync.
+ * itself and lacks none, and for a copy that is in sync.
  */
 export function syncProblem(status: ReplicationStatus | undefined): string | undefined {
-  if (status?.role !== 'SLAVE') return undefined
+  if (status?.role !== 'SLAVE') return (!status?.self.isInSync && status?.self.problem) || undefined
   const { raft, self } = status
   if (!raft) return self.isInSync ? undefined : self.problem || 'this slave does not copy a master'
   if (!raft.members.some(({ name, role }) => name === raft.name && role === 'FOLLOWER'))
     return 'this member copies the log, and does not vote yet'
-  return self.isInSync && self.lagBytes <= LAG_BYTES_MAX ? undefined : 'this member is behind its leader'
+  return self.isInSync && self.lagBytes <= LAG_BYTES_MAX ? undefined : self.problem || 'this member is behind its leader'
 }

@@ -1,3 +1,6 @@
+import { LogMender } from './damage/log-mender.ts'
+import { LogExcerpts } from './damage/log-excerpts.ts'
+import { LogDamage } from './commit-log/log-damage.ts'
 import { storeScrubber } from './scrub/store-scrubber.ts'
 import type { Scrubber } from './scrub/scrubber.ts'
 import { EntryAudit } from './read/entry-audit.ts'
@@ -105,6 +108,11 @@ export class MessageStore {
   readonly search: AsyncLookup
   /** Damaged records that readers have skipped. */
   readonly damaged: DamagedRecords
+  readonly damage: LogDamage
+  readonly excerpts: LogExcerpts
+  readonly mender: LogMender
+  /** Set if the store is closed before its broker has begun. The next start must still know of a crash. */
+  isUnused = false
   readonly logGuard: LogGuard
   readonly deletions: TopicDeletions
   readonly delayLevels: DelayLevels
@@ -194,14 +202,16 @@ export class MessageStore {
     this.entryChecksums = new EntryChecksums({ disk: worn, logger, rootDir, files: log.files })
     const { checksums, entryChecksums } = this
     const quickReads = new QuickReads(clock, disk, () => settings.readLimits.hotDistanceBytes)
-    const holes = new LogHoles({ disk, rootDir, log: logger, files: log.files })
+    const damage = new LogDamage(host, rootDir, log)
+    this.damage = damage
+    const holes = new LogHoles({ disk, rootDir, log: logger, files: log.files, damage })
     this.#holes = holes
     const logReader = new LogReader(log, cache, quickReads, settings.readLimits)
     this.#logReader = logReader
     const confirmedEnd = (): number => this.#pipeline.confirmedEnd
     this.damaged = new DamagedRecords(logger)
     const { damaged } = this
-    this.#lookup = new RecordLookup({ log, holes, reader: logReader, damaged, confirmedEnd })
+    this.#lookup = new RecordLookup({ log, holes, damage, reader: logReader, damaged, confirmedEnd })
     this.search = new AsyncLookup({ log, holes, reader: logReader, lookup: this.#lookup, quick: quickReads })
     this.queues = new ConsumeQueueTable({
       ...files,
@@ -264,8 +274,10 @@ export class MessageStore {
       waitingFrom: (minOffset, isForced) => this.waitingFrom(minOffset, isForced),
       forcibleEnd: () => this.copyRule?.forcibleEnd?.() ?? Number.POSITIVE_INFINITY,
       beforeDeletion: (minOffset) => this.logGuard.noteDeletion(minOffset),
+      appendedMs: (start) => damage.appendedMs(start),
       afterDeletion: () => checkpointer.roomMade(),
       deleted: async () => {
+        damage.trim()
         checksums.expire()
         entryChecksums.expire()
         await this.onDeleted()
@@ -289,9 +301,17 @@ export class MessageStore {
     this.reader = this.#readerWith(settings.readLimits, damaged)
     this.#catchUp =
       index && new IndexCatchUp({ index, files: log.files, redispatch, confirmedEnd, clock, log: logger })
+    checksums.onDamaged = (range) => holes.has(range.from) || damage.add(range)
+    this.excerpts = new LogExcerpts({ log, checksums, damage, holes })
+    this.mender = new LogMender({
+      ...{ log, checksums, damage, damaged, holes, cache, queues, redispatch },
+      ...{ excerpts: this.excerpts, deletions: this.deletions, pipeline: this.#pipeline },
+      saveQueues: () => checkpointer.saveQueues(),
+      isOpen: () => this.isOpen,
+    })
     this.#abort = new AbortFile(disk, rootDir, host.bootId)
     this.#start = new StoreStart({
-      ...{ ...parts, holes, checkpointer, tagsCode: this.tagsCode, logGuard: this.logGuard },
+      ...{ ...parts, holes, damage, checkpointer, tagsCode: this.tagsCode, logGuard: this.logGuard },
       ...{ abort: this.#abort, unsaved: this.#unsaved, pipeline: this.#pipeline, onMark },
       watchedTopics: () => this.watchedTopics?.(),
     })
@@ -314,7 +334,7 @@ export class MessageStore {
     const { rootDir } = this.settings
     const format = checkStoreFormat(this.#host, rootDir)
     if (this.settings.endsAt !== undefined) this.#checkpointer.goBackTo(this.settings.endsAt)
-    const lostLog = this.logGuard.check()
+    const lostLog = this.logGuard.check(this.#start.isFetching)
     makeStoreDirs(this.#host, this.settings, !this.#abort.isThere && POSITIONS_FILE.existsIn(disk, rootDir))
     this.#lock = disk.lockSync(LOCK_FILE.pathIn(rootDir))
     try {
@@ -424,10 +444,10 @@ export class MessageStore {
 
   /** Continues this log with that of another machine. From now on, nothing else can be appended. */
   copyLog(): LogCopier {
-    const { damaged, log } = this
+    const { checksums, damage, damaged, log } = this
     this.refuseOwn()
     return new LogCopier({
-      log,
+      ...{ log, checksums, damage },
       pipeline: this.#pipeline,
       redispatch: this.#redispatch,
       isDeleted: (record) => this.deletions.isDeleted(record),
@@ -465,6 +485,12 @@ export class MessageStore {
     this.log.open(offset, offset)
     this.#pipeline.confirmedEnd = offset
     this.storedEnd = offset
+  }
+
+  /** See `LogMender.extendTo`. */
+  extendTo(end: number): void {
+    this.mender.extendTo(end)
+    this.beginAt(end)
   }
 
   /** See `AppendPipeline.append`. */
@@ -525,6 +551,7 @@ export class MessageStore {
       queues: this.queues,
       log: this.#logReader,
       holes: this.#holes,
+      damage: this.damage,
       entryRepair: this.#entryRepair,
       entryAudit: this.entryAudit,
       damaged,
@@ -549,6 +576,7 @@ export class MessageStore {
     const { damaged, log, queues } = this
     const { clock, log: logger } = this.#host
     return new EntryRepair({
+      damage: this.damage,
       clock,
       logger,
       log,
@@ -576,18 +604,12 @@ export class MessageStore {
     return this.#entryRepair.repair(queue, queueOffset)
   }
 
-  /** Counts and logs a damaged record that was found in another way than through its queue. */
+  /**
+   * Counts and logs a damaged record that was found in another way than through its queue.
+   * @throws AwaitsRepair
+   */
   noteDamaged(queue: ConsumeQueue, queueOffset: number, reason: string): void {
-    const { topic, queueId } = queue
-    const { physicalOffset, bytes } = queue.entrySync(queueOffset) ?? { physicalOffset: -1, bytes: 0 }
-    this.damaged.note({
-      topic,
-      queueId,
-      queueOffset,
-      physicalOffset,
-      bytes,
-      reason: reason || 'there is no record',
-    })
+    this.#entryRepair.markLost(queue, queueOffset, reason || 'there is no record')
   }
 
   /** Store time of a message appended now, in ms since 1970. */
@@ -608,15 +630,17 @@ export class MessageStore {
   /**
    * Returns the record that begins at this offset of the log.
    * @returns undefined when none begins there, or it may not be read yet
+   * @throws AwaitsRepair
    */
   recordAt(physicalOffset: number): Buffer | undefined {
-    return this.#lookup.recordAt(physicalOffset)
+    return this.#lookup.neededAt(physicalOffset)
   }
 
   /**
    * Returns the record of a queue at this offset, read synchronously, for features that read a
    * queue at a start. Counts and logs a damaged record.
    * @returns undefined when it is damaged, or no longer exists
+   * @throws AwaitsRepair
    */
   recordOf(queue: ConsumeQueue, queueOffset: number): Buffer | undefined {
     const record = this.#lookup.recordOf(queue, queueOffset)
@@ -734,6 +758,7 @@ export class MessageStore {
     this.#retention.stop()
     this.#catchUp?.stop()
     this.#entryRepair.stop()
+    if (this.recovery) this.damage.tryToSave()
     this.#intake.close()
     const { syncFlushTimeoutMs } = this.settings
     const isDrained = await this.#within(
@@ -748,7 +773,7 @@ export class MessageStore {
     const isClean = isDrained && (await this.#within(checkpointMs, this.#checkpointer.stop()))
     this.#checkpointer.abandon()
     try {
-      if (isClean) this.#abort.remove()
+      if (isClean && (!this.isUnused || this.recovery?.wasCleanStop)) this.#abort.remove()
     } catch (error) {
       this.#host.log.error(
         { error: messageOf(error) },

@@ -1,3 +1,4 @@
+import { DAMAGE_FILE } from './commit-log/damage-file.ts'
 import { SCRUB_FILE } from './scrub/scrubber.ts'
 import { ENTRY_CHECKSUMS_FOLDER } from './files/entry-checksums.ts'
 import { CHECKSUMS_FOLDER } from './checksums/sum-table.ts'
@@ -39,6 +40,7 @@ export const storeFiles: readonly StoreFile[] = [
   QUEUE_ENDS_FILE,
   QUEUE_SIZE_FILE,
   HOLES_FILE,
+  DAMAGE_FILE,
   LOG_FOLDERS_FILE,
   SETTLED_DAMAGE_FILE,
   UNSAVED_FILE,

@@ -1,3 +1,4 @@
+import { neededWalk } from '../../store/damage/needed-walk.ts'
 import { messageOf } from '../../base/errors.ts'
 import type { Clock, Disk, Logger } from '../../base/host.ts'
 import type { Scope } from '../../base/scope.ts'
@@ -6,8 +7,6 @@ import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { isSystemTopic } from '../../protocol/model/names.ts'
-import { passAll } from '../../store/commit-log/log-gap.ts'
-import { LogWalk } from '../../store/commit-log/log-walk.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
 import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
@@ -230,7 +229,7 @@ export class Deduplication implements BrokerFeature {
 
   /** @returns the number of messages with keys */
   #read(from: number, end: number): number {
-    const walk = new LogWalk(this.#store.log.files, from, passAll(end))
+    const walk = neededWalk(this.#store, from, end)
     const windowBeginMs = this.#store.time.timeBefore(this.#settings.dedupWindowMs)
     let count = 0
     while (walk.end < end && walk.next()) {

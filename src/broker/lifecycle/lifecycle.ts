@@ -178,8 +178,9 @@ export abstract class Lifecycle {
   #start(how: { isInDoubt: boolean; isElected: boolean }): void {
     const takeover = { ...this.history.takeOver(how), isElected: how.isElected, beganMs: this.#roleBeganMs }
     for (const feature of this.#features) {
-      this.#started.push(feature)
       feature.start?.(takeover)
+      // a start that has failed has no state to save
+      this.#started.push(feature)
     }
   }
 

@@ -10,6 +10,8 @@ export interface Replication {
   readonly isMasterUp: boolean
   /** The stored number of replicas, with this broker. Only an operator lowers it. Default: 1. */
   readonly replicaCount?: number
+  /** Whether this master accepts no messages until its slaves have repaired its log. They must find it. */
+  readonly isHeld?: boolean
   /** Whether its master refuses this slave, so that clients should read from another one. */
   readonly isRefused?: boolean
   /** Whether another slave has more messages, while there is no master. */

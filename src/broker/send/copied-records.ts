@@ -1,9 +1,8 @@
+import { neededWalk } from '../../store/damage/needed-walk.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
-import { passAll } from '../../store/commit-log/log-gap.ts'
-import { LogWalk } from '../../store/commit-log/log-walk.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { UnmarkedCopies } from './unmarked-copies.ts'
 
@@ -22,8 +21,7 @@ export function forEachCopied(
   visit: (origin: RecordScan, copied: PropertyScan) => void,
   unmarked: UnmarkedCopies,
 ): void {
-  const { files } = store.log
-  const walk = new LogWalk(files, Math.max(from, files.firstOffset), passAll(store.confirmedEnd))
+  const walk = neededWalk(store, from, store.confirmedEnd)
   const properties = new PropertyScan()
   const origin = new RecordScan()
   while (walk.end < store.confirmedEnd && walk.next()) {

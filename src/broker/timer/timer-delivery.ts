@@ -99,7 +99,8 @@ export class TimerDelivery {
   async load(entries: readonly TimerEntry[]): Promise<void> {
     const load = async ({ physicalOffset, bytes }: TimerEntry): Promise<void> => {
       const record = await this.#store.loadRecord(physicalOffset, bytes)
-      if (record) this.#loaded.set(physicalOffset, record)
+      // a damaged one is read again when it is due, because it may be repaired by then
+      if (record && this.#record.read(record, 0, bytes, physicalOffset) === 'message') this.#loaded.set(physicalOffset, record)
     }
     await Promise.all(entries.map(load))
   }

@@ -1,10 +1,9 @@
+import { neededWalk } from '../../store/damage/needed-walk.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
-import { passAll } from '../../store/commit-log/log-gap.ts'
-import { LogWalk } from '../../store/commit-log/log-walk.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { Ending } from './endings.ts'
@@ -102,11 +101,11 @@ export class TransactionRecovery {
    * Ends all transactions that ended in the log from this offset on, and adds their missing ops.
    */
   readLog(from: number): void {
-    const { log, confirmedEnd } = this.#store
+    const { confirmedEnd } = this.#store
     const oldest = this.#table
       .halves()
       .reduce((min, half) => Math.min(min, half.physicalOffset), confirmedEnd)
-    const walk = new LogWalk(log.files, Math.max(from, oldest, log.files.firstOffset), passAll(confirmedEnd))
+    const walk = neededWalk(this.#store, Math.max(from, oldest), confirmedEnd)
     while (this.#table.count > 0 && walk.end < confirmedEnd && walk.next()) {
       const { record } = walk
       if (record.topic === SystemTopic.TRANS_CHECK_MAX_TIME)

@@ -121,7 +121,6 @@ export class Transactions implements MetadataTable, BrokerFeature {
   start(): void {
     const { arrivals, log, offsets, scope, settings, store } = this.#parts
     const queue = store.queues.queue(store.topic(SystemTopic.TRANS_HALF), 0)
-    this.#queue = queue
     const [halfOffset, opOffset] = [SystemTopic.TRANS_HALF, SystemTopic.TRANS_OP_HALF].map(
       (topic) => offsets.find(SystemGroup.TRANS, topic)?.get(0) ?? 0,
     ) as [number, number]
@@ -137,6 +136,7 @@ export class Transactions implements MetadataTable, BrokerFeature {
     this.#next = recovery.readHalves(queue, isCut ? 0 : halfOffset)
     recovery.readOps(isCut ? 0 : opOffset)
     recovery.readLog(isCut ? 0 : (this.#opsEnd ?? 0))
+    this.#queue = queue
     this.#opsEnd = store.confirmedEnd
     if (this.#table.count > 0) log.info({ count: this.#table.count }, 'found open transactions')
     this.#checks.addMissingMarkers()

@@ -103,6 +103,11 @@ export class GroupNote {
     return this.#content.replicaCount
   }
 
+  /** Whether a master can expect another TernMQ broker to have its log. */
+  get hasCopies(): boolean {
+    return this.replicaCount > 1 && this.slaves.length + this.#content.others.length > 0
+  }
+
   get isCountLowered(): boolean {
     return this.#content.isCountLowered
   }

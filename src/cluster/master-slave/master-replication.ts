@@ -1,3 +1,4 @@
+import { MasterRepair } from './master-repair.ts'
 import { messageOf } from '../../base/errors.ts'
 import type { Endpoint } from '../../base/host.ts'
 import { ROCKETMQ } from '../../base/release.ts'
@@ -50,6 +51,7 @@ export interface MasterStart {
 /** Sends the log of this broker to its slaves. */
 export class MasterReplication implements Replication {
   readonly isMasterUp = false
+  readonly repair: MasterRepair
   readonly #parts: ReplicationParts
   readonly #master: HaMaster
   readonly #epochs: Epochs
@@ -87,6 +89,7 @@ export class MasterReplication implements Replication {
     this.#epochs = common.epochs
     this.#master = new HaMaster({
       ...common,
+      onProven: (slave) => this.repair.learnEnd(slave, this.#epochs),
       onSlave: (slave) => this.#noteSlave(slave),
       replicas: () => parts.note.replicas,
       count: this.#count,
@@ -103,16 +106,27 @@ export class MasterReplication implements Replication {
       },
     })
     parts.store.copyRule = this.#master
+    this.repair = new MasterRepair(parts, this.#master)
   }
 
-  /** Begins to accept slaves. */
-  async start(setup: Pick<BrokerSetup, 'listenFor'>): Promise<void> {
-    const { broker, config, host, note, store } = this.#parts
+  get isHeld(): boolean {
+    return this.#parts.broker.role.isSlave
+  }
+
+  #beginEpoch(): void {
+    const { host, note, store } = this.#parts
     const { end } = store.log
     const epoch = host.random.bytes(8).toString('hex')
     this.#epochs.begin(end, epoch)
     // a decision counts after further starts too, as long as nothing was stored since
     if (this.#start.isDecided || note.decision?.logEnd === end) note.decided({ epoch, logEnd: end })
+  }
+
+  /** Begins to accept slaves. */
+  async start(setup: Pick<BrokerSetup, 'listenFor'>): Promise<void> {
+    const { broker, config, host } = this.#parts
+    if (!this.isHeld) this.#beginEpoch()
+    this.repair.start()
     const { listenPort, haListenPort } = config
     if (haListenPort === 0 && listenPort === 0) return
     const port = haListenPort || (broker.settings.direct ?? broker.settings.advertised).port + 1
@@ -130,6 +144,7 @@ export class MasterReplication implements Replication {
   }
 
   stop(): Promise<void> {
+    this.repair.stop()
     return this.#master.stop()
   }
 
@@ -272,6 +287,7 @@ export class MasterReplication implements Replication {
       lagBytes: Math.max(store.storedEnd - ackedEnd, 0),
       // under load, the newest messages are always on their way
       ...this.#lags.of(member?.address ?? address, () => missingSinceMs(store, ackedEnd)),
+      ...(member && this.repair.service.isLacking(member.address) && { isInSync: false }),
       bytesPerSecond,
     }
   }

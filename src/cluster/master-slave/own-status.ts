@@ -25,7 +25,7 @@ export function ownStatus(
   store: MessageStore,
 ): Pick<
   ReplicaStatus,
-  'address' | 'brokerId' | 'processId' | 'logEnd' | 'isInSync' | 'release' | 'features'
+  'address' | 'brokerId' | 'processId' | 'logEnd' | 'isInSync' | 'problem' | 'release' | 'features'
 > {
   const { advertised } = settings
   const { brokerId } = role
@@ -34,7 +34,8 @@ export function ownStatus(
     brokerId,
     processId,
     logEnd: store.storedEnd,
-    isInSync: true,
+    isInSync: store.damage.problem === undefined,
+    problem: store.damage.problem ?? '',
     release: store.features.release,
     features: store.features.state,
   }

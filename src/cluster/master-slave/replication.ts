@@ -19,6 +19,7 @@ export function makeReplication(
   // as a slave, the broker may have copied those of its master until now
   if (parts.users) parts.users.isCopy = false
   if (parts.config.brokerRole === 'SLAVE') return new SlaveReplication(parts)
+  parts.store.damage.hasReplicas = () => parts.note.hasCopies
   return competitor === undefined
     ? new MasterReplication(parts, start)
     : new StandbyReplication(parts, competitor)

@@ -1,3 +1,5 @@
+import { RangeService } from '../../replication/repair/range-service.ts'
+import { LogRepairer } from '../../replication/repair/log-repairer.ts'
 import { MasterTime } from './master-time.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
 import { endpointOf, endpointText, isLoopback } from '../../base/written/address.ts'
@@ -35,6 +37,7 @@ export class SlaveReplication implements Replication {
   readonly earlyDeletion: EarlyDeletion
   readonly #parts: ReplicationParts
   readonly #slave: HaSlave
+  readonly #repairer: LogRepairer
   readonly #epochs: Epochs
   readonly #forwarder: CommitForwarder
   readonly #time: MasterTime
@@ -75,6 +78,7 @@ export class SlaveReplication implements Replication {
       findMaster: () => this.#findMaster(),
       onBegun: () => {
         this.#others?.forget()
+        parts.store.damage.isEndOpen = false
         parts.broker.slaveReads.begin()
         const address = this.#slave.master?.address
         if (address !== undefined) parts.note.addOthers([address])
@@ -92,6 +96,7 @@ export class SlaveReplication implements Replication {
       },
     })
     parts.store.copyRule = this.#slave
+    this.#repairer = repairerOfSlave(parts, this.#slave, this.#epochs)
     this.#forwarder = new CommitForwarder({
       clock: parts.host.clock,
       log: parts.host.log,
@@ -112,6 +117,7 @@ export class SlaveReplication implements Replication {
       own: () => this.status(),
     })
     this.#slave.start()
+    this.#repairer.start()
     this.earlyDeletion.start()
     this.#forwarder.start()
     this.#time.start(() => {
@@ -126,6 +132,7 @@ export class SlaveReplication implements Replication {
     this.#forwarder.stop()
     this.#time.stop()
     this.#tableRequests.stop()
+    this.#repairer.stop()
     this.#slave.stop()
   }
 
@@ -205,11 +212,11 @@ export class SlaveReplication implements Replication {
         ...NO_REPLICA,
         ...ownStatus(broker, processId, store),
         lagMs: isCopying ? 0 : Math.round(monoMs - (receivedMs || this.#openedMs)),
-        isInSync: isCopying,
+        isInSync: isCopying && !store.damage.isWaiting,
         bytesPerSecond,
         // a slave that may not register does not get the address of its master
         problem: isCopying
-          ? ''
+          ? (store.damage.problem ?? '')
           : (refusal?.reason ?? this.#cluster?.registration.problem ?? this.#advised(problem)),
         isDiverged: refusal?.isDiverged ?? false,
       },
@@ -334,4 +341,16 @@ export class SlaveReplication implements Replication {
   ): ReturnType<RemotingClient['invoke']> {
     return (this.#cluster as Cluster).client.invoke(address, command, REQUEST_MS)
   }
+}
+
+/** A slave asks only its master, which asks the other slaves for what it lacks itself. */
+function repairerOfSlave({ config, host, store }: ReplicationParts, { calls }: HaSlave, epochs: Epochs): LogRepairer {
+  // a RocketMQ master has no epochs, and cannot be asked
+  store.damage.hasReplicas = () => epochs.list.length > 0
+  new RangeService({ store, calls })
+  return new LogRepairer({
+    ...{ host, store, calls },
+    othersThan: (answered) => (answered.length === 0 && store.damage.hasReplicas() ? 'its master' : undefined),
+    waitsForAbsent: () => config.waitForAbsentReplicas,
+  })
 }

@@ -32,6 +32,8 @@ interface Parts extends Pick<ProcessParts, 'direct' | 'host' | 'namesrvAddrs' | 
 
 /** The search of a master for others of its name, before it opens its store and its ports. */
 export class MasterSearch {
+  /** Whether only the process of this master has ended. That loses nothing, so a log that is too short is damaged. */
+  readonly wasKilled: boolean
   readonly #parts: Parts
   readonly #client: RemotingClient
   readonly #epochs: readonly Epoch[]
@@ -45,6 +47,8 @@ export class MasterSearch {
     const { clock, disk, log, net } = host
     const dispatcher = new RequestDispatcher(log)
     this.#client = new RemotingClient({ clock, net, log, turn, dispatcher, signer, direct })
+    const abort = new AbortFile(disk, config.storePathRootDir, host.bootId)
+    this.wasKilled = abort.isThere && !abort.mayBeTorn && !parts.note.wasSlave
     this.#epochs = new Epochs(disk, config.storePathRootDir).list
   }
 

@@ -1,3 +1,5 @@
+import { mayFetchFiles } from '../../store/recovery/missing-log.ts'
+import { beginWork } from './first-work.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import { noteExclusion } from '../../replication/exclusion.ts'
 import { MqError } from '../../base/errors.ts'
@@ -74,6 +76,8 @@ export class RunningBroker {
   get refusal(): string | undefined {
     const replication = this.#replication
     if (replication instanceof StandbyReplication) return replication.problem
+    if (this.broker?.replication?.isHeld)
+      return `this master accepts no messages yet: ${this.broker.store.damage.problem ?? 'it starts again after a repair'}`
     const staleness = replication instanceof SlaveReplication ? replication.staleness : undefined
     if (staleness === undefined) return this.broker?.refusal
     return `this slave does not copy its master: ${staleness}`
@@ -86,20 +90,21 @@ export class RunningBroker {
   /**
    * Opens the store and all ports. If that fails, `close` stops what runs already.
    * @param known undefined if this broker must search for another master
+   * @param isHeld see `Replication.isHeld`
    */
-  async start(known?: KnownMasters): Promise<void> {
+  async start(known?: KnownMasters, isHeld = false): Promise<void> {
     const { config, host, ports, processId, setup, turn, users } = this.#parts
     const { values } = config
     refuseMemberStore(host.disk, values.storePathRootDir)
     const advertised = await setup.advertised(await ports.reserve())
     const note = new GroupNote(host.disk, values.storePathRootDir)
     const storeSettings = setup.storeSettings()
-    const isEmpty = allLogDirs(storeSettings).every((dir) => host.disk.listSync(dir).length === 0)
-    const search = known || values.brokerRole === 'SLAVE' ? undefined : this.#searchFor(note)
+    const isEmpty = allLogDirs(storeSettings).every((dir) => host.disk.listSync(dir).length === 0) && !(note.hasCopies && mayFetchFiles(host.disk, storeSettings))
+    const search = known || isHeld || values.brokerRole === 'SLAVE' ? undefined : this.#searchFor(note)
     const other = (await search?.run({ ownAddress: endpointText(advertised), isEmpty })) ?? known?.competitor
     const competitor = other && this.#followsSettings(other, note) ? undefined : other
     if (known && !competitor) REFUSAL_FILE.deleteIn(host.disk, values.storePathRootDir)
-    const isSlave = values.brokerRole === 'SLAVE' || competitor !== undefined
+    const isSlave = values.brokerRole === 'SLAVE' || competitor !== undefined || isHeld
     const settings = setup.brokerSettings(advertised)
     const role = { isSlave, brokerId: values.brokerId }
     const cut = new LogTruncation(host.disk, values.storePathRootDir)
@@ -113,15 +118,16 @@ export class RunningBroker {
     broker.replication = replication
     await this.recovery.run(broker.openingStore())
     if (values.brokerRole !== 'SLAVE') await refuseIncomplete(broker, cut)
-    const ahead = search?.ahead(store.log.end)
-    if (ahead) {
+    const obstacle = isHeld ? undefined : await beginWork(broker, search)
+    store.isUnused = isHeld || obstacle === 'held'
+    if (obstacle) {
+      if (replication instanceof MasterReplication) replication.release()
       await broker.close()
-      return this.start({ competitor: ahead })
+      await replication.stop()
+      return obstacle === 'held' ? this.start(known, true) : this.start({ competitor: obstacle })
     }
-    await search?.takeQueueEnds(broker)
-    broker.begin()
     if (!competitor) note.settled()
-    this.#noteRole(note, broker, known)
+    if (!isHeld) this.#noteRole(note, broker, known)
     this.broker = broker
     this.#replication = replication
     setup.opened(broker)
@@ -132,6 +138,15 @@ export class RunningBroker {
     if (replication instanceof MasterReplication) await replication.start(setup)
     const slavesAtStart = search?.runningSlaves(endpointText(advertised)) ?? []
     await this.#serve({ broker, replication, cut, note, former: known?.former }, slavesAtStart)
+    if (isHeld) this.#startAfterRepair(known)
+  }
+
+  #startAfterRepair(known: KnownMasters | undefined): void {
+    const { config, host, restart } = this.#parts
+    const { brokerId, brokerRole } = config.values
+    const how = known?.isDecided ? { role: { brokerId, brokerRole }, former: known.former } : { searches: true }
+    host.log.warn({}, 'this master accepts no messages until it has repaired its log from its slaves')
+    if (this.#replication instanceof MasterReplication) this.#replication.repair.whenComplete(() => restart(how))
   }
 
   #noteRole(note: GroupNote, { role, settings }: Broker, known: KnownMasters | undefined): void {

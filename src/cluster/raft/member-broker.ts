@@ -1,11 +1,9 @@
-import { votersOf } from '../../replication/raft/log/roster.ts'
 import { messageOf, MqError } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import type { StepRunner, Steps } from '../../base/steps.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import { Broker } from '../../broker/broker.ts'
 import type { Replication } from '../../broker/replication/replication.ts'
-import type { Seal } from '../../replication/raft/log/seal.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import { ReplicaCalls } from '../../replication/calls/replica-calls.ts'
 import { localLog, serveLog } from '../../replication/compare/compared-log.ts'
@@ -20,9 +18,12 @@ import { encodeChanges, NO_POSITION } from '../../replication/raft/log/entry.ts'
 import type { Journaled } from '../../replication/raft/log/journal-format.ts'
 import { type Divergence, type Found, type RaftFolder, recoverableEnd } from '../../replication/raft/log/raft-folder.ts'
 import { RaftLog, type RaftLogParts } from '../../replication/raft/log/raft-log.ts'
+import { votersOf } from '../../replication/raft/log/roster.ts'
+import type { Seal } from '../../replication/raft/log/seal.ts'
 import { NO_SNAPSHOT, type Snapshot } from '../../replication/raft/log/snapshot.ts'
 import { type NodeEvents, type NodeParts, RaftNode } from '../../replication/raft/raft-node.ts'
 import { restoreTables } from '../../replication/raft/raft-tables.ts'
+import type { LogRepairer } from '../../replication/repair/log-repairer.ts'
 import { encodeTablesSync } from '../../replication/replica-tables.ts'
 import type { LogFollower } from '../../store/copy/log-follower.ts'
 import { LogTruncation } from '../../store/copy/log-truncation.ts'
@@ -32,6 +33,7 @@ import type { Advertised, ProcessParts } from '../process-parts.ts'
 import type { GroupGate } from '../registration/broker-registration.ts'
 import { ownAddressOf } from './member-mesh.ts'
 import { withSavedMessages } from './member-rebuild.ts'
+import { repairerOfMember } from './member-repair.ts'
 import { MemberTables } from './member-tables.ts'
 import { followerIdOf } from './raft-peers.ts'
 
@@ -50,8 +52,6 @@ export interface MemberParts extends ProcessParts, Pick<NodeParts, 'syncTimes' |
   readonly membership: Membership
   readonly group: GroupGate
   readonly events: NodeEvents
-  /** Called with the log offset of a damaged message that a reader is about to skip. */
-  readonly onDamage: (logOffset: number) => void
   /** Called when the store begins to refuse messages. */
   readonly onRefusal: () => void
   /** See `CopyRule`. */
@@ -76,6 +76,7 @@ export class MemberBroker {
   readonly #parts: MemberParts
   readonly #follower: LogFollower
   readonly #tables: MemberTables
+  readonly #repairer: LogRepairer
   readonly #derived: DerivedFiles
   /** The group whose log this store has. Empty if that is unknown. */
   #groupId = ''
@@ -97,6 +98,7 @@ export class MemberBroker {
     const found = await recovery.run(folder.read(parts.bootId))
     const committedEnd = recoverableEnd(found)
     const opened = new MemberBroker(parts, new MessageStore(host, turn, { ...settings, committedEnd }, parts.groupClock))
+    opened.#groupId = (found.kind === 'journal' ? found.journaled.state : found.seal)?.groupId ?? ''
     // a new broker has taken its share of this turn
     await new WorkSlices(host.clock).pause()
     await recovery.run(opened.broker.openingStore())
@@ -140,8 +142,12 @@ export class MemberBroker {
       keepConfirmed: () => this.node?.keepApplied(),
       forcibleEnd: parts.forcibleEnd,
     }
-    store.damaged.onNoted = ({ physicalOffset }) => parts.onDamage(physicalOffset)
-    store.damaged.text = 'found a message that is damaged on the disk of this member'
+    this.#repairer = repairerOfMember({
+      ...{ host, store, config: config.values, calls: this.calls, fitness: this.fitness, peers: parts.peers },
+      node: () => this.node,
+      isDiverged: () => this.divergence !== undefined,
+      isInGroup: () => this.#groupId !== '',
+    })
     this.#derived = new DerivedFiles(host, config.values.storePathRootDir, parts.setup.files)
     this.#follower = store.followLog()
     this.fitness.add(parts.handicap)
@@ -206,6 +212,7 @@ export class MemberBroker {
   abandon(): void {
     this.#isAbandoned = true
     this.calls.stop()
+    this.#repairer.stop()
     this.#derived.stop()
     this.#tables.stop()
     this.#follower.abandon()
@@ -241,7 +248,9 @@ export class MemberBroker {
     serveLog(this.calls, localLog(broker.store))
     serveExpiredEnds(this.calls, broker.store)
     broker.follow()
-    this.#groupId = (found.kind === 'journal' ? found.journaled.state : found.seal)?.groupId ?? ''
+    // the journal tells where the log ends
+    broker.store.damage.isEndOpen = false
+    this.#repairer.start()
     if (found.kind !== 'journal') return this.#noteLoss(found)
     const { name } = found.journaled.state
     if (name !== config.values.dLegerSelfId)
@@ -249,10 +258,9 @@ export class MemberBroker {
         'badSetting',
         `dLegerSelfId is ${config.values.dLegerSelfId}, but this store is that of ${name}: correct dLegerSelfId or storePathRootDir`,
       )
-    const { confirmedEnd, recovery } = broker.store
+    const { confirmedEnd } = broker.store
     if (confirmedEnd < found.committedEnd)
       this.damage = `its log ends at ${confirmedEnd}, before the committed offset ${found.committedEnd}`
-    else if ((recovery?.gapCount ?? 0) > 0) this.damage = 'its log has damaged messages'
     if (this.damage !== undefined) {
       folder.markDamaged(this.damage)
       return this.#noteLoss(await runner.run(folder.read()))

@@ -1,3 +1,4 @@
+import { AwaitsRepair } from '../../store/commit-log/log-damage.ts'
 import { messageOf, MqError } from '../../base/errors.ts'
 import type { Endpoint, Timer } from '../../base/host.ts'
 import { StepRunner } from '../../base/steps.ts'
@@ -66,9 +67,6 @@ export class RunningMember {
   /** Those of the store. They also count while the broker starts again. */
   #features = FIRST_LEVEL
   #servesSinceMs = 0
-  #damagedAt = -1
-  /** Damaged messages for which some member has given up its store. */
-  readonly #damages = new Set<number>()
   #timer: Timer | undefined
   #isRemoved = false
   #isLeaving = false
@@ -201,7 +199,6 @@ export class RunningMember {
       hasTables: member?.broker.topics.isFound ?? false,
       logStart: log?.minOffset ?? 0,
       logEnd: log?.end ?? 0,
-      damagedAt: this.#damagedAt,
       electionAgesMs: this.#view.electionAgesMs,
       servedMs: Math.round(this.#parts.host.clock.monoMs() - this.#servesSinceMs),
     }
@@ -269,21 +266,7 @@ export class RunningMember {
     if (this.#bootstrap.isRecovering && standingOf(member) !== 'new') this.#restart(member, () => this.#folder.clear(), 0)
   }
 
-  /**
-   * Lets another member lead, whose copy of a message is probably whole. If one has tried that for this message
-   * before, all copies are damaged: consumers skip it, as at a single broker.
-   */
-  #damaged(logOffset: number): void {
-    const node = this.#node
-    if (!node?.leadership?.isDispensable || this.#damages.has(logOffset)) return
-    this.#damages.add(logOffset)
-    this.#damagedAt = logOffset
-    this.#ports.disconnect()
-    node.failed(new MqError('storeUnreadable', `the message at log offset ${logOffset} is damaged`))
-  }
-
   #peerChanged(peer: Peer): void {
-    if (peer.report) this.#damages.add(peer.report.damagedAt)
     if (this.#health.peerChanged(peer, peer === this.#view.leader)) this.#mesh.report()
     if (!peer.report || peer.report.standing === 'paused') this.#member?.calls.disconnected(peer.name)
     this.#guard.met(peer.report?.lineage)
@@ -324,7 +307,10 @@ export class RunningMember {
     if (ending.kind === 'outdated') this.#restart(member, () => undefined, 0)
     else if (ending.kind === 'tooFarBehind') this.#restart(member, () => this.#bootstrap.empty(), 0)
     else if (ending.kind === 'diverged') this.#restart(member, () => this.#folder.markDiverged(ending), 0)
-    else {
+    else if (ending.error instanceof AwaitsRepair) {
+      member.broker.store.damage.need()
+      this.#restart(member, () => undefined, 0)
+    } else {
       const { error } = ending
       const isDamage = error instanceof MqError && error.kind === 'storeUnreadable'
       this.#restarts.problem = `its broker has failed, and starts again: ${messageOf(error)}`
@@ -369,7 +355,6 @@ export class RunningMember {
       replication: this.#replication(),
       membership: this.#membership(),
       group: this.#guard,
-      onDamage: (logOffset) => this.#damaged(logOffset),
       // after the present call of the store, and before the next request
       onRefusal: () => void Promise.resolve().then(this.#considerHandOver),
       forcibleEnd: () => this.#view.forcibleEnd,

@@ -87,7 +87,7 @@ export class NameClaim {
    */
   get isStandby(): boolean {
     const { brokerId, isSlave } = this.#broker.role
-    return isSlave && brokerId === MASTER_ID
+    return isSlave && brokerId === MASTER_ID && !this.#broker.replication?.isHeld
   }
 
   isRegisteredAt(namesrv: string): boolean {

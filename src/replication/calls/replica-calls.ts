@@ -33,8 +33,6 @@ interface OpenCall {
 
 /** Requests and responses between the replicas of a group, on the connections that copy the log. */
 export class ReplicaCalls {
-  /** Size of all messages that were sent and received. */
-  trafficBytes = 0
   readonly #host: Pick<Host, 'clock' | 'random'>
   readonly #transport: CallTransport
   readonly #handlers = new Map<string, Handler>()
@@ -76,7 +74,6 @@ export class ReplicaCalls {
   /** Handles a message of a replica, which is valid during the call. Ignores what it cannot read. */
   take(peer: string, message: Buffer): void {
     if (this.#isStopped || message.length < HEAD_BYTES) return
-    this.trafficBytes += message.length
     const id = message.readUInt32BE(1)
     const content = Buffer.from(message.subarray(HEAD_BYTES))
     if (message[0] === Kind.REQUEST) void this.#respond(peer, id, content)
@@ -116,7 +113,6 @@ export class ReplicaCalls {
     if (this.#isStopped) return false
     const message = Buffer.concat([Buffer.alloc(HEAD_BYTES, kind), ...content])
     message.writeUInt32BE(id, 1)
-    this.trafficBytes += message.length
     return this.#transport.send(peer, message)
   }
 

@@ -39,9 +39,9 @@ function divergenceOf(hello: SlaveHello, { epochs, store }: Own): Refusal | unde
   // without a common epoch, only the last records can be compared
   const same = commonEnd(hello, { epochs, end: storedEnd })
   // both brokers may have ended a file there: then only the last records can be compared too
-  const hasMore = same !== undefined && same !== hello.end && (hello.lastRecord?.at ?? -1) >= same
+  const hasMore = same !== undefined && same !== hello.end && (hello.lastRecord?.at ?? same) >= same
   const isAhead = hello.end > storedEnd || hasMore
-  if (!isAhead && hasRecord(hello, store)) return undefined
+  if (!isAhead && hasRecord(hello, store, same !== undefined)) return undefined
   const since = isAhead && same !== undefined ? ` after log offset ${same}` : ''
   // a master with an empty disk must not be copied over the last copy of its former messages
   const isNew = same === undefined && hello.epochs.length > 0
@@ -89,8 +89,13 @@ function delayOf(hello: SlaveHello, { epochs, store }: Own): Refusal | undefined
   }
 }
 
-/** Whether the last record of the slave is in this log too, or is no longer there. */
-function hasRecord({ end, lastRecord }: SlaveHello, store: MessageStore): boolean {
-  if (!lastRecord || lastRecord.at < store.log.minOffset) return true
-  return crcOfRecord(store, lastRecord.at, end) === lastRecord.crc
+/**
+ * Whether the last record of the slave is in this log too, or is no longer there.
+ * @param hasCommonEpoch decides if one of the two logs is damaged there
+ */
+function hasRecord({ end, epochs, lastRecord }: SlaveHello, store: MessageStore, hasCommonEpoch: boolean): boolean {
+  if (!lastRecord) return hasCommonEpoch || epochs.length === 0
+  if (lastRecord.at < store.log.minOffset) return true
+  const crc = crcOfRecord(store, lastRecord.at, end)
+  return crc === lastRecord.crc || (hasCommonEpoch && store.damage.overlaps(lastRecord.at, end))
 }

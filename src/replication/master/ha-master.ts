@@ -53,6 +53,8 @@ interface Parts {
   readonly tables: ReplicaTables
   readonly settings: MasterSettings
   readonly self: Member
+  /** Called for an authenticated slave before its log is compared with this one. */
+  readonly onProven?: (slave: SlaveHello) => void
   /** Called for each TernMQ slave that begins to copy. */
   readonly onSlave?: (slave: Member) => void
   /** Called when a slave has reported the end of its log. */
@@ -347,7 +349,7 @@ export class HaMaster implements CopyRule {
   #handshake(link: SlaveLink): MasterHandshake {
     const { epochs, host, self, settings, store } = this.#parts
     const own = (): Own => ({ epochs: epochs.list, self, store })
-    const handshake = new MasterHandshake({ link, settings, random: host.random, own })
+    const handshake = new MasterHandshake({ link, settings, random: host.random, own, onProven: this.#parts.onProven })
     this.#handshakes.set(link, handshake)
     return handshake
   }

@@ -1,3 +1,4 @@
+import type { LogExcerpts, NextPart } from '../../store/damage/log-excerpts.ts'
 import { MqError } from '../../base/errors.ts'
 import type { CommitLog } from '../../store/commit-log/commit-log.ts'
 
@@ -5,10 +6,9 @@ import type { CommitLog } from '../../store/commit-log/commit-log.ts'
 const BLOCK_BYTES_MAX = 1024 * 1024
 
 /** A part of the log, read from its file. One block is sent while the next is read. */
-interface Block {
+interface Block extends NextPart {
   readonly buffer: Buffer
-  offset: number
-  bytes: number
+  readonly offset: number
 }
 
 /**
@@ -16,13 +16,17 @@ interface Block {
  * ahead.
  */
 export class LogSource {
+  /** Whether the slave can continue after lost records. */
+  takesGaps = false
   readonly #log: CommitLog
+  readonly #excerpts: LogExcerpts
   #block: Block | undefined
   #next: Promise<Block> | undefined
   #nextOffset = -1
   #spare: Buffer | undefined
 
-  constructor(log: CommitLog) {
+  constructor({ excerpts, log }: { log: CommitLog; excerpts: LogExcerpts }) {
+    this.#excerpts = excerpts
     this.#log = log
   }
 
@@ -47,27 +51,28 @@ export class LogSource {
    * @param bytes size of a block
    * @throws the disk's error
    */
-  async load(offset: number, end: number, bytes: number): Promise<void> {
+  async load(offset: number, end: number, bytes: number): Promise<NextPart> {
     const ready = this.#nextOffset === offset ? this.#next : undefined
     this.#next = undefined
-    const block = await (ready ?? this.#read(offset, Math.min(end, offset + bytes)))
+    const block = await (ready ?? this.#read(offset, end, bytes))
     this.#spare = this.#block?.buffer
     this.#block = block
     const nextOffset = offset + block.bytes
-    if (nextOffset >= end || this.#log.tail.find(nextOffset)) return
+    if (block.bytes === 0 || nextOffset >= end || this.#log.tail.find(nextOffset)) return block
     this.#nextOffset = nextOffset
-    this.#next = this.#read(nextOffset, Math.min(end, nextOffset + bytes))
+    this.#next = this.#read(nextOffset, end, bytes)
     // the call that needs the block gets the error
     this.#next.catch(() => undefined)
+    return block
   }
 
-  async #read(offset: number, end: number): Promise<Block> {
+  async #read(offset: number, end: number, bytesMax: number): Promise<Block> {
     const { files } = this.#log
     const buffer = this.#spare ?? Buffer.allocUnsafeSlow(BLOCK_BYTES_MAX)
     this.#spare = undefined
-    const bytes = Math.min(BLOCK_BYTES_MAX, end - offset, files.startOf(offset) + files.fileBytes - offset)
-    const read = await files.read(buffer.subarray(0, bytes), offset)
-    if (read === 0) throw new MqError('notFound', `the log has no data at offset ${offset}`)
-    return { buffer, offset, bytes: read }
+    const bytes = Math.min(BLOCK_BYTES_MAX, bytesMax, end - offset, files.startOf(offset) + files.fileBytes - offset)
+    if (!files.has(offset)) throw new MqError('notFound', `the log has no data at offset ${offset}`)
+    const part = await this.#excerpts.readForCopy(buffer.subarray(0, bytes), offset, { end, takesGaps: this.takesGaps })
+    return { buffer, offset, ...part }
   }
 }

@@ -22,6 +22,8 @@ interface Parts {
   readonly random: Random
   /** Returns what the slave is compared with. */
   readonly own: () => Own
+  /** Called for an authenticated slave before that. */
+  readonly onProven?: ((slave: SlaveHello) => void) | undefined
 }
 
 /** The end of a handshake. */
@@ -78,6 +80,7 @@ export class MasterHandshake {
       const reason = isKnown ? NOT_AUTHENTICATED : 'its haSecret differs from that of this master'
       return { hello: undefined, refusal: { reason, isDiverged: false, commonEnd: undefined } }
     }
+    this.#parts.onProven?.(hello)
     const refusal = refusalOf(hello, own())
     if (refusal) return { hello, refusal }
     this.#isProven = true

@@ -1,9 +1,10 @@
+import { takesCalls } from '../calls/replica-calls.ts'
 import { messageOf } from '../../base/errors.ts'
 import type { Clock, Connection, Logger } from '../../base/host.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { ByteRate } from '../byte-rate.ts'
 import { FRAME_HEAD_BYTES, HEARTBEAT_MS, putFrameHead, SILENCE_MS_MAX } from '../stream/ha-frame.ts'
-import { type Member, SLAVE_MESSAGE_BYTES_MAX } from '../stream/handshake.ts'
+import { ControlKind, encodeControl, type Member, SLAVE_MESSAGE_BYTES_MAX } from '../stream/handshake.ts'
 import { SlaveReader } from '../stream/slave-reader.ts'
 import { ChangeQueue } from './change-queue.ts'
 import { CopyPace } from './copy-pace.ts'
@@ -14,6 +15,9 @@ const SEND_BYTES = 256 * 1024
 
 /** Maximum size of the changes of tables that wait for one slave. */
 const CHANGES_BYTES_MAX = 64 * 1024 * 1024
+
+/** Pause of a stream that has reached damage which waits for its repair. */
+const REPAIR_PAUSE_MS = 50
 
 /** What the master does with the messages of a slave. */
 export interface LinkEvents {
@@ -75,7 +79,7 @@ export class SlaveLink {
     const { connection, clock, store } = parts
     const { host, port } = connection.remote
     this.address = `${host}:${port}`
-    this.#source = new LogSource(store.log)
+    this.#source = new LogSource(store)
     this.#pace = new CopyPace(store.storedEnd)
     this.#receivedMs = clock.monoMs()
     this.#sentMs = this.#receivedMs
@@ -123,6 +127,7 @@ export class SlaveLink {
   /** Begins the stream of a TernMQ slave: from now on, the slave sends reports. */
   begin(offset: number): void {
     this.#reader.beginReports()
+    this.#source.takesGaps = takesCalls(this.member?.release)
     this.#sentEnd = offset
     // the last messages of the slave may not be on its disk yet, so only its reports count. The first
     // one follows at once
@@ -189,7 +194,7 @@ export class SlaveLink {
     if (nowMs - this.#receivedMs > SILENCE_MS_MAX) {
       this.#parts.log.warn({ slave: this.address }, 'the slave sent nothing for 20 s: closing its connection')
       this.destroy()
-    } else if (nowMs - this.#sentMs >= HEARTBEAT_MS && this.#canSend) {
+    } else if (nowMs - this.#sentMs >= HEARTBEAT_MS && this.#sentEnd >= 0 && !this.#isFull) {
       const heartbeat = Buffer.alloc(FRAME_HEAD_BYTES)
       putFrameHead(heartbeat, 0, this.#sentEnd, 0)
       this.write(heartbeat)
@@ -259,10 +264,14 @@ export class SlaveLink {
   }
 
   async #load(bytes: number): Promise<void> {
-    const { log, store } = this.#parts
+    const { clock, log, store } = this.#parts
     this.#isLoading = true
     try {
-      await this.#source.load(this.#sentEnd, store.storedEnd, bytes)
+      const part = await this.#source.load(this.#sentEnd, store.storedEnd, bytes)
+      if (part.gapEnd !== undefined) {
+        this.write(encodeControl(ControlKind.GAP, { from: this.#sentEnd, end: part.gapEnd }))
+        this.#sentEnd = part.gapEnd
+      } else if (part.bytes === 0) await new Promise<void>((resolve) => void clock.after(REPAIR_PAUSE_MS, resolve))
     } catch (error) {
       if (this.#isOver) return
       log.error({ slave: this.address, error: messageOf(error) }, 'could not read the log for a slave')

@@ -1,3 +1,4 @@
+import { takesCalls } from '../calls/replica-calls.ts'
 import type { LogFollower } from '../../store/copy/log-follower.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { Engine, EngineMessage } from './engine/engine.ts'
@@ -79,8 +80,11 @@ export class Outbox {
       store.log.writtenEnd,
     )
     const bytes = Buffer.allocUnsafe(Math.max(end - from, 0))
-    const count = bytes.length > 0 ? await files.read(bytes, from) : 0
-    peer.send(FrameKind.LOG, [encodeOffsets(asked, from), bytes.subarray(0, count)])
+    const copy = { end: wantedEnd, takesGaps: takesCalls(peer.release) }
+    const part = bytes.length > 0 ? await store.excerpts.readForCopy(bytes, from, copy) : undefined
+    if (part?.gapEnd !== undefined && from === asked) peer.send(FrameKind.GAP, [encodeOffsets(asked, part.gapEnd)])
+    // one byte of a gap lets an empty log begin here
+    else peer.send(FrameKind.LOG, [encodeOffsets(asked, from), bytes.subarray(0, part?.gapEnd ? 1 : part?.bytes)])
   }
 
   /**

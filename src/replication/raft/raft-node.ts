@@ -82,6 +82,8 @@ export class RaftNode {
   /** Messages that wait until their ready is persisted. */
   readonly #promises: { readonly number: number; readonly message: EngineMessage }[] = []
   #lastReady: Ready | undefined
+  /** Whether this leader serves only after a repair of its log. */
+  #isHeld = false
   #isScheduled = false
   #hasEnded = false
   /** False after an error, and when the journal is closed. */
@@ -197,6 +199,7 @@ export class RaftNode {
       this.#drain()
       this.#inbox.copy?.tick()
       this.leadership?.tick()
+      if (this.#isHeld) this.#tickHeld()
       this.#parts.store.refuseForGroup(this.leadership?.refusal, this.leadership?.hasSomeSpace)
       this.#snapshots.tick()
       this.#log.tick()
@@ -239,6 +242,7 @@ export class RaftNode {
     else if (kind === FrameKind.LIST_EXPIRED && this.leadership)
       this.#outbox.respondWithExpired(peer).catch(this.#fetchFailed)
     else if (kind === FrameKind.LOG) this.#run(() => this.#inbox.copy?.take(content))
+    else if (kind === FrameKind.GAP) this.#run(() => this.#inbox.copy?.takeGap(content))
     else if (kind === FrameKind.EXPIRED) this.#inbox.copy?.takeExpired(Buffer.from(content))
   }
 
@@ -427,8 +431,15 @@ export class RaftNode {
       if (leader !== 0) this.#elections.leaderFound()
     }
     const isReady = role === 'leader' && !this.#proposals && log.endAt(log.applied)?.term === log.state.term
-    if (isReady && this.roster.votersAwaited === 0 && !this.#agreement.awaitsQueueEnds) this.#serve()
+    this.#isHeld = isReady && this.#parts.store.damage.isNeeded
+    if (isReady && !this.#isHeld && this.roster.votersAwaited === 0 && !this.#agreement.awaitsQueueEnds) this.#serve()
     else if (isChanged) events.changed()
+  }
+
+  #tickHeld(): void {
+    const [successor] = this.#parts.store.damage.isNeeded ? (this.leadership?.successors ?? []) : []
+    if (successor) this.transfer(successor)
+    else this.#takeRole(this.#lastReady as Ready, false)
   }
 
   #serve(): void {
@@ -474,9 +485,9 @@ export class RaftNode {
     if (!this.#hasEnded) this.#persistence.flush(this.#number)
   }
 
-  /** A member that needs this entry gets a snapshot instead, unless a better leader can take over. */
+  /** A member that needs this entry gets a snapshot instead. Only committed entries can be repaired. */
   #unreadable({ index, logFrom }: RaftEntry, isDamaged: boolean): void {
-    if (isDamaged && (this.leadership?.successors.length ?? 0) > 0)
+    if (isDamaged && index > this.#log.applied && (this.leadership?.successors.length ?? 0) > 0)
       throw new MqError('storeUnreadable', `a message after log offset ${logFrom} is damaged`)
     // a new snapshot would need a commit, and the majority may need that member
     if (index <= this.#log.snapshot.index) this.#engine.compact(index)

@@ -126,10 +126,18 @@ export class SnapshotCopy {
       tooFarBehind()
       return
     }
-    // a newer snapshot follows
+    // a newer snapshot follows, or the leader repairs its log first
     if (bytes.length === 0 && from !== this.offer.snapshot.logEnd) return
     if (from > asked) store.beginAt(from)
     this.#copy(bytes)
+  }
+
+  /** Takes the response that the next records are lost. */
+  takeGap(response: Buffer): void {
+    const [asked, end] = decodeOffsets(response)
+    if (asked !== this.#copier.nextOffset || this.#isSyncing || this.#loading || this.#rest) return
+    if (this.#parts.store.refusal === undefined) this.#copier.skipTo(end)
+    this.#continue()
   }
 
   #copy(bytes: Buffer): void {

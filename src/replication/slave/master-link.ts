@@ -1,3 +1,4 @@
+import { ControlKind } from '../stream/handshake.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Clock, Connection, Logger, Timer } from '../../base/host.ts'
 import { StepRunner, type Steps } from '../../base/steps.ts'
@@ -76,6 +77,7 @@ export class MasterLink {
       heartbeat: (offset) => frames.heartbeat(offset),
       control: (kind, content) => {
         const steps = frames.control(kind, content)
+        if (kind === ControlKind.GAP) this.#frameEnds.add(copier.nextOffset)
         if (steps) this.#holdFor(this.#runner.run(steps))
       },
       frameEnd: () => {

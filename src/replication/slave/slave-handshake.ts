@@ -1,3 +1,5 @@
+import { readRange } from '../../store/commit-log/damage-file.ts'
+import { JsonFields } from '../../protocol/json/json-fields.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Connection, Host } from '../../base/host.ts'
 import type { Steps } from '../../base/steps.ts'
@@ -122,6 +124,7 @@ export class SlaveHandshake {
     } else if (kind === ControlKind.TABLE) return this.#takeTable(content)
     else if (kind === ControlKind.EXPIRED) return this.#takeExpired(content)
     else if (kind === ControlKind.FEATURES) store.features.follow(decodeFeatures(content))
+    else if (kind === ControlKind.GAP) this.#skip(content)
     else if (kind === ControlKind.CALL) this.#parts.onCall(content)
     else if (kind === ControlKind.REPLICAS) onReplicas?.(decodeReplicas(content))
     else
@@ -130,6 +133,12 @@ export class SlaveHandshake {
         `this version does not know frame ${-kind} of its master. Upgrade this broker`,
       )
     return undefined
+  }
+
+  #skip(content: Buffer): void {
+    const { from, end } = readRange(JsonFields.ofBody(content, 'gap in the log'))
+    this.#checkNext(from)
+    this.#parts.copier.skipTo(end)
   }
 
   /** A failure does not end the copying of the log. The next connection asks again. */

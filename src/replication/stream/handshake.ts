@@ -49,6 +49,8 @@ export const ControlKind = {
   REPLICAS: 8,
   /** A message of `ReplicaCalls`. A slave sends one after a report of its negated size. */
   CALL: 9,
+  /** `from`, `end`: the master has lost these records, and continues after them. See `LogCopier.skipTo`. */
+  GAP: 10,
 } as const
 
 /** A record by its offset and checksum, to compare two logs. */

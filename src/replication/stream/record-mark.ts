@@ -7,16 +7,17 @@ import type { MessageStore } from '../../store/message-store.ts'
 import type { RecordMark } from './handshake.ts'
 
 /**
- * Checksum of the record at a log offset, whether it is confirmed or not; -1 if none begins there.
+ * Checksum of the record at a log offset, whether it is confirmed or not; -1 if none begins there, or it is damaged.
  * @param end where the log ends that is compared. If it ends later than the record, the checksum
  *   includes the head of what follows: only one of two logs may have ended its file there.
  */
-export function crcOfRecord({ log }: MessageStore, at: number, end: number): number {
+export function crcOfRecord({ damage, log }: MessageStore, at: number, end: number): number {
   if (at < log.minOffset || at + 8 > log.end) return -1
   const bytes = int32At(readLog(log, at, 8), 0)
   const compared = bytes + (end > at + bytes ? BLANK_BYTES : 0)
   if (bytes < 8 || at + compared > log.end) return -1
   const record = readLog(log, at, compared)
+  if (damage.overlaps(at, at + compared)) return -1
   return new RecordScan().read(record, 0, bytes, at) === 'message' ? crc32Of(record) : -1
 }
 

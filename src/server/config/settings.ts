@@ -139,6 +139,10 @@ export const settings = {
     'masters and slaves stop rather than continue with fewer copies: consumers get only what inSyncReplicas brokers have, ' +
       'a promoted slave waits for as many, and a slave with a full disk keeps what its master has',
   ),
+  waitForAbsentReplicas: dynamic(flag(
+    true,
+    'consumers wait for a damaged message while a replica that may have it is down. With false, they skip it unless a connected replica has it',
+  )),
   haTransferBatchSize: integer(
     32 * 1024,
     { min: 1, max: 4 * MIB, unit: 'bytes' },

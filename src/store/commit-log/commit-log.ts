@@ -317,6 +317,34 @@ export class CommitLog {
     this.isSuspect = false
   }
 
+  /**
+   * Replaces durable bytes of one file, also in memory. `datasyncOld` must follow.
+   * @throws the disk's error
+   */
+  overwrite(bytes: Buffer, offset: number): void {
+    this.files.writeSync(bytes, offset)
+    for (const { base, buffer, used } of this.tail.between(offset, offset + bytes.length))
+      bytes.copy(buffer.subarray(0, used), Math.max(offset - base, 0), Math.max(base - offset, 0))
+  }
+
+  /**
+   * Syncs the file with this durable offset. It takes turns with `datasync`, whose failure it could hide.
+   * @throws the disk's error
+   */
+  async datasyncOld(offset: number): Promise<void> {
+    const { files } = this
+    const start = files.startOf(offset)
+    if (start + files.fileBytes <= this.durableEnd) return files.datasync(start)
+    while (this.#syncing) await this.#syncing
+    const result = files.datasync(start)
+    const finished = (hasFailed: boolean): void => {
+      this.isSuspect ||= hasFailed && this.writtenEnd > this.durableEnd
+      this.#syncing = undefined
+    }
+    this.#syncing = result.then(() => finished(false), () => finished(true))
+    return result
+  }
+
   async #sync(): Promise<number> {
     this.#checkNotSuspect()
     const { writtenEnd } = this

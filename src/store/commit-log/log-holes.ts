@@ -1,3 +1,5 @@
+import type { Range } from '../files/range-set.ts'
+import type { LogDamage } from './log-damage.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Disk, Logger } from '../../base/host.ts'
 import type { SavedState } from '../../base/saved-state.ts'
@@ -19,15 +21,17 @@ export const HOLES_FILE = new StateFile<readonly number[]>('ternmq/holes', {
  * Lost files of the log that an operator has accepted as lost (`acceptHole`; R17). Each is replaced
  * by a file that consists of one blank, which RocketMQ and every walk skip. `<store>/ternmq/holes`
  * lists them. Readers skip queue entries that point into them, so that all other messages are
- * served.
+ * served. A replica makes such a file by itself, and its readers wait while another replica may have the real one.
  */
 export class LogHoles {
   readonly #file: SavedState<readonly number[]>
   readonly #log: Logger
   readonly #files: FileSequence
+  readonly #damage: LogDamage | undefined
   #starts: readonly number[] = []
 
-  constructor(parts: { disk: Disk; rootDir: string; log: Logger; files: FileSequence }) {
+  constructor(parts: { disk: Disk; rootDir: string; log: Logger; files: FileSequence; damage?: LogDamage }) {
+    this.#damage = parts.damage
     this.#file = HOLES_FILE.in(parts.disk, parts.rootDir)
     this.#log = parts.log
     this.#files = parts.files
@@ -42,6 +46,24 @@ export class LogHoles {
   has(physicalOffset: number): boolean {
     const { fileBytes } = this.#files
     return this.#starts.some((start) => physicalOffset >= start && physicalOffset < start + fileBytes)
+  }
+
+  /** Like `has`, unless a repair may bring the record back. */
+  isLost(physicalOffset: number): boolean {
+    return this.has(physicalOffset) && !this.#damage?.waiting.overlaps(physicalOffset, physicalOffset + 1)
+  }
+
+  /** Lets the next `load` replace a missing file. */
+  expect(start: number): void {
+    this.#save([...new Set([...(this.#file.read() ?? []), start])])
+  }
+
+  /** Makes a hole an ordinary file of zeros, before a repair writes to it. */
+  reopen(start: number): void {
+    if (!this.has(start)) return
+    this.#files.wipeFrom(start)
+    this.#files.datasyncSync(start)
+    this.#save(this.#starts.filter((each) => each !== start))
   }
 
   /** Start of the first hole between two offsets. */
@@ -63,14 +85,16 @@ export class LogHoles {
    * Loads the files of the log, with blanks for lost ones.
    * @param repairsFrom see `FileSequence.load`
    * @param accepts whether one more file may be missing
+   * @param known a part of the log whose files are created or extended if necessary
    * @throws MqError storeUnreadable
    */
-  load(repairsFrom: number | undefined, accepts: boolean): void {
+  load(repairsFrom: number | undefined, accepts: boolean, known: Range = { from: 0, end: 0 }): void {
     this.#starts = this.#file.read() ?? []
     this.#files.load(repairsFrom, {
-      has: (start) => this.#starts.includes(start),
+      has: (start) => this.#starts.includes(start) || (start >= known.from && start < known.end),
       accepts: (start) => accepts && this.#accept(start),
     })
+    this.#files.cover(known)
     this.#starts = this.#starts.filter((start) => this.#files.has(start))
     // restored files are removed from the list: if lost again, they must be accepted again
     if (this.#starts.some((start) => this.#isBack(start)))

@@ -1,3 +1,5 @@
+import type { LogChecksums } from '../checksums/log-checksums.ts'
+import type { LogDamage } from '../commit-log/log-damage.ts'
 import { MqError } from '../../base/errors.ts'
 import { int32At } from '../../protocol/bytes/big-endian.ts'
 import { RECORD_BYTES_MAX, RecordScan } from '../../protocol/message/record-scan.ts'
@@ -10,11 +12,13 @@ const HEAD_BYTES = 8
 
 interface Parts {
   readonly log: CommitLog
+  readonly damage: LogDamage
+  readonly checksums: LogChecksums
   readonly pipeline: AppendPipeline
   readonly redispatch: Redispatch
   /** Whether the master has deleted the record's topic since. */
   readonly isDeleted: (record: RecordScan) => boolean
-  /** Called for a damaged record that is copied all the same. */
+  /** Called for a damaged record that no replica can repair. */
   readonly onDamaged: (record: RecordScan) => void
 }
 
@@ -74,6 +78,28 @@ export class LogCopier {
   }
 
   /**
+   * Continues after records that the other log has lost. This one gets zeros, and asks all replicas for the range.
+   * @throws MqError badFrame; as `take`
+   */
+  skipTo(end: number): void {
+    const { damage, log, pipeline } = this.#parts
+    const from = log.end
+    if (end <= from || end > log.files.startOf(from) + log.files.fileBytes)
+      throw new MqError('badFrame', `this log ends at ${from}, and cannot continue at ${end}`)
+    this.restart()
+    pipeline.appendFiller(Buffer.alloc(end - from), 0, end - from)
+    this.#spoiled(from)
+    damage.need()
+  }
+
+  /** Notes the end of the log as damaged. */
+  #spoiled(from: number): void {
+    const { checksums, damage, log } = this.#parts
+    checksums.forget(from, log.end)
+    damage.add({ from, end: log.end })
+  }
+
+  /**
    * Appends what begins at `at`, if it is complete.
    * @returns the number of bytes; 0 if more are needed
    */
@@ -85,8 +111,11 @@ export class LogCopier {
     if (kind === 'cut') return 0
     if (kind === 'blank') return this.#endFile(bytes, at, end)
     if (kind === 'message' || record.isPlaced) {
-      if (kind !== 'message') this.#parts.onDamaged(record)
       this.#append(record)
+      if (kind !== 'message') {
+        this.#spoiled(record.physicalOffset)
+        if (!this.#parts.damage.hasReplicas()) this.#parts.onDamaged(record)
+      }
       return record.bytes
     }
     const reason = kind === 'empty' ? 'zeros' : record.reason

@@ -1,3 +1,4 @@
+import type { Range } from './range-set.ts'
 import type { ReadCheck } from './read-check.ts'
 import { errnoOf, isOutOfFiles, MqError } from '../../base/errors.ts'
 import type { WornDisk } from '../../base/host/worn/worn-disk.ts'
@@ -203,6 +204,15 @@ export class FileSequence {
     this.#starts = [...this.#starts, start]
     this.#hasNewNames = true
     return file
+  }
+
+  /** Durably creates the files that a range lacks before the first one and after the last one. */
+  cover({ from, end }: Range): void {
+    if (from >= end || (this.has(from) && this.has(end - 1))) return
+    if (this.isEmpty) this.create(this.startOf(from))
+    this.extendBack(from)
+    while (this.endOffset < end) this.create(this.endOffset)
+    this.syncNames()
   }
 
   /** Creates the files from the one that contains `offset` up to the first one, filled with zeros. */

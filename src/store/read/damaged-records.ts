@@ -44,10 +44,6 @@ export class DamagedRecords {
    * Set by the store.
    */
   settled: readonly { readonly from: number; readonly end: number }[] = []
-  /** Called for each new damaged record, before a reader skips it. */
-  onNoted: (record: DamagedRecord) => void = () => undefined
-  /** Log line for such a record. */
-  text = 'skipped a message that is damaged on disk; check the whole store with ternmq store check'
   readonly #log: Logger
   readonly #scan = new RecordScan()
   /** By queue and offset, because several entries may point to the same record. */
@@ -125,8 +121,7 @@ export class DamagedRecords {
       return
     }
     this.newest = record
-    this.onNoted(record)
-    if (this.count <= LINES_MAX) this.#log.error(record, this.text)
+    if (this.count <= LINES_MAX) this.#log.error(record, 'skipped a message that is damaged on disk; check the whole store with ternmq store check')
   }
 
   #setTopic(topic: string): void {

@@ -1,3 +1,4 @@
+import { AwaitsRepair } from '../commit-log/log-damage.ts'
 import { messageOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
@@ -36,7 +37,7 @@ export class EntryAudit {
   entry(queue: ConsumeQueue, queueOffset: number): QueueEntry | undefined {
     const found = queue.entrySync(queueOffset)
     if (!found || queueOffset >= queue.trustedFrom) return found
-    const record = this.#parts.recordOf(queue, queueOffset)
+    const record = this.#recordOf(queue, queueOffset)
     if (!record) return found
     const tagsCode = this.tagsCodeOf(queue, (queue.entrySync(queueOffset) ?? found).tagsCode, record, 0)
     return { physicalOffset: ownOffsetOf(record), bytes: record.length, tagsCode }
@@ -56,6 +57,15 @@ export class EntryAudit {
     const tagsCode = this.#parts.tagsCode.of(queue.topic, this.#properties, storeTimestampMs)
     if (tagsCode !== found) this.#repair(queue, queueOffset, { physicalOffset, bytes, tagsCode })
     return tagsCode
+  }
+
+  #recordOf(queue: ConsumeQueue, queueOffset: number): Buffer | undefined {
+    try {
+      return this.#parts.recordOf(queue, queueOffset)
+    } catch (error) {
+      if (error instanceof AwaitsRepair) return undefined
+      throw error
+    }
   }
 
   #repair(queue: ConsumeQueue, queueOffset: number, entry: QueueEntry): void {

@@ -1,3 +1,6 @@
+import { RangeSet } from '../files/range-set.ts'
+import { waitUntil } from '../../base/wait-until.ts'
+import { AwaitsRepair, type LogDamage } from '../commit-log/log-damage.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Clock, Logger } from '../../base/host.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
@@ -20,7 +23,11 @@ const READS_MAX = 10
 const SLICE_RECORDS = 500
 const PAUSE_MS = 1
 
+/** How long a reader waits for a repair from another replica before it gets an error, and tries again. */
+const WAIT_MS_MAX = 2000
+
 interface EntryRepairParts {
+  readonly damage: LogDamage
   readonly clock: Clock
   readonly logger: Logger
   readonly log: CommitLog
@@ -40,7 +47,7 @@ interface EntryRepairParts {
 /**
  * Finds out why a queue entry does not point to its record. If the disk has damaged the queue's
  * file, the log still has the record, and the entry is written again. If it has damaged the record,
- * the record is noted as damaged, and readers skip it.
+ * readers wait while another replica may have it. Otherwise it is noted as damaged, and they skip it.
  */
 export class EntryRepair {
   readonly #parts: EntryRepairParts
@@ -48,6 +55,8 @@ export class EntryRepair {
   readonly #repairs = new Map<ConsumeQueue, Promise<void>>()
   /** The entry that was last found intact, and how often in a row. */
   #lastIntact: { readonly queue: ConsumeQueue; readonly queueOffset: number; count: number } | undefined
+  /** Records that were handed to the repairer. It can find them whole although they are not those of their entries. */
+  readonly #reported = new RangeSet()
   #isStopped = false
 
   constructor(parts: EntryRepairParts) {
@@ -56,18 +65,18 @@ export class EntryRepair {
 
   /** Whether the record of this offset is known to be lost. */
   isRecordLost(queue: ConsumeQueue, queueOffset: number): boolean {
-    return this.#parts.damaged.isKnown(queue, queueOffset)
+    return this.#parts.damaged.isKnown(queue, queueOffset) && !this.#isWaiting(queue, queueOffset)
   }
 
   /**
    * Repairs the entry, or notes its record as damaged. If a repair of another entry of the queue is
    * under way, waits for that instead.
-   * @throws the disk's error
+   * @throws AwaitsRepair; the disk's error
    */
   async repair(queue: ConsumeQueue, queueOffset: number): Promise<void> {
     const underWay = this.#repairs.get(queue)
     if (underWay) return underWay
-    const work = this.#inSlices(this.#steps(queue, queueOffset))
+    const work = this.#repairOrWait(queue, queueOffset)
     this.#repairs.set(queue, work)
     try {
       await work
@@ -84,6 +93,25 @@ export class EntryRepair {
 
   stop(): void {
     this.#isStopped = true
+  }
+
+  async #repairOrWait(queue: ConsumeQueue, queueOffset: number): Promise<void> {
+    const { clock, damage } = this.#parts
+    try {
+      await this.#inSlices(this.#steps(queue, queueOffset))
+    } catch (error) {
+      if (!(error instanceof AwaitsRepair)) throw error
+      const isOwn = this.#isWaiting(queue, queueOffset)
+      const isDecided = (): boolean => !(isOwn ? this.#isWaiting(queue, queueOffset) : damage.isWaiting)
+      await waitUntil(clock, () => this.#isStopped || isDecided(), WAIT_MS_MAX)
+      if (this.#isStopped || !isDecided()) throw error
+    }
+  }
+
+  #isWaiting(queue: ConsumeQueue, queueOffset: number): boolean {
+    const { damage } = this.#parts
+    const entry = damage.isWaiting ? queue.entrySync(queueOffset) : undefined
+    return entry !== undefined && damage.waiting.overlaps(entry.physicalOffset, entry.physicalOffset + entry.bytes)
   }
 
   async #inSlices(steps: Generator<void>): Promise<void> {
@@ -104,7 +132,7 @@ export class EntryRepair {
     }
     const { reason } = damaged
     if (lookup.isGapAt(queue, queueOffset)) {
-      this.#markLost(queue, queueOffset, reason)
+      this.markLost(queue, queueOffset, reason)
       return
     }
     // a disk loses whole sectors, so the entries next to this one may be damaged too
@@ -116,7 +144,7 @@ export class EntryRepair {
     let repaired = 0
     for (let offset = first; offset < end; offset++) {
       if (lookup.pointsToRecord(queue, offset)) repaired++
-      else this.#markLost(queue, offset, 'the log has no whole record of it')
+      else this.markLost(queue, offset, 'the log has no whole record of it')
       yield
     }
     const { topic, queueId } = queue
@@ -133,7 +161,7 @@ export class EntryRepair {
     const count = isSame && this.#lastIntact ? this.#lastIntact.count + 1 : 1
     this.#lastIntact = { queue, queueOffset, count }
     if (count > READS_MAX)
-      this.#markLost(queue, queueOffset, 'each read from disk returns something different')
+      this.markLost(queue, queueOffset, 'each read from disk returns something different')
     this.#parts.queues.reads.forgetRead(queue, queueOffset)
     this.#parts.reader.forgetRead(queue.entrySync(queueOffset)?.physicalOffset ?? 0)
   }
@@ -157,9 +185,24 @@ export class EntryRepair {
     }
   }
 
-  #markLost(queue: ConsumeQueue, queueOffset: number, reason: string): void {
+  /**
+   * Lets readers skip a record.
+   * @throws AwaitsRepair while another replica may have it
+   */
+  markLost(queue: ConsumeQueue, queueOffset: number, reason: string): void {
     const { topic, queueId } = queue
     const { physicalOffset, bytes } = queue.entrySync(queueOffset) ?? { physicalOffset: -1, bytes: 0 }
-    this.#parts.damaged.note({ topic, queueId, queueOffset, physicalOffset, bytes, reason })
+    const { damage, damaged, lookup } = this.#parts
+    const range = { from: physicalOffset, end: physicalOffset + bytes }
+    // older parts of a log have no checksums, so that only a reader notices their damage
+    const isNew = damage.hasReplicas() && !damage.overlaps(range.from, range.end) && !this.#reported.covers(range)
+    if (isNew && lookup.isGapAt(queue, queueOffset)) {
+      this.#reported.add(range)
+      damage.add(range)
+    }
+    damage.refuseWaiting(range.from, range.end)
+    // an entry that only fills a gap does not show where its record was
+    if (damage.isWaiting && !damage.lost.overlaps(range.from, range.end)) throw new AwaitsRepair()
+    damaged.note({ topic, queueId, queueOffset, physicalOffset, bytes, reason })
   }
 }

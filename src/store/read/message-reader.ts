@@ -1,3 +1,4 @@
+import type { LogDamage } from '../commit-log/log-damage.ts'
 import type { EntryAudit } from './entry-audit.ts'
 import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
@@ -102,6 +103,7 @@ export class MessageReader {
   readonly #entries: QueueReads
   readonly #log: LogReader
   readonly #holes: LogHoles
+  readonly #damage: LogDamage
   readonly #damaged: DamagedRecords | undefined
   readonly #entryRepair: EntryRepair
   readonly #entryAudit: EntryAudit
@@ -131,6 +133,7 @@ export class MessageReader {
     queues: ConsumeQueueTable
     log: LogReader
     holes: LogHoles
+    damage: LogDamage
     damaged: DamagedRecords | undefined
     entryRepair: EntryRepair
     entryAudit: EntryAudit
@@ -139,6 +142,7 @@ export class MessageReader {
   }) {
     this.#entries = parts.queues.reads
     this.#log = parts.log
+    this.#damage = parts.damage
     this.#holes = parts.holes
     this.#damaged = parts.damaged
     this.#entryRepair = parts.entryRepair
@@ -286,7 +290,7 @@ export class MessageReader {
       const physicalOffset = int64At(buffer, at)
       const isOther = filter && !this.#isDoubted && !filter.mayMatch(int64At(buffer, at + 12))
       if (isOther && this.#isInLog(physicalOffset, bytes)) continue
-      if (holes?.has(physicalOffset)) continue
+      if (holes?.isLost(physicalOffset)) continue
       const more = this.#takeRun(queue, offset, at, end - offset, request) - 1
       if (more > 0) {
         offset += more
@@ -323,7 +327,7 @@ export class MessageReader {
     if (!this.#log.locate(offset, this.#runBytes, slices)) return 0
     const entries = { buffer: this.#entries.foundBuffer, at: entryAt, count }
     const isWhole =
-      this.#log.isFromTail ||
+      this.#isAsWritten ||
       !this.#damaged ||
       this.#damaged.isRunWhole(queue, queueOffset, entries, slices.lastRange(this.#runBytes))
     if (!isWhole || this.#failsChecksum(offset, this.#runBytes)) {
@@ -401,12 +405,17 @@ export class MessageReader {
       return false
     }
     // an entry and a record that this process has written and still has in memory need no check
-    const isKnown = this.#log.isFromTail && queueOffset >= queue.trustedFrom
+    const isKnown = this.#isAsWritten && queueOffset >= queue.trustedFrom
     const isWhole = isKnown || this.#isLastWhole(queue, { queueOffset, physicalOffset, bytes })
     const isOther = isWhole && this.#isDoubted && !request.filter?.mayMatch(this.#lastTagsCode(queue, bytes, entryAt))
     if (isWhole && !isOther && this.#lastPasses(request, bytes)) this.count++
     else slices.cutTo(count, endBefore, bytesBefore)
     return isWhole || this.#isRecordLost(queue, queueOffset)
+  }
+
+  /** A copy of a damaged log has gaps in memory too. */
+  get #isAsWritten(): boolean {
+    return this.#log.isFromTail && this.#damage.isNone
   }
 
   #failsChecksum(physicalOffset: number, bytes: number): boolean {

@@ -1,3 +1,4 @@
+import type { LogDamage } from '../commit-log/log-damage.ts'
 import { WRONG_CHECKSUM } from '../files/read-check.ts'
 import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
 import { RecordMagic } from '../../protocol/message/record-draft.ts'
@@ -23,6 +24,7 @@ const NEAR_BYTES = 1024 * 1024
 export class RecordLookup {
   readonly #log: CommitLog
   readonly #holes: LogHoles
+  readonly #damage: LogDamage
   readonly #reader: LogReader
   readonly #damaged: DamagedRecords
   readonly #confirmedEnd: () => number
@@ -31,12 +33,14 @@ export class RecordLookup {
   constructor(parts: {
     log: CommitLog
     holes: LogHoles
+    damage: LogDamage
     reader: LogReader
     damaged: DamagedRecords
     confirmedEnd: () => number
   }) {
     this.#log = parts.log
     this.#damaged = parts.damaged
+    this.#damage = parts.damage
     this.#holes = parts.holes
     this.#reader = parts.reader
     this.#confirmedEnd = parts.confirmedEnd
@@ -52,6 +56,20 @@ export class RecordLookup {
     if (!this.isHeadAt(physicalOffset, head)) return undefined
     const record = this.#reader.readSync(physicalOffset, int32At(head, 0))
     return this.isRecordAt(physicalOffset, record) ? record : undefined
+  }
+
+  /**
+   * Like `recordAt`, for a caller that takes a missing record for a lost one.
+   * @throws AwaitsRepair
+   */
+  neededAt(physicalOffset: number): Buffer | undefined {
+    const record = this.recordAt(physicalOffset)
+    if (record || !this.#damage.isWaiting) return record
+    const head = Buffer.alloc(8)
+    this.#log.files.readRawSync(head, physicalOffset)
+    const bytes = this.isHeadAt(physicalOffset, head) ? int32At(head, 0) : head.length
+    this.#damage.refuseWaiting(physicalOffset, physicalOffset + bytes)
+    return undefined
   }
 
   /** Whether the 8 bytes at an offset look like the start of a record that may be read. */
@@ -94,7 +112,7 @@ export class RecordLookup {
    */
   pointsToRecord(queue: ConsumeQueue, queueOffset: number): boolean {
     const entry = queue.entrySync(queueOffset)
-    const isLost = entry !== undefined && entry.bytes > 0 && this.#holes.has(entry.physicalOffset)
+    const isLost = entry !== undefined && entry.bytes > 0 && this.#holes.isLost(entry.physicalOffset)
     return isLost || this.recordOf(queue, queueOffset) !== undefined
   }
 
@@ -182,6 +200,7 @@ export class RecordLookup {
   #isGap(offset: number, bytes: number): boolean {
     const { files } = this.#log
     const end = offset + bytes
+    if (this.#damage.overlaps(offset, end) && this.#damage.hasReplicas()) return true
     return nextWhole(files, offset, end) === end && endOfWholeBefore(files, offset) <= offset
   }
 }

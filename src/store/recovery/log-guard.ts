@@ -43,14 +43,16 @@ export class LogGuard {
   /**
    * Checks for signs that the log has more files than those in `storePathCommitLog`. Changes
    * nothing.
+   * @param isFetching whether other replicas provide missing files
    * @returns the lost part, if the operator has accepted the loss
    * @throws MqError badSetting when files are missing
    */
-  check(): LostLog | undefined {
+  check(isFetching = false): LostLog | undefined {
     const { disk } = this.#host
     const notedEnd = this.#checkpointer.readPositions()?.dispatched
     const worn = this.#worn
     refuseForeignStore(worn, this.#settings, notedEnd !== undefined)
+    if (isFetching && notedEnd !== undefined) return undefined
     const lostLog = findLostLog({ disk, worn }, this.#settings, notedEnd)
     if (lostLog && !this.#settings.acceptsLostLog) throw lostLogError(allLogDirs(this.#settings), lostLog)
     return lostLog

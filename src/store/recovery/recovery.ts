@@ -1,3 +1,4 @@
+import type { LogDamage } from '../commit-log/log-damage.ts'
 import type { Clock, Disk, Logger } from '../../base/host.ts'
 import type { Steps } from '../../base/steps.ts'
 import { RECORD_BYTES_MIN } from '../../protocol/message/record-draft.ts'
@@ -46,6 +47,7 @@ export interface RecoveryParts {
   readonly clock: Clock
   readonly logger: Logger
   readonly log: CommitLog
+  readonly damage: LogDamage
   readonly queues: ConsumeQueueTable
   readonly index: IndexService | undefined
   readonly tagsCode: TagsCode
@@ -134,7 +136,7 @@ export function* recover(parts: RecoveryParts): Steps<RecoveryReport> {
   }
   const { walk, redo, gaps } = scan
   if (!wasCleanStop && positions) yield* checkDevice({ ...parts, files: log.files }, from, walk.end)
-  for (const gap of gaps) setAside(parts, gap)
+  for (const gap of gaps) if (!parts.damage.overlaps(gap.from, gap.end)) setAside(parts, gap)
   if (parts.isRebuild) parts.settle(gaps)
   const cut = yield* endLog(parts, scan)
   const storeMs = Math.max(redo.lastStoreMs, positions?.lastStoreTimestampMs ?? 0)
@@ -170,6 +172,11 @@ function limitOf({ committedEnd = Number.POSITIVE_INFINITY }: RecoveryParts, fro
   return Math.max(committedEnd, from)
 }
 
+/** A member keeps the place of all committed messages, because the others have them. */
+function knownEndOf({ committedEnd = 0, damage, log }: RecoveryParts): number {
+  return damage.hasReplicas() && log.files.has(committedEnd - 1) ? committedEnd : 0
+}
+
 /** Offset of the first record that may be missing in a queue or the index. */
 function firstOffset(parts: RecoveryParts): number {
   const { files } = parts.log
@@ -197,11 +204,12 @@ function* dispatchFrom(parts: RecoveryParts, from: number, limit: number): Steps
   const { fileBytes, firstOffset } = log.files
   const rules = { isWholeLog: from === firstOffset, deletedTopics, gaps, fileBytes, misplaced }
   const rule = startGapRule(
-    { ...parts, files: log.files, mayBeTorn: parts.mayBeTorn && !parts.isRebuild },
+    { ...parts, files: log.files, knownEnd: knownEndOf(parts), mayBeTorn: parts.mayBeTorn && !parts.isRebuild },
     from,
     (gap) => {
       // the damaged record keeps its place in its queue, and consumers skip it
       if (gap.record) redo.damaged(gap.record, rules)
+      if (parts.damage.hasReplicas()) parts.damage.add(gap)
       gaps.push({ ...gap, record: undefined })
     },
   )

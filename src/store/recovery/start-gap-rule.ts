@@ -14,6 +14,8 @@ export function startGapRule(
     readonly files: FileSequence
     readonly positions: Positions | undefined
     readonly wasCleanStop: boolean
+    /** The log was durable up to here, even if the positions are older. */
+    readonly knownEnd?: number
     /**
      * Whether a power loss may have torn records, so that whole ones after them are dropped too.
      */
@@ -23,7 +25,7 @@ export function startGapRule(
   onGap: (gap: LogGap) => void,
 ): GapRule {
   const { files, mayBeTorn, positions, wasCleanStop } = store
-  const durableEnd = positions?.dispatched ?? 0
+  const durableEnd = Math.max(positions?.dispatched ?? 0, store.knownEnd ?? 0)
   let dataEnd: number | undefined
   return {
     knownEnd: durableEnd,

@@ -1,3 +1,5 @@
+import { loadReplicaLog, mayFetchFiles } from './missing-log.ts'
+import type { LogDamage } from '../commit-log/log-damage.ts'
 import type { Host } from '../../base/host.ts'
 import type { Steps } from '../../base/steps.ts'
 import type { AppendPipeline } from '../append/append-pipeline.ts'
@@ -24,6 +26,7 @@ interface Parts {
   readonly settings: StoreSettings
   readonly log: CommitLog
   readonly holes: LogHoles
+  readonly damage: LogDamage
   readonly logGuard: LogGuard
   readonly unsaved: UnsavedCopy
   readonly queues: ConsumeQueueTable
@@ -46,6 +49,12 @@ export class StoreStart {
     this.#parts = parts
   }
 
+  /** Whether the store opens with missing parts of its log, because other replicas may have them. */
+  get isFetching(): boolean {
+    const { damage, host, settings } = this.#parts
+    return damage.hasReplicas() && mayFetchFiles(host.disk, settings)
+  }
+
   *recover(lostLog: LostLog | undefined): Steps<RecoveryReport> {
     const { abort, checkpointer, host, index, log, pipeline, queues, settings, tagsCode } = this.#parts
     const { disk, clock, log: logger } = host
@@ -56,7 +65,7 @@ export class StoreStart {
     const { mayBeTorn } = abort
     abort.write(settings.processId, !mayBeTorn)
     const noted = this.#loadLog(wasCleanStop, lostLog)
-    const positions = checkpointer.fitting(noted)
+    const positions = this.#lacksEnd(noted) ? noted : checkpointer.fitting(noted)
     yield
     const areQueuesMissing = yield* this.#loadQueues(wasCleanStop, positions)
     yield
@@ -64,6 +73,7 @@ export class StoreStart {
       ...{ disk, clock, logger, log, queues, index, tagsCode },
       ...{ wasCleanStop, mayBeTorn, positions, areQueuesMissing, endsAt },
       notedEnd: noted?.dispatched ?? 0,
+      damage: this.#parts.damage,
       deletedTopics: inventory.deletedTopics,
       mark: checkpointer.mark,
       onMark: this.#parts.onMark,
@@ -84,20 +94,34 @@ export class StoreStart {
     })
     checkpointer.recovered(report.wereQueuesRebuilt ? checkpointer.readPositions() : positions)
     this.isRecovering = false
+    this.#noteDamage(report)
     if (mayBeTorn && host.bootId !== undefined) abort.write(settings.processId, true)
     return report
   }
 
+  #lacksEnd(noted: Positions | undefined): boolean {
+    const { damage, log } = this.#parts
+    const end = noted?.dispatched ?? 0
+    return log.files.has(end - 1) && damage.overlaps(end - 1, end)
+  }
+
+  #noteDamage({ end, scannedFrom, wasCleanStop }: RecoveryReport): void {
+    const { damage } = this.#parts
+    damage.trim()
+    if (!wasCleanStop && damage.waiting.overlaps(end - 1, end)) damage.isEndOpen = true
+    if (damage.waiting.overlaps(scannedFrom - 1, end)) damage.need()
+  }
+
   /** @returns the positions that the last process has saved */
   #loadLog(wasCleanStop: boolean, lostLog: LostLog | undefined): Positions | undefined {
-    const { abort, checkpointer, holes, log, logGuard, settings } = this.#parts
+    const { abort, checkpointer, damage, holes, host, log, logGuard, settings } = this.#parts
     let noted = checkpointer.readPositions()
     try {
-      holes.load(
-        wasCleanStop ? undefined : noted?.dispatched,
-        settings.acceptsHole || settings.acceptsLostLog,
-      )
-      logGuard.checkQueues(noted)
+      const repairsFrom = wasCleanStop ? undefined : noted?.dispatched
+      damage.load()
+      if (this.isFetching) loadReplicaLog({ disk: host.disk, settings, files: log.files, holes, damage }, noted, repairsFrom)
+      else holes.load(repairsFrom, settings.acceptsHole || settings.acceptsLostLog)
+      if (!this.#lacksEnd(noted)) logGuard.checkQueues(noted)
     } catch (error) {
       // the log is rejected unchanged, and the next start must still know that the last stop was
       // clean

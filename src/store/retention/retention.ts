@@ -42,6 +42,7 @@ export class Retention {
   readonly #waitingFrom: (minOffset: number, isForced: boolean) => Promise<number>
   readonly #forcibleEnd: () => number
   readonly #beforeDeletion: (minOffset: number) => void
+  readonly #appendedMs: (start: number) => number
   readonly #afterDeletion: () => void
   readonly #deleted: () => Promise<void>
   #ages: FileAges | undefined
@@ -66,6 +67,8 @@ export class Retention {
     forcibleEnd: () => number
     /** Called before log files are deleted, with the first offset that is kept. */
     beforeDeletion: (minOffset: number) => void
+    /** See `LogDamage.appendedMs`. */
+    appendedMs: (start: number) => number
     /** Called after files were deleted. */
     afterDeletion: () => void
     /** See `MessageStore.onDeleted`. */
@@ -81,6 +84,7 @@ export class Retention {
     this.#waitingFrom = parts.waitingFrom
     this.#forcibleEnd = parts.forcibleEnd
     this.#beforeDeletion = parts.beforeDeletion
+    this.#appendedMs = parts.appendedMs
     this.#afterDeletion = parts.afterDeletion
     this.#deleted = parts.deleted
   }
@@ -219,7 +223,7 @@ export class Retention {
       }
       this.#ages = new FileAges(bootId, this.#noted)
     }
-    const files = starts.map((start) => ({ start, modifiedMs: this.#log.files.modifiedMs(start) }))
+    const files = starts.map((start) => ({ start, modifiedMs: this.#appendedMs(start) }))
     const time = { monoMs: clock.monoMs() + (clock.sleptMs?.() ?? 0), nowMs: clock.nowMs() }
     this.#ages.startedAhead(this.#startedAheadMs())
     return this.#ages.agesOf(files, time, reservedMsOf(retention) * BELIEVED_PART)

@@ -100,11 +100,6 @@ export class Leadership {
       .sort((one, other) => matchedOf(other) - matchedOf(one))
   }
 
-  /** Whether the group would have a majority without this member. */
-  get isDispensable(): boolean {
-    return this.successors.length >= majorityOf(votersOf(this.#parts.roster()).length)
-  }
-
   /** Why a majority cannot store new messages; undefined if it can. */
   get refusal(): string | undefined {
     const voters = votersOf(this.#parts.roster())

@@ -34,6 +34,8 @@ export const FrameKind = {
   EXPIRED: 13,
   /** A message of `ReplicaCalls`. */
   CALL: 14,
+  /** `asked:int64 end:int64`: the response to FETCH if the records up to `end` are lost. */
+  GAP: 15,
 } as const
 
 const HEAD_BYTES = 5

@@ -44,8 +44,6 @@ export interface MemberReport extends MemberHealthReport {
   readonly hasTables: boolean
   readonly logStart: number
   readonly logEnd: number
-  /** Log offset of the last damaged message because of which it has given up its store; -1 if there was none. */
-  readonly damagedAt: number
   /** How long it has been serving. Meaningless unless it is. */
   readonly servedMs: number
   /** How long ago the last changes of the leader were. A member that has restarted learns them from the others. */
@@ -99,7 +97,6 @@ export const NO_NODE: Omit<
   | 'hasTables'
   | 'logStart'
   | 'logEnd'
-  | 'damagedAt'
   | 'servedMs'
   | 'electionAgesMs'
 > = {
@@ -130,7 +127,8 @@ export function isOfOtherGroup(report: MemberReport | undefined, id: string): bo
 }
 
 export function encodeReport(report: MemberReport): Buffer {
-  return Buffer.from(JSON.stringify(Object.assign({}, report, portsJson(report.ports))))
+  // releases before 0.4.0 require `damagedAt`
+  return Buffer.from(JSON.stringify(Object.assign({ damagedAt: -1 }, report, portsJson(report.ports))))
 }
 
 /** @throws MqError badBody */
@@ -151,7 +149,6 @@ export function decodeReport(content: Buffer): MemberReport {
     hasTables: fields.flag('hasTables'),
     logStart: fields.integer('logStart'),
     logEnd: fields.integer('logEnd'),
-    damagedAt: fields.integer('damagedAt'),
     servedMs: fields.integer('servedMs'),
     electionAgesMs: fields.list('electionAgesMs', Number),
     groupId: fields.text('groupId'),

@@ -1,0 +1,71 @@
+import { Scope } from '../../base/scope.ts'
+import { takesCalls } from '../../replication/calls/replica-calls.ts'
+import { type Epochs, lastWritten } from '../../replication/epochs.ts'
+import type { HaMaster } from '../../replication/master/ha-master.ts'
+import { awaiting, LogRepairer } from '../../replication/repair/log-repairer.ts'
+import { RangeService } from '../../replication/repair/range-service.ts'
+import type { SlaveHello } from '../../replication/stream/handshake.ts'
+import type { ReplicationParts } from './replication-parts.ts'
+
+const LOOK_MS = 100
+
+/** Lets a master repair its log from its slaves, and theirs from its own. */
+export class MasterRepair {
+  readonly service: RangeService
+  readonly #parts: ReplicationParts
+  readonly #master: HaMaster
+  readonly #repairer: LogRepairer
+  readonly #scope: Scope
+
+  constructor(parts: ReplicationParts, master: HaMaster) {
+    const { config, host, store } = parts
+    const { calls } = master
+    this.#parts = parts
+    this.#master = master
+    this.#scope = new Scope(host.clock)
+    this.service = new RangeService({ store, calls, isMaster: true })
+    this.#repairer = new LogRepairer({
+      ...{ host, store, calls },
+      othersThan: (answered) => this.#othersThan(answered),
+      waitsForAbsent: () => config.waitForAbsentReplicas,
+    })
+  }
+
+  start(): void {
+    this.#repairer.start()
+  }
+
+  stop(): void {
+    this.#scope.close()
+    this.#repairer.stop()
+  }
+
+  /** Called before a slave is compared with this log. If the log has lost its end, the slave may know how long it was. */
+  learnEnd(slave: SlaveHello, { list }: Epochs): void {
+    const { store } = this.#parts
+    if (!store.damage.isEndOpen || slave.end <= store.log.end || !takesCalls(slave.release)) return
+    const written = lastWritten(slave.epochs, slave.end)
+    if (written && written.id === lastWritten(list, slave.end)?.id) store.extendTo(slave.end)
+  }
+
+  /** Calls back, until the stop, once this master has all that it needs to accept messages. */
+  whenComplete(callback: () => void): void {
+    const { config, store } = this.#parts
+    const { damage } = store
+    this.#scope.every(LOOK_MS, () => {
+      if (damage.isNeeded) return
+      const others = damage.isEndOpen && config.waitForAbsentReplicas ? this.#othersThan(this.#master.calls.peers()) : undefined
+      damage.isEndOpen = others !== undefined
+      if (others === undefined) callback()
+      else damage.obstacle = awaiting(others)
+    })
+  }
+
+  /** Nobody waits for RocketMQ and older slaves that are connected, because they cannot be asked. */
+  #othersThan(answered: readonly string[]): string | undefined {
+    const muteCount = this.#master.slaves.filter(({ member }) => !takesCalls(member?.release)).length
+    const count = this.#parts.note.replicaCount - 1 - answered.length - muteCount
+    if (count <= 0) return undefined
+    return count === 1 ? 'a slave that is not connected' : `${count} slaves that are not connected`
+  }
+}

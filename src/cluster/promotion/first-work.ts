@@ -1,0 +1,29 @@
+import type { Broker } from '../../broker/broker.ts'
+import { AwaitsRepair } from '../../store/commit-log/log-damage.ts'
+import type { Competitor } from '../master-slave/competitor.ts'
+import type { MasterSearch } from './master-search.ts'
+
+/**
+ * Lets a broker with an open store begin to work, unless it is a master that lacks messages.
+ * @returns undefined if it works. Otherwise it must be closed, and start again: `held` until its slaves have repaired
+ *   its log, or as a standby for a slave
+ */
+export async function beginWork(broker: Broker, search: MasterSearch | undefined): Promise<Competitor | 'held' | undefined> {
+  const { damage, log } = broker.store
+  const ahead = search?.ahead(log.end)
+  if (ahead) {
+    const isDamage = damage.isEndOpen || (damage.hasReplicas() && search?.wasKilled)
+    if (!isDamage || search?.ahead(Number.POSITIVE_INFINITY)) return ahead
+    damage.isEndOpen = true
+  }
+  if (!broker.role.isSlave && (damage.isNeeded || damage.isEndOpen)) return 'held'
+  await search?.takeQueueEnds(broker)
+  try {
+    broker.begin()
+    return undefined
+  } catch (error) {
+    if (!(error instanceof AwaitsRepair)) throw error
+    damage.need()
+    return 'held'
+  }
+}

@@ -1,0 +1,40 @@
+import { jsonLine } from '../../base/saved-state.ts'
+import { StateFile } from '../../base/store-file.ts'
+import { JsonFields } from '../../protocol/json/json-fields.ts'
+import type { Range } from '../files/range-set.ts'
+
+/** See `LogDamage` for the fields. */
+export interface DamageNote {
+  readonly waiting: readonly Range[]
+  readonly lost: readonly Range[]
+  readonly rewritten: readonly Range[]
+  readonly expiredEnd: number
+  readonly isNeeded: boolean
+  readonly isEndOpen: boolean
+}
+
+export const DAMAGE_FILE = new StateFile<DamageNote>('ternmq/damage.json', {
+  about: 'parts of the log that wait for a repair, and those that no replica has',
+  detectedBy: 'twin',
+  repairedFrom: 'twin',
+  backup: 'leftOut',
+  removedBy: 'logReset',
+  codec: { encode: jsonLine, decode },
+})
+
+function decode(content: Buffer): DamageNote {
+  const fields = JsonFields.ofFile(content, 'list of damage')
+  return {
+    waiting: fields.objects('waiting', readRange),
+    lost: fields.objects('lost', readRange),
+    rewritten: fields.objects('rewritten', readRange),
+    expiredEnd: fields.integer('expiredEnd'),
+    isNeeded: fields.flag('isNeeded'),
+    isEndOpen: fields.flag('isEndOpen'),
+  }
+}
+
+/** @throws MqError badBody */
+export function readRange(fields: JsonFields): Range {
+  return { from: fields.integer('from'), end: fields.integer('end') }
+}

@@ -1,0 +1,173 @@
+import { MqError, messageOf } from '../../base/errors.ts'
+import type { Host } from '../../base/host.ts'
+import type { SavedState } from '../../base/saved-state.ts'
+import { type Range, RangeSet } from '../files/range-set.ts'
+import type { CommitLog } from './commit-log.ts'
+import { DAMAGE_FILE, type DamageNote } from './damage-file.ts'
+
+/** Thrown at a reader of damaged data that another replica may have. It must try again. */
+export class AwaitsRepair extends MqError {
+  constructor() {
+    super('busy', 'a damaged part of the log waits for its repair from another replica; see ternmq doctor')
+  }
+}
+
+/** The parts of a log that are damaged or missing (docs/decisions/0036-repair-by-range.md). */
+export class LogDamage {
+  /** Whether other brokers have this log. Set before the store opens. */
+  hasReplicas: () => boolean = () => false
+  /** Called when a range begins to wait. */
+  onWaiting: () => void = () => undefined
+  /** Another replica may have these. Readers of their damaged records wait. */
+  readonly waiting = new RangeSet()
+  /** No replica has these. Readers skip their damaged records. */
+  readonly lost = new RangeSet()
+  /** The log before this offset has expired at another replica, so its absence is no loss. */
+  expiredEnd = 0
+  /** Whether the log may have been longer than this store knows. */
+  isEndOpen = false
+  /** Why the repair does not advance, and what to do. Set by the repairer. */
+  obstacle: string | undefined
+  /** Both since the store was opened. */
+  repairedBytes = 0
+  fetchedBytes = 0
+  readonly #host: Host
+  readonly #log: CommitLog
+  readonly #file: SavedState<DamageNote>
+  /** Files whose time of modification may be that of a repair. */
+  readonly #rewritten = new RangeSet()
+  #isNeeded = false
+  #sinceMs = 0
+  #saved: string
+
+  constructor(host: Host, rootDir: string, log: CommitLog) {
+    this.#host = host
+    this.#log = log
+    this.#file = DAMAGE_FILE.in(host.disk, rootDir)
+    this.#saved = JSON.stringify(this.#note)
+  }
+
+  get isNone(): boolean {
+    return this.waiting.isEmpty && this.lost.isEmpty
+  }
+
+  get isWaiting(): boolean {
+    return !this.waiting.isEmpty
+  }
+
+  /** How long something has been waiting without a break. */
+  get waitingMs(): number {
+    return this.isWaiting ? this.#host.clock.monoMs() - this.#sinceMs : 0
+  }
+
+  /** Whether the queues, or the state of a master, depend on what waits. Then this store must not accept messages. */
+  get isNeeded(): boolean {
+    return this.#isNeeded && this.isWaiting
+  }
+
+  get ranges(): readonly Range[] {
+    return [...this.waiting.ranges, ...this.lost.ranges]
+  }
+
+  /** What this replica lacks, and what to do; undefined if nothing waits. */
+  get problem(): string | undefined {
+    const [first] = this.waiting.ranges
+    if (!first && !this.isEndOpen) return undefined
+    const what = first
+      ? `${this.waiting.size} bytes of its log are damaged or missing, from offset ${first.from} on`
+      : 'the end of its log may be missing'
+    return `${what}${this.obstacle === undefined ? '. Wait until it has them from another replica' : `, and ${this.obstacle}`}`
+  }
+
+  overlaps(from: number, end: number): boolean {
+    return this.waiting.overlaps(from, end) || this.lost.overlaps(from, end)
+  }
+
+  /** @throws AwaitsRepair */
+  refuseWaiting(from: number, end: number): void {
+    if (this.waiting.overlaps(from, end)) throw new AwaitsRepair()
+  }
+
+  add(range: Range): void {
+    if (!this.hasReplicas()) this.lost.add(range)
+    const { fileBytes } = this.#log.files
+    for (const part of this.lost.outside(range)) {
+      if (!this.isWaiting) {
+        this.#sinceMs = this.#host.clock.monoMs()
+        this.#isNeeded = false
+        this.#host.log.warn(part, 'a part of the log is damaged or missing; asking the other replicas for it')
+      }
+      this.waiting.add(part)
+      this.#rewritten.add({ from: part.from - (part.from % fileBytes), end: Math.ceil(part.end / fileBytes) * fileBytes })
+      this.onWaiting()
+    }
+  }
+
+  /** Sets `isNeeded` until nothing waits. */
+  need(): void {
+    this.#isNeeded = true
+    this.tryToSave()
+  }
+
+  /** Called when a range is intact, or no longer a part of the log. */
+  delete(range: Range): void {
+    this.waiting.delete(range)
+    this.lost.delete(range)
+  }
+
+  /** Forgets what has expired, or was cut off. */
+  trim(): void {
+    const expired = { from: 0, end: this.#log.minOffset }
+    this.#rewritten.delete(expired)
+    this.delete(expired)
+    this.delete({ from: this.#log.end, end: Number.POSITIVE_INFINITY })
+  }
+
+  /** Wall clock time of the last append to a file. After a repair, that of the next file is the best limit. */
+  appendedMs(start: number): number {
+    const { files } = this.#log
+    let at = start
+    while (this.#rewritten.overlaps(at, at + 1) && files.has(at + files.fileBytes)) at += files.fileBytes
+    return files.modifiedMs(at)
+  }
+
+  /**
+   * The ranges can be outdated, so a repair examines them first.
+   * @throws MqError storeUnreadable
+   */
+  load(): void {
+    const note = this.#file.read()
+    if (!note) return
+    for (const range of note.rewritten) this.#rewritten.add(range)
+    if (!this.hasReplicas()) return
+    for (const range of note.lost) this.lost.add(range)
+    for (const range of note.waiting) this.add(range)
+    this.expiredEnd = note.expiredEnd
+    this.isEndOpen = note.isEndOpen
+    this.#isNeeded = note.isNeeded
+    this.#saved = JSON.stringify(note)
+  }
+
+  /** @throws the disk's error */
+  save(): void {
+    const note = this.#note
+    const text = JSON.stringify(note)
+    if (text === this.#saved || (this.#rewritten.isEmpty && !this.hasReplicas())) return
+    this.#file.replaceSync(note)
+    this.#saved = text
+  }
+
+  /** A full disk must not prevent a repair in place, or a stop. */
+  tryToSave(): void {
+    try {
+      this.save()
+    } catch (error) {
+      this.#host.log.warn({ error: messageOf(error) }, 'could not save the list of damaged parts of the log')
+    }
+  }
+
+  get #note(): DamageNote {
+    const { expiredEnd, isEndOpen, isNeeded, lost, waiting } = this
+    return { waiting: waiting.ranges, lost: lost.ranges, rewritten: this.#rewritten.ranges, expiredEnd, isNeeded, isEndOpen }
+  }
+}

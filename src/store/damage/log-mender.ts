@@ -1,0 +1,159 @@
+import type { AppendPipeline } from '../append/append-pipeline.ts'
+import type { LogChecksums } from '../checksums/log-checksums.ts'
+import type { CommitLog } from '../commit-log/commit-log.ts'
+import type { LogDamage } from '../commit-log/log-damage.ts'
+import { passAll } from '../commit-log/log-gap.ts'
+import type { LogHoles } from '../commit-log/log-holes.ts'
+import { LogWalk } from '../commit-log/log-walk.ts'
+import { lastWhole } from '../commit-log/whole-records.ts'
+import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
+import type { TopicDeletions } from '../consume-queue/topic-deletions.ts'
+import type { Redispatch } from '../dispatch/redispatch.ts'
+import type { BlockCache } from '../files/block-cache.ts'
+import { type Range, RangeSet } from '../files/range-set.ts'
+import { CHECKED_BYTES } from '../files/read-check.ts'
+import type { DamagedRecords } from '../read/damaged-records.ts'
+import { bytesIn, type LogExcerpts } from './log-excerpts.ts'
+import { LogPatch } from './log-patch.ts'
+import { restoreEntry } from './restore-entry.ts'
+
+/** Maximum part of the log that is repaired at once. */
+const PATCH_BYTES = 128 * CHECKED_BYTES
+
+interface Parts {
+  readonly log: CommitLog
+  readonly checksums: LogChecksums
+  readonly damage: LogDamage
+  readonly damaged: DamagedRecords
+  readonly holes: LogHoles
+  readonly excerpts: LogExcerpts
+  readonly cache: BlockCache
+  readonly queues: ConsumeQueueTable
+  readonly deletions: TopicDeletions
+  readonly redispatch: Redispatch
+  readonly pipeline: AppendPipeline
+  readonly saveQueues: () => Promise<void>
+  readonly isOpen: () => boolean
+}
+
+/**
+ * Repairs the log in place. A range waits until its bytes and queue entries are durable, so a crash only repeats the
+ * repair. Its methods throw the disk's errors.
+ */
+export class LogMender {
+  readonly #parts: Parts
+  /** After a failed sync, the files can seem to have these. */
+  readonly #unsynced = new RangeSet()
+  #hasNewEntries = false
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  /** Size of the lost parts, except those that have expired elsewhere or that `store rebuild` has settled. */
+  get lostBytes(): number {
+    const { damage, damaged, log } = this.#parts
+    const lost = new RangeSet(damage.lost.ranges)
+    lost.delete({ from: 0, end: Math.max(damage.expiredEnd, log.minOffset) })
+    for (const { from, end } of damaged.settled) lost.delete({ from: from - CHECKED_BYTES, end: end + CHECKED_BYTES })
+    return lost.size
+  }
+
+  /** Splits a range into runs of whole blocks of one file. Leaves out what can still change. */
+  *coresOf(range: Range): Generator<Range> {
+    const { files } = this.#parts.log
+    const blockOf = (offset: number): number => offset - ((offset - files.startOf(offset)) % CHECKED_BYTES)
+    for (let from = blockOf(range.from); Math.max(from, range.from) < Math.min(range.end, this.#endAt(from)); ) {
+      const end = Math.min(blockOf(range.end - 1) + CHECKED_BYTES, from + PATCH_BYTES, this.#endAt(from))
+      if (files.has(from)) yield { from, end }
+      if (blockOf(end) !== end) return
+      from = end
+    }
+  }
+
+  /** @returns undefined if the store was closed meanwhile */
+  async begin(core: Range): Promise<LogPatch | undefined> {
+    const { checksums, excerpts, isOpen, log } = this.#parts
+    const from = Math.max(core.from - CHECKED_BYTES, log.files.startOf(core.from))
+    const window = { from, end: Math.min(core.end + CHECKED_BYTES, this.#endAt(from)) }
+    await excerpts.preload(window)
+    return isOpen() ? new LogPatch(excerpts.examine(window), core, checksums) : undefined
+  }
+
+  /** Stores what a patch has got. The blocks that it has completed wait no longer. */
+  async finish(patch: LogPatch): Promise<void> {
+    const { damage, isOpen, log, saveQueues } = this.#parts
+    const { changed, core } = patch
+    const complete = patch.missing.outside(core)
+    if (!isOpen() || !log.files.has(core.from) || (changed.isEmpty && complete.length === 0)) return
+    this.#write(patch)
+    // also without a write: an earlier process may have ended before its sync
+    await log.datasyncOld(core.from)
+    this.#unsynced.delete(core)
+    if (!isOpen()) return
+    if (damage.isNeeded) this.#dispatch(core)
+    if (this.#hasNewEntries) await saveQueues()
+    this.#hasNewEntries = false
+    if (!changed.isEmpty) this.#suspectNeighbours(patch)
+    for (const range of complete) damage.delete(range)
+  }
+
+  /** Lets readers skip the damaged records in a range. */
+  giveUp(range: Range): void {
+    const { checksums, damage, holes } = this.#parts
+    damage.waiting.delete(range)
+    damage.lost.add(range)
+    if (holes.has(range.from)) checksums.forget(range.from, range.end)
+  }
+
+  /** Prepares the idle log for the end that another replica has. The range up to it waits. */
+  extendTo(end: number): void {
+    const { damage, log, pipeline } = this.#parts
+    damage.add({ from: log.end, end })
+    damage.need()
+    damage.save()
+    log.files.cover({ from: log.end, end })
+    pipeline.confirmedRecordAt = -1
+  }
+
+  #endAt(offset: number): number {
+    const { log, pipeline } = this.#parts
+    return Math.min(log.files.startOf(offset) + log.files.fileBytes, log.durableEnd, pipeline.confirmedEnd)
+  }
+
+  #write({ changed, core, excerpt, misjudged }: LogPatch): void {
+    const { cache, checksums, damage, holes, log } = this.#parts
+    if (!changed.isEmpty) holes.reopen(log.files.startOf(core.from))
+    for (const range of changed.ranges) this.#unsynced.add(range)
+    for (const range of this.#unsynced.inside(core)) log.overwrite(bytesIn(excerpt, range), range.from)
+    for (const { from, end } of misjudged.ranges) checksums.forget(from, end)
+    checksums.rewritten(core.from, core.end)
+    cache.clear()
+    damage.repairedBytes += changed.size
+  }
+
+  #dispatch({ from, end }: Range): void {
+    const { deletions, excerpts, pipeline, queues, redispatch } = this.#parts
+    // finds the records again that only their checksums show to be damaged
+    excerpts.examine({ from, end })
+    const files = excerpts.unchecked
+    const first = lastWhole(files, from, Number.POSITIVE_INFINITY)?.at ?? files.startOf(from)
+    const walk = new LogWalk(files, first, passAll(end), PATCH_BYTES)
+    while (walk.end < end && walk.next() && walk.record.physicalOffset < end) {
+      const { bytes, physicalOffset, queueOffset, storeTimestampMs } = walk.record
+      const { queue, tagsCode } = redispatch.copied(walk.record, deletions.isDeleted(walk.record))
+      if (queue && restoreEntry(queues, queue, queueOffset, { physicalOffset, bytes, tagsCode })) this.#hasNewEntries = true
+      pipeline.confirmedMs = Math.max(pipeline.confirmedMs, storeTimestampMs)
+      if (walk.end === pipeline.confirmedEnd) pipeline.confirmedRecordAt = physicalOffset
+    }
+  }
+
+  /** A reader meets only one block of a file that is zeroed or old. */
+  #suspectNeighbours({ core, excerpt }: LogPatch): void {
+    const { damage, log } = this.#parts
+    const { from, end } = core
+    if (excerpt.bad.overlaps(excerpt.from, from))
+      damage.add({ from: Math.max(from - PATCH_BYTES, log.files.startOf(from)), end: from })
+    if (excerpt.bad.overlaps(end, excerpt.end)) damage.add({ from: end, end: Math.min(end + PATCH_BYTES, this.#endAt(from)) })
+  }
+}

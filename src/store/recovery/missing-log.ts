@@ -1,0 +1,80 @@
+import type { Disk } from '../../base/host.ts'
+import { readingWith } from '../checksums/block-check.ts'
+import { CHECKSUMS_FOLDER } from '../checksums/sum-table.ts'
+import type { LogDamage } from '../commit-log/log-damage.ts'
+import type { LogHoles } from '../commit-log/log-holes.ts'
+import { endOfWholeBefore, nextWhole } from '../commit-log/whole-records.ts'
+import { filesIn } from '../files/file-folders.ts'
+import type { FileSequence } from '../files/file-sequence.ts'
+import { LOG_FOLDER } from '../files/store-layout.ts'
+import { allLogDirs, type StoreSettings } from '../store-settings.ts'
+import { LOG_FOLDERS_FILE } from './log-folders.ts'
+import type { Positions } from './recovery-positions.ts'
+
+interface Parts {
+  readonly disk: Disk
+  readonly settings: StoreSettings
+  readonly files: FileSequence
+  readonly holes: LogHoles
+  readonly damage: LogDamage
+}
+
+/**
+ * Whether a replica may take absent log files for deleted ones. It must not if they may be in another folder, or on a
+ * disk that is not mounted.
+ */
+export function mayFetchFiles(disk: Disk, settings: StoreSettings): boolean {
+  const { acceptsLostLog, rootDir } = settings
+  const [dirs, usual] = [allLogDirs(settings), LOG_FOLDER.pathIn(rootDir)]
+  const noted = LOG_FOLDERS_FILE.in(disk, rootDir).read() ?? [{ dir: usual, oldest: undefined }]
+  const isUsed = (dir: string): boolean => filesIn(disk, dir).length > 0
+  const isSame = noted.every(({ dir, oldest }) => dirs.includes(dir) && (oldest === undefined || isUsed(dir)))
+  const hadFiles = (): boolean => dirs.includes(usual) && isUsed(CHECKSUMS_FOLDER.pathIn(rootDir))
+  return !acceptsLostLog && isSame && (dirs.some(isUsed) || hadFiles())
+}
+
+/**
+ * Loads the log files of a replica. What they lack is filled with zeros, and waits for a repair. Each range is saved
+ * before the files change, because they no longer show the loss afterwards.
+ * @param repairsFrom see `FileSequence.load`
+ * @throws the disk's error; MqError storeUnreadable
+ */
+export function loadReplicaLog(parts: Parts, noted: Positions | undefined, repairsFrom: number | undefined): void {
+  const { damage, disk, files, holes, settings } = parts
+  const { fileBytes } = files
+  const knownEnd = Math.max(noted?.dispatched ?? 0, settings.committedEnd ?? 0)
+  const sizes = new Map(
+    allLogDirs(settings).flatMap((dir) =>
+      filesIn(disk, dir).map((name) => [Number(name), disk.statSync(`${dir}/${name}`)?.sizeBytes ?? 0] as const),
+    ),
+  )
+  // files of another size show a wrong setting
+  const isSized = [...sizes].every(([start, bytes]) => start % fileBytes === 0 && bytes <= fileBytes)
+  const first = isSized ? firstStart(parts, sizes) : knownEnd
+  for (let start = first; start < knownEnd; start += fileBytes)
+    damage.add({ from: start + (sizes.get(start) ?? 0), end: Math.min(start + fileBytes, knownEnd) })
+  damage.save()
+  for (let start = first; start < knownEnd; start += fileBytes)
+    if (!sizes.has(start) && start + fileBytes < knownEnd) holes.expect(start)
+  holes.load(repairsFrom, settings.acceptsHole, { from: first, end: knownEnd })
+  for (const start of files.starts) if (holes.has(start)) damage.add({ from: start, end: start + fileBytes })
+  if (noted) checkLastRecord(parts, noted)
+  damage.save()
+}
+
+/** Checksums expire with their log file. So they show which files there were before the first one. */
+function firstStart({ disk, files, settings }: Parts, sizes: ReadonlyMap<number, number>): number {
+  const summed = filesIn(disk, CHECKSUMS_FOLDER.pathIn(settings.rootDir)).map(Number)
+  let first = [...sizes.keys()].sort((one, other) => one - other)[0] ?? summed.at(-1) ?? 0
+  while (summed.includes(first - files.fileBytes)) first -= files.fileBytes
+  return first
+}
+
+/** Finds a last file that is zeroed or old. Whole records in the place of the last one show another log instead. */
+function checkLastRecord({ damage, files }: Parts, { dispatched, lastRecordAt }: Positions): void {
+  if (!files.has(lastRecordAt) || damage.overlaps(dispatched - 1, dispatched)) return
+  const raw = readingWith(files, (target, offset) => files.readRawSync(target, offset))
+  if (nextWhole(raw, lastRecordAt, dispatched) < dispatched) return
+  const from = endOfWholeBefore(raw, lastRecordAt)
+  if (from <= lastRecordAt) damage.add({ from, end: dispatched })
+}
