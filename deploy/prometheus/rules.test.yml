@@ -106,6 +106,26 @@ tests:
           - exp_labels: { severity: warning, instance: a }
             exp_annotations: { summary: 'a cannot report the lag of all groups. Delete unused groups, or add brokers.' }
 
+  - name: damage waits, and is repaired
+    interval: 1m
+    input_series:
+      - { series: 'ternmq_log_waiting_bytes{instance="a"}', values: '4096x3 0x3' }
+      - { series: 'ternmq_log_lost_bytes{instance="a"}', values: '0x7' }
+      - { series: 'ternmq_scrub_failed{instance="a"}', values: '0x7' }
+      - { series: 'ternmq_log_repaired_bytes_total{instance="a"}', values: '0x3 4096x3' }
+    alert_rule_test:
+      - alertname: TernMQDamagedStore
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a }
+            exp_annotations: { summary: 'a has a damaged store. Run ternmq doctor.' }
+      - { alertname: TernMQDamagedStore, eval_time: 5m, exp_alerts: [] }
+      - alertname: TernMQRepairedLog
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations: { summary: 'a has repaired its log from another replica. Check its disk.' }
+
   - name: an old count is no alert
     interval: 1m
     input_series:

@@ -31,8 +31,8 @@ export function ownReadings(self: BrokerSummary, diskLimit: number, open: readon
       state: refusal ? findingOf(refusal) : 'fine',
     },
     { kind: 'disk', subject: subjectFor('disk'), state: diskState(disk, diskLimit) },
-    ...(['slowDisk', 'wrongClock'] as const).map((kind): Reading => {
-      const problem = machineProblems(self).find((each) => each.kind === kind)
+    ...(['damage', 'slowDisk', 'wrongClock'] as const).map((kind): Reading => {
+      const problem = [...problems, ...machineProblems(self)].find((each) => each.kind === kind)
       return { kind, subject: subjectFor(kind), state: problem ? findingOf(problem) : 'fine' }
     }),
   ]

@@ -283,6 +283,13 @@ export const brokerMetrics: readonly Metric<Scrape>[] = [
     [],
     ({ broker: { store } }) => one(store.damaged.count),
   ),
+  gauge('ternmq_log_waiting_bytes', 'Damaged or missing bytes of the log that wait for a copy from another replica', [], ({ broker: { store } }) => one(store.damage.waiting.size)),
+  gauge('ternmq_log_lost_bytes', 'Size of the damaged blocks of the log that no replica could repair', [], ({ broker: { store } }) => one(store.mender.lostBytes)),
+  counter('ternmq_log_repaired_bytes_total', 'Bytes of the log that were replaced from other replicas', [], ({ broker: { store } }) => one(store.damage.repairedBytes)),
+  counter('ternmq_repair_fetched_bytes_total', 'Bytes that other replicas have sent for repairs', [], ({ broker: { store } }) => one(store.damage.fetchedBytes)),
+  counter('ternmq_scrub_checked_bytes_total', 'Bytes that the scrubber has checked', [], ({ broker: { store } }) => one(store.scrubber.status.checkedBytes)),
+  gauge('ternmq_scrub_completed_timestamp_seconds', 'End of the last complete pass of the scrubber; 0 before the first', [], ({ broker: { store } }) => one(store.scrubber.status.lastPassEndMs / 1000)),
+  gauge('ternmq_scrub_failed', '1 if the last pass of the scrubber has failed', [], ({ broker: { store } }) => one(store.scrubber.status.failure === undefined ? 0 : 1)),
   gauge(
     'ternmq_store_writable',
     '1 if the broker accepts messages, 0 if it refuses them',

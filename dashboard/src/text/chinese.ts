@@ -4,6 +4,7 @@ export const chinese = {
   'A consumer needs Sub for its topics and for its group.': '消费者需要对其主题和消费组都有 Sub 权限。',
   'A group can use only as many consumers as its topic has queues. This moves the unread messages to a topic with more queues. Stop the consumers first.':
     '消费组能同时使用的消费者数量不超过主题的队列数。此操作把未消费的消息转移到队列更多的主题。请先停止消费者。',
+  'A replica of {broker} ({address}) has a damaged store.': '{broker} 的副本（{address}）的存储已损坏。',
   'A replica of {broker} ({address}) has a slow disk.': '{broker} 的副本（{address}）磁盘过慢。',
   'A replica of {broker} ({address}) has a wrong clock.': '{broker} 的副本（{address}）时钟不准。',
   'A replica of {broker} ({address}) is {bytes} behind.': '{broker} 的副本（{address}）落后 {bytes}。',

@@ -1,3 +1,4 @@
+import { partsOfProblem } from '../cluster/problem-text.ts'
 import { differenceText } from '../../base/group-clock.ts'
 import type { Clock } from '../../base/host.ts'
 import type { BrokerAddress } from '../cluster/cluster.ts'
@@ -57,6 +58,7 @@ export function checkBroker(
       'reduce the load, or add brokers',
     )
   checkStore(brokerName, state, report)
+  checkDamage(brokerName, state, report)
   // slaves are never active
   if (brokerId === 0 && info.get('brokerActive') === 'false')
     report(`state of ${brokerName}`, 'not active', 'check its log')
@@ -88,14 +90,6 @@ function checkStore(brokerName: string, { clock, info, isMember }: BrokerState, 
       'the messages are still in the log. Stop the broker, check the file system with fsck and the permissions of that folder, and start it again. ' +
         `If both are correct, ${isMember ? COPY_AGAIN : 'run ternmq store rebuild before the start'}`,
     )
-  const damaged = info.get('damagedRecords')
-  if (damaged !== undefined)
-    report(
-      `messages of ${brokerName}`,
-      `${damaged} are damaged on the disk. Newest: ${info.get('damagedRecordNewest')}`,
-      'consumers get all other messages, and the log of the broker lists the damaged ones. Check the disk. ' +
-        (isMember ? `Then ${COPY_AGAIN}` : 'To remove them, stop the broker and run ternmq store rebuild'),
-    )
   const cut = info.get('cutRecords')
   if (cut !== undefined)
     report(
@@ -103,6 +97,33 @@ function checkStore(brokerName: string, { clock, info, isMember }: BrokerState, 
       `the last start has removed ${cut} complete messages that were stored after damage by a power loss`,
       'ternmq store restore lists them, and sends them again with --send. The next start clears this message',
     )
+}
+
+function checkDamage(brokerName: string, { clock, info, isMember }: BrokerState, report: Report): void {
+  const incomplete = info.get('logIncomplete')
+  if (incomplete !== undefined) {
+    const { advice = 'check its disk', reason } = partsOfProblem(incomplete)
+    report(`log of ${brokerName}`, reason, advice)
+  }
+  const [damaged, lostBytes] = [info.get('damagedRecords'), info.get('logLostBytes')]
+  if (damaged !== undefined || lostBytes !== undefined)
+    report(
+      `messages of ${brokerName}`,
+      damaged === undefined
+        ? `some are damaged on the disk, within ${lostBytes} bytes of the log`
+        : `${damaged} are damaged on the disk. Newest: ${info.get('damagedRecordNewest')}`,
+      'consumers get all other messages, and the log of the broker lists the damaged ones. Check the disk. ' +
+        (isMember
+          ? 'No other member had them. This finding ends when their log file expires'
+          : 'To remove them, stop the broker and run ternmq store rebuild'),
+    )
+  const repairedBytes = info.get('logRepairedBytes')
+  if (repairedBytes !== undefined)
+    report(`repairs of ${brokerName}`, `${repairedBytes} damaged bytes were replaced from other replicas. Warning: its disk may be failing`)
+  const [failure, scrubbedMs] = [info.get('scrubFailure'), info.get('scrubbedTimestamp')]
+  if (failure !== undefined) report(`scrubber of ${brokerName}`, `has failed: ${failure}`, 'check the disk. The scrubber tries again by itself')
+  else if (scrubbedMs !== undefined)
+    report(`scrubber of ${brokerName}`, `has checked the whole store at ${localText(clock.localTime(Number(scrubbedMs)))}`)
 }
 
 const FILLING =

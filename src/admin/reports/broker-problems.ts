@@ -81,12 +81,22 @@ export function storeProblems(summary: BrokerSummary, warnPercent: number): Prob
     const finding = `${nameOf(summary)} refuses messages: ${refusal}.`
     problems.push({ severity: 'critical', kind: 'refusesMessages', ...about, finding })
   }
+  const damage = damageOf(info)
+  if (damage !== undefined)
+    problems.push({ severity: 'critical', kind: 'damage', ...about, finding: `${nameOf(summary)} has a damaged store: ${damage}.` })
   if (percent >= warnPercent) {
     const severity = percent >= DISK_PERCENT.critical ? 'critical' : 'warning'
     const finding = `${nameOf(summary)} uses ${percent} % of its disk.`
     problems.push({ severity, kind: 'disk', ...about, count: percent, finding })
   }
   return problems
+}
+
+function damageOf(info: ReadonlyMap<string, string>): string | undefined {
+  const [incomplete, lostBytes, failure] = ['logIncomplete', 'logLostBytes', 'scrubFailure'].map((name) => info.get(name))
+  if (incomplete !== undefined) return partsOfProblem(incomplete).reason
+  if (lostBytes !== undefined) return `consumers skip messages within ${lostBytes} bytes of its log`
+  return failure && `the scrubber has failed: ${failure}`
 }
 
 /** A slow disk and a wrong clock, which only a comparison with other replicas shows. */

@@ -12,6 +12,7 @@ export const problemKinds = [
   'contradiction',
   'slowMember',
   'replicaBehind',
+  'damage',
   'slowDisk',
   'wrongClock',
   'userDiffers',

@@ -126,6 +126,7 @@ function log({ host, store }: Broker): Pairs {
     ...checkpoints(store.checkpointFailure, host.clock.monoMs()),
     ...unreadable(store.queues.folders.unreadable),
     ...damage(store.damaged),
+    ...repairs(store),
     ...cut(store.recovery?.cut?.recordCount),
     ...future(store.time.reportedAheadMs),
     ...wrongClock(store.groupClock.aheadMs),
@@ -163,6 +164,18 @@ function damage({ count, newest }: DamagedRecords): Pairs {
     ['damagedRecords', String(count)],
     ['damagedRecordNewest', `${topic}, queue ${queueId}, offset ${queueOffset}`],
   ]
+}
+
+/** Not in RocketMQ. Each is only present if there is something to report. */
+function repairs({ damage, mender, scrubber }: MessageStore): Pairs {
+  const values = {
+    logIncomplete: damage.problem,
+    logLostBytes: mender.lostBytes,
+    logRepairedBytes: damage.repairedBytes,
+    scrubFailure: scrubber.status.failure,
+    scrubbedTimestamp: scrubber.status.lastPassEndMs,
+  }
+  return Object.entries(values).flatMap(([name, value]): Pairs => (value ? [[name, String(value)]] : []))
 }
 
 /** Not in RocketMQ. Only present if recovery has cut off records. */

@@ -11,6 +11,7 @@ export const ALERT_KINDS = [
   'noMembers',
   'backlog',
   'replicaBehind',
+  'damage',
   'slowDisk',
   'wrongClock',
   'deadLetters',
