@@ -1,0 +1,122 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import type { ServerMachine } from '../cluster/server-machine.ts'
+import { NamedGroups } from '../raft/named-groups.ts'
+
+const FILE_BYTES = 256 * 1024
+
+/** A sync master and its slave, which both have the message `first`. */
+async function startPair(isStrict: boolean) {
+  const scene = new NamedGroups()
+  const [master, slave] = scene.members([1, 2], {
+    ...{ enableDLegerCommitLog: 'false', dLegerPeers: '', dLegerSelfId: '' },
+    ...{ brokerRole: 'SYNC_MASTER', inSyncReplicas: '2', strictReplication: String(isStrict) },
+  })
+  slave.configure({ brokerRole: 'SLAVE', brokerId: '1' })
+  await scene.start([master, slave])
+  await scene.send('first')
+  let groupCount = 0
+  return {
+    ...{ scene, master, slave },
+    /** Returns the status or the error. */
+    send: (body: string | Buffer) =>
+      scene
+        .asClient((client) => client.producer({ retries: 0 }).send({ topic: 'orders', body }))
+        .then(({ status }) => status, String),
+    /** Returns what a new group gets within 8 s. */
+    read: (kind: 'consumer' | 'pop' = 'consumer') =>
+      scene.asClient(async (client) => {
+        const consumer = client[kind]({ group: `g${groupCount++}`, topic: 'orders', from: 'earliest' })
+        return (await consumer.pull({ max: 10, waitMs: 8000 })).map(({ text }) => text)
+      }),
+  }
+}
+
+function brokerOf({ system }: ServerMachine) {
+  return system?.broker ?? assert.fail('the broker is down')
+}
+
+describe('a strict master whose slave hangs', () => {
+  it('keeps the uncopied message from consumers, and refuses more until the slave has it', async () => {
+    const { master, read, scene, send, slave } = await startPair(true)
+    scene.world.network.partition(master.address, slave.address)
+    assert.match(await send('late'), /FLUSH_SLAVE_TIMEOUT/)
+    assert.match(await send('refused'), /too few slaves.*set-replicas/)
+    assert.deepEqual(await read(), ['first'])
+    scene.world.network.healAll()
+    await scene.until(() => master.system?.refusal === undefined)
+    await scene.send('next')
+    assert.deepEqual(await read(), ['first', 'late', 'next'])
+  })
+
+  for (const isKilled of [true, false])
+    it(`keeps it from them after a ${isKilled ? 'kill' : 'stop'}`, async () => {
+      const { master, read, scene, send, slave } = await startPair(true)
+      slave.retire()
+      await send('late')
+      if (isKilled) master.crash('kill')
+      else void master.restart()
+      await scene.until(() => master.system !== undefined)
+      assert.deepEqual([await read(), await read('pop')], [[], []])
+      assert.match((await scene.run('doctor')).out, /1 of 2 missing/)
+      scene.clock.after(2000, () => slave.start())
+      assert.deepEqual(await read(), ['first', 'late'])
+    })
+})
+
+describe('the number of replicas', () => {
+  it('survives a promotion, falls only by the command, and rises with the next slave', async () => {
+    const { master, read, scene, send, slave } = await startPair(true)
+    assert.match((await scene.run('broker set-replicas broker-a 1 --yes')).error, /First stop the slaves/)
+    assert.match((await scene.run('broker set-replicas broker-a 3 --yes')).error, /start another slave/)
+    master.retire()
+    assert.match((await scene.run('broker promote 10.0.0.2:10911')).out, /is a SYNC_MASTER/)
+    assert.equal(brokerOf(slave).replication?.replicaCount, 2)
+    assert.notEqual(await send('refused'), 'SEND_OK')
+
+    assert.equal((await scene.run('broker set-replicas broker-a 1 --yes')).error, '')
+    await scene.send('alone')
+    assert.deepEqual(await read(), ['first', 'alone'])
+    slave.crash('kill')
+    await scene.untilInSync([slave])
+    await scene.send('still alone')
+
+    master.configure({ brokerRole: 'SLAVE', brokerId: '2' })
+    await scene.start([master])
+    master.retire()
+    assert.match(await send('late'), /FLUSH_SLAVE_TIMEOUT/)
+  })
+})
+
+describe('a slave whose disk is nearly full', () => {
+  async function fill(isStrict: boolean) {
+    const pair = await startPair(isStrict)
+    const { master, scene, send, slave } = pair
+    while (brokerOf(master).store.log.end < 3 * FILE_BYTES) await send(scene.world.random.bytes(100_000))
+    slave.disk.space = () => ({ totalBytes: 1e9, freeBytes: 1.3e8 })
+    await scene.clock.advance(40_000)
+    assert.ok(brokerOf(slave).store.needsSpace)
+    return pair
+  }
+
+  it('deletes only what its master has deleted, if it is strict', async () => {
+    const { master, scene, slave } = await fill(true)
+    assert.equal(brokerOf(slave).store.log.minOffset, 0)
+    await brokerOf(master).store.log.files.deleteFirst()
+    await scene.clock.advance(30_000)
+    assert.equal(brokerOf(slave).store.log.minOffset, FILE_BYTES)
+  })
+
+  it('is not in sync after a deletion otherwise, and is promoted only by force, also after a restart', async () => {
+    const { master, scene, slave } = await fill(false)
+    assert.ok(brokerOf(slave).store.log.minOffset > 0)
+    assert.equal(brokerOf(slave).replication?.status().self.isInSync, false)
+    assert.match((await scene.run('doctor --json')).out, /its disk was full/)
+    assert.match((await scene.run('broker promote 10.0.0.2:10911 --force')).error, /its disk was full/)
+    master.retire()
+    slave.crash('kill')
+    await scene.until(() => slave.system !== undefined)
+    assert.match((await scene.run('broker promote 10.0.0.2:10911')).error, /its disk was full/)
+    assert.equal((await scene.run('broker promote 10.0.0.2:10911 --force')).error, '')
+  })
+})
