@@ -4,6 +4,7 @@ import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { TimeBoundary } from '../../store/read/async-lookup.ts'
 import type { MessageReader, ReadRequest, ReadStatus } from '../../store/read/message-reader.ts'
+import { whenReadable } from './held-reads.ts'
 import type { LoadedBlocks } from './loaded-blocks.ts'
 import {
   askSource,
@@ -128,10 +129,15 @@ export class QueueView {
    * @param end at most the `maxOffset` of the queue. Default: that of the view
    */
   read(request: ReadRequest, into: MessageReader, end?: number): ReadStatus {
-    const { sources, transactions } = this.#parts
+    const { sources, store, transactions } = this.#parts
+    if (store.copyRule?.holdsReads) return this.#hold(request, into)
     // most pulls and pops see the queue as the store has it
     const isPlain = this.#scope === 'log' && sources.log.length === 0 && transactions.isUnused
     return isPlain ? into.read(this.queue, request, end) : this.#read(request, into, end ?? this.end)
+  }
+
+  #hold(request: ReadRequest, into: MessageReader): ReadStatus {
+    return into.readBlock(() => whenReadable(this.#parts.store), request, this)
   }
 
   #read(request: ReadRequest, into: MessageReader, end: number): ReadStatus {

@@ -42,7 +42,7 @@ export class EarlyDeletion {
     const { minOffset } = this.#parts.store.log
     const bytes = minOffset - (this.#keptFrom ?? minOffset)
     if (bytes <= 0) return undefined
-    return `its disk was full, so it has deleted the oldest ${bytes} bytes of messages before its master`
+    return `its disk was full, so it has deleted the oldest ${bytes} bytes of messages before its master. Give it more space. It is complete when the master has deleted them too, or after a start with an empty folder`
   }
 
   /** See `CopyRule.forcibleEnd`. */

@@ -34,7 +34,7 @@ interface Lines {
 
 /** Copies the log and the tables of the master. */
 export class SlaveReplication implements Replication {
-  readonly earlyDeletion: EarlyDeletion
+  readonly #earlyDeletion: EarlyDeletion
   readonly #parts: ReplicationParts
   readonly #slave: HaSlave
   readonly #repairer: LogRepairer
@@ -66,14 +66,14 @@ export class SlaveReplication implements Replication {
       invoke: (address, request) => this.#invoke(address, request),
       plainMaster: () => this.#plainMaster,
     })
-    this.earlyDeletion = new EarlyDeletion({
+    this.#earlyDeletion = new EarlyDeletion({
       ...parts,
       isStrict: parts.config.strictReplication,
       masterLogStart: () => this.masterLogStart(),
     })
     this.#slave = new HaSlave({
       ...shared,
-      forcibleEnd: () => this.earlyDeletion.forcibleEnd(),
+      forcibleEnd: () => this.#earlyDeletion.forcibleEnd(),
       requests: this.#requests,
       findMaster: () => this.#findMaster(),
       onBegun: () => {
@@ -118,7 +118,7 @@ export class SlaveReplication implements Replication {
     })
     this.#slave.start()
     this.#repairer.start()
-    this.earlyDeletion.start()
+    this.#earlyDeletion.start()
     this.#forwarder.start()
     this.#time.start(() => {
       const address = this.isMasterUp && !this.#isMasterRocketmq ? this.#slave.master?.address : undefined
@@ -128,12 +128,17 @@ export class SlaveReplication implements Replication {
   }
 
   async stop(): Promise<void> {
-    this.earlyDeletion.stop()
+    this.#earlyDeletion.stop()
     this.#forwarder.stop()
     this.#time.stop()
     this.#tableRequests.stop()
     this.#repairer.stop()
     this.#slave.stop()
+  }
+
+  /** What is missing before the end of this log; undefined if nothing is. */
+  get lack(): string | undefined {
+    return this.#parts.store.damage.problem ?? this.#earlyDeletion.problem
   }
 
   get replicaCount(): number {
@@ -212,11 +217,11 @@ export class SlaveReplication implements Replication {
         ...NO_REPLICA,
         ...ownStatus(broker, processId, store),
         lagMs: isCopying ? 0 : Math.round(monoMs - (receivedMs || this.#openedMs)),
-        isInSync: isCopying && !store.damage.isWaiting,
+        isInSync: isCopying && this.lack === undefined,
         bytesPerSecond,
         // a slave that may not register does not get the address of its master
         problem: isCopying
-          ? (store.damage.problem ?? '')
+          ? (this.lack ?? '')
           : (refusal?.reason ?? this.#cluster?.registration.problem ?? this.#advised(problem)),
         isDiverged: refusal?.isDiverged ?? false,
       },

@@ -272,13 +272,13 @@ export class Promotion {
         'refused',
         `this slave is being rebuilt, and has its log only up to ${store.log.end} of ${cut.completeAt}. Start the master or promote another slave. To lose the rest, add --force`,
       )
-    const { problem } = store.damage
+    const problem = replication.lack
     if (problem !== undefined && !isForced)
       throw new MqError(
         'refused',
-        `this slave is incomplete: ${withoutAdvice(problem)}. Start the master or promote another slave. With --force, it waits for the other replicas as the master`,
+        `this slave is incomplete: ${withoutAdvice(problem)}. Start the master or promote another slave. To promote it anyway, add --force`,
       )
-    if (problem !== undefined) notes.push('The log of this broker is incomplete. Run ternmq doctor to see what it waits for.')
+    if (store.damage.problem !== undefined) notes.push('The log of this broker is incomplete. Run ternmq doctor to see what it waits for.')
     if (cut.completeAt > 0) cut.forget()
     if (refusal)
       notes.push(
@@ -319,7 +319,7 @@ export class Promotion {
           'Run this command again when ternmq broker replication shows that it does. ' +
           'If it should become the master without the missing messages, stop the other one first',
       )
-    const { problem } = this.#parts.store.damage
+    const problem = replication.lack
     if (problem !== undefined) throw new MqError('refused', `this slave is incomplete: ${problem}`)
     const { inSyncReplicas } = this.#parts.config.values
     if (role === 'SYNC_MASTER' && inSyncReplicas < copiesNeeded)

@@ -128,6 +128,10 @@ export class HaMaster implements CopyRule {
     return missingCount > 0
   }
 
+  get holdsReads(): boolean {
+    return this.#held !== undefined && this.#held.recoveredEnd > 0
+  }
+
   /** Changes `copiesNeeded`, also for the messages that wait. */
   need(copies: number): void {
     this.#wait.slavesNeeded = copies - 1
@@ -149,6 +153,7 @@ export class HaMaster implements CopyRule {
 
   /** Accepts slaves at an address. */
   async listen(at: Endpoint): Promise<Endpoint> {
+    if (this.#held && this.waits) this.#held.recoveredEnd = this.#parts.store.confirmedEnd
     const listener = await this.#parts.host.net.listen(at, (connection) => this.#accept(connection))
     this.#listener = listener
     if (this.#isStopped) await listener.close()

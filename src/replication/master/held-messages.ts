@@ -11,6 +11,8 @@ const REFUSAL =
 export class HeldMessages {
   /** Log offset after them; 0 if there are none. */
   end = 0
+  /** End of the log at the start, until that has its copies; then 0. Recovery puts held messages into the queues. */
+  recoveredEnd = 0
   readonly #store: MessageStore
   readonly #log: Logger
 
@@ -29,6 +31,7 @@ export class HeldMessages {
 
   /** Called before the log is confirmed up to `end`. */
   copied(end: number): void {
+    if (end >= this.recoveredEnd) this.recoveredEnd = 0
     if (this.end === 0 || end < this.end) return
     this.end = 0
     this.#store.refuseForGroup(undefined)

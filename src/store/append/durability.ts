@@ -45,6 +45,8 @@ export interface CopyRule {
   replicaEnds?(): readonly number[]
   /** Whether a slave has begun to copy from this master. */
   readonly hasHadSlave?: boolean
+  /** Whether consumers must wait, because the queues may have messages that lack their copies. */
+  readonly holdsReads?: boolean
   /** Whether fewer slaves are connected than a message waits for. */
   readonly lacksSlaves?: boolean
   /** Called at the end of a turn whose messages are written in a later one. */

@@ -72,11 +72,11 @@ describe('the number of replicas', () => {
     master.retire()
     assert.match((await scene.run('broker promote 10.0.0.2:10911')).out, /is a SYNC_MASTER/)
     assert.equal(brokerOf(slave).replication?.replicaCount, 2)
-    assert.notEqual(await send('refused'), 'SEND_OK')
+    assert.match(await send('held'), /FLUSH_SLAVE_TIMEOUT/)
 
     assert.equal((await scene.run('broker set-replicas broker-a 1 --yes')).error, '')
     await scene.send('alone')
-    assert.deepEqual(await read(), ['first', 'alone'])
+    assert.deepEqual(await read(), ['first', 'held', 'alone'])
     slave.crash('kill')
     await scene.untilInSync([slave])
     await scene.send('still alone')
