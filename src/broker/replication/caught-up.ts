@@ -71,6 +71,11 @@ export class CaughtUp {
     return note ? 1 + note.comparedCount : 0
   }
 
+  /** Reverts `take`, with its result. */
+  giveBack(count: number): void {
+    if (count > 0) this.#write(count - 1)
+  }
+
   #read(): Note | undefined {
     const { log, recovery, settings } = this.#store
     try {

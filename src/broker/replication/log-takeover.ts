@@ -37,6 +37,7 @@ export class LogTakeover implements BrokerFeature {
   /** End of the log at the takeover. */
   #start: number | undefined
   #wantsEpochs = false
+  #taken = { isIncomplete: false, slaveCount: 0 }
   /** The epoch before one that a Raft group has not committed yet. */
   #committedEpoch: number | undefined
 
@@ -84,6 +85,7 @@ export class LogTakeover implements BrokerFeature {
     const isRestored = this.#takeRestored()
     const mayHaveLost = isInDoubt || isIncomplete || isRestored || (recovery?.lostCountMax ?? 0) > 0
     const slaveCount = this.caughtUp.take()
+    this.#taken = { isIncomplete, slaveCount }
     this.#start = log.end
     if (mayHaveLost) {
       const cause = isRestored ? 'restore' : 'loss'
@@ -94,6 +96,12 @@ export class LogTakeover implements BrokerFeature {
     const hasCrashed = recovery?.wasCleanStop === false
     const isUnsynced = hasCrashed && settings.flushDiskType === 'ASYNC_FLUSH'
     return { mayHaveLost, isUnsynced, hasCrashed, coveredSlaves: isIncomplete ? slaveCount : 0 }
+  }
+
+  /** Called if the features could not start after `takeOver`. The next attempt must know as much as this one. */
+  interrupted(): void {
+    this.ownCommits.isIncomplete = this.#taken.isIncomplete
+    this.caughtUp.giveBack(this.#taken.slaveCount)
   }
 
   /** Each start begins an epoch, because it cannot see that a disk has gone back to a snapshot. */

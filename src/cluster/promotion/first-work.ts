@@ -23,6 +23,7 @@ export async function beginWork(broker: Broker, search: MasterSearch | undefined
     return undefined
   } catch (error) {
     if (!(error instanceof AwaitsRepair)) throw error
+    broker.history.interrupted()
     damage.need()
     return 'held'
   }
