@@ -1,0 +1,144 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { silentLog } from '#ternmq/base/silent-log.ts'
+import type { Client } from '#ternmq/client/index.ts'
+import { syncProblem } from '#ternmq/monitoring/sync-problem.ts'
+import type { ServerMachine } from '../cluster/server-machine.ts'
+import { contentOf, inflict, pathsIn } from '../machine/file-faults.ts'
+import { ADMIN, Replicas, type Shape } from './replicas.ts'
+
+const NUMBERS = Array.from({ length: 160 }, (_, number) => number)
+const textOf = (number: number): string => `<${number}>`
+
+/** Replicas with three log files. The matrix damages one replica while all run; these tests do more. */
+class Stage extends Replicas {
+  #client: Client | undefined
+  #groupCount = 0
+
+  /** @returns the replicas after a checkpoint */
+  static async filled(shape: Shape): Promise<Stage> {
+    const stage = new Stage(shape, { seed: 'repair', log: silentLog })
+    await stage.startNamesrv()
+    await stage.startAll()
+    stage.#client = await stage.finish('the login', stage.connect(ADMIN))
+    await stage.finish('the topic', stage.#client.admin.createTopic({ topic: 'orders', queueCount: 1 }))
+    await stage.send(NUMBERS)
+    await stage.until(() => (stage.machines.every(({ system }) => system?.broker?.store.checkpointedEnd === stage.leader.store.log.end) ? undefined : 'no checkpoint'))
+    return stage
+  }
+
+  async startAll(machines = this.machines): Promise<void> {
+    for (const machine of machines) machine.start()
+    await this.until(() => this.problem)
+  }
+
+  killAll(): void {
+    for (const machine of this.machines) machine.retire()
+  }
+
+  async send(numbers: readonly number[]): Promise<void> {
+    const messages = numbers.map((number) => ({ topic: 'orders', body: textOf(number).padEnd(800), tag: `tag-${number}` }))
+    const producer = (this.#client ?? assert.fail()).producer()
+    for (const message of messages) await this.finish('a send', producer.send(message))
+  }
+
+  /** @returns the growing list of what a new consumer gets */
+  consume(): number[] {
+    const got: number[] = []
+    const consumer = (this.#client ?? assert.fail()).consumer({ topic: 'orders', group: `g${this.#groupCount++}`, from: 'earliest' })
+    void consumer.run(({ body }) => void got.push(Number.parseInt(body.toString().slice(1), 10)))
+    return got
+  }
+
+  async expect(numbers: readonly number[], got = this.consume()): Promise<void> {
+    await this.until(() => (got.includes(numbers.at(-1) ?? 0) ? undefined : `only ${got.length} messages`))
+    assert.deepEqual([...new Set(got)].sort((one, other) => one - other), numbers)
+  }
+}
+
+/** Flips a bit of a text in the log, or zeroes the 88 bytes before it: the header of its record. */
+function harm({ disk }: ServerMachine, text: string, fault: 'flipped' | 'zeroed' = 'flipped'): void {
+  const path = pathsIn(disk, 'commitlog/').find((each) => contentOf(disk, each)?.includes(text)) ?? assert.fail()
+  const content = contentOf(disk, path) ?? assert.fail()
+  const at = content.indexOf(text) - (fault === 'zeroed' ? 88 : 0)
+  if (fault === 'zeroed') content.fill(0, at, at + 88)
+  else content.writeUInt8(content.readUInt8(at) ^ 1, at)
+  inflict(disk, { path, fault, at, content })
+}
+
+function logOf({ disk }: ServerMachine): Buffer {
+  return Buffer.concat(pathsIn(disk, 'commitlog/').flatMap((path) => contentOf(disk, path) ?? []))
+}
+
+for (const shape of ['group', 'pair'] as const)
+  describe(`the repair of a ${shape}`, () => {
+    it('joins copies that have different damaged records in one block', async () => {
+      const stage = await Stage.filled(shape)
+      const logs = stage.machines.map(logOf)
+      stage.killAll()
+      for (const [index, machine] of stage.machines.entries()) harm(machine, index === 0 ? 'tag-0' : textOf(index))
+      await stage.startAll()
+      await stage.expect(NUMBERS)
+      for (const { system } of stage.machines) await stage.finish('scrubbing', Promise.resolve(system?.broker?.store.scrubber.runPass()))
+      await stage.until(() => (stage.machines.every((machine, index) => logs[index]?.equals(logOf(machine))) ? stage.problem : 'a log is not repaired'))
+    })
+
+    it('waits for a replica that is down, skips what none has, and lets a new one join', async () => {
+      const stage = await Stage.filled(shape)
+      const [last, ...others] = stage.machines.toReversed() as [ServerMachine, ...ServerMachine[]]
+      stage.killAll()
+      for (const machine of stage.machines) {
+        harm(machine, textOf(70), 'zeroed')
+        harm(machine, 'tag-80')
+        harm(machine, textOf(90))
+      }
+      for (const machine of others) {
+        harm(machine, textOf(20))
+        machine.start()
+      }
+      await stage.clock.advance(shape === 'pair' ? 16_000 : 3000)
+      const got = stage.consume()
+      await stage.clock.advance(6000)
+      assert(got.every((number) => number < 20))
+      for (const { system } of others)
+        assert.match(system?.broker?.store.damage.problem ?? '', /waits for a copy from (n2|a slave)/)
+      for (const { system } of others) assert(syncProblem(system?.broker?.replication?.status()))
+
+      const left = NUMBERS.filter((number) => ![70, 80, 90].includes(number))
+      await stage.startAll([last])
+      await stage.expect(left, got)
+      last.loseDisk()
+      await stage.until(() => stage.problem)
+      await stage.handTo(last)
+      await stage.expect(left)
+      assert(stage.leader.store.mender.lostBytes > 0)
+    })
+
+    it('fetches a deleted end that no checkpoint knows, and all other files', async () => {
+      const stage = await Stage.filled(shape)
+      const leader = stage.leading ?? assert.fail()
+      await stage.send([160, 161])
+      stage.killAll()
+      for (const path of pathsIn(leader.disk, 'commitlog/')) inflict(leader.disk, { path, fault: 'deleted', at: 0, content: undefined })
+      await stage.startAll()
+      await stage.handTo(leader)
+      await stage.send([162])
+      await stage.expect([...NUMBERS, 160, 161, 162])
+    })
+  })
+
+describe('waitForAbsentReplicas=false', () => {
+  it('lets consumers skip, and still repairs when the replica returns', async () => {
+    const stage = await Stage.filled('pair')
+    const [master, slave] = stage.machines as [ServerMachine, ServerMachine]
+    stage.killAll()
+    harm(master, textOf(20))
+    master.configure({ waitForAbsentReplicas: 'false' })
+    master.start()
+    await stage.clock.advance(17_000)
+    await stage.expect(NUMBERS.filter((number) => number !== 20))
+    await stage.startAll([slave])
+    await stage.until(() => (stage.leader.store.damage.isNone ? undefined : 'not repaired'))
+    await stage.expect(NUMBERS)
+  })
+})
