@@ -47,7 +47,8 @@ try {
   await checked.store.scrubber.runPass()
   const passUs = (await cpuUs(() => checked.store.scrubber.runPass())) / (count * (rounds + 1))
   const { checkedBytes, failure } = checked.store.scrubber.status
-  if (failure || checkedBytes < 2 * checked.store.log.end) throw new Error(`the passes are incomplete: ${failure}`)
+  if (failure || checkedBytes < 2 * checked.store.log.end)
+    throw new Error(`the passes are incomplete: ${failure}`)
   const scrubbed = { ...live, share: live.share + (passUs * checked.passCount) / live.plainUs }
   const results = Object.entries({
     'send and live consumer': live,
@@ -113,7 +114,9 @@ async function compare(load: Order['load']): Promise<{ plainUs: number; share: n
     if (round > 0) pairs.push({ plainUs: plainUs / count, share: checkedUs / plainUs - 1 })
   }
   const shares = pairs.map(({ share }) => share)
-  process.stdout.write(`${load}, added % by round: ${shares.map((share) => (share * 100).toFixed(0)).join(' ')}\n`)
+  process.stdout.write(
+    `${load}, added % by round: ${shares.map((share) => (share * 100).toFixed(0)).join(' ')}\n`,
+  )
   return { plainUs: median(pairs.map(({ plainUs }) => plainUs)), share: median(shares) }
 }
 

@@ -38,7 +38,11 @@ interface RepairResult extends Recorded {
 }
 
 const { values } = parseArgs({
-  options: { ...serverOptions, mebibytes: { type: 'string', default: '5120' }, help: { type: 'boolean', default: false } },
+  options: {
+    ...serverOptions,
+    mebibytes: { type: 'string', default: '5120' },
+    help: { type: 'boolean', default: false },
+  },
 })
 const options = { ...values, servers: GROUPS.disk }
 
@@ -46,7 +50,8 @@ if (options.help) process.stdout.write(help)
 else await runProgram(main)
 
 function main(): Promise<void> {
-  if (!(Number(options.mebibytes) >= 256)) throw new RangeError('--mebibytes must be at least 256, or the page is still in memory')
+  if (!(Number(options.mebibytes) >= 256))
+    throw new RangeError('--mebibytes must be at least 256, or the page is still in memory')
   return runServerBench({
     ...{ name: 'repair', options, runs: 1, measure, report },
     plans: () => groupPlans(options),
@@ -68,7 +73,10 @@ async function measure(_run: number, plan: ServerPlan): Promise<RepairResult> {
     const [bytesBefore, beganMs] = [writtenBy(others), performance.now()]
     writeSync(file, page, 0, PAGE_BYTES, pageAt)
     const read = async (): Promise<true> => {
-      const response = await broker.call(RequestCode.VIEW_MESSAGE_BY_ID, { topic: TOPIC, offset: String(offset) })
+      const response = await broker.call(RequestCode.VIEW_MESSAGE_BY_ID, {
+        topic: TOPIC,
+        offset: String(offset),
+      })
       assert(response.body.includes(body), response.remark)
       return true
     }
@@ -99,11 +107,16 @@ async function fill(group: MeasuredGroup): Promise<{ body: Buffer; offset: numbe
 }
 
 function writtenBy(pids: readonly number[]): number {
-  return pids.reduce((sum, pid) => sum + Number(/wchar: (\d+)/.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))?.[1]), 0)
+  return pids.reduce(
+    (sum, pid) => sum + Number(/wchar: (\d+)/.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))?.[1]),
+    0,
+  )
 }
 
 function report(machines: readonly Machine[], results: readonly RepairResult[]): string {
-  const rows = results.map(({ logBytes, readMs, trafficBytes }) => [logBytes / MIB, trafficBytes / 1024, readMs].map((value) => value.toFixed(0)))
+  const rows = results.map(({ logBytes, readMs, trafficBytes }) =>
+    [logBytes / MIB, trafficBytes / 1024, readMs].map((value) => value.toFixed(0)),
+  )
   const head = ['log, MiB', 'all output of the other members, KiB', 'until the message is read, ms']
   return [table(head, rows), ...machines.map(machineLine)].join('\n\n')
 }

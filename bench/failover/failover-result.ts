@@ -22,7 +22,12 @@ export function isFailoverResult(record: Recorded): record is FailoverResult {
   return record.record === 'failover'
 }
 
-const faultNames = { kills: 'kill -9', suspensions: 'SIGSTOP', pauses: `pause of ${PAUSE_MS} ms`, slowDisks: 'syncs of 1 s' } as const
+const faultNames = {
+  kills: 'kill -9',
+  suspensions: 'SIGSTOP',
+  pauses: `pause of ${PAUSE_MS} ms`,
+  slowDisks: 'syncs of 1 s',
+} as const
 
 /** Markdown report: one row per group and fault, over all runs, and TernMQ's elections during pauses. */
 export function failoverReport(machines: readonly Machine[], results: readonly FailoverResult[]): string {

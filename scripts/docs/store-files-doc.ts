@@ -1,5 +1,12 @@
 import { STATE_DIRS } from '#ternmq/base/file-catalogue.ts'
-import type { BackupFate, Detection, LogRemoval, Protection, RepairSource, StoreFile } from '#ternmq/base/store-file.ts'
+import type {
+  BackupFate,
+  Detection,
+  LogRemoval,
+  Protection,
+  RepairSource,
+  StoreFile,
+} from '#ternmq/base/store-file.ts'
 import { TABLE_PROTECTION } from '#ternmq/broker/metadata/table-files.ts'
 import { protocols } from '#ternmq/server/protocols.ts'
 import { catalogueOf } from '#ternmq/server/system/catalogue.ts'

@@ -1,6 +1,12 @@
 import { hasLeader, withoutLeader } from '../admin/cluster/raft-leader.ts'
 import { hostOf } from '../admin/replication/slave-entries.ts'
-import { copyProblems, downProblems, machineProblems, replicationOf, storeProblems } from '../admin/reports/broker-problems.ts'
+import {
+  copyProblems,
+  downProblems,
+  machineProblems,
+  replicationOf,
+  storeProblems,
+} from '../admin/reports/broker-problems.ts'
 import type { BrokerSummary } from '../admin/reports/broker-summaries.ts'
 import type { Problem } from '../admin/reports/problem.ts'
 import type { Alert, AlertKind } from '../protocol/body/alerts.ts'

@@ -1,4 +1,3 @@
-import { noteExclusion } from '../replication/exclusion.ts'
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { readFile, replaceFileSync } from '../base/atomic-file.ts'
@@ -6,6 +5,7 @@ import { FileCatalogue } from '../base/file-catalogue.ts'
 import { SeededRandom } from '../base/host/simulated/seeded-random.ts'
 import { StoreFile } from '../base/store-file.ts'
 import { testSettings } from '../broker/test-kit/broker-fixture.ts'
+import { noteExclusion } from '../replication/exclusion.ts'
 import { deleteBelow } from '../store/files/delete-below.ts'
 import { offsetName } from '../store/files/file-sequence.ts'
 import { Job } from './job.ts'
@@ -394,7 +394,12 @@ describe('a restore', () => {
     for (const name of names) replaceFileSync(machine.disk, `/store/${name}`, Buffer.from(name))
     const files = new FileCatalogue([
       ...configOf('/store').files.all,
-      new StoreFile('ternmq/cache', { about: '', detectedBy: 'nothing', repairedFrom: 'scratch', backup: 'leftOut' }),
+      new StoreFile('ternmq/cache', {
+        about: '',
+        detectedBy: 'nothing',
+        repairedFrom: 'scratch',
+        backup: 'leftOut',
+      }),
       new StoreFile('ternmq/sessions', { about: '', detectedBy: 'nothing', repairedFrom: 'scratch' }),
     ])
     await machine.backup({ config: configOf('/store', { files }) })

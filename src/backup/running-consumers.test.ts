@@ -29,7 +29,12 @@ async function withNewMessages(machine: TestMachine): Promise<BrokerFixture> {
 }
 
 /** @returns the status and the next offset */
-async function pull(test: BrokerFixture, group: string, queueOffset: number, commitOffset = -1): Promise<string> {
+async function pull(
+  test: BrokerFixture,
+  group: string,
+  queueOffset: number,
+  commitOffset = -1,
+): Promise<string> {
   let result = ''
   const waiter: PullWaiter = {
     peer: { id: 1, address: '10.0.0.1:1', isClosed: false, began() {}, ended() {} },

@@ -1,4 +1,3 @@
-import { exclusionOf } from '../replication/exclusion.ts'
 import { readFile } from '../base/atomic-file.ts'
 import { MqError } from '../base/errors.ts'
 import type { FileCatalogue } from '../base/file-catalogue.ts'
@@ -6,6 +5,7 @@ import { WornDisk } from '../base/host/worn/worn-disk.ts'
 import type { Disk } from '../base/host.ts'
 import { SILENT_LOG } from '../base/silent-log.ts'
 import { BROKER_NAME_FILE } from '../broker/broker-name.ts'
+import { exclusionOf } from '../replication/exclusion.ts'
 import { SYNC_FAILED_FILE } from '../store/commit-log/sync-failure-mark.ts'
 import { UNSAVED_FILE } from '../store/commit-log/unsaved-copy.ts'
 import { deletedTopicsIn } from '../store/consume-queue/queue-inventory.ts'
@@ -131,7 +131,9 @@ export class StoreBackup {
         refuseIncomplete(disk, this.#settings.rootDir)
         const exclusion = exclusionOf(disk, this.#settings.rootDir)
         if (exclusion !== undefined)
-          this.problems.push(`${this.#settings.rootDir} does not copy its group, so back up another replica too: ${exclusion}`)
+          this.problems.push(
+            `${this.#settings.rootDir} does not copy its group, so back up another replica too: ${exclusion}`,
+          )
         return { ...store, ...place, files, log }
       } finally {
         cut.log.close()
@@ -267,7 +269,10 @@ export class StoreBackup {
   }
 
   async #withLog<Result>(use: (log: LiveLog) => Promise<Result>): Promise<Result> {
-    const log = new LiveLog(this.#worn, allLogDirs(this.#settings), { rootDir: this.#settings.rootDir, logger: SILENT_LOG })
+    const log = new LiveLog(this.#worn, allLogDirs(this.#settings), {
+      rootDir: this.#settings.rootDir,
+      logger: SILENT_LOG,
+    })
     try {
       return await use(log)
     } finally {

@@ -13,7 +13,11 @@ export function bootMarkOf({ bootId, bootTime }: BootHost): string {
 }
 
 /** Whether the page cache of the time of a mark still exists. Without a boot id, a clock step counts as a boot. */
-export function isPresentBoot({ bootId, bootTime }: BootHost, mark: string, withinMs = SAME_BOOT_MS): boolean {
+export function isPresentBoot(
+  { bootId, bootTime }: BootHost,
+  mark: string,
+  withinMs = SAME_BOOT_MS,
+): boolean {
   if (bootId !== undefined || !bootTime) return mark === bootId
   const { atMs, machine } = bootTime()
   return mark.endsWith(`@${machine}`) && Math.abs(Number.parseInt(mark, 10) - atMs) <= withinMs

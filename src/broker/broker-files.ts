@@ -1,10 +1,10 @@
-import { CAUGHT_UP_FILE } from './replication/caught-up.ts'
 import type { StoreFile } from '../base/store-file.ts'
 import { AUDIT_FOLDER } from './audit/audit-log.ts'
 import { BROKER_NAME_FILE } from './broker-name.ts'
 import { DEDUP_FOLDER } from './dedup/dedup-files.ts'
-import { RESTORED_FILE } from './replication/log-takeover.ts'
 import { RESTORED_MARKS_FILE } from './producers/restored-marks.ts'
+import { CAUGHT_UP_FILE } from './replication/caught-up.ts'
+import { RESTORED_FILE } from './replication/log-takeover.ts'
 import { TIMER_CHECK_FILE } from './timer/timer-rocketmq.ts'
 import { TIMERS_FOLDER } from './timer/timer-snapshot.ts'
 

@@ -1,6 +1,6 @@
-import { LINEAGE_FILE } from './raft/identity/lineage-note.ts'
 import type { StoreFile } from '../base/store-file.ts'
 import { GROUP_FILE } from './master-slave/group-note.ts'
+import { LINEAGE_FILE } from './raft/identity/lineage-note.ts'
 import { GROUP_NAME_FILE } from './registration/group-name.ts'
 import { REFUSAL_FILE } from './registration/refusal-note.ts'
 

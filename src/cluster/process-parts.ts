@@ -1,6 +1,6 @@
-import type { GroupClock } from '../base/group-clock.ts'
 import type { UserCopies } from '../auth/user-copies.ts'
 import type { FileCatalogue } from '../base/file-catalogue.ts'
+import type { GroupClock } from '../base/group-clock.ts'
 import type { Endpoint, Host } from '../base/host.ts'
 import type { Turn } from '../base/turn.ts'
 import type { LeaderHistory } from '../broker/audit/leader-history.ts'

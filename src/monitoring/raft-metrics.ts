@@ -37,11 +37,15 @@ export const raftMetrics: readonly Metric<Source>[] = [
     'Duration of a sync of this member: the median of the last three, or the one under way',
     (raft) => (selfOf(raft)?.syncMs ?? 0) / 1000,
   ),
-  ofGroup('ternmq_raft_slow', '1 if the syncs of this member are persistently slower than those of the others', (raft) =>
-    Number(selfOf(raft)?.isSlow === true),
+  ofGroup(
+    'ternmq_raft_slow',
+    '1 if the syncs of this member are persistently slower than those of the others',
+    (raft) => Number(selfOf(raft)?.isSlow === true),
   ),
-  ofGroup('ternmq_raft_diverged', '1 if the log of this member differs from that of its group', ({ members, name }) =>
-    Number(members.some((each) => each.name === name && each.isDiverged)),
+  ofGroup(
+    'ternmq_raft_diverged',
+    '1 if the log of this member differs from that of its group',
+    ({ members, name }) => Number(members.some((each) => each.name === name && each.isDiverged)),
   ),
   ofOthers('ternmq_raft_peer_up', '1 if another member is connected to the leader', (peer) =>
     Number(isMemberUp(peer)),

@@ -16,5 +16,7 @@ export function syncProblem(status: ReplicationStatus | undefined): string | und
   if (!raft) return self.isInSync ? undefined : self.problem || 'this slave does not copy a master'
   if (!raft.members.some(({ name, role }) => name === raft.name && role === 'FOLLOWER'))
     return 'this member copies the log, and does not vote yet'
-  return self.isInSync && self.lagBytes <= LAG_BYTES_MAX ? undefined : self.problem || 'this member is behind its leader'
+  return self.isInSync && self.lagBytes <= LAG_BYTES_MAX
+    ? undefined
+    : self.problem || 'this member is behind its leader'
 }

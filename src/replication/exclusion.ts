@@ -5,7 +5,8 @@ import { replaceAloneSync } from '../base/lone-file.ts'
 import { StoreFile } from '../base/store-file.ts'
 
 export const EXCLUSION_FILE = new StoreFile('ternmq/excluded', {
-  about: 'why this replica no longer copies its group: it has diverged, or is refused or fenced. Backups report it',
+  about:
+    'why this replica no longer copies its group: it has diverged, or is refused or fenced. Backups report it',
   detectedBy: 'nothing',
   repairedFrom: 'scratch',
   backup: 'leftOut',
@@ -13,14 +14,20 @@ export const EXCLUSION_FILE = new StoreFile('ternmq/excluded', {
 
 /** @throws the disk's error */
 export function exclusionOf(disk: Disk, rootDir: string): string | undefined {
-  return EXCLUSION_FILE.existsIn(disk, rootDir) ? readFile(disk, EXCLUSION_FILE.pathIn(rootDir))?.toString() : undefined
+  return EXCLUSION_FILE.existsIn(disk, rootDir)
+    ? readFile(disk, EXCLUSION_FILE.pathIn(rootDir))?.toString()
+    : undefined
 }
 
 /**
  * Leaves the reason for tools that read only the store.
  * @param reason undefined when the replica is part of its group again
  */
-export function noteExclusion({ disk, log }: Pick<Host, 'disk' | 'log'>, rootDir: string, reason: string | undefined): void {
+export function noteExclusion(
+  { disk, log }: Pick<Host, 'disk' | 'log'>,
+  rootDir: string,
+  reason: string | undefined,
+): void {
   const path = EXCLUSION_FILE.pathIn(rootDir)
   try {
     if (exclusionOf(disk, rootDir) === reason) return

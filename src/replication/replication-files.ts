@@ -1,6 +1,6 @@
-import { EXCLUSION_FILE } from './exclusion.ts'
 import type { StoreFile } from '../base/store-file.ts'
 import { EPOCHS_FILE } from './epochs.ts'
+import { EXCLUSION_FILE } from './exclusion.ts'
 import { RAFT_FOLDER, SEAL_FILE } from './replica-folder.ts'
 
 /** The files of this layer. */

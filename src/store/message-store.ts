@@ -1,13 +1,5 @@
-import { LogMender } from './damage/log-mender.ts'
-import { LogExcerpts } from './damage/log-excerpts.ts'
-import { LogDamage } from './commit-log/log-damage.ts'
-import { storeScrubber } from './scrub/store-scrubber.ts'
-import type { Scrubber } from './scrub/scrubber.ts'
-import { EntryAudit } from './read/entry-audit.ts'
-import { EntryChecksums } from './files/entry-checksums.ts'
-import { LogChecksums } from './checksums/log-checksums.ts'
-import { GroupClock } from '../base/group-clock.ts'
 import { MqError, messageOf } from '../base/errors.ts'
+import { GroupClock } from '../base/group-clock.ts'
 import { WornDisk } from '../base/host/worn/worn-disk.ts'
 import type { Disk, DiskLock, DiskSpace, Host } from '../base/host.ts'
 import { LOCK_FILE } from '../base/locked-disk.ts'
@@ -28,7 +20,9 @@ import type { MessageDraft } from './append/message-draft.ts'
 import type { AppendWaiter } from './append/pending-appends.ts'
 import type { StagedRecords, StagedSize } from './append/staged-records.ts'
 import { StoreClock } from './append/store-clock.ts'
+import { LogChecksums } from './checksums/log-checksums.ts'
 import { CommitLog } from './commit-log/commit-log.ts'
+import { LogDamage } from './commit-log/log-damage.ts'
 import { LogHoles } from './commit-log/log-holes.ts'
 import { LogReader } from './commit-log/log-reader.ts'
 import { LogRewriter } from './commit-log/log-rewriter.ts'
@@ -42,9 +36,12 @@ import { TopicDeletions } from './consume-queue/topic-deletions.ts'
 import { ExpiredQueues } from './copy/expired-queues.ts'
 import { LogCopier } from './copy/log-copier.ts'
 import { LogFollower } from './copy/log-follower.ts'
+import { LogExcerpts } from './damage/log-excerpts.ts'
+import { LogMender } from './damage/log-mender.ts'
 import { type MarkListener, Redispatch } from './dispatch/redispatch.ts'
 import { FeatureLevel } from './feature-level.ts'
 import { BlockCache } from './files/block-cache.ts'
+import { EntryChecksums } from './files/entry-checksums.ts'
 import { FileFolders } from './files/file-folders.ts'
 import { FileSequence } from './files/file-sequence.ts'
 import { HandlePool } from './files/handle-pool.ts'
@@ -54,6 +51,7 @@ import { INDEX_FOLDER, QUEUES_FOLDER } from './files/store-layout.ts'
 import { IndexService } from './index/index-service.ts'
 import { AsyncLookup } from './read/async-lookup.ts'
 import { DamagedRecords } from './read/damaged-records.ts'
+import { EntryAudit } from './read/entry-audit.ts'
 import { EntryRepair } from './read/entry-repair.ts'
 import { MessageReader, type ReadLimits } from './read/message-reader.ts'
 import { RecordLookup } from './read/record-lookup.ts'
@@ -69,6 +67,8 @@ import { StoreStart } from './recovery/store-start.ts'
 import { DiskWatch } from './retention/disk-watch.ts'
 import { Retention } from './retention/retention.ts'
 import { logSpaceOf, usedRatioOf } from './retention/retention-plan.ts'
+import type { Scrubber } from './scrub/scrubber.ts'
+import { storeScrubber } from './scrub/store-scrubber.ts'
 import { checkStoreFormat } from './store-format.ts'
 import type { StoreSettings } from './store-settings.ts'
 
@@ -180,7 +180,12 @@ export class MessageStore {
 
   /** @throws MqError badSetting when sizes do not fit their formats */
   // biome-ignore lint/complexity/noExcessiveLinesPerFunction: creates the parts, one after the other
-  constructor(host: Host, turn: Turn, settings: StoreSettings, groupClock: GroupClock = new GroupClock(host.clock)) {
+  constructor(
+    host: Host,
+    turn: Turn,
+    settings: StoreSettings,
+    groupClock: GroupClock = new GroupClock(host.clock),
+  ) {
     checkStoreSettings(settings)
     this.#host = host
     this.settings = settings
@@ -225,7 +230,15 @@ export class MessageStore {
     })
     const queues = this.queues
     this.index =
-      shape && new IndexService({ disk: worn, clock, log: logger, dir: INDEX_FOLDER.pathIn(rootDir), shape, checksums: entryChecksums })
+      shape &&
+      new IndexService({
+        disk: worn,
+        clock,
+        log: logger,
+        dir: INDEX_FOLDER.pathIn(rootDir),
+        shape,
+        checksums: entryChecksums,
+      })
     const index = this.index
     this.delayLevels = new DelayLevels(settings.delayLevels)
     this.tagsCode = new TagsCode(this.delayLevels)

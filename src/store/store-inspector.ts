@@ -1,4 +1,3 @@
-import { savedChecksums } from './checksums/saved-checksums.ts'
 import { MqError } from '../base/errors.ts'
 import { WornDisk } from '../base/host/worn/worn-disk.ts'
 import type { Disk, Host, Logger } from '../base/host.ts'
@@ -7,6 +6,7 @@ import { PropertyScan } from '../protocol/message/property-scan.ts'
 import type { RecordScan } from '../protocol/message/record-scan.ts'
 import { MessageSysFlag } from '../protocol/message/sys-flag.ts'
 import { SystemTopic } from '../protocol/model/names.ts'
+import { savedChecksums } from './checksums/saved-checksums.ts'
 import { CUT_FOLDER, countRecords, endOfData } from './commit-log/cut-tail.ts'
 import { type LogGap, passAll } from './commit-log/log-gap.ts'
 import { LogWalk } from './commit-log/log-walk.ts'
@@ -209,7 +209,11 @@ export class StoreInspector {
    */
   #isEntryOf(entry: QueueEntry | undefined, record: RecordScan, topic: string): boolean {
     if (entry?.physicalOffset !== record.physicalOffset || entry.bytes !== record.bytes) return false
-    if (topic === SystemTopic.SCHEDULE && delaySecondsOf(entry.tagsCode, record.storeTimestampMs) !== undefined) return true
+    if (
+      topic === SystemTopic.SCHEDULE &&
+      delaySecondsOf(entry.tagsCode, record.storeTimestampMs) !== undefined
+    )
+      return true
     this.#properties.read(record.buffer, record.propertiesAt, record.propertiesEnd)
     return entry.tagsCode === tagsHashOf(this.#properties)
   }

@@ -3,10 +3,10 @@ import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { pipeline } from 'node:stream'
 import { describe, it, type TestContext } from 'node:test'
-import { ClientError } from '#ternmq/client/client-error.ts'
 import { Cluster } from '#ternmq/admin/cluster/cluster.ts'
 import { adviceFor, adviceForSilent, checkAddress } from '#ternmq/admin/doctor/address-checks.ts'
 import { testPem } from '#ternmq/base/host/test-kit/test-pem.ts'
+import { ClientError } from '#ternmq/client/client-error.ts'
 import { encodeGrpcProbe } from '#ternmq/protocol/bytes/grpc-probe.ts'
 import { until } from '../harness/eventually.ts'
 import { freePorts } from '../harness/free-ports.ts'
@@ -182,8 +182,12 @@ describe('doctor', () => {
 
   it('does not blame the address of a broker that is slow or restarts', async (t) => {
     const cluster = new Cluster(await (await TestSystem.start(t)).client())
-    const failures = [new ClientError('timeout', 'no response in time from mq.test:1'), new ClientError('busy', 'no leader')]
-    for (const error of failures) assert.match(adviceForSilent(cluster, 'mq.test:1', error), /^it accepts connections, so it is slow/)
+    const failures = [
+      new ClientError('timeout', 'no response in time from mq.test:1'),
+      new ClientError('busy', 'no leader'),
+    ]
+    for (const error of failures)
+      assert.match(adviceForSilent(cluster, 'mq.test:1', error), /^it accepts connections, so it is slow/)
   })
 
   it('blames the certificate if that is what fails', async (t) => {

@@ -4,9 +4,9 @@ import { putRecord, queueOf } from '#ternmq/broker/test-kit/test-retention.ts'
 import { Registration } from '#ternmq/cluster/registration/registration.ts'
 import { Listeners } from '#ternmq/gateways/contract/listeners.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
+import { RAFT_GROUPS_NAMESPACE } from '#ternmq/protocol/model/group-lineage.ts'
 import { KAFKA_CALL } from '#ternmq/protocol/peer/kafka-calls.ts'
 import { until } from '../harness/eventually.ts'
-import { RAFT_GROUPS_NAMESPACE } from '#ternmq/protocol/model/group-lineage.ts'
 import { drivers } from './drivers/drivers.ts'
 import { grpc } from './drivers/grpc.ts'
 import { line } from './drivers/line.ts'
@@ -64,10 +64,15 @@ describe('gateways in a cluster', () => {
     await until(() => group.members.every(({ status }) => status?.raft?.isFenced))
     const later = drivers.map((driver) => clientAt(t, leader.system, driver))
     await Promise.all(
-      [...connected, ...later].map((client) => assert.rejects(async () => (await client).send('orders', 'after'))),
+      [...connected, ...later].map((client) =>
+        assert.rejects(async () => (await client).send('orders', 'after')),
+      ),
     )
     for (const member of group.members) {
-      assert.match(member.errors.splice(0).join('\n'), /^this member is fenced: its group \w+ was replaced.*$/)
+      assert.match(
+        member.errors.splice(0).join('\n'),
+        /^this member is fenced: its group \w+ was replaced.*$/,
+      )
       assert.ok(!member.texts().includes('after'))
     }
   })

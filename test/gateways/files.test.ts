@@ -7,8 +7,19 @@ import { TestSystem } from '../harness/test-system.ts'
 import { lineProtocol } from './line-protocol.ts'
 
 const files = [
-  new StateFile('ternmq/line-names.json', { about: 'names', detectedBy: 'nothing', repairedFrom: 'scratch', codec: INDENTED_JSON }),
-  new StateFile('ternmq/line-ends.json', { about: 'ends', detectedBy: 'nothing', repairedFrom: 'scratch', codec: INDENTED_JSON, removedBy: 'logReset' }),
+  new StateFile('ternmq/line-names.json', {
+    about: 'names',
+    detectedBy: 'nothing',
+    repairedFrom: 'scratch',
+    codec: INDENTED_JSON,
+  }),
+  new StateFile('ternmq/line-ends.json', {
+    about: 'ends',
+    detectedBy: 'nothing',
+    repairedFrom: 'scratch',
+    codec: INDENTED_JSON,
+    removedBy: 'logReset',
+  }),
 ]
 
 it('files that src/ does not know have their declared fates, also while their protocol has no port', async (t) => {

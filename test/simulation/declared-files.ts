@@ -6,10 +6,7 @@ import { declaredTableFiles } from '#ternmq/server/test-kit/declared-tables.ts'
 
 export const STORE = '/store/'
 
-export const declared = new FileCatalogue([
-  ...catalogueOf(protocols).all,
-  ...declaredTableFiles(),
-])
+export const declared = new FileCatalogue([...catalogueOf(protocols).all, ...declaredTableFiles()])
 
 /** A thread runs one schedule at a time. */
 const undeclared = new Set<string>()

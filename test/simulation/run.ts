@@ -73,9 +73,14 @@ else {
 
 /** What is wrong with the options. */
 function problemOf(names: readonly string[], bug = ''): string | undefined {
-  for (const [option, min] of [['seed', 0], ['count', 1], ['threads', 1]] as const) {
+  for (const [option, min] of [
+    ['seed', 0],
+    ['count', 1],
+    ['threads', 1],
+  ] as const) {
     const value = Number(values[option] ?? min)
-    if (!Number.isInteger(value) || value < min) return `--${option} must be an integer of at least ${min}, got ${values[option]}`
+    if (!Number.isInteger(value) || value < min)
+      return `--${option} must be an integer of at least ${min}, got ${values[option]}`
   }
   const unknown = names.find((name) => !PARTS.includes(name))
   if (unknown !== undefined) return `--only: there is no part ${unknown}. Parts: ${PARTS.join(', ')}`

@@ -1,6 +1,6 @@
 import type { Logger } from '#ternmq/base/host.ts'
-import { strictRun } from './strict-run.ts'
 import type { ScheduleKind } from './schedule-kind.ts'
+import { strictRun } from './strict-run.ts'
 import { Tally } from './tally.ts'
 import { Trail } from './trail.ts'
 

@@ -1,6 +1,6 @@
-import { ClientError } from '../../client/client-error.ts'
 import { messageOf } from '../../base/errors.ts'
 import { endpointOf, isLoopback, isWildcard } from '../../base/written/address.ts'
+import { ClientError } from '../../client/client-error.ts'
 import { toolConnections } from '../../client/cluster/tool-connections.ts'
 import { ADVERTISED_INFO, EXTENDED_INFO, START_ID_INFO } from '../../protocol/body/cluster-info.ts'
 import { decodeKvTable } from '../../protocol/body/kv-table.ts'
@@ -78,7 +78,8 @@ export function isUnanswered(failure: string): boolean {
 export function adviceForSilent(cluster: Cluster, address: string, error: unknown): string {
   const advice = certificateAdvice(messageOf(error))
   if (advice !== undefined) return advice
-  if (isUnanswered(messageOf(error)) || (error instanceof ClientError && error.code === 'busy')) return IF_SLOW
+  if (isUnanswered(messageOf(error)) || (error instanceof ClientError && error.code === 'busy'))
+    return IF_SLOW
   const isDirect = directAddressOf(cluster, address) !== undefined
   return `check that the broker is running. If it is, ${isDirect ? OWN_HOST : adviceFor(cluster, address)}`
 }

@@ -1,7 +1,7 @@
-import { partsOfProblem } from '../cluster/problem-text.ts'
 import { differenceText } from '../../base/group-clock.ts'
 import type { Clock } from '../../base/host.ts'
 import type { BrokerAddress } from '../cluster/cluster.ts'
+import { partsOfProblem } from '../cluster/problem-text.ts'
 import { DISK_PERCENT } from '../cluster/runtime-info.ts'
 import { localText } from '../output/rows.ts'
 import type { Report } from './report.ts'
@@ -119,11 +119,22 @@ function checkDamage(brokerName: string, { clock, info, isMember }: BrokerState,
     )
   const repairedBytes = info.get('logRepairedBytes')
   if (repairedBytes !== undefined)
-    report(`repairs of ${brokerName}`, `${repairedBytes} damaged bytes were replaced from other replicas. Warning: its disk may be failing`)
+    report(
+      `repairs of ${brokerName}`,
+      `${repairedBytes} damaged bytes were replaced from other replicas. Warning: its disk may be failing`,
+    )
   const [failure, scrubbedMs] = [info.get('scrubFailure'), info.get('scrubbedTimestamp')]
-  if (failure !== undefined) report(`scrubber of ${brokerName}`, `has failed: ${failure}`, 'check the disk. The scrubber tries again by itself')
+  if (failure !== undefined)
+    report(
+      `scrubber of ${brokerName}`,
+      `has failed: ${failure}`,
+      'check the disk. The scrubber tries again by itself',
+    )
   else if (scrubbedMs !== undefined)
-    report(`scrubber of ${brokerName}`, `has checked the whole store at ${localText(clock.localTime(Number(scrubbedMs)))}`)
+    report(
+      `scrubber of ${brokerName}`,
+      `has checked the whole store at ${localText(clock.localTime(Number(scrubbedMs)))}`,
+    )
 }
 
 const FILLING =
@@ -166,9 +177,7 @@ function checkClock(
   const isWrong = Math.abs(aheadMs) > CLOCK_MS_MAX
   report(
     `clock of ${brokerName}`,
-    isWrong
-      ? `${differenceText(aheadMs)} this machine`
-      : 'in sync with this machine',
+    isWrong ? `${differenceText(aheadMs)} this machine` : 'in sync with this machine',
     isWrong ? 'Synchronise both clocks (NTP): delays, retention and resets by time depend on them.' : '',
   )
 }

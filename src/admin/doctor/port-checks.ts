@@ -1,5 +1,5 @@
-import { hasSlowDisk, type RaftStatus } from '../../protocol/body/replication-status.ts'
 import { ClientError } from '../../client/client-error.ts'
+import { hasSlowDisk, type RaftStatus } from '../../protocol/body/replication-status.ts'
 import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { PortChecks } from '../../protocol/model/port-checks.ts'

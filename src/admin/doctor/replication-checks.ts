@@ -1,5 +1,3 @@
-import { statusAt, unregisteredMembers } from '../cluster/refused-brokers.ts'
-import { IF_SLOW, isUnanswered } from './address-checks.ts'
 import type { Clock } from '../../base/host.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
@@ -7,6 +5,7 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { adviceForMaster, withMostMessages } from '../cluster/master-advice.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
+import { statusAt, unregisteredMembers } from '../cluster/refused-brokers.ts'
 import { objectsOf } from '../cluster-file/acl-file.ts'
 import { counted } from '../output/rows.ts'
 import { raftFindings } from '../replication/raft-findings.ts'
@@ -17,6 +16,7 @@ import {
   replicationGroups,
 } from '../replication/replication-groups.ts'
 import { hostOf } from '../replication/slave-entries.ts'
+import { IF_SLOW, isUnanswered } from './address-checks.ts'
 import type { Report } from './report.ts'
 
 const FILE_SIZE = 'mappedFileSizeCommitLog'
@@ -27,7 +27,10 @@ export async function checkReplication(
   { all, clock }: { readonly all: readonly BrokerAddress[]; readonly clock: Clock },
   report: Report,
 ): Promise<void> {
-  for (const group of await replicationGroups(cluster, clock, [...all, ...(await fencedMembers(cluster, all))])) {
+  for (const group of await replicationGroups(cluster, clock, [
+    ...all,
+    ...(await fencedMembers(cluster, all)),
+  ])) {
     if (group.raft) {
       for (const { finding, todo, what } of raftFindings(group.raft)) report(what, finding, todo)
       continue

@@ -26,8 +26,12 @@ export function raftFindings(group: RaftGroup): RaftFinding[] {
   return [
     leaderFinding(group),
     ...rivalFindings(group),
-    ...members.filter(({ name, problem }) => name !== leader || problem !== '').map((member) => memberFinding(group, member)),
-    ...members.filter((member) => member.problem === '' && hasSlowDisk(member)).map((member) => diskFinding(group, member)),
+    ...members
+      .filter(({ name, problem }) => name !== leader || problem !== '')
+      .map((member) => memberFinding(group, member)),
+    ...members
+      .filter((member) => member.problem === '' && hasSlowDisk(member))
+      .map((member) => diskFinding(group, member)),
     ...(recentElectionCount > ELECTIONS_MAX ? [elections] : []),
   ]
 }

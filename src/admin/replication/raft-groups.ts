@@ -1,6 +1,6 @@
-import { NO_LINEAGE } from '../../protocol/model/group-lineage.ts'
 import { highestOf } from '../../base/lists.ts'
 import type { MemberStatus, RaftStatus } from '../../protocol/body/replication-status.ts'
+import { NO_LINEAGE } from '../../protocol/model/group-lineage.ts'
 import type { Registered } from './replication-report.ts'
 
 /** A Raft group, from the reports of all members that were asked. */
@@ -19,12 +19,18 @@ export function raftGroupOf(brokers: readonly Registered[]): RaftGroup | undefin
   const known = members.flatMap(({ status }) => status?.raft?.members ?? [])
   // a member before 0.4.0 does not state its group, but one of another group may
   const idOf = ({ address, status }: Registered): string =>
-    status?.raft?.lineage?.id ?? known.find((each) => each.address === address && each.otherGroup)?.otherGroup ?? ''
+    status?.raft?.lineage?.id ??
+    known.find((each) => each.address === address && each.otherGroup)?.otherGroup ??
+    ''
   const isFenced = (id: string): boolean =>
     members.filter((each) => idOf(each) === id).every(({ status }) => status?.raft?.isFenced)
-  const isLed = (id: string): boolean => members.some((each) => idOf(each) === id && each.status?.raft?.leader)
+  const isLed = (id: string): boolean =>
+    members.some((each) => idOf(each) === id && each.status?.raft?.leader)
   const ids = [...new Set(members.map(idOf))].filter((id) => id !== '')
-  ids.sort((one, other) => Number(isFenced(one)) - Number(isFenced(other)) || Number(isLed(other)) - Number(isLed(one)))
+  ids.sort(
+    (one, other) =>
+      Number(isFenced(one)) - Number(isFenced(other)) || Number(isLed(other)) - Number(isLed(one)),
+  )
   const first = ids.find((id) => !isFenced(id)) ?? ''
   const [group, ...rivals] = [...new Set([first, ...ids])].flatMap((id) => {
     const view = combined(members.filter((each) => (idOf(each) || first) === id))

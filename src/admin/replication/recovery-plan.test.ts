@@ -3,7 +3,12 @@ import { describe, it } from 'node:test'
 import { NO_REPLICA, type StoreStanding } from '../../protocol/body/replication-status.ts'
 import { planRecovery, type Survivor } from './recovery-plan.ts'
 
-function survivor(name: string, logEnd: number, store: Partial<StoreStanding> = {}, reachableCount = 2): Survivor {
+function survivor(
+  name: string,
+  logEnd: number,
+  store: Partial<StoreStanding> = {},
+  reachableCount = 2,
+): Survivor {
   const counts = { voterCount: 5, reachableCount, electionCount: 0, recentElectionCount: 0 }
   return {
     address: `${name}:10911`,
@@ -23,7 +28,11 @@ describe('planRecovery', () => {
   })
 
   it('leaves the choice to the operator if the best store is not certain', () => {
-    for (const store of [{ groupId: 'b' }, { groupId: '', lastTerm: 0, lastIndex: 0 }, { lastIndex: 11, isDamaged: true }]) {
+    for (const store of [
+      { groupId: 'b' },
+      { groupId: '', lastTerm: 0, lastIndex: 0 },
+      { lastIndex: 11, isDamaged: true },
+    ]) {
       const stores = [first, survivor('n1', 900, store)]
       assert.throws(() => planRecovery(stores, undefined), /--from: .*n1 at n1:10911/)
       assert.equal(planRecovery(stores, 'n1:10911').chosen, stores[1])

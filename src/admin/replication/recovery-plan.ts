@@ -40,7 +40,9 @@ export function planRecovery(found: readonly Survivor[], from: string | undefine
   const isOfGroup = ({ store }: Survivor): boolean => store.groupId === chosen.store.groupId
   const keepsGroup = hasMajority(chosen) && chosen.raft.isFenced === true && !chosen.raft.lineage?.replacedBy
   if (from === undefined && hasMajority(chosen) && !chosen.raft.isFenced)
-    throw refused('A majority of the group runs, and should elect a leader. See: ternmq broker replication. To recover anyway, choose a store with --from')
+    throw refused(
+      'A majority of the group runs, and should elect a leader. See: ternmq broker replication. To recover anyway, choose a store with --from',
+    )
   const compared = [chosen, ...filled.filter(isOfGroup)].map(({ raft }) => raft.name)
   return {
     survivors,
@@ -66,13 +68,20 @@ function bestOf(filled: readonly Survivor[]): Survivor {
   const current = filled.filter(({ raft }) => !raft.lineage?.replacedBy)
   const [best] = current
   if (filled.length === 0)
-    throw refused('The running members have empty stores. Start a member that has messages, or restore a backup')
+    throw refused(
+      'The running members have empty stores. Start a member that has messages, or restore a backup',
+    )
   const stores = filled.map(storeText).join('; ')
   if (!best || best.raft.isFenced)
-    throw refused(`Another group has taken over, and may have newer messages. Start it, or choose a store with --from: ${stores}`)
-  const isComparable = ({ store }: Survivor): boolean => store.groupId === best.store.groupId && store.lastIndex > 0
+    throw refused(
+      `Another group has taken over, and may have newer messages. Start it, or choose a store with --from: ${stores}`,
+    )
+  const isComparable = ({ store }: Survivor): boolean =>
+    store.groupId === best.store.groupId && store.lastIndex > 0
   if (current.length > 1 && !current.every(isComparable))
-    throw refused(`The stores cannot be compared, because they lack a common Raft log. Choose one with --from: ${stores}`)
+    throw refused(
+      `The stores cannot be compared, because they lack a common Raft log. Choose one with --from: ${stores}`,
+    )
   if (best.store.isDamaged && current.some(({ store }) => !store.isDamaged))
     throw refused(`The newest store is damaged. Choose one with --from: ${stores}`)
   return best
@@ -81,7 +90,10 @@ function bestOf(filled: readonly Survivor[]): Survivor {
 function named(survivors: readonly Survivor[], from: string): Survivor {
   const [first, second] = survivors.filter(({ address, raft }) => address === from || raft.name === from)
   if (first && !second) return first
-  throw new ClientError('notFound', `--from must name one running member, got ${from}. These run: ${survivors.map(storeText).join('; ')}`)
+  throw new ClientError(
+    'notFound',
+    `--from must name one running member, got ${from}. These run: ${survivors.map(storeText).join('; ')}`,
+  )
 }
 
 function hasMajority({ raft }: Survivor): boolean {
@@ -89,7 +101,10 @@ function hasMajority({ raft }: Survivor): boolean {
 }
 
 export function storeText({ address, raft, self, store }: Survivor): string {
-  const place = store.groupId === '' ? 'no group' : `group ${store.groupId}, term ${store.lastTerm}, entry ${store.lastIndex}`
+  const place =
+    store.groupId === ''
+      ? 'no group'
+      : `group ${store.groupId}, term ${store.lastTerm}, entry ${store.lastIndex}`
   return `${raft.name} at ${address} (${place}, log end ${self.logEnd}${store.isDamaged ? ', damaged' : ''})`
 }
 

@@ -54,7 +54,9 @@ export async function replicationGroups(
   return Promise.all(
     [...names].map(async (name) => {
       const registered = all.filter(({ brokerName }) => brokerName === name)
-      const raft = raftGroupOf(await withStrangers(cluster, clock, await withLeader(cluster, clock, registered)))
+      const raft = raftGroupOf(
+        await withStrangers(cluster, clock, await withLeader(cluster, clock, registered)),
+      )
       if (raft)
         return { cluster: registered[0]?.cluster ?? '', brokerName: name, members: [], copiesNeeded: 1, raft }
       return groupOf(registered, await masterElsewhere(cluster, clock, registered))
@@ -82,12 +84,19 @@ async function withLeader(
 }
 
 /** Adds the members of other groups that these members are connected to. */
-async function withStrangers(cluster: Cluster, clock: Clock, known: readonly Registered[]): Promise<readonly Registered[]> {
+async function withStrangers(
+  cluster: Cluster,
+  clock: Clock,
+  known: readonly Registered[],
+): Promise<readonly Registered[]> {
   const [first] = known as [Registered]
   const members = known.flatMap(({ status }) => status?.raft?.members ?? [])
   const strangers = new Set(members.filter(({ otherGroup }) => otherGroup).map(({ address }) => address))
   for (const { address } of known) strangers.delete(address)
-  return [...known, ...(await Promise.all([...strangers].map((address) => reportOf(cluster, clock, { ...first, address }))))]
+  return [
+    ...known,
+    ...(await Promise.all([...strangers].map((address) => reportOf(cluster, clock, { ...first, address })))),
+  ]
 }
 
 /** The master of slaves that were chosen without it, or that are registered without it. */

@@ -17,15 +17,21 @@ export async function findSurvivors(cluster: Cluster, broker: string): Promise<S
   let next = broker.includes(':') ? broker.split(',') : await listedAs(cluster, broker)
   while (next.length > 0) {
     for (const address of next) asked.add(address)
-    const found = await Promise.all(next.map(async (address) => survivorOf(address, await statusAt(cluster, address))))
-    for (const each of found.flat()) if (!survivors.has(each.self.address)) survivors.set(each.self.address, each)
+    const found = await Promise.all(
+      next.map(async (address) => survivorOf(address, await statusAt(cluster, address))),
+    )
+    for (const each of found.flat())
+      if (!survivors.has(each.self.address)) survivors.set(each.self.address, each)
     for (const { address, processId } of found.flat().flatMap(({ raft }) => raft.members))
       if (processId > 0) running.add(address)
     next = [...running].filter((address) => !asked.has(address) && !survivors.has(address))
   }
   const silent = [...running].filter((address) => !survivors.has(address))
   if (silent.length > 0)
-    throw new ClientError('refused', `The member at ${silent.join(', ')} runs, but does not show its store. Try again, or stop it to continue without its messages`)
+    throw new ClientError(
+      'refused',
+      `The member at ${silent.join(', ')} runs, but does not show its store. Try again, or stop it to continue without its messages`,
+    )
   const groups = new Set([...survivors.values()].map(({ raft }) => raft.group))
   if (broker.includes(',') && groups.size > 1)
     throw new ClientError('refused', `These members belong to different brokers: ${[...groups].join(', ')}`)
@@ -42,7 +48,10 @@ async function listedAs(cluster: Cluster, brokerName: string): Promise<string[]>
     cluster.brokers(),
     ...namesrvAddresses.map((namesrv) => refusedBrokers(cluster, namesrv)),
   ])
-  const all = [...registered.map((each) => [each.address, each.brokerName] as const), ...keptOut.flatMap((list) => [...list])]
+  const all = [
+    ...registered.map((each) => [each.address, each.brokerName] as const),
+    ...keptOut.flatMap((list) => [...list]),
+  ]
   return [...new Set(all.filter(([, name]) => name === brokerName).map(([address]) => address))]
 }
 
@@ -50,5 +59,8 @@ function survivorOf(address: string, status: ReplicationStatus | undefined): Sur
   if (!status?.raft) return []
   const { raft, self } = status
   if (raft.store) return [{ address, self, raft, store: raft.store }]
-  throw new ClientError('refused', `${raft.name} at ${address} cannot show its store. Start it with TernMQ 0.4.0 or newer`)
+  throw new ClientError(
+    'refused',
+    `${raft.name} at ${address} cannot show its store. Start it with TernMQ 0.4.0 or newer`,
+  )
 }

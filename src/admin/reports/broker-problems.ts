@@ -1,6 +1,6 @@
-import { hasSlowDisk } from '../../protocol/body/replication-status.ts'
 import { differenceText } from '../../base/group-clock.ts'
 import { PERMISSION_INFO } from '../../protocol/body/cluster-info.ts'
+import { hasSlowDisk } from '../../protocol/body/replication-status.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
 import { isReadable, isWritable, PERMISSION_DEFAULT } from '../../protocol/model/permission.ts'
@@ -83,7 +83,12 @@ export function storeProblems(summary: BrokerSummary, warnPercent: number): Prob
   }
   const damage = damageOf(info)
   if (damage !== undefined)
-    problems.push({ severity: 'critical', kind: 'damage', ...about, finding: `${nameOf(summary)} has a damaged store: ${damage}.` })
+    problems.push({
+      severity: 'critical',
+      kind: 'damage',
+      ...about,
+      finding: `${nameOf(summary)} has a damaged store: ${damage}.`,
+    })
   if (percent >= warnPercent) {
     const severity = percent >= DISK_PERCENT.critical ? 'critical' : 'warning'
     const finding = `${nameOf(summary)} uses ${percent} % of its disk.`
@@ -93,7 +98,9 @@ export function storeProblems(summary: BrokerSummary, warnPercent: number): Prob
 }
 
 function damageOf(info: ReadonlyMap<string, string>): string | undefined {
-  const [incomplete, lostBytes, failure] = ['logIncomplete', 'logLostBytes', 'scrubFailure'].map((name) => info.get(name))
+  const [incomplete, lostBytes, failure] = ['logIncomplete', 'logLostBytes', 'scrubFailure'].map((name) =>
+    info.get(name),
+  )
   if (incomplete !== undefined) return partsOfProblem(incomplete).reason
   if (lostBytes !== undefined) return `consumers skip messages within ${lostBytes} bytes of its log`
   return failure && `the scrubber has failed: ${failure}`

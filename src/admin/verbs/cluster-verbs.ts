@@ -82,7 +82,10 @@ const probe = verb('cluster', 'probe', {
       for (let i = 0; i < count && !signal.aborted; i++) {
         const beganMs = context.clock.monoMs()
         try {
-          const { status } = await producer.send({ topic: brokerName, body: Buffer.alloc(size, 0x61) }, { queueIndex: i })
+          const { status } = await producer.send(
+            { topic: brokerName, body: Buffer.alloc(size, 0x61) },
+            { queueIndex: i },
+          )
           if (status !== 'SEND_OK') throw new MqError('timeout', `the send ended with ${status}`)
           took.push(context.clock.monoMs() - beganMs)
         } catch (error) {

@@ -15,7 +15,7 @@ import {
   checkRegistrations,
   reportSameName,
 } from '../doctor/name-checks.ts'
-import { checkPortCoverage, checkPorts, isSteady, type InformedBroker } from '../doctor/port-checks.ts'
+import { checkPortCoverage, checkPorts, type InformedBroker, isSteady } from '../doctor/port-checks.ts'
 import { checkRefusedTopics } from '../doctor/refused-topics.ts'
 import { checkReplication } from '../doctor/replication-checks.ts'
 import { OUTSIDE_ONLY, type Report, SKIPPED } from '../doctor/report.ts'

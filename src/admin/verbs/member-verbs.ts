@@ -1,4 +1,3 @@
-import { recover } from './recover-verb.ts'
 import { ClientError } from '../../client/client-error.ts'
 import type { RaftStatus } from '../../protocol/body/replication-status.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
@@ -10,6 +9,7 @@ import { required, requiredInteger, text } from '../option.ts'
 import { counted } from '../output/rows.ts'
 import { removeMember } from '../replication/raft-changes.ts'
 import { done, NothingDeletedError, type Verb, verb } from '../verb.ts'
+import { recover } from './recover-verb.ts'
 
 const remove = deletion('broker', 'remove-member', {
   about: 'remove a member from its Raft group, so that it no longer counts for the majority',
@@ -63,9 +63,12 @@ const setReplicas = verb('broker', 'set-replicas', {
     if ((await statusAt(cluster, address))?.raft)
       throw new ClientError('refused', `${broker} is a Raft group. Use: ternmq broker remove-member`)
     await cluster.broker(address, RequestCode.TERN_SET_REPLICAS, { count })
-    return done(`${broker} has ${counted(count, 'replica')} now. The number rises when a slave has caught up.`, {
-      replicas: count,
-    })
+    return done(
+      `${broker} has ${counted(count, 'replica')} now. The number rises when a slave has caught up.`,
+      {
+        replicas: count,
+      },
+    )
   },
 })
 

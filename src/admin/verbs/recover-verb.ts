@@ -12,7 +12,8 @@ import { type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 const COLUMNS = ['member', 'address', 'raftGroup', 'term', 'entry', 'logEnd', 'isChosen']
 
 export const recover: Verb = verb('broker', 'recover', {
-  about: 'continue a Raft group that has lost its majority with the best store that is left, and fence all others',
+  about:
+    'continue a Raft group that has lost its majority with the best store that is left, and fence all others',
   options: {
     broker: required('broker', 'brokerName of the group, or host:port of members, separated by commas'),
     from: text('member', 'dLegerSelfId or host:port of the store that continues (default: the newest)'),
@@ -36,12 +37,16 @@ export const recover: Verb = verb('broker', 'recover', {
   },
 })
 
-async function carryOut(context: VerbContext, { chosen, keepsGroup, survivors }: RecoveryPlan): Promise<void> {
+async function carryOut(
+  context: VerbContext,
+  { chosen, keepsGroup, survivors }: RecoveryPlan,
+): Promise<void> {
   const { address, raft, store } = chosen
   const givenUp = survivors.map((each) => each.store.groupId)
   const body = encodeRecoveryOrder({ groupId: store.groupId, keepsGroup, givenUp })
   await context.cluster.broker(address, RequestCode.TERN_RECOVER_GROUP, {}, body)
-  const isLed = async (): Promise<boolean> => Boolean((await statusAt(context.cluster, address))?.raft?.leader)
+  const isLed = async (): Promise<boolean> =>
+    Boolean((await statusAt(context.cluster, address))?.raft?.leader)
   await awaitChange(context, isLed, `The group of ${raft.name} has got no leader`)
 }
 
@@ -59,11 +64,17 @@ function rowsOf({ chosen, survivors }: RecoveryPlan): Row[] {
   }))
 }
 
-function lossesOf({ chosen: { raft, store }, keepsGroup, lost, passedOver }: RecoveryPlan, clock: Clock): string[] {
+function lossesOf(
+  { chosen: { raft, store }, keepsGroup, lost, passedOver }: RecoveryPlan,
+  clock: Clock,
+): string[] {
   const since = store.newestMs > 0 ? ` after ${localText(clock.localTime(store.newestMs))}` : ''
   return [
-    !keepsGroup && lost.length > 0 && `Can be lost: messages that ${lost.join(' and ')} confirmed without ${raft.name}${since}. Their queue offsets are used again.`,
-    !keepsGroup && 'The last changes of offsets, topics and users can be lost, and a send without a response can appear.',
+    !keepsGroup &&
+      lost.length > 0 &&
+      `Can be lost: messages that ${lost.join(' and ')} confirmed without ${raft.name}${since}. Their queue offsets are used again.`,
+    !keepsGroup &&
+      'The last changes of offsets, topics and users can be lost, and a send without a response can appear.',
     raft.isFenced && 'Lost: all messages of the group that has the name now.',
     ...passedOver.map((each) => `Lost: messages that only ${storeText(each)} has.`),
     store.isDamaged && `The store of ${raft.name} is damaged: consumers skip what it cannot read.`,

@@ -1,9 +1,14 @@
-import { rivalFindings, runningMembers } from '../replication/raft-findings.ts'
 import { ClientError } from '../../client/client-error.ts'
-import { COMPARE_GROUPS, isInRoster, isMemberUp, type MemberStatus } from '../../protocol/body/replication-status.ts'
+import {
+  COMPARE_GROUPS,
+  isInRoster,
+  isMemberUp,
+  type MemberStatus,
+} from '../../protocol/body/replication-status.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
 import { adviceForLeader, hasLeader, withoutLeader } from '../cluster/raft-leader.ts'
 import { unregisteredMembers } from '../cluster/refused-brokers.ts'
+import { rivalFindings, runningMembers } from '../replication/raft-findings.ts'
 import type { RaftGroup } from '../replication/raft-groups.ts'
 import {
   type GroupMember,
@@ -70,7 +75,9 @@ const replication = verb('broker', 'replication', {
       problem: { heading: 'problem', text: (problem: Value) => partsOfProblem(String(problem ?? '')).reason },
     }
     const rafts = groups.flatMap(({ raft }) => raft ?? [])
-    const rivalries = rafts.flatMap(rivalFindings).flatMap(({ finding, todo, what }) => [`The ${what}: ${finding}.`, `Advice: ${todo}`])
+    const rivalries = rafts
+      .flatMap(rivalFindings)
+      .flatMap(({ finding, todo, what }) => [`The ${what}: ${finding}.`, `Advice: ${todo}`])
     const notes = [...rivalries, ...rafts.flatMap(leaderAdvice), ...adviceOf(rows)]
     const columns = rafts.length === 0 ? COLUMNS : rivalries.length === 0 ? RAFT_COLUMNS : RIVAL_COLUMNS
     const failure = groups.flatMap((group) => failuresOf(group, !input.broker?.includes(':'))).join('; ')
@@ -115,8 +122,12 @@ function failuresOf({ brokerName, members, raft }: ReplicationGroup, isWhole: bo
 
 /** A member of another group is listed with that group. */
 function raftRows(group: RaftGroup): Row[] {
-  const others = (group.rivals ?? []).flatMap((rival) => runningMembers(rival).map((member) => memberRow(rival, member)))
-  const own = group.members.filter(({ address, otherGroup }) => !otherGroup || !others.some((row) => row.address === address))
+  const others = (group.rivals ?? []).flatMap((rival) =>
+    runningMembers(rival).map((member) => memberRow(rival, member)),
+  )
+  const own = group.members.filter(
+    ({ address, otherGroup }) => !otherGroup || !others.some((row) => row.address === address),
+  )
   return [...own.map((member) => memberRow(group, member)), ...others]
 }
 

@@ -39,7 +39,11 @@ export function runtimeInfo(broker: Broker): Map<string, string> {
 
 /** The part of `runtimeInfo` that tells how full the disk is, and whether the store refuses messages. */
 export function storeInfo(broker: Broker): Map<string, string> {
-  return new Map([...disk(broker), ...refusal(broker.refusal), ...wrongClock(broker.store.groupClock.aheadMs)])
+  return new Map([
+    ...disk(broker),
+    ...refusal(broker.refusal),
+    ...wrongClock(broker.store.groupClock.aheadMs),
+  ])
 }
 
 type Pairs = readonly (readonly [string, string])[]

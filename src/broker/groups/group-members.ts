@@ -1,5 +1,3 @@
-import { type ConsumerOffsets } from '../offsets/consumer-offsets.ts'
-import { type LateReaders } from '../offsets/late-readers.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Clock, Logger } from '../../base/host.ts'
 import type { Steps } from '../../base/steps.ts'
@@ -11,6 +9,8 @@ import type { Client } from '../clients/consumer-group.ts'
 import type { GroupClaims } from '../clients/group-claims.ts'
 import type { OffsetCommitGuard } from '../locks/offset-commit-guard.ts'
 import type { SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
+import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
+import type { LateReaders } from '../offsets/late-readers.ts'
 import type { OffsetQueries } from '../offsets/offset-queries.ts'
 import type { ReadersAhead } from '../offsets/readers-ahead.ts'
 import type { MessageRetry } from '../retry/message-retry.ts'
@@ -73,7 +73,9 @@ export class GroupMembers {
         `cannot commit queue ${queue.queueId} of topic ${queue.topic}: it is or was assigned to another client of group ${group}`,
       )
     }
-    const isChecked = (readersAhead.isExpecting || lateReaders.isExpecting) && (isConsumer || clients.consumerGroup(group)?.member(connectionId))
+    const isChecked =
+      (readersAhead.isExpecting || lateReaders.isExpecting) &&
+      (isConsumer || clients.consumerGroup(group)?.member(connectionId))
     if (isChecked && this.#isAhead(connectionId, group, queue, offset)) return
     queries.commit(group, queue, offset)
   }

@@ -195,7 +195,8 @@ export abstract class Lifecycle {
 
   #clockSet(byMs: number): void {
     const { isSlave } = this.#role
-    if (!isSlave) this.host.log.warn({ byMs }, 'the system clock was set; delays and timeouts keep their remaining time')
+    if (!isSlave)
+      this.host.log.warn({ byMs }, 'the system clock was set; delays and timeouts keep their remaining time')
     this.#startedMs += byMs
     this.#roleBeganMs += byMs
     for (const feature of this.#features) if (!isSlave || feature.hasOwnTimes) feature.clockSet?.(byMs)

@@ -148,7 +148,10 @@ export class LoggedTable<Value extends object> {
    * @param onLost called if confirmed records may be lost, before the table notes that it has recovered. It gets
    *   `coveredSlaves`, or 0 if the log lacks records that the table had
    */
-  start({ coveredSlaves, hasCrashed, isUnsynced, mayHaveLost }: LogEnd, onLost?: (coveredSlaves: number) => void): void {
+  start(
+    { coveredSlaves, hasCrashed, isUnsynced, mayHaveLost }: LogEnd,
+    onLost?: (coveredSlaves: number) => void,
+  ): void {
     this.#isStarted = true
     if (this.#values.isUnused && this.#log.end === 0) return
     const hasBooted = !isPresentBoot(this.#parts.host, this.#progress.bootId)

@@ -1,4 +1,3 @@
-import { type Protection } from '../../base/store-file.ts'
 import {
   backupOf,
   isBlank,
@@ -10,6 +9,7 @@ import {
 import { errnoError } from '../../base/host/errno-error.ts'
 import type { Host } from '../../base/host.ts'
 import type { Steps } from '../../base/steps.ts'
+import type { Protection } from '../../base/store-file.ts'
 import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
 import { bytesOf, writeInSlices, writeInSteps } from '../../protocol/json/sliced-json.ts'
 import { type LoadedTable, prepareLoad } from './table-load.ts'

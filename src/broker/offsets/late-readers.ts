@@ -65,13 +65,15 @@ export class LateReaders {
 
   /** Resets the offset of a group if a pull may follow lost messages. The response can be lost, so only the next pull passes. */
   checkPull(connectionId: number, group: GroupTopicState, queue: ConsumeQueue, offset: number): void {
-    if (this.#hasPassed(connectionId, group, queue) || this.#movesBack(connectionId, group, queue, offset)) return
+    if (this.#hasPassed(connectionId, group, queue) || this.#movesBack(connectionId, group, queue, offset))
+      return
     if (!this.#parts.readersAhead.isExpecting) this.pass(connectionId, group, queue)
   }
 
   /** Like `checkPull`. A client that reads at a slave may never pull here, so its reset counts as its check. */
   mayCommit(connectionId: number, group: GroupTopicState, queue: ConsumeQueue, offset: number): boolean {
-    if (this.#hasPassed(connectionId, group, queue) || !this.#movesBack(connectionId, group, queue, offset)) return true
+    if (this.#hasPassed(connectionId, group, queue) || !this.#movesBack(connectionId, group, queue, offset))
+      return true
     this.pass(connectionId, group, queue)
     return false
   }
@@ -81,7 +83,10 @@ export class LateReaders {
     const last = this.#losses.at(-1)
     if (!last || this.#hasPassed(connectionId, group, queue)) return
     const groups = this.#passed.get(connectionId) ?? new WeakMap<GroupTopicState, Set<number>>()
-    this.#passed.set(connectionId, groups.set(group, (groups.get(group) ?? new Set<number>()).add(queue.queueId)))
+    this.#passed.set(
+      connectionId,
+      groups.set(group, (groups.get(group) ?? new Set<number>()).add(queue.queueId)),
+    )
     if (isSystemGroup(group.group)) return
     // a later pull of a broadcasting client can come before its heartbeat
     for (const client of ['', this.#broadcasterOf(connectionId, group)])
@@ -95,7 +100,8 @@ export class LateReaders {
   #movesBack(connectionId: number, state: GroupTopicState, queue: ConsumeQueue, pullOffset: number): boolean {
     const { epochs, log, offsets, readersAhead, settings } = this.#parts
     const [{ group, topic }, { queueId }] = [state, queue]
-    if (!settings.checkLateConsumers || isSystemGroup(group) || offsets.hasReset(group, topic, queueId)) return false
+    if (!settings.checkLateConsumers || isSystemGroup(group) || offsets.hasReset(group, topic, queueId))
+      return false
     if (this.#told.get(toldKeyOf(connectionId, queue)) === pullOffset) return false
     const client = this.#broadcasterOf(connectionId, state)
     const checked = epochs.checkedOf(readerKeyOf(state, queue, client))

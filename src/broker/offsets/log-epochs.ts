@@ -50,7 +50,8 @@ const entries = jsonEntries<Entry>({
 const NO_POINT = '0 0 '
 const codec: TableCodec<Entry> = {
   encodeLine: (key, value, isDeleted) => NO_POINT + entries.encodeLine(key, value, isDeleted),
-  decodeLine: (text) => (text.startsWith(NO_POINT) ? entries.decodeLine(text.slice(NO_POINT.length)) : ['', undefined]),
+  decodeLine: (text) =>
+    text.startsWith(NO_POINT) ? entries.decodeLine(text.slice(NO_POINT.length)) : ['', undefined],
   encodeFile: (all) => ({ logEnd: 0, beganMs: 0, ...entries.encodeFile(all) }),
   decodeFile: (fields) => (fields.has('entries') ? entries.decodeFile(fields) : []),
 }
@@ -137,7 +138,8 @@ export class LogEpochs {
 
   /** Forgets the readers that were last checked before an epoch. */
   forgetChecked(before: number): void {
-    for (const [key, entry] of this.table.all) if (typeof entry === 'number' && entry < before) this.table.delete(key)
+    for (const [key, entry] of this.table.all)
+      if (typeof entry === 'number' && entry < before) this.table.delete(key)
   }
 
   get #byClock(): number {

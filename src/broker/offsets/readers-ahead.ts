@@ -1,4 +1,3 @@
-import { queueEndAt } from './log-epochs.ts'
 import type { Clock, Logger } from '../../base/host.ts'
 import { highestOf } from '../../base/lists.ts'
 import { isSystemGroup } from '../../protocol/model/names.ts'
@@ -6,6 +5,7 @@ import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { QueueView } from '../view/queue-view.ts'
 import type { ConsumerOffsets, GroupTopicState } from './consumer-offsets.ts'
+import { queueEndAt } from './log-epochs.ts'
 import type { GroupQueue, ReadRange } from './slave-reads.ts'
 
 /**
@@ -14,7 +14,8 @@ import type { GroupQueue, ReadRange } from './slave-reads.ts'
  */
 const EXPECTED_MS = 300_000
 
-export const MOVED_BACK = 'a consumer has read messages that this broker does not have; it continues with those that are here'
+export const MOVED_BACK =
+  'a consumer has read messages that this broker does not have; it continues with those that are here'
 
 /** What a pull says about the position of its client. */
 interface OffsetsOfPull {
@@ -127,10 +128,7 @@ export class ReadersAhead {
     const unknown = this.#cause === 'loss' ? start : end
     const processed = group.get(queueId) ?? (pull.commitOffset > 0 ? pull.commitOffset : unknown)
     const offset = Math.min(before < 0 ? processed : before, end)
-    this.#log.warn(
-      { group: group.group, topic: group.topic, queueId, pullOffset, offset },
-      MOVED_BACK,
-    )
+    this.#log.warn({ group: group.group, topic: group.topic, queueId, pullOffset, offset }, MOVED_BACK)
     this.#offsets.reset(group.group, group.topic, queueId, offset)
     return false
   }

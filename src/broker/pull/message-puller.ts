@@ -1,4 +1,3 @@
-import { type LateReaders } from '../offsets/late-readers.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Clock, Logger } from '../../base/host.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
@@ -17,6 +16,7 @@ import type { OffsetCommitGuard } from '../locks/offset-commit-guard.ts'
 import type { SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
 import type { Topic, TopicTable } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets, GroupTopicState } from '../offsets/consumer-offsets.ts'
+import type { LateReaders } from '../offsets/late-readers.ts'
 import type { ReadersAhead } from '../offsets/readers-ahead.ts'
 import type { SlaveReads } from '../offsets/slave-reads.ts'
 import type { Role } from '../role.ts'
@@ -195,7 +195,8 @@ export class MessagePuller {
     }
     offsets.notePull(queueId, request.queueOffset)
     offsets.activity.pulled(queueId, request.connectionId, request.queueOffset)
-    if (this.#lateReaders.isExpecting) this.#lateReaders.checkPull(request.connectionId, offsets, queue, request.queueOffset)
+    if (this.#lateReaders.isExpecting)
+      this.#lateReaders.checkPull(request.connectionId, offsets, queue, request.queueOffset)
     this.#commit(request, queue, offsets)
     return {
       request,

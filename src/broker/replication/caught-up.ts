@@ -27,7 +27,11 @@ export const CAUGHT_UP_FILE = new StateFile<Note>('ternmq/caught-up.json', {
     encode: jsonLine,
     decode: (content) => {
       const fields = JsonFields.ofFile(content, 'caught-up.json')
-      return { logEnd: fields.integer('logEnd'), boot: fields.text('boot'), comparedCount: fields.integer('comparedCount') }
+      return {
+        logEnd: fields.integer('logEnd'),
+        boot: fields.text('boot'),
+        comparedCount: fields.integer('comparedCount'),
+      }
     },
   },
 })
@@ -112,6 +116,9 @@ export class CaughtUp {
   }
 
   #warn(error: unknown): void {
-    this.#host.log.warn({ error: messageOf(error) }, `could not use ${CAUGHT_UP_FILE.path}: a promotion may abort open transactions`)
+    this.#host.log.warn(
+      { error: messageOf(error) },
+      `could not use ${CAUGHT_UP_FILE.path}: a promotion may abort open transactions`,
+    )
   }
 }

@@ -101,7 +101,10 @@ export class Confirmations implements BrokerFeature {
     const nowMs = this.#parts.clock.monoMs()
     if (nowMs >= this.#inSync.untilMs) {
       const others = this.#parts.replication()?.status().slaves ?? []
-      this.#inSync = { count: 1 + others.filter(({ isInSync }) => isInSync).length, untilMs: nowMs + STATUS_MS }
+      this.#inSync = {
+        count: 1 + others.filter(({ isInSync }) => isInSync).length,
+        untilMs: nowMs + STATUS_MS,
+      }
     }
     return this.#inSync.count
   }
@@ -115,8 +118,15 @@ export class Confirmations implements BrokerFeature {
     const { clock, scope, store } = this.#parts
     const isSameRole = this.#waiting.get(requirement) === store.copyRule
     const outcome = isSameRole ? this.#outcomeOf(requirement, ends) : 'replicaTimeout'
-    const isOpen = outcome === 'flushTimeout' || (outcome !== 'stored' && !this.#lacksConnections(requirement.copies))
-    if (isOpen && isSameRole && !scope.isClosed && clock.monoMs() < requirement.dueMs && requirement.isWanted()) {
+    const isOpen =
+      outcome === 'flushTimeout' || (outcome !== 'stored' && !this.#lacksConnections(requirement.copies))
+    if (
+      isOpen &&
+      isSameRole &&
+      !scope.isClosed &&
+      clock.monoMs() < requirement.dueMs &&
+      requirement.isWanted()
+    ) {
       if (requirement.needsSync && store.log.durableEnd < requirement.end) void this.#sync()
       this.#timer ??= scope.after(CHECK_MS, () => {
         this.#timer = undefined
@@ -145,7 +155,9 @@ export class Confirmations implements BrokerFeature {
     if (this.#isSyncing || store.log.isSuspect) return
     const before = store.log.durableEnd
     this.#isSyncing = true
-    await store.log.datasync().catch((error) => log.warn({ error: messageOf(error) }, 'could not sync the log for a sender'))
+    await store.log
+      .datasync()
+      .catch((error) => log.warn({ error: messageOf(error) }, 'could not sync the log for a sender'))
     this.#isSyncing = false
     if (store.log.durableEnd > before) this.check()
   }

@@ -1,8 +1,8 @@
-import { neededWalk } from '../../store/damage/needed-walk.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
+import { neededWalk } from '../../store/damage/needed-walk.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { UnmarkedCopies } from './unmarked-copies.ts'
 

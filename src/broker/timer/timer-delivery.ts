@@ -100,7 +100,8 @@ export class TimerDelivery {
     const load = async ({ physicalOffset, bytes }: TimerEntry): Promise<void> => {
       const record = await this.#store.loadRecord(physicalOffset, bytes)
       // a damaged one is read again when it is due, because it may be repaired by then
-      if (record && this.#record.read(record, 0, bytes, physicalOffset) === 'message') this.#loaded.set(physicalOffset, record)
+      if (record && this.#record.read(record, 0, bytes, physicalOffset) === 'message')
+        this.#loaded.set(physicalOffset, record)
     }
     await Promise.all(entries.map(load))
   }

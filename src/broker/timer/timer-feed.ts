@@ -70,7 +70,8 @@ export class TimerFeed {
 
   /** Log offset of the next message; undefined if there is nothing left to read. */
   get firstRecordAt(): number | undefined {
-    return this.#store.entryAudit.entry(this.#queue, Math.max(this.#next, this.#queue.localStart))?.physicalOffset
+    return this.#store.entryAudit.entry(this.#queue, Math.max(this.#next, this.#queue.localStart))
+      ?.physicalOffset
   }
 
   get hasMore(): boolean {

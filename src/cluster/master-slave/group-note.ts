@@ -141,7 +141,8 @@ export class GroupNote {
 
   /** Called when this broker begins as a master or a slave. */
   began(isSlave: boolean): void {
-    if (this.wasSlave !== isSlave) this.#put({ ...this.#content, wasSlave: isSlave, masterLogStart: undefined })
+    if (this.wasSlave !== isSlave)
+      this.#put({ ...this.#content, wasSlave: isSlave, masterLogStart: undefined })
   }
 
   /** Whether a broker has copied this one since its last start. */

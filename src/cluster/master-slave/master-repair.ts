@@ -54,7 +54,10 @@ export class MasterRepair {
     const { damage } = store
     this.#scope.every(LOOK_MS, () => {
       if (damage.isNeeded) return
-      const others = damage.isEndOpen && config.waitForAbsentReplicas ? this.#othersThan(this.#master.calls.peers()) : undefined
+      const others =
+        damage.isEndOpen && config.waitForAbsentReplicas
+          ? this.#othersThan(this.#master.calls.peers())
+          : undefined
       damage.isEndOpen = others !== undefined
       if (others === undefined) callback()
       else damage.obstacle = awaiting(others)

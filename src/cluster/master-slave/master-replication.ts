@@ -1,4 +1,3 @@
-import { MasterRepair } from './master-repair.ts'
 import { messageOf } from '../../base/errors.ts'
 import type { Endpoint } from '../../base/host.ts'
 import { ROCKETMQ } from '../../base/release.ts'
@@ -17,6 +16,7 @@ import type { Member, SlaveHello } from '../../replication/stream/handshake.ts'
 import type { BrokerSetup } from '../process-parts.ts'
 import { LagReader } from '../replicas/lag-reader.ts'
 import type { Competitor } from './competitor.ts'
+import { MasterRepair } from './master-repair.ts'
 import { missingSinceMs } from './missing-since.ts'
 import { MissingSlaves } from './missing-slaves.ts'
 import { epochStatus, ownStatus } from './own-status.ts'
@@ -160,7 +160,8 @@ export class MasterReplication implements Replication {
   /** @throws MqError refused; the disk's error */
   lowerReplicas(count: number): void {
     this.#count.lower(count, this.#master.caughtUpCount)
-    if (count <= this.#master.caughtUpCount) this.#missing.forget(this.#master.slaves.map(({ member }) => member?.address))
+    if (count <= this.#master.caughtUpCount)
+      this.#missing.forget(this.#master.slaves.map(({ member }) => member?.address))
   }
 
   /** Ids of the periods of the log. */

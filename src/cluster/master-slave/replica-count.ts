@@ -47,7 +47,10 @@ export class ReplicaCount {
   lower(count: number, presentCount: number): void {
     const { log, note, onChange } = this.#parts
     if (count > this.value)
-      throw new MqError('refused', `the number of replicas is ${this.value}. To raise it, start another slave`)
+      throw new MqError(
+        'refused',
+        `the number of replicas is ${this.value}. To raise it, start another slave`,
+      )
     if (count < presentCount)
       throw new MqError(
         'refused',

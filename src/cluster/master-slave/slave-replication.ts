@@ -1,6 +1,3 @@
-import { RangeService } from '../../replication/repair/range-service.ts'
-import { LogRepairer } from '../../replication/repair/log-repairer.ts'
-import { MasterTime } from './master-time.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
 import { endpointOf, endpointText, isLoopback } from '../../base/written/address.ts'
 import type { Replication } from '../../broker/replication/replication.ts'
@@ -11,6 +8,8 @@ import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import type { OwnCommit } from '../../protocol/model/own-commit.ts'
 import type { RemotingClient } from '../../remoting/remoting-client.ts'
 import type { Epochs } from '../../replication/epochs.ts'
+import { LogRepairer } from '../../replication/repair/log-repairer.ts'
+import { RangeService } from '../../replication/repair/range-service.ts'
 import { HaSlave, type MasterAddress, type MasterRequests } from '../../replication/slave/ha-slave.ts'
 import { TableRequests } from '../../replication/slave/table-requests.ts'
 import type { Refusal } from '../../replication/stream/handshake.ts'
@@ -18,6 +17,7 @@ import type { Cluster } from '../cluster.ts'
 import { GroupRequests } from '../registration/group-requests.ts'
 import { CommitForwarder } from './commit-forwarder.ts'
 import { EarlyDeletion } from './early-deletion.ts'
+import { MasterTime } from './master-time.ts'
 import { OtherSlaves } from './other-slaves.ts'
 import { epochStatus, ownStatus } from './own-status.ts'
 import { type ReplicationParts, sharedParts } from './replication-parts.ts'
@@ -349,13 +349,18 @@ export class SlaveReplication implements Replication {
 }
 
 /** A slave asks only its master, which asks the other slaves for what it lacks itself. */
-function repairerOfSlave({ config, host, store }: ReplicationParts, { calls }: HaSlave, epochs: Epochs): LogRepairer {
+function repairerOfSlave(
+  { config, host, store }: ReplicationParts,
+  { calls }: HaSlave,
+  epochs: Epochs,
+): LogRepairer {
   // a RocketMQ master has no epochs, and cannot be asked
   store.damage.hasReplicas = () => epochs.list.length > 0
   new RangeService({ store, calls })
   return new LogRepairer({
     ...{ host, store, calls },
-    othersThan: (answered) => (answered.length === 0 && store.damage.hasReplicas() ? 'its master' : undefined),
+    othersThan: (answered) =>
+      answered.length === 0 && store.damage.hasReplicas() ? 'its master' : undefined,
     waitsForAbsent: () => config.waitForAbsentReplicas,
   })
 }

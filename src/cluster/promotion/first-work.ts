@@ -8,7 +8,10 @@ import type { MasterSearch } from './master-search.ts'
  * @returns undefined if it works. Otherwise it must be closed, and start again: `held` until its slaves have repaired
  *   its log, or as a standby for a slave
  */
-export async function beginWork(broker: Broker, search: MasterSearch | undefined): Promise<Competitor | 'held' | undefined> {
+export async function beginWork(
+  broker: Broker,
+  search: MasterSearch | undefined,
+): Promise<Competitor | 'held' | undefined> {
   const { damage, log } = broker.store
   const ahead = search?.ahead(log.end)
   if (ahead) {

@@ -1,4 +1,3 @@
-import { takeQueueEnds } from './slave-queue-ends.ts'
 import type { Timer } from '../../base/host.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { RemotingClient } from '../../remoting/remoting-client.ts'
@@ -17,6 +16,7 @@ import type { GroupNote } from '../master-slave/group-note.ts'
 import type { ProcessParts } from '../process-parts.ts'
 import { GroupRequests } from '../registration/group-requests.ts'
 import { commitsAtSlaves } from './slave-commits.ts'
+import { takeQueueEnds } from './slave-queue-ends.ts'
 
 /**
  * After a failure of all machines, a master waits this long for a former slave: that one may have

@@ -1,4 +1,3 @@
-import { takeQueueEnds } from './slave-queue-ends.ts'
 import { MqError } from '../../base/errors.ts'
 import type { ChangeProgress } from '../../broker/replication/role-changes.ts'
 import type { ReplicationStatus } from '../../protocol/body/replication-status.ts'
@@ -17,6 +16,7 @@ import { noteForShards } from '../shard-folder.ts'
 import { roleAfterFailure } from './role-after-failure.ts'
 import type { RoleParts } from './role-parts.ts'
 import { commitsAtSlaves } from './slave-commits.ts'
+import { takeQueueEnds } from './slave-queue-ends.ts'
 
 /** How long a slave that becomes the master waits until it has all messages of the running one. */
 const CATCH_UP_MS_MAX = 600_000
@@ -130,7 +130,8 @@ export class Promotion {
       replication.takeCommits(
         await commitsAtSlaves({ requests: this.#requests, store, log: host.log }, slaves),
       )
-      if (!replication.hasReachedMaster) await takeQueueEnds({ requests: this.#requests, store, log: host.log }, slaves)
+      if (!replication.hasReachedMaster)
+        await takeQueueEnds({ requests: this.#requests, store, log: host.log }, slaves)
       if (this.#yieldsTo !== undefined)
         throw new MqError('refused', `the slave ${this.#yieldsTo} is becoming the master at the same time`)
       replication.compared(slaves.filter(({ logEnd }) => logEnd > 0).length)
@@ -278,7 +279,8 @@ export class Promotion {
         'refused',
         `this slave is incomplete: ${withoutAdvice(problem)}. Start the master or promote another slave. To promote it anyway, add --force`,
       )
-    if (store.damage.problem !== undefined) notes.push('The log of this broker is incomplete. Run ternmq doctor to see what it waits for.')
+    if (store.damage.problem !== undefined)
+      notes.push('The log of this broker is incomplete. Run ternmq doctor to see what it waits for.')
     if (cut.completeAt > 0) cut.forget()
     if (refusal)
       notes.push(

@@ -1,7 +1,10 @@
 import type { ClusterConfig, Role } from '../cluster-config.ts'
 
 /** The role of a slave that replaces a failed master, and what its operator must know about it. */
-export function roleAfterFailure({ givenRole, values }: ClusterConfig): { brokerRole: Role['brokerRole']; note: string } {
+export function roleAfterFailure({ givenRole, values }: ClusterConfig): {
+  brokerRole: Role['brokerRole']
+  note: string
+} {
   const { brokerName, inSyncReplicas, strictReplication } = values
   if (strictReplication && inSyncReplicas > 1)
     return {

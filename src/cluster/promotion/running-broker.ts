@@ -1,14 +1,13 @@
-import { mayFetchFiles } from '../../store/recovery/missing-log.ts'
-import { beginWork } from './first-work.ts'
-import { MASTER_ID } from '../../protocol/model/master-id.ts'
-import { noteExclusion } from '../../replication/exclusion.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Endpoint } from '../../base/host.ts'
 import { StepRunner } from '../../base/steps.ts'
 import { endpointText } from '../../base/written/address.ts'
 import { Broker } from '../../broker/broker.ts'
+import { MASTER_ID } from '../../protocol/model/master-id.ts'
+import { noteExclusion } from '../../replication/exclusion.ts'
 import { LogTruncation } from '../../store/copy/log-truncation.ts'
 import { MessageStore } from '../../store/message-store.ts'
+import { mayFetchFiles } from '../../store/recovery/missing-log.ts'
 import { allLogDirs } from '../../store/store-settings.ts'
 import { Cluster } from '../cluster.ts'
 import type { Competitor } from '../master-slave/competitor.ts'
@@ -23,6 +22,7 @@ import { GroupRequests } from '../registration/group-requests.ts'
 import type { NameClaim } from '../registration/name-claim.ts'
 import { REFUSAL_FILE } from '../registration/refusal-note.ts'
 import { BrokerRoles } from './broker-roles.ts'
+import { beginWork } from './first-work.ts'
 import { MasterSearch } from './master-search.ts'
 import { NameContest } from './name-contest.ts'
 import type { Restart } from './role-parts.ts'
@@ -99,7 +99,9 @@ export class RunningBroker {
     const advertised = await setup.advertised(await ports.reserve())
     const note = new GroupNote(host.disk, values.storePathRootDir)
     const storeSettings = setup.storeSettings()
-    const isEmpty = allLogDirs(storeSettings).every((dir) => host.disk.listSync(dir).length === 0) && !(note.hasCopies && mayFetchFiles(host.disk, storeSettings))
+    const isEmpty =
+      allLogDirs(storeSettings).every((dir) => host.disk.listSync(dir).length === 0) &&
+      !(note.hasCopies && mayFetchFiles(host.disk, storeSettings))
     const search = known || isHeld || values.brokerRole === 'SLAVE' ? undefined : this.#searchFor(note)
     const other = (await search?.run({ ownAddress: endpointText(advertised), isEmpty })) ?? known?.competitor
     const competitor = other && this.#followsSettings(other, note) ? undefined : other
@@ -144,9 +146,12 @@ export class RunningBroker {
   #startAfterRepair(known: KnownMasters | undefined): void {
     const { config, host, restart } = this.#parts
     const { brokerId, brokerRole } = config.values
-    const how = known?.isDecided ? { role: { brokerId, brokerRole }, former: known.former } : { searches: true }
+    const how = known?.isDecided
+      ? { role: { brokerId, brokerRole }, former: known.former }
+      : { searches: true }
     host.log.warn({}, 'this master accepts no messages until it has repaired its log from its slaves')
-    if (this.#replication instanceof MasterReplication) this.#replication.repair.whenComplete(() => restart(how))
+    if (this.#replication instanceof MasterReplication)
+      this.#replication.repair.whenComplete(() => restart(how))
   }
 
   #noteRole(note: GroupNote, { role, settings }: Broker, known: KnownMasters | undefined): void {
@@ -155,7 +160,11 @@ export class RunningBroker {
     note.began(isSlave)
     // a slave learns of that from its master
     if (role.brokerId === MASTER_ID)
-      noteExclusion(this.#parts.host, this.#parts.config.values.storePathRootDir, isSlave ? 'it was refused as the master' : undefined)
+      noteExclusion(
+        this.#parts.host,
+        this.#parts.config.values.storePathRootDir,
+        isSlave ? 'it was refused as the master' : undefined,
+      )
     if (!isNewMaster) return
     const address = endpointText(settings.advertised)
     const { host, leaders } = this.#parts

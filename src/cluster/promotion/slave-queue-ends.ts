@@ -16,20 +16,32 @@ interface Parts {
  * Gets the ends of queues whose messages have expired from the slaves, before this broker serves as their master.
  * Slaves connect only later, so this uses requests. RocketMQ and earlier releases do not know them.
  */
-export async function takeQueueEnds({ log, requests, store }: Parts, slaves: readonly OtherLog[]): Promise<void> {
+export async function takeQueueEnds(
+  { log, requests, store }: Parts,
+  slaves: readonly OtherLog[],
+): Promise<void> {
   if (store.log.minOffset === 0) return
-  for (const slave of slaves.filter(({ logEnd }) => logEnd > store.log.minOffset && logEnd <= store.storedEnd)) {
+  for (const slave of slaves.filter(
+    ({ logEnd }) => logEnd > store.log.minOffset && logEnd <= store.storedEnd,
+  )) {
     try {
       if (!(await endsAlike(requests, store.log, slave))) continue
       await store.expiredQueues.completeFrom(async ({ after, logStart }) => {
         const fields = { after, logStart: String(logStart) }
-        const { body, code, remark } = await requests.invoke(slave.address, RequestCode.TERN_GET_EXPIRED_ENDS, fields)
+        const { body, code, remark } = await requests.invoke(
+          slave.address,
+          RequestCode.TERN_GET_EXPIRED_ENDS,
+          fields,
+        )
         if (code !== ResponseCode.SUCCESS) throw new MqError('refused', remark ?? `code ${code}`)
         return body
       })
     } catch (error) {
       const level = store.recovery?.wereQueuesRebuilt ? 'warn' : 'debug'
-      log[level]({ slave: slave.address, error: messageOf(error) }, 'a slave did not tell the ends of its queues')
+      log[level](
+        { slave: slave.address, error: messageOf(error) },
+        'a slave did not tell the ends of its queues',
+      )
     }
   }
 }

@@ -96,8 +96,13 @@ export class Bootstrap {
     const reports = [own, ...[...peers.values()].flatMap(({ report }) => report ?? [])]
     const { servingRival } = guard
     const leader = reports.find(({ isServing }) => isServing)?.address
-    if (leader !== undefined) throw new MqError('refused', `the member at ${leader} leads a group of this name`)
-    if (servingRival) throw new MqError('refused', `${holderText(servingRival)} is in service. To give it up, stop its members first`)
+    if (leader !== undefined)
+      throw new MqError('refused', `the member at ${leader} leads a group of this name`)
+    if (servingRival)
+      throw new MqError(
+        'refused',
+        `${holderText(servingRival)} is in service. To give it up, stop its members first`,
+      )
     if (groupId !== storeStandingOf(member).groupId)
       throw new MqError('refused', 'this store is in another group by now. Compare the stores again')
     const formerTerm = Math.max(member.seal?.term ?? 0, highestOf(reports.map(({ term }) => term)))
@@ -129,20 +134,27 @@ export class Bootstrap {
     const { config, folder, host } = this.#parts
     folder.forgetEntries()
     new LogTruncation(host.disk, config.storePathRootDir).plan({ endsAt: 0, isKept: false, completeAt: 0 })
-    host.log.warn({}, 'this member copies all messages of the group again, because the messages after its own have expired at the leader')
+    host.log.warn(
+      {},
+      'this member copies all messages of the group again, because the messages after its own have expired at the leader',
+    )
   }
 
   #found(member: MemberBroker, votersAwaited: number): void {
     const { config, guard, host } = this.#parts
     const formerTerm = this.#recovery?.formerTerm ?? member.seal?.term ?? 0
     // as after a restore, consumers may have read further than this store
-    if (formerTerm > 0) replaceAloneSync(host.disk, RESTORED_FILE.pathIn(config.storePathRootDir), Buffer.alloc(0))
+    if (formerTerm > 0)
+      replaceAloneSync(host.disk, RESTORED_FILE.pathIn(config.storePathRootDir), Buffer.alloc(0))
     const { id, replaces } = guard.begin(this.#recovery?.givenUp)
     member.broker.history.founding()
     member.found({ groupId: id, term: formerTerm > 0 ? formerTerm + RECOVERY_TERMS : 1, votersAwaited })
     this.#recovery = undefined
     this.problem = ''
-    host.log.info({ group: config.dLegerGroup, id, replaces: replaces.join() }, 'this member has begun a new group')
+    host.log.info(
+      { group: config.dLegerGroup, id, replaces: replaces.join() },
+      'this member has begun a new group',
+    )
   }
 
   #wait(problem: string): void {

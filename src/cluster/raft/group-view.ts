@@ -1,5 +1,3 @@
-import { storeStandingOf } from './store-standing.ts'
-import { type NameGuard } from './identity/name-guard.ts'
 import type { Host } from '../../base/host.ts'
 import { lowestOf } from '../../base/lists.ts'
 import { RELEASE, type Release } from '../../base/release.ts'
@@ -19,9 +17,11 @@ import { type Roster, votersOf } from '../../replication/raft/log/roster.ts'
 import type { ClusterSettings } from '../cluster-config.ts'
 import type { ClusterNode } from '../cluster-node.ts'
 import { LagReader } from '../replicas/lag-reader.ts'
+import type { NameGuard } from './identity/name-guard.ts'
 import type { MemberBroker } from './member-broker.ts'
 import { isRemovedStore } from './member-problem.ts'
 import { followerIdOf, raftPeersOf } from './raft-peers.ts'
+import { storeStandingOf } from './store-standing.ts'
 
 /** A member that lacks older messages is not in sync. */
 const LAG_MS_MAX = 2000

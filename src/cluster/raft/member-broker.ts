@@ -1,4 +1,4 @@
-import { messageOf, MqError } from '../../base/errors.ts'
+import { MqError, messageOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import type { StepRunner, Steps } from '../../base/steps.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
@@ -16,7 +16,12 @@ import { meshTransport } from '../../replication/raft/links/mesh-transport.ts'
 import type { Peer } from '../../replication/raft/links/peer.ts'
 import { encodeChanges, NO_POSITION } from '../../replication/raft/log/entry.ts'
 import type { Journaled } from '../../replication/raft/log/journal-format.ts'
-import { type Divergence, type Found, type RaftFolder, recoverableEnd } from '../../replication/raft/log/raft-folder.ts'
+import {
+  type Divergence,
+  type Found,
+  type RaftFolder,
+  recoverableEnd,
+} from '../../replication/raft/log/raft-folder.ts'
 import { RaftLog, type RaftLogParts } from '../../replication/raft/log/raft-log.ts'
 import { votersOf } from '../../replication/raft/log/roster.ts'
 import type { Seal } from '../../replication/raft/log/seal.ts'
@@ -97,7 +102,10 @@ export class MemberBroker {
     await cut.finish(host, turn, settings, recovery, setup.files)
     const found = await recovery.run(folder.read(parts.bootId))
     const committedEnd = recoverableEnd(found)
-    const opened = new MemberBroker(parts, new MessageStore(host, turn, { ...settings, committedEnd }, parts.groupClock))
+    const opened = new MemberBroker(
+      parts,
+      new MessageStore(host, turn, { ...settings, committedEnd }, parts.groupClock),
+    )
     opened.#groupId = (found.kind === 'journal' ? found.journaled.state : found.seal)?.groupId ?? ''
     // a new broker has taken its share of this turn
     await new WorkSlices(host.clock).pause()
@@ -125,7 +133,10 @@ export class MemberBroker {
       bootMonoMs: parts.bootMonoMs,
     })
     this.broker = broker
-    this.calls = new ReplicaCalls(host, meshTransport(parts.peers, () => this.#groupId))
+    this.calls = new ReplicaCalls(
+      host,
+      meshTransport(parts.peers, () => this.#groupId),
+    )
     broker.replication = parts.replication
     const voterCount = (): number => (this.node ? votersOf(this.node.roster).length : 1)
     store.copyRule = {
@@ -310,7 +321,19 @@ export class MemberBroker {
     this.#groupId = log.state.groupId
     this.#isInDoubt = log.state.isInDoubt
     this.node = new RaftNode(
-      { ...this.#storage, host, turn, tables: this.#tables, address, peers, events, syncTimes, timing, fitness: this.fitness, calls: this.calls },
+      {
+        ...this.#storage,
+        host,
+        turn,
+        tables: this.#tables,
+        address,
+        peers,
+        events,
+        syncTimes,
+        timing,
+        fitness: this.fitness,
+        calls: this.calls,
+      },
       log,
     )
   }

@@ -58,7 +58,11 @@ export class MemberClocks {
     const machine = readingOf(machineMs, { fromMs, toMs })
     const known = this.#readings.get(name)?.machine
     if (!known || machine.errorMs <= Math.max(known.errorMs, ERROR_MS_MAX))
-      this.#readings.set(name, { machine, group: readingOf(machineMs - aheadMs, { fromMs, toMs }), isSettled })
+      this.#readings.set(name, {
+        machine,
+        group: readingOf(machineMs - aheadMs, { fromMs, toMs }),
+        isSettled,
+      })
     return isFirst
   }
 

@@ -1,14 +1,18 @@
-import type { Timing } from '../../replication/raft/timing.ts'
 import { RELEASE } from '../../base/release.ts'
 import { endpointOf } from '../../base/written/address.ts'
 import { Mesh, type MeshEvents } from '../../replication/raft/links/mesh.ts'
+import type { Timing } from '../../replication/raft/timing.ts'
 import type { ClusterSettings } from '../cluster-config.ts'
 import type { ProcessParts } from '../process-parts.ts'
 import { isTrusted } from '../replicas/trust.ts'
 import { raftPeersOf } from './raft-peers.ts'
 
 /** Creates the connections of a member from its settings. */
-export function meshOf({ budget, config, host, turn }: ProcessParts, timing: Timing, events: MeshEvents): Mesh {
+export function meshOf(
+  { budget, config, host, turn }: ProcessParts,
+  timing: Timing,
+  events: MeshEvents,
+): Mesh {
   const { values } = config
   const { brokerClusterName, brokerName, dLegerGroup, dLegerSelfId, mappedFileSizeCommitLog } = values
   const shared = {

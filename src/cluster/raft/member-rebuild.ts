@@ -33,7 +33,11 @@ export function planRebuild(parts: Parts, divergence: Divergence | undefined, ha
   const { folder, host, store } = parts
   const { rootDir } = store.settings
   if (!divergence) throw new MqError('refused', 'this member needs no rebuild: it has not diverged')
-  if (!hasLeader) throw new MqError('refused', 'the group has no leader that this member could copy. Start the other members')
+  if (!hasLeader)
+    throw new MqError(
+      'refused',
+      'the group has no leader that this member could copy. Start the other members',
+    )
   const { logOffset, savedTo } = save(parts, divergence)
   const endsAt = logOffset > store.log.minOffset ? logOffset : 0
   new LogTruncation(host.disk, rootDir).plan({ endsAt, isKept: false, completeAt: 0 })
@@ -54,6 +58,9 @@ function save({ folder, host, store }: Parts, divergence: Divergence): Divergenc
   if (!copy) return divergence
   const saved = { logOffset, savedTo: copy.copiedTo }
   folder.markDiverged(saved)
-  host.log.error({ ...saved, messages: copy.recordCount }, 'saved the messages of this member that its group may lack')
+  host.log.error(
+    { ...saved, messages: copy.recordCount },
+    'saved the messages of this member that its group may lack',
+  )
   return saved
 }

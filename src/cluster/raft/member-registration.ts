@@ -1,6 +1,6 @@
-import type { Timing } from '../../replication/raft/timing.ts'
 import { messageOf } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
+import type { Timing } from '../../replication/raft/timing.ts'
 import type { Cluster } from '../cluster.ts'
 
 /** Time for the next leader to register, and longest time that a former one keeps its entry without one. */
@@ -64,7 +64,10 @@ export class MemberRegistration {
   /** Called when another member has begun to lead. */
   successorServes(): void {
     if (this.#keptUntilMs !== undefined)
-      this.#keptUntilMs = Math.min(this.#keptUntilMs, this.#host.clock.monoMs() + this.#timing.ms(SUCCESSOR_MS))
+      this.#keptUntilMs = Math.min(
+        this.#keptUntilMs,
+        this.#host.clock.monoMs() + this.#timing.ms(SUCCESSOR_MS),
+      )
   }
 
   tick(): void {

@@ -30,7 +30,9 @@ export function repairerOfMember(parts: Parts): LogRepairer {
   const { damage } = store
   const others = (): string[] => {
     const seated = node()?.roster.seats.map(({ name }) => name) ?? []
-    return [...new Set(seated.length > 0 ? seated : raftPeersOf(config).keys())].filter((name) => name !== config.dLegerSelfId)
+    return [...new Set(seated.length > 0 ? seated : raftPeersOf(config).keys())].filter(
+      (name) => name !== config.dLegerSelfId,
+    )
   }
   damage.hasReplicas = () => isInGroup() && others().length > 0
   fitness.add(() => {
@@ -45,7 +47,10 @@ export function repairerOfMember(parts: Parts): LogRepairer {
   }
   return new LogRepairer({
     ...{ host, store, calls },
-    othersThan: (answered) => others().filter((name) => !answered.includes(name) && !isEmpty(name)).join(' or ') || undefined,
+    othersThan: (answered) =>
+      others()
+        .filter((name) => !answered.includes(name) && !isEmpty(name))
+        .join(' or ') || undefined,
     waitsForAbsent: () => config.waitForAbsentReplicas,
   })
 }

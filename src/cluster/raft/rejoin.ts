@@ -19,7 +19,8 @@ interface Parts {
  * @returns the state for its next journal; undefined while it must wait
  */
 export function rejoinedState(found: Found, { name, random, reports }: Parts): NodeState | undefined {
-  if (found.kind === 'journal' || (found.kind === 'nothing' ? !found.seal : found.divergence)) return undefined
+  if (found.kind === 'journal' || (found.kind === 'nothing' ? !found.seal : found.divergence))
+    return undefined
   const running = reports
     .flatMap((each) => (each?.standing === 'running' ? each : []))
     .filter(({ groupId }) => groupId === (found.seal?.groupId ?? groupId))
@@ -32,7 +33,9 @@ export function rejoinedState(found: Found, { name, random, reports }: Parts): N
   if (!witness) return undefined
   const { groupId, last, roster } = witness
   const state = { groupId, name, positionMin: last, isInDoubt: false, unsyncedBoot: undefined }
-  const hasSeat = roster.seats.some((each) => each.node === seal?.node && each.name === name && !isReplaced(roster, each.node))
+  const hasSeat = roster.seats.some(
+    (each) => each.node === seal?.node && each.name === name && !isReplaced(roster, each.node),
+  )
   // its votes are unknown, so it joins as a new node
   if (!seal || !hasSeat) return leader && { ...state, node: Math.max(random.u32(), 1), term: 0, vote: 0 }
   // a leader of an earlier term may have been replaced with the help of this member

@@ -1,5 +1,4 @@
-import { AwaitsRepair } from '../../store/commit-log/log-damage.ts'
-import { messageOf, MqError } from '../../base/errors.ts'
+import { MqError, messageOf } from '../../base/errors.ts'
 import type { Endpoint, Timer } from '../../base/host.ts'
 import { StepRunner } from '../../base/steps.ts'
 import { waitUntil } from '../../base/wait-until.ts'
@@ -16,6 +15,7 @@ import type { Peer } from '../../replication/raft/links/peer.ts'
 import { RaftFolder } from '../../replication/raft/log/raft-folder.ts'
 import type { RaftNode } from '../../replication/raft/raft-node.ts'
 import { TICK_MS, Timing } from '../../replication/raft/timing.ts'
+import { AwaitsRepair } from '../../store/commit-log/log-damage.ts'
 import type { ClientPorts } from '../client-ports.ts'
 import type { Cluster, Membership } from '../cluster.ts'
 import type { Advertised, ProcessParts } from '../process-parts.ts'
@@ -191,7 +191,11 @@ export class RunningMember {
       ports: ports.report,
       processId,
       lineage: this.#guard.lineage,
-      problem: this.#guard.fence || this.#restarts.problem || this.#bootstrap.problem || memberProblem(member, isRemoved),
+      problem:
+        this.#guard.fence ||
+        this.#restarts.problem ||
+        this.#bootstrap.problem ||
+        memberProblem(member, isRemoved),
       peers: [...raftPeersOf(config.values).keys()].sort(),
       preferred: preferredLeadersOf(config.values),
       features: member?.broker.store.features.state ?? this.#features,
@@ -263,7 +267,8 @@ export class RunningMember {
     const member = this.#member
     if (!member || this.#isLeaving) throw new MqError('busy', 'this member starts or stops. Try again')
     this.#bootstrap.recover(member, this.#report, order)
-    if (this.#bootstrap.isRecovering && standingOf(member) !== 'new') this.#restart(member, () => this.#folder.clear(), 0)
+    if (this.#bootstrap.isRecovering && standingOf(member) !== 'new')
+      this.#restart(member, () => this.#folder.clear(), 0)
   }
 
   #peerChanged(peer: Peer): void {
@@ -338,7 +343,12 @@ export class RunningMember {
     const rests = wasLeader && handicap?.kind === 'slowDisk'
     if (rests) this.#restarts.problem ||= handicap.text
     this.#changed()
-    this.#restarts.begin(member, prepare, pauseMs, rests ? this.#health.rest(() => this.#isLeaving) : undefined)
+    this.#restarts.begin(
+      member,
+      prepare,
+      pauseMs,
+      rests ? this.#health.rest(() => this.#isLeaving) : undefined,
+    )
   }
 
   #open(): Promise<MemberBroker> {

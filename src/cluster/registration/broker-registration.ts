@@ -244,7 +244,9 @@ export class BrokerRegistration {
     this.pause()
     const hasLeft = this.#claim.leave()
     // RocketMQ 4 NameServers only check name and id, and would remove another broker's entry
-    const own = this.#settings.namesrvAddrs.filter((address) => !this.#claim.isNameTaken(address) && !this.#withdrawn.has(address))
+    const own = this.#settings.namesrvAddrs.filter(
+      (address) => !this.#claim.isNameTaken(address) && !this.#withdrawn.has(address),
+    )
     await Promise.all(
       own.map((address) =>
         this.#attempt(address, async () => {

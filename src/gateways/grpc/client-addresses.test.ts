@@ -48,7 +48,10 @@ describe('the connection for lookups', () => {
 
   it('is not that for messages, in any order of the endpoints', () => {
     const routes = ['a', 'b', 'c'].map((clientId) => apartFrom(all.toReversed(), all, clientId))
-    assert.deepEqual(routes.map(({ length }) => length), [2, 2, 2])
+    assert.deepEqual(
+      routes.map(({ length }) => length),
+      [2, 2, 2],
+    )
     assert.equal(new Set(routes.map((route) => JSON.stringify(route))).size, 3)
     assert.equal(canLookElsewhere(all, routes, 'JAVA'), true)
     assert.equal(apartFrom([at('mq.test')], all, 'a'), all)

@@ -59,11 +59,13 @@ export function canLookElsewhere(
   routed: readonly (readonly Endpoint[])[],
   language: string,
 ): boolean {
-  const hasChoice = accessPoint.length > 1 || accessPoint.some(({ host }) => isIP(host) === 0 && !isLoopback(host))
+  const hasChoice =
+    accessPoint.length > 1 || accessPoint.some(({ host }) => isIP(host) === 0 && !isLoopback(host))
   return hasChoice && !WITHOUT_FAILOVER.has(language) && !routed.some((each) => isSameList(each, accessPoint))
 }
 
 function isSameList(one: readonly Endpoint[], other: readonly Endpoint[]): boolean {
-  const isListed = ({ host, port }: Endpoint): boolean => other.some((each) => each.host === host && each.port === port)
+  const isListed = ({ host, port }: Endpoint): boolean =>
+    other.some((each) => each.host === host && each.port === port)
   return one.length === other.length && one.every(isListed)
 }

@@ -6,7 +6,10 @@ import type { Advertised } from '../../cluster/process-parts.ts'
 import type { GrpcPorts } from '../../protocol/peer/grpc-route.ts'
 import type { PortState } from '../contract/service.ts'
 
-type Member = Pick<ClusterNode, 'hasFallenSilent' | 'isInRoster' | 'isHeard' | 'isSelf' | 'isSlow' | 'name' | 'ports'>
+type Member = Pick<
+  ClusterNode,
+  'hasFallenSilent' | 'isInRoster' | 'isHeard' | 'isSelf' | 'isSlow' | 'name' | 'ports'
+>
 
 /** A member with the address of its gRPC port. */
 interface Listed {

@@ -102,10 +102,15 @@ export class Routes {
    * Clients keep a silent connection for many minutes, but give up an attempt to connect within seconds. So each round
    * of lookups gets a new connection, and a client whose member hangs gets a route without it (decision 0040).
    */
-  #release({ caller, connection }: StreamCall, routes: readonly BrokerRoute[], accessPoint: Endpoints | undefined): void {
+  #release(
+    { caller, connection }: StreamCall,
+    routes: readonly BrokerRoute[],
+    accessPoint: Endpoints | undefined,
+  ): void {
     if (!this.#broker.settings.isRaftMember) return
     const routed = routes.map((route) => routedOf(route, caller, accessPoint))
-    if (canLookElsewhere(accessPoint?.addresses ?? [], routed, caller.language)) connection.finishIfUnused(LOOKUPS_MS)
+    if (canLookElsewhere(accessPoint?.addresses ?? [], routed, caller.language))
+      connection.finishIfUnused(LOOKUPS_MS)
   }
 }
 
@@ -117,7 +122,11 @@ function brokerOf(
   return { name: route.brokerName, endpoints: endpointsOf(routedOf(route, caller, accessPoint)) }
 }
 
-function routedOf(route: BrokerRoute, caller: GrpcCaller, accessPoint: Endpoints | undefined): readonly Endpoint[] {
+function routedOf(
+  route: BrokerRoute,
+  caller: GrpcCaller,
+  accessPoint: Endpoints | undefined,
+): readonly Endpoint[] {
   const given = accessPoint?.addresses ?? []
   return apartFrom(given, addressesFor(portsFor(route, given[0]?.host), caller), caller.clientId)
 }

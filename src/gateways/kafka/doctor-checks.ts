@@ -1,6 +1,11 @@
 import { encodeKafkaProbe } from '../../protocol/bytes/kafka-probe.ts'
 import type { PortChecks } from '../../protocol/model/port-checks.ts'
-import { KAFKA_ADDRESS_INFO, KAFKA_MARKS_INFO, KAFKA_REFUSED_INFO, KAFKA_WARNING_INFO } from '../../protocol/model/port-facts.ts'
+import {
+  KAFKA_ADDRESS_INFO,
+  KAFKA_MARKS_INFO,
+  KAFKA_REFUSED_INFO,
+  KAFKA_WARNING_INFO,
+} from '../../protocol/model/port-facts.ts'
 
 export const kafkaChecks: PortChecks = {
   title: 'Kafka',

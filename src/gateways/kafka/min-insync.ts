@@ -5,12 +5,18 @@ import { kafkaTopicOf } from './names.ts'
 const NAMED_MAX = 5
 
 /** The `min.insync.replicas` of a topic, by its stored name. */
-export function minInsyncOf({ broker, settings }: Pick<GatewayParts, 'broker' | 'settings'>, topic: string): number {
+export function minInsyncOf(
+  { broker, settings }: Pick<GatewayParts, 'broker' | 'settings'>,
+  topic: string,
+): number {
   return broker.policies.of(topic).copiesMin ?? settings.kafkaMinInsyncReplicas
 }
 
 /** Describes the settings that ask for more copies than the group has replicas. Undefined if there are none. */
-export function cappedText({ confirmations, policies, role }: Broker, settings: KafkaSettings): string | undefined {
+export function cappedText(
+  { confirmations, policies, role }: Broker,
+  settings: KafkaSettings,
+): string | undefined {
   const { replicaCount } = confirmations
   const names = settings.kafkaMinInsyncReplicas > replicaCount ? ['the broker (kafkaMinInsyncReplicas)'] : []
   for (const [topic, { copiesMin = 1 }] of policies.table.all)

@@ -21,7 +21,13 @@ const settings = {
       'how long an empty group of Kafka clients waits for more members after each new one',
     ),
   ),
-  kafkaMinInsyncReplicas: dynamic(integer(1, { min: 1, max: 255 }, 'min.insync.replicas of topics that do not set it: the copies for which acks=all waits')),
+  kafkaMinInsyncReplicas: dynamic(
+    integer(
+      1,
+      { min: 1, max: 255 },
+      'min.insync.replicas of topics that do not set it: the copies for which acks=all waits',
+    ),
+  ),
   kafkaNumPartitions: dynamic(
     integer(1, { min: 1, max: 65_536 }, 'partitions of a topic that a Kafka client creates without a number'),
   ),

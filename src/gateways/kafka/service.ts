@@ -1,15 +1,20 @@
-import { cappedText } from './min-insync.ts'
 import { boundTo, type Metric } from '../../base/metric.ts'
 import { endpointOf } from '../../base/written/address.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import { KAFKA_ADDRESS_INFO, KAFKA_MARKS_INFO, KAFKA_REFUSED_INFO, KAFKA_WARNING_INFO } from '../../protocol/model/port-facts.ts'
+import {
+  KAFKA_ADDRESS_INFO,
+  KAFKA_MARKS_INFO,
+  KAFKA_REFUSED_INFO,
+  KAFKA_WARNING_INFO,
+} from '../../protocol/model/port-facts.ts'
 import { KAFKA_CALL, refuseAsFollower } from '../../protocol/peer/kafka-calls.ts'
 import type { GatewayFactory } from '../contract/gateway.ts'
 import type { Service, ServiceContext } from '../contract/service.ts'
 import type { CallNotes } from './call-notes.ts'
 import type { KafkaSettings } from './kafka-parts.ts'
 import { kafkaMetrics } from './metrics.ts'
+import { cappedText } from './min-insync.ts'
 
 /** Kafka in one process. */
 export class KafkaService implements Service {

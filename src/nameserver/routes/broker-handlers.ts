@@ -1,5 +1,3 @@
-import { admitToGroup } from './group-admission.ts'
-import { holderText, type NameHolder } from '../../protocol/model/group-lineage.ts'
 import { asQuery, asTraffic, type Declarations } from '../../auth/requests/declaration.ts'
 import { onCluster } from '../../auth/requests/rights.ts'
 import { MqError } from '../../base/errors.ts'
@@ -11,10 +9,12 @@ import type { HandlerFamily, Request, Response } from '../../protocol/frame/requ
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import { decodeDataVersion, encodeDataVersion, isSameVersion } from '../../protocol/model/data-version.ts'
+import { holderText, type NameHolder } from '../../protocol/model/group-lineage.ts'
 import type { TopicConfigTable } from '../../protocol/model/topic-config.ts'
 import type { BrokerMember } from './broker-table.ts'
 import { directAddressOf } from './direct-address.ts'
 import type { DirectRoutes } from './direct-routes.ts'
+import { admitToGroup } from './group-admission.ts'
 import type { RegisteredBroker, RegisterOutcome } from './registered-broker.ts'
 import type { BrokerAddress, RouteTable } from './route-table.ts'
 import {
@@ -143,7 +143,10 @@ function handleRegistration(registration: RegisteredBroker, port: BrokerPort): R
     if (!strangers) return groupRefusal(holder, registration, port)
     if (strangers.length > 0) {
       port.routes.unregister(strangers.map((address) => ({ brokerName, address })))
-      port.log.warn({ brokerName, removed: strangers.join() }, 'removed the members of another Raft group of this name')
+      port.log.warn(
+        { brokerName, removed: strangers.join() },
+        'removed the members of another Raft group of this name',
+      )
     }
   }
   const conflict = port.routes.conflictOf(registration)
@@ -238,9 +241,19 @@ function refusal(holder: string, registration: RegisteredBroker, { log, routes }
   }
 }
 
-function groupRefusal(holder: NameHolder, { brokerAddr, brokerName }: RegisteredBroker, { log, refusalLog = log }: BrokerPort): Response {
-  refusalLog.warn({ brokerName, brokerAddr, kept: holder.id }, 'registration refused: another Raft group has this name')
-  return { code: ResponseCode.SYSTEM_ERROR, remark: `the name ${brokerName} belongs to Raft ${holderText(holder)}` }
+function groupRefusal(
+  holder: NameHolder,
+  { brokerAddr, brokerName }: RegisteredBroker,
+  { log, refusalLog = log }: BrokerPort,
+): Response {
+  refusalLog.warn(
+    { brokerName, brokerAddr, kept: holder.id },
+    'registration refused: another Raft group has this name',
+  )
+  return {
+    code: ResponseCode.SYSTEM_ERROR,
+    remark: `the name ${brokerName} belongs to Raft ${holderText(holder)}`,
+  }
 }
 
 function brokerAddressOf(request: Request): BrokerAddress {

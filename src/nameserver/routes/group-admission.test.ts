@@ -7,7 +7,12 @@ import { RouteTable } from './route-table.ts'
 
 const holder = { ...NO_LINEAGE, id: 'new', members: { n0: 'a:1', n1: 'b:1' } }
 
-function member(brokerAddr: string, brokerId: number, raftGroup?: string, stateVersion = 9): RegisteredBroker {
+function member(
+  brokerAddr: string,
+  brokerId: number,
+  raftGroup?: string,
+  stateVersion = 9,
+): RegisteredBroker {
   const dataVersion = { counter: 1, stateVersion, timestamp: 1 }
   return {
     ...{ clusterName: 'c', brokerName: 'g', brokerAddr, brokerId, raftGroup, haServerAddr: '', peerId: 1 },

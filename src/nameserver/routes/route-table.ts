@@ -454,7 +454,11 @@ function isUnitSub(topicSysFlag: number): boolean {
   return (topicSysFlag & TopicSysFlag.UNIT_SUB) !== 0
 }
 
-function listingOf({ direct, raftGroup, startId }: RegisteredBroker): Pick<BrokerMember, 'direct' | 'raftGroup' | 'startId'> {
+function listingOf({
+  direct,
+  raftGroup,
+  startId,
+}: RegisteredBroker): Pick<BrokerMember, 'direct' | 'raftGroup' | 'startId'> {
   return {
     ...(direct && { direct: { ...direct, address: copiedString(direct.address) } }),
     ...(raftGroup && { raftGroup: copiedString(raftGroup) }),

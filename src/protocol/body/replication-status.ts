@@ -1,7 +1,7 @@
-import { type GroupLineage, lineageIn } from '../model/group-lineage.ts'
 import { RELEASE_0_2, type Release } from '../../base/release.ts'
 import { type JsonBody, JsonFields } from '../json/json-fields.ts'
 import { FIRST_LEVEL, featuresIn, type GroupFeatures, releaseIn } from '../model/group-features.ts'
+import { type GroupLineage, lineageIn } from '../model/group-lineage.ts'
 
 /** A broker of a replicated group, as the others see it. */
 export interface ReplicaStatus {

@@ -13,7 +13,10 @@ describe('ReplicaCalls', () => {
     for (const { calls } of [master, slave]) calls.serve('echo', (request) => request)
     for (let round = 0; round < 30; round++) {
       const request = group.random.bytes(group.random.u32() % 3000)
-      const both = Promise.all([slave.calls.call(MASTER, 'echo', request), master.calls.call('10.0.0.2:10911', 'echo', request)])
+      const both = Promise.all([
+        slave.calls.call(MASTER, 'echo', request),
+        master.calls.call('10.0.0.2:10911', 'echo', request),
+      ])
       assert.equal((await test.send({ topic: 'orders' })).outcome, 'stored')
       assert.deepEqual(await group.clock.advanceUntilSettled(both, 5000), [request, request])
     }

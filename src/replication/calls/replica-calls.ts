@@ -64,7 +64,9 @@ export class ReplicaCalls {
     return new Promise((resolve, reject) => {
       const content = [Buffer.from(`${this.#prefix}${name}\n`), limited(request)]
       const timer = clock.after(TIMEOUT_MS, () =>
-        this.#end(id)?.reject(new MqError('timeout', `${peer} did not respond within ${TIMEOUT_MS / 1000} s`)),
+        this.#end(id)?.reject(
+          new MqError('timeout', `${peer} did not respond within ${TIMEOUT_MS / 1000} s`),
+        ),
       )
       this.#open.set(id, { peer, timer, resolve, reject })
       if (!this.peers().includes(peer) || !this.#send(peer, Kind.REQUEST, id, content)) this.#cancel(id, peer)
@@ -135,5 +137,8 @@ export function takesCalls(release: Release | undefined): boolean {
 
 function limited(content: Buffer): Buffer {
   if (content.length <= CONTENT_BYTES_MAX) return content
-  throw new MqError('invalidParameter', `a call has at most ${CONTENT_BYTES_MAX} bytes, not ${content.length}`)
+  throw new MqError(
+    'invalidParameter',
+    `a call has at most ${CONTENT_BYTES_MAX} bytes, not ${content.length}`,
+  )
 }

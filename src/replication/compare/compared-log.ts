@@ -18,7 +18,10 @@ export interface ComparedLog {
 export function localLog(store: MessageStore): ComparedLog {
   const { checksums, log } = store
   const has = ({ end, from }: Span, bytesMax: number): boolean =>
-    store.isOpen && log.minOffset <= from && from < end && end <= Math.min(store.confirmedEnd, from + bytesMax)
+    store.isOpen &&
+    log.minOffset <= from &&
+    from < end &&
+    end <= Math.min(store.confirmedEnd, from + bytesMax)
   return {
     span: async () => ({ from: log.minOffset, end: log.files.isEmpty ? log.minOffset : store.confirmedEnd }),
     digest: async (span) => (has(span, DIGEST_BYTES_MAX) ? checksums.digest(span.from, span.end) : undefined),
@@ -36,14 +39,19 @@ export function remoteLog(calls: Pick<ReplicaCalls, 'call'>, peer: string): Comp
       return fields.has('digest') ? fields.integer('digest') : undefined
     },
     marks: async (span) =>
-      (await ask('logMarks', span)).objects('marks', (each) => ({ crc: each.integer('crc'), ...readSpan(each) })),
+      (await ask('logMarks', span)).objects('marks', (each) => ({
+        crc: each.integer('crc'),
+        ...readSpan(each),
+      })),
   }
 }
 
 /** Responds to the calls of `remoteLog`. */
 export function serveLog(calls: Pick<ReplicaCalls, 'serve'>, log: ComparedLog): void {
   calls.serve('logSpan', async () => jsonOf(await log.span()))
-  calls.serve('logDigest', async (request) => jsonOf({ digest: await log.digest(readSpan(fieldsOf(request))) }))
+  calls.serve('logDigest', async (request) =>
+    jsonOf({ digest: await log.digest(readSpan(fieldsOf(request))) }),
+  )
   calls.serve('logMarks', async (request) => jsonOf({ marks: await log.marks(readSpan(fieldsOf(request))) }))
 }
 

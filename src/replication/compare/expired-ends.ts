@@ -1,5 +1,5 @@
-import { type Logger } from '../../base/host.ts'
 import { messageOf } from '../../base/errors.ts'
+import type { Logger } from '../../base/host.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { ReplicaCalls } from '../calls/replica-calls.ts'
@@ -15,16 +15,25 @@ export function serveExpiredEnds(calls: Pick<ReplicaCalls, 'serve'>, store: Mess
 }
 
 /** See `ExpiredQueues.completeFrom`. */
-export function callForExpiredEnds(calls: Pick<ReplicaCalls, 'call'>, peer: string, store: MessageStore): Promise<boolean> {
+export function callForExpiredEnds(
+  calls: Pick<ReplicaCalls, 'call'>,
+  peer: string,
+  store: MessageStore,
+): Promise<boolean> {
   return store.expiredQueues.completeFrom((page) => calls.call(peer, CALL, Buffer.from(JSON.stringify(page))))
 }
 
 /** Asks a slave that has just connected, if its master has started with lost queues. */
 export async function takeLostEnds(
-  { calls, logger, store }: { readonly calls: ReplicaCalls; readonly logger: Logger; readonly store: MessageStore },
+  {
+    calls,
+    logger,
+    store,
+  }: { readonly calls: ReplicaCalls; readonly logger: Logger; readonly store: MessageStore },
   slave: string,
 ): Promise<void> {
-  if (!store.recovery?.wereQueuesRebuilt || store.log.minOffset === 0 || !calls.peers().includes(slave)) return
+  if (!store.recovery?.wereQueuesRebuilt || store.log.minOffset === 0 || !calls.peers().includes(slave))
+    return
   try {
     await callForExpiredEnds(calls, slave, store)
   } catch (error) {

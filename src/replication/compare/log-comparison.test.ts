@@ -42,19 +42,29 @@ describe('the comparison of two logs', () => {
   it('finds a lasting divergence without digests', async () => {
     const { ends, test } = await logOf(usual)
     const other = await logOf((index) => (index < 37 ? usual() : 'y'.repeat(1000)))
-    assert.equal(await divergenceOf(test, { ...localLog(other.test.store), digest: async () => undefined }), ends[37])
+    assert.equal(
+      await divergenceOf(test, { ...localLog(other.test.store), digest: async () => undefined }),
+      ends[37],
+    )
   })
 
   it('does not take damage for a divergence, even if the digests differ', async () => {
     const [{ ends, test }, other] = [await logOf(usual), await logOf(usual)]
     const { files } = other.test.store.log
     // a store time, which the CRC of a record does not cover, and a body
-    for (const at of [(ends[37] ?? 0) + 63, (ends[99] ?? 0) + 500]) writeAll(files.fileAt(at), Buffer.from('?'), at % FILE_BYTES)
-    assert.equal(await divergenceOf(test, { ...localLog(other.test.store), digest: async () => 1 }), undefined)
+    for (const at of [(ends[37] ?? 0) + 63, (ends[99] ?? 0) + 500])
+      writeAll(files.fileAt(at), Buffer.from('?'), at % FILE_BYTES)
+    assert.equal(
+      await divergenceOf(test, { ...localLog(other.test.store), digest: async () => 1 }),
+      undefined,
+    )
   })
 
   it('stops a slave whose last record is that of its master', async () => {
-    const [own, other] = [await logOf((index) => (index === 37 ? 'y'.repeat(1000) : usual())), await logOf(usual)]
+    const [own, other] = [
+      await logOf((index) => (index === 37 ? 'y'.repeat(1000) : usual())),
+      await logOf(usual),
+    ]
     for (const { group, test } of [own, other]) await group.close(test)
     const { group } = own
     const master = await group.master({}, other.disk)
@@ -62,7 +72,10 @@ describe('the comparison of two logs', () => {
     await group.clock.advance(2000)
     await master.test.send({ topic: 'orders' })
     await group.clock.advance(20_000)
-    assert.deepEqual([slave.status, slave.refusal?.isDiverged, slave.refusal?.commonEnd], ['refused', true, own.ends[37]])
+    assert.deepEqual(
+      [slave.status, slave.refusal?.isDiverged, slave.refusal?.commonEnd],
+      ['refused', true, own.ends[37]],
+    )
     assert.ok(test.store.log.end < master.test.store.log.end)
   })
 })

@@ -45,7 +45,10 @@ export class LogComparison {
     const unknown: Span[] = []
     for (const span of [...this.#unknown, { from: this.comparedEnd, end }])
       for (let at = Math.max(span.from, from); at < span.end; at += DIGEST_BYTES_MAX)
-        this.divergedAt ??= await this.#search({ from: at, end: Math.min(at + DIGEST_BYTES_MAX, span.end) }, unknown)
+        this.divergedAt ??= await this.#search(
+          { from: at, end: Math.min(at + DIGEST_BYTES_MAX, span.end) },
+          unknown,
+        )
     this.divergedAt ??= inTail
     this.#unknown = unknown
     this.comparedEnd = end
@@ -64,7 +67,9 @@ export class LogComparison {
       return undefined
     }
     const middle = Math.floor((from + end) / 2)
-    return (await this.#search({ from, end: middle }, unknown)) ?? this.#search({ from: middle, end }, unknown)
+    return (
+      (await this.#search({ from, end: middle }, unknown)) ?? this.#search({ from: middle, end }, unknown)
+    )
   }
 
   async #conflictIn(span: Span): Promise<number | undefined> {

@@ -35,7 +35,8 @@ export function marksIn(files: FileSequence, { end, from }: Span): Mark[] {
 export function firstConflict(own: readonly Mark[], other: readonly Mark[]): number | undefined {
   return own.find(({ crc, end, from }) =>
     other.some(
-      (each) => each.from < end && from < each.end && (each.from !== from || each.end !== end || each.crc !== crc),
+      (each) =>
+        each.from < end && from < each.end && (each.from !== from || each.end !== end || each.crc !== crc),
     ),
   )?.from
 }
@@ -46,6 +47,7 @@ function markAt(files: FileSequence, from: number): Mark | undefined {
   files.readSync(bytes, from)
   if (size > 0) return { from, end: from + size, crc: crc32Of(bytes) }
   const end = files.startOf(from) + files.fileBytes
-  const isBlank = int32At(bytes, 0) === end - from && new RecordScan().read(bytes, 0, bytes.length, from) === 'blank'
+  const isBlank =
+    int32At(bytes, 0) === end - from && new RecordScan().read(bytes, 0, bytes.length, from) === 'blank'
   return isBlank ? { from, end, crc: 0 } : undefined
 }

@@ -93,7 +93,11 @@ function delayOf(hello: SlaveHello, { epochs, store }: Own): Refusal | undefined
  * Whether the last record of the slave is in this log too, or is no longer there.
  * @param hasCommonEpoch decides if one of the two logs is damaged there
  */
-function hasRecord({ end, epochs, lastRecord }: SlaveHello, store: MessageStore, hasCommonEpoch: boolean): boolean {
+function hasRecord(
+  { end, epochs, lastRecord }: SlaveHello,
+  store: MessageStore,
+  hasCommonEpoch: boolean,
+): boolean {
   if (!lastRecord) return hasCommonEpoch || epochs.length === 0
   if (lastRecord.at < store.log.minOffset) return true
   const crc = crcOfRecord(store, lastRecord.at, end)

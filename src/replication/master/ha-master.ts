@@ -1,7 +1,3 @@
-import { takeLostEnds } from '../compare/expired-ends.ts'
-import { localLog, serveLog } from '../compare/compared-log.ts'
-import { slaveTransport } from './slave-transport.ts'
-import { ReplicaCalls } from '../calls/replica-calls.ts'
 import { DeadlineTimer } from '../../base/deadline-timer.ts'
 import { messageOf } from '../../base/errors.ts'
 import type { Connection, Endpoint, Host, Listener, Timer } from '../../base/host.ts'
@@ -9,6 +5,9 @@ import { ROCKETMQ } from '../../base/release.ts'
 import type { OwnCommit } from '../../protocol/model/own-commit.ts'
 import type { CopyRule } from '../../store/append/durability.ts'
 import type { MessageStore } from '../../store/message-store.ts'
+import { ReplicaCalls } from '../calls/replica-calls.ts'
+import { localLog, serveLog } from '../compare/compared-log.ts'
+import { takeLostEnds } from '../compare/expired-ends.ts'
 import type { Epochs } from '../epochs.ts'
 import type { ReplicaTables } from '../replica-tables.ts'
 import { type EncodedTable, encodeTables } from '../replica-tables.ts'
@@ -29,6 +28,7 @@ import { Newcomers } from './newcomers.ts'
 import { Refusals, type RefusedSlave } from './refusals.ts'
 import { type RocketmqRefusal, RocketmqSlaves } from './rocketmq-slaves.ts'
 import { SlaveLink } from './slave-link.ts'
+import { slaveTransport } from './slave-transport.ts'
 
 const TICK_MS = 1000
 
@@ -183,7 +183,8 @@ export class HaMaster implements CopyRule {
   /** Sends the known replicas to all TernMQ slaves. */
   sendReplicas(): void {
     const replicas = this.#parts.replicas?.()
-    if (replicas) this.#writeToAll(encodeControl(ControlKind.REPLICAS, { replicas, count: this.#parts.count?.value }))
+    if (replicas)
+      this.#writeToAll(encodeControl(ControlKind.REPLICAS, { replicas, count: this.#parts.count?.value }))
   }
 
   /** Sends a frame ahead of all later data, to the TernMQ slaves whose stream has begun. */
@@ -354,7 +355,13 @@ export class HaMaster implements CopyRule {
   #handshake(link: SlaveLink): MasterHandshake {
     const { epochs, host, self, settings, store } = this.#parts
     const own = (): Own => ({ epochs: epochs.list, self, store })
-    const handshake = new MasterHandshake({ link, settings, random: host.random, own, onProven: this.#parts.onProven })
+    const handshake = new MasterHandshake({
+      link,
+      settings,
+      random: host.random,
+      own,
+      onProven: this.#parts.onProven,
+    })
     this.#handshakes.set(link, handshake)
     return handshake
   }

@@ -1,6 +1,6 @@
-import type { LogExcerpts, NextPart } from '../../store/damage/log-excerpts.ts'
 import { MqError } from '../../base/errors.ts'
 import type { CommitLog } from '../../store/commit-log/commit-log.ts'
+import type { LogExcerpts, NextPart } from '../../store/damage/log-excerpts.ts'
 
 /** Maximum bytes read from a file at once, for a slave that is behind. */
 const BLOCK_BYTES_MAX = 1024 * 1024
@@ -70,9 +70,17 @@ export class LogSource {
     const { files } = this.#log
     const buffer = this.#spare ?? Buffer.allocUnsafeSlow(BLOCK_BYTES_MAX)
     this.#spare = undefined
-    const bytes = Math.min(BLOCK_BYTES_MAX, bytesMax, end - offset, files.startOf(offset) + files.fileBytes - offset)
+    const bytes = Math.min(
+      BLOCK_BYTES_MAX,
+      bytesMax,
+      end - offset,
+      files.startOf(offset) + files.fileBytes - offset,
+    )
     if (!files.has(offset)) throw new MqError('notFound', `the log has no data at offset ${offset}`)
-    const part = await this.#excerpts.readForCopy(buffer.subarray(0, bytes), offset, { end, takesGaps: this.takesGaps })
+    const part = await this.#excerpts.readForCopy(buffer.subarray(0, bytes), offset, {
+      end,
+      takesGaps: this.takesGaps,
+    })
     return { buffer, offset, ...part }
   }
 }

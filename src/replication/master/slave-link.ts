@@ -1,8 +1,8 @@
-import { takesCalls } from '../calls/replica-calls.ts'
 import { messageOf } from '../../base/errors.ts'
 import type { Clock, Connection, Logger } from '../../base/host.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { ByteRate } from '../byte-rate.ts'
+import { takesCalls } from '../calls/replica-calls.ts'
 import { FRAME_HEAD_BYTES, HEARTBEAT_MS, putFrameHead, SILENCE_MS_MAX } from '../stream/ha-frame.ts'
 import { ControlKind, encodeControl, type Member, SLAVE_MESSAGE_BYTES_MAX } from '../stream/handshake.ts'
 import { SlaveReader } from '../stream/slave-reader.ts'
@@ -271,7 +271,8 @@ export class SlaveLink {
       if (part.gapEnd !== undefined) {
         this.write(encodeControl(ControlKind.GAP, { from: this.#sentEnd, end: part.gapEnd }))
         this.#sentEnd = part.gapEnd
-      } else if (part.bytes === 0) await new Promise<void>((resolve) => void clock.after(REPAIR_PAUSE_MS, resolve))
+      } else if (part.bytes === 0)
+        await new Promise<void>((resolve) => void clock.after(REPAIR_PAUSE_MS, resolve))
     } catch (error) {
       if (this.#isOver) return
       log.error({ slave: this.address, error: messageOf(error) }, 'could not read the log for a slave')

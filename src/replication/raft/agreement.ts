@@ -80,9 +80,13 @@ export class Agreement {
       return
     }
     const { committed } = report
-    if (contradicts(log.committed, committed) || contradicts(log.endAt(Math.min(committed.index, log.applied)), committed))
+    if (
+      contradicts(log.committed, committed) ||
+      contradicts(log.endAt(Math.min(committed.index, log.applied)), committed)
+    )
       this.#contradicted(peer)
-    else if (!differs(this.#pairs.get(peer) ?? this.#begin(peer, false))) this.commits.reported(name, committed)
+    else if (!differs(this.#pairs.get(peer) ?? this.#begin(peer, false)))
+      this.commits.reported(name, committed)
   }
 
   /** Whether the engine may get a message. */
@@ -107,7 +111,8 @@ export class Agreement {
   mayCopy(peer: Peer, { logEnd }: EntryEnd): boolean {
     const { confirmedEnd, log } = this.#parts.store
     const pair = this.#pairs.get(peer)
-    if (!pair || log.files.isEmpty || pair.comparison.comparedEnd >= Math.min(confirmedEnd, logEnd)) return true
+    if (!pair || log.files.isEmpty || pair.comparison.comparedEnd >= Math.min(confirmedEnd, logEnd))
+      return true
     // a leader whose whole log has expired has nothing to compare
     if ((peer.report?.logStart ?? 0) >= confirmedEnd) return true
     void this.#compare(pair)
@@ -144,7 +149,10 @@ export class Agreement {
   /** A new comparison finds the messages that both have. */
   #contradicted(peer: Peer): void {
     if (this.#pairs.get(peer)?.hasOtherEntries) return
-    this.#parts.logger.error({ member: peer.name }, 'another member has committed other entries than this one')
+    this.#parts.logger.error(
+      { member: peer.name },
+      'another member has committed other entries than this one',
+    )
     this.commits.forget(peer.name)
     this.#begin(peer, true)
   }
@@ -172,8 +180,12 @@ export class Agreement {
   /** Ends the node if the group has another log. A leader that serves has a majority for its entries. */
   #judge(): void {
     const { end, log, roster } = this.#parts
-    const differing = [...this.#pairs.values()].filter((pair) => differs(pair) && pair.comparison.comparedEnd >= 0)
-    const leader = differing.find(({ peer: { report } }) => report?.isServing && report.term >= log.state.term)
+    const differing = [...this.#pairs.values()].filter(
+      (pair) => differs(pair) && pair.comparison.comparedEnd >= 0,
+    )
+    const leader = differing.find(
+      ({ peer: { report } }) => report?.isServing && report.term >= log.state.term,
+    )
     const voters = votersOf(leader?.peer.report?.roster ?? roster())
     const count = differing.filter(({ peer }) => voters.includes(peer.report?.node ?? 0)).length
     if (count < majorityOf(voters.length) && !leader?.hasOtherEntries) return

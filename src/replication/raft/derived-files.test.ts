@@ -32,7 +32,14 @@ function memberWith(files: Readonly<Record<string, string>>) {
   const derived = new DerivedFiles(
     { disk, log: { debug: ignore, info: ignore, warn: ignore, error: ignore } },
     '/store',
-    new FileCatalogue([new StoreFile('ternmq/timers/', { about: '', detectedBy: 'nothing', repairedFrom: 'scratch', toFollowers: true })]),
+    new FileCatalogue([
+      new StoreFile('ternmq/timers/', {
+        about: '',
+        detectedBy: 'nothing',
+        repairedFrom: 'scratch',
+        toFollowers: true,
+      }),
+    ]),
   )
   return { disk, put, contents, derived }
 }

@@ -1,4 +1,3 @@
-import { Timing } from './timing.ts'
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { Elections } from './elections.ts'
@@ -6,6 +5,7 @@ import type { MemberReport } from './links/member-report.ts'
 import type { Peer } from './links/peer.ts'
 import { NO_POSITION } from './log/entry.ts'
 import { NO_ROSTER, type RosterMember } from './log/roster.ts'
+import { Timing } from './timing.ts'
 
 const member = (name: string, node: number, isVoter = true): RosterMember => ({
   name,

@@ -63,7 +63,10 @@ export class KnownCommits {
     if ([...this.#commits.values()].some((commit) => isBefore(last, commit))) return false
     // a member that has just started does not know whether its last entries are committed
     const isBetter = ({ isHeard, report }: Peer): boolean =>
-      isHeard && report !== undefined && votersOf(report.roster).includes(report.node) && isBefore(last, report.last)
+      isHeard &&
+      report !== undefined &&
+      votersOf(report.roster).includes(report.node) &&
+      isBefore(last, report.last)
     return this.#ticks > timing.ticks(CHOOSY_MS) || !peers().some(isBetter)
   }
 }

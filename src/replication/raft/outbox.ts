@@ -1,6 +1,6 @@
-import { takesCalls } from '../calls/replica-calls.ts'
 import type { LogFollower } from '../../store/copy/log-follower.ts'
 import type { MessageStore } from '../../store/message-store.ts'
+import { takesCalls } from '../calls/replica-calls.ts'
 import type { Engine, EngineMessage } from './engine/engine.ts'
 import { decodeOffsets, encodeEnvelope, encodeOffsets } from './links/envelope.ts'
 import { FrameKind } from './links/frame-link.ts'
@@ -82,9 +82,14 @@ export class Outbox {
     const bytes = Buffer.allocUnsafe(Math.max(end - from, 0))
     const copy = { end: wantedEnd, takesGaps: takesCalls(peer.release) }
     const part = bytes.length > 0 ? await store.excerpts.readForCopy(bytes, from, copy) : undefined
-    if (part?.gapEnd !== undefined && from === asked) peer.send(FrameKind.GAP, [encodeOffsets(asked, part.gapEnd)])
+    if (part?.gapEnd !== undefined && from === asked)
+      peer.send(FrameKind.GAP, [encodeOffsets(asked, part.gapEnd)])
     // one byte of a gap lets an empty log begin here
-    else peer.send(FrameKind.LOG, [encodeOffsets(asked, from), bytes.subarray(0, part?.gapEnd ? 1 : part?.bytes)])
+    else
+      peer.send(FrameKind.LOG, [
+        encodeOffsets(asked, from),
+        bytes.subarray(0, part?.gapEnd ? 1 : part?.bytes),
+      ])
   }
 
   /**

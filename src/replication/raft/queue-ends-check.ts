@@ -45,7 +45,9 @@ export class QueueEndsCheck {
    */
   isAwaited(running: readonly Peer[]): boolean {
     if (!this.#isNeeded || running.length === 0) return false
-    return !running.some(({ hasToldQueueEnds }) => hasToldQueueEnds) && (this.#hasLost || this.#ticks < WAIT_TICKS)
+    return (
+      !running.some(({ hasToldQueueEnds }) => hasToldQueueEnds) && (this.#hasLost || this.#ticks < WAIT_TICKS)
+    )
   }
 
   tick(): void {
@@ -63,7 +65,10 @@ export class QueueEndsCheck {
     try {
       if (await callForExpiredEnds(calls, peer.name, store)) peer.hasToldQueueEnds = true
     } catch (error) {
-      logger.debug({ member: peer.name, error: messageOf(error) }, 'could not get the ends of queues; retrying')
+      logger.debug(
+        { member: peer.name, error: messageOf(error) },
+        'could not get the ends of queues; retrying',
+      )
     }
     this.#nextTicks.set(peer, this.#ticks + RETRY_TICKS)
   }

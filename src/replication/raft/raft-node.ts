@@ -1,10 +1,10 @@
-import { type ReplicaCalls } from '../calls/replica-calls.ts'
-import { Agreement } from './agreement.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
 import type { Turn } from '../../base/turn.ts'
 import type { LogFollower } from '../../store/copy/log-follower.ts'
 import type { MessageStore } from '../../store/message-store.ts'
+import type { ReplicaCalls } from '../calls/replica-calls.ts'
+import { Agreement } from './agreement.ts'
 import { Elections } from './elections.ts'
 import type { Ending } from './ending.ts'
 import type { Engine, EngineMessage, Ready } from './engine/engine.ts'
@@ -122,7 +122,13 @@ export class RaftNode {
     const roster = (): Roster => this.roster
     const persisted = (number: number): void => run(() => this.#onPersisted(number))
     const unreadable = (entry: RaftEntry, isDamaged: boolean): void => this.#unreadable(entry, isDamaged)
-    this.#persistence = new Persistence({ ...shared, clock: host.clock, isLazy, persisted, syncTimes: parts.syncTimes })
+    this.#persistence = new Persistence({
+      ...shared,
+      clock: host.clock,
+      isLazy,
+      persisted,
+      syncTimes: parts.syncTimes,
+    })
     this.#outbox = new Outbox({ ...shared, peerOf: (node) => this.#peerOf(node), unreadable })
     this.#snapshots = new Snapshots({ ...shared, clock: host.clock, tables, roster })
     const reachesAll = (): boolean =>
@@ -432,7 +438,8 @@ export class RaftNode {
     }
     const isReady = role === 'leader' && !this.#proposals && log.endAt(log.applied)?.term === log.state.term
     this.#isHeld = isReady && this.#parts.store.damage.isNeeded
-    if (isReady && !this.#isHeld && this.roster.votersAwaited === 0 && !this.#agreement.awaitsQueueEnds) this.#serve()
+    if (isReady && !this.#isHeld && this.roster.votersAwaited === 0 && !this.#agreement.awaitsQueueEnds)
+      this.#serve()
     else if (isChanged) events.changed()
   }
 

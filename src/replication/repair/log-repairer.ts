@@ -69,15 +69,24 @@ export class LogRepairer {
     const { damage } = store
     const [repairedBytes, lostBytes] = [damage.repairedBytes, store.mender.lostBytes]
     if (this.#isOver) return
-    const obstacle = await this.#round().catch((error) => `the repair fails: ${messageOf(error)}. Check the disk`)
+    const obstacle = await this.#round().catch(
+      (error) => `the repair fails: ${messageOf(error)}. Check the disk`,
+    )
     if (this.#isOver) return
-    if (obstacle !== undefined && obstacle !== damage.obstacle) host.log.warn({}, `a part of the log is damaged, and ${obstacle}`)
+    if (obstacle !== undefined && obstacle !== damage.obstacle)
+      host.log.warn({}, `a part of the log is damaged, and ${obstacle}`)
     damage.obstacle = obstacle
     damage.tryToSave()
     if (store.mender.lostBytes > lostBytes)
-      host.log.error({ bytes: store.mender.lostBytes }, 'no replica has a damaged part of the log: consumers skip its messages')
+      host.log.error(
+        { bytes: store.mender.lostBytes },
+        'no replica has a damaged part of the log: consumers skip its messages',
+      )
     if (!damage.isWaiting && damage.repairedBytes > this.#loggedBytes) {
-      host.log.warn({ bytes: damage.repairedBytes - this.#loggedBytes }, 'repaired the log from other replicas; check the disk')
+      host.log.warn(
+        { bytes: damage.repairedBytes - this.#loggedBytes },
+        'repaired the log from other replicas; check the disk',
+      )
       this.#loggedBytes = damage.repairedBytes
     }
     this.#isBusy = false
@@ -113,7 +122,9 @@ export class LogRepairer {
 
   async #repair(core: Range): Promise<void> {
     const { mender } = this.#parts.store
-    const peers = this.#peers.filter((peer) => !this.#resting.has(peer) && !this.#denied.get(peer)?.covers(core))
+    const peers = this.#peers.filter(
+      (peer) => !this.#resting.has(peer) && !this.#denied.get(peer)?.covers(core),
+    )
     if (peers.length === 0 && this.#examined.covers(core)) return
     const patch = await mender.begin(core)
     if (!patch) return
@@ -127,7 +138,8 @@ export class LogRepairer {
     await mender.finish(patch)
     const { missing } = patch
     for (const set of [this.#examined, ...exhausted.map((peer) => this.#denied.get(peer))]) set?.add(core)
-    for (const set of [this.#examined, ...this.#denied.values()]) for (const range of missing.outside(core)) set.delete(range)
+    for (const set of [this.#examined, ...this.#denied.values()])
+      for (const range of missing.outside(core)) set.delete(range)
   }
 
   /** @returns whether the replica has given all that it has */
@@ -140,10 +152,14 @@ export class LogRepairer {
       const { excerpt, isFinal, logStart } = decodeRangeResponse(content, patch.excerpt)
       damage.fetchedBytes += content.length
       damage.expiredEnd = Math.max(damage.expiredEnd, logStart)
-      if (!patch.take(excerpt)) host.log.warn({ peer, ...patch.core }, 'another replica has a different log here; not using it')
+      if (!patch.take(excerpt))
+        host.log.warn({ peer, ...patch.core }, 'another replica has a different log here; not using it')
       return isFinal
     } catch (error) {
-      host.log.debug({ peer, error: messageOf(error) }, 'could not get a part of the log from another replica')
+      host.log.debug(
+        { peer, error: messageOf(error) },
+        'could not get a part of the log from another replica',
+      )
       return false
     }
   }
@@ -158,7 +174,9 @@ export class LogRepairer {
     for (const range of this.#examined.inside(core)) {
       if (!store.damage.waiting.overlaps(range.from, range.end)) continue
       const answered = [...this.#denied].flatMap(([peer, set]) => (set.covers(range) ? peer : []))
-      const others = this.#peers.find((peer) => !answered.includes(peer)) ?? (waitsForAbsent() ? othersThan(answered) : undefined)
+      const others =
+        this.#peers.find((peer) => !answered.includes(peer)) ??
+        (waitsForAbsent() ? othersThan(answered) : undefined)
       if (others === undefined) store.mender.giveUp(range)
       awaited ??= others
     }

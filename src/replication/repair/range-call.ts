@@ -49,7 +49,12 @@ export function decodeRangeResponse(content: Buffer, { from, end }: Range): Rang
   const intact = new RangeSet(new RangeSet(fields.objects('intact', readRange)).inside({ from, end }))
   if (intact.size !== content.length - at || crc32Of(content.subarray(at)) !== fields.integer('crc'))
     throw new MqError('badBody', `the log from ${from} to ${end} was damaged on its way`)
-  const excerpt = { from, end, bytes: Buffer.alloc(end - from), bad: new RangeSet(intact.outside({ from, end })) }
+  const excerpt = {
+    from,
+    end,
+    bytes: Buffer.alloc(end - from),
+    bad: new RangeSet(intact.outside({ from, end })),
+  }
   for (const part of intact.ranges) at += content.copy(bytesIn(excerpt, part), 0, at)
   return { excerpt, isFinal: fields.flag('isFinal'), logStart: fields.integer('logStart') }
 }

@@ -2,7 +2,13 @@ import { MqError } from '../../base/errors.ts'
 import { RangeSet } from '../../store/files/range-set.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { ReplicaCalls } from '../calls/replica-calls.ts'
-import { decodeRangeRequest, encodeRangeResponse, RANGE_CALL, type RangeRequest, type RangeResponse } from './range-call.ts'
+import {
+  decodeRangeRequest,
+  encodeRangeResponse,
+  RANGE_CALL,
+  type RangeRequest,
+  type RangeResponse,
+} from './range-call.ts'
 
 /** A replica asks several times per second while it lacks something. */
 const LACKING_MS = 1000
@@ -40,7 +46,10 @@ export class RangeService {
     const { damage, excerpts, log } = store
     const nothing = { from, end: from, bytes: Buffer.alloc(0), bad: new RangeSet() }
     if (isDiverged?.()) return { excerpt: nothing, isFinal: true, logStart: 0 }
-    const committedEnd = Math.min(isMaster ? store.storedEnd : store.confirmedEnd, log.isSuspect ? log.durableEnd : log.writtenEnd)
+    const committedEnd = Math.min(
+      isMaster ? store.storedEnd : store.confirmedEnd,
+      log.isSuspect ? log.durableEnd : log.writtenEnd,
+    )
     const range = { from, end: Math.min(end, committedEnd) }
     const isThere = (): boolean => from < range.end && log.files.has(from)
     if (store.isOpen && isThere()) await excerpts.preload(range)

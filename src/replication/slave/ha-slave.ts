@@ -1,17 +1,17 @@
-import { noteExclusion } from '../exclusion.ts'
-import { serveExpiredEnds } from '../compare/expired-ends.ts'
-import { MasterComparison } from './master-comparison.ts'
-import { MASTER, ReplicaCalls, takesCalls } from '../calls/replica-calls.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Connection, Endpoint, Host, Net, Timer } from '../../base/host.ts'
 import { FIRST_LEVEL } from '../../protocol/model/group-features.ts'
 import type { CopyRule } from '../../store/append/durability.ts'
 import type { LogCopier } from '../../store/copy/log-copier.ts'
 import type { MessageStore } from '../../store/message-store.ts'
+import { MASTER, ReplicaCalls, takesCalls } from '../calls/replica-calls.ts'
+import { serveExpiredEnds } from '../compare/expired-ends.ts'
 import type { Epochs } from '../epochs.ts'
+import { noteExclusion } from '../exclusion.ts'
 import type { ReplicaTables } from '../replica-tables.ts'
 import type { ReplicationSettings } from '../replication-settings.ts'
 import type { KnownReplicas, Member, Refusal } from '../stream/handshake.ts'
+import { MasterComparison } from './master-comparison.ts'
 import { MasterLink } from './master-link.ts'
 import { PlainStart } from './plain-start.ts'
 import { SlaveHandshake } from './slave-handshake.ts'
@@ -195,7 +195,8 @@ export class HaSlave implements CopyRule {
       }
       this.#missedCount = 0
       this.master = master
-      if (this.#divergedFrom && this.#divergedFrom.address === master.address) return this.#again(REFUSED_RETRY_MS)
+      if (this.#divergedFrom && this.#divergedFrom.address === master.address)
+        return this.#again(REFUSED_RETRY_MS)
       this.#divergedFrom = undefined
       const isTernmq = master.address === undefined || (await requests.isTernmq(master.address))
       const logStart = isTernmq ? 0 : await this.#plainLogStart(master)

@@ -22,7 +22,10 @@ export class MasterComparison {
 
   constructor(parts: Parts) {
     this.#parts = parts
-    this.#comparison = new LogComparison({ own: localLog(parts.store), other: remoteLog(parts.calls, MASTER) })
+    this.#comparison = new LogComparison({
+      own: localLog(parts.store),
+      other: remoteLog(parts.calls, MASTER),
+    })
     this.#runAfter(0)
   }
 
@@ -40,7 +43,10 @@ export class MasterComparison {
     try {
       if (this.#comparison.isDue(store.confirmedEnd)) await this.#comparison.run()
     } catch (error) {
-      host.log.debug({ error: messageOf(error) }, 'could not compare the log with that of the master; retrying')
+      host.log.debug(
+        { error: messageOf(error) },
+        'could not compare the log with that of the master; retrying',
+      )
     }
     if (!this.#timer) return
     const commonEnd = this.#comparison.divergedAt

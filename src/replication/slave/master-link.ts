@@ -1,4 +1,3 @@
-import { ControlKind } from '../stream/handshake.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Clock, Connection, Logger, Timer } from '../../base/host.ts'
 import { StepRunner, type Steps } from '../../base/steps.ts'
@@ -13,6 +12,7 @@ import {
   HEARTBEAT_MS,
   SILENCE_MS_MAX,
 } from '../stream/ha-frame.ts'
+import { ControlKind } from '../stream/handshake.ts'
 import { FrameEnds } from './frame-ends.ts'
 
 const TICK_MS = 1000

@@ -216,7 +216,10 @@ export interface KnownReplicas {
 /** @throws MqError badBody */
 export function decodeReplicas(content: Buffer): KnownReplicas {
   const fields = JsonFields.ofBody(content, 'replicas of the master')
-  return { replicas: fields.texts('replicas'), count: fields.has('count') ? fields.integer('count') : undefined }
+  return {
+    replicas: fields.texts('replicas'),
+    count: fields.has('count') ? fields.integer('count') : undefined,
+  }
 }
 
 /** @throws MqError badBody */

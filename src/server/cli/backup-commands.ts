@@ -54,7 +54,13 @@ export function addBackupCommands(program: Command, environment: CliEnvironment)
     .option('--keep <n>', `number of backups that stay in the folder (default ${KEEP})`)
     .addOption(new Option('--check', 'only check all files of the backups').conflicts(['list', 'keep']))
     .addOption(new Option('--list', 'only list the backups').conflicts('keep'))
-    .addHelpText('after', exitCodes('failed, or --check found damage', 'complete, but the store has damage or does not copy its group'))
+    .addHelpText(
+      'after',
+      exitCodes(
+        'failed, or --check found damage',
+        'complete, but the store has damage or does not copy its group',
+      ),
+    )
     .action((dir: string, flags: Flags) => {
       const common = commonOf(dir, flags)
       if (flags.check || flags.list) return run({ ...common, kind: flags.check ? 'check' : 'list' }, flags)

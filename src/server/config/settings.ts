@@ -139,10 +139,12 @@ export const settings = {
     'masters and slaves stop rather than continue with fewer copies: consumers get only what inSyncReplicas brokers have, ' +
       'a promoted slave waits for as many, and a slave with a full disk keeps what its master has',
   ),
-  waitForAbsentReplicas: dynamic(flag(
-    true,
-    'consumers wait for a damaged message while a replica that may have it is down. With false, they skip it unless a connected replica has it',
-  )),
+  waitForAbsentReplicas: dynamic(
+    flag(
+      true,
+      'consumers wait for a damaged message while a replica that may have it is down. With false, they skip it unless a connected replica has it',
+    ),
+  ),
   haTransferBatchSize: integer(
     32 * 1024,
     { min: 1, max: 4 * MIB, unit: 'bytes' },
@@ -227,7 +229,11 @@ export const settings = {
     { min: 0, max: 16 * GIB, unit: 'bytes' },
     'data that the scrubber reads per second to find damage in the store. 0 turns it off',
   ),
-  scrubIntervalHours: integer(24, { min: 0, max: 576, unit: 'h' }, 'pause between two passes of the scrubber'),
+  scrubIntervalHours: integer(
+    24,
+    { min: 0, max: 576, unit: 'h' },
+    'pause between two passes of the scrubber',
+  ),
   acceptHole: flag(
     false,
     'start although files in the middle of the commit log are missing. Their messages are lost',
@@ -329,7 +335,12 @@ export const settings = {
       'longest time that a pull is held if longPollingEnable is off',
     ),
   ),
-  checkLateConsumers: dynamic(flag(true, 'move consumers back that may have read lost messages, also more than five minutes after a restore or promotion')),
+  checkLateConsumers: dynamic(
+    flag(
+      true,
+      'move consumers back that may have read lost messages, also more than five minutes after a restore or promotion',
+    ),
+  ),
   litePullMessageEnable: dynamic(flag(true, 'allow lite pull consumers')),
   enablePropertyFilter: dynamic(flag(false, 'allow consumers to filter with SQL92 expressions')),
   filterSupportRetry: dynamic(flag(false, 'apply SQL92 filters to retry topics too')),

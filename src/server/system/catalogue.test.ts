@@ -46,7 +46,15 @@ describe('the catalogue of store files', () => {
   })
 
   it("has the files of a protocol's features", () => {
-    const files = withFile(new StoreFile('ternmq/test/', { about: '', detectedBy: 'nothing', repairedFrom: 'scratch', backup: 'leftOut', toFollowers: true }))
+    const files = withFile(
+      new StoreFile('ternmq/test/', {
+        about: '',
+        detectedBy: 'nothing',
+        repairedFrom: 'scratch',
+        backup: 'leftOut',
+        toFollowers: true,
+      }),
+    )
     assert.equal(files.backupFateOf('ternmq/test/1'), 'leftOut')
     assert.ok(files.toFollowers.includes('ternmq/test'))
   })
@@ -60,6 +68,12 @@ describe('the catalogue of store files', () => {
       ['ternmq/session-*', { removedBy: 'logReset' }, /must have a fixed name/],
     ] as const
     for (const [path, rules, message] of wrong)
-      assert.throws(() => withFile(new StoreFile(path, { about: '', detectedBy: 'nothing', repairedFrom: 'scratch', ...rules })), message)
+      assert.throws(
+        () =>
+          withFile(
+            new StoreFile(path, { about: '', detectedBy: 'nothing', repairedFrom: 'scratch', ...rules }),
+          ),
+        message,
+      )
   })
 })

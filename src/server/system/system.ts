@@ -1,7 +1,7 @@
-import { GroupClock } from '../../base/group-clock.ts'
 import { LazyAlerts } from '../../alerts/lazy-alerts.ts'
 import type { Authority } from '../../auth/authority.ts'
 import { isDiskFull, messageOf } from '../../base/errors.ts'
+import { GroupClock } from '../../base/group-clock.ts'
 import { httpPost } from '../../base/host/real/http-post.ts'
 import { keyFiles } from '../../base/host/real/real-key-files.ts'
 import type { Endpoint, Host, NetSecurity, Siblings } from '../../base/host.ts'

@@ -442,7 +442,8 @@ export class AppendPipeline {
   }
 
   #written(): void {
-    if (!this.#isRevocable && (this.#durability?.mayAnswerWritten || this.#copyRule?.waits)) this.#answerWritten()
+    if (!this.#isRevocable && (this.#durability?.mayAnswerWritten || this.#copyRule?.waits))
+      this.#answerWritten()
     this.#durability?.written(this.#log.writtenEnd)
   }
 

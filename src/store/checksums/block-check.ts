@@ -124,13 +124,16 @@ export class BlockCheck implements ReadCheck {
     const table = this.#table
     let end = table.savedEnd(start)
     for (let probe = 0; probe < PROBES_MAX; probe++) {
-      const last = end - HEAD_BYTES > start && lastWhole(this.#raw, end - HEAD_BYTES, Number.POSITIVE_INFINITY)
+      const last =
+        end - HEAD_BYTES > start && lastWhole(this.#raw, end - HEAD_BYTES, Number.POSITIVE_INFINITY)
       if (!last) return false
       const headEnd = last.at + HEAD_BYTES
       const blocks = [...new Set([table.blockOf(last.at), table.blockOf(headEnd - 1)])]
       const findings = blocks.flatMap((block) => this.#inspect(block) ?? [])
       if (findings.some(({ isLocated }) => !isLocated)) return true
-      const isCovered = blocks.every((block) => block + table.find(block) >= Math.min(headEnd, table.after(block)))
+      const isCovered = blocks.every(
+        (block) => block + table.find(block) >= Math.min(headEnd, table.after(block)),
+      )
       if (isCovered && findings.length === 0) return false
       end = table.blockOf(last.at)
     }
@@ -184,12 +187,22 @@ export class BlockCheck implements ReadCheck {
         return undefined
       }
     }
-    const changes = changedBytes(crc ^ expected, bytes).filter(({ isOneBit }) => isOneBit || gaps.length === 0)
+    const changes = changedBytes(crc ^ expected, bytes).filter(
+      ({ isOneBit }) => isOneBit || gaps.length === 0,
+    )
     if (changes.length + gaps.length === 0) return { from, end, crc, records: whole, isLocated: false }
-    const changed = whole.filter((record) => changes.some(({ at }) => overlaps(record, from + at, from + at + 1)))
+    const changed = whole.filter((record) =>
+      changes.some(({ at }) => overlaps(record, from + at, from + at + 1)),
+    )
     // only a walk notices zeros in the properties of a record
     const torn = gaps.filter((gap) => wholeBytesAt(this.#raw, gap.from) > 0)
-    return { from, end, crc, records: changes.length > 0 ? [...changed, ...torn] : [...frayed, ...torn], isLocated: true }
+    return {
+      from,
+      end,
+      crc,
+      records: changes.length > 0 ? [...changed, ...torn] : [...frayed, ...torn],
+      isLocated: true,
+    }
   }
 
   /** CRC of a block, with `bytes` in place of what the log has at `offset`. */

@@ -65,7 +65,10 @@ describe('LogChecksums', () => {
       assert.deepEqual(await test.missing(COUNT + 1), [n])
       const disk = await test.stop()
       const { gaps } = new StoreInspector({ disk }, '/store').inspect()
-      assert.deepEqual(gaps.map(({ from, end }) => [from, end]), [[at, at + bytes]])
+      assert.deepEqual(
+        gaps.map(({ from, end }) => [from, end]),
+        [[at, at + bytes]],
+      )
       deleteBelow(disk, '/store/consumequeue')
       assert.deepEqual(await new TaggedStore(disk).missing(COUNT + 1), [n])
     }
@@ -107,11 +110,16 @@ describe('LogChecksums', () => {
       flip(disk, placeOf(50) + 89)
     })
     await test.scrub()
-    assert.deepEqual([test.reported, await digestOf(test)], [[{ from: placeOf(50), end: placeOf(51) }], undefined])
+    assert.deepEqual(
+      [test.reported, await digestOf(test)],
+      [[{ from: placeOf(50), end: placeOf(51) }], undefined],
+    )
   })
 
   it('are ignored after another program has cut the log and written it again', async () => {
-    const cuts = [1, 100, 270, 380, COUNT - 1].flatMap((kept) => [0, 1, 60, 400].map((added) => ({ kept, added })))
+    const cuts = [1, 100, 270, 380, COUNT - 1].flatMap((kept) =>
+      [0, 1, 60, 400].map((added) => ({ kept, added })),
+    )
     for (const { added, kept } of cuts) {
       const other = new TaggedStore(stopped, { endsAt: placeOf(kept) }, TEST_START_MS + 5000)
       await other.fill(added)
@@ -146,7 +154,9 @@ describe('LogChecksums', () => {
 
   it('tell the right bytes of a damaged block from others', async () => {
     const test = openedAfter((disk) => flip(disk, tagOf(50)))
-    const verdicts = [stopped, test.disk].map((disk) => test.store.checksums.judge(readFile(disk, LOG) ?? assert.fail(), 0))
+    const verdicts = [stopped, test.disk].map((disk) =>
+      test.store.checksums.judge(readFile(disk, LOG) ?? assert.fail(), 0),
+    )
     assert.deepEqual([verdicts, await digestOf(test)], [['intact', 'damaged'], digest])
   })
 
@@ -163,7 +173,9 @@ describe('changedBytes', () => {
     const finds = fc.property(blocks, fc.nat(), fc.integer({ min: 1, max: 255 }), (block, place, xor) => {
       const [changed, at] = [Buffer.from(block), place % block.length]
       changed.writeUInt8(changed.readUInt8(at) ^ xor, at)
-      return changedBytes(crc32Of(changed) ^ crc32Of(Buffer.from(block)), block.length).some((found) => found.at === at)
+      return changedBytes(crc32Of(changed) ^ crc32Of(Buffer.from(block)), block.length).some(
+        (found) => found.at === at,
+      )
     })
     fc.assert(finds, { seed: 1, numRuns: 50 })
   })

@@ -75,7 +75,8 @@ export class LogChecksums implements WrittenBytes {
     // the recovery has also read bytes that it has removed or written again since
     for (const span of this.#check.damaged) this.#check.verify(this.#read(span), span.from)
     this.#check.onDamaged = (range) => this.#report(range)
-    this.#check.onDirtyPadding = ({ from, end }) => this.#try(() => log.files.writeSync(ZEROS.subarray(0, end - from), from))
+    this.#check.onDirtyPadding = ({ from, end }) =>
+      this.#try(() => log.files.writeSync(ZEROS.subarray(0, end - from), from))
     for (const span of this.#check.damaged) this.#report(span)
   }
 
@@ -168,7 +169,10 @@ export class LogChecksums implements WrittenBytes {
     for (const part of this.#partsOf(from, end)) {
       if (filledBytes < FILL_BYTES_MAX && this.#fill(part)) filledBytes += part.end - part.from
       for (let block = part.from; block < part.end; block += CHECKED_BYTES) {
-        const crc = this.#crcIn(block, { from: Math.max(from, block), end: Math.min(part.end, block + CHECKED_BYTES) })
+        const crc = this.#crcIn(block, {
+          from: Math.max(from, block),
+          end: Math.min(part.end, block + CHECKED_BYTES),
+        })
         if (crc === undefined) return undefined
         // each step can be reversed, so that one different block always changes the result
         digest = Math.imul(((digest << 13) | (digest >>> 19)) ^ crc, 0x9e3779b1)
@@ -292,7 +296,8 @@ export class LogChecksums implements WrittenBytes {
   }
 
   #failed(error: unknown): void {
-    if (!this.#hasFailed) this.#parts.logger.warn({ error: messageOf(error) }, 'could not save checksums of the log')
+    if (!this.#hasFailed)
+      this.#parts.logger.warn({ error: messageOf(error) }, 'could not save checksums of the log')
     this.#hasFailed = true
   }
 }

@@ -225,7 +225,10 @@ export class SumTable {
   #giveUp(start: number, error: unknown): void {
     this.#pageCounts.set(start, 0)
     this.#uncut.add(start)
-    this.#logger.warn({ start, error: messageOf(error) }, 'the checksums of a log file are unreadable; ignoring them')
+    this.#logger.warn(
+      { start, error: messageOf(error) },
+      'the checksums of a log file are unreadable; ignoring them',
+    )
   }
 
   #startOf(offset: number): number {

@@ -341,7 +341,10 @@ export class CommitLog {
       this.isSuspect ||= hasFailed && this.writtenEnd > this.durableEnd
       this.#syncing = undefined
     }
-    this.#syncing = result.then(() => finished(false), () => finished(true))
+    this.#syncing = result.then(
+      () => finished(false),
+      () => finished(true),
+    )
     return result
   }
 

@@ -98,7 +98,10 @@ export class LogDamage {
         this.#host.log.warn(part, 'a part of the log is damaged or missing; asking the other replicas for it')
       }
       this.waiting.add(part)
-      this.#rewritten.add({ from: part.from - (part.from % fileBytes), end: Math.ceil(part.end / fileBytes) * fileBytes })
+      this.#rewritten.add({
+        from: part.from - (part.from % fileBytes),
+        end: Math.ceil(part.end / fileBytes) * fileBytes,
+      })
       this.onWaiting()
     }
   }
@@ -168,6 +171,13 @@ export class LogDamage {
 
   get #note(): DamageNote {
     const { expiredEnd, isEndOpen, isNeeded, lost, waiting } = this
-    return { waiting: waiting.ranges, lost: lost.ranges, rewritten: this.#rewritten.ranges, expiredEnd, isNeeded, isEndOpen }
+    return {
+      waiting: waiting.ranges,
+      lost: lost.ranges,
+      rewritten: this.#rewritten.ranges,
+      expiredEnd,
+      isNeeded,
+      isEndOpen,
+    }
   }
 }

@@ -1,5 +1,3 @@
-import type { Range } from '../files/range-set.ts'
-import type { LogDamage } from './log-damage.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Disk, Logger } from '../../base/host.ts'
 import type { SavedState } from '../../base/saved-state.ts'
@@ -7,6 +5,8 @@ import { StateFile } from '../../base/store-file.ts'
 import { putInt32 } from '../../protocol/bytes/big-endian.ts'
 import { BLANK_BYTES, RecordMagic } from '../../protocol/message/record-draft.ts'
 import { type FileSequence, writeAll } from '../files/file-sequence.ts'
+import type { Range } from '../files/range-set.ts'
+import type { LogDamage } from './log-damage.ts'
 
 export const HOLES_FILE = new StateFile<readonly number[]>('ternmq/holes', {
   about: 'log files that an operator has accepted as lost',

@@ -1,7 +1,7 @@
-import { CHECKED_BYTES } from '../files/read-check.ts'
 import { errnoOf, MqError } from '../../base/errors.ts'
 import type { Block, BlockCache } from '../files/block-cache.ts'
 import type { QuickReads } from '../files/quick-reads.ts'
+import { CHECKED_BYTES } from '../files/read-check.ts'
 import type { SliceList } from '../files/slice-list.ts'
 import type { CommitLog } from './commit-log.ts'
 
@@ -97,7 +97,8 @@ export class LogReader {
     if (this.#near && offset >= this.#nearFrom && offset + bytes <= this.#nearEnd) {
       const cached = this.#nearCached
       this.isFromTail = !cached
-      this.isVerified = cached !== undefined && this.#verifyPages(cached, this.#nearFrom, offset, offset + bytes)
+      this.isVerified =
+        cached !== undefined && this.#verifyPages(cached, this.#nearFrom, offset, offset + bytes)
       slices.add(this.#near, offset - this.#nearFrom, offset - this.#nearFrom + bytes)
       return true
     }

@@ -1,7 +1,7 @@
-import { WRONG_CHECKSUM } from '../files/read-check.ts'
 import { int32At } from '../../protocol/bytes/big-endian.ts'
 import { RecordMagic } from '../../protocol/message/record-draft.ts'
 import { type RecordKind, RecordScan } from '../../protocol/message/record-scan.ts'
+import { WRONG_CHECKSUM } from '../files/read-check.ts'
 import { lacksSector } from './lacks-sector.ts'
 import type { GapRule } from './log-gap.ts'
 import { type LogBytes, nextWhole, wholeBytesAt } from './whole-records.ts'
@@ -70,7 +70,8 @@ export class LogWalk {
   /** Why a record that passes its own check is not whole. */
   #hiddenDamage(): string | undefined {
     const { end, record } = this
-    if (lacksSector(record, end - this.#files.startOf(end)) || this.#isCutShort()) return 'zeros of a torn write'
+    if (lacksSector(record, end - this.#files.startOf(end)) || this.#isCutShort())
+      return 'zeros of a torn write'
     return this.#files.isDamaged?.(end, end + record.bytes) ? WRONG_CHECKSUM : undefined
   }
 

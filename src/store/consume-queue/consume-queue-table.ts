@@ -150,7 +150,9 @@ export class ConsumeQueueTable {
 
   /** Whether the log has messages of a queue, even if its folder is lost. */
   #hadMessages(topic: string, queueId: number): boolean {
-    const recordAt = this.#log.isRecovering ? -1 : (this.#log.notedEnd({ topic, queueId })?.lastRecordAt ?? -1)
+    const recordAt = this.#log.isRecovering
+      ? -1
+      : (this.#log.notedEnd({ topic, queueId })?.lastRecordAt ?? -1)
     return recordAt >= this.#log.minOffset && recordAt < this.#log.confirmedEnd
   }
 
@@ -165,7 +167,9 @@ export class ConsumeQueueTable {
       const queues = this.#topics.get(topic)
       if (queues?.queues[queueId]) return this.queue(queues, queueId)
       onDisk ??= (queues && this.#listed.get(queues)) ?? this.#list(topic, queues)
-      return onDisk.has(queueId) || this.#hadMessages(topic, queueId) ? this.existing(topic, queueId) : undefined
+      return onDisk.has(queueId) || this.#hadMessages(topic, queueId)
+        ? this.existing(topic, queueId)
+        : undefined
     }
   }
 

@@ -1,8 +1,8 @@
-import { type EntryChecksums, groupEnd, type OpenGroup } from '../files/entry-checksums.ts'
 import { isOutOfFiles, MqError } from '../../base/errors.ts'
 import { firstIndex } from '../../base/first-index.ts'
 import { viewOf } from '../../protocol/bytes/byte-view.ts'
 import { BLANK_BYTES } from '../../protocol/message/record-draft.ts'
+import { type EntryChecksums, groupEnd, type OpenGroup } from '../files/entry-checksums.ts'
 import { type FileSequence, type HoleRule, writeAll } from '../files/file-sequence.ts'
 import type { QueueEnd } from './queue-ends.ts'
 import {
@@ -643,7 +643,8 @@ export class ConsumeQueue implements ArrivalSource {
     const isKept = (entry: QueueEntry | undefined): boolean =>
       entry !== undefined && entry.bytes !== FILLER_SIZE && entry.physicalOffset >= logMin
     let min = firstIndex(this.#begin, this.maxOffset, (index) => isKept(this.#entry(index)))
-    while (this.#isOutOfOrder(min - 1)) min = firstIndex(this.#begin, min - 1, (index) => isKept(this.#entry(index)))
+    while (this.#isOutOfOrder(min - 1))
+      min = firstIndex(this.#begin, min - 1, (index) => isKept(this.#entry(index)))
     const before = min > this.#begin ? this.#entry(min - 1) : undefined
     if (!before || this.#isPossible(before)) return min
     // a damaged entry looks like one whose record has expired: unless later entries show that, its

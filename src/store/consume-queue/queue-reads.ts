@@ -1,6 +1,6 @@
-import { GROUP_ENTRIES, groupEnd, groupStart } from '../files/entry-checksums.ts'
 import { errnoOf } from '../../base/errors.ts'
 import type { Block, BlockCache } from '../files/block-cache.ts'
+import { GROUP_ENTRIES, groupEnd, groupStart } from '../files/entry-checksums.ts'
 import type { QuickReads } from '../files/quick-reads.ts'
 import type { ConsumeQueue, QueueLog } from './consume-queue.ts'
 import { CQ_ENTRY_BYTES, entryAt } from './queue-entry.ts'

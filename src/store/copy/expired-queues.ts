@@ -1,5 +1,3 @@
-import { orIfUnreadable } from '../consume-queue/unreadable-queues.ts'
-import { type TopicDeletions } from '../consume-queue/topic-deletions.ts'
 import type { Clock, Logger } from '../../base/host.ts'
 import { runToEnd, type Steps } from '../../base/steps.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
@@ -7,6 +5,8 @@ import { JsonFields } from '../../protocol/json/json-fields.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
 import { EXPIRED_SIZE } from '../consume-queue/queue-entry.ts'
+import type { TopicDeletions } from '../consume-queue/topic-deletions.ts'
+import { orIfUnreadable } from '../consume-queue/unreadable-queues.ts'
 
 /** Queues that are opened per turn. */
 const SLICE_QUEUES = 32
@@ -81,7 +81,8 @@ export class ExpiredQueues {
       const page = JsonFields.ofBody(await ask({ logStart: store.log.minOffset, after }), 'expired queues')
       const logEnd = page.integer('logEnd')
       const logStart = page.integer('logStart')
-      const isNear = (): boolean => store.isOpen && logEnd >= store.log.minOffset && logStart <= store.confirmedEnd
+      const isNear = (): boolean =>
+        store.isOpen && logEnd >= store.log.minOffset && logStart <= store.confirmedEnd
       const lost: ExpiredEnd[] = []
       for (const each of readEnds(page)) {
         if (slices.isDue()) await slices.pause()
@@ -91,7 +92,10 @@ export class ExpiredQueues {
       }
       if (!isNear()) return false
       if (lost.length > 0) {
-        logger.warn({ count: lost.length, first: lost[0] }, 'got the lost ends of queues from another replica')
+        logger.warn(
+          { count: lost.length, first: lost[0] },
+          'got the lost ends of queues from another replica',
+        )
         await this.save()
       }
       after = page.optionalText('next')
@@ -100,7 +104,10 @@ export class ExpiredQueues {
   }
 
   /** @returns `next` if topics are left */
-  async #find({ after, logStart }: PageRequest, countMax: number): Promise<{ ends: ExpiredEnd[]; next: string | undefined }> {
+  async #find(
+    { after, logStart }: PageRequest,
+    countMax: number,
+  ): Promise<{ ends: ExpiredEnd[]; next: string | undefined }> {
     const { clock, queues } = this.#parts
     const slices = new WorkSlices(clock, SLICE_QUEUES)
     const found = new Map<ConsumeQueue, number>()

@@ -1,10 +1,10 @@
-import type { LogChecksums } from '../checksums/log-checksums.ts'
-import type { LogDamage } from '../commit-log/log-damage.ts'
 import { MqError } from '../../base/errors.ts'
 import { int32At } from '../../protocol/bytes/big-endian.ts'
 import { RECORD_BYTES_MAX, RecordScan } from '../../protocol/message/record-scan.ts'
 import type { AppendPipeline } from '../append/append-pipeline.ts'
+import type { LogChecksums } from '../checksums/log-checksums.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
+import type { LogDamage } from '../commit-log/log-damage.ts'
 import type { Redispatch } from '../dispatch/redispatch.ts'
 
 /** Length and magic of a record. */

@@ -15,8 +15,18 @@ import { LogTruncation } from './log-truncation.ts'
 const QUEUES = [0, 1, 2]
 
 const FEATURE_FILES = [
-  new StoreFile('ternmq/feature/cache', { about: '', detectedBy: 'nothing', repairedFrom: 'scratch', removedBy: 'truncation' }),
-  new StoreFile('ternmq/feature/ends', { about: '', detectedBy: 'nothing', repairedFrom: 'scratch', removedBy: 'logReset' }),
+  new StoreFile('ternmq/feature/cache', {
+    about: '',
+    detectedBy: 'nothing',
+    repairedFrom: 'scratch',
+    removedBy: 'truncation',
+  }),
+  new StoreFile('ternmq/feature/ends', {
+    about: '',
+    detectedBy: 'nothing',
+    repairedFrom: 'scratch',
+    removedBy: 'logReset',
+  }),
   new StoreFile('ternmq/feature/name', { about: '', detectedBy: 'nothing', repairedFrom: 'scratch' }),
 ]
 

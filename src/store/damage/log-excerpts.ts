@@ -55,11 +55,14 @@ export class LogExcerpts {
     const { checksums, damage, log } = this.#parts
     const excerpt = { from, end, bytes: Buffer.alloc(end - from), bad: new RangeSet() }
     const count = log.files.readRawSync(excerpt.bytes, from)
-    const isGone = damage.overlaps(from, end) && isZero(excerpt.bytes) && checksums.judge(excerpt.bytes, from) !== 'intact'
+    const isGone =
+      damage.overlaps(from, end) && isZero(excerpt.bytes) && checksums.judge(excerpt.bytes, from) !== 'intact'
     if (count === 0 || isGone || this.#isBlankFile(from)) return { ...excerpt, bad: new RangeSet([excerpt]) }
     const doubted = blocksOf(excerpt).flatMap((block) => {
       const bytes = bytesIn(excerpt, block)
-      const verdict = isZero(bytes) ? checksums.judge(bytes, block.from) : log.files.check?.verify(bytes, block.from)
+      const verdict = isZero(bytes)
+        ? checksums.judge(bytes, block.from)
+        : log.files.check?.verify(bytes, block.from)
       return verdict === 'intact' ? [] : { block, isWrong: verdict === 'damaged' }
     })
     const gaps = new RangeSet(doubted.length > 0 ? this.#gapsIn(excerpt) : [])
@@ -74,7 +77,11 @@ export class LogExcerpts {
    * Reads a part of one file for a replica that continues its log, and stops before damage.
    * @param copy `end`: a record begins there, and no gap passes it. `takesGaps`: older programs get lost records as they are
    */
-  async readForCopy(target: Buffer, from: number, copy: { end: number; takesGaps: boolean }): Promise<NextPart> {
+  async readForCopy(
+    target: Buffer,
+    from: number,
+    copy: { end: number; takesGaps: boolean },
+  ): Promise<NextPart> {
     const { checksums, damage, holes, log } = this.#parts
     if (damage.waiting.overlaps(from, from + 1)) return { bytes: 0 }
     const { repairedBytes } = damage
@@ -119,7 +126,8 @@ export class LogExcerpts {
 /** Splits a range that begins with a block. */
 export function blocksOf({ from, end }: Range): Range[] {
   const blocks: Range[] = []
-  for (let at = from; at < end; at += CHECKED_BYTES) blocks.push({ from: at, end: Math.min(at + CHECKED_BYTES, end) })
+  for (let at = from; at < end; at += CHECKED_BYTES)
+    blocks.push({ from: at, end: Math.min(at + CHECKED_BYTES, end) })
   return blocks
 }
 

@@ -55,7 +55,8 @@ export class LogMender {
     const { damage, damaged, log } = this.#parts
     const lost = new RangeSet(damage.lost.ranges)
     lost.delete({ from: 0, end: Math.max(damage.expiredEnd, log.minOffset) })
-    for (const { from, end } of damaged.settled) lost.delete({ from: from - CHECKED_BYTES, end: end + CHECKED_BYTES })
+    for (const { from, end } of damaged.settled)
+      lost.delete({ from: from - CHECKED_BYTES, end: end + CHECKED_BYTES })
     return lost.size
   }
 
@@ -63,7 +64,10 @@ export class LogMender {
   *coresOf(range: Range): Generator<Range> {
     const { files } = this.#parts.log
     const blockOf = (offset: number): number => offset - ((offset - files.startOf(offset)) % CHECKED_BYTES)
-    for (let from = blockOf(range.from); Math.max(from, range.from) < Math.min(range.end, this.#endAt(from)); ) {
+    for (
+      let from = blockOf(range.from);
+      Math.max(from, range.from) < Math.min(range.end, this.#endAt(from));
+    ) {
       const end = Math.min(blockOf(range.end - 1) + CHECKED_BYTES, from + PATCH_BYTES, this.#endAt(from))
       if (files.has(from)) yield { from, end }
       if (blockOf(end) !== end) return
@@ -142,7 +146,8 @@ export class LogMender {
     while (walk.end < end && walk.next() && walk.record.physicalOffset < end) {
       const { bytes, physicalOffset, queueOffset, storeTimestampMs } = walk.record
       const { queue, tagsCode } = redispatch.copied(walk.record, deletions.isDeleted(walk.record))
-      if (queue && restoreEntry(queues, queue, queueOffset, { physicalOffset, bytes, tagsCode })) this.#hasNewEntries = true
+      if (queue && restoreEntry(queues, queue, queueOffset, { physicalOffset, bytes, tagsCode }))
+        this.#hasNewEntries = true
       pipeline.confirmedMs = Math.max(pipeline.confirmedMs, storeTimestampMs)
       if (walk.end === pipeline.confirmedEnd) pipeline.confirmedRecordAt = physicalOffset
     }
@@ -154,6 +159,7 @@ export class LogMender {
     const { from, end } = core
     if (excerpt.bad.overlaps(excerpt.from, from))
       damage.add({ from: Math.max(from - PATCH_BYTES, log.files.startOf(from)), end: from })
-    if (excerpt.bad.overlaps(end, excerpt.end)) damage.add({ from: end, end: Math.min(end + PATCH_BYTES, this.#endAt(from)) })
+    if (excerpt.bad.overlaps(end, excerpt.end))
+      damage.add({ from: end, end: Math.min(end + PATCH_BYTES, this.#endAt(from)) })
   }
 }

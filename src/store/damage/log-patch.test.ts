@@ -8,7 +8,12 @@ import { LogPatch } from './log-patch.ts'
 const CORE = { from: 4096, end: 8192 }
 
 function excerptOf(letter: string, bad: Range = { from: 0, end: 0 }): Excerpt {
-  return { from: 0, end: 12_288, bytes: Buffer.alloc(12_288, letter).fill(0, bad.from, bad.end), bad: new RangeSet([bad]) }
+  return {
+    from: 0,
+    end: 12_288,
+    bytes: Buffer.alloc(12_288, letter).fill(0, bad.from, bad.end),
+    bad: new RangeSet([bad]),
+  }
 }
 
 const judges = {

@@ -40,10 +40,15 @@ export class LogPatch {
     const isKept = (part: Range): boolean => bytesIn(merged, part).equals(bytesIn(excerpt, part))
     const blocks = blocksOf(excerpt).map((block) => {
       const verdict = this.#checksums.judge(bytesIn(merged, block), block.from)
-      return { block, isProven: verdict === 'intact', isWrong: verdict === 'damaged' && !bad.overlaps(block.from, block.end) }
+      return {
+        block,
+        isProven: verdict === 'intact',
+        isWrong: verdict === 'damaged' && !bad.overlaps(block.from, block.end),
+      }
     })
     const isSameLog = blocks.every(
-      ({ block, isProven, isWrong }) => isProven || (isWrong ? [block] : excerpt.bad.outside(block)).every(isKept),
+      ({ block, isProven, isWrong }) =>
+        isProven || (isWrong ? [block] : excerpt.bad.outside(block)).every(isKept),
     )
     for (const { block, isProven, isWrong } of blocks) {
       if (block.from < core.from || block.end > core.end || !(isProven || isSameLog)) continue

@@ -7,7 +7,11 @@ import { LogWalk } from '../commit-log/log-walk.ts'
  * Returns a walk for state that is built from the log. It passes only damage that no replica can repair.
  * @throws AwaitsRepair, as does the walk
  */
-export function neededWalk({ damage, log }: { damage: LogDamage; log: CommitLog }, from: number, end: number): LogWalk {
+export function neededWalk(
+  { damage, log }: { damage: LogDamage; log: CommitLog },
+  from: number,
+  end: number,
+): LogWalk {
   const first = Math.max(from, log.minOffset)
   if (!damage.hasReplicas()) return new LogWalk(log.files, first, passAll(end))
   damage.refuseWaiting(first, end)

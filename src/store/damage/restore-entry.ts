@@ -7,16 +7,25 @@ import { CQ_ENTRY_BYTES, fillerEntries, type QueueEntry } from '../consume-queue
  * @returns whether the queue has changed
  * @throws the disk's error
  */
-export function restoreEntry(queues: ConsumeQueueTable, queue: ConsumeQueue, queueOffset: number, entry: QueueEntry): boolean {
+export function restoreEntry(
+  queues: ConsumeQueueTable,
+  queue: ConsumeQueue,
+  queueOffset: number,
+  entry: QueueEntry,
+): boolean {
   const { bytes, physicalOffset, tagsCode } = entry
   if (queue.entrySync(queueOffset)?.physicalOffset === physicalOffset) return false
   const { files, maxOffset, tail } = queue
   if (queueOffset >= maxOffset || (files.isEmpty && queueOffset < tail.from)) {
     // a queue that is only in memory begins again
     const from = Math.max(queueOffset + 1, tail.from)
-    const later = Array.from({ length: maxOffset - from }, (_, index) => queue.entrySync(from + index) ?? entry)
+    const later = Array.from(
+      { length: maxOffset - from },
+      (_, index) => queue.entrySync(from + index) ?? entry,
+    )
     queue.appendAgain(queueOffset, physicalOffset, bytes, tagsCode)
-    for (const [index, each] of later.entries()) queue.appendAgain(from + index, each.physicalOffset, each.bytes, each.tagsCode)
+    for (const [index, each] of later.entries())
+      queue.appendAgain(from + index, each.physicalOffset, each.bytes, each.tagsCode)
     queue.keepUpTo(maxOffset)
   } else {
     const { firstOffset } = files

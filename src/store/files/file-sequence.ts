@@ -1,11 +1,11 @@
-import type { Range } from './range-set.ts'
-import type { ReadCheck } from './read-check.ts'
 import { errnoOf, isOutOfFiles, MqError } from '../../base/errors.ts'
 import type { WornDisk } from '../../base/host/worn/worn-disk.ts'
 import type { Disk, File } from '../../base/host.ts'
 import { type FileFolders, isInSequence } from './file-folders.ts'
 import { sizeOfFiles } from './file-size.ts'
 import type { HandlePool, HandleUse } from './handle-pool.ts'
+import type { Range } from './range-set.ts'
+import type { ReadCheck } from './read-check.ts'
 
 const NAME_DIGITS = 20
 

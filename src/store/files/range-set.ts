@@ -54,7 +54,10 @@ export class RangeSet {
 
   /** The parts of a range that are in the set. */
   inside({ from, end }: Range): Range[] {
-    return this.#find(from, end)[1].map((each) => ({ from: Math.max(from, each.from), end: Math.min(end, each.end) }))
+    return this.#find(from, end)[1].map((each) => ({
+      from: Math.max(from, each.from),
+      end: Math.min(end, each.end),
+    }))
   }
 
   /** The parts of a range that are not in the set. */

@@ -1,10 +1,10 @@
-import type { EntryChecksums, OpenGroup } from '../files/entry-checksums.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Disk, File } from '../../base/host.ts'
 import { runToEnd, type Steps } from '../../base/steps.ts'
 import { STEPS_PER_READING, type WorkSlices } from '../../base/work-slices.ts'
 import { int32At, int64At, putInt32, putInt64 } from '../../protocol/bytes/big-endian.ts'
 import { setInt64, viewOf } from '../../protocol/bytes/byte-view.ts'
+import type { EntryChecksums, OpenGroup } from '../files/entry-checksums.ts'
 import { writeAll } from '../files/file-sequence.ts'
 import { ENTRY_BYTES, type IndexHit, type IndexPeriod, IndexSearch, LOG_OFFSET_AT } from './index-search.ts'
 

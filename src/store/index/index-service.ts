@@ -1,9 +1,9 @@
-import type { EntryChecksums } from '../files/entry-checksums.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Clock, Disk, Logger } from '../../base/host.ts'
 import { pushAll } from '../../base/lists.ts'
 import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
 import { javaHashCode } from '../../protocol/bytes/java-hash.ts'
+import type { EntryChecksums } from '../files/entry-checksums.ts'
 import { foundShape } from './found-shape.ts'
 import { IndexFile, type IndexShape } from './index-file.ts'
 import type { IndexKeys } from './index-keys.ts'
@@ -65,7 +65,14 @@ export class IndexService {
   #hasNewNames = false
   #position = NO_POSITION
 
-  constructor(parts: { disk: Disk; clock: Clock; log: Logger; dir: string; shape: IndexShape; checksums?: EntryChecksums }) {
+  constructor(parts: {
+    disk: Disk
+    clock: Clock
+    log: Logger
+    dir: string
+    shape: IndexShape
+    checksums?: EntryChecksums
+  }) {
     this.#checksums = parts.checksums
     this.#disk = parts.disk
     this.#clock = parts.clock

@@ -121,7 +121,11 @@ export class DamagedRecords {
       return
     }
     this.newest = record
-    if (this.count <= LINES_MAX) this.#log.error(record, 'skipped a message that is damaged on disk; check the whole store with ternmq store check')
+    if (this.count <= LINES_MAX)
+      this.#log.error(
+        record,
+        'skipped a message that is damaged on disk; check the whole store with ternmq store check',
+      )
   }
 
   #setTopic(topic: string): void {

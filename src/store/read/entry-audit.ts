@@ -1,9 +1,9 @@
-import { AwaitsRepair } from '../commit-log/log-damage.ts'
 import { messageOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { ownOffsetOf, RecordScan } from '../../protocol/message/record-scan.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
+import { AwaitsRepair } from '../commit-log/log-damage.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
 import { delaySecondsOf } from '../consume-queue/delay-levels.ts'
@@ -52,7 +52,8 @@ export class EntryAudit {
     record.readChecked(buffer, at)
     const { bytes, physicalOffset, queueOffset, storeTimestampMs } = record
     // the delays may have been others when the entry was written
-    if (queue.topic === SystemTopic.SCHEDULE && delaySecondsOf(found, storeTimestampMs) !== undefined) return found
+    if (queue.topic === SystemTopic.SCHEDULE && delaySecondsOf(found, storeTimestampMs) !== undefined)
+      return found
     this.#properties.read(buffer, record.propertiesAt, record.propertiesEnd)
     const tagsCode = this.#parts.tagsCode.of(queue.topic, this.#properties, storeTimestampMs)
     if (tagsCode !== found) this.#repair(queue, queueOffset, { physicalOffset, bytes, tagsCode })
@@ -73,9 +74,13 @@ export class EntryAudit {
     const place = { topic: queue.topic, queueId: queue.queueId, queueOffset }
     try {
       queues.writes.repair(queue, queueOffset, entry)
-      if (++this.repairedCount <= LINES_MAX) logger.warn(place, 'repaired the tag hash or due time of a queue entry')
+      if (++this.repairedCount <= LINES_MAX)
+        logger.warn(place, 'repaired the tag hash or due time of a queue entry')
     } catch (error) {
-      logger.warn({ ...place, error: messageOf(error) }, 'could not repair a queue entry; using its record instead')
+      logger.warn(
+        { ...place, error: messageOf(error) },
+        'could not repair a queue entry; using its record instead',
+      )
     }
   }
 }

@@ -1,15 +1,15 @@
-import { RangeSet } from '../files/range-set.ts'
-import { waitUntil } from '../../base/wait-until.ts'
-import { AwaitsRepair, type LogDamage } from '../commit-log/log-damage.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Clock, Logger } from '../../base/host.ts'
+import { waitUntil } from '../../base/wait-until.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
+import { AwaitsRepair, type LogDamage } from '../commit-log/log-damage.ts'
 import { passAll } from '../commit-log/log-gap.ts'
 import type { LogReader } from '../commit-log/log-reader.ts'
 import { LogWalk } from '../commit-log/log-walk.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
 import type { Redispatch } from '../dispatch/redispatch.ts'
+import { RangeSet } from '../files/range-set.ts'
 import type { DamagedRecords } from './damaged-records.ts'
 import type { RecordLookup } from './record-lookup.ts'
 
@@ -111,7 +111,9 @@ export class EntryRepair {
   #isWaiting(queue: ConsumeQueue, queueOffset: number): boolean {
     const { damage } = this.#parts
     const entry = damage.isWaiting ? queue.entrySync(queueOffset) : undefined
-    return entry !== undefined && damage.waiting.overlaps(entry.physicalOffset, entry.physicalOffset + entry.bytes)
+    return (
+      entry !== undefined && damage.waiting.overlaps(entry.physicalOffset, entry.physicalOffset + entry.bytes)
+    )
   }
 
   async #inSlices(steps: Generator<void>): Promise<void> {
@@ -195,7 +197,8 @@ export class EntryRepair {
     const { damage, damaged, lookup } = this.#parts
     const range = { from: physicalOffset, end: physicalOffset + bytes }
     // older parts of a log have no checksums, so that only a reader notices their damage
-    const isNew = damage.hasReplicas() && !damage.overlaps(range.from, range.end) && !this.#reported.covers(range)
+    const isNew =
+      damage.hasReplicas() && !damage.overlaps(range.from, range.end) && !this.#reported.covers(range)
     if (isNew && lookup.isGapAt(queue, queueOffset)) {
       this.#reported.add(range)
       damage.add(range)

@@ -1,8 +1,7 @@
-import type { LogDamage } from '../commit-log/log-damage.ts'
-import type { EntryAudit } from './entry-audit.ts'
 import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { type RecordScan, recordsIn } from '../../protocol/message/record-scan.ts'
+import type { LogDamage } from '../commit-log/log-damage.ts'
 import type { LogHoles } from '../commit-log/log-holes.ts'
 import { LOG_BLOCK_BYTES, type LogReader } from '../commit-log/log-reader.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
@@ -12,6 +11,7 @@ import type { QueueReads } from '../consume-queue/queue-reads.ts'
 import { tagsHashOf } from '../consume-queue/tags-code.ts'
 import { SliceList } from '../files/slice-list.ts'
 import type { DamagedRecords } from './damaged-records.ts'
+import type { EntryAudit } from './entry-audit.ts'
 import type { EntryRepair } from './entry-repair.ts'
 
 /**
@@ -407,7 +407,8 @@ export class MessageReader {
     // an entry and a record that this process has written and still has in memory need no check
     const isKnown = this.#isAsWritten && queueOffset >= queue.trustedFrom
     const isWhole = isKnown || this.#isLastWhole(queue, { queueOffset, physicalOffset, bytes })
-    const isOther = isWhole && this.#isDoubted && !request.filter?.mayMatch(this.#lastTagsCode(queue, bytes, entryAt))
+    const isOther =
+      isWhole && this.#isDoubted && !request.filter?.mayMatch(this.#lastTagsCode(queue, bytes, entryAt))
     if (isWhole && !isOther && this.#lastPasses(request, bytes)) this.count++
     else slices.cutTo(count, endBefore, bytesBefore)
     return isWhole || this.#isRecordLost(queue, queueOffset)

@@ -1,14 +1,14 @@
-import type { LogDamage } from '../commit-log/log-damage.ts'
-import { WRONG_CHECKSUM } from '../files/read-check.ts'
 import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
 import { RecordMagic } from '../../protocol/message/record-draft.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
+import type { LogDamage } from '../commit-log/log-damage.ts'
 import type { LogHoles } from '../commit-log/log-holes.ts'
 import type { LogReader } from '../commit-log/log-reader.ts'
 import { endOfWholeBefore, nextWhole } from '../commit-log/whole-records.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { QueueEntry } from '../consume-queue/queue-entry.ts'
+import { WRONG_CHECKSUM } from '../files/read-check.ts'
 import type { DamagedRecords } from './damaged-records.ts'
 
 /** Bytes of a record up to and including its store time, with IPv6 hosts. */

@@ -1,11 +1,11 @@
-import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
-import { CQ_ENTRY_BYTES, fillerEntries } from '../consume-queue/queue-entry.ts'
-import { LogWalk } from '../commit-log/log-walk.ts'
-import { passAll } from '../commit-log/log-gap.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
+import { passAll } from '../commit-log/log-gap.ts'
+import { LogWalk } from '../commit-log/log-walk.ts'
 import type { ConsumeQueue, EntryRange } from '../consume-queue/consume-queue.ts'
+import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
+import { CQ_ENTRY_BYTES, fillerEntries } from '../consume-queue/queue-entry.ts'
 import type { Redispatch } from '../dispatch/redispatch.ts'
 
 /**
@@ -66,7 +66,10 @@ export class MissingEntries {
       files.extendBack(position)
       files.writeSync(fillerEntries(position - files.firstOffset), files.firstOffset)
       queues.writes.repair(queue, queueOffset, { physicalOffset, bytes, tagsCode })
-      logger.warn({ topic, queueId, queueOffset }, 'the first files of a queue were missing; rebuilding them from the log')
+      logger.warn(
+        { topic, queueId, queueOffset },
+        'the first files of a queue were missing; rebuilding them from the log',
+      )
       return
     }
   }

@@ -39,13 +39,19 @@ export function mayFetchFiles(disk: Disk, settings: StoreSettings): boolean {
  * @param repairsFrom see `FileSequence.load`
  * @throws the disk's error; MqError storeUnreadable
  */
-export function loadReplicaLog(parts: Parts, noted: Positions | undefined, repairsFrom: number | undefined): void {
+export function loadReplicaLog(
+  parts: Parts,
+  noted: Positions | undefined,
+  repairsFrom: number | undefined,
+): void {
   const { damage, disk, files, holes, settings } = parts
   const { fileBytes } = files
   const knownEnd = Math.max(noted?.dispatched ?? 0, settings.committedEnd ?? 0)
   const sizes = new Map(
     allLogDirs(settings).flatMap((dir) =>
-      filesIn(disk, dir).map((name) => [Number(name), disk.statSync(`${dir}/${name}`)?.sizeBytes ?? 0] as const),
+      filesIn(disk, dir).map(
+        (name) => [Number(name), disk.statSync(`${dir}/${name}`)?.sizeBytes ?? 0] as const,
+      ),
     ),
   )
   // files of another size show a wrong setting

@@ -1,10 +1,10 @@
-import type { LogDamage } from '../commit-log/log-damage.ts'
 import type { Clock, Disk, Logger } from '../../base/host.ts'
 import type { Steps } from '../../base/steps.ts'
 import { RECORD_BYTES_MIN } from '../../protocol/message/record-draft.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import { type CutReport, copyGap, copyTail } from '../commit-log/cut-tail.ts'
+import type { LogDamage } from '../commit-log/log-damage.ts'
 import { type LogGap, passAll } from '../commit-log/log-gap.ts'
 import { LogWalk } from '../commit-log/log-walk.ts'
 import type { SyncFailureMark } from '../commit-log/sync-failure-mark.ts'
@@ -204,7 +204,12 @@ function* dispatchFrom(parts: RecoveryParts, from: number, limit: number): Steps
   const { fileBytes, firstOffset } = log.files
   const rules = { isWholeLog: from === firstOffset, deletedTopics, gaps, fileBytes, misplaced }
   const rule = startGapRule(
-    { ...parts, files: log.files, knownEnd: knownEndOf(parts), mayBeTorn: parts.mayBeTorn && !parts.isRebuild },
+    {
+      ...parts,
+      files: log.files,
+      knownEnd: knownEndOf(parts),
+      mayBeTorn: parts.mayBeTorn && !parts.isRebuild,
+    },
     from,
     (gap) => {
       // the damaged record keeps its place in its queue, and consumers skip it

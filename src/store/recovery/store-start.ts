@@ -1,10 +1,9 @@
-import { loadReplicaLog, mayFetchFiles } from './missing-log.ts'
-import type { LogDamage } from '../commit-log/log-damage.ts'
 import type { Host } from '../../base/host.ts'
 import type { Steps } from '../../base/steps.ts'
 import type { AppendPipeline } from '../append/append-pipeline.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import { CUT_FOLDER } from '../commit-log/cut-tail.ts'
+import type { LogDamage } from '../commit-log/log-damage.ts'
 import type { LogHoles } from '../commit-log/log-holes.ts'
 import type { UnsavedCopy } from '../commit-log/unsaved-copy.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
@@ -17,6 +16,7 @@ import type { AbortFile } from './abort-file.ts'
 import { type CheckpointWriter, NOTHING_DISPATCHED } from './checkpoint-writer.ts'
 import type { LogGuard } from './log-guard.ts'
 import type { LostLog } from './lost-log.ts'
+import { loadReplicaLog, mayFetchFiles } from './missing-log.ts'
 import { type RecoveryReport, recover } from './recovery.ts'
 import type { Positions } from './recovery-positions.ts'
 import { SETTLED_DAMAGE_FILE } from './settled-damage.ts'
@@ -119,7 +119,8 @@ export class StoreStart {
     try {
       const repairsFrom = wasCleanStop ? undefined : noted?.dispatched
       damage.load()
-      if (this.isFetching) loadReplicaLog({ disk: host.disk, settings, files: log.files, holes, damage }, noted, repairsFrom)
+      if (this.isFetching)
+        loadReplicaLog({ disk: host.disk, settings, files: log.files, holes, damage }, noted, repairsFrom)
       else holes.load(repairsFrom, settings.acceptsHole || settings.acceptsLostLog)
       if (!this.#lacksEnd(noted)) logGuard.checkQueues(noted)
     } catch (error) {

@@ -175,7 +175,8 @@ class AgesRun {
 
 it('FileAges does not count the time by which other replicas show the clock to be ahead after a reboot', () => {
   const ages = new FileAges()
-  const hours = (): number[] => look(ages, files(12, 9), { nowMs: NOW_MS, monoMs: 0 }).map((ms) => ms / HOUR_MS)
+  const hours = (): number[] =>
+    look(ages, files(12, 9), { nowMs: NOW_MS, monoMs: 0 }).map((ms) => ms / HOUR_MS)
   assert.deepEqual(hours(), [12, 9])
   ages.startedAhead(Number.POSITIVE_INFINITY)
   assert.deepEqual(hours(), [3, 0])

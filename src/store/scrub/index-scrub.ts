@@ -48,7 +48,10 @@ export class IndexScrub implements ScrubCheck {
       if (file.path < position) continue
       yield { bytes: SEEK_BYTES, position: file.path }
       try {
-        const damage = (await this.#checkHeader(file)) ?? this.#checkStart(file, files[at - 1]) ?? (yield* this.#checkContent(file))
+        const damage =
+          (await this.#checkHeader(file)) ??
+          this.#checkStart(file, files[at - 1]) ??
+          (yield* this.#checkContent(file))
         if (damage !== undefined) await index.rebuildFrom(file, damage)
       } catch (error) {
         // the file has expired, or is being built again
@@ -98,7 +101,9 @@ export class IndexScrub implements ScrubCheck {
       for (let at = 0; at < read.length; at += GROUP_BYTES) {
         const entries = read.subarray(at, at + GROUP_BYTES)
         const group = { entries, first: from - 1 + at / ENTRY_BYTES, offsetAt: LOG_OFFSET_AT }
-        const damage = this.#parts.entryChecksums.has(group) ? undefined : yield* this.#compare(file, group, lastOffset)
+        const damage = this.#parts.entryChecksums.has(group)
+          ? undefined
+          : yield* this.#compare(file, group, lastOffset)
         if (damage !== undefined) return damage
         lastOffset = int64At(entries, entries.length - ENTRY_BYTES + LOG_OFFSET_AT)
       }
@@ -138,6 +143,8 @@ export class IndexScrub implements ScrubCheck {
     record.readChecked(bytes, 0)
     const { count, hashes } = this.#parts.redispatch.keysOf(record)
     if (!hashes.subarray(0, count).includes(int32At(entry, 0))) return false
-    return !beginMs || int32At(entry, 12) === Math.max(Math.floor((record.storeTimestampMs - beginMs) / 1000), 0)
+    return (
+      !beginMs || int32At(entry, 12) === Math.max(Math.floor((record.storeTimestampMs - beginMs) / 1000), 0)
+    )
   }
 }

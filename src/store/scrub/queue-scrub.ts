@@ -49,7 +49,9 @@ export class QueueScrub implements ScrubCheck {
     for (const topic of [...(await folders.listNames(new WorkSlices(clock)))].sort()) {
       if (topic < firstTopic || topic.startsWith(LIGHT_PREFIX)) continue
       // unreadable queues have their own report
-      const queueIds = orIfUnreadable([], () => (folders.hasFolder(topic) ? folders.queueIdsOnDisk(topic) : []))
+      const queueIds = orIfUnreadable([], () =>
+        folders.hasFolder(topic) ? folders.queueIdsOnDisk(topic) : [],
+      )
       for (const queueId of queueIds) {
         if (topic === firstTopic && queueId < Number(firstId)) continue
         yield { bytes: OPEN_BYTES, position: `${topic}/${queueId}` }
@@ -69,7 +71,11 @@ export class QueueScrub implements ScrubCheck {
       await files.read(read, from * CQ_ENTRY_BYTES)
       yield { bytes: read.length }
       for (let at = 0; at < read.length; at += GROUP_BYTES) {
-        const group = { entries: read.subarray(at, at + GROUP_BYTES), first: from + at / CQ_ENTRY_BYTES, offsetAt: 0 }
+        const group = {
+          entries: read.subarray(at, at + GROUP_BYTES),
+          first: from + at / CQ_ENTRY_BYTES,
+          offsetAt: 0,
+        }
         if (!this.#parts.entryChecksums.has(group)) yield* this.#compare(queue, group)
       }
       next = Math.max(from + count, queue.localStart)
@@ -94,7 +100,8 @@ export class QueueScrub implements ScrubCheck {
 
   #matches(queue: ConsumeQueue, queueOffset: number, entry: QueueEntry, record: Buffer | undefined): boolean {
     const { damaged, entryAudit } = this.#parts
-    if (record?.length !== entry.bytes || !damaged.isWhole(queue, { queueOffset, ...entry }, record, 0)) return false
+    if (record?.length !== entry.bytes || !damaged.isWhole(queue, { queueOffset, ...entry }, record, 0))
+      return false
     return entryAudit.tagsCodeOf(queue, entry.tagsCode, record, 0) === entry.tagsCode
   }
 

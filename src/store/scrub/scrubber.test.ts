@@ -21,13 +21,19 @@ const ofAnyFile: Record<string, Damage> = {
 }
 
 const flips = (places: readonly number[]): Record<string, Damage> =>
-  Object.fromEntries(places.map((at): [string, Damage] => [`byte ${at}`, (disk, path) => disk.corrupt(path, at, 4)]))
+  Object.fromEntries(
+    places.map((at): [string, Damage] => [`byte ${at}`, (disk, path) => disk.corrupt(path, at, 4)]),
+  )
 
 const contentOf = (disk: FaultyDisk, dir: string): string[] =>
   disk.listSync(dir).map((name) => readFile(disk, `${dir}/${name}`)?.toString('hex') ?? '')
 
 /** Damages each file of a folder in each way. */
-function* damagedDisks(from: FaultyDisk, dir: string, damages: Record<string, Damage>): Generator<[string, FaultyDisk]> {
+function* damagedDisks(
+  from: FaultyDisk,
+  dir: string,
+  damages: Record<string, Damage>,
+): Generator<[string, FaultyDisk]> {
   assert.equal(from.listSync(dir).length, 3)
   for (const name of from.listSync(dir)) {
     for (const [kind, damage] of Object.entries(damages)) {
@@ -110,7 +116,10 @@ describe('The checks of queues and key index', () => {
         await test.fill(1)
         await test.host.clock.advance(100)
       }
-      assert.deepEqual([files.some(({ isClosed }) => isClosed), test.store.scrubber.status.failure], [false, undefined])
+      assert.deepEqual(
+        [files.some(({ isClosed }) => isClosed), test.store.scrubber.status.failure],
+        [false, undefined],
+      )
     }
   })
 })

@@ -77,7 +77,11 @@ export class Scrubber {
   #isHurried = false
   #isStopped = false
 
-  constructor(host: Pick<Host, 'clock' | 'disk' | 'log'>, rootDir: string, settings: ScrubSettings | undefined) {
+  constructor(
+    host: Pick<Host, 'clock' | 'disk' | 'log'>,
+    rootDir: string,
+    settings: ScrubSettings | undefined,
+  ) {
     this.#host = host
     this.#settings = settings ?? { bytesPerSecond: 0, intervalMs: 0 }
     this.#file = SCRUB_FILE.in(host.disk, rootDir)
@@ -104,7 +108,10 @@ export class Scrubber {
     try {
       this.#progress = this.#file.read() ?? this.#progress
     } catch (error) {
-      this.#host.log.warn({ error: messageOf(error) }, 'the position of the scrubber is unreadable; beginning again')
+      this.#host.log.warn(
+        { error: messageOf(error) },
+        'the position of the scrubber is unreadable; beginning again',
+      )
     }
     this.#arm()
   }

@@ -19,7 +19,10 @@ export class TaggedStore extends TestStore {
     const clock = new VirtualClock(nowMs)
     const image = disk?.afterProcessKill() ?? new FaultyDisk({ clock })
     const sizes = { commitLogFileBytes: LOG_FILE_BYTES, consumeQueueFileBytes: 220 * 20 }
-    super(testHost(image, clock), testSettings({ ...sizes, index: { slotCount: 50, entryCount: 450 }, ...settings }))
+    super(
+      testHost(image, clock),
+      testSettings({ ...sizes, index: { slotCount: 50, entryCount: 450 }, ...settings }),
+    )
     this.disk = image
     const { checksums } = this.store
     const { onDamaged } = checksums

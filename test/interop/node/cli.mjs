@@ -541,7 +541,10 @@ const checks = {
     // this broker is a master without slaves
     assert.match(await cli.fail('broker', 'promote', broker), /is the master|does not support/)
     assert.match(await cli.fail('broker', 'rebuild', broker, '--yes'), /is the master|does not support/)
-    assert.match(await cli.fail('broker', 'set-replicas', broker, '2', '--yes'), /start another slave|does not support/)
+    assert.match(
+      await cli.fail('broker', 'set-replicas', broker, '2', '--yes'),
+      /start another slave|does not support/,
+    )
     assert.match(await cli.fail('broker', 'remove-member', 'n1', '--broker', broker, '--yes'), /Raft group/)
     assert.match(await cli.fail('broker', 'recover', broker, '--dry-run'), /Raft group/)
     const [upgrade] = await cli.value('cluster', 'upgrade', '--yes')

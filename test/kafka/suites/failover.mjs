@@ -27,7 +27,9 @@ const checks = {
 
   async 'async-master'(scene) {
     const each = (index) => (index === 0 ? { brokerRole: 'ASYNC_MASTER' } : {})
-    const { brokers: [master, slave] } = await scene.start({ shape: 'master-slave', each }, {}, 2)
+    const {
+      brokers: [master, slave],
+    } = await scene.start({ shape: 'master-slave', each }, {}, 2)
     await scene.step(`send ${TOPIC}`)
     await slave.stop()
     await scene.step(`send ${TOPIC}`, 'NOT_ENOUGH_REPLICAS')
@@ -103,17 +105,33 @@ class Scene {
     const bootstrap = cluster.brokers.map(({ host, ports }) => `${host}:${ports.kafka}`).join()
     const programs = {
       java: java({ main: 'interop.Stepped', args: [bootstrap], dir }),
-      librdkafka: { command: inSuite('python/target/bin/python'), args: ['-B', inSuite('python/stepped.py'), bootstrap] },
+      librdkafka: {
+        command: inSuite('python/target/bin/python'),
+        args: ['-B', inSuite('python/stepped.py'), bootstrap],
+      },
     }
     this.#cluster = cluster
     this.#clients = Object.entries(programs).map(([name, program]) => {
       const lines = []
-      const child = new Child({ ...program, name, logFile: join(dir, `${name}.log`), onLine: (line) => lines.push(line) })
+      const child = new Child({
+        ...program,
+        name,
+        logFile: join(dir, `${name}.log`),
+        onLine: (line) => lines.push(line),
+      })
       ending.after(() => child.stop('SIGKILL'))
       return { name, child, lines }
     })
     this.commands = await commandLineOf(cluster)
-    await this.commands.values('topic', 'create', TOPIC, '--queues', '1', '--config', `min.insync.replicas=${minInsync}`)
+    await this.commands.values(
+      'topic',
+      'create',
+      TOPIC,
+      '--queues',
+      '1',
+      '--config',
+      `min.insync.replicas=${minInsync}`,
+    )
     return cluster
   }
 
@@ -121,7 +139,9 @@ class Scene {
     for (const { child, lines, name } of this.#clients) {
       const from = lines.length
       child.write(text)
-      const done = () => lines.slice(from).find((line) => line.startsWith('done ')) ?? assert.fail(`${name} is still at ${text}`)
+      const done = () =>
+        lines.slice(from).find((line) => line.startsWith('done ')) ??
+        assert.fail(`${name} is still at ${text}`)
       assert.equal(`${name} ${await eventually(done)}`, `${name} done ${expected}`)
     }
   }
@@ -145,7 +165,13 @@ class Scene {
 
   program(...args) {
     const logFile = join(this.dir, `${args[0]}.log`)
-    return runToEnd({ name: args[0], command: process.execPath, args: [join(projectDir, './dist/program/main.js'), ...args], logFile, limitMs: 120_000 })
+    return runToEnd({
+      name: args[0],
+      command: process.execPath,
+      args: [join(projectDir, './dist/program/main.js'), ...args],
+      logFile,
+      limitMs: 120_000,
+    })
   }
 
   /** Consumers read records that `lose` removes. They return when the partition has passed their position. */

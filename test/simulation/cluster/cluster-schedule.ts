@@ -1,6 +1,3 @@
-import { LOG_FOLDER, logDifferenceOf } from './replica-state.ts'
-import { StoreDamage } from './store-damage.ts'
-import { SimulationClock } from '../machine/simulation-clock.ts'
 import assert from 'node:assert/strict'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
@@ -9,6 +6,7 @@ import type { Endpoint, Logger } from '#ternmq/base/host.ts'
 import { endpointText } from '#ternmq/base/written/address.ts'
 import { draw } from '../draw.ts'
 import type { World } from '../machine/machine.ts'
+import { SimulationClock } from '../machine/simulation-clock.ts'
 import type { Notes } from '../schedule-kind.ts'
 import { timedLog } from '../timed-log.ts'
 import { CONNECTIONS_MAX, clientLeftovers, Flood } from './bounds.ts'
@@ -19,8 +17,10 @@ import { Deliveries } from './deliveries.ts'
 import { Histories, LOCK_MS } from './histories.ts'
 import { operating } from './operating.ts'
 import { consuming, popping, producing, type Stage, transacting } from './programs.ts'
+import { LOG_FOLDER, logDifferenceOf } from './replica-state.ts'
 import { flags } from './server-flags.ts'
 import { ServerMachine } from './server-machine.ts'
+import { StoreDamage } from './store-damage.ts'
 
 const START_MS = 1_795_000_000_000
 const HOUR_MS = 3_600_000
@@ -86,7 +86,14 @@ type PairEvent = keyof typeof noPair
 type Event = keyof typeof events | PairEvent
 
 /** Faults of a broker with a slave. */
-const pairEvents = { ...events, takeover: 4, slaveKill: 1, slaveCut: 1, damagedFile: 2, decayedLogs: 2 } as const
+const pairEvents = {
+  ...events,
+  takeover: 4,
+  slaveKill: 1,
+  slaveCut: 1,
+  damagedFile: 2,
+  decayedLogs: 2,
+} as const
 const noPair = { takeover: 0, slaveKill: 0, slaveCut: 0, damagedFile: 0, decayedLogs: 0 } as const
 
 export const eventNames = Object.keys(pairEvents)
@@ -210,7 +217,8 @@ export class ClusterSchedule {
   async #step(): Promise<void> {
     const event = draw<Event>(this.#random, this.#slave ? pairEvents : { ...events, ...noPair })
     this.#notes.trail.note(event)
-    if (this.#slave && event === 'damagedFile') for (const each of [this.#broker, this.#slave]) this.#damage.remember(each)
+    if (this.#slave && event === 'damagedFile')
+      for (const each of [this.#broker, this.#slave]) this.#damage.remember(each)
     await this.#advance(below(this.#random, 2000))
     this.#begin(event)
     await this.#advance(200 + below(this.#random, 4000))

@@ -21,7 +21,8 @@ export function logDifferenceOf(machines: readonly ServerMachine[], from = 0): s
   for (const path of new Set(machines.flatMap(({ disk }) => pathsIn(disk, LOG_FOLDER)))) {
     const start = startOf(path)
     if (start < from || start >= end) continue
-    const read = ({ disk }: ServerMachine): Buffer => contentOf(disk, path)?.subarray(0, end - start) ?? Buffer.alloc(0)
+    const read = ({ disk }: ServerMachine): Buffer =>
+      contentOf(disk, path)?.subarray(0, end - start) ?? Buffer.alloc(0)
     const content = read(first)
     const other = others.find((machine) => !read(machine).equals(content))
     if (other)

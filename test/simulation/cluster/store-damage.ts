@@ -3,7 +3,15 @@ import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Disk } from '#ternmq/base/host.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
 import { declared } from '../declared-files.ts'
-import { contentOf, type Damage, FILE_FAULTS, type FileFault, inflict, pathsIn, planDamage } from '../machine/file-faults.ts'
+import {
+  contentOf,
+  type Damage,
+  FILE_FAULTS,
+  type FileFault,
+  inflict,
+  pathsIn,
+  planDamage,
+} from '../machine/file-faults.ts'
 import type { World } from '../machine/machine.ts'
 import { LOG_FOLDER, startOf } from './replica-state.ts'
 import type { ServerMachine } from './server-machine.ts'
@@ -99,7 +107,9 @@ export class StoreDamage {
     const store = system?.broker?.store
     if (!store || process.isDead || (folder !== LOG_FOLDER && this.#hit.has(machine))) return undefined
     const anyOf = <Item>(items: readonly Item[]): Item | undefined => items[below(random, items.length)]
-    const paths = pathsIn(disk).filter((path) => path.startsWith(folder ?? '') && !isUnused(path, store.confirmedEnd))
+    const paths = pathsIn(disk).filter(
+      (path) => path.startsWith(folder ?? '') && !isUnused(path, store.confirmedEnd),
+    )
     const file = anyOf(declared.all.filter((each) => paths.some((path) => each.covers(path))))
     const [path, fault] = [anyOf(paths.filter((each) => file?.covers(each))), anyOf(faults)]
     if (!path || !fault) return undefined

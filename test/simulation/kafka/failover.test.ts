@@ -20,7 +20,13 @@ import type { World } from '../machine/machine.ts'
 import { CAPACITY_BYTES, SimulatedGroup } from '../raft/simulated-group.ts'
 import { KAFKA_PORT } from './kafka-link.ts'
 
-const { COORDINATOR_NOT_AVAILABLE, NONE, NOT_ENOUGH_REPLICAS, NOT_ENOUGH_REPLICAS_AFTER_APPEND, UNKNOWN_PRODUCER_ID } = ErrorCode
+const {
+  COORDINATOR_NOT_AVAILABLE,
+  NONE,
+  NOT_ENOUGH_REPLICAS,
+  NOT_ENOUGH_REPLICAS_AFTER_APPEND,
+  UNKNOWN_PRODUCER_ID,
+} = ErrorCode
 const COMMON = { namesrvAddr: '10.0.0.9:9876', kafkaListenPort: String(KAFKA_PORT), brokerName: 'one' }
 const SYNC = { brokerRole: 'SYNC_MASTER', inSyncReplicas: '2' }
 
@@ -30,7 +36,10 @@ const nothing = (): void => undefined
 class Scene {
   readonly clock = new VirtualClock(1_795_000_000_000)
   readonly world: World
-  readonly producer = new TestProducer(async (api, request, codeOf) => codeOf(await this.ask(api, request)), 'sink')
+  readonly producer = new TestProducer(
+    async (api, request, codeOf) => codeOf(await this.ask(api, request)),
+    'sink',
+  )
   /** The master or leader is first. */
   machines: ServerMachine[] = []
   readonly #namesrv: ServerMachine
@@ -40,7 +49,11 @@ class Scene {
     const random = new SeededRandom('failover')
     const log = { debug: nothing, info: nothing, warn: nothing, error: nothing }
     this.world = { clock, log, random, network: new SimulatedNetwork(clock, random.fork('network')) }
-    this.#namesrv = new ServerMachine(this.world, '10.0.0.9', { part: 'namesrv', flags: serverFlags, capacityBytes: CAPACITY_BYTES })
+    this.#namesrv = new ServerMachine(this.world, '10.0.0.9', {
+      part: 'namesrv',
+      flags: serverFlags,
+      capacityBytes: CAPACITY_BYTES,
+    })
     this.#namesrv.start()
   }
 
@@ -49,7 +62,11 @@ class Scene {
     for (let id = 0; id <= count; id++) {
       const role = id === 0 ? master : { brokerRole: 'SLAVE', brokerId: String(id) }
       const flags = { ...serverFlags, ...COMMON, haSecret: 'secret', ...role }
-      const machine = new ServerMachine(scene.world, `10.0.0.${id + 1}`, { part: 'broker', flags, capacityBytes: CAPACITY_BYTES })
+      const machine = new ServerMachine(scene.world, `10.0.0.${id + 1}`, {
+        part: 'broker',
+        flags,
+        capacityBytes: CAPACITY_BYTES,
+      })
       scene.machines.push(machine)
       machine.start()
       await scene.until(() => scene.broker?.confirmations.connectedCount === id + 1)
@@ -86,10 +103,12 @@ class Scene {
   }
 
   ask<Request, Response>(api: Api<Request, Response>, request: Draft<Request>): Promise<Response> {
-    const asking = this.#namesrv.host.net.connect({ host: this.leading.address, port: KAFKA_PORT }, 1000).then((connection) => {
-      const client = new TestKafkaClient(connection)
-      return client.ask(api, request).finally(() => client.close())
-    })
+    const asking = this.#namesrv.host.net
+      .connect({ host: this.leading.address, port: KAFKA_PORT }, 1000)
+      .then((connection) => {
+        const client = new TestKafkaClient(connection)
+        return client.ask(api, request).finally(() => client.close())
+      })
     return this.clock.advanceUntilSettled(asking, 60_000)
   }
 
@@ -121,7 +140,10 @@ class Scene {
     const configs = [{ name: 'min.insync.replicas', value: String(minInsync) }]
     await this.ask(CreateTopics, { topics: [{ name: 'out', partitionCount: 1, configs }] })
     this.producer.timeoutMs = 900_000
-    assert.deepEqual([await this.producer.init(), await this.producer.add('out', [0]), await this.send('a')], [NONE, NONE, NONE])
+    assert.deepEqual(
+      [await this.producer.init(), await this.producer.add('out', [0]), await this.send('a')],
+      [NONE, NONE, NONE],
+    )
     return this
   }
 }
@@ -144,7 +166,10 @@ describe('an open Kafka transaction at a promoted slave', () => {
     assert.deepEqual(await scene.committed(), ['a'])
   })
 
-  const uncopied = { 'the master did not wait': [1, {}], 'another slave has confirmed a record': [2, SYNC] } as const
+  const uncopied = {
+    'the master did not wait': [1, {}],
+    'another slave has confirmed a record': [2, SYNC],
+  } as const
   for (const [why, [slaveCount, flags]] of Object.entries(uncopied))
     it(`is aborted if ${why}`, async () => {
       const scene = await Scene.withSlaves(slaveCount, flags)
@@ -171,7 +196,10 @@ describe('an open Kafka transaction at a promoted slave', () => {
     scene.cutOffNext()
     await scene.restartAsAsync()
     assert.equal(await scene.send('b'), ErrorCode.INVALID_PRODUCER_EPOCH)
-    assert.deepEqual([await producer.init(), await producer.add('out', [0]), await scene.send('c')], [NONE, NONE, NONE])
+    assert.deepEqual(
+      [await producer.init(), await producer.add('out', [0]), await scene.send('c')],
+      [NONE, NONE, NONE],
+    )
     await scene.failOver()
     assert.equal(await producer.end(true), UNKNOWN_PRODUCER_ID)
     assert.equal(await producer.init(), NONE)
@@ -180,7 +208,10 @@ describe('an open Kafka transaction at a promoted slave', () => {
 })
 
 describe('min.insync.replicas', () => {
-  const groups = { 'an asynchronous slave': () => Scene.withSlaves(1, {}, 2), 'the third Raft member': () => Scene.withRaft(3) }
+  const groups = {
+    'an asynchronous slave': () => Scene.withSlaves(1, {}, 2),
+    'the third Raft member': () => Scene.withRaft(3),
+  }
   for (const [replica, start] of Object.entries(groups))
     it(`lets batches and commits wait for ${replica}`, async () => {
       const scene = await start()
@@ -191,7 +222,8 @@ describe('min.insync.replicas', () => {
         assert.equal(await plain.send('out', 0, ['b']), NOT_ENOUGH_REPLICAS_AFTER_APPEND, what)
       await scene.clock.advance(6000)
       assert.equal(await scene.send('refused'), NOT_ENOUGH_REPLICAS)
-      for (const what of ['a commit', 'its repetition']) assert.equal(await scene.producer.end(true), COORDINATOR_NOT_AVAILABLE, what)
+      for (const what of ['a commit', 'its repetition'])
+        assert.equal(await scene.producer.end(true), COORDINATOR_NOT_AVAILABLE, what)
       scene.world.network.healAll()
       await scene.until(() => scene.broker?.confirmations.lacks(scene.machines.length) === false)
       assert.deepEqual([await scene.producer.end(true), await plain.send('out', 0, ['b'])], [NONE, NONE])
@@ -199,6 +231,7 @@ describe('min.insync.replicas', () => {
     })
 
   it('asks for no more copies than the group has had replicas', async () => {
-    for (const slaveCount of [0, 1]) assert.equal(await (await Scene.withSlaves(slaveCount, {}, 3)).producer.end(true), NONE)
+    for (const slaveCount of [0, 1])
+      assert.equal(await (await Scene.withSlaves(slaveCount, {}, 3)).producer.end(true), NONE)
   })
 })

@@ -64,7 +64,10 @@ export class Session {
     if (code === NONE) return true
     log.info({ id, code }, 'REFUSED')
     assert(FAILURES.has(code), `a transaction of ${id} got error ${code}`)
-    assert(code !== ErrorCode.UNKNOWN_PRODUCER_ID || this.#stage.mayRetire(), `I29: the producer of ${id} is retired`)
+    assert(
+      code !== ErrorCode.UNKNOWN_PRODUCER_ID || this.#stage.mayRetire(),
+      `I29: the producer of ${id} is retired`,
+    )
     tally.add(`transaction refused with error ${code}`)
     return false
   }

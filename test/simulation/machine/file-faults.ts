@@ -48,7 +48,9 @@ export function planDamage(
   const content = contentOf(disk, path)
   if (!content) return undefined
   if (fault === 'old') {
-    const copies = earlier.flatMap((each) => contentOf(each, path) ?? []).filter((old) => !old.equals(content))
+    const copies = earlier
+      .flatMap((each) => contentOf(each, path) ?? [])
+      .filter((old) => !old.equals(content))
     const old = copies[below(random, copies.length)]
     return old && { path, fault, at: firstDifference(old, content), content: old }
   }

@@ -3,7 +3,12 @@ import type { Cell } from './cells.ts'
 
 /** Declared files that the replicas of the matrix do not have, by reason. */
 export const ABSENT: Readonly<Record<string, readonly string[]>> = {
-  'only a NameServer has them': ['namesrv/audit/', 'namesrv/auth/', 'namesrv/dynamic.json', 'namesrv/kvConfig.json'],
+  'only a NameServer has them': [
+    'namesrv/audit/',
+    'namesrv/auth/',
+    'namesrv/dynamic.json',
+    'namesrv/kvConfig.json',
+  ],
 }
 
 /** What is wrong with `ABSENT`. */
@@ -12,7 +17,13 @@ export function coverageProblems(cells: readonly Cell[]): string[] {
   const absent = declared.all.map(({ pattern }) => pattern).filter((pattern) => !covered.has(pattern))
   const listed = Object.values(ABSENT).flat()
   return [
-    ...absent.filter((each) => !listed.includes(each)).map((each) => `${each} has no cell: produce it in store-images.ts, or explain that in absent-files.ts`),
-    ...listed.filter((each) => !absent.includes(each)).map((each) => `${each} has cells, or is not declared: remove it from absent-files.ts`),
+    ...absent
+      .filter((each) => !listed.includes(each))
+      .map(
+        (each) => `${each} has no cell: produce it in store-images.ts, or explain that in absent-files.ts`,
+      ),
+    ...listed
+      .filter((each) => !absent.includes(each))
+      .map((each) => `${each} has cells, or is not declared: remove it from absent-files.ts`),
   ]
 }

@@ -11,7 +11,8 @@ import { LEADER } from './store-images.ts'
 import { tablesOf, userOf } from './table-data.ts'
 
 /** The values of tables that the clients of a cell, or the time, change. All others must stay. */
-const CHANGING = /^(delayOffset|transaction\w+|producerIds|queueHolders)\.json|^consumerOffset\.json.*@(resumed|popped|CID_)/
+const CHANGING =
+  /^(delayOffset|transaction\w+|producerIds|queueHolders)\.json|^consumerOffset\.json.*@(resumed|popped|CID_)/
 
 /** A Raft member that starts this much earlier mostly wins the first election. */
 const HEAD_START_MS = 500
@@ -43,7 +44,11 @@ export async function runCell(cell: Cell, log: Logger): Promise<void> {
   await replicas.finish('scrubbing', Promise.resolve(damaged.system?.broker?.store.scrubber.runPass()))
   await replicas.until(
     () =>
-      check.missing ?? replicas.problem ?? logDifferenceOf(machines) ?? differenceOf(machines.map(queuesOf)) ?? differenceOf(machines.map(tablesOf)),
+      check.missing ??
+      replicas.problem ??
+      logDifferenceOf(machines) ??
+      differenceOf(machines.map(queuesOf)) ??
+      differenceOf(machines.map(tablesOf)),
   )
   await replicas.finish('the search by key', check.findByKey())
   checkKept(cell, damaged)
@@ -66,16 +71,28 @@ function checkKept({ damage, ending, file, images }: Cell, machine: ServerMachin
   for (const path of pathsIn(before, LOG_FOLDER)) {
     const old = contentOf(before, path) ?? assert.fail()
     const end = usedBytesOf(old)
-    assert(end === 0 || contentOf(machine.disk, path)?.compare(old, 0, end, 0, end) === 0, `I1: ${path} has changed`)
+    assert(
+      end === 0 || contentOf(machine.disk, path)?.compare(old, 0, end, 0, end) === 0,
+      `I1: ${path} has changed`,
+    )
   }
   if (damage?.content && file?.rules.detectedBy !== 'nothing')
-    assert(!contentOf(machine.disk, damage.path)?.equals(damage.content), 'I26: the file is still damaged after scrubbing')
+    assert(
+      !contentOf(machine.disk, damage.path)?.equals(damage.content),
+      'I26: the file is still damaged after scrubbing',
+    )
 }
 
 /** The entries of all queues. */
 function queuesOf({ system }: ServerMachine): string[] {
   const { queues } = system?.broker?.store ?? assert.fail('a replica does not run')
-  return [...queues.idEnds().keys()].flatMap((topic) => queues.allOf(topic)).flatMap((queue) =>
-    Array.from({ length: queue.maxOffset }, (_, offset) => `${queue.topic}/${queue.queueId} ${offset} ${Object.values(queue.entrySync(offset) ?? {})}`),
-  )
+  return [...queues.idEnds().keys()]
+    .flatMap((topic) => queues.allOf(topic))
+    .flatMap((queue) =>
+      Array.from(
+        { length: queue.maxOffset },
+        (_, offset) =>
+          `${queue.topic}/${queue.queueId} ${offset} ${Object.values(queue.entrySync(offset) ?? {})}`,
+      ),
+    )
 }

@@ -31,7 +31,8 @@ export interface Cell {
 export function cellsOf(role: Role, images: StoreImages, seed: number): Cell[] {
   const cells = new Map<string, Cell>()
   for (const cell of ENDINGS.flatMap((ending) => cellsAfter({ role, images, ending }, seed)))
-    if (!cells.has(cell.name) || (below(new SeededRandom(cell.name), 2) + seed) % 2 === 0) cells.set(cell.name, cell)
+    if (!cells.has(cell.name) || (below(new SeededRandom(cell.name), 2) + seed) % 2 === 0)
+      cells.set(cell.name, cell)
   return [...cells.values()]
 }
 
@@ -57,8 +58,16 @@ function cellsAfter(base: Pick<Cell, 'role' | 'images' | 'ending'>, seed: number
 function placesOf(paths: readonly string[]): (readonly [place: string, path: string])[] {
   const kindOf = (path: string): string => path.replace(/\d+/g, 'N')
   return [...new Set(paths.map(kindOf))].flatMap((kind) => {
-    const files = paths.filter((path) => kindOf(path) === kind).sort((one, other) => one.length - other.length)
-    const names = new Map([[files.length >> 1, 'middle'], [0, 'first'], [files.length - 1, files.length > 1 ? 'last' : 'only']])
-    return files.flatMap((path, index) => (names.has(index) ? [[`${kind}:${names.get(index)}`, path] as const] : []))
+    const files = paths
+      .filter((path) => kindOf(path) === kind)
+      .sort((one, other) => one.length - other.length)
+    const names = new Map([
+      [files.length >> 1, 'middle'],
+      [0, 'first'],
+      [files.length - 1, files.length > 1 ? 'last' : 'only'],
+    ])
+    return files.flatMap((path, index) =>
+      names.has(index) ? [[`${kind}:${names.get(index)}`, path] as const] : [],
+    )
   })
 }

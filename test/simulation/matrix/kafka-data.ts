@@ -8,7 +8,12 @@ import { OffsetFetch } from '#ternmq/gateways/kafka/groups/offset-fetch.ts'
 import { SaslAuthenticate, SaslHandshake } from '#ternmq/gateways/kafka/sasl/sasl-api.ts'
 import { TestKafkaClient } from '#ternmq/gateways/kafka/test-kit/test-client.ts'
 import { fetchedBatches, fetchOf, partitionsOf } from '#ternmq/gateways/kafka/test-kit/test-fetches.ts'
-import { type Asking, committedRecords, firstCodeOf, TestProducer } from '#ternmq/gateways/kafka/test-kit/test-transactions.ts'
+import {
+  type Asking,
+  committedRecords,
+  firstCodeOf,
+  TestProducer,
+} from '#ternmq/gateways/kafka/test-kit/test-transactions.ts'
 import { CreateTopics } from '#ternmq/gateways/kafka/topics/create-topics.ts'
 import { DeleteRecords } from '#ternmq/gateways/kafka/topics/delete-records.ts'
 import { KAFKA_PORT, RETRIED } from '../kafka/kafka-link.ts'
@@ -21,7 +26,9 @@ const TOPIC = 'records'
 const DELETED = ROUNDS.map((round) => `deleted-${round}`)
 
 /** The producers of a round that continue in the cells. */
-export type Producers = Readonly<Record<'open' | 'idempotent', Pick<TestProducer, 'producerId' | 'producerEpoch' | 'baseOffset'>>>
+export type Producers = Readonly<
+  Record<'open' | 'idempotent', Pick<TestProducer, 'producerId' | 'producerEpoch' | 'baseOffset'>>
+>
 
 /** Kafka's part of the data. It has one connection to the leader, and repeats requests as Kafka's clients do. */
 export class KafkaData {
@@ -38,7 +45,11 @@ export class KafkaData {
     const topics = [{ name: round === 0 ? TOPIC : `${TOPIC}-${round}`, configs }]
     await this.#get(CreateTopics, { topics }, (response) => response.topics[0]?.errorCode)
     if (round === 0) await (await this.#producer('')).send(TOPIC, 0, DELETED)
-    await this.#get(DeleteRecords, { topics: [{ name: TOPIC, partitions: [{ partition: 0, offset: round + 1 }] }] }, firstCodeOf)
+    await this.#get(
+      DeleteRecords,
+      { topics: [{ name: TOPIC, partitions: [{ partition: 0, offset: round + 1 }] }] },
+      firstCodeOf,
+    )
     const idempotent = await this.#producer('')
     await idempotent.send(TOPIC, 0, [`idempotent-${round}`])
     await (await this.#begin(`committed-${round}`)).end(true)
@@ -57,14 +68,21 @@ export class KafkaData {
       await repeating.send(TOPIC, 0, [`idempotent-${round}`])
       assert.equal(repeating.baseOffset, idempotent.baseOffset, 'I18: a repeated batch was stored again')
     }
-    const names = (...kinds: string[]): string[] => ROUNDS.flatMap((round) => kinds.map((kind) => `${kind}-${round}`))
+    const names = (...kinds: string[]): string[] =>
+      ROUNDS.flatMap((round) => kinds.map((kind) => `${kind}-${round}`))
     const values = await this.#read()
     assert.deepEqual(values, names('idempotent', 'committed', 'open'), `I19: a consumer gets ${values}`)
-    const groups = names('committed', 'aborted', 'open').map((groupId) => ({ groupId, topics: [{ name: TOPIC, partitions: [0] }] }))
+    const groups = names('committed', 'aborted', 'open').map((groupId) => ({
+      groupId,
+      topics: [{ name: TOPIC, partitions: [0] }],
+    }))
     const response = await this.#get(OffsetFetch, { groups, requireStable: true }, (each) =>
       Math.max(...each.groups.map((group) => group.errorCode || (firstCodeOf(group) ?? 0))),
     )
-    const found = response.groups.flatMap(({ topics }) => topics[0]?.partitions ?? []).filter(({ offset }) => offset >= 0).map(({ metadata }) => metadata)
+    const found = response.groups
+      .flatMap(({ topics }) => topics[0]?.partitions ?? [])
+      .filter(({ offset }) => offset >= 0)
+      .map(({ metadata }) => metadata)
     assert.deepEqual(found, names('committed', 'open'), `I21: the groups with offsets are ${found}`)
   }
 
@@ -106,7 +124,11 @@ export class KafkaData {
     const codeOf = ({ errorCode }: { readonly errorCode: number }): number => errorCode
     const protocols = [{ name: 'one', metadata: Buffer.alloc(0) }]
     const member = { groupId, instanceId: 'static', sessionTimeoutMs: 600_000, rebalanceTimeoutMs: 1000 }
-    const { generation, memberId } = await this.#get(JoinGroup, { ...member, protocolType: 'matrix', protocols }, codeOf)
+    const { generation, memberId } = await this.#get(
+      JoinGroup,
+      { ...member, protocolType: 'matrix', protocols },
+      codeOf,
+    )
     const assignments = [{ memberId, assignment: Buffer.from(TOPIC) }]
     await this.#get(SyncGroup, { groupId, generation, memberId, assignments }, codeOf)
   }
@@ -129,15 +151,23 @@ export class KafkaData {
   }
 
   /** Undefined without a leader, or if the connection is lost. */
-  async #attempt<Request, Response>(api: Api<Request, Response>, request: Draft<Request>): Promise<Response | undefined> {
+  async #attempt<Request, Response>(
+    api: Api<Request, Response>,
+    request: Draft<Request>,
+  ): Promise<Response | undefined> {
     const { clientMachine, leading } = this.#replicas
     if (!leading) return undefined
     try {
       if (!this.#client || this.#client.isClosed) {
-        const connection = await clientMachine.host.net.connect({ host: leading.address, port: KAFKA_PORT }, 1000)
+        const connection = await clientMachine.host.net.connect(
+          { host: leading.address, port: KAFKA_PORT },
+          1000,
+        )
         this.#client = new TestKafkaClient(connection)
         await this.#client.ask(SaslHandshake, { mechanism: 'PLAIN' })
-        await this.#client.ask(SaslAuthenticate, { authBytes: Buffer.from(`\0${ADMIN.accessKey}\0${ADMIN.secretKey}`) })
+        await this.#client.ask(SaslAuthenticate, {
+          authBytes: Buffer.from(`\0${ADMIN.accessKey}\0${ADMIN.secretKey}`),
+        })
       }
       return await this.#client.ask(api, request)
     } catch (error) {

@@ -1,9 +1,9 @@
-import { strictRun } from '../strict-run.ts'
 import { messageOf } from '#ternmq/base/errors.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import type { Logger } from '#ternmq/base/host.ts'
 import { withDeclaredFiles } from '../declared-files.ts'
 import { silent } from '../schedules.ts'
+import { strictRun } from '../strict-run.ts'
 import { ABSENT, coverageProblems } from './absent-files.ts'
 import { runCell } from './cell-run.ts'
 import { type Cell, cellsOf, ROLES, type Role } from './cells.ts'
@@ -33,7 +33,10 @@ export async function runMatrix(print: (line: string) => void, options: MatrixOp
   // the name of a cell needs the images of one shape only
   const named = allRoles.find((role) => new RegExp(`^${role}:[^|]*$`).test(pattern.source))
   const all = await withDeclaredFiles(() => allCells(named ? [named] : allRoles, seed))
-  const cells = sampleOf(all.filter(({ name }) => pattern.test(name)), seed).slice(0, count)
+  const cells = sampleOf(
+    all.filter(({ name }) => pattern.test(name)),
+    seed,
+  ).slice(0, count)
   const problems = named ? [] : coverageProblems(all)
   if (cells.length === 0) problems.push(`no cell matches ${pattern.source}; --list prints the names`)
   for (const problem of problems) print(`not ok matrix: ${problem}`)
@@ -56,7 +59,9 @@ export async function runMatrix(print: (line: string) => void, options: MatrixOp
   }
   const seconds = ((performance.now() - startMs) / 1000).toFixed(0)
   const absentCount = Object.values(ABSENT).flat().length
-  print(`matrix: ${runCount} of ${all.length} cells in ${seconds} s; ${absentCount} declared files have none (--list)`)
+  print(
+    `matrix: ${runCount} of ${all.length} cells in ${seconds} s; ${absentCount} declared files have none (--list)`,
+  )
   return problems.length + failedCount
 }
 
@@ -79,7 +84,10 @@ function sampleOf(cells: readonly Cell[], seed: number): Cell[] {
   const weights: Readonly<Record<string, number>> = { replica: 8, log: 3 }
   const counts = new Map<Cell['file'], number>()
   const sorted = (list: readonly Cell[], rankOf: (cell: Cell) => number): Cell[] =>
-    list.map((cell) => ({ cell, rank: rankOf(cell) })).sort((one, other) => one.rank - other.rank).map(({ cell }) => cell)
+    list
+      .map((cell) => ({ cell, rank: rankOf(cell) }))
+      .sort((one, other) => one.rank - other.rank)
+      .map(({ cell }) => cell)
   const shuffled = sorted(cells, ({ name }) => new SeededRandom(`${seed} ${name}`).u32())
   return sorted(shuffled, ({ file }) => {
     const count = counts.get(file) ?? 0

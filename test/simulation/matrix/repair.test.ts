@@ -23,7 +23,13 @@ class Stage extends Replicas {
     stage.#client = await stage.finish('the login', stage.connect(ADMIN))
     await stage.finish('the topic', stage.#client.admin.createTopic({ topic: 'orders', queueCount: 1 }))
     await stage.send(NUMBERS)
-    await stage.until(() => (stage.machines.every(({ system }) => system?.broker?.store.checkpointedEnd === stage.leader.store.log.end) ? undefined : 'no checkpoint'))
+    await stage.until(() =>
+      stage.machines.every(
+        ({ system }) => system?.broker?.store.checkpointedEnd === stage.leader.store.log.end,
+      )
+        ? undefined
+        : 'no checkpoint',
+    )
     return stage
   }
 
@@ -37,7 +43,11 @@ class Stage extends Replicas {
   }
 
   async send(numbers: readonly number[]): Promise<void> {
-    const messages = numbers.map((number) => ({ topic: 'orders', body: textOf(number).padEnd(800), tag: `tag-${number}` }))
+    const messages = numbers.map((number) => ({
+      topic: 'orders',
+      body: textOf(number).padEnd(800),
+      tag: `tag-${number}`,
+    }))
     const producer = (this.#client ?? assert.fail()).producer()
     for (const message of messages) await this.finish('a send', producer.send(message))
   }
@@ -45,20 +55,28 @@ class Stage extends Replicas {
   /** @returns the growing list of what a new consumer gets */
   consume(): number[] {
     const got: number[] = []
-    const consumer = (this.#client ?? assert.fail()).consumer({ topic: 'orders', group: `g${this.#groupCount++}`, from: 'earliest' })
+    const consumer = (this.#client ?? assert.fail()).consumer({
+      topic: 'orders',
+      group: `g${this.#groupCount++}`,
+      from: 'earliest',
+    })
     void consumer.run(({ body }) => void got.push(Number.parseInt(body.toString().slice(1), 10)))
     return got
   }
 
   async expect(numbers: readonly number[], got = this.consume()): Promise<void> {
     await this.until(() => (got.includes(numbers.at(-1) ?? 0) ? undefined : `only ${got.length} messages`))
-    assert.deepEqual([...new Set(got)].sort((one, other) => one - other), numbers)
+    assert.deepEqual(
+      [...new Set(got)].sort((one, other) => one - other),
+      numbers,
+    )
   }
 }
 
 /** Flips a bit of a text in the log, or zeroes the 88 bytes before it: the header of its record. */
 function harm({ disk }: ServerMachine, text: string, fault: 'flipped' | 'zeroed' = 'flipped'): void {
-  const path = pathsIn(disk, 'commitlog/').find((each) => contentOf(disk, each)?.includes(text)) ?? assert.fail()
+  const path =
+    pathsIn(disk, 'commitlog/').find((each) => contentOf(disk, each)?.includes(text)) ?? assert.fail()
   const content = contentOf(disk, path) ?? assert.fail()
   const at = content.indexOf(text) - (fault === 'zeroed' ? 88 : 0)
   if (fault === 'zeroed') content.fill(0, at, at + 88)
@@ -76,11 +94,17 @@ for (const shape of ['group', 'pair'] as const)
       const stage = await Stage.filled(shape)
       const logs = stage.machines.map(logOf)
       stage.killAll()
-      for (const [index, machine] of stage.machines.entries()) harm(machine, index === 0 ? 'tag-0' : textOf(index))
+      for (const [index, machine] of stage.machines.entries())
+        harm(machine, index === 0 ? 'tag-0' : textOf(index))
       await stage.startAll()
       await stage.expect(NUMBERS)
-      for (const { system } of stage.machines) await stage.finish('scrubbing', Promise.resolve(system?.broker?.store.scrubber.runPass()))
-      await stage.until(() => (stage.machines.every((machine, index) => logs[index]?.equals(logOf(machine))) ? stage.problem : 'a log is not repaired'))
+      for (const { system } of stage.machines)
+        await stage.finish('scrubbing', Promise.resolve(system?.broker?.store.scrubber.runPass()))
+      await stage.until(() =>
+        stage.machines.every((machine, index) => logs[index]?.equals(logOf(machine)))
+          ? stage.problem
+          : 'a log is not repaired',
+      )
     })
 
     it('waits for a replica that is down, skips what none has, and lets a new one join', async () => {
@@ -119,7 +143,8 @@ for (const shape of ['group', 'pair'] as const)
       const leader = stage.leading ?? assert.fail()
       await stage.send([160, 161])
       stage.killAll()
-      for (const path of pathsIn(leader.disk, 'commitlog/')) inflict(leader.disk, { path, fault: 'deleted', at: 0, content: undefined })
+      for (const path of pathsIn(leader.disk, 'commitlog/'))
+        inflict(leader.disk, { path, fault: 'deleted', at: 0, content: undefined })
       await stage.startAll()
       await stage.handTo(leader)
       await stage.send([162])

@@ -66,7 +66,11 @@ export class Replicas {
     const world = { clock, random, network, log: { ...log, error } }
     this.shape = shape
     this.machines = shape === 'group' ? new SimulatedGroup(world, 3, settings).machines : pairIn(world)
-    this.#namesrv = new ServerMachine(world, NAMESRV, { part: 'namesrv', flags, capacityBytes: CAPACITY_BYTES })
+    this.#namesrv = new ServerMachine(world, NAMESRV, {
+      part: 'namesrv',
+      flags,
+      capacityBytes: CAPACITY_BYTES,
+    })
     this.clientMachine = new Machine(world, '10.0.1.1', CAPACITY_BYTES)
     if (options.disks) clock.pass(RESUME_MS)
     for (const [index, disk] of options.disks?.entries() ?? []) this.machines[index]?.replaceDisk(disk)
@@ -75,7 +79,8 @@ export class Replicas {
   /** The machine that accepts messages. */
   get leading(): ServerMachine | undefined {
     return this.machines.find(
-      ({ system }) => system?.isReady && system.broker?.role.isSlave === false && system.refusal === undefined,
+      ({ system }) =>
+        system?.isReady && system.broker?.role.isSlave === false && system.refusal === undefined,
     )
   }
 
@@ -85,12 +90,14 @@ export class Replicas {
 
   /** Why not all replicas are in sync. */
   get problem(): string | undefined {
-    if (!this.leading) return `no replica accepts messages: ${this.machines.map(({ system }) => system?.refusal).join('; ')}`
+    if (!this.leading)
+      return `no replica accepts messages: ${this.machines.map(({ system }) => system?.refusal).join('; ')}`
     const { replication, store } = this.leader
     const status = replication?.status()
     const listed = status?.raft?.members ?? (status ? [status.self, ...status.slaves] : [])
     if (listed.length !== this.machines.length) return `${listed.length} replicas are listed`
-    if (status?.raft?.members.some(({ role }) => role !== 'LEADER' && role !== 'FOLLOWER')) return 'not all members vote'
+    if (status?.raft?.members.some(({ role }) => role !== 'LEADER' && role !== 'FOLLOWER'))
+      return 'not all members vote'
     const unsound = listed.find(({ isInSync, problem }) => !isInSync || problem !== '')
     if (unsound) return `${unsound.address} is not in sync: ${unsound.problem}`
     const behind = this.machines.find(({ system }) => system?.broker?.store.confirmedEnd !== store.log.end)
@@ -112,7 +119,10 @@ export class Replicas {
     this.#operator ??= await this.finish('the login of the operator', this.connect(ADMIN))
     const request =
       this.shape === 'group'
-        ? { code: RequestCode.TERN_TRANSFER_LEADER, extFields: { name: `n${this.machines.indexOf(machine)}` } }
+        ? {
+            code: RequestCode.TERN_TRANSFER_LEADER,
+            extFields: { name: `n${this.machines.indexOf(machine)}` },
+          }
         : { code: RequestCode.TERN_PROMOTE_SLAVE, extFields: { isForced: String(isForced) } }
     try {
       await this.finish('the promotion', this.#operator.admin.ask(`${machine.address}:10911`, request))

@@ -25,13 +25,19 @@ export async function fillRocketmq(client: Client, { clock }: Replicas, round: n
   await producer.send({ ...later('past-timer'), delayMs: 1500 })
   await producer.send({ ...later('overdue-timer'), delayMs: ((round + 1) * RESUME_MS) / 4 })
   await producer.send({ ...later('timer'), deliverAtMs: START_MS + DUE_MS })
-  for (const outcome of ['commit', 'rollback', 'unknown'] as const) await deciding.send(later(outcome), () => outcome)
+  for (const outcome of ['commit', 'rollback', 'unknown'] as const)
+    await deciding.send(later(outcome), () => outcome)
   for (const kind of ['done', 'held']) await producer.send({ topic: 'Jobs', body: `${kind}-${round}` })
-  const popping = client.pop({ group: 'popped', topic: 'Jobs', invisibleMs: Math.ceil(DUE_MS - clock.monoMs()) })
+  const popping = client.pop({
+    group: 'popped',
+    topic: 'Jobs',
+    invisibleMs: Math.ceil(DUE_MS - clock.monoMs()),
+  })
   const [done, held] = await popping.pull()
   assert(done && held)
   await popping.ack(done)
-  for (let left = PLAIN_PER_ROUND; left > 0; left--) await producer.send(plain((round + 1) * PLAIN_PER_ROUND - left))
+  for (let left = PLAIN_PER_ROUND; left > 0; left--)
+    await producer.send(plain((round + 1) * PLAIN_PER_ROUND - left))
 }
 
 /** The offset that the group `resumed` commits in a round. */
@@ -55,24 +61,47 @@ export class RocketmqCheck {
   get missing(): string | undefined {
     if (this.#failure !== undefined) throw this.#failure
     const { size } = this.#outstanding
-    return size === 0 ? undefined : `I25: ${size} deliveries are missing: ${[...this.#outstanding].slice(0, 3).join(', ')}`
+    return size === 0
+      ? undefined
+      : `I25: ${size} deliveries are missing: ${[...this.#outstanding].slice(0, 3).join(', ')}`
   }
 
   consume(): void {
     const client = this.#client
     const numbers = Array.from({ length: PLAIN_COUNT + 1 }, (_, number) => number)
-    const plainIds = (isWanted: (number: number) => boolean): string[] => numbers.filter(isWanted).map(plainId)
-    const perRound = (...kinds: string[]): string[] => kinds.flatMap((kind) => ROUNDS.map((round) => `${kind}-${round}`))
+    const plainIds = (isWanted: (number: number) => boolean): string[] =>
+      numbers.filter(isWanted).map(plainId)
+    const perRound = (...kinds: string[]): string[] =>
+      kinds.flatMap((kind) => ROUNDS.map((round) => `${kind}-${round}`))
     const pulled = [
       { group: 'resumed', ids: plainIds((number) => number >= resumedAt(ROUNDS.length - 1)) },
       { group: 'even', filter: 'even', ids: plainIds((number) => number % 2 === 0) },
       { group: 'odd', filter: 'odd', ids: plainIds((number) => number % 2 === 1) },
       { group: 'selected', filter: sql`number < ${3}`, ids: plainIds((number) => number < 3) },
-      { group: 'later', topic: 'Later', ids: perRound('past-delay', 'delay', 'past-timer', 'overdue-timer', 'timer', 'commit', 'unknown', 'new') },
+      {
+        group: 'later',
+        topic: 'Later',
+        ids: perRound(
+          'past-delay',
+          'delay',
+          'past-timer',
+          'overdue-timer',
+          'timer',
+          'commit',
+          'unknown',
+          'new',
+        ),
+      },
     ]
     for (const { ids, ...options } of pulled)
-      client.consumer({ topic: 'Plain', from: 'earliest', ...options }).run(this.#expect(options.group, ids)).catch(this.#failed)
-    client.pop({ group: 'popped', topic: 'Jobs' }).run(this.#expect('popped', [...perRound('held'), 'new'])).catch(this.#failed)
+      client
+        .consumer({ topic: 'Plain', from: 'earliest', ...options })
+        .run(this.#expect(options.group, ids))
+        .catch(this.#failed)
+    client
+      .pop({ group: 'popped', topic: 'Jobs' })
+      .run(this.#expect('popped', [...perRound('held'), 'new']))
+      .catch(this.#failed)
   }
 
   async send(): Promise<void> {
@@ -93,7 +122,13 @@ export class RocketmqCheck {
 
   /** All messages of `Plain` share a key. */
   async findByKey(): Promise<void> {
-    const extFields = { topic: 'Plain', key: 'shared', maxNum: '64', beginTimestamp: '0', endTimestamp: String(2 * START_MS) }
+    const extFields = {
+      topic: 'Plain',
+      key: 'shared',
+      maxNum: '64',
+      beginTimestamp: '0',
+      endTimestamp: String(2 * START_MS),
+    }
     const address = `${this.#replicas.leading?.address}:10911`
     const { body } = await this.#client.admin.ask(address, { code: RequestCode.QUERY_MESSAGE, extFields })
     const { length } = decodeMessages(body)
@@ -109,9 +144,11 @@ export class RocketmqCheck {
     return (message) => {
       const [id = ''] = message.text.split(' ')
       const isEarly = /^(delay|timer|held)-/.test(id) && this.#replicas.clock.monoMs() < DUE_MS
-      if (!this.#outstanding.delete(`${id} for ${group}`)) this.#failed(new Error(`I3: ${group} must not get ${id}, or not again`))
+      if (!this.#outstanding.delete(`${id} for ${group}`))
+        this.#failed(new Error(`I3: ${group} must not get ${id}, or not again`))
       else if (isEarly) this.#failed(new Error(`I6: ${id} came early`))
-      else if (message.topic === 'Plain' && !isUnchanged(message)) this.#failed(new Error(`I1: ${id} or its offset has changed`))
+      else if (message.topic === 'Plain' && !isUnchanged(message))
+        this.#failed(new Error(`I1: ${id} or its offset has changed`))
     }
   }
 }
@@ -132,6 +169,8 @@ function plain(number: number): Message {
 
 function isUnchanged({ properties, queueOffset, tag, text }: ReceivedMessage): boolean {
   const sent = plain(queueOffset)
-  const hasProperties = Object.entries(sent.properties ?? {}).every(([name, value]) => properties.get(name) === value)
+  const hasProperties = Object.entries(sent.properties ?? {}).every(
+    ([name, value]) => properties.get(name) === value,
+  )
   return text === sent.body && tag === sent.tag && hasProperties
 }

@@ -14,25 +14,64 @@ export function userOf(round: number): { accessKey: string; secretKey: string } 
 
 /** Changes users, settings, and the tables that messages alone would leave empty. */
 export async function fillTables(client: Client, replicas: Replicas, round: number): Promise<void> {
-  const ask = (code: number, extFields: Record<string, string>, body: Buffer = Buffer.alloc(0)): Promise<unknown> =>
-    client.admin.ask(`${replicas.leading?.address}:10911`, { code, extFields, body })
+  const ask = (
+    code: number,
+    extFields: Record<string, string>,
+    body: Buffer = Buffer.alloc(0),
+  ): Promise<unknown> => client.admin.ask(`${replicas.leading?.address}:10911`, { code, extFields, body })
   const { accessKey: username, secretKey: password } = userOf(round)
   const subject = `User:${username}`
-  const entries = ['Topic:*', 'Group:*'].map((resource) => ({ resource, actions: ['All'], decision: 'Allow' }))
+  const entries = ['Topic:*', 'Group:*'].map((resource) => ({
+    resource,
+    actions: ['All'],
+    decision: 'Allow',
+  }))
   const [topic, consumerGroup] = ['Plain', `idle-${round}`]
-  await ask(RequestCode.AUTH_CREATE_USER, { username }, fastJsonBytes({ username, password, userType: 'Normal' }))
-  await ask(RequestCode.AUTH_CREATE_ACL, { subject }, fastJsonBytes({ subject, policies: [{ entries, policyType: 'Custom' }] }))
+  await ask(
+    RequestCode.AUTH_CREATE_USER,
+    { username },
+    fastJsonBytes({ username, password, userType: 'Normal' }),
+  )
+  await ask(
+    RequestCode.AUTH_CREATE_ACL,
+    { subject },
+    fastJsonBytes({ subject, policies: [{ entries, policyType: 'Custom' }] }),
+  )
   await ask(RequestCode.UPDATE_BROKER_CONFIG, {}, Buffer.from(`timerMaxDelaySec=${100_000 + round}`))
-  await ask(RequestCode.INVOKE_BROKER_TO_RESET_OFFSET, { topic, group: consumerGroup, timestamp: '0', isForce: 'true', isKnownGroup: 'true' })
-  await ask(RequestCode.SET_MESSAGE_REQUEST_MODE, {}, encodeMessageRequestMode({ topic, consumerGroup, mode: 'POP', popShareQueueNum: 0 }))
+  await ask(RequestCode.INVOKE_BROKER_TO_RESET_OFFSET, {
+    topic,
+    group: consumerGroup,
+    timestamp: '0',
+    isForce: 'true',
+    isKnownGroup: 'true',
+  })
+  await ask(
+    RequestCode.SET_MESSAGE_REQUEST_MODE,
+    {},
+    encodeMessageRequestMode({ topic, consumerGroup, mode: 'POP', popShareQueueNum: 0 }),
+  )
   await ask(RequestCode.POP_MESSAGE, {
     ...{ topic, consumerGroup, queueId: '0', maxMsgNums: '1', order: 'true', initMode: '0' },
     ...{ invisibleTime: String(DAY_MS / 2), pollTime: '0', bornTime: String(replicas.clock.nowMs()) },
   })
   const queues = [{ topic, brokerName: 'matrix', queueId: 0 }]
-  await ask(RequestCode.LOCK_BATCH_MQ, {}, encodeLockBatch({ consumerGroup, clientId: 'holder', onlyThisBroker: true, queues }))
-  await ask(RequestCode.UPDATE_CONSUMER_OFFSET, { topic, consumerGroup: 'resumed', queueId: '0', commitOffset: String(resumedAt(round)) })
-  const filtering = client.consumer({ group: `filtered-${round}`, topic, filter: sql`number = ${round}`, from: 'earliest' })
+  await ask(
+    RequestCode.LOCK_BATCH_MQ,
+    {},
+    encodeLockBatch({ consumerGroup, clientId: 'holder', onlyThisBroker: true, queues }),
+  )
+  await ask(RequestCode.UPDATE_CONSUMER_OFFSET, {
+    topic,
+    consumerGroup: 'resumed',
+    queueId: '0',
+    commitOffset: String(resumedAt(round)),
+  })
+  const filtering = client.consumer({
+    group: `filtered-${round}`,
+    topic,
+    filter: sql`number = ${round}`,
+    from: 'earliest',
+  })
   await new Promise((resolve, reject) => void filtering.run(resolve).catch(reject))
   await filtering.close()
   await client.admin.createTopic({ topic: 'Gone', queueCount: 1 })
@@ -56,5 +95,7 @@ export function tablesOf({ system }: ServerMachine): string[] {
 function linesOf(path: string, value: unknown): string[] {
   if (typeof value !== 'object' || value === null) return [`${path} = ${value}`]
   if (Array.isArray(value)) return value.map((item) => `${path} has ${JSON.stringify(item)}`)
-  return Object.entries(value).flatMap(([key, inner]) => (key === 'dataVersion' ? [] : linesOf(`${path}/${key}`, inner)))
+  return Object.entries(value).flatMap(([key, inner]) =>
+    key === 'dataVersion' ? [] : linesOf(`${path}/${key}`, inner),
+  )
 }

@@ -3,19 +3,19 @@ import { describe, it } from 'node:test'
 import { readFile } from '#ternmq/base/atomic-file.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net.ts'
-import { SimulationClock } from '../machine/simulation-clock.ts'
+import { replaceAloneSync } from '#ternmq/base/lone-file.ts'
 import { Turn } from '#ternmq/base/turn.ts'
+import type { Broker } from '#ternmq/broker/broker.ts'
+import { connect } from '#ternmq/client/index.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { RemotingClient } from '#ternmq/remoting/remoting-client.ts'
 import { RequestDispatcher } from '#ternmq/remoting/request-dispatcher.ts'
-import { replaceAloneSync } from '#ternmq/base/lone-file.ts'
-import type { Broker } from '#ternmq/broker/broker.ts'
-import { connect } from '#ternmq/client/index.ts'
 import { deleteBelow } from '#ternmq/store/files/delete-below.ts'
 import { storedMessages } from '#ternmq/testing/stored-messages.ts'
 import { flags } from '../cluster/server-flags.ts'
 import { ServerMachine } from '../cluster/server-machine.ts'
 import { Machine, type World } from '../machine/machine.ts'
+import { SimulationClock } from '../machine/simulation-clock.ts'
 import { CAPACITY_BYTES, SimulatedGroup } from './simulated-group.ts'
 
 const NAMESRV = '10.0.0.9:9876'
@@ -34,8 +34,16 @@ class Scene {
     const note = (_: object, text: string): void => void this.lines.push(text)
     const log = { debug: () => undefined, info: note, warn: note, error: note }
     this.world = { clock, log, random, network: new SimulatedNetwork(clock, random.fork('network')) }
-    this.group = new SimulatedGroup(this.world, 3, { namesrvAddr: NAMESRV, defaultTopicQueueNums: '1', ...more })
-    new ServerMachine(this.world, '10.0.0.9', { part: 'namesrv', flags, capacityBytes: CAPACITY_BYTES }).start()
+    this.group = new SimulatedGroup(this.world, 3, {
+      namesrvAddr: NAMESRV,
+      defaultTopicQueueNums: '1',
+      ...more,
+    })
+    new ServerMachine(this.world, '10.0.0.9', {
+      part: 'namesrv',
+      flags,
+      capacityBytes: CAPACITY_BYTES,
+    }).start()
   }
 
   /** @returns the members, the leader first */
@@ -72,7 +80,8 @@ class Scene {
 
   /** Lets the messages of `orders` expire. */
   async expire(machines: readonly ServerMachine[]): Promise<void> {
-    for (let count = 0; count < 3; count++) await this.send(this.world.random.bytes(100_000).toString('hex'), 'other')
+    for (let count = 0; count < 3; count++)
+      await this.send(this.world.random.bytes(100_000).toString('hex'), 'other')
     await this.clock.advance(11_000)
     for (const machine of machines) {
       const { store } = this.brokerOf(machine)
@@ -82,8 +91,14 @@ class Scene {
   }
 
   async rebuild({ address, host }: ServerMachine): Promise<void> {
-    const client = new RemotingClient({ ...host, turn: new Turn(host.clock), dispatcher: new RequestDispatcher(host.log) })
-    const { body, remark } = await this.settle(client.invoke(`${address}:10911`, { code: RequestCode.TERN_REBUILD_SLAVE }, 3000))
+    const client = new RemotingClient({
+      ...host,
+      turn: new Turn(host.clock),
+      dispatcher: new RequestDispatcher(host.log),
+    })
+    const { body, remark } = await this.settle(
+      client.invoke(`${address}:10911`, { code: RequestCode.TERN_REBUILD_SLAVE }, 3000),
+    )
     assert.match(body.toString(), /ternmq store restore/, remark)
   }
 
@@ -98,7 +113,10 @@ class Scene {
   async assertAllHave(texts: readonly string[]): Promise<void> {
     await this.clock.advance(500)
     for (const machine of this.group.machines)
-      assert.deepEqual(storedMessages(this.brokerOf(machine), 'orders').map(({ text }) => text), texts)
+      assert.deepEqual(
+        storedMessages(this.brokerOf(machine), 'orders').map(({ text }) => text),
+        texts,
+      )
   }
 }
 
@@ -120,7 +138,10 @@ describe('a Raft member that has lost the end of its journal', () => {
       for (const machine of [witness, behind]) machine.start()
       await scene.clock.advance(8000)
       assert.equal(scene.group.leaders.length, 0)
-      assert.match(behind.system?.refusal ?? '', /n1 has a problem: .* lacks records that this member has confirmed/)
+      assert.match(
+        behind.system?.refusal ?? '',
+        /n1 has a problem: .* lacks records that this member has confirmed/,
+      )
       await scene.start(leader)
       await scene.assertAllHave(['first', 'late'])
       assert.doesNotMatch(scene.lines.join('\n'), /removed the whole log|the former store/)
@@ -165,7 +186,10 @@ describe('a Raft member on an old copy of its disk', () => {
     const scene = new Scene()
     const [leader, witness, behind] = await rolledBack(scene)
     for (const machine of [leader, behind]) machine.start()
-    await scene.until(() => scene.group.brokerOf(behind)?.replication?.status().raft?.reachableCount === 2, 50)
+    await scene.until(
+      () => scene.group.brokerOf(behind)?.replication?.status().raft?.reachableCount === 2,
+      50,
+    )
     leader.retire()
     witness.start()
     await scene.clock.advance(8000)
@@ -187,9 +211,17 @@ describe('a Raft member on an old copy of its disk', () => {
       former.crash('lost')
       await scene.clock.advance(3000)
       assert.match(former.system?.refusal ?? '', /has diverged .* ternmq broker rebuild 10.0.0.1:10911/)
-      assert.deepEqual(scene.group.status?.members.map(({ isInSync }) => isInSync), [false, true, true])
-      const saved = former.disk.listSync('/store/ternmq/cut').map((name) => readFile(former.disk, `/store/ternmq/cut/${name}`))
-      assert.deepEqual(saved.map((bytes) => [bytes?.includes('first'), bytes?.includes('late')]), [[false, true]])
+      assert.deepEqual(
+        scene.group.status?.members.map(({ isInSync }) => isInSync),
+        [false, true, true],
+      )
+      const saved = former.disk
+        .listSync('/store/ternmq/cut')
+        .map((name) => readFile(former.disk, `/store/ternmq/cut/${name}`))
+      assert.deepEqual(
+        saved.map((bytes) => [bytes?.includes('first'), bytes?.includes('late')]),
+        [[false, true]],
+      )
 
       await scene.rebuild(former)
       await scene.until(() => scene.group.isWhole)
@@ -205,7 +237,10 @@ describe('a Raft group that has just promoted its last voter', () => {
     for (const machine of scene.group.machines) machine.start()
     // no later sync may note the promotion by the way
     const ends = [second, last].map(({ disk }) =>
-      disk.slowDown(({ kind }) => kind === 'datasync', () => new Promise((resolve) => void scene.clock.after(400, resolve))),
+      disk.slowDown(
+        ({ kind }) => kind === 'datasync',
+        () => new Promise((resolve) => void scene.clock.after(400, resolve)),
+      ),
     )
     await scene.until(() => scene.group.voters.length === 3, 10)
     leader.retire()
@@ -234,7 +269,8 @@ describe('a replica that has lost queues whose messages have expired', () => {
   it('continues their offsets as a master or slave', async () => {
     const scene = new Scene({ fileReservedTime: '0', enableDLegerCommitLog: 'false' })
     const [master, slave] = scene.group.machines as [ServerMachine, ServerMachine]
-    const endAt = (machine: ServerMachine): number | undefined => scene.group.brokerOf(machine)?.store.queues.existing('orders', 0)?.maxOffset
+    const endAt = (machine: ServerMachine): number | undefined =>
+      scene.group.brokerOf(machine)?.store.queues.existing('orders', 0)?.maxOffset
     const startWithoutQueues = (machine: ServerMachine): void => {
       machine.retire()
       deleteBelow(machine.disk, '/store/consumequeue')

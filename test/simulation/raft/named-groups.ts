@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict'
-import { SimulationClock } from '../machine/simulation-clock.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net.ts'
 import { type Client, connect } from '#ternmq/client/index.ts'
@@ -9,6 +8,7 @@ import { type CliRun, TestCli } from '../../harness/test-cli.ts'
 import { flags } from '../cluster/server-flags.ts'
 import { ServerMachine } from '../cluster/server-machine.ts'
 import { Machine, type World } from '../machine/machine.ts'
+import { SimulationClock } from '../machine/simulation-clock.ts'
 import { CAPACITY_BYTES } from './simulated-group.ts'
 
 const WAIT_MS_MAX = 60_000
@@ -37,7 +37,8 @@ export class NamedGroups {
     const random = new SeededRandom('one name')
     const info = (_: object, text: string): void => {
       if (text !== 'this member is the leader') return
-      for (const each of this.#machines.values()) if (each.system?.broker?.role.isSlave === false) this.leaders.add(each)
+      for (const each of this.#machines.values())
+        if (each.system?.broker?.role.isSlave === false) this.leaders.add(each)
     }
     const log = { debug: nothing, info, warn: nothing, error: nothing }
     this.world = { clock, log, random, network: new SimulatedNetwork(clock, random.fork('network')) }
@@ -49,20 +50,44 @@ export class NamedGroups {
   }
 
   startNamesrv(number: number): ServerMachine {
-    const machine = new ServerMachine(this.world, `10.0.0.${number}`, { part: 'namesrv', flags, capacityBytes: CAPACITY_BYTES })
+    const machine = new ServerMachine(this.world, `10.0.0.${number}`, {
+      part: 'namesrv',
+      flags,
+      capacityBytes: CAPACITY_BYTES,
+    })
     machine.start()
     return machine
   }
 
   /** Sets up these machines as n0, n1 and so on, without starting them. They keep their disks. */
-  members<const Numbers extends readonly number[]>(numbers: Numbers, more: Readonly<Record<string, string>> = {}): { -readonly [Index in keyof Numbers]: ServerMachine } {
+  members<const Numbers extends readonly number[]>(
+    numbers: Numbers,
+    more: Readonly<Record<string, string>> = {},
+  ): { -readonly [Index in keyof Numbers]: ServerMachine } {
     const dLegerPeers = numbers.map((number, index) => `n${index}-10.0.0.${number}:40911`).join(';')
-    const common = { enableDLegerCommitLog: 'true', haSecret: 'secret', raftLingerMs: '0', connectionsPerAddressMax: '1000' }
+    const common = {
+      enableDLegerCommitLog: 'true',
+      haSecret: 'secret',
+      raftLingerMs: '0',
+      connectionsPerAddressMax: '1000',
+    }
     return numbers.map((number, index) => {
-      const options = { part: this.#isEmbedded ? 'both' : 'broker', flags, capacityBytes: CAPACITY_BYTES } as const
+      const options = {
+        part: this.#isEmbedded ? 'both' : 'broker',
+        flags,
+        capacityBytes: CAPACITY_BYTES,
+      } as const
       const machine = this.#machines.get(number) ?? new ServerMachine(this.world, `10.0.0.${number}`, options)
       this.#machines.set(number, machine)
-      machine.configure({ ...common, brokerName: 'broker-a', defaultTopicQueueNums: '1', namesrvAddr: this.#namesrvAddr, dLegerPeers, dLegerSelfId: `n${index}`, ...more })
+      machine.configure({
+        ...common,
+        brokerName: 'broker-a',
+        defaultTopicQueueNums: '1',
+        namesrvAddr: this.#namesrvAddr,
+        dLegerPeers,
+        dLegerSelfId: `n${index}`,
+        ...more,
+      })
       return machine
     }) as { -readonly [Index in keyof Numbers]: ServerMachine }
   }
@@ -94,7 +119,11 @@ export class NamedGroups {
   async until(isDone: () => boolean): Promise<void> {
     for (const endMs = this.clock.monoMs() + WAIT_MS_MAX; !isDone(); await this.clock.advance(250))
       if (this.clock.monoMs() > endMs)
-        assert.fail([...this.#machines.values()].map(({ address, system }) => `${address}: ${system ? system.refusal : 'down'}`).join('\n'))
+        assert.fail(
+          [...this.#machines.values()]
+            .map(({ address, system }) => `${address}: ${system ? system.refusal : 'down'}`)
+            .join('\n'),
+        )
   }
 
   async send(body: string): Promise<void> {
@@ -112,15 +141,23 @@ export class NamedGroups {
     assert.deepEqual(routed.sort(), group.map(({ address }) => `${address}:10911`).sort())
     await this.send(`message ${this.sent.length}`)
     for (const { system } of group)
-      assert.deepEqual(storedMessages(system?.broker ?? assert.fail(), 'orders').map(({ body }) => body.toString()), this.sent)
+      assert.deepEqual(
+        storedMessages(system?.broker ?? assert.fail(), 'orders').map(({ body }) => body.toString()),
+        this.sent,
+      )
   }
 
   run(words: string): Promise<CliRun> {
     return this.clock.advanceUntilSettled(this.cli.run(...words.split(' ')), WAIT_MS_MAX)
   }
 
-  asClient<Result>(use: (client: Client) => Promise<Result>, { host }: Machine = this.#tool): Promise<Result> {
-    const result = connect({ namesrv: this.#namesrvAddr, host }).then((client) => use(client).finally(() => client.close()))
+  asClient<Result>(
+    use: (client: Client) => Promise<Result>,
+    { host }: Machine = this.#tool,
+  ): Promise<Result> {
+    const result = connect({ namesrv: this.#namesrvAddr, host }).then((client) =>
+      use(client).finally(() => client.close()),
+    )
     return this.clock.advanceUntilSettled(result, WAIT_MS_MAX)
   }
 }

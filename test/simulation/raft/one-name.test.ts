@@ -72,7 +72,11 @@ describe('a group in service', () => {
   for (const isEmbedded of [false, true])
     it(`keeps its name from a member on another store, with ${isEmbedded ? 'embedded NameServers' : 'a NameServer that loses its disk'}`, async () => {
       const site = new NamedGroups(isEmbedded)
-      const [trial] = site.members([7], { dLegerSelfId: 'n2', dLegerPeers: 'n2-10.0.0.7:40911', namesrvAddr: '10.0.0.7:9876' })
+      const [trial] = site.members([7], {
+        dLegerSelfId: 'n2',
+        dLegerPeers: 'n2-10.0.0.7:40911',
+        namesrvAddr: '10.0.0.7:9876',
+      })
       // each start raises its term
       for (let starts = 0; starts < 3; starts++) {
         await site.start([trial])

@@ -1,8 +1,8 @@
-import { LOG_FOLDER } from '../cluster/replica-state.ts'
-import { StoreDamage } from '../cluster/store-damage.ts'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
+import { LOG_FOLDER } from '../cluster/replica-state.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
+import { StoreDamage } from '../cluster/store-damage.ts'
 import type { World } from '../machine/machine.ts'
 import { beginFault, type MachineFault, machineFaults } from '../machine/machine-faults.ts'
 import { type Command, DELETION } from './administering.ts'
@@ -32,11 +32,23 @@ const groupFaults = {
 export const raftFaults = { ...machineFaults, ...groupFaults } as const
 
 /** Faults that only the part `raft` has. Decay hits running members, and `decayedLogs` all of them. */
-export const memberFaults = { damagedFile: 2, decayedFile: 1, decayedLogs: 2, slowSyncs: 1, clockSkew: 1.5 } as const
+export const memberFaults = {
+  damagedFile: 2,
+  decayedFile: 1,
+  decayedLogs: 2,
+  slowSyncs: 1,
+  clockSkew: 1.5,
+} as const
 
 export type RaftFault = keyof typeof raftFaults | keyof typeof memberFaults
 
-export const DAMAGE: readonly RaftFault[] = ['damagedLog', 'damagedJournal', 'damagedFile', 'decayedFile', 'decayedLogs']
+export const DAMAGE: readonly RaftFault[] = [
+  'damagedLog',
+  'damagedJournal',
+  'damagedFile',
+  'decayedFile',
+  'decayedLogs',
+]
 
 const HOUR_MS = 3_600_000
 const SKEWS_MS = [-8 * HOUR_MS, -10_000, 10_000, 8 * HOUR_MS, 9000 * HOUR_MS]
@@ -72,9 +84,7 @@ export class RaftFaults {
   /** @returns false if the group need not survive this fault now */
   begin(fault: RaftFault, machine: ServerMachine): boolean {
     const { group, isLazy, world } = this.#parts
-    const isLoss =
-      ['lostDisk', 'lostWitness', ...DAMAGE].includes(fault) ||
-      (isLazy && fault === 'powerLoss')
+    const isLoss = ['lostDisk', 'lostWitness', ...DAMAGE].includes(fault) || (isLazy && fault === 'powerLoss')
     if (isLoss && (!group.isWhole || this.#isWeakened)) return false
     if (isLazy && fault === 'blackout' && !this.#parts.mayLose) return false
     this.hasLost ||= isLazy && fault === 'blackout'
@@ -95,7 +105,8 @@ export class RaftFaults {
     this.#slowed.add(disk)
     disk.slowDown(
       ({ kind }) => kind === 'datasync',
-      () => new Promise((resolve) => void clock.after(this.#syncMs.get(machine) ?? below(random, 20), resolve)),
+      () =>
+        new Promise((resolve) => void clock.after(this.#syncMs.get(machine) ?? below(random, 20), resolve)),
     )
   }
 

@@ -72,7 +72,10 @@ export class RaftLedger {
       this.#readEnd += log.readInt32BE(at)
       if (log.readInt32BE(at + 4) === RecordMagic.BLANK) continue
       const { body, queueId, queueOffset, storeTimestampMs, topic } = decodeMessage(log, at)
-      assert(storeTimestampMs <= latestMs, `I27: the store time at log offset ${at} is ${storeTimestampMs - latestMs} ms too late`)
+      assert(
+        storeTimestampMs <= latestMs,
+        `I27: the store time at log offset ${at} is ${storeTimestampMs - latestMs} ms too late`,
+      )
       if (!TOPICS.includes(topic)) continue
       const queue = `${topic}/${queueId}`
       const next = this.#queueEnds.get(queue) ?? 0
@@ -104,10 +107,12 @@ export function stateOf(broker: Broker, from = 0): string[] {
   const { groups, offsets, previousHolders, store, topics } = broker
   const own = topics.all().filter(({ isSystem }) => !isSystem)
   const queues = own.flatMap(({ name }) =>
-    storedMessages(broker, name).filter(({ commitLogOffset }) => commitLogOffset >= from).map(
-      ({ commitLogOffset, queue, queueOffset }) =>
-        `${name}/${queue.queueId} ${queueOffset} ${commitLogOffset}`,
-    ),
+    storedMessages(broker, name)
+      .filter(({ commitLogOffset }) => commitLogOffset >= from)
+      .map(
+        ({ commitLogOffset, queue, queueOffset }) =>
+          `${name}/${queue.queueId} ${queueOffset} ${commitLogOffset}`,
+      ),
   )
   return [
     `end ${store.confirmedEnd}`,

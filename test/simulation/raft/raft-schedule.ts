@@ -1,5 +1,3 @@
-import { differenceOf, logDifferenceOf } from '../cluster/replica-state.ts'
-import { SimulationClock } from '../machine/simulation-clock.ts'
 import assert from 'node:assert/strict'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
@@ -13,10 +11,12 @@ import { Deliveries } from '../cluster/deliveries.ts'
 import { Histories } from '../cluster/histories.ts'
 import { operating } from '../cluster/operating.ts'
 import { consuming, popping, producing, type Stage, transacting } from '../cluster/programs.ts'
+import { differenceOf, logDifferenceOf } from '../cluster/replica-state.ts'
 import { flags } from '../cluster/server-flags.ts'
 import { ServerMachine } from '../cluster/server-machine.ts'
 import { draw } from '../draw.ts'
 import type { World } from '../machine/machine.ts'
+import { SimulationClock } from '../machine/simulation-clock.ts'
 import type { Notes } from '../schedule-kind.ts'
 import { timedLog } from '../timed-log.ts'
 import { administering, type Command } from './administering.ts'
@@ -214,7 +214,8 @@ export class RaftSchedule {
     if (below(random, 3) === 0) for (const each of this.#group.machines) this.#faults.damage.remember(each)
     await this.#advance(below(random, below(random, 2) === 0 ? 100 : 1500))
     // damage needs a moment in which all members have the same log
-    for (let left = DAMAGE.includes(fault) ? 10 : 0; left > 0 && !this.#group.isWhole; left--) await this.#advance(STEP_MS)
+    for (let left = DAMAGE.includes(fault) ? 10 : 0; left > 0 && !this.#group.isWhole; left--)
+      await this.#advance(STEP_MS)
     const machine = this.#group.drawTarget()
     const role = machine === this.#group.leaders[0] ? 'the leader' : 'another member'
     const isBegun = this.#faults.begin(fault, machine)
@@ -239,7 +240,9 @@ export class RaftSchedule {
         this.#notes.trail.count(machine.disk.opCount)
       }
       this.#checkLeaders()
-      this.#ledger.checkRecords(this.#losesTime ? Number.POSITIVE_INFINITY : this.#clock.nowMs() + DRIFT_MS_MAX)
+      this.#ledger.checkRecords(
+        this.#losesTime ? Number.POSITIVE_INFINITY : this.#clock.nowMs() + DRIFT_MS_MAX,
+      )
       if (this.#expires && below(this.#random, 20) === 0) this.#expire(group.drawTarget())
       if (this.#stage.failure !== undefined) throw this.#stage.failure
     }
@@ -308,7 +311,8 @@ export class RaftSchedule {
       30_000,
     )
     if (!this.#faults.hasLost) {
-      for (const broker of this.#voters) this.#ledger.checkAcknowledged(broker, stage.ledger.sent, this.#expiredEnd)
+      for (const broker of this.#voters)
+        this.#ledger.checkAcknowledged(broker, stage.ledger.sent, this.#expiredEnd)
       deliveries?.checkStored()
       stage.histories.check()
     }
@@ -332,7 +336,10 @@ export class RaftSchedule {
       this.#stage.failure ??= error
     })
     const from = this.#expiredEnd
-    return logDifferenceOf(this.#group.voters, from) ?? differenceOf(this.#voters.map((broker) => stateOf(broker, from)))
+    return (
+      logDifferenceOf(this.#group.voters, from) ??
+      differenceOf(this.#voters.map((broker) => stateOf(broker, from)))
+    )
   }
 
   async #untilDelivered(): Promise<Deliveries> {

@@ -9,7 +9,10 @@ export const raftSchedules: ScheduleKind = {
     'a Raft group with its NameServer and clients, with failing machines, disks and networks, and changing members',
   count: 150,
   expected: [
-    ...Object.keys({ ...raftFaults, ...memberFaults }).flatMap((fault) => [`${fault} of the leader`, `${fault} of another member`]),
+    ...Object.keys({ ...raftFaults, ...memberFaults }).flatMap((fault) => [
+      `${fault} of the leader`,
+      `${fault} of another member`,
+    ]),
     ...COUNTED_LINES,
     ...['slowSyncs', 'clockSkew'].map((fault) => `leader replaced after ${fault}`),
     ...['send', 'batch', 'delay', 'ordered', 'transaction'].flatMap((kind) => [

@@ -13,7 +13,8 @@ describe('ternmq broker recover', () => {
     await site.send('first')
     assert.match((await site.run('broker recover broker-a --yes')).error, /n0 leads the group/)
     const body = encodeRecoveryOrder({ groupId: '', keepsGroup: false, givenUp: [] })
-    const order = ({ admin }: Client) => admin.ask('10.0.0.2:10911', { code: RequestCode.TERN_RECOVER_GROUP, body })
+    const order = ({ admin }: Client) =>
+      admin.ask('10.0.0.2:10911', { code: RequestCode.TERN_RECOVER_GROUP, body })
     await assert.rejects(site.asClient(order), /only be changed on the machine/)
     await assert.rejects(site.asClient(order, n1), /leads a group of this name/)
     behind.retire()
@@ -26,8 +27,14 @@ describe('ternmq broker recover', () => {
 
     const shown = await site.run('broker replication')
     assert.deepEqual([shown.exitCode, /broker-a has no leader/.test(shown.error)], [1, true])
-    assert.match((await site.run('broker recover broker-a --dry-run')).out, /n0 and n1 and n2 confirmed without n4 after.*n4 continues/s)
-    assert.match((await site.run('broker recover 10.0.0.4:10911 --from n3 --dry-run')).out, /Lost: messages that only n4/)
+    assert.match(
+      (await site.run('broker recover broker-a --dry-run')).out,
+      /n0 and n1 and n2 confirmed without n4 after.*n4 continues/s,
+    )
+    assert.match(
+      (await site.run('broker recover 10.0.0.4:10911 --from n3 --dry-run')).out,
+      /Lost: messages that only n4/,
+    )
     assert.equal((await site.run('broker recover broker-a')).exitCode, 2)
     Object.assign(site.cli, { host: newest.host, isTerminal: true, typed: 'y' })
     assert.equal((await site.run('broker recover broker-a')).exitCode, 2)

@@ -25,14 +25,23 @@ class Stage {
     const random = new SeededRandom('unhealthy')
     const log = { debug: nothing, info: nothing, warn: nothing, error: nothing }
     this.#world = { clock, log, random, network: new SimulatedNetwork(clock, random.fork('network')) }
-    this.group = new SimulatedGroup(this.#world, 3, { namesrvAddr: NAMESRV, messageDelayLevel: '1h', ...flags })
+    this.group = new SimulatedGroup(this.#world, 3, {
+      namesrvAddr: NAMESRV,
+      messageDelayLevel: '1h',
+      ...flags,
+    })
   }
 
   static async start(flags: Readonly<Record<string, string>> = {}): Promise<Stage> {
     const stage = new Stage(flags)
     const world = stage.#world
-    const options = { part: 'namesrv', flags: { storePathRootDir: '/store' }, capacityBytes: CAPACITY_BYTES } as const
-    for (const machine of [new ServerMachine(world, '10.0.0.9', options), ...stage.group.machines]) machine.start()
+    const options = {
+      part: 'namesrv',
+      flags: { storePathRootDir: '/store' },
+      capacityBytes: CAPACITY_BYTES,
+    } as const
+    for (const machine of [new ServerMachine(world, '10.0.0.9', options), ...stage.group.machines])
+      machine.start()
     await stage.until(() => stage.group.isWhole)
     const { host } = new Machine(world, '10.0.0.20', CAPACITY_BYTES)
     stage.#client = await stage.clock.advanceUntilSettled(connect({ namesrv: NAMESRV, host }), 10_000)
@@ -61,16 +70,26 @@ class Stage {
   /** @returns whether the message is acknowledged */
   send(fields: Partial<Message> = {}): Promise<boolean> {
     const sent = (this.#client ?? assert.fail()).producer().send({ topic: 'orders', body: 'now', ...fields })
-    return this.clock.advanceUntilSettled(sent.then(({ status }) => status === 'SEND_OK', () => false), 20_000)
+    return this.clock.advanceUntilSettled(
+      sent.then(
+        ({ status }) => status === 'SEND_OK',
+        () => false,
+      ),
+      20_000,
+    )
   }
 
   async sendFor(ms: number): Promise<void> {
-    for (const endMs = this.clock.monoMs() + ms; this.clock.monoMs() < endMs; await this.clock.advance(300)) await this.send()
+    for (const endMs = this.clock.monoMs() + ms; this.clock.monoMs() < endMs; await this.clock.advance(300))
+      await this.send()
   }
 
   /** @returns a function that ends the fault */
   slowDown({ disk }: ServerMachine): () => void {
-    return disk.slowDown(({ kind }) => kind === 'datasync', () => new Promise((resolve) => void this.clock.after(1000, resolve)))
+    return disk.slowDown(
+      ({ kind }) => kind === 'datasync',
+      () => new Promise((resolve) => void this.clock.after(1000, resolve)),
+    )
   }
 
   async sendDelayed(): Promise<void> {
@@ -109,7 +128,10 @@ describe('a Raft leader with a slow disk', () => {
     const term = stage.group.status?.term
     const [, heal] = stage.members.map((each) => stage.slowDown(each))
     await stage.sendFor(8000)
-    assert.deepEqual(stage.members.map((each) => stage.problemOf(each)), ['', '', ''])
+    assert.deepEqual(
+      stage.members.map((each) => stage.problemOf(each)),
+      ['', '', ''],
+    )
     heal?.()
     stage.members[2].retire()
     await stage.sendFor(10_000)
@@ -166,7 +188,10 @@ describe('a Raft member with a wrong clock', () => {
     stage.clock.setWallMs(stage.clock.nowMs() + 8 * HOUR_MS)
     await stage.assertTrueTime()
     assert.equal(stage.group.leader, leader)
-    assert.deepEqual(stage.members.map((each) => stage.problemOf(each)), ['', '', ''])
+    assert.deepEqual(
+      stage.members.map((each) => stage.problemOf(each)),
+      ['', '', ''],
+    )
   })
 })
 

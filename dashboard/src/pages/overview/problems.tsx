@@ -71,9 +71,17 @@ const adviceByKind: Readonly<Record<string, Advice>> = {
   replicaBehind: { sentence: 'A replica of {broker} ({address}) is {bytes} behind.', ...toBrokers },
   disk: { sentence: 'The disk of {broker} is {count} % full.', ...toBrokers },
   refusesMessages: { sentence: 'Broker {broker} refuses messages.', ...toBrokers, hasCause: true },
-  damage: { sentence: 'A replica of {broker} ({address}) has a damaged store.', ...toBrokers, hasCause: true },
+  damage: {
+    sentence: 'A replica of {broker} ({address}) has a damaged store.',
+    ...toBrokers,
+    hasCause: true,
+  },
   slowDisk: { sentence: 'A replica of {broker} ({address}) has a slow disk.', ...toBrokers, hasCause: true },
-  wrongClock: { sentence: 'A replica of {broker} ({address}) has a wrong clock.', ...toBrokers, hasCause: true },
+  wrongClock: {
+    sentence: 'A replica of {broker} ({address}) has a wrong clock.',
+    ...toBrokers,
+    hasCause: true,
+  },
   userDiffers: {
     sentence: 'User {user} is not the same on all brokers.',
     button: 'Show the users',

@@ -3,7 +3,14 @@ import type { Host } from '../../../base/host.ts'
 import { jsonLine, type SavedState } from '../../../base/saved-state.ts'
 import { StateFile } from '../../../base/store-file.ts'
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
-import { type GroupLineage, joinedIds, type NameHolder, NO_LINEAGE, readHolder, readLineage } from '../../../protocol/model/group-lineage.ts'
+import {
+  type GroupLineage,
+  joinedIds,
+  type NameHolder,
+  NO_LINEAGE,
+  readHolder,
+  readLineage,
+} from '../../../protocol/model/group-lineage.ts'
 
 const RETRY_MS = 5000
 
@@ -49,7 +56,8 @@ export class LineageNote {
   }
 
   set rival(holder: NameHolder | undefined) {
-    if (holder?.id !== this.rival?.id) this.#put({ lineage: this.lineage, rival: holder && { holder, scope: this.#scope } })
+    if (holder?.id !== this.rival?.id)
+      this.#put({ lineage: this.lineage, rival: holder && { holder, scope: this.#scope } })
   }
 
   /** @param id from the Raft log, which decides: an earlier release may have moved the store to another group */
@@ -97,7 +105,10 @@ export class LineageNote {
       this.#content = this.#file.read() ?? this.#content
     } catch (error) {
       if (!(error instanceof MqError)) throw error
-      this.#host.log.warn({ error: messageOf(error) }, `${this.#file.path} is damaged; asking the other members and the NameServers instead`)
+      this.#host.log.warn(
+        { error: messageOf(error) },
+        `${this.#file.path} is damaged; asking the other members and the NameServers instead`,
+      )
     }
     this.#isRead = true
   }
@@ -109,7 +120,8 @@ export class LineageNote {
       this.#file.replaceSync(content)
       this.#retryMs = undefined
     } catch (error) {
-      if (this.#retryMs === undefined) log.warn({ error: messageOf(error) }, `could not write ${this.#file.path}; retrying`)
+      if (this.#retryMs === undefined)
+        log.warn({ error: messageOf(error) }, `could not write ${this.#file.path}; retrying`)
       this.#retryMs = clock.monoMs() + RETRY_MS
     }
   }

@@ -1,15 +1,21 @@
-import { noteExclusion } from '../../../replication/exclusion.ts'
-import { type Handicap } from '../../../replication/raft/fitness.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { Host } from '../../../base/host.ts'
 import { waitUntil } from '../../../base/wait-until.ts'
 import { COMPARE_GROUPS } from '../../../protocol/body/replication-status.ts'
-import { type GroupLineage, holderText, joinedIds, type NameHolder, NO_LINEAGE } from '../../../protocol/model/group-lineage.ts'
+import {
+  type GroupLineage,
+  holderText,
+  joinedIds,
+  type NameHolder,
+  NO_LINEAGE,
+} from '../../../protocol/model/group-lineage.ts'
 import { majorityOf } from '../../../protocol/model/majority.ts'
+import type { RemotingClient } from '../../../remoting/remoting-client.ts'
+import { noteExclusion } from '../../../replication/exclusion.ts'
+import type { Handicap } from '../../../replication/raft/fitness.ts'
 import { groupOf, isOfOtherGroup, type MemberReport } from '../../../replication/raft/links/member-report.ts'
 import type { Peer } from '../../../replication/raft/links/peer.ts'
 import { NO_ROSTER, type Roster, votersOf } from '../../../replication/raft/log/roster.ts'
-import type { RemotingClient } from '../../../remoting/remoting-client.ts'
 import type { ClusterSettings } from '../../cluster-config.ts'
 import type { GroupGate } from '../../registration/broker-registration.ts'
 import { LineageNote } from './lineage-note.ts'
@@ -70,9 +76,13 @@ export class NameGuard implements GroupGate {
     const { config, configured, host, namesrvAddrs } = parts
     const { brokerName, dLegerSelfId, raftElectionTimeoutMs, storePathRootDir: rootDir } = config
     this.#parts = parts
-    this.#note = new LineageNote(host, { rootDir, scope: `${brokerName} at ${namesrvAddrs.toSorted().join(';')}` })
+    this.#note = new LineageNote(host, {
+      rootDir,
+      scope: `${brokerName} at ${namesrvAddrs.toSorted().join(';')}`,
+    })
     const invoke: RemotingClient['invoke'] = (...request) =>
-      parts.store()?.cluster.client.invoke(...request) ?? Promise.reject(new MqError('shuttingDown', 'the broker starts again'))
+      parts.store()?.cluster.client.invoke(...request) ??
+      Promise.reject(new MqError('shuttingDown', 'the broker starts again'))
     const watchParts = {
       ...{ host, brokerName, client: { invoke }, raftAddress: configured.get(dLegerSelfId) ?? '' },
       absentMs: Math.max(ABSENT_MS_MIN, ABSENT_ELECTIONS * raftElectionTimeoutMs),
@@ -80,7 +90,9 @@ export class NameGuard implements GroupGate {
       onLook: () => this.review(),
     }
     const weightOf = (namesrv: string): number => (config.namesrvAddr.includes(namesrv) ? 1 : 0.5)
-    this.#watches = namesrvAddrs.map((namesrv) => new NameWatch(namesrv, { ...watchParts, weight: weightOf(namesrv) }))
+    this.#watches = namesrvAddrs.map(
+      (namesrv) => new NameWatch(namesrv, { ...watchParts, weight: weightOf(namesrv) }),
+    )
   }
 
   /** That of the present group. */
@@ -103,7 +115,8 @@ export class NameGuard implements GroupGate {
 
   /** Another group that had a leader at the last look. */
   get servingRival(): NameHolder | undefined {
-    return this.#reached.find(({ sighting }) => sighting?.isLed && sighting.holder?.id !== this.groupId)?.sighting?.holder
+    return this.#reached.find(({ sighting }) => sighting?.isLed && sighting.holder?.id !== this.groupId)
+      ?.sighting?.holder
   }
 
   /** Called when the store is open, and when it has entered a group. */
@@ -137,7 +150,8 @@ export class NameGuard implements GroupGate {
     this.#reviewedMs = host.clock.monoMs()
     this.#roster = this.#leader?.roster ?? store()?.node?.roster ?? NO_ROSTER
     const fence = this.#isInGroup ? this.#fenceOf(this.#findRival()) : ''
-    const isAdmitted = this.#isInGroup && fence === '' && (this.isAdmitted || this.#hasLeader || this.#hasAsked)
+    const isAdmitted =
+      this.#isInGroup && fence === '' && (this.isAdmitted || this.#hasLeader || this.#hasAsked)
     if (fence === this.fence && isAdmitted === this.isAdmitted) return
     if (fence !== '' && fence !== this.fence) host.log.error({}, `this member is fenced: ${fence}`)
     else if (fence !== this.fence) host.log.info({}, 'this member is no longer fenced')
@@ -153,7 +167,8 @@ export class NameGuard implements GroupGate {
     await watch.look()
     if (watch.state === 'down') throw watch.failure
     // an empty member learns its group from the others
-    if (!this.#isInGroup) await waitUntil(this.#parts.host.clock, () => this.#isClosed || this.#isWelcomeAt(watch), CONTACT_MS)
+    if (!this.#isInGroup)
+      await waitUntil(this.#parts.host.clock, () => this.#isClosed || this.#isWelcomeAt(watch), CONTACT_MS)
     return this.#settle(watch)
   }
 
@@ -203,7 +218,8 @@ export class NameGuard implements GroupGate {
   get #own(): NameHolder {
     const { address, config, configured, peers } = this.#parts
     const { seats, votersAwaited } = this.#roster
-    const names = seats.length > 0 && votersAwaited === 0 ? seats.map(({ name }) => name) : [...configured.keys()]
+    const names =
+      seats.length > 0 && votersAwaited === 0 ? seats.map(({ name }) => name) : [...configured.keys()]
     const members = addressesOf(names, peers, this.groupId)
     if (names.includes(config.dLegerSelfId)) members[config.dLegerSelfId] = address()
     return Object.assign({}, this.#note.lineage, { members })
@@ -230,7 +246,8 @@ export class NameGuard implements GroupGate {
     const { configured, host } = this.#parts
     const isLate = host.clock.monoMs() - (this.#startedMs ?? 0) >= CONTACT_MS
     // the only voter needs no election, in which it would meet the other members
-    if (!isLate && votersOf(this.#roster).length === 1 && this.#reports.length < configured.size - 1) return false
+    if (!isLate && votersOf(this.#roster).length === 1 && this.#reports.length < configured.size - 1)
+      return false
     if (this.#watches.every(({ state }) => state !== 'unknown')) return true
     return isLate && this.#reached.length >= majorityOf(this.#watches.length)
   }
@@ -309,7 +326,9 @@ export class NameGuard implements GroupGate {
 /** @returns undefined if the stored entry has all that this member knows */
 function updatedEntry(stored: NameHolder | undefined, own: NameHolder): NameHolder | undefined {
   if (stored?.id !== own.id) return own
-  const members = Object.entries(own.members).map(([name, address]) => [name, address || (stored.members[name] ?? '')] as const)
+  const members = Object.entries(own.members).map(
+    ([name, address]) => [name, address || (stored.members[name] ?? '')] as const,
+  )
   const isSame =
     members.length === Object.keys(stored.members).length &&
     members.every(([name, address]) => stored.members[name] === address) &&

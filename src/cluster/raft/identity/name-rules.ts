@@ -33,18 +33,27 @@ export interface Rival {
 }
 
 /** Decides for a member of a group. @returns undefined if the group may serve */
-export function rivalOfMember({ hasLeader, own, remembered, sightings, surrounding }: Evidence): Rival | undefined {
+export function rivalOfMember({
+  hasLeader,
+  own,
+  remembered,
+  sightings,
+  surrounding,
+}: Evidence): Rival | undefined {
   const others = sightings.flatMap((each) => (each.holder && !mayTake(own, each) ? [each.holder] : []))
   const successor = others.find(({ follows }) => follows.includes(own.id))
   if (successor) return { holder: successor, isLasting: true }
   if (hasLeader) return undefined
   if (surrounding && !isEarlier(surrounding, own)) return { holder: surrounding, isLasting: true }
   // NameServers can disagree, because an embedded one comes with its store
-  const countOf = ({ id }: NameHolder): number => sightings.reduce((sum, { holder, weight }) => sum + (holder?.id === id ? weight : 0), 0)
+  const countOf = ({ id }: NameHolder): number =>
+    sightings.reduce((sum, { holder, weight }) => sum + (holder?.id === id ? weight : 0), 0)
   const holder = others.find(
-    (other) => (countOf(other) - countOf(own) || sizeOf(other) - sizeOf(own) || (other.id < own.id ? 1 : -1)) > 0,
+    (other) =>
+      (countOf(other) - countOf(own) || sizeOf(other) - sizeOf(own) || (other.id < own.id ? 1 : -1)) > 0,
   )
-  if (holder) return { holder, isLasting: sightings.some((each) => each.isLed && each.holder?.id === holder.id) }
+  if (holder)
+    return { holder, isLasting: sightings.some((each) => each.isLed && each.holder?.id === holder.id) }
   if (!remembered || countOf(own) > 0 || isGivenUp(remembered, own)) return undefined
   return { holder: remembered, isLasting: true }
 }
@@ -72,7 +81,10 @@ export function mayTake(own: NameHolder, { holder, isDeserted }: Sighting): bool
 /** A group whose addresses all belong to this one now cannot run. */
 function isGivenUp({ id, members }: NameHolder, own: NameHolder): boolean {
   const addresses = Object.values(own.members)
-  return own.replaces.includes(id) || Object.values(members).every((address) => address !== '' && addresses.includes(address))
+  return (
+    own.replaces.includes(id) ||
+    Object.values(members).every((address) => address !== '' && addresses.includes(address))
+  )
 }
 
 function isEarlier({ id }: NameHolder, { follows, replaces }: NameHolder): boolean {

@@ -4,7 +4,12 @@ import { KEPT_OUT_NAMESPACE } from '../../../protocol/body/cluster-info.ts'
 import { isInRoster } from '../../../protocol/body/replication-status.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
-import { type NameHolder, NO_LINEAGE, parseHolder, RAFT_GROUPS_NAMESPACE } from '../../../protocol/model/group-lineage.ts'
+import {
+  type NameHolder,
+  NO_LINEAGE,
+  parseHolder,
+  RAFT_GROUPS_NAMESPACE,
+} from '../../../protocol/model/group-lineage.ts'
 import { MASTER_ID } from '../../../protocol/model/master-id.ts'
 import type { RemotingClient } from '../../../remoting/remoting-client.ts'
 import { GroupRequests } from '../../registration/group-requests.ts'
@@ -80,7 +85,11 @@ export class NameWatch {
 
   /** The next look shows whether that has worked. */
   async put(holder: NameHolder): Promise<void> {
-    const fields = { namespace: RAFT_GROUPS_NAMESPACE, key: this.#parts.brokerName, value: JSON.stringify(holder) }
+    const fields = {
+      namespace: RAFT_GROUPS_NAMESPACE,
+      key: this.#parts.brokerName,
+      value: JSON.stringify(holder),
+    }
     await this.#change(RequestCode.PUT_KV_CONFIG, fields)
   }
 
@@ -95,24 +104,41 @@ export class NameWatch {
   async unlist(): Promise<void> {
     const key = this.#listed
     this.#listed = undefined
-    if (key !== undefined) await this.#change(RequestCode.DELETE_KV_CONFIG, { namespace: KEPT_OUT_NAMESPACE, key })
+    if (key !== undefined)
+      await this.#change(RequestCode.DELETE_KV_CONFIG, { namespace: KEPT_OUT_NAMESPACE, key })
   }
 
   async #read(): Promise<void> {
     const { brokerName, host } = this.#parts
     const fields = { namespace: RAFT_GROUPS_NAMESPACE, key: brokerName }
-    const { code, extFields, remark } = await this.#requests.invoke(this.namesrv, RequestCode.GET_KV_CONFIG, fields)
+    const { code, extFields, remark } = await this.#requests.invoke(
+      this.namesrv,
+      RequestCode.GET_KV_CONFIG,
+      fields,
+    )
     if (code !== ResponseCode.SUCCESS && code !== ResponseCode.QUERY_NOT_FOUND)
-      throw new MqError('refused', `the NameServer rejected the registration with code ${code}: ${remark ?? ''}`)
+      throw new MqError(
+        'refused',
+        `the NameServer rejected the registration with code ${code}: ${remark ?? ''}`,
+      )
     const [stored, own, nowMs] = [parseHolder(extFields.value), this.#parts.own(), host.clock.monoMs()]
-    if (this.state !== 'up' || stored?.id !== this.stored?.id) [this.#strangerMs, this.#leaderMs] = [nowMs, nowMs]
+    if (this.state !== 'up' || stored?.id !== this.stored?.id)
+      [this.#strangerMs, this.#leaderMs] = [nowMs, nowMs]
     this.stored = stored
     // a NameServer without a disk has restarted: a successor would have known this group
     const isForgotten =
-      nowMs - this.#heldSinceMs >= SETTLED_MS && this.sighting?.holder?.id === own.id && !stored?.follows.includes(own.id)
+      nowMs - this.#heldSinceMs >= SETTLED_MS &&
+      this.sighting?.holder?.id === own.id &&
+      !stored?.follows.includes(own.id)
     if (stored?.id === own.id || isForgotten) {
       this.#heldSinceMs = Math.min(this.#heldSinceMs, nowMs)
-      this.sighting = { holder: own, weight: this.#parts.weight, isLed: false, isDeserted: false, isLeaderless: false }
+      this.sighting = {
+        holder: own,
+        weight: this.#parts.weight,
+        isLed: false,
+        isDeserted: false,
+        isLeaderless: false,
+      }
     } else {
       this.#heldSinceMs = Number.POSITIVE_INFINITY
       this.sighting = await this.#readRoutes(stored)
@@ -146,7 +172,10 @@ export class NameWatch {
       ? raft.lineage.id === this.#parts.own().id
       : raft.members.some(({ raftAddress }) => raftAddress === this.#parts.raftAddress)
     if (isOwn) return undefined
-    return { ...(raft.lineage ?? NO_LINEAGE), members: Object.fromEntries(members.map((each) => [each.name, each.address])) }
+    return {
+      ...(raft.lineage ?? NO_LINEAGE),
+      members: Object.fromEntries(members.map((each) => [each.name, each.address])),
+    }
   }
 
   #looked(state: 'up' | 'down'): void {
@@ -163,7 +192,10 @@ export class NameWatch {
     try {
       return (await this.#requests.invoke(this.namesrv, code, fields)).code === ResponseCode.SUCCESS
     } catch (error) {
-      this.#parts.host.log.debug({ namesrv: this.namesrv, error: messageOf(error) }, 'cannot reach NameServer')
+      this.#parts.host.log.debug(
+        { namesrv: this.namesrv, error: messageOf(error) },
+        'cannot reach NameServer',
+      )
       return false
     }
   }

@@ -1,4 +1,3 @@
-import { offsetForLeaderEpoch } from './leader-epochs.ts'
 import { QueueWatches } from '../../../broker/pull/queue-watches.ts'
 import { BufferPool } from '../../../transport/buffer-pool.ts'
 import { defineHandler, type Feature } from '../call.ts'
@@ -9,6 +8,7 @@ import type { GatewayParts } from '../kafka-parts.ts'
 import { BatchWriter } from './batch-writer.ts'
 import { Fetch } from './fetch-api.ts'
 import { FetchingGroups } from './fetching-groups.ts'
+import { offsetForLeaderEpoch } from './leader-epochs.ts'
 import { OffsetLister } from './list-offsets.ts'
 import { type FetchParts, RunningFetch } from './running-fetch.ts'
 

@@ -1,4 +1,3 @@
-import { epochAt } from './leader-epochs.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
 import type { GroupTopicState } from '../../../broker/offsets/consumer-offsets.ts'
@@ -7,6 +6,7 @@ import { ErrorCode } from '../codec/error-code.ts'
 import type { Draft } from '../codec/schema.ts'
 import { type BatchTarget, emptyBatchBefore } from './batch-writer.ts'
 import type { PartitionResponse } from './fetch-api.ts'
+import { epochAt } from './leader-epochs.ts'
 import { READ_COMMITTED } from './readable.ts'
 
 type Aborted = NonNullable<PartitionResponse['abortedTransactions']>[number]
@@ -41,7 +41,12 @@ export class FetchedPartition implements BatchTarget {
   /** Leader epoch of the offset before `next`, if that has no record. */
   #skippedEpoch = -1
 
-  constructor(broker: Broker, of: FetchedTopic, view: QueueView, wanted: { fetchOffset: number; partitionMaxBytes: number }) {
+  constructor(
+    broker: Broker,
+    of: FetchedTopic,
+    view: QueueView,
+    wanted: { fetchOffset: number; partitionMaxBytes: number },
+  ) {
     this.#broker = broker
     this.of = of
     this.view = view
@@ -98,7 +103,10 @@ export class FetchedPartition implements BatchTarget {
       logStartOffset: this.view.start,
       abortedTransactions: isCommitted ? this.#aborted(this.#broker) : null,
       // otherwise the client would ask for the offsets without records again and again
-      records: next > Math.max(from, this.writtenEnd) ? [...pieces, emptyBatchBefore(next, this.#skippedEpoch)] : pieces,
+      records:
+        next > Math.max(from, this.writtenEnd)
+          ? [...pieces, emptyBatchBefore(next, this.#skippedEpoch)]
+          : pieces,
     }
   }
 

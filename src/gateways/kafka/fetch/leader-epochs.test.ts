@@ -11,7 +11,9 @@ import { Fetch } from './fetch-api.ts'
 import { OffsetForLeaderEpoch } from './leader-epochs.ts'
 import { ListOffsets, Wanted } from './list-offsets-api.ts'
 
-const asked = <Fields>(fields: Fields) => ({ topics: [{ topic: 'in', name: 'in', partitions: [{ partition: 0, ...fields }] }] })
+const asked = <Fields>(fields: Fields) => ({
+  topics: [{ topic: 'in', name: 'in', partitions: [{ partition: 0, ...fields }] }],
+})
 
 async function epochOf({ kafka }: Stage): Promise<number> {
   const { topics } = await kafka.ask(Metadata, { topics: [{ name: 'in' }] })
@@ -46,11 +48,19 @@ describe('leader epochs', () => {
 
     const { kafka } = stage
     const batches = fetchedBatches(partitionsOf(await kafka.ask(Fetch, fetchOf('in', [0])))[0])
-    assert.deepEqual(batches.flatMap(({ baseOffset, leaderEpoch }) => [baseOffset, leaderEpoch]), [0, first, 10, present])
-    const listed = async (timestamp: number) => (await kafka.ask(ListOffsets, asked({ timestamp }))).topics[0]?.partitions[0]?.leaderEpoch
+    assert.deepEqual(
+      batches.flatMap(({ baseOffset, leaderEpoch }) => [baseOffset, leaderEpoch]),
+      [0, first, 10, present],
+    )
+    const listed = async (timestamp: number) =>
+      (await kafka.ask(ListOffsets, asked({ timestamp }))).topics[0]?.partitions[0]?.leaderEpoch
     assert.deepEqual([await listed(Wanted.EARLIEST), await listed(Wanted.LATEST)], [first, present])
     const stale = asked({ currentLeaderEpoch: lost })
-    for (const response of [await kafka.ask(Fetch, stale), await kafka.ask(ListOffsets, stale), await kafka.ask(OffsetForLeaderEpoch, stale)])
+    for (const response of [
+      await kafka.ask(Fetch, stale),
+      await kafka.ask(ListOffsets, stale),
+      await kafka.ask(OffsetForLeaderEpoch, stale),
+    ])
       assert.equal(firstCodeOf(response), ErrorCode.FENCED_LEADER_EPOCH)
   })
 
@@ -73,7 +83,8 @@ describe('leader epochs', () => {
     const committed = async (leaderEpoch: number) => {
       await stage.kafka.ask(OffsetCommit, { groupId: 'g', ...asked({ offset: 4, leaderEpoch }) })
       await stage.restart('kill')
-      return (await stage.kafka.ask(OffsetFetch, { groupId: 'g', topics: null }, 7)).topics[0]?.partitions[0]?.leaderEpoch
+      return (await stage.kafka.ask(OffsetFetch, { groupId: 'g', topics: null }, 7)).topics[0]?.partitions[0]
+        ?.leaderEpoch
     }
     const epoch = await epochOf(stage)
     assert.deepEqual([await committed(epoch), await committed(2 ** 31 - 1)], [epoch, -1])

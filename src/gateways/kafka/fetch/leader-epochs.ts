@@ -6,12 +6,27 @@ import type { ConsumeQueue } from '../../../broker/view/queue-view.ts'
 import { type AnyHandler, defineHandler } from '../call.ts'
 import { defineApi } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
-import { array, type Draft, int16, int32, int64, since, string, struct, type ValueOf, withDefault } from '../codec/schema.ts'
+import {
+  array,
+  type Draft,
+  int16,
+  int32,
+  int64,
+  since,
+  string,
+  struct,
+  type ValueOf,
+  withDefault,
+} from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { hasPartition } from '../partitions.ts'
 import { permittedTopic, unreadableCode } from './readable.ts'
 
-const askedPartition = struct({ partition: int32, currentLeaderEpoch: withDefault(int32, -1), leaderEpoch: int32 })
+const askedPartition = struct({
+  partition: int32,
+  currentLeaderEpoch: withDefault(int32, -1),
+  leaderEpoch: int32,
+})
 
 const epochEnd = struct({
   errorCode: int16,
@@ -33,7 +48,10 @@ export const OffsetForLeaderEpoch = defineApi({
     replicaId: since(3, withDefault(int32, -2)),
     topics: array(struct({ topic: string, partitions: array(askedPartition) })),
   }),
-  response: struct({ throttleTimeMs: int32, topics: array(struct({ topic: string, partitions: array(epochEnd) })) }),
+  response: struct({
+    throttleTimeMs: int32,
+    topics: array(struct({ topic: string, partitions: array(epochEnd) })),
+  }),
 })
 
 /** Compares the epoch that a client has from Metadata with the present one. After an error, it checks its position (KIP-320). */
@@ -53,9 +71,15 @@ export function epochErrorOf({ broker: { history }, log }: GatewayParts, given: 
  * @param logOffset that of its record, if it is known
  * @throws the disk's error, without `logOffset`
  */
-export function epochAt({ history, store }: Broker, queue: ConsumeQueue, offset: number, logOffset?: number): number {
+export function epochAt(
+  { history, store }: Broker,
+  queue: ConsumeQueue,
+  offset: number,
+  logOffset?: number,
+): number {
   if (offset >= queue.maxOffset) return history.epoch
-  const at = offset < queue.localStart ? store.log.minOffset : (logOffset ?? queue.entrySync(offset)?.physicalOffset)
+  const at =
+    offset < queue.localStart ? store.log.minOffset : (logOffset ?? queue.entrySync(offset)?.physicalOffset)
   return history.epochs.numberAt(at ?? store.confirmedEnd)
 }
 
@@ -94,7 +118,8 @@ export function offsetForLeaderEpoch(parts: GatewayParts): AnyHandler {
 function endOf(parts: GatewayParts, topic: Topic, asked: ValueOf<typeof askedPartition>): EpochEnd {
   const { history, store } = parts.broker
   const { currentLeaderEpoch, leaderEpoch, partition } = asked
-  if (topic.isDeleted || !hasPartition(topic, partition)) return { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }
+  if (topic.isDeleted || !hasPartition(topic, partition))
+    return { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }
   // Kafka responds to a later epoch with no offset. The client would then skip to `auto.offset.reset`
   const errorCode = epochErrorOf(parts, leaderEpoch > history.epoch ? leaderEpoch : currentLeaderEpoch)
   if (errorCode !== ErrorCode.NONE || leaderEpoch < 0) return { errorCode }

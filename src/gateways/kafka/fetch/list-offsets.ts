@@ -1,4 +1,3 @@
-import { epochAt, epochErrorOf } from './leader-epochs.ts'
 import { MqError } from '../../../base/errors.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
@@ -9,6 +8,7 @@ import { ErrorCode } from '../codec/error-code.ts'
 import type { Draft } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { hasPartition } from '../partitions.ts'
+import { epochAt, epochErrorOf } from './leader-epochs.ts'
 import { ListOffsets, Wanted } from './list-offsets-api.ts'
 import { partitionView, permittedTopic, unreadableCode } from './readable.ts'
 import { TimeIndex, type TimeSearch } from './time-index.ts'
@@ -84,7 +84,10 @@ export class OffsetLister {
     if (timestamp < Wanted.MAX_TIMESTAMP) return { errorCode: ErrorCode.UNSUPPORTED_VERSION }
     try {
       const view = partitionView(broker, topic, partition, isolationLevel)
-      const listed = (offset: number): Listed => ({ offset, leaderEpoch: epochAt(broker, view.queue, offset) })
+      const listed = (offset: number): Listed => ({
+        offset,
+        leaderEpoch: epochAt(broker, view.queue, offset),
+      })
       if (timestamp === Wanted.EARLIEST) return listed(view.start)
       // after a start the last stable offset is too low for a while
       if (!view.isReady) await view.whenReady()

@@ -1,4 +1,3 @@
-import { epochErrorOf } from './leader-epochs.ts'
 import { MqError } from '../../../base/errors.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
@@ -12,6 +11,7 @@ import type { FetchRequest, FetchResponse, PartitionResponse } from './fetch-api
 import { FetchedPartition, type FetchedTopic } from './fetched-partition.ts'
 import type { FetchingGroups } from './fetching-groups.ts'
 import { Gathering, type GatheringParts } from './gathering.ts'
+import { epochErrorOf } from './leader-epochs.ts'
 import { partitionView, permittedTopic, READ_COMMITTED, unreadableCode } from './readable.ts'
 
 /** The same limit as for pulls. */

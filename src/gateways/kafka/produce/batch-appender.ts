@@ -1,4 +1,3 @@
-import { minInsyncOf } from '../min-insync.ts'
 import { MqError } from '../../../base/errors.ts'
 import { remoteOf } from '../../../base/peer.ts'
 import type { Broker } from '../../../broker/broker.ts'
@@ -8,6 +7,7 @@ import { PRODUCER_MARK_BYTES_MAX, ProducerMarkWriter } from '../../../protocol/m
 import { ErrorCode } from '../codec/error-code.ts'
 import type { KafkaConnection } from '../kafka-connection.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
+import { minInsyncOf } from '../min-insync.ts'
 import { RecordWalk } from '../records/record-walk.ts'
 import { StoredForm, storedBytesMax } from '../records/stored-form.ts'
 import { Refusal } from '../refusal.ts'
@@ -80,7 +80,8 @@ export class BatchAppender {
       bornHosts.set(connection, bornHost)
     }
     this.#sender.begin(topic, sent.index, bornHost)
-    if (sent.owner.request.acks === -1) sent.copies = this.#broker.confirmations.copiesFor(minInsyncOf(this.#parts, topic.name))
+    if (sent.owner.request.acks === -1)
+      sent.copies = this.#broker.confirmations.copiesFor(minInsyncOf(this.#parts, topic.name))
     this.#batch = batch
     this.#records = records
     this.#walk.begin(records, 0, records.length, header.count)
@@ -140,7 +141,8 @@ export class BatchAppender {
     const { queue } = this.#sender
     this.#storedCount = 0
     if (header.producerId < 0) return true
-    if (header.isTransactional) sent.copies = Math.max(sent.copies, verifyTransactional(this.#parts, this.#present))
+    if (header.isTransactional)
+      sent.copies = Math.max(sent.copies, verifyTransactional(this.#parts, this.#present))
     const verdict = producers.check(queue, header)
     if (verdict.kind === 'new') return true
     if (verdict.kind === 'rest') {

@@ -12,9 +12,16 @@ const { INVALID_TIMESTAMP, NONE } = ErrorCode
 
 async function topicWith(t: TestContext, name: string, value: number) {
   const kafka = await TestKafka.open(t)
-  const { topics } = await kafka.ask(CreateTopics, { topics: [{ name: 'a.b', partitionCount: 1, configs: [{ name, value: String(value) }] }] })
+  const { topics } = await kafka.ask(CreateTopics, {
+    topics: [{ name: 'a.b', partitionCount: 1, configs: [{ name, value: String(value) }] }],
+  })
   const send = async (aheadMs = 0) =>
-    firstCodeOf(await kafka.ask(PRODUCE, produceOf('a.b', [batchOf(['a'], { baseTimeMs: kafka.test.clock.nowMs() + aheadMs })])))
+    firstCodeOf(
+      await kafka.ask(
+        PRODUCE,
+        produceOf('a.b', [batchOf(['a'], { baseTimeMs: kafka.test.clock.nowMs() + aheadMs })]),
+      ),
+    )
   return { kafka, send, errorCode: topics[0]?.errorCode }
 }
 
@@ -32,11 +39,16 @@ describe('the settings of a topic', () => {
   })
 
   it('sync the log before the response', async (t) => {
-    const cases = [['flush.messages', 2, [false, true, false]], ['flush.ms', 0, [true, true]], ['flush.ms', 1000, [false]]] as const
+    const cases = [
+      ['flush.messages', 2, [false, true, false]],
+      ['flush.ms', 0, [true, true]],
+      ['flush.ms', 1000, [false]],
+    ] as const
     for (const [name, value, synced] of cases) {
       const { kafka, send } = await topicWith(t, name, value)
       const { log } = kafka.test.broker.store
-      for (const isSynced of synced) assert.deepEqual([await send(), log.durableEnd === log.end], [NONE, isSynced], name)
+      for (const isSynced of synced)
+        assert.deepEqual([await send(), log.durableEnd === log.end], [NONE, isSynced], name)
     }
   })
 

@@ -1,9 +1,9 @@
-import { isOverpromised } from '../transactions/transaction-copies.ts'
 import { isStreams } from '../client-kinds.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
 import { mayUseId } from '../transactions/coordinator.ts'
+import { isOverpromised } from '../transactions/transaction-copies.ts'
 import type { AdmittedBatch } from './sent-batch.ts'
 
 /**
@@ -43,5 +43,8 @@ export function verifyTransactional(parts: GatewayParts, { header, sent, topic }
     throw new Refusal(ErrorCode.INVALID_TXN_STATE, 'the partition was not added to an open transaction')
   if (!isOverpromised(parts, state)) return producerTransactions.promises.copiesOf(state)
   producerTransactions.revoke(state)
-  throw new Refusal(ErrorCode.INVALID_PRODUCER_EPOCH, 'records now get fewer copies than before: initialize again')
+  throw new Refusal(
+    ErrorCode.INVALID_PRODUCER_EPOCH,
+    'records now get fewer copies than before: initialize again',
+  )
 }

@@ -33,7 +33,12 @@ export class CopyPromises {
   /** Whether no slave can rely on the promise of a state, because this broker was the only one. */
   isReleased({ promise }: Pick<TransactionState, 'promise'>): boolean {
     const { confirmations, store } = this.#parts
-    return this.#isPromoted && promise?.replicas === 2 && confirmations.replicaCount <= 2 && !store.copyRule?.hasHadSlave
+    return (
+      this.#isPromoted &&
+      promise?.replicas === 2 &&
+      confirmations.replicaCount <= 2 &&
+      !store.copyRule?.hasHadSlave
+    )
   }
 
   /** The promise for the next record of a state. */

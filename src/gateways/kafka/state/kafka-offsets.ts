@@ -82,7 +82,11 @@ export class KafkaOffsets implements OffsetMetadata {
    * Commits without a check of the group's members. A negative offset other than `EARLIEST` means none. Does
    * nothing if the topic was deleted.
    */
-  commit(group: string, queue: TopicQueue, { leaderEpoch: epoch = -1, metadata, offset: given }: KafkaCommit): void {
+  commit(
+    group: string,
+    queue: TopicQueue,
+    { leaderEpoch: epoch = -1, metadata, offset: given }: KafkaCommit,
+  ): void {
     const { groups, kafkaGroups, offsets, queries, topics, views } = this.#parts
     const { queueId, topic } = queue
     if (!topics.get(topic)) return
@@ -105,7 +109,12 @@ export class KafkaOffsets implements OffsetMetadata {
     // the next Java consumer would wait for a leader with a later epoch
     const leaderEpoch = epoch > this.#parts.history.epoch ? -1 : epoch
     if (metadata === '' && offset === stored && leaderEpoch < 0) this.table.delete(key)
-    else if (note?.offset !== offset || note.stored !== stored || note.metadata !== metadata || note.leaderEpoch !== leaderEpoch)
+    else if (
+      note?.offset !== offset ||
+      note.stored !== stored ||
+      note.metadata !== metadata ||
+      note.leaderEpoch !== leaderEpoch
+    )
       this.table.set(key, { offset, metadata, leaderEpoch, stored })
   }
 

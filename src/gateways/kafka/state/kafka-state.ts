@@ -1,9 +1,9 @@
-import { CopyPromises } from './copy-promises.ts'
 import { SparseLog } from '../../../base/sparse-log.ts'
 import type { Broker, FeatureFactory } from '../../../broker/broker.ts'
 import type { BrokerFeature, Takeover } from '../../../broker/lifecycle/broker-feature.ts'
 import type { StoredTable } from '../../../broker/metadata/metadata.ts'
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
+import { CopyPromises } from './copy-promises.ts'
 import { KafkaGroups } from './kafka-groups.ts'
 import { KafkaOffsets } from './kafka-offsets.ts'
 import { ProducerIds } from './producer-ids.ts'
@@ -26,7 +26,13 @@ export class KafkaState implements BrokerFeature {
     const kafkaOffsets = new KafkaOffsets({ ...broker, kafkaGroups })
     const ids = new ProducerIds(host.clock, host.random.fork('producer ids'))
     const log = new SparseLog(host.log, host.clock)
-    const transactions = new ProducerTransactions({ ...broker, ids, kafkaOffsets, log, promises: new CopyPromises(broker) })
+    const transactions = new ProducerTransactions({
+      ...broker,
+      ids,
+      kafkaOffsets,
+      log,
+      promises: new CopyPromises(broker),
+    })
     this.kafkaGroups = kafkaGroups
     this.kafkaOffsets = kafkaOffsets
     this.producerIds = ids

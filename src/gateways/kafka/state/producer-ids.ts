@@ -1,7 +1,7 @@
-import { type ProducerEpoch } from './transaction-state.ts'
 import type { Clock, Random } from '../../../base/host.ts'
 import { KeyedTable } from '../../../broker/metadata/keyed-table.ts'
 import { jsonEntries } from '../../../broker/metadata/table-codec.ts'
+import type { ProducerEpoch } from './transaction-state.ts'
 
 /** No broker gives out so many in a millisecond, so the clock stays ahead of them. */
 const IDS_PER_MS = 1024
@@ -40,7 +40,11 @@ export class ProducerIds {
     journalKind: 'I',
     syncsAtOnce: true,
     codec: jsonEntries({
-      read: (fields) => ({ end: fields.integer('end'), validFrom: fields.integer('validFrom'), spared: fields.has('spared') ? new Set(fields.texts('spared')) : undefined }),
+      read: (fields) => ({
+        end: fields.integer('end'),
+        validFrom: fields.integer('validFrom'),
+        spared: fields.has('spared') ? new Set(fields.texts('spared')) : undefined,
+      }),
       write: ({ end, spared, validFrom }) => ({ end, validFrom, spared: spared && [...spared] }),
     }),
   })

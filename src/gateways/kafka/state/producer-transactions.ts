@@ -1,4 +1,3 @@
-import { type CopyPromises, isCoveredBy } from './copy-promises.ts'
 import { MqError, messageOf } from '../../../base/errors.ts'
 import type { Timer } from '../../../base/host.ts'
 import { highestOf } from '../../../base/lists.ts'
@@ -8,6 +7,7 @@ import type { StateLogParts } from '../../../broker/metadata/state-log.ts'
 import type { TopicTable } from '../../../broker/metadata/topic-table.ts'
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 import { CommittedOffsets, type CommittedOffsetsParts } from './committed-offsets.ts'
+import { type CopyPromises, isCoveredBy } from './copy-promises.ts'
 import { type Marker, type MarkerParts, Markers } from './markers.ts'
 import { OpenTransactions } from './open-transactions.ts'
 import { PendingOffsets } from './pending-offsets.ts'
@@ -145,7 +145,12 @@ export class ProducerTransactions {
    *   messageIllegal, refused
    */
   async change(given: Omit<TransactionState, 'changedMs'>): Promise<TransactionState> {
-    const state = { ...given, offsets: this.pendingOffsets.validOf(given.offsets), promise: this.promises.next(given), changedMs: this.nowMs }
+    const state = {
+      ...given,
+      offsets: this.pendingOffsets.validOf(given.offsets),
+      promise: this.promises.next(given),
+      changedMs: this.nowMs,
+    }
     const { epoch, id, offsets, producerId, status } = state
     const known = this.all.get(id)
     if (status === 'open' && known?.status === 'committed') this.#outdated.add(known)
@@ -193,7 +198,10 @@ export class ProducerTransactions {
     this.#changeLater(id, async (state) => {
       if (state.producerId !== producerId || state.epoch !== epoch) return
       await this.fence(state, { producerId, epoch })
-      this.#parts.log.warn({ transactionalId: id }, 'fenced a Kafka producer, because its records now get fewer copies than before')
+      this.#parts.log.warn(
+        { transactionalId: id },
+        'fenced a Kafka producer, because its records now get fewer copies than before',
+      )
     })
   }
 
@@ -224,7 +232,8 @@ export class ProducerTransactions {
       .finally(() => {
         this.#starting = undefined
       })
-    const isReleased = (state: TransactionState): boolean => state.status === 'open' && this.promises.isReleased(state) && !this.promises.next(state)
+    const isReleased = (state: TransactionState): boolean =>
+      state.status === 'open' && this.promises.isReleased(state) && !this.promises.next(state)
     for (const id of this.#open.idsWhere(isReleased))
       this.#changeLater(id, async (state) => isReleased(state) && this.change(state))
   }
@@ -248,7 +257,10 @@ export class ProducerTransactions {
 
   #changeLater(id: string, change: (state: TransactionState) => Promise<unknown>): void {
     this.exclusive(id, async (state) => state && change(state)).catch((error) =>
-      this.#parts.log.warn({ transactionalId: id, error: messageOf(error) }, 'could not store the number of copies of a Kafka transaction'),
+      this.#parts.log.warn(
+        { transactionalId: id, error: messageOf(error) },
+        'could not store the number of copies of a Kafka transaction',
+      ),
     )
   }
 
@@ -258,7 +270,9 @@ export class ProducerTransactions {
    */
   #retireProducers(slaveCount: number): void {
     const { addWork, ids, log } = this.#parts
-    const spared = [...this.all.values()].filter((state) => isCoveredBy(slaveCount, state) && !ids.isRetired(state))
+    const spared = [...this.all.values()].filter(
+      (state) => isCoveredBy(slaveCount, state) && !ids.isRetired(state),
+    )
     if (slaveCount > 0) this.promises.promoted()
     ids.retire(
       highestOf(
@@ -269,7 +283,11 @@ export class ProducerTransactions {
     )
     // new records take the places of lost ones, so the tables must not come back as they were
     addWork(() => ids.sync())
-    if (spared.length > 0) log.info({ count: spared.length }, 'Kafka transactions continue: this broker has all their acknowledged records')
+    if (spared.length > 0)
+      log.info(
+        { count: spared.length },
+        'Kafka transactions continue: this broker has all their acknowledged records',
+      )
     if (spared.length > 0 && spared.length === this.all.size) return
     log.warn(
       { count: this.all.size - spared.length },

@@ -1,9 +1,9 @@
-import { type Host } from '../../../base/host.ts'
 import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
 import type { Authority } from '../../../auth/authority.ts'
 import { FaultyDisk } from '../../../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../../../base/host/simulated/virtual-clock.ts'
+import type { Host } from '../../../base/host.ts'
 import { type BrokerFixture, TEST_START_MS, testHost } from '../../../broker/test-kit/broker-fixture.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { Fetch } from '../fetch/fetch-api.ts'
@@ -57,7 +57,10 @@ export class Stage {
   get options(): NonNullable<Parameters<typeof BrokerFixture.open>[0]> {
     const clock = new VirtualClock(this.#kafka?.test.clock.nowMs() ?? TEST_START_MS)
     const { bootTime } = this
-    const host = { ...testHost(this.disk, clock), ...(bootTime ? { bootId: undefined, bootTime } : { bootId: String(this.#boots) }) }
+    const host = {
+      ...testHost(this.disk, clock),
+      ...(bootTime ? { bootId: undefined, bootTime } : { bootId: String(this.#boots) }),
+    }
     return { host, store: { flushDiskType: this.#flushDiskType, commitLogFileBytes: 64 * 1024 } }
   }
 

@@ -1,7 +1,7 @@
 import { MqError } from '../../../base/errors.ts'
-import type { GatewayParts } from '../kafka-parts.ts'
 import { checkedKafkaSetting, KAFKA_SETTINGS, kafkaRuleOf } from '../../../protocol/model/kafka-settings.ts'
 import { ErrorCode } from '../codec/error-code.ts'
+import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
 
 /** Kafka's numbers for the origins of values. */
@@ -31,7 +31,11 @@ export function checkedConfig(name: string, given: string | null): string {
 }
 
 /** @throws Refusal if there is no such setting */
-export function configOf({ broker, settings }: GatewayParts, own: ReadonlyMap<string, string>, name: string): ConfigEntry {
+export function configOf(
+  { broker, settings }: GatewayParts,
+  own: ReadonlyMap<string, string>,
+  name: string,
+): ConfigEntry {
   const { fallback, type } = asInvalidConfig(() => kafkaRuleOf(name))
   const value = own.get(name)
   if (value !== undefined) return { name, value, type, source: ConfigSource.TOPIC }
@@ -41,7 +45,9 @@ export function configOf({ broker, settings }: GatewayParts, own: ReadonlyMap<st
   const [{ maxMessageSize }, { fileReservedHours }] = [broker.settings, broker.store.settings.retention]
   const { kafkaMinInsyncReplicas } = settings
   const byDefault =
-    typeof fallback === 'string' ? fallback : String(fallback({ maxMessageSize, fileReservedHours, kafkaMinInsyncReplicas }))
+    typeof fallback === 'string'
+      ? fallback
+      : String(fallback({ maxMessageSize, fileReservedHours, kafkaMinInsyncReplicas }))
   return { name, value: byDefault, type, source: ConfigSource.DEFAULT }
 }
 
@@ -49,7 +55,11 @@ export function configOf({ broker, settings }: GatewayParts, own: ReadonlyMap<st
  * Refuses a new value that this broker would not fulfil. A stored one may stay, so that other settings can change.
  * @throws Refusal
  */
-export function checkFulfilled({ broker }: GatewayParts, next: ReadonlyMap<string, string>, before?: ReadonlyMap<string, string>): void {
+export function checkFulfilled(
+  { broker }: GatewayParts,
+  next: ReadonlyMap<string, string>,
+  before?: ReadonlyMap<string, string>,
+): void {
   const { maxMessageSize } = broker.settings
   const value = next.get('max.message.bytes')
   if (Number(value) > maxMessageSize && value !== before?.get('max.message.bytes'))

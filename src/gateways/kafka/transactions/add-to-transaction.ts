@@ -1,4 +1,3 @@
-import { minCopiesOf } from './transaction-copies.ts'
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { isLibrdkafka } from '../client-kinds.ts'
@@ -10,6 +9,7 @@ import type { GatewayParts } from '../kafka-parts.ts'
 import { findTopic, hasPartition, isTopic } from '../partitions.ts'
 import { type Coordinator, fencedByVersion, opened, producerFields } from './coordinator.ts'
 import type { StuckProducers } from './stuck-producers.ts'
+import { minCopiesOf } from './transaction-copies.ts'
 
 /** Later versions are for brokers. */
 export const AddPartitionsToTxn = defineApi({
@@ -93,7 +93,8 @@ export function addOffsetsToTxn(
         const state = coordinator.present(known, request, call)
         const group = requireGroup(call, request.groupId, ['Sub'])
         const next = { ...opened(state, transactions.nowMs), groups: [...state.groups, group] }
-        if (!state.groups.includes(group)) await transactions.change({ ...next, minCopies: minCopiesOf(parts, next) })
+        if (!state.groups.includes(group))
+          await transactions.change({ ...next, minCopies: minCopiesOf(parts, next) })
         stuck.expectOffsets(state.id, call.connection)
         return {}
       }),

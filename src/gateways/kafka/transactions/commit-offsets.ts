@@ -74,33 +74,38 @@ export function txnOffsetCommit(
     permissions: 'perItem',
     audit: 'none',
     handle: (request, call) =>
-      coordinator.withProducer(request, call, async (state) => {
-        const group = requireGroup(call, request.groupId, ['Sub'])
-        coordinator.refuseOvertaken(`offsets ${group}`, request, call)
-        if (!state.groups.includes(group))
-          throw new Refusal(ErrorCode.INVALID_TXN_STATE, 'the group was not added to an open transaction')
-        const error = groups.checkCommit(group, request, true)
-        if (error !== 'NONE')
-          throw new Refusal(ErrorCode[error], `group ${group} refuses the offsets: ${error}`)
-        coordinator.checkPromise(state)
-        const offsets = new Map(state.offsets.map((each) => [offsetKeyOf(each), each]))
-        const sentAt = parts.state.producerTransactions.position
-        const response = responseOf(request, (name) => {
-          const queueOf = queuesOf(parts, call, name, 'Sub')
-          return ({ leaderEpoch, metadata, offset: given, partition }) => {
-            const queue = queueOf(partition)
-            if (typeof queue === 'number') return queue
-            if ((metadata?.length ?? 0) > OFFSET_METADATA_LENGTH_MAX)
-              return ErrorCode.OFFSET_METADATA_TOO_LARGE
-            const offset = Math.min(Math.max(given, -1), Number.MAX_SAFE_INTEGER)
-            const pending = { ...queue, group, offset, leaderEpoch, metadata: metadata ?? '', sentAt }
-            offsets.set(offsetKeyOf(pending), pending)
-            return ErrorCode.NONE
-          }
-        })
-        await parts.state.producerTransactions.change({ ...state, offsets: [...offsets.values()] })
-        return response
-      }, 'content'),
+      coordinator.withProducer(
+        request,
+        call,
+        async (state) => {
+          const group = requireGroup(call, request.groupId, ['Sub'])
+          coordinator.refuseOvertaken(`offsets ${group}`, request, call)
+          if (!state.groups.includes(group))
+            throw new Refusal(ErrorCode.INVALID_TXN_STATE, 'the group was not added to an open transaction')
+          const error = groups.checkCommit(group, request, true)
+          if (error !== 'NONE')
+            throw new Refusal(ErrorCode[error], `group ${group} refuses the offsets: ${error}`)
+          coordinator.checkPromise(state)
+          const offsets = new Map(state.offsets.map((each) => [offsetKeyOf(each), each]))
+          const sentAt = parts.state.producerTransactions.position
+          const response = responseOf(request, (name) => {
+            const queueOf = queuesOf(parts, call, name, 'Sub')
+            return ({ leaderEpoch, metadata, offset: given, partition }) => {
+              const queue = queueOf(partition)
+              if (typeof queue === 'number') return queue
+              if ((metadata?.length ?? 0) > OFFSET_METADATA_LENGTH_MAX)
+                return ErrorCode.OFFSET_METADATA_TOO_LARGE
+              const offset = Math.min(Math.max(given, -1), Number.MAX_SAFE_INTEGER)
+              const pending = { ...queue, group, offset, leaderEpoch, metadata: metadata ?? '', sentAt }
+              offsets.set(offsetKeyOf(pending), pending)
+              return ErrorCode.NONE
+            }
+          })
+          await parts.state.producerTransactions.change({ ...state, offsets: [...offsets.values()] })
+          return response
+        },
+        'content',
+      ),
     refuse: (request, { errorCode }, caller) => responseOf(request, () => () => codeFor(errorCode, caller)),
   })
 }

@@ -1,4 +1,3 @@
-import { type CallKind, isOverpromised, whenCopied } from './transaction-copies.ts'
 import { groupAccess } from '../../../auth/accesses.ts'
 import type { Action } from '../../../auth/policy.ts'
 import { MqError, messageOf } from '../../../base/errors.ts'
@@ -11,6 +10,7 @@ import type { GatewayParts } from '../kafka-parts.ts'
 import { storedGroupOf } from '../names.ts'
 import { Refusal } from '../refusal.ts'
 import { EPOCH_MAX, type ProducerEpoch, type TransactionState } from '../state/transaction-state.ts'
+import { type CallKind, isOverpromised, whenCopied } from './transaction-copies.ts'
 
 /** Producers whose last connections are remembered. */
 const REMEMBERED_MAX = 20_000
@@ -114,7 +114,12 @@ export class Coordinator {
     work: (state: TransactionState) => Promise<Result>,
     kind: CallKind = 'setup',
   ): Promise<Result> {
-    return this.withId(request.transactionalId, caller, (state) => work(this.present(state, request, caller)), kind)
+    return this.withId(
+      request.transactionalId,
+      caller,
+      (state) => work(this.present(state, request, caller)),
+      kind,
+    )
   }
 
   /** @throws Refusal if a call of the kind `content` would wait for replicas that the settings no longer require */

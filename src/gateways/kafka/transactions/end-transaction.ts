@@ -1,4 +1,3 @@
-import { minCopiesOf } from './transaction-copies.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { isLibrdkafka } from '../client-kinds.ts'
 import { defineApi, type RequestOf } from '../codec/api.ts'
@@ -8,6 +7,7 @@ import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
 import { NOTHING_OPEN, type TransactionState } from '../state/transaction-state.ts'
 import { type Coordinator, fenced, fencedByVersion, producerFields } from './coordinator.ts'
+import { minCopiesOf } from './transaction-copies.ts'
 
 export const EndTxn = defineApi({
   key: 26,
@@ -37,7 +37,10 @@ export function endTxn(parts: GatewayParts, coordinator: Coordinator): AnyHandle
     coordinator.refuseOvertaken('end', request, call)
     if (!isCommit) coordinator.checkPromise(state)
     if (isCommit || state.status !== 'empty')
-      await parts.state.producerTransactions.change({ ...ended(state, isCommit), minCopies: minCopiesOf(parts, state) })
+      await parts.state.producerTransactions.change({
+        ...ended(state, isCommit),
+        minCopies: minCopiesOf(parts, state),
+      })
     return {}
   }
   return defineHandler({
@@ -46,7 +49,12 @@ export function endTxn(parts: GatewayParts, coordinator: Coordinator): AnyHandle
     permissions: 'perItem',
     audit: 'none',
     handle: (request, call) =>
-      coordinator.withId(request.transactionalId, call, (state) => end(state, request, call), request.isCommit ? 'commit' : 'content'),
+      coordinator.withId(
+        request.transactionalId,
+        call,
+        (state) => end(state, request, call),
+        request.isCommit ? 'commit' : 'content',
+      ),
     refuse: (_, { errorCode }, caller) => ({ errorCode: fencedByVersion(errorCode, caller, 2) }),
   })
 }

@@ -18,10 +18,16 @@ const WAIT_MS_MAX = 3000
 export type CallKind = 'setup' | 'content' | 'commit'
 
 /** The highest `min.insync.replicas` of the open or last transaction. Offsets have the default of the broker. */
-export function minCopiesOf(parts: GatewayParts, { groups, minCopies = 1, queues, status }: TransactionState): number {
+export function minCopiesOf(
+  parts: GatewayParts,
+  { groups, minCopies = 1, queues, status }: TransactionState,
+): number {
   if (status !== 'open') return minCopies
   const ofGroups = groups.length > 0 ? parts.settings.kafkaMinInsyncReplicas : 1
-  return highestOf(queues.map(({ topic }) => minInsyncOf(parts, topic)), ofGroups)
+  return highestOf(
+    queues.map(({ topic }) => minInsyncOf(parts, topic)),
+    ofGroups,
+  )
 }
 
 /** Whether only its promise holds up a producer: replicas are missing, and the settings no longer require them. */
@@ -48,7 +54,10 @@ export async function whenCopied(
   const { all, promises } = parts.state.producerTransactions
   const state = all.get(id)
   if (!state) return
-  const promised = Math.max(promises.copiesOf(state), kind === 'setup' && before ? promises.copiesOf(before) : 1)
+  const promised = Math.max(
+    promises.copiesOf(state),
+    kind === 'setup' && before ? promises.copiesOf(before) : 1,
+  )
   const copies = Math.max(
     confirmations.copiesFor(kind === 'commit' ? minCopiesOf(parts, state) : 1),
     kind === 'content' || promised <= confirmations.connectedCount ? promised : 1,
@@ -58,5 +67,6 @@ export async function whenCopied(
   const outcome = await new Promise<AppendOutcome>((ended) =>
     confirmations.wait({ end, copies, needsSync: false, dueMs, isWanted: () => !connection.isClosed, ended }),
   )
-  if (outcome !== 'stored') throw new MqError(outcome, `fewer than ${copies} replicas have the state of the transaction`)
+  if (outcome !== 'stored')
+    throw new MqError(outcome, `fewer than ${copies} replicas have the state of the transaction`)
 }

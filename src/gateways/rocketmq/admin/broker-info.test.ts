@@ -259,7 +259,9 @@ describe('brokerInfoHandlers', () => {
   it('lists no ends of queues for a log that begins after its own', async (t) => {
     const { family, test } = setUp(t)
     const fields = { logStart: String(2 ** 40) }
-    const page = JSON.parse(bodyOf(await ask(family, RequestCode.TERN_GET_EXPIRED_ENDS, { fields })).toString())
+    const page = JSON.parse(
+      bodyOf(await ask(family, RequestCode.TERN_GET_EXPIRED_ENDS, { fields })).toString(),
+    )
     assert.deepEqual([page.ends, page.logEnd], [[], test.broker.store.confirmedEnd])
   })
 

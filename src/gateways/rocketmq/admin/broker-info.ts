@@ -125,7 +125,13 @@ function replicaHandlers(
     [RequestCode.GET_BROKER_HA_STATUS]: () => ({ body: haStatus(broker) }),
     [RequestCode.TERN_GET_REPLICATION]: () => {
       if (!broker.replication) throw new MqError('notSupported', 'this broker does not replicate')
-      return { body: encodeReplicationStatus({ ...broker.replication.status(), ...nameFacts(), timeMs: broker.host.clock.nowMs() }) }
+      return {
+        body: encodeReplicationStatus({
+          ...broker.replication.status(),
+          ...nameFacts(),
+          timeMs: broker.host.clock.nowMs(),
+        }),
+      }
     },
     [RequestCode.TERN_GET_SLAVE_READS]: (request) => {
       const queue = { group: request.text('group'), topic: request.text('topic') }

@@ -92,7 +92,11 @@ export function queueOffsetHandlers(
       const led = ledOf(request)
       if (led && led.newest.logicOffset < 0) return logical.max(led).then(offsetResponse)
       const queue = led?.physical ?? queueOf(request)
-      const end = lateReaders.told(request.peer.id, queue, ends.take(request.peer, queue) ?? queries.max(queue))
+      const end = lateReaders.told(
+        request.peer.id,
+        queue,
+        ends.take(request.peer, queue) ?? queries.max(queue),
+      )
       return offsetResponse(led ? logicalOffset(led.newest, end) : end)
     },
     [RequestCode.GET_MIN_OFFSET]: (request) => {
@@ -108,7 +112,9 @@ export function queueOffsetHandlers(
       const [led, timestampMs, boundary] = [ledOf(request), request.integer('timestamp'), boundaryOf(request)]
       if (led) return logical.byTime(led, timestampMs, boundary).then(offsetResponse)
       const [queue, { id }] = [queueOf(request), request.peer]
-      return queries.byTime(queue, timestampMs, boundary).then((offset) => offsetResponse(lateReaders.told(id, queue, offset)))
+      return queries
+        .byTime(queue, timestampMs, boundary)
+        .then((offset) => offsetResponse(lateReaders.told(id, queue, offset)))
     },
   }
 }

@@ -2,8 +2,8 @@ import { asLocalChange, type Declarations } from '../../../auth/requests/declara
 import { onCluster } from '../../../auth/requests/rights.ts'
 import type { MemberChanges } from '../../../cluster/cluster.ts'
 import { decodeRecoveryOrder } from '../../../protocol/body/recovery-order.ts'
-import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
+import { RequestCode } from '../../../protocol/frame/request-code.ts'
 
 export const memberRequests = {
   TERN_TRANSFER_LEADER: asLocalChange(onCluster('Update')),

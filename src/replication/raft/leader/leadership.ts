@@ -95,7 +95,11 @@ export class Leadership {
       .peers()
       .filter(
         ({ isHeard, report }) =>
-          isHeard && report && (report.isFit || report.weight < weight) && voters.includes(report.node) && this.hasCaughtUp(report.node),
+          isHeard &&
+          report &&
+          (report.isFit || report.weight < weight) &&
+          voters.includes(report.node) &&
+          this.hasCaughtUp(report.node),
       )
       .sort((one, other) => matchedOf(other) - matchedOf(one))
   }

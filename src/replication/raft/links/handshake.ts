@@ -1,9 +1,9 @@
-import { type GroupLineage, lineageIn } from '../../../protocol/model/group-lineage.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { Connection, Random } from '../../../base/host.ts'
 import { RELEASE_0_2, type Release } from '../../../base/release.ts'
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
 import { releaseIn } from '../../../protocol/model/group-features.ts'
+import { type GroupLineage, lineageIn } from '../../../protocol/model/group-lineage.ts'
 import { isProof, NOT_AUTHENTICATED, proofOf } from '../../stream/handshake.ts'
 import { FrameKind, type FrameLink, notOfGroup } from './frame-link.ts'
 import { type ClientEnds, clientJson, readClient } from './reported-ports.ts'
@@ -87,7 +87,8 @@ export class Handshake {
       this.other = readIdentity(fields.object('identity'), this.#parts.self)
       const reason = differenceOf(this.#parts.self, this.other) ?? refusalOf(this.other)
       if (reason !== undefined) this.#refuse(reason)
-      if (kind === FrameKind.PROOF) this.#link.sendJson(FrameKind.ACCEPTED, { identity: this.#parts.self, lineage: this.#lineage })
+      if (kind === FrameKind.PROOF)
+        this.#link.sendJson(FrameKind.ACCEPTED, { identity: this.#parts.self, lineage: this.#lineage })
       return true
     }
     return false

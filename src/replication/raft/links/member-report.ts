@@ -1,6 +1,6 @@
-import { type GroupLineage, lineageIn } from '../../../protocol/model/group-lineage.ts'
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
 import { FIRST_LEVEL, featuresIn, type GroupFeatures } from '../../../protocol/model/group-features.ts'
+import { type GroupLineage, lineageIn } from '../../../protocol/model/group-lineage.ts'
 import type { LogPosition } from '../engine/engine.ts'
 import { BARRED } from '../fitness.ts'
 import { type EntryEnd, NO_POSITION } from '../log/entry.ts'
@@ -155,7 +155,11 @@ export function decodeReport(content: Buffer): MemberReport {
     node: fields.integer('node'),
     term: fields.integer('term'),
     last: { index: last.integer('index'), term: last.integer('term') },
-    committed: committed && { index: committed.integer('index'), term: committed.integer('term'), logEnd: committed.integer('logEnd') },
+    committed: committed && {
+      index: committed.integer('index'),
+      term: committed.integer('term'),
+      logEnd: committed.integer('logEnd'),
+    },
     isDiverged: fields.flag('isDiverged', false),
     roster: readRoster(fields.object('roster')),
     isLeader: fields.flag('isLeader'),

@@ -1,9 +1,9 @@
-import { type GroupLineage } from '../../../protocol/model/group-lineage.ts'
 import { MqError, messageOf } from '../../../base/errors.ts'
 import type { Connection, Endpoint, Host, Listener } from '../../../base/host.ts'
 import type { Turn } from '../../../base/turn.ts'
 import { endpointOf } from '../../../base/written/address.ts'
 import { unsupportedBy } from '../../../protocol/model/group-features.ts'
+import type { GroupLineage } from '../../../protocol/model/group-lineage.ts'
 import type { BufferPool } from '../../../transport/buffer-pool.ts'
 import { Newcomers } from '../../master/newcomers.ts'
 import { type Timing, ticksOf } from '../timing.ts'
@@ -208,7 +208,8 @@ export class Mesh {
       { turn, pool },
       {
         frame: (kind, content) => {
-          if (!handshake.frame(kind, content, (other) => this.#refusalOf(other, handshake.otherLineage))) return
+          if (!handshake.frame(kind, content, (other) => this.#refusalOf(other, handshake.otherLineage)))
+            return
           forget()
           this.#handshakeEnded(link, handshake, outcomes)
         },
@@ -225,7 +226,10 @@ export class Mesh {
     return handshake
   }
 
-  #refusalOf({ address, instance, name, release }: Identity, lineage: GroupLineage | undefined): string | undefined {
+  #refusalOf(
+    { address, instance, name, release }: Identity,
+    lineage: GroupLineage | undefined,
+  ): string | undefined {
     const peer = this.peers.get(name)
     if (peer && !peer.isLinked) peer.release = release
     const unsupported = unsupportedBy(release, this.#parts.events.report().features)

@@ -114,7 +114,9 @@ export class Peer {
       link.isHeard = false
       if (silentTicks < this.#timing.ticks(SILENT_MS_MAX)) continue
       this.hasFallenSilent = !this.isHeard
-      link.destroy(new MqError('timeout', `it has been silent for ${this.#timing.ms(SILENT_MS_MAX) / 1000} s`))
+      link.destroy(
+        new MqError('timeout', `it has been silent for ${this.#timing.ms(SILENT_MS_MAX) / 1000} s`),
+      )
     }
   }
 

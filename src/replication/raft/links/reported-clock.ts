@@ -20,7 +20,10 @@ export function readClock(report: JsonFields): ReportedClock | undefined {
       aheadMs: fields.integer('aheadMs'),
       isSettled: fields.flag('isSettled'),
       monoMs: fields.integer('monoMs'),
-      echoes: fields.objects('echoes', (each) => ({ name: each.text('name'), monoMs: each.integer('monoMs') })),
+      echoes: fields.objects('echoes', (each) => ({
+        name: each.text('name'),
+        monoMs: each.integer('monoMs'),
+      })),
     }
   )
 }

@@ -22,9 +22,18 @@ function sealed(unsyncedBoot?: string) {
   const path = folder.nextPath()
   const journal = new Journal(disk, folder)
   journal.begin(state, NO_SNAPSHOT, [])
-  for (const index of [1, 2]) journal.add(entryRecord({ index, term: 2, change: undefined, data: Buffer.alloc(0) }))
+  for (const index of [1, 2])
+    journal.add(entryRecord({ index, term: 2, change: undefined, data: Buffer.alloc(0) }))
   journal.syncNow()
-  const seal: Seal = { ...votes, unsyncedBoot, last: { index: 2, term: 2 }, end: journal.synced, durable: 2, applied: 1, committedEnd: 0 }
+  const seal: Seal = {
+    ...votes,
+    unsyncedBoot,
+    last: { index: 2, term: 2 },
+    end: journal.synced,
+    durable: 2,
+    applied: 1,
+    committedEnd: 0,
+  }
   replaceAloneSync(disk, folder.sealPath, encodeSeal(seal))
   const kindWith = (content: Buffer, bootId?: string): string => {
     replaceAloneSync(disk, path, content)
@@ -35,7 +44,10 @@ function sealed(unsyncedBoot?: string) {
 
 /** The bytes cut at each offset, and with a flipped bit at each. */
 function harmed(bytes: Buffer): Buffer[] {
-  return [...bytes].flatMap((byte, at) => [bytes.subarray(0, at), Buffer.from(bytes).fill(byte ^ (1 << (at % 8)), at, at + 1)])
+  return [...bytes].flatMap((byte, at) => [
+    bytes.subarray(0, at),
+    Buffer.from(bytes).fill(byte ^ (1 << (at % 8)), at, at + 1),
+  ])
 }
 
 describe('the seal of a Raft log', () => {
@@ -72,7 +84,10 @@ describe('the seal of a Raft log', () => {
 
   it('covers records that are not synced until a reboot', () => {
     const { bytes, kindWith } = sealed('boot')
-    assert.deepEqual(['boot', 'next'].map((id) => kindWith(bytes.subarray(0, -1), id)), ['damaged', 'journal'])
+    assert.deepEqual(
+      ['boot', 'next'].map((id) => kindWith(bytes.subarray(0, -1), id)),
+      ['damaged', 'journal'],
+    )
   })
 
   it('does not condemn the journals of a release without seals', () => {

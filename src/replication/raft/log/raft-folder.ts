@@ -17,7 +17,8 @@ import { NO_SNAPSHOT, type Snapshot } from './snapshot.ts'
 const NAME_DIGITS = 20
 
 /** The text of `markDiverged`. Earlier releases take it for damage, and copy the whole log again. */
-const DIVERGED = /^its log has diverged from that of its group at offset (\d{1,15})(?:, and is saved in (.+))?$/s
+const DIVERGED =
+  /^its log has diverged from that of its group at offset (\d{1,15})(?:, and is saved in (.+))?$/s
 
 /** Where the commit log of a member begins to differ from that of its group. */
 export interface Divergence {
@@ -30,7 +31,12 @@ export interface Divergence {
 export type Found =
   /** `seal`: the store was that of a member before its folder was deleted. */
   | { readonly kind: 'nothing'; readonly seal?: Seal | undefined }
-  | { readonly kind: 'damaged'; readonly reason: string; readonly seal?: Seal | undefined; readonly divergence?: Divergence | undefined }
+  | {
+      readonly kind: 'damaged'
+      readonly reason: string
+      readonly seal?: Seal | undefined
+      readonly divergence?: Divergence | undefined
+    }
   /** `committedEnd`: the commit log is committed and durable up to there. */
   | { readonly kind: 'journal'; readonly journaled: Journaled; readonly committedEnd: number }
 
@@ -76,7 +82,9 @@ export class RaftFolder {
     }
     if (paths.length > 0) return damaged(`${paths.at(-1)} has invalid records`)
     // an operator deletes the whole folder to leave the group
-    return seal && this.#disk.statSync(this.dir) ? damaged(`${this.dir} has lost its journal`) : { kind: 'nothing', seal }
+    return seal && this.#disk.statSync(this.dir)
+      ? damaged(`${this.dir} has lost its journal`)
+      : { kind: 'nothing', seal }
   }
 
   /**

@@ -305,7 +305,12 @@ export class RaftLog {
     const hasSome = log.end > logFrom
     if (logEnd > log.end) follower.append(bytes.subarray(log.end - from, logEnd - from))
     this.#hasReceived = true
-    if (hasSome && logFrom >= log.minOffset && !this.hasRange(entry) && !store.damage.overlaps(logFrom, logEnd))
+    if (
+      hasSome &&
+      logFrom >= log.minOffset &&
+      !this.hasRange(entry) &&
+      !store.damage.overlaps(logFrom, logEnd)
+    )
       throw new MqError(
         'storeUnreadable',
         `its messages after log offset ${logFrom} are not those of the group`,

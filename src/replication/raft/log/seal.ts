@@ -17,7 +17,9 @@ const LINE_FEED = 0x0a
  * What a member has promised, kept outside its journal. It is written after the journal, so a crash can leave it
  * behind, but never ahead: a journal that lacks its end is damaged. With `unsyncedBoot`, that holds until a reboot.
  */
-export interface Seal extends SealedEnd, Pick<NodeState, 'groupId' | 'node' | 'term' | 'vote' | 'unsyncedBoot'> {
+export interface Seal
+  extends SealedEnd,
+    Pick<NodeState, 'groupId' | 'node' | 'term' | 'vote' | 'unsyncedBoot'> {
   /** The member has confirmed no later entry. */
   readonly last: LogPosition
   /** End of the commit log after the entry `applied`. */
@@ -64,7 +66,9 @@ export class SealWriter {
     const [written, synced] = [this.#written, this.#synced]
     if (!written || written === synced || this.#isSyncing) return
     const isUrgent =
-      written.term !== synced?.term || written.vote !== synced.vote || written.end.journal !== synced.end.journal
+      written.term !== synced?.term ||
+      written.vote !== synced.vote ||
+      written.end.journal !== synced.end.journal
     if (isUrgent || ++this.#ticks >= SYNC_TICKS) void this.#sync(written)
   }
 
