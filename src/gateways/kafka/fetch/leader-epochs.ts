@@ -97,8 +97,7 @@ export function offsetForLeaderEpoch(parts: GatewayParts): AnyHandler {
         const topic = permittedTopic(parts, call, name, ['Sub', 'Get'])
         const partitions: EpochEnd[] = []
         for (const each of asked) {
-          const found = typeof topic === 'number' ? { errorCode: topic } : endOf(parts, topic, each)
-          partitions.push({ partition: each.partition, ...found })
+          partitions.push({ partition: each.partition, ...endOf(parts, topic, each) })
           if (slices.isDue()) await slices.pause()
         }
         topics.push({ topic: name, partitions })
@@ -115,9 +114,10 @@ export function offsetForLeaderEpoch(parts: GatewayParts): AnyHandler {
   })
 }
 
-function endOf(parts: GatewayParts, topic: Topic, asked: ValueOf<typeof askedPartition>): EpochEnd {
+function endOf(parts: GatewayParts, topic: Topic | number, asked: ValueOf<typeof askedPartition>): EpochEnd {
   const { history, store } = parts.broker
   const { currentLeaderEpoch, leaderEpoch, partition } = asked
+  if (typeof topic === 'number') return { errorCode: topic }
   if (topic.isDeleted || !hasPartition(topic, partition))
     return { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }
   // Kafka responds to a later epoch with no offset. The client would then skip to `auto.offset.reset`

@@ -1,3 +1,4 @@
+import { type TopicPolicy } from '../../../broker/retention/topic-policies.ts'
 import { MqError } from '../../../base/errors.ts'
 import { remoteOf } from '../../../base/peer.ts'
 import type { Broker } from '../../../broker/broker.ts'
@@ -106,18 +107,7 @@ export class BatchAppender {
     for (let steps = 0; steps < stepsMax; steps += stepsOf(1, walk.bytes)) {
       if (!walk.next()) return this.#checkSize()
       const { bytes, index } = walk
-      const timeMs = header.baseTimeMs + walk.timeDelta
-      if ((timeMs < NO_TIME || timeMs > TIME_MS_MAX) && !policy.hasAppendTime)
-        throw new Refusal(
-          ErrorCode.INVALID_TIMESTAMP,
-          `record ${index} has the time ${timeMs}. Give it milliseconds since 1970`,
-        )
-      const isOutside = nowMs - timeMs > policy.pastMsMax || timeMs - nowMs > policy.futureMsMax
-      if (isOutside && timeMs !== NO_TIME && !policy.hasAppendTime)
-        throw new Refusal(
-          ErrorCode.INVALID_TIMESTAMP,
-          `record ${index} has the time ${timeMs}, further from ${nowMs} than message.timestamp.${timeMs < nowMs ? 'before' : 'after'}.max.ms allows`,
-        )
+      if (!policy.hasAppendTime) checkTime(index, header.baseTimeMs + walk.timeDelta, policy, nowMs)
       if (walk.keyBytes < 0 && policy.isCompacted)
         throw new Refusal(ErrorCode.INVALID_RECORD, `record ${index} has no key, but the topic is compacted`)
       if (bytes > maxMessageSize)
@@ -248,6 +238,21 @@ export class BatchAppender {
       `the batch may take ${this.#bytesMax} bytes of the log, more than ${bytesMax}: send it in parts${advice}`,
     )
   }
+}
+
+/** @throws Refusal INVALID_TIMESTAMP */
+function checkTime(index: number, timeMs: number, policy: TopicPolicy, nowMs: number): void {
+      if ((timeMs < NO_TIME || timeMs > TIME_MS_MAX))
+        throw new Refusal(
+          ErrorCode.INVALID_TIMESTAMP,
+          `record ${index} has the time ${timeMs}. Give it milliseconds since 1970`,
+        )
+      const isOutside = nowMs - timeMs > policy.pastMsMax || timeMs - nowMs > policy.futureMsMax
+      if (isOutside && timeMs !== NO_TIME)
+        throw new Refusal(
+          ErrorCode.INVALID_TIMESTAMP,
+          `record ${index} has the time ${timeMs}, further from ${nowMs} than message.timestamp.${timeMs < nowMs ? 'before' : 'after'}.max.ms allows`,
+        )
 }
 
 function refusalOf(

@@ -24,7 +24,8 @@ export interface PendingOffset extends TopicQueue {
   readonly group: string
   readonly offset: number
   readonly metadata: string
-  readonly leaderEpoch: number
+  /** See `KafkaCommit`. */
+  readonly leaderEpoch?: number
   /** `ProducerTransactions.position` at its arrival. It orders the offsets of different transactions. */
   readonly sentAt: number
 }

@@ -21,6 +21,14 @@ export const EndTxn = defineApi({
 
 /** Responds when the log has the decision and its markers. So consumers see a commit that is acknowledged. */
 export function endTxn(parts: GatewayParts, coordinator: Coordinator): AnyHandler {
+  const decide = async (state: TransactionState, isCommit: boolean): Promise<void> => {
+    if (!isCommit) coordinator.checkPromise(state)
+    if (isCommit || state.status !== 'empty')
+      await parts.state.producerTransactions.change({
+        ...ended(state, isCommit),
+        minCopies: minCopiesOf(parts, state),
+      })
+  }
   const end = async (
     known: TransactionState | undefined,
     request: RequestOf<typeof EndTxn>,
@@ -35,12 +43,7 @@ export function endTxn(parts: GatewayParts, coordinator: Coordinator): AnyHandle
     }
     const state = coordinator.present(known, request, call)
     coordinator.refuseOvertaken('end', request, call)
-    if (!isCommit) coordinator.checkPromise(state)
-    if (isCommit || state.status !== 'empty')
-      await parts.state.producerTransactions.change({
-        ...ended(state, isCommit),
-        minCopies: minCopiesOf(parts, state),
-      })
+    await decide(state, isCommit)
     return {}
   }
   return defineHandler({
