@@ -20,8 +20,7 @@ export async function findSurvivors(cluster: Cluster, broker: string): Promise<S
     const found = await Promise.all(
       next.map(async (address) => survivorOf(address, await statusAt(cluster, address))),
     )
-    for (const each of found.flat())
-      if (!survivors.has(each.self.address)) survivors.set(each.self.address, each)
+    for (const each of found.flat()) survivors.set(each.self.address, each)
     for (const { address, processId } of found.flat().flatMap(({ raft }) => raft.members))
       if (processId > 0) running.add(address)
     next = [...running].filter((address) => !asked.has(address) && !survivors.has(address))

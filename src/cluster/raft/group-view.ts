@@ -286,7 +286,7 @@ export class GroupView {
       release: this.#releaseOf(name),
       features: report?.features,
       term: report?.term ?? 0,
-      ...(report && this.#isForeign(report) && { otherGroup: groupOf(report) }),
+      ...this.#otherGroupOf(report),
       logEnd,
       lagBytes,
       lagMs,
@@ -296,6 +296,10 @@ export class GroupView {
       ...(report?.isSlow && { isSlow: true }),
       problem,
     }
+  }
+
+  #otherGroupOf(report: MemberReport | undefined): Pick<MemberStatus, 'otherGroup'> {
+    return report && this.#isForeign(report) ? { otherGroup: groupOf(report) } : {}
   }
 
   #releaseOf(name: string): Release | undefined {
