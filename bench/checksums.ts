@@ -74,7 +74,7 @@ try {
 
 async function start(name: string): Promise<Measured> {
   const host = realHost(silentLog)
-  const [namesrvPort, listenPort] = await freePorts(2)
+  const { namesrv: namesrvPort, broker: listenPort } = await freePorts()
   const flags = {
     namesrvPort: String(namesrvPort),
     listenPort: String(listenPort),
@@ -85,7 +85,8 @@ async function start(name: string): Promise<Measured> {
   const system = new System({ host, config, processId: process.pid, hasNamesrv: true, hasBroker: true })
   await system.start()
   if (!system.broker) throw new Error('the broker has not started')
-  const passCount = config.fileReservedTime / config.scrubIntervalHours
+  const { retention, scrub } = system.broker.store.settings
+  const passCount = (retention.fileReservedHours * 3_600_000) / (scrub?.intervalMs ?? Number.NaN)
   return { system, store: system.broker.store, namesrv: `127.0.0.1:${namesrvPort}`, passCount }
 }
 

@@ -16,6 +16,8 @@ const CRC_PROPERTY_HEAD = CRC_PROPERTY.readInt32BE(0)
  * then decide.
  */
 export class RecordCheck {
+  /** Set while another checksum has shown that the bodies are intact. */
+  skipsBodies = false
   readonly #view = new ByteView()
   #topic: Buffer = Buffer.alloc(0)
 
@@ -59,7 +61,7 @@ export class RecordCheck {
     // properties end with a zero if the disk has lost their end
     if (topicEnd + 2 < end && view.getUint8(end - 1) === 0) return false
     if (!this.#isTopicAt(view, bodyEnd + 1, topicEnd) || hasCrcProperty(view, topicEnd, end)) return false
-    return bodyBytes === 0 || bodyCrc(this.#view.buffer, bodyAt, bodyEnd) === view.getInt32(at + 8)
+    return this.skipsBodies || bodyBytes === 0 || bodyCrc(this.#view.buffer, bodyAt, bodyEnd) === view.getInt32(at + 8)
   }
 
   #isTopicAt(view: DataView, at: number, end: number): boolean {

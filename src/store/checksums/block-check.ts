@@ -151,20 +151,27 @@ export class BlockCheck implements ReadCheck {
         const sumEnd = block + table.find(block)
         if (verdict === 'intact' && sumEnd < Math.min(end, table.after(block))) verdict = 'unknown'
         if (sumEnd <= Math.max(block, offset)) continue
-        const isKnown = this.#findings.has(block)
-        if (!isKnown && this.#crcOf(block, sumEnd, bytes, offset) === table.crc) continue
-        const finding = this.#inspect(block)
+        if (!this.#findings.has(block) && this.#crcOf(block, sumEnd, bytes, offset) === table.crc) continue
+        if (this.#update(block, found)) verdict = 'damaged'
         this.#block.copy(bytes, Math.max(block - offset, 0), Math.max(offset - block, 0), sumEnd - block)
-        if (finding) {
-          verdict = 'damaged'
-          this.#findings.set(block, finding)
-          if (!isKnown) join(found, finding)
-        } else this.#findings.delete(block)
       }
     } finally {
       for (const range of found) this.onDamaged(range)
     }
     return verdict
+  }
+
+  /**
+   * Inspects a block, and adds new damage to `found`.
+   * @returns whether it is damaged
+   */
+  #update(block: number, found: Span[]): boolean {
+    const finding = this.#inspect(block)
+    const isKnown = this.#findings.delete(block)
+    if (!finding) return false
+    this.#findings.set(block, finding)
+    if (!isKnown) join(found, finding)
+    return true
   }
 
   /**

@@ -115,7 +115,7 @@ export class LogChecksums implements WrittenBytes {
     const table = this.#table
     for (let block = table.blockOf(from); block < end; block = table.after(block)) {
       table.set(block, 0, 0)
-      this.#spoiled.add(block)
+      if (table.after(block) > this.#parts.log.durableEnd) this.#spoiled.add(block)
     }
   }
 

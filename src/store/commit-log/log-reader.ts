@@ -113,13 +113,13 @@ export class LogReader {
       return true
     }
     if (bytes > LOG_BLOCK_BYTES) return this.#takeLarge(offset, slices)
-    if (bytes >= RUN_BYTES_MIN) {
-      const run = this.#readRun(offset, bytes)
-      if (run) {
-        slices.add(run, 0, bytes)
-        return true
-      }
-    }
+    const run = bytes >= RUN_BYTES_MIN ? this.#readRun(offset, bytes) : undefined
+    if (!run) return this.#takeBlocks(offset, bytes, slices)
+    slices.add(run, 0, bytes)
+    return true
+  }
+
+  #takeBlocks(offset: number, bytes: number, slices: SliceList): boolean {
     const { count, bytes: bytesBefore } = slices
     const endBefore = slices.ends[count - 1] ?? 0
     const end = offset + bytes

@@ -68,8 +68,10 @@ export class DamagedRecords {
 
   /**
    * Whether `buffer` has the whole record of this place and queue at `at`. Sets `reason` if not.
+   * @param isVerified see `LogReader.isVerified`
    */
-  isWhole(queue: TopicQueue, place: RecordPlace, buffer: Buffer, at: number): boolean {
+  isWhole(queue: TopicQueue, place: RecordPlace, buffer: Buffer, at: number, isVerified = false): boolean {
+    this.#check.skipsBodies = isVerified
     const { bytes, physicalOffset, queueOffset } = place
     this.#setTopic(queue.topic)
     if (this.#check.isWhole(buffer, at, bytes, physicalOffset, queue.queueId, queueOffset)) return true
@@ -96,7 +98,9 @@ export class DamagedRecords {
     queueOffset: number,
     entries: { readonly buffer: Buffer; readonly at: number; readonly count: number },
     range: { readonly buffer: Buffer; readonly at: number },
+    isVerified: boolean,
   ): boolean {
+    this.#check.skipsBodies = isVerified
     this.#setTopic(queue.topic)
     const { queueId } = queue
     const { buffer } = range

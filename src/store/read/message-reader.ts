@@ -329,7 +329,7 @@ export class MessageReader {
     const isWhole =
       this.#isAsWritten ||
       !this.#damaged ||
-      this.#damaged.isRunWhole(queue, queueOffset, entries, slices.lastRange(this.#runBytes))
+      this.#damaged.isRunWhole(queue, queueOffset, entries, slices.lastRange(this.#runBytes), this.#isVerified)
     if (!isWhole || this.#failsChecksum(offset, this.#runBytes)) {
       slices.cutTo(countBefore, endBefore, bytesBefore)
       this.#isCareful = true
@@ -419,6 +419,10 @@ export class MessageReader {
     return this.#log.isFromTail && this.#damage.isNone
   }
 
+  get #isVerified(): boolean {
+    return this.#log.isVerified && this.#damage.isNone
+  }
+
   #failsChecksum(physicalOffset: number, bytes: number): boolean {
     return !this.#log.isFromTail && !this.#log.isVerified && this.#log.isDamaged(physicalOffset, bytes)
   }
@@ -454,7 +458,7 @@ export class MessageReader {
     const damaged = this.#damaged
     if (!damaged) return true
     const { buffer, at } = this.slices.lastRange(place.bytes)
-    return damaged.isWhole(queue, place, buffer, at)
+    return damaged.isWhole(queue, place, buffer, at, this.#isVerified)
   }
 
   /**

@@ -114,13 +114,14 @@ export class IndexScrub implements ScrubCheck {
   /** @param offsetBefore log offset in the entry before the group */
   async *#compare(file: IndexFile, group: EntryRun, offsetBefore: number): Examination {
     const { entryChecksums, log, search } = this.#parts
-    let [lastOffset, isComplete] = [offsetBefore, true]
+    let [lastOffset, recordAt, isComplete] = [offsetBefore, -1, true]
     let record: Buffer | undefined
     for (let at = 0; at < group.entries.length; at += ENTRY_BYTES) {
       const number = group.first + 1 + at / ENTRY_BYTES
       const offset = int64At(group.entries, at + LOG_OFFSET_AT)
       if (offset < lastOffset || offset >= log.end) return `entry ${number} is out of order`
-      if (offset >= log.minOffset && (!record || offset > lastOffset)) {
+      if (offset >= log.minOffset && offset !== recordAt) {
+        recordAt = offset
         record = await search.recordAt(offset)
         yield { bytes: Math.max(record?.length ?? 0, SEEK_BYTES) }
       }
@@ -128,7 +129,7 @@ export class IndexScrub implements ScrubCheck {
       if (offset < log.minOffset) continue
       // an entry may point to a damaged record, but not into a whole one
       const isRight = record
-        ? this.#isEntryOf(record, group.entries.subarray(at), number > 1 ? file.beginMs : undefined)
+        ? this.#isEntryOf(record, group.entries.subarray(at), { number, beginMs: file.beginMs })
         : endOfWholeBefore(log.files, offset) <= offset
       if (!isRight) return `entry ${number} does not match the log`
       isComplete &&= record !== undefined
@@ -137,14 +138,14 @@ export class IndexScrub implements ScrubCheck {
     return undefined
   }
 
-  /** @param beginMs undefined for the first entry, whose time is never read */
-  #isEntryOf(bytes: Buffer, entry: Buffer, beginMs: number | undefined): boolean {
+  /** The time of the first entry is never read. */
+  #isEntryOf(bytes: Buffer, entry: Buffer, { beginMs, number }: { beginMs: number; number: number }): boolean {
     const record = this.#record
     record.readChecked(bytes, 0)
     const { count, hashes } = this.#parts.redispatch.keysOf(record)
     if (!hashes.subarray(0, count).includes(int32At(entry, 0))) return false
     return (
-      !beginMs || int32At(entry, 12) === Math.max(Math.floor((record.storeTimestampMs - beginMs) / 1000), 0)
+      number === 1 || int32At(entry, 12) === Math.max(Math.floor((record.storeTimestampMs - beginMs) / 1000), 0)
     )
   }
 }

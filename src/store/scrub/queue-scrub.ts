@@ -1,3 +1,4 @@
+import { AwaitsRepair } from '../commit-log/log-damage.ts'
 import type { Clock } from '../../base/host.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
@@ -93,7 +94,9 @@ export class QueueScrub implements ScrubCheck {
       if (queueOffset >= queue.maxOffset) return
       if (queueOffset < queue.localStart || this.#matches(queue, queueOffset, entry, record)) continue
       isRight = false
-      await this.#repair(queue, queueOffset)
+      await this.#repair(queue, queueOffset).catch((error) => {
+        if (!(error instanceof AwaitsRepair)) throw error
+      })
     }
     if (isRight) this.#parts.entryChecksums.add(group)
   }
