@@ -1,4 +1,3 @@
-import type { Broker } from '#ternmq/broker/broker.ts'
 import { contentOf, firstDifference, pathsIn } from '../machine/file-faults.ts'
 import type { ServerMachine } from './server-machine.ts'
 
@@ -17,7 +16,7 @@ export function differenceOf(states: readonly (readonly string[])[]): string | u
 /** Compares the log files on the disks from a log offset on. The brokers do not notice it. */
 export function logDifferenceOf(machines: readonly ServerMachine[], from = 0): string | undefined {
   const [first, ...others] = machines as [ServerMachine, ...ServerMachine[]]
-  const { end } = (first.system?.broker as Broker).store.log
+  const end = first.system?.broker?.store.log.end ?? Number.POSITIVE_INFINITY
   for (const path of new Set(machines.flatMap(({ disk }) => pathsIn(disk, LOG_FOLDER)))) {
     const start = startOf(path)
     if (start < from || start >= end) continue

@@ -83,11 +83,16 @@ export class RaftFaults {
 
   /** @returns false if the group need not survive this fault now */
   begin(fault: RaftFault, machine: ServerMachine): boolean {
-    const { group, isLazy, world } = this.#parts
+    const { group, isLazy } = this.#parts
     const isLoss = ['lostDisk', 'lostWitness', ...DAMAGE].includes(fault) || (isLazy && fault === 'powerLoss')
     if (isLoss && (!group.isWhole || this.#isWeakened)) return false
     if (isLazy && fault === 'blackout' && !this.#parts.mayLose) return false
     this.hasLost ||= isLazy && fault === 'blackout'
+    return this.#begin(fault, machine)
+  }
+
+  #begin(fault: RaftFault, machine: ServerMachine): boolean {
+    const { world } = this.#parts
     if (fault === 'wallJump' || fault === 'clockSkew') this.#ends.push(() => machine.clock.setAhead(0))
     if (fault === 'slowSyncs' || fault === 'clockSkew') return this.#impair(fault, machine)
     if (fault in machineFaults) this.#ends.push(beginFault(fault as MachineFault, machine, world.random))

@@ -71,10 +71,10 @@ export class RaftLedger {
       const at = this.#readEnd
       this.#readEnd += log.readInt32BE(at)
       if (log.readInt32BE(at + 4) === RecordMagic.BLANK) continue
-      const { body, queueId, queueOffset, storeTimestampMs, topic } = decodeMessage(log, at)
+      const { body, queueId, queueOffset, storeTimestamp, topic } = decodeMessage(log, at)
       assert(
-        storeTimestampMs <= latestMs,
-        `I27: the store time at log offset ${at} is ${storeTimestampMs - latestMs} ms too late`,
+        storeTimestamp <= latestMs,
+        `I27: the store time at log offset ${at} is ${storeTimestamp - latestMs} ms too late`,
       )
       if (!TOPICS.includes(topic)) continue
       const queue = `${topic}/${queueId}`

@@ -117,24 +117,7 @@ export class RaftSchedule {
       raftAckFrom: this.#isLazy ? 'PAGE_CACHE' : 'DISK',
     })
     this.#group = group
-    const stage: Stage = {
-      ...{
-        ledger: new ClusterLedger(),
-        histories: new Histories(clock),
-        clock,
-        log,
-        tally: notes.tally,
-        trail: notes.trail,
-      },
-      ...{
-        isSending: true,
-        isOperating: false,
-        isCalm: false,
-        isDiskFull: false,
-        hasUnknownAttempts: true,
-        failure: undefined,
-      },
-    }
+    const stage = stageIn(world, notes)
     this.#stage = stage
     const commands: Command[] = []
     const failed = (error: unknown): void => {
@@ -232,13 +215,7 @@ export class RaftSchedule {
     const group = this.#group
     for (const endMs = this.#clock.monoMs() + delayMs; this.#clock.monoMs() < endMs; ) {
       await this.#clock.advance(Math.min(STEP_MS, endMs - this.#clock.monoMs()))
-      for (const machine of group.machines) {
-        if (machine.disk.hasCrashed) this.#faults.crash(machine, !this.#isLazy)
-        this.#faults.addLatency(machine)
-        const broker = group.brokerOf(machine)
-        if (broker && !this.#faults.hasLost) this.#checkMember(machine, broker)
-        this.#notes.trail.count(machine.disk.opCount)
-      }
+      for (const machine of group.machines) this.#tend(machine)
       this.#checkLeaders()
       this.#ledger.checkRecords(
         this.#losesTime ? Number.POSITIVE_INFINITY : this.#clock.nowMs() + DRIFT_MS_MAX,
@@ -246,6 +223,14 @@ export class RaftSchedule {
       if (this.#expires && below(this.#random, 20) === 0) this.#expire(group.drawTarget())
       if (this.#stage.failure !== undefined) throw this.#stage.failure
     }
+  }
+
+  #tend(machine: ServerMachine): void {
+    if (machine.disk.hasCrashed) this.#faults.crash(machine, !this.#isLazy)
+    this.#faults.addLatency(machine)
+    const broker = this.#group.brokerOf(machine)
+    if (broker && !this.#faults.hasLost) this.#checkMember(machine, broker)
+    this.#notes.trail.count(machine.disk.opCount)
   }
 
   /** Few brokers live long enough for their own deletion, which comes every 10 s. */
@@ -347,6 +332,14 @@ export class RaftSchedule {
     const isDone = (): boolean => this.#group.leader !== undefined && deliveries.outstanding() === undefined
     await this.#until(isDone, () => `all is delivered: ${deliveries.outstanding()}`, 300_000)
     return deliveries
+  }
+}
+
+function stageIn({ clock, log }: World, { tally, trail }: Notes): Stage {
+  return {
+    ...{ ledger: new ClusterLedger(), histories: new Histories(clock), clock, log, tally, trail },
+    ...{ isSending: true, isOperating: false, isCalm: false, isDiskFull: false },
+    ...{ hasUnknownAttempts: true, failure: undefined },
   }
 }
 
