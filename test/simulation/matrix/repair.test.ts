@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { silentLog } from '#ternmq/base/silent-log.ts'
+import { SILENT_LOG } from '#ternmq/base/silent-log.ts'
 import type { Client } from '#ternmq/client/index.ts'
 import { syncProblem } from '#ternmq/monitoring/sync-problem.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
@@ -17,7 +17,7 @@ class Stage extends Replicas {
 
   /** @returns the replicas after a checkpoint */
   static async filled(shape: Shape): Promise<Stage> {
-    const stage = new Stage(shape, { seed: 'repair', log: silentLog })
+    const stage = new Stage(shape, { seed: 'repair', log: SILENT_LOG })
     await stage.startNamesrv()
     await stage.startAll()
     stage.#client = await stage.finish('the login', stage.connect(ADMIN))
