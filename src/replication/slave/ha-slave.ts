@@ -143,6 +143,7 @@ export class HaSlave implements CopyRule {
 
   /** Returns a master that this slave may copy now. Otherwise notes the reason. */
   #accepted(master: MasterAddress | undefined): MasterAddress | undefined {
+    if (master && this.#divergedFrom && this.#divergedFrom.address === master.address) return undefined
     const { address: left, untilMs } = this.#left ?? { address: undefined, untilMs: 0 }
     const hasLeft = master && left === master.address && this.#parts.host.clock.monoMs() < untilMs
     if (master && !hasLeft) return master
@@ -195,8 +196,6 @@ export class HaSlave implements CopyRule {
       }
       this.#missedCount = 0
       this.master = master
-      if (this.#divergedFrom && this.#divergedFrom.address === master.address)
-        return this.#again(REFUSED_RETRY_MS)
       this.#divergedFrom = undefined
       const isTernmq = master.address === undefined || (await requests.isTernmq(master.address))
       const logStart = isTernmq ? 0 : await this.#plainLogStart(master)

@@ -117,12 +117,7 @@ export class ExpiredQueues {
     for (const topic of topics) {
       if (count >= countMax) break
       if (slices.isDue()) await slices.pause()
-      for (const queueId of queues.folders.hasFolder(topic) ? queues.folders.queueIdsOnDisk(topic) : []) {
-        if (slices.isDue()) await slices.pause()
-        const queue = orIfUnreadable(undefined, () => queues.existing(topic, queueId))
-        if (queue && endsBefore(queue, logStart)) found.set(queue, queue.maxOffset)
-        count++
-      }
+      count += await this.#findIn({ topic, logStart }, slices, found)
       last = topic
     }
     const ends = [...found]
@@ -130,6 +125,22 @@ export class ExpiredQueues {
       .filter(([queue]) => !queue.isDeleted)
       .map(([{ queueId, topic }, end]): ExpiredEnd => ({ topic, queueId, end }))
     return { ends, next: last === (topics.at(-1) ?? after) ? undefined : last }
+  }
+
+  /** @returns the number of queues of the topic */
+  async #findIn(
+    { logStart, topic }: { readonly logStart: number; readonly topic: string },
+    slices: WorkSlices,
+    found: Map<ConsumeQueue, number>,
+  ): Promise<number> {
+    const { queues } = this.#parts
+    const queueIds = queues.folders.hasFolder(topic) ? queues.folders.queueIdsOnDisk(topic) : []
+    for (const queueId of queueIds) {
+      if (slices.isDue()) await slices.pause()
+      const queue = orIfUnreadable(undefined, () => queues.existing(topic, queueId))
+      if (queue && endsBefore(queue, logStart)) found.set(queue, queue.maxOffset)
+    }
+    return queueIds.length
   }
 
   /**
