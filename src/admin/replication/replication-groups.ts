@@ -194,9 +194,11 @@ function slaveOf(
   const isDiverged = status?.self.isDiverged === true
   if (copied?.problem !== '' || isDiverged) return { ...common, ...notCopying(broker, master, copied) }
   const { bytesPerSecond, isInSync, lagBytes, lagMs, logEnd } = copied
+  // only the slave knows what it lacks before the end of its log
+  const problem = failure || (status?.self.lagMs === 0 ? status.self.problem : '')
   return {
-    ...{ ...common, logEnd, lagBytes, lagMs, bytesPerSecond, problem: failure, isDiverged },
-    isInSync: isInSync && failure === '',
+    ...{ ...common, logEnd, lagBytes, lagMs, bytesPerSecond, problem, isDiverged },
+    isInSync: isInSync && problem === '',
   }
 }
 
