@@ -42,7 +42,7 @@ export function storeFilesDoc(): string {
   return [
     '# Store files',
     '',
-    'The files that TernMQ writes in `storePathRootDir`. [Storage formats](../protocol/storage.md) describes those that RocketMQ has too. `NAME.bak` is the previous version of a file, and shares its fate. `NAME.tmp` and `NAME.part` are being written, and are in no backup. Generated from the declarations in `src/` by `npm run docs`.',
+    'The files that TernMQ writes in `storePathRootDir`. [Storage formats](../protocol/storage.md) describes those that RocketMQ has too. `NAME.bak` is the previous version of a file, and shares its fate. `NAME.tmp` and `NAME.part` are being written, and are in no backup. Neither are `NAME.twin` and `NAME.rejected`: see [twins](../operations/reliability.md#damaged-tables-and-other-files). Generated from the declarations in `src/` by `npm run docs`.',
     '',
     '## Files and folders',
     '',

@@ -1,7 +1,8 @@
+import { SILENT_LOG } from '../base/silent-log.ts'
+import { type Codec, SavedState } from '../base/saved-state.ts'
 import { createCipheriv, createDecipheriv } from 'node:crypto'
-import { readFile, replaceFileSync } from '../base/atomic-file.ts'
 import { MqError } from '../base/errors.ts'
-import type { Disk, Random } from '../base/host.ts'
+import type { Disk, Logger, Random } from '../base/host.ts'
 
 const KEY_BYTES = 32
 const NONCE_BYTES = 12
@@ -10,6 +11,15 @@ const CIPHER = 'aes-256-gcm'
 
 /** Identifies the format, so that it can change later. */
 const PREFIX = 'gcm1:'
+
+const KEY_CODEC: Codec<Buffer> = {
+  encode: (key) => Buffer.from(`${key.toString('base64')}\n`),
+  decode: (content) => {
+    const key = Buffer.from(content.toString().trim(), 'base64')
+    if (key.length === KEY_BYTES) return key
+    throw new MqError('storeUnreadable', `the file does not contain a key of ${KEY_BYTES} bytes`)
+  },
+}
 
 /**
  * Encrypts passwords in tables, so that backups, journals and copies of a file do not reveal them.
@@ -29,16 +39,13 @@ export class SecretBox {
    * Opens a box with the key in a file. Creates the file if it does not exist.
    * @throws MqError storeUnreadable if the file is not a key file
    */
-  static open(disk: Disk, path: string, random: Random): SecretBox {
-    const text = readFile(disk, path)?.toString().trim()
-    if (text === undefined) {
-      const key = random.bytes(KEY_BYTES)
-      replaceFileSync(disk, path, Buffer.from(`${key.toString('base64')}\n`))
-      return new SecretBox(key, random)
-    }
-    const key = Buffer.from(text, 'base64')
-    if (key.length === KEY_BYTES) return new SecretBox(key, random)
-    throw new MqError('storeUnreadable', `${path} does not contain a key of ${KEY_BYTES} bytes`)
+  static open(disk: Disk, path: string, random: Random, log: Logger = SILENT_LOG): SecretBox {
+    const file = new SavedState(disk, path, KEY_CODEC, {})
+    file.mend(log)
+    const saved = file.read()
+    const key = saved ?? random.bytes(KEY_BYTES)
+    if (!saved) file.replaceSync(key)
+    return new SecretBox(key, random)
   }
 
   seal(secret: string): string {

@@ -50,10 +50,10 @@ export function replaceFileSync(disk: Disk, path: string, content: Buffer): void
   disk.syncDirSync(putInPlace(disk, path))
 }
 
-/** Writes from the start of a file, also if the disk takes less at a time. */
-export function writeWhole(file: File, content: Buffer): void {
+/** Writes all bytes, also if the disk takes less at a time. */
+export function writeWhole(file: File, content: Buffer, at = 0): void {
   let done = 0
-  while (done < content.length) done += file.writeSync([content.subarray(done)], done)
+  while (done < content.length) done += file.writeSync([content.subarray(done)], at + done)
 }
 
 /**

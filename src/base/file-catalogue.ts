@@ -3,8 +3,11 @@ import type { BackupFate, LogRemoval, StoreFile } from './store-file.ts'
 /** The folders of a store with all that does not follow from its log. Backups look for files only there. */
 export const STATE_DIRS: readonly string[] = ['config', 'auth', 'namesrv', 'tls', 'ternmq']
 
-/** The end of the name of a file that is being written. */
-const UNFINISHED = /\.(tmp|part)$/
+/** The end of the name of a file that belongs to another one: it is being written, a twin, or was rejected. */
+const SIDE_FILE = /(\.(tmp|part|twin|rejected))+$/
+
+/** The tables of users have such a folder too. */
+const TWINS_DIR = '/ternmq/twins/'
 
 /** The declared files of a store. Backups, truncations and Raft followers ask it what to do with a file. */
 export class FileCatalogue {
@@ -20,15 +23,16 @@ export class FileCatalogue {
     }
   }
 
-  /** The declaration for a path below the store, also while the file is being written. */
+  /** The declaration for a path below the store, also for its side files. */
   find(path: string): StoreFile | undefined {
-    const finished = path.replace(UNFINISHED, '')
+    const finished = path.replace(SIDE_FILE, '')
     return this.all.find((file) => file.covers(finished))
   }
 
   /** For a path in `STATE_DIRS`. An unknown file is copied, because a later version may have written it. */
   backupFateOf(path: string): BackupFate {
-    return UNFINISHED.test(path) ? 'leftOut' : (this.find(path)?.rules.backup ?? 'copied')
+    if (SIDE_FILE.test(path) || path.includes(TWINS_DIR)) return 'leftOut'
+    return this.find(path)?.rules.backup ?? 'copied'
   }
 
   removedBy(removal: LogRemoval): StoreFile[] {

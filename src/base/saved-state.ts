@@ -1,5 +1,8 @@
+import { type Reading, type TwinOptions, TwinnedFile } from './twinned-file.ts'
+import { runToEnd } from './steps.ts'
+import { messageOf } from './errors.ts'
 import { readNewest, replaceFile, replaceFileSync } from './atomic-file.ts'
-import type { Disk } from './host.ts'
+import type { Disk, Logger } from './host.ts'
 import { replaceAloneSync } from './lone-file.ts'
 
 /** The bytes of a small file. */
@@ -20,47 +23,99 @@ export const INDENTED_JSON: Codec<object> = {
   decode: (content) => JSON.parse(content.toString()),
 }
 
-/** A value in a small file that is replaced atomically. The previous version stays as `.bak`. */
+/** A value in a small file that is replaced atomically. The previous version stays as `.bak`. See also `TwinnedFile`. */
 export class SavedState<Value> {
   readonly path: string
   readonly #disk: Disk
   readonly #codec: Codec<Value>
+  readonly #twinned: TwinnedFile | undefined
 
-  constructor(disk: Disk, path: string, codec: Codec<Value>) {
+  /** @param twin undefined for a file without a twin */
+  constructor(disk: Disk, path: string, codec: Codec<Value>, twin?: TwinOptions) {
+    this.#twinned = twin && new TwinnedFile(disk, path, twin)
     this.path = path
     this.#disk = disk
     this.#codec = codec
   }
 
   /**
-   * Reads the file, or else its `.bak`.
-   * @returns undefined if neither exists
-   * @throws MqError storeUnreadable if neither can be decoded
+   * Reads the file, or else its twin or its `.bak`.
+   * @returns undefined if there is none
+   * @throws MqError storeUnreadable if none can be decoded
    */
   read(): Value | undefined {
     return this.newest()?.value
   }
 
-  /** Like `read`, and tells which of the two files has the value. */
+  /** Like `read`, and tells whether another file had the value. */
   newest(): { value: Value; isBackup: boolean } | undefined {
-    return readNewest(this.#disk, this.path, this.#codec.decode)
+    return this.#newest(this.#codec.decode)
   }
 
   /** Like `read`, but a version also counts as unreadable if `take` throws. */
   readInto(take: (value: Value) => void): void {
-    readNewest(this.#disk, this.path, (content) => take(this.#codec.decode(content)))
+    this.#newest((content) => take(this.#codec.decode(content)))
+  }
+
+  /**
+   * Compares the file with its twin.
+   * @throws as `read`
+   */
+  inspect(): Reading<unknown> {
+    return this.#reading(this.#codec.decode)
+  }
+
+  /**
+   * See `TwinnedFile.mend`.
+   * @returns the size of the file
+   */
+  mend(log: Logger): number {
+    try {
+      const reading = this.inspect()
+      this.#twinned?.mend(reading, log)
+      return reading.found?.content.length ?? 0
+    } catch (error) {
+      // the reader of the file decides whether it can do without it
+      log.warn({ path: this.path, error: messageOf(error) }, 'the file has no intact version')
+      return 0
+    }
   }
 
   replace(value: Value): Promise<void> {
-    return replaceFile(this.#disk, this.path, this.#codec.encode(value))
+    const content = this.#codec.encode(value)
+    return this.#twinned?.replace([content]) ?? replaceFile(this.#disk, this.path, content)
   }
 
   replaceSync(value: Value): void {
-    replaceFileSync(this.#disk, this.path, this.#codec.encode(value))
+    const content = this.#codec.encode(value)
+    if (this.#twinned) this.#twinned.replaceSync(content)
+    else replaceFileSync(this.#disk, this.path, content)
   }
 
   /** Leaves no `.bak`: for a file that an operator may delete. */
   writeAloneSync(value: Value): void {
-    replaceAloneSync(this.#disk, this.path, this.#codec.encode(value))
+    const content = this.#codec.encode(value)
+    if (this.#twinned) this.#twinned.writeAloneSync(content)
+    else replaceAloneSync(this.#disk, this.path, content)
+  }
+
+  /** See `TwinnedFile.appended`. */
+  appended(bytes: Buffer, at: number): void {
+    this.#twinned?.appended(bytes, at)
+  }
+
+  #newest<Result>(accept: (content: Buffer) => Result): { value: Result; isBackup: boolean } | undefined {
+    return this.#twinned ? this.#reading(accept).found : readNewest(this.#disk, this.path, accept)
+  }
+
+  #reading<Result>(accept: (content: Buffer) => Result): Reading<Result> {
+    if (!this.#twinned) return { found: undefined, verdict: undefined }
+    return runToEnd(
+      this.#twinned.reading(function* (content) {
+        yield
+        // an editor may have added a byte order mark
+        return accept(content.subarray(content.toString('utf8', 0, 3) === '\uFEFF' ? 3 : 0))
+      }),
+    )
   }
 }

@@ -1,3 +1,4 @@
+import { twinOf } from './twinned-file.ts'
 import { backupOf } from './atomic-file.ts'
 import type { Disk } from './host.ts'
 import { type Codec, SavedState } from './saved-state.ts'
@@ -48,6 +49,13 @@ export interface FileRules extends Protection {
    * `snapshot`. Default: false.
    */
   readonly toFollowers?: boolean
+  /**
+   * For a folder whose files follow from the log: whether one of them is intact. A damaged one is deleted, and reaches
+   * neither followers nor backups. Yields the sizes of its reads.
+   */
+  readonly check?: (disk: Disk, path: string) => Generator<{ bytes: number }, boolean, void>
+  /** Whether operators may delete a file with a twin, so that it is not restored. Default: whether it has `removedBy`. */
+  readonly mayBeDeleted?: boolean
 }
 
 /** The declaration of a file or folder of a store. It takes effect as a part of a `FileCatalogue`. */
@@ -83,10 +91,10 @@ export class StoreFile {
     return disk.statSync(this.pathIn(rootDir)) !== undefined
   }
 
-  /** Deletes a single file, without a sync. Its `.bak` goes first, because a start would read that instead. */
+  /** Deletes a single file, without a sync. Its twin and its `.bak` go first, because a start would read them. */
   deleteIn(disk: Disk, rootDir: string): void {
     const path = this.pathIn(rootDir)
-    for (const each of [backupOf(path), path]) if (disk.statSync(each)) disk.unlinkSync(each)
+    for (const each of [twinOf(path), backupOf(path), path]) if (disk.statSync(each)) disk.unlinkSync(each)
   }
 }
 
@@ -105,6 +113,7 @@ export class StateFile<Value> extends StoreFile {
 
   /** Like `in`, with the whole path. */
   at(disk: Disk, path: string): SavedState<Value> {
-    return new SavedState(disk, path, this.#codec)
+    const { detectedBy, removedBy, mayBeDeleted = removedBy !== undefined } = this.rules
+    return new SavedState(disk, path, this.#codec, detectedBy === 'twin' ? { mayBeDeleted } : undefined)
   }
 }

@@ -38,6 +38,7 @@ export const KV_FILE = new StateFile<Namespaces>('namesrv/kvConfig.json', {
   about: 'key-value configuration of the NameServer, unless `kvConfigPath` names another file',
   detectedBy: 'twin',
   repairedFrom: 'twin',
+  mayBeDeleted: true,
   codec: { encode: (configTable) => fastJsonBytes({ configTable }), decode: decodeNamespaces },
 })
 

@@ -9,7 +9,7 @@ import { WorkSlices } from '../base/work-slices.ts'
 import type { HandlerFamily } from '../protocol/frame/request.ts'
 import { parseHolder, RAFT_GROUPS_NAMESPACE } from '../protocol/model/group-lineage.ts'
 import { configHandlers } from './config-handlers.ts'
-import { KvConfig, makeDirectory, ORDER_TOPIC_CONFIG } from './kv-config.ts'
+import { KV_FILE, KvConfig, makeDirectory, ORDER_TOPIC_CONFIG } from './kv-config.ts'
 import { kvHandlers } from './kv-handlers.ts'
 import { NamesrvConfig, type NamesrvSettings } from './namesrv-config.ts'
 import { brokerHandlers, type SendToPeer } from './routes/broker-handlers.ts'
@@ -49,6 +49,7 @@ export const NAMESRV_SETTINGS_FILE = new StateFile<object>('namesrv/dynamic.json
   about: 'NameServer settings that were changed at run time',
   detectedBy: 'twin',
   repairedFrom: 'twin',
+  mayBeDeleted: true,
   codec: INDENTED_JSON,
 })
 
@@ -73,8 +74,12 @@ export class NameServer {
     const { host, kvConfigPath, settings, settingsPath, facts } = options
     this.#options = options
     this.#config = new NamesrvConfig(settings, { kvConfigPath, ...facts })
-    if (settingsPath !== undefined)
-      NAMESRV_SETTINGS_FILE.at(host.disk, settingsPath).readInto((content) => this.#config.restore(content))
+    if (settingsPath !== undefined) {
+      const file = NAMESRV_SETTINGS_FILE.at(host.disk, settingsPath)
+      file.mend(host.log)
+      file.readInto((content) => this.#config.restore(content))
+    }
+    KV_FILE.at(host.disk, kvConfigPath).mend(host.log)
     this.#kv = new KvConfig(host.disk, kvConfigPath)
     this.#routes = new RouteTable(this.#config.values)
     this.#routes.onLeftovers = () => void this.#sweep()

@@ -30,7 +30,7 @@ describe('the format of a store', () => {
     const disk = await stopped()
     const written = readFile(disk, PATH)?.toString() ?? ''
     assert.equal(JSON.parse(written).format, 1)
-    disk.unlinkSync(PATH)
+    for (const path of [PATH, `${PATH}.twin`]) disk.unlinkSync(path)
     await open(disk).store.close()
     assert.deepEqual(JSON.parse(String(readFile(disk, PATH))), { ...JSON.parse(written), level: 1 })
   })
@@ -53,8 +53,9 @@ describe('the format of a store', () => {
     assert.throws(() => open(disk), { kind: 'storeTooNew', message: /format 7, which needs a newer TernMQ$/ })
   })
 
-  it('is not guessed if the file is damaged', async () => {
+  it('is not guessed if the file is damaged and has no twin', async () => {
     const disk = await stopped()
+    disk.unlinkSync(`${PATH}.twin`)
     for (const content of ['', '{}', '{"format":"1"}', '{"format":0}']) {
       replaceFileSync(disk, PATH, Buffer.from(content))
       replaceFileSync(disk, PATH, Buffer.from(content))

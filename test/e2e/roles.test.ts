@@ -447,7 +447,7 @@ describe('with a NameServer on each machine', () => {
     await first.stop()
     await promote(await clientOf(1), second)
     // nobody tells the old master about the new one, so both accept messages for a while
-    for (const suffix of ['', '.bak']) {
+    for (const suffix of ['', '.bak', '.twin']) {
       const path = `/store/ternmq/group.json${suffix}`
       if (first.disk.statSync(path)) first.disk.unlinkSync(path)
     }

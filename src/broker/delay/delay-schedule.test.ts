@@ -1,3 +1,4 @@
+import { Twin } from '../../base/twin.ts'
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
@@ -19,6 +20,7 @@ function readSnapshot(disk: Disk): string {
 
 /** @param text undefined deletes the file */
 function writeSnapshot(disk: Disk, text: string | undefined): void {
+  new Twin(disk, '/store/ternmq/twins/delayOffset.json').delete()
   if (text !== undefined) {
     disk.mkdirSync('/store/config')
     replaceFileSync(disk, SNAPSHOT, Buffer.from(text))

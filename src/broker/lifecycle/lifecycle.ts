@@ -119,6 +119,7 @@ export abstract class Lifecycle {
     if (!settings.acceptsLostLog) refuseForeignLog(disk, settings, () => this.metadata.isThere)
     this.store.watchedTopics = () => this.#watchedTopics()
     const report = yield* this.store.opening(this.metadata.opening())
+    this.store.scrubber.add({ name: 'tables', check: () => this.metadata.scrub() })
     for (const feature of this.#features) feature.opened?.()
     return report
   }

@@ -1,3 +1,5 @@
+import { CRC_DIGITS, journalsIn, LINE_FEED, textsOf } from './journal-lines.ts'
+import { type JournalTwins } from './journal-twins.ts'
 import { readFile } from '../../base/atomic-file.ts'
 import type { Disk, File } from '../../base/host.ts'
 import type { Steps } from '../../base/steps.ts'
@@ -5,9 +7,6 @@ import type { Turn } from '../../base/turn.ts'
 import { crc32Of, crc32OfAll } from '../../protocol/bytes/crc32.ts'
 
 const NAME_DIGITS = 20
-
-/** Number of hex digits of a line's CRC. */
-const CRC_DIGITS = 8
 
 /**
  * Initial size of the buffer for the lines of one turn. It grows if needed and shrinks afterwards.
@@ -24,7 +23,6 @@ const ATTEMPTS = 2
 const STEP_BYTES = 128 * 1024
 
 const SPACE = 0x20
-const LINE_FEED = 0x0a
 const HEX_DIGITS = Buffer.from('0123456789abcdef')
 
 /**
@@ -45,6 +43,7 @@ export class MetadataJournal {
   isHeld = false
   readonly #disk: Disk
   readonly #dir: string
+  readonly #twins: JournalTwins
   readonly #turn: Turn
   readonly #isSyncFlush: boolean
   readonly #onFailed: (error: unknown, isInDoubt: boolean) => void
@@ -77,12 +76,14 @@ export class MetadataJournal {
   constructor(parts: {
     disk: Disk
     dir: string
+    twins: JournalTwins
     turn: Turn
     isSyncFlush: boolean
     onFailed: (error: unknown, isInDoubt: boolean) => void
   }) {
     this.#disk = parts.disk
     this.#dir = parts.dir
+    this.#twins = parts.twins
     this.#turn = parts.turn
     this.#isSyncFlush = parts.isSyncFlush
     this.#onFailed = parts.onFailed
@@ -105,7 +106,8 @@ export class MetadataJournal {
 
   /** Returns the texts of all journals in order, each one up to its first invalid line. */
   *lines(): Generator<Buffer> {
-    for (const name of this.#names()) {
+    this.#twins.mend()
+    for (const name of journalsIn(this.#disk, this.#dir)) {
       yield* textsOf(readFile(this.#disk, `${this.#dir}/${name}`) ?? Buffer.alloc(0))
       this.#number = Number(name)
     }
@@ -119,10 +121,11 @@ export class MetadataJournal {
   begin(): number {
     this.flush()
     this.#disk.mkdirSync(this.#dir)
-    const file = this.#disk.openSync(this.#pathOf(this.#number + 1), 'create')
+    const file = this.#disk.openSync(`${this.#dir}/${nameOf(this.#number + 1)}`, 'create')
     this.#file?.closeSync()
     this.#file = file
     this.#number++
+    this.#twins.begin(nameOf(this.#number))
     this.#end = 0
     this.#isNamed = false
     this.#isInDoubt = true
@@ -167,6 +170,7 @@ export class MetadataJournal {
    * oldest and syncs the folder after each.
    */
   async deleteOlder(number: number): Promise<void> {
+    if (this.#twins.delete((name) => Number(name) < number)) await this.#disk.syncDir(this.#twins.dir)
     for (const path of this.#older(number)) {
       this.#disk.unlinkSync(path)
       await this.#disk.syncDir(this.#dir)
@@ -175,6 +179,7 @@ export class MetadataJournal {
 
   /** Like `deleteOlder`, but blocking, for the start. */
   deleteOlderSync(number: number): void {
+    if (this.#twins.delete((name) => Number(name) < number)) this.#disk.syncDirSync(this.#twins.dir)
     for (const path of this.#older(number)) {
       this.#disk.unlinkSync(path)
       this.#disk.syncDirSync(this.#dir)
@@ -262,7 +267,9 @@ export class MetadataJournal {
   /** Writes the first part of `#earlier`, unless another journal begins meanwhile. */
   *#writeFirst(file: File, part: Buffer): Steps {
     for (let done = 0; done < part.length; ) {
-      done += file.writeSync([part.subarray(done, done + STEP_BYTES)], this.#end + done)
+      const count = file.writeSync([part.subarray(done, done + STEP_BYTES)], this.#end + done)
+      this.#twins.write(part.subarray(done, done + count), this.#end + done)
+      done += count
       yield
       if (file !== this.#file) return
     }
@@ -274,11 +281,13 @@ export class MetadataJournal {
     this.flush()
     this.#file?.closeSync()
     this.#file = undefined
+    this.#twins.close()
   }
 
   #write(file: File, bytes: Buffer): void {
     let done = 0
     while (done < bytes.length) done += file.writeSync([bytes.subarray(done)], this.#end + done)
+    this.#twins.write(bytes, this.#end)
     this.#end += bytes.length
   }
 
@@ -334,19 +343,14 @@ export class MetadataJournal {
   }
 
   #older(number: number, from = 0): string[] {
-    return this.#names()
+    return journalsIn(this.#disk, this.#dir)
       .filter((name) => Number(name) >= from && Number(name) < number)
-      .sort()
       .map((name) => `${this.#dir}/${name}`)
   }
+}
 
-  #names(): string[] {
-    return this.#disk.listSync(this.#dir).filter((name) => /^\d{20}$/.test(name))
-  }
-
-  #pathOf(number: number): string {
-    return `${this.#dir}/${String(number).padStart(NAME_DIGITS, '0')}`
-  }
+function nameOf(number: number): string {
+  return String(number).padStart(NAME_DIGITS, '0')
 }
 
 /** Encodes a line whose text ends with JSON of any size. */
@@ -368,19 +372,6 @@ export function* encodeLine(prefix: string, json: Buffer): Steps<Buffer> {
   line[textAt - 1] = SPACE
   line[line.length - 1] = LINE_FEED
   return line
-}
-
-/** Returns the texts of a journal up to its first invalid line. */
-export function* textsOf(content: Buffer): Generator<Buffer> {
-  for (let at = 0; at < content.length; ) {
-    const feed = content.indexOf(LINE_FEED, at)
-    const end = feed < 0 ? content.length : feed
-    const text = content.subarray(at + CRC_DIGITS + 1, end)
-    const crc = crc32Of(text).toString(16).padStart(CRC_DIGITS, '0')
-    if (content.toString('latin1', at, at + CRC_DIGITS) !== crc) return
-    yield text
-    at = end + 1
-  }
 }
 
 function putHex(target: Buffer, at: number, value: number): void {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { readFile } from '../../base/atomic-file.ts'
+import { readFile, replaceFileSync } from '../../base/atomic-file.ts'
 import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
 import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
@@ -249,14 +249,14 @@ describe('Metadata', () => {
     await clock.advance(5001)
     other.add('new')
     await clock.advance(5001)
-    // the newest version is damaged: the previous one is used, followed by the journal
+    // the newest version is damaged: its twin is used, followed by the journal
     other.add('newest')
     await clock.settle()
     const killed = disk.afterProcessKill()
     killed.corrupt('/store/config/o.json', 0, 0xff)
     const next = started('ASYNC_FLUSH', killed)
     assert.deepEqual(next.urgent.words, ['topic'])
-    assert.deepEqual(next.other.words, ['old', 'newest'])
+    assert.deepEqual(next.other.words, ['old', 'new', 'newest'])
   })
 
   /** Makes two changes, between which the disk has no space for a new journal. */
@@ -291,6 +291,7 @@ describe('Metadata', () => {
     await clock.advance(5001)
     const killed = disk.afterProcessKill()
     for (const name of ['o.json', 'o.json.bak']) killed.corrupt(`/store/config/${name}`, 0, 0xff)
+    killed.corrupt('/store/ternmq/twins/o.json', 0, 0xff)
     assert.throws(() => started('ASYNC_FLUSH', killed))
   })
 
@@ -306,10 +307,57 @@ describe('Metadata', () => {
     other.add('new')
     await clock.advance(5001)
     const killed = disk.afterProcessKill()
+    killed.unlinkSync('/store/ternmq/twins/o.json')
     empty(killed, 'o.json')
     assert.deepEqual(started('ASYNC_FLUSH', killed).other.words, ['old'])
     for (const name of ['o.json', 'o.json.bak']) empty(killed, name)
     assert.deepEqual(started('ASYNC_FLUSH', killed).other.words, [])
+  })
+})
+
+describe('Metadata with damaged files', () => {
+  const JOURNAL = `/store/ternmq/journal/${'2'.padStart(20, '0')}`
+  const TABLE = '/store/config/o.json'
+
+  async function withFileAndJournal() {
+    const run = started('ASYNC_FLUSH')
+    run.other.add('filed')
+    await run.clock.advance(5001)
+    for (const word of ['one', 'two']) run.other.add(word)
+    await run.clock.settle()
+    return run
+  }
+
+  it('loses no change with any one file', async () => {
+    const { disk } = await withFileAndJournal()
+    for (const path of [TABLE, JOURNAL, JOURNAL.replace('journal', 'twins'), '/store/ternmq/twins/o.json'])
+      for (const fault of ['flipped', 'truncated', 'deleted']) {
+        const killed = disk.afterProcessKill()
+        if (fault === 'flipped') killed.corrupt(path, 17, 1)
+        else if (fault === 'truncated') killed.openSync(path, 'write').truncateSync(14)
+        else killed.unlinkSync(path)
+        assert.deepEqual(started('ASYNC_FLUSH', killed).other.words, ['filed', 'one', 'two'], `${path} ${fault}`)
+      }
+  })
+
+  it('ignores its twins after an older program has run', async () => {
+    const killed = (await withFileAndJournal()).disk.afterProcessKill()
+    replaceFileSync(killed, TABLE, Buffer.from('{"words":["later"]}'))
+    killed.unlinkSync(JOURNAL)
+    killed.openSync(JOURNAL.replace(/2$/, '3'), 'create').closeSync()
+    for (let start = 0; start < 2; start++) assert.deepEqual(started('ASYNC_FLUSH', killed).other.words, ['later'])
+  })
+
+  it('writes a damaged table again when it is scrubbed', async () => {
+    const { clock, disk, metadata } = await withFileAndJournal()
+    await clock.advance(5001)
+    const intact = readFile(disk, TABLE)
+    disk.corrupt(TABLE, 17, 1)
+    const scrub = async (): Promise<void> => {
+      for await (const { bytes } of metadata.scrub()) assert.ok(bytes > 0)
+    }
+    await Promise.all([scrub(), clock.advance(100)])
+    assert.deepEqual(readFile(disk, TABLE), intact)
   })
 })
 

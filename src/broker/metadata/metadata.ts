@@ -1,3 +1,4 @@
+import { JournalTwins } from './journal-twins.ts'
 import { isDiskFull, MqError, messageOf } from '../../base/errors.ts'
 import type { Disk, Host, Timer } from '../../base/host.ts'
 import { copiedString } from '../../base/own-memory.ts'
@@ -7,7 +8,7 @@ import type { Turn } from '../../base/turn.ts'
 import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
 import { fastJsonBytes } from '../../protocol/json/fastjson-writer.ts'
 import { DATA_VERSION_ZERO, type DataVersion } from '../../protocol/model/data-version.ts'
-import { JOURNAL_FOLDER } from '../../store/files/store-layout.ts'
+import { JOURNAL_FOLDER, TWINS_FOLDER } from '../../store/files/store-layout.ts'
 import type { FlushDiskType } from '../../store/store-settings.ts'
 import { encodeLine, MetadataJournal } from './metadata-journal.ts'
 import { type FiledTable, TableFiles } from './table-files.ts'
@@ -135,12 +136,13 @@ export class Metadata {
     this.#host = host
     this.#rootDir = store.rootDir
     this.#dir = `${store.rootDir}/${CONFIG_DIR}`
-    this.#files = new TableFiles(host, this.#dir)
+    this.#files = new TableFiles(host, this.#dir, TWINS_FOLDER.pathIn(store.rootDir))
     this.#useFeature = parts.useFeature
     for (const table of tables) this.add(table)
     this.#journal = new MetadataJournal({
       disk: host.disk,
       dir: JOURNAL_FOLDER.pathIn(store.rootDir),
+      twins: new JournalTwins(host, store.rootDir),
       turn,
       isSyncFlush: store.flushDiskType === 'SYNC_FLUSH',
       onFailed: (error, isInDoubt) => {
@@ -182,7 +184,7 @@ export class Metadata {
 
   /**
    * Reads the newest valid version of each table, then applies the journal.
-   * @throws MqError storeUnreadable if a file and its backup are both unreadable, because the
+   * @throws MqError storeUnreadable if no version of a file is readable, because the
    *   broker must not silently begin with an empty table
    */
   *opening(): Steps {
@@ -366,6 +368,23 @@ export class Metadata {
   /** Whether a broker has used this folder before. */
   get isThere(): boolean {
     return hasMetadata(this.#host.disk, this.#rootDir)
+  }
+
+  /** For the scrubber. A table whose file or twin is damaged is written again from memory. */
+  async *scrub(): AsyncGenerator<{ bytes: number }, void, void> {
+    for (const table of this.#tables) {
+      await this.#checkpointing
+      const writes = this.#files.writesOf(table)
+      if (!(yield* this.#files.isDamaged(table))) continue
+      await this.#checkpointing
+      if (this.#isStopped || writes !== this.#files.writesOf(table)) continue
+      this.#host.log.error(
+        { file: table.fileName },
+        'the file of a table differs from its twin; writing both again. Edit tables only while the broker is stopped',
+      )
+      this.#changed.add(table)
+      await this.checkpoint()
+    }
   }
 
   /** Writes all changes to the JSON files now. */

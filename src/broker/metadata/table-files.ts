@@ -1,15 +1,9 @@
-import {
-  backupOf,
-  isBlank,
-  readingNewest,
-  replaceFileSync,
-  replaceFileWithPieces,
-  temporaryOf,
-} from '../../base/atomic-file.ts'
-import { errnoError } from '../../base/host/errno-error.ts'
+import { backupOf, isBlank, temporaryOf } from '../../base/atomic-file.ts'
 import type { Host } from '../../base/host.ts'
+import { errnoError } from '../../base/host/errno-error.ts'
 import type { Steps } from '../../base/steps.ts'
 import type { Protection } from '../../base/store-file.ts'
+import { TwinnedFile } from '../../base/twinned-file.ts'
 import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
 import { bytesOf, writeInSlices, writeInSteps } from '../../protocol/json/sliced-json.ts'
 import { type LoadedTable, prepareLoad } from './table-load.ts'
@@ -36,16 +30,19 @@ const SPARE_BYTES = 1024 * 1024
 
 /**
  * RocketMQ's JSON files of the broker's tables. They are replaced atomically, and the previous
- * version is kept (R11).
+ * version is kept (R11). Their twins are in another folder, so that they survive the loss of `config/`.
  */
 export class TableFiles {
   readonly #host: Host
   readonly #dir: string
+  readonly #twinsDir: string
   readonly #bytes = new Map<FiledTable, number>()
-  /** Tables whose only valid version is the backup. */
+  readonly #writes = new Map<FiledTable, number>()
+  /** Tables whose only valid version is the backup or the twin. */
   readonly #inBackup = new Set<FiledTable>()
 
-  constructor(host: Host, dir: string) {
+  constructor(host: Host, dir: string, twinsDir: string) {
+    this.#twinsDir = twinsDir
     this.#host = host
     this.#dir = dir
   }
@@ -53,6 +50,11 @@ export class TableFiles {
   /** Size of the table's file. */
   bytesOf(table: FiledTable): number {
     return this.#bytes.get(table) ?? 0
+  }
+
+  /** How often the table's file was written since the start. */
+  writesOf(table: FiledTable): number {
+    return this.#writes.get(table) ?? 0
   }
 
   /** Whether the disk has hardly any free space. */
@@ -66,24 +68,30 @@ export class TableFiles {
 
   /**
    * Loads the newest valid version of a table.
-   * @throws MqError storeUnreadable if its file and its backup are both unreadable
+   * @throws MqError storeUnreadable if its file, its twin and its backup are all unreadable
    */
   *load(table: FiledTable & LoadedTable): Steps {
     const { disk, log } = this.#host
     const path = this.#pathOf(table)
-    if (isBlank(disk, path)) {
+    const file = this.#fileOf(table)
+    if (isBlank(disk, path) && !file.twin.read()) {
       log.error({ path }, 'the file is empty and has no backup; starting with an empty table')
       return
     }
     const sizes = this.#bytes
-    const found = yield* readingNewest(disk, path, function* (content) {
+    const reading = yield* file.reading(function* (content) {
       const load = yield* prepareLoad(table, content)
       load()
       sizes.set(table, content.length)
     })
-    if (!found?.isBackup) return
-    this.#inBackup.add(table)
-    log.error({ path }, 'the file is missing or unreadable; using its backup')
+    yield
+    if (!file.mend(reading, log)) this.#inBackup.add(table)
+  }
+
+  /** Whether a file or its twin has changed since it was read or written. Yields the sizes of its reads. */
+  *isDamaged(table: FiledTable): Generator<{ bytes: number }, boolean, void> {
+    const { path, twin } = this.#fileOf(table)
+    return this.#bytes.has(table) && !(yield* twin.matches(path))
   }
 
   /**
@@ -93,8 +101,9 @@ export class TableFiles {
   async write(table: FiledTable, content: FastJsonObject): Promise<void> {
     const { clock, disk } = this.#host
     const pieces = await writeInSlices(content, clock, { isPretty: true })
+    if (this.#has(table, pieces)) return disk.syncDir(this.#dir)
     this.#makeRoom(table, bytesOf(pieces))
-    await replaceFileWithPieces(disk, this.#pathOf(table), pieces)
+    await this.#fileOf(table).replace(pieces)
     this.#written(table, bytesOf(pieces))
   }
 
@@ -105,14 +114,15 @@ export class TableFiles {
 
   /** Like `write`, but blocking, for the start. */
   writeSync(table: FiledTable, pieces: readonly Buffer[]): void {
+    if (this.#has(table, pieces)) return
     const content = Buffer.concat(pieces)
     this.#makeRoom(table, content.length)
-    replaceFileSync(this.#host.disk, this.#pathOf(table), content)
+    this.#fileOf(table).replaceSync(content)
     this.#written(table, content.length)
   }
 
   /**
-   * On a full disk, a large file takes the space of its backup. The present file is the next backup.
+   * On a full disk, a large file takes the space of its backup, then that of its twin. The present file is the next backup.
    * @throws ENOSPC if that is not enough: an attempt would take the last space from the journal
    */
   #makeRoom(table: FiledTable, bytes: number): void {
@@ -126,7 +136,11 @@ export class TableFiles {
     const leftBytes = sizeOf(temporaryOf(path))
     if (leftBytes > 0) disk.unlinkSync(temporaryOf(path))
     const backupBytes = this.#inBackup.has(table) ? 0 : sizeOf(backupOf(path))
-    if (freeBytes + leftBytes + backupBytes < bytes) throw errnoError('ENOSPC', 'write', path)
+    const { twin } = this.#fileOf(table)
+    const twinBytes = this.#inBackup.has(table) ? 0 : sizeOf(twin.path)
+    const lackingBytes = bytes - freeBytes - leftBytes - backupBytes
+    if (lackingBytes > twinBytes) throw errnoError('ENOSPC', 'write', path)
+    if (lackingBytes > 0) twin.delete()
     if (backupBytes > 0) disk.unlinkSync(backupOf(path))
   }
 
@@ -141,7 +155,17 @@ export class TableFiles {
 
   #written(table: FiledTable, bytes: number): void {
     this.#bytes.set(table, bytes)
+    this.#writes.set(table, this.writesOf(table) + 1)
     this.#inBackup.delete(table)
+  }
+
+  /** A write of the same content would make the `.bak` equal to the file, and hide the next write of an older program. */
+  #has(table: FiledTable, pieces: readonly Buffer[]): boolean {
+    return bytesOf(pieces) <= SMALL_BYTES_MAX && this.#fileOf(table).has(Buffer.concat(pieces))
+  }
+
+  #fileOf(table: FiledTable): TwinnedFile {
+    return new TwinnedFile(this.#host.disk, this.#pathOf(table), { twinPath: `${this.#twinsDir}/${table.fileName}` })
   }
 
   #pathOf({ fileName }: FiledTable): string {

@@ -1,20 +1,16 @@
 // The file `ternmq/restored-marks`: the end of the log in its first line, then `topic queueId offset` in each.
 
-import { readFile, replaceFileSync } from '../../base/atomic-file.ts'
 import type { Disk } from '../../base/host.ts'
-import { StoreFile } from '../../base/store-file.ts'
+import { StateFile } from '../../base/store-file.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 
-function pathOf({ settings }: MessageStore): string {
-  return RESTORED_MARKS_FILE.pathIn(settings.rootDir)
-}
-
-export const RESTORED_MARKS_FILE = new StoreFile('ternmq/restored-marks', {
+export const RESTORED_MARKS_FILE = new StateFile<readonly string[]>('ternmq/restored-marks', {
   about:
     'left by a restore until the log has grown: the first record of an idempotent producer in each queue',
-  detectedBy: 'nothing',
-  repairedFrom: 'nowhere',
+  detectedBy: 'twin',
+  repairedFrom: 'twin',
   backup: 'leftOut',
+  codec: { encode: (lines) => Buffer.from(lines.join('\n')), decode: (content) => content.toString().split('\n') },
 })
 
 /**
@@ -30,7 +26,7 @@ export function noteRestoredMarks(disk: Disk, store: MessageStore): () => void {
   }
   return () => {
     if (firsts.size > 0)
-      replaceFileSync(disk, pathOf(store), Buffer.from([store.log.end, ...firsts.values()].join('\n')))
+      RESTORED_MARKS_FILE.in(disk, store.settings.rootDir).replaceSync([`${store.log.end}`, ...firsts.values()])
   }
 }
 
@@ -40,10 +36,10 @@ export function noteRestoredMarks(disk: Disk, store: MessageStore): () => void {
  * @throws the disk's error
  */
 export function replayRestoredMarks(disk: Disk, store: MessageStore): void {
-  const [logEnd, ...lines] = readFile(disk, pathOf(store))?.toString().split('\n') ?? []
+  const [logEnd, ...lines] = RESTORED_MARKS_FILE.in(disk, store.settings.rootDir).read() ?? []
   if (logEnd === undefined) return
   if (store.log.end > Number(logEnd)) {
-    disk.unlinkSync(pathOf(store))
+    RESTORED_MARKS_FILE.deleteIn(disk, store.settings.rootDir)
     return
   }
   for (const line of lines) {

@@ -1,3 +1,4 @@
+import { fileScrub } from '../../base/file-checks.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Endpoint } from '../../base/host.ts'
 import { StepRunner } from '../../base/steps.ts'
@@ -118,6 +119,7 @@ export class RunningBroker {
       { competitor, isEmpty, isDecided: known?.isDecided === true, onCompetitor: this.#parts.onCompetitor },
     )
     broker.replication = replication
+    store.scrubber.add(fileScrub(host, storeSettings.rootDir, setup.files))
     await this.recovery.run(broker.openingStore())
     if (values.brokerRole !== 'SLAVE') await refuseIncomplete(broker, cut)
     const obstacle = isHeld ? undefined : await beginWork(broker, search)

@@ -1,4 +1,5 @@
-import { MqError, messageOf } from '../../base/errors.ts'
+import { messageOf, MqError } from '../../base/errors.ts'
+import { fileScrub } from '../../base/file-checks.ts'
 import type { Logger } from '../../base/host.ts'
 import type { StepRunner, Steps } from '../../base/steps.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
@@ -17,12 +18,7 @@ import { meshTransport } from '../../replication/raft/links/mesh-transport.ts'
 import type { Peer } from '../../replication/raft/links/peer.ts'
 import { encodeChanges, NO_POSITION } from '../../replication/raft/log/entry.ts'
 import type { Journaled } from '../../replication/raft/log/journal-format.ts'
-import {
-  type Divergence,
-  type Found,
-  type RaftFolder,
-  recoverableEnd,
-} from '../../replication/raft/log/raft-folder.ts'
+import { type Divergence, type Found, type RaftFolder, recoverableEnd } from '../../replication/raft/log/raft-folder.ts'
 import { RaftLog, type RaftLogParts } from '../../replication/raft/log/raft-log.ts'
 import { votersOf } from '../../replication/raft/log/roster.ts'
 import type { Seal } from '../../replication/raft/log/seal.ts'
@@ -140,6 +136,7 @@ export class MemberBroker {
     )
     broker.replication = parts.replication
     const voterCount = (): number => (this.node ? votersOf(this.node.roster).length : 1)
+    store.scrubber.add(fileScrub(host, store.settings.rootDir, setup.files))
     store.copyRule = {
       get copiesNeeded() {
         return majorityOf(voterCount())

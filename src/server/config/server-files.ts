@@ -6,6 +6,7 @@ export const SETTINGS_FILE = new StateFile<object>('config/dynamic.json', {
   about: 'broker settings that were changed at run time',
   detectedBy: 'twin',
   repairedFrom: 'twin',
+  mayBeDeleted: true,
   codec: INDENTED_JSON,
 })
 

@@ -19,6 +19,7 @@ export const ROLE_FILE = new StateFile<StoredRole>('ternmq/role.json', {
   about: 'role that an operator gave to the running broker',
   detectedBy: 'twin',
   repairedFrom: 'twin',
+  mayBeDeleted: true,
   codec: { encode: jsonLine, decode },
 })
 

@@ -1,12 +1,14 @@
 import { LazyAlerts } from '../../alerts/lazy-alerts.ts'
 import type { Authority } from '../../auth/authority.ts'
 import { isDiskFull, messageOf } from '../../base/errors.ts'
+import { mendStateFiles } from '../../base/file-checks.ts'
 import { GroupClock } from '../../base/group-clock.ts'
+import type { Endpoint, Host, NetSecurity, Siblings } from '../../base/host.ts'
 import { httpPost } from '../../base/host/real/http-post.ts'
 import { keyFiles } from '../../base/host/real/real-key-files.ts'
-import type { Endpoint, Host, NetSecurity, Siblings } from '../../base/host.ts'
 import { LockedDisk } from '../../base/locked-disk.ts'
 import { type Peer, remoteOf } from '../../base/peer.ts'
+import { runToEnd } from '../../base/steps.ts'
 import { Turn } from '../../base/turn.ts'
 import { addressesOf, endpointOf, endpointText, isLoopback } from '../../base/written/address.ts'
 import type { Broker } from '../../broker/broker.ts'
@@ -23,6 +25,7 @@ import { securedNet } from '../../security/secured-net.ts'
 import { AUTH_FOLDER, NAMESRV_AUTH_FOLDER } from '../../security/security-files.ts'
 import { TlsFiles } from '../../security/tls-files.ts'
 import { startReserveOf } from '../../store/retention/reserve-file.ts'
+import { checkStoreFormat } from '../../store/store-format.ts'
 import { allLogDirs } from '../../store/store-settings.ts'
 import { ConnectionBudget } from '../../transport/connection-budget.ts'
 import type { MemoryBudget } from '../../transport/memory-budget.ts'
@@ -32,6 +35,7 @@ import { listenFor } from '../config/listening.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import { fileSharesOf } from '../config/open-files.ts'
 import { brokerSetupOf } from './broker-setup.ts'
+import { catalogueOf } from './catalogue.ts'
 import { Histories } from './histories.ts'
 import { listenersOf } from './listeners-setup.ts'
 import { makeNamesrvGateway } from './name-server.ts'
@@ -295,6 +299,9 @@ export class System {
     })
     disk.onLost = (reason) => this.#failed(reason)
     this.#storeDisk = disk
+    // nothing is changed in the store of a newer version
+    checkStoreFormat(host, rootDir)
+    runToEnd(mendStateFiles({ disk, log: host.log }, rootDir, catalogueOf(config.protocols)))
     config.useDisk(disk)
     this.#options = { ...this.#options, host: { ...host, disk } }
   }

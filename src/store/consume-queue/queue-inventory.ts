@@ -245,6 +245,7 @@ export class QueueInventory {
       this.#hasMore = true
       writeAll(file, bytes, this.#end)
       file.datasyncSync()
+      this.#file.appended(bytes, this.#end)
       this.#hasMore = false
       this.#end += bytes.length
     } finally {

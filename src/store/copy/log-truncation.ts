@@ -33,6 +33,7 @@ export const TRUNCATION_FILE = new StateFile<Plan>('ternmq/log-cut.json', {
   about: 'what a rebuild of a replica still has to do',
   detectedBy: 'twin',
   repairedFrom: 'twin',
+  mayBeDeleted: true,
   codec: { encode: jsonLine, decode },
 })
 

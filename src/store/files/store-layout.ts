@@ -29,3 +29,10 @@ export const JOURNAL_FOLDER = new StoreFile('ternmq/journal/', {
   detectedBy: 'twin',
   repairedFrom: 'twin',
 })
+
+export const TWINS_FOLDER = new StoreFile('ternmq/twins/', {
+  about: 'twins of the tables and of their journal',
+  detectedBy: 'checksums',
+  repairedFrom: 'scratch',
+  backup: 'leftOut',
+})

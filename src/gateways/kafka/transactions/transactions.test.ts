@@ -400,6 +400,7 @@ describe('Kafka transactions after a crash', () => {
       const left = lines.filter((line) => !kinds.replace('c', offsets.journalKind).includes(line[9] ?? ' '))
       assert.ok(left.length < lines.length)
       replaceFileSync(stage.disk, path, Buffer.from(left.join('\n')))
+      stage.disk.unlinkSync(path.replace('journal', 'twins'))
       await stage.start()
       await stage.expect(['a', 'b'], 5)
       assert.deepEqual(stage.kafka.test.broker.feature(kafkaState).producerTransactions.all.get('tx'), state)

@@ -1,0 +1,50 @@
+import type { FileCatalogue } from './file-catalogue.ts'
+import type { Host } from './host.ts'
+import { StateFile } from './store-file.ts'
+
+type Parts = Pick<Host, 'disk' | 'log'>
+
+/** A NameServer repairs its own files: it can be another process in the same folder. */
+const NAMESRV_DIR = 'namesrv/'
+
+/** Repairs the state files of a store from their twins, and the reverse. The caller must own the store. */
+export function* mendStateFiles(
+  { disk, log }: Parts,
+  rootDir: string,
+  files: FileCatalogue,
+): Generator<{ bytes: number }, void, void> {
+  for (const file of files.all)
+    if (file instanceof StateFile && !file.path.startsWith(NAMESRV_DIR))
+      yield { bytes: file.in(disk, rootDir).mend(log) }
+}
+
+/** Deletes a file that fails the `check` of its folder. Its owner builds it again, or a follower copies it. */
+export function* dropIfDamaged(
+  { disk, log }: Parts,
+  rootDir: string,
+  files: FileCatalogue,
+  name: string,
+): Generator<{ bytes: number }, void, void> {
+  const check = files.find(name)?.rules.check
+  const path = `${rootDir}/${name}`
+  if (!check || (yield* check(disk, path)) || !disk.statSync(path)) return
+  log.error({ path }, 'the file does not match its checksums; deleting it, as it follows from the log')
+  disk.unlinkSync(path)
+}
+
+/** The scrubber's check of the declared files that have a twin or a `check`. */
+export function fileScrub(
+  host: Parts,
+  rootDir: string,
+  files: FileCatalogue,
+): { name: string; check(): Generator<{ bytes: number }, void, void> } {
+  return {
+    name: 'files',
+    *check() {
+      yield* mendStateFiles(host, rootDir, files)
+      for (const folder of files.all.filter(({ rules }) => rules.check))
+        for (const name of host.disk.listSync(folder.pathIn(rootDir)))
+          yield* dropIfDamaged(host, rootDir, files, folder.pattern + name)
+    },
+  }
+}

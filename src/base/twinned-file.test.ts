@@ -1,0 +1,122 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { readFile, replaceFileSync } from './atomic-file.ts'
+import { FaultyDisk } from './host/simulated/faulty-disk.ts'
+import { SeededRandom } from './host/simulated/seeded-random.ts'
+import { VirtualClock } from './host/simulated/virtual-clock.ts'
+import { replaceAloneSync } from './lone-file.ts'
+import { INDENTED_JSON, SavedState } from './saved-state.ts'
+import { SILENT_LOG } from './silent-log.ts'
+
+const PATH = '/state.json'
+const LAST = { offset: 40 }
+
+const textOf = (offset: number): Buffer => INDENTED_JSON.encode({ offset })
+
+function written(): FaultyDisk {
+  const disk = new FaultyDisk({ clock: new VirtualClock(0) })
+  for (const offset of [10, 20, 30, 40]) new SavedState(disk, PATH, INDENTED_JSON, {}).replaceSync({ offset })
+  return disk
+}
+
+/** Does what a start does, and checks that the repair does not change the value. */
+function start(disk: FaultyDisk, mayBeDeleted = false): { value: object | undefined; log: string } {
+  const file = new SavedState(disk, PATH, INDENTED_JSON, { mayBeDeleted })
+  const lines: string[] = []
+  const note = (_: unknown, text: string): void => void lines.push(text)
+  const value = file.read()
+  file.mend({ ...SILENT_LOG, warn: note, error: note })
+  assert.deepEqual(file.read(), value)
+  return { value, log: lines.join('\n') }
+}
+
+describe('a file with a twin', () => {
+  it('survives each flipped bit and each truncation', () => {
+    const disk = written()
+    for (let bit = 0; bit < 8 * textOf(40).length; bit++) {
+      disk.corrupt(PATH, bit >> 3, 1 << (bit & 7))
+      assert.match(start(disk).log, /has one changed bit/)
+      replaceAloneSync(disk, PATH, textOf(40).subarray(0, bit >> 3))
+      assert.match(start(disk).log, /is incomplete/)
+      assert.deepEqual(readFile(disk, PATH), textOf(40))
+    }
+  })
+
+  it('is restored if it is zeroed, unreadable, deleted, old or mistyped', () => {
+    const faults: [RegExp, (disk: FaultyDisk) => unknown][] = [
+      [/not text/, (disk) => replaceAloneSync(disk, PATH, Buffer.alloc(textOf(40).length))],
+      [/incomplete/, (disk) => disk.lose(PATH, 0)],
+      [/missing/, (disk) => disk.unlinkSync(PATH)],
+      [/older/, (disk) => replaceAloneSync(disk, PATH, textOf(10))],
+      [/older/, (disk) => [10, 20].map((offset) => replaceFileSync(disk, PATH, textOf(offset)))],
+      [/invalid/, (disk) => replaceAloneSync(disk, PATH, Buffer.from('{"offset":7,}'))],
+    ]
+    for (const [reason, harm] of faults) {
+      const disk = written()
+      harm(disk)
+      assert.match(start(disk).log, reason)
+      assert.deepEqual(start(disk), { value: LAST, log: '' })
+    }
+  })
+
+  it('repairs its twin', () => {
+    const disk = written()
+    for (const at of [0, 5, 9, 13, 17, 21, 2047, 2050]) {
+      disk.corrupt(`${PATH}.twin`, at, 0x80)
+      assert.deepEqual(start(disk).value, LAST)
+      disk.unlinkSync(PATH)
+      assert.deepEqual(start(disk).value, LAST)
+    }
+  })
+
+  it('keeps what an older program has written', () => {
+    for (const offsets of [[41], [30], [77, 41], [41, 41]]) {
+      const disk = written()
+      for (const offset of offsets) replaceFileSync(disk, PATH, textOf(offset))
+      assert.deepEqual(start(disk), { value: { offset: offsets.at(-1) }, log: '' })
+    }
+  })
+
+  it('keeps an edit with BOM and CRLF, and protects it', () => {
+    const disk = written()
+    replaceAloneSync(disk, PATH, Buffer.from('\uFEFF{\r\n"offset": 41\r\n}\r\n'))
+    assert.match(start(disk).log, /was edited/)
+    disk.unlinkSync(PATH)
+    assert.deepEqual(start(disk).value, { offset: 41 })
+  })
+
+  it('says how to keep an edit of one bit', () => {
+    const disk = written()
+    replaceAloneSync(disk, PATH, textOf(41))
+    assert.match(start(disk).log, /move \/state.json.rejected back, and delete \/state.json.twin/)
+    disk.renameSync(`${PATH}.rejected`, PATH)
+    disk.unlinkSync(`${PATH}.twin`)
+    assert.deepEqual(start(disk), { value: { offset: 41 }, log: '' })
+  })
+
+  it('stays deleted only if its declaration allows that', () => {
+    for (const mayBeDeleted of [false, true]) {
+      const disk = written()
+      for (const path of [PATH, `${PATH}.bak`]) disk.unlinkSync(path)
+      assert.deepEqual(start(disk, mayBeDeleted).value, mayBeDeleted ? undefined : LAST)
+    }
+  })
+
+  it('takes no crash for damage', () => {
+    for (let call = 0, isDone = false; !isDone; call++) {
+      const disk = written()
+      disk.crashAt(disk.opCount + call, 0.5)
+      try {
+        new SavedState(disk, PATH, INDENTED_JSON, {}).replaceSync({ offset: 41 })
+        isDone = true
+      } catch {
+        assert.ok(disk.hasCrashed)
+      }
+      for (const left of [disk.afterProcessKill(), disk.afterPowerLoss('lost', new SeededRandom(call))]) {
+        const { log, value } = start(left)
+        assert.match(JSON.stringify(value), isDone ? /41/ : /4[01]/)
+        assert.doesNotMatch(log, /twin|edited/)
+      }
+    }
+  })
+})
