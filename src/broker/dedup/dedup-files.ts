@@ -1,5 +1,6 @@
+import { readWorn } from '../../base/twin.ts'
 import { dirname } from 'node:path'
-import { readFile, replaceFile, replaceFileSync } from '../../base/atomic-file.ts'
+import { replaceFile, replaceFileSync } from '../../base/atomic-file.ts'
 import { messageOf } from '../../base/errors.ts'
 import type { Disk, Logger } from '../../base/host.ts'
 import { StoreFile } from '../../base/store-file.ts'
@@ -14,6 +15,7 @@ export const DEDUP_FOLDER = new StoreFile('ternmq/dedup/', {
   detectedBy: 'checksums',
   repairedFrom: 'log',
   toFollowers: true,
+  check: checkFile,
 })
 
 /**
@@ -51,7 +53,8 @@ export class DedupFiles {
   load(logEnd: number): DedupSegment[] {
     const segments: DedupSegment[] = []
     for (const name of this.#names()) {
-      const segment = decodeSegment(readFile(this.#disk, this.#pathOf(name)) ?? Buffer.alloc(0))
+      const segment = decodeSegment(readWorn(this.#disk, this.#pathOf(name)) ?? Buffer.alloc(0))
+      if (!segment) this.#log.warn({ name }, 'a file of deduplication keys is damaged; reading them from the log')
       if (segment && segment.end <= logEnd) segments.push(segment)
       else this.#delete(name)
     }
@@ -116,8 +119,7 @@ function encodeSegment({ end, from, hashes, lastMs, offsets }: DedupSegment): Bu
 
 /** Returns undefined if the bytes are not a complete segment. */
 function decodeSegment(bytes: Buffer): DedupSegment | undefined {
-  if (bytes.length < HEAD_BYTES || crc32Of(bytes.subarray(4)) >>> 0 !== bytes.readUInt32BE(0))
-    return undefined
+  if (!isIntact(bytes)) return undefined
   const count = bytes.readUInt32BE(4)
   const at = Array.from({ length: count }, (_, index) => HEAD_BYTES + index * ENTRY_BYTES)
   return {
@@ -127,4 +129,15 @@ function decodeSegment(bytes: Buffer): DedupSegment | undefined {
     hashes: at.map((position) => bytes.readDoubleBE(position)),
     offsets: at.map((position) => bytes.readDoubleBE(position + 8)),
   }
+}
+
+function isIntact(bytes: Buffer): boolean {
+  return bytes.length >= HEAD_BYTES && crc32Of(bytes, 4) === bytes.readUInt32BE(0)
+}
+
+function* checkFile(disk: Disk, path: string): Generator<{ bytes: number }, boolean, void> {
+  const content = /\/\d{20}$/.test(path) ? readWorn(disk, path) : undefined
+  if (content && !isIntact(content)) return false
+  yield { bytes: content?.length ?? 0 }
+  return true
 }

@@ -32,12 +32,13 @@ export class TimerCheckpoints {
 
   /**
    * Opens the index, and finds the timers that were delivered after its snapshot.
+   * @param isDamaged whether to ignore the snapshot
    * @returns offset of the first message of the timer queue that the index lacks
    */
-  restore(queue: ConsumeQueue): number {
+  restore(queue: ConsumeQueue, isDamaged: boolean): number {
     const { copies, dir, disk, index, store } = this.#state
     disk.mkdirSync(dir)
-    const snapshot = this.#usableSnapshot(queue.maxOffset)
+    const snapshot = isDamaged ? undefined : this.#usableSnapshot(queue.maxOffset)
     if (!snapshot) index.open([], TIMER_BEGIN)
     const from = snapshot?.logOffset ?? copies.readForeign(queue.maxOffset)
     const firstCopyAt = queue.entrySync(queue.localStart)?.physicalOffset ?? store.confirmedEnd
@@ -48,7 +49,8 @@ export class TimerCheckpoints {
 
   start(): void {
     this.#state.scope.every(SNAPSHOT_INTERVAL_MS, () => {
-      const { feed, isChanged, store } = this.#state
+      const { feed, index, isChanged, store } = this.#state
+      index.checkFiles()
       const isUsed = (feed?.next ?? 0) > 0
       const isOld = store.confirmedEnd - this.#logOffset > SNAPSHOT_BYTES
       if (isChanged || (isUsed && isOld)) this.saveNow()

@@ -25,6 +25,8 @@ export class TimerMoves {
   #expiringEnd = 0
   /** Whether copies are left after all due timers were taken. */
   #hasOldCopies = false
+  /** Set while the index is damaged. */
+  #rebuild: (() => void) | undefined
 
   constructor(
     state: TimerState,
@@ -54,6 +56,12 @@ export class TimerMoves {
   /** Stores the waiting messages before this log offset again. */
   rollBefore(logOffset: number): void {
     this.#expiringEnd = logOffset
+    this.#state.moving ??= this.#move()
+  }
+
+  /** Calls `rebuild` when all taken timers have their copies in the log. */
+  replaceIndex(rebuild: () => void): void {
+    this.#rebuild = rebuild
     this.#state.moving ??= this.#move()
   }
 
@@ -94,6 +102,8 @@ export class TimerMoves {
   async #tryMove(): Promise<boolean> {
     const { copies, index, log, scope } = this.#state
     try {
+      this.#rebuild?.()
+      this.#rebuild = undefined
       if (this.#isClockSet) await this.#followClock()
       if (this.#expiringEnd > 0) await this.#rollExpiring()
       if (this.#hasOldCopies) {
@@ -105,7 +115,7 @@ export class TimerMoves {
       log.warn({ error: messageOf(error) }, 'could not write changed timers; retrying')
       await scope.sleep(RETRY_INTERVAL_MS)
     }
-    return !this.#isClockSet && this.#expiringEnd === 0
+    return !this.#isClockSet && this.#expiringEnd === 0 && !this.#rebuild
   }
 
   async #followClock(): Promise<void> {

@@ -1,3 +1,6 @@
+import { runToEnd } from '../../base/steps.ts'
+import { TIMER_ENTRY_BYTES } from './index/timer-entry.ts'
+import { TIMERS_FOLDER } from './timer-snapshot.ts'
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
@@ -310,6 +313,45 @@ describe('TimerSchedule', () => {
     assert.equal((await second.test.bodies('orders')).length, 40)
     assert.equal(new Set(await second.test.bodies('orders')).size, 40)
     await second.test.close()
+  })
+
+  it('finds a flipped bit in its files at a start and in a check', async () => {
+    const { test, disk } = faultyBroker()
+    for (const body of ['a', 'b']) putAt(test, body, 2000)
+    await test.clock.settle()
+    await test.close()
+    const { check = assert.fail() } = TIMERS_FOLDER.rules
+    for (const name of ['snapshot', 'run-0000000000']) {
+      const path = `/store/ternmq/timers/${name}`
+      const damaged = disk.afterProcessKill()
+      assert.ok(runToEnd(check(damaged, path)))
+      for (let at = 0; at < (disk.statSync(path)?.sizeBytes ?? 0); at++) {
+        damaged.corrupt(path, at, 1)
+        assert.ok(!runToEnd(check(damaged, path)), `${name} ${at}`)
+        damaged.corrupt(path, at, 1)
+      }
+      damaged.corrupt(path, 35, 1)
+      const again = restarted(damaged, TEST_START_MS).test
+      await again.clock.advance(3000)
+      assert.deepEqual(await again.bodies('orders'), ['a', 'b'])
+      await again.close()
+    }
+  })
+
+  it('rebuilds its index while it runs if a file is damaged or deleted', async () => {
+    for (const isDeleted of [false, true]) {
+      const { test, disk } = faultyBroker()
+      const bodies = Array.from({ length: 2100 }, (_, index) => `m${index}`)
+      for (const [index, body] of bodies.entries()) putAt(test, body, index < 2000 ? 7000 : 12_000)
+      putAt(test, 'recall', 7000, { TIMER_DEL_UNIQKEY: 'orders_m0' })
+      await test.clock.advance(6000)
+      const path = '/store/ternmq/timers/run-0000000000'
+      if (isDeleted) disk.unlinkSync(path)
+      else disk.corrupt(path, 2060 * TIMER_ENTRY_BYTES + 3, 1)
+      await test.clock.advance(10_000)
+      assert.deepEqual(await test.bodies('orders'), bodies.slice(1))
+      await test.close()
+    }
   })
 
   it('deletes a message even if the broker is down when both should be stored again', async () => {

@@ -1,3 +1,4 @@
+import { type ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import { messageOf } from '../../base/errors.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
 import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
@@ -17,7 +18,8 @@ import { HEAP_SIZE_MAX, RETRY_INTERVAL_MS, type TimerParts, TimerState } from '.
  * The index and its progress are restored from a snapshot and the log. Messages delivered after the
  * snapshot are found through their copies, which refer to the original records. Copies that
  * RocketMQ has made are recognised by their content. Newer messages are read from the timer topic
- * again. If the snapshot does not match the log, the index is rebuilt from the whole topic.
+ * again. If the snapshot does not match the log, or a file is damaged, the index is
+ * rebuilt from the whole topic.
  */
 export class TimerSchedule implements BrokerFeature {
   readonly #parts: TimerParts
@@ -77,9 +79,13 @@ export class TimerSchedule implements BrokerFeature {
     const { clock, index, store } = this.#state
     const { queues } = store
     const queue = queues.queue(queues.topic(SystemTopic.TIMER), 0)
-    const next = this.#checkpoints.restore(queue)
-    const rollWindowMs = (): number => this.#parts.settings.timerRollWindowSec * 1000
-    this.#state.feed = new TimerFeed({ ...this.#parts, queue, next, rollWindowMs })
+    this.#restore(queue, false)
+    index.onDamaged = (path) =>
+      this.#moves.replaceIndex(() => {
+        this.#state.log.error({ path }, 'a file of the timer index is damaged; building the index from the log')
+        this.#state.counts.clear(clock.nowMs())
+        this.#restore(queue, true)
+      })
     this.#parts.arrivals.follow(queue, () => this.#feedOn())
     // the clock was set back while the broker was down
     if (index.position.dueMs > clock.nowMs()) this.clockSet(0)
@@ -114,6 +120,12 @@ export class TimerSchedule implements BrokerFeature {
 
   stop(): Promise<void> {
     return this.#checkpoints.stop()
+  }
+
+  #restore(queue: ConsumeQueue, isDamaged: boolean): void {
+    const next = this.#checkpoints.restore(queue, isDamaged)
+    const rollWindowMs = (): number => this.#parts.settings.timerRollWindowSec * 1000
+    this.#state.feed = new TimerFeed({ ...this.#parts, queue, next, rollWindowMs })
   }
 
   /** Adds new messages to the index, some per turn. */

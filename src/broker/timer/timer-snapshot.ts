@@ -1,8 +1,12 @@
+import { type Disk } from '../../base/host.ts'
+import { MqError } from '../../base/errors.ts'
+import { readWorn, sumOf } from '../../base/twin.ts'
+import { basename, dirname } from 'node:path'
 import type { Codec } from '../../base/saved-state.ts'
 import { StoreFile } from '../../base/store-file.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import type { TimerPosition } from './index/timer-entry.ts'
-import type { TimerRunName } from './index/timer-index.ts'
+import { sumsOfFile, type TimerRunName } from './index/run-sums.ts'
 import type { TimerCount } from './timer-counts.ts'
 
 /** State of the timers. Together with the log, it is all that a start needs. */
@@ -27,6 +31,7 @@ export const TIMERS_FOLDER = new StoreFile('ternmq/timers/', {
   // it can have removed messages, and is read from the log again
   removedBy: 'truncation',
   toFollowers: true,
+  check: checkFile,
 })
 
 export const SNAPSHOT_CODEC: Codec<TimerSnapshot> = { encode, decode }
@@ -35,6 +40,7 @@ function encode(snapshot: TimerSnapshot): Buffer {
   const { runs, indexed, done, logOffset, deleted, counts } = snapshot
   const text = JSON.stringify({
     runs: runs.map(({ name, count }) => `${name}:${count}`),
+    sums: runs.map(({ sums = [] }) => sums.join(' ')),
     indexed,
     logOffset,
     dueMs: done.dueMs,
@@ -42,11 +48,18 @@ function encode(snapshot: TimerSnapshot): Buffer {
     deleted: deleted.flatMap(([outMs, keys]) => keys.map((key) => `${outMs}:${key}`)),
     counts: counts.map(({ topic, count, changedMs }) => `${count}:${changedMs}:${topic}`),
   })
-  return Buffer.from(text)
+  const rest = Buffer.from(text.slice(1))
+  return Buffer.concat([Buffer.from(`{"crc":${sumOf(rest)},`), rest])
 }
 
 function decode(content: Buffer): TimerSnapshot {
   const fields = JsonFields.ofFile(content, 'timer snapshot')
+  // the first field is the checksum of all others. Older versions write neither it nor `sums`
+  if (fields.has('crc') || fields.has('sums')) {
+    if (fields.integer('crc') !== sumOf(content.subarray(content.indexOf(',') + 1)))
+      throw new MqError('storeUnreadable', 'the timer snapshot does not match its checksum')
+  }
+  const sums = fields.texts('sums').map((text) => (text === '' ? [] : text.split(' ').map(Number)))
   const deleted = new Map<number, string[]>()
   for (const [outMs, key] of fields.texts('deleted').map(cut)) {
     const keys = deleted.get(Number(outMs))
@@ -54,9 +67,9 @@ function decode(content: Buffer): TimerSnapshot {
     else deleted.set(Number(outMs), [key])
   }
   return {
-    runs: fields.texts('runs').map((text) => {
+    runs: fields.texts('runs').map((text, index) => {
       const [name, count] = cut(text)
-      return { name, count: Number(count) }
+      return { name, count: Number(count), sums: sums[index] }
     }),
     indexed: fields.integer('indexed'),
     done: { dueMs: fields.integer('dueMs'), queueOffset: fields.integer('queueOffset') },
@@ -65,6 +78,20 @@ function decode(content: Buffer): TimerSnapshot {
     // missing in snapshots of earlier versions
     counts: fields.texts('counts').map(countOf),
   }
+}
+
+/** A run that no snapshot lists passes: it is being written, or will be deleted. */
+function* checkFile(disk: Disk, path: string): Generator<{ bytes: number }, boolean, void> {
+  const name = basename(path)
+  const content = readWorn(disk, `${dirname(path)}/snapshot`)
+  let sums: readonly number[] | undefined
+  try {
+    sums = content && decode(content).runs.find((run) => run.name === name)?.sums
+  } catch (error) {
+    if (!(error instanceof MqError)) throw error
+    return name !== 'snapshot'
+  }
+  return sums === undefined || (yield* sumsOfFile(disk, path)).join() === sums.join()
 }
 
 function countOf(text: string): TimerCount {

@@ -3,7 +3,9 @@ import { describe, it } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { readFile } from '../../base/atomic-file.ts'
 import { FileCatalogue } from '../../base/file-catalogue.ts'
+import type { Disk } from '../../base/host.ts'
 import { MemoryDisk } from '../../base/host/simulated/memory-disk.ts'
+import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { StoreFile } from '../../base/store-file.ts'
 import { writeAll } from '../../store/files/file-sequence.ts'
 import { DerivedFiles } from './derived-files.ts'
@@ -15,8 +17,14 @@ const TIMERS = '/store/ternmq/timers'
 
 const ignore = (): void => undefined
 
+function* check(disk: Disk, path: string): Generator<{ bytes: number }, boolean, void> {
+  yield { bytes: 1 }
+  return readFile(disk, path)?.toString() !== 'damaged'
+}
+
 function memberWith(files: Readonly<Record<string, string>>) {
-  const disk = new MemoryDisk({ clock: { nowMs: () => 0 } })
+  const clock = new VirtualClock(0)
+  const disk = new MemoryDisk({ clock })
   const put = (name: string, text: string): void => {
     disk.mkdirSync(TIMERS)
     const file = disk.openSync(`${TIMERS}/${name}`, 'create')
@@ -30,16 +38,9 @@ function memberWith(files: Readonly<Record<string, string>>) {
       disk.listSync(TIMERS).map((name) => [name, readFile(disk, `${TIMERS}/${name}`)?.toString()]),
     )
   const derived = new DerivedFiles(
-    { disk, log: { debug: ignore, info: ignore, warn: ignore, error: ignore } },
+    { clock, disk, log: { debug: ignore, info: ignore, warn: ignore, error: ignore } },
     '/store',
-    new FileCatalogue([
-      new StoreFile('ternmq/timers/', {
-        about: '',
-        detectedBy: 'nothing',
-        repairedFrom: 'scratch',
-        toFollowers: true,
-      }),
-    ]),
+    new FileCatalogue([new StoreFile('ternmq/timers/', { about: '', detectedBy: 'nothing', repairedFrom: 'scratch', toFollowers: true, check })]),
   )
   return { disk, put, contents, derived }
 }
@@ -83,6 +84,15 @@ describe('The derived files of a follower', () => {
     leader.put('snapshot', 'two')
     assert.deepEqual(await round(follower, leader, 2), ['', 'ternmq/timers/run-2'])
     assert.deepEqual(follower.contents(), { snapshot: 'two', 'run-1': large, 'run-2': 'b' })
+  })
+
+  it('never include a damaged one, and are copied again if they are lost', async () => {
+    const leader = memberWith({ snapshot: 'damaged', 'run-1': 'damaged', 'run-2': 'b' })
+    const follower = memberWith({})
+    for (let count = 0; count < 2; count++) await round(follower, leader, 2)
+    follower.disk.unlinkSync(`${TIMERS}/run-2`)
+    await round(follower, leader, 2)
+    for (const member of [leader, follower]) assert.deepEqual(member.contents(), { 'run-2': 'b' })
   })
 
   it('are all copied again from a new leader, whose files have the same names and sizes', async () => {

@@ -1,3 +1,5 @@
+import { runToEnd, StepRunner, type Steps } from '../../base/steps.ts'
+import { dropIfDamaged } from '../../base/file-checks.ts'
 import { readFile } from '../../base/atomic-file.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { FileCatalogue } from '../../base/file-catalogue.ts'
@@ -33,8 +35,9 @@ interface Listed {
  * reading hours of its log before it can serve.
  */
 export class DerivedFiles {
-  readonly #host: Pick<Host, 'disk' | 'log'>
+  readonly #host: Pick<Host, 'clock' | 'disk' | 'log'>
   readonly #rootDir: string
+  readonly #files: FileCatalogue
   readonly #folders: readonly string[]
   /** The leader whose files this store has, and their sizes. Another one has other files of the same names. */
   #term = 0
@@ -45,9 +48,10 @@ export class DerivedFiles {
   #number = 0
   #onResponse: ((content: Buffer | undefined) => void) | undefined
 
-  constructor(host: Pick<Host, 'disk' | 'log'>, rootDir: string, files: FileCatalogue) {
+  constructor(host: Pick<Host, 'clock' | 'disk' | 'log'>, rootDir: string, files: FileCatalogue) {
     this.#host = host
     this.#rootDir = rootDir
+    this.#files = files
     this.#folders = files.toFollowers
   }
 
@@ -90,6 +94,7 @@ export class DerivedFiles {
     const { disk } = this.#host
     return this.#folders.flatMap((folder) => {
       const index = `${folder}/${INDEX_NAME}`
+      runToEnd(this.#dropIfDamaged(index))
       const text = readFile(disk, this.#full(index))?.toString('latin1')
       const paths = disk.listSync(this.#full(folder)).map((name) => `${folder}/${name}`)
       const others = paths.filter((path) => this.#isDerived(path) && path !== index)
@@ -105,6 +110,7 @@ export class DerivedFiles {
   async #read(path: string, from: number): Promise<Buffer> {
     if (path === '') return Buffer.from(JSON.stringify({ files: this.#list() }))
     if (!this.#isDerived(path)) throw new MqError('notFound', 'this is no derived file')
+    if (from === 0) await new StepRunner(this.#host.clock).run(this.#dropIfDamaged(path))
     const file = this.#host.disk.openSync(this.#full(path), 'read')
     try {
       const bytes = Buffer.allocUnsafe(Math.min(PART_BYTES, Math.max(file.sizeSync() - from, 0)))
@@ -112,6 +118,10 @@ export class DerivedFiles {
     } finally {
       file.closeSync()
     }
+  }
+
+  *#dropIfDamaged(path: string): Steps {
+    for (const _ of dropIfDamaged(this.#host, this.#rootDir, this.#files, path)) yield
   }
 
   async #round(leader: Member): Promise<void> {
@@ -126,7 +136,7 @@ export class DerivedFiles {
       }))
       const listed = all.filter(({ path }) => this.#isDerived(path))
       const missing = listed.filter(
-        (each) => term !== this.#term || this.#copied.get(each.path) !== versionOf(each),
+        (each) => term !== this.#term || this.#copied.get(each.path) !== versionOf(each) || !this.#host.disk.statSync(this.#full(each.path)),
       )
       for (const each of missing) await this.#download(leader, each)
       const isUsable = listed.length > 0 && leader.report?.term === term && leader.report.isServing

@@ -1,3 +1,5 @@
+import { MqError } from '../../../base/errors.ts'
+import { type TimerRunName } from './run-sums.ts'
 import type { Disk } from '../../../base/host.ts'
 import { lowestOf, pushAll } from '../../../base/lists.ts'
 import {
@@ -10,16 +12,10 @@ import {
 } from './timer-entry.ts'
 import { TimerHeap } from './timer-heap.ts'
 import { mergeRuns } from './timer-merge.ts'
-import { TimerRun } from './timer-run.ts'
+import { type RunPlace, TimerRun } from './timer-run.ts'
 
 /** Number of runs with a similar size that are merged into one. */
 const MERGE_COUNT = 8
-
-/** A file of the index, as listed in a snapshot. */
-export interface TimerRunName {
-  readonly name: string
-  readonly count: number
-}
 
 /**
  * Timers sorted by due time. New ones are in a heap in memory, the others in sorted runs on disk,
@@ -28,6 +24,9 @@ export interface TimerRunName {
  * (docs/decisions/0011-timers-in-sorted-runs.md).
  */
 export class TimerIndex {
+  /** Called when a read finds a damaged file. The index must be built again then. */
+  onDamaged: (path: string) => void = () => undefined
+  readonly #place: RunPlace
   readonly #disk: Disk
   readonly #dir: string
   #heap = new TimerHeap()
@@ -44,6 +43,7 @@ export class TimerIndex {
   constructor(disk: Disk, dir: string) {
     this.#disk = disk
     this.#dir = dir
+    this.#place = { disk, dir, onDamaged: (path) => this.onDamaged(path) }
   }
 
   /** Number of entries that are only in memory. */
@@ -61,16 +61,19 @@ export class TimerIndex {
   }
 
   /**
-   * Opens the runs of a snapshot, beginning at a position.
+   * Opens the runs of a snapshot, beginning at a position. They replace all present timers.
    * @returns false if a file is not as listed; the index is empty then
    */
   open(runs: readonly TimerRunName[], position: TimerPosition): boolean {
-    const opened = runs.map(({ name, count }) => TimerRun.open(this.#disk, this.#dir, name, count))
-    const whole = opened.filter((run) => run !== undefined)
-    const isWhole = whole.length === runs.length
-    this.#runs = isWhole ? whole : []
-    this.#position = isWhole ? position : TIMER_BEGIN
-    for (const run of this.#runs) run.seek(position)
+    this.close()
+    this.#heap = new TimerHeap()
+    this.#unused = []
+    this.#position = position
+    this.#runs = runs.map((run) => TimerRun.open(this.#place, run))
+    if (this.#runs.some((run) => run.isLost) || !this.#seek(position)) {
+      this.open([], TIMER_BEGIN)
+      return false
+    }
     // names are never reused, not even those of files that are in no snapshot
     const names = new Set(this.#runs.map(({ name }) => name))
     for (const name of this.#disk.listSync(this.#dir)) {
@@ -79,7 +82,24 @@ export class TimerIndex {
       this.#nextNumber = Math.max(this.#nextNumber, number + 1)
       if (!names.has(name)) this.#disk.unlinkSync(`${this.#dir}/${name}`)
     }
-    return isWhole
+    return true
+  }
+
+  /** @returns false if a run is damaged */
+  #seek(position: TimerPosition): boolean {
+    try {
+      for (const run of this.#runs) run.seek(position)
+      return true
+    } catch (error) {
+      if (error instanceof MqError) return false
+      throw error
+    }
+  }
+
+  /** Calls `onDamaged` if a file is gone, as after the scrubber has found it damaged. */
+  checkFiles(): void {
+    const lost = this.#runs.find((run) => run.isLost)
+    if (lost) this.onDamaged(`${this.#dir}/${lost.name}`)
   }
 
   /** Adds a timer. If it is due before the last one that was taken, it becomes the next one. */
@@ -116,7 +136,7 @@ export class TimerIndex {
     const copy = new TimerIndex(this.#disk, this.#dir)
     try {
       copy.#heap = this.#heap.copy()
-      for (const run of this.#runs) copy.#runs.push(run.copy(this.#dir))
+      for (const run of this.#runs) copy.#runs.push(run.copy())
       for (;;) {
         await copy.load()
         const { first } = copy
@@ -148,7 +168,7 @@ export class TimerIndex {
   freeze(others: readonly TimerEntry[]): void {
     const entries = this.#heap.takeAll().concat(others).sort(compareTimers)
     if (entries.length === 0) return
-    const run = TimerRun.of(this.#disk, this.#dir, nameOf(this.#nextNumber++), entries)
+    const run = TimerRun.of(this.#place, nameOf(this.#nextNumber++), entries)
     run.seek(this.#position)
     this.#runs.push(run)
   }
@@ -167,7 +187,7 @@ export class TimerIndex {
     this.#hasNewNames = false
     // a run that was read to its end may still contain pending timers
     const needed = runs.filter((run) => !run.isDone || compareTimers(done, this.#position) < 0)
-    return needed.map(({ name, count }) => ({ name, count }))
+    return needed.map(({ name, count, sums }) => ({ name, count, sums }))
   }
 
   /**
@@ -209,8 +229,7 @@ export class TimerIndex {
     try {
       const to = nameOf(this.#nextNumber++)
       const merged = await mergeRuns({
-        disk: this.#disk,
-        dir: this.#dir,
+        place: this.#place,
         runs,
         from: this.#position,
         to,
@@ -259,7 +278,7 @@ export class TimerIndex {
     const runs = this.#runs
     if (runs.length === 0) return
     for (const run of runs) await run.save()
-    const parts = { disk: this.#disk, dir: this.#dir, runs, from: this.#position, pause }
+    const parts = { place: this.#place, runs, from: this.#position, pause }
     const set: TimerRun[] = []
     try {
       for (const pick of picks) set.push(await mergeRuns({ ...parts, to: nameOf(this.#nextNumber++), pick }))

@@ -1,4 +1,5 @@
-import type { Disk, File } from '../../../base/host.ts'
+import { addSums } from './run-sums.ts'
+import type { File } from '../../../base/host.ts'
 import {
   compareTimers,
   positionAfter,
@@ -7,7 +8,7 @@ import {
   type TimerEntry,
   type TimerPosition,
 } from './timer-entry.ts'
-import { TimerRun } from './timer-run.ts'
+import { type RunPlace, TimerRun } from './timer-run.ts'
 
 /** Number of entries per write. */
 const CHUNK_ENTRIES = 2048
@@ -18,8 +19,7 @@ const CHUNK_ENTRIES = 2048
  * @throws the disk's error
  */
 export async function mergeRuns(parts: {
-  disk: Disk
-  dir: string
+  place: RunPlace
   runs: readonly TimerRun[]
   from: TimerPosition
   /** Name of the new run. */
@@ -31,24 +31,25 @@ export async function mergeRuns(parts: {
   pick?: (entry: TimerEntry) => TimerEntry | undefined
   pause: () => Promise<void>
 }): Promise<TimerRun> {
-  const { disk, dir, from, pick, to, pause } = parts
+  const { place, from, pick, to, pause } = parts
+  const { disk, dir } = place
   // the runs are still being read, so the merge needs its own cursors
-  const sources = parts.runs.map(({ name, count }) => TimerRun.open(disk, dir, name, count))
-  const runs = sources.filter((run) => run !== undefined)
+  const runs = parts.runs.map((run) => TimerRun.open(place, run))
   const file = disk.openSync(`${dir}/${to}`, 'create')
   try {
     for (const run of runs) run.seek(from)
     let count = 0
+    const sums: number[] = []
     for (let done = false; !done; await pause()) {
       const chunk = await nextEntries(runs)
       const picked = pick ? chunk.flatMap((entry) => pick(entry) ?? []) : chunk
-      await writeEntries(file, count, picked)
+      addSums(sums, await writeEntries(file, count, picked), count * TIMER_ENTRY_BYTES)
       count += picked.length
       done = chunk.length < CHUNK_ENTRIES
     }
     await file.datasync()
     disk.syncDirSync(dir)
-    return TimerRun.open(disk, dir, to, count) as TimerRun
+    return TimerRun.open(place, { name: to, count, sums })
   } catch (error) {
     // leaves the space for the next attempt on a full disk
     disk.unlinkSync(`${dir}/${to}`)
@@ -77,9 +78,10 @@ async function nextEntries(runs: readonly TimerRun[]): Promise<TimerEntry[]> {
   return entries
 }
 
-async function writeEntries(file: File, count: number, entries: readonly TimerEntry[]): Promise<void> {
+async function writeEntries(file: File, count: number, entries: readonly TimerEntry[]): Promise<Buffer> {
   const bytes = Buffer.allocUnsafe(entries.length * TIMER_ENTRY_BYTES)
   for (const [index, entry] of entries.entries()) putTimerEntry(bytes, index * TIMER_ENTRY_BYTES, entry)
   const start = count * TIMER_ENTRY_BYTES
   for (let at = 0; at < bytes.length; ) at += await file.write([bytes.subarray(at)], start + at)
+  return bytes
 }

@@ -1,3 +1,7 @@
+import { errnoOf, MqError } from '../../../base/errors.ts'
+import { runToEnd } from '../../../base/steps.ts'
+import { sumOf } from '../../../base/twin.ts'
+import { addSums, BLOCK_ENTRIES, sumsOfFile, type TimerRunName } from './run-sums.ts'
 import type { Disk, File } from '../../../base/host.ts'
 import {
   compareTimers,
@@ -8,8 +12,13 @@ import {
   timerEntryAt,
 } from './timer-entry.ts'
 
-/** Number of entries in memory for a run on disk. */
-const BLOCK_ENTRIES = 2048
+/** The folder of the runs. */
+export interface RunPlace {
+  readonly disk: Disk
+  readonly dir: string
+  /** Called before a read throws because a file is missing or does not match its checksums. */
+  readonly onDamaged: (path: string) => void
+}
 
 /**
  * Sorted timers in a file that never changes. Some of them are in memory:
@@ -20,7 +29,8 @@ export class TimerRun {
   /** Name of its file. */
   readonly name: string
   readonly count: number
-  readonly #disk: Disk
+  readonly sums: readonly number[]
+  readonly #place: RunPlace
   readonly #path: string
   #file: File | undefined
   /** Entries from `#blockFrom` on. */
@@ -30,46 +40,48 @@ export class TimerRun {
   #next = 0
   #isDurable: boolean
 
-  private constructor(parts: {
-    disk: Disk
-    dir: string
-    name: string
-    count: number
-    block: Buffer
-    isDurable: boolean
-  }) {
-    this.name = parts.name
-    this.count = parts.count
-    this.#disk = parts.disk
-    this.#path = `${parts.dir}/${parts.name}`
-    this.#block = parts.block
-    this.#isDurable = parts.isDurable
+  private constructor(
+    place: RunPlace,
+    { count, name, sums }: Pick<TimerRun, 'name' | 'count' | 'sums'>,
+    block: Buffer,
+    isDurable: boolean,
+  ) {
+    this.name = name
+    this.count = count
+    this.sums = sums
+    this.#place = place
+    this.#path = `${place.dir}/${name}`
+    this.#block = block
+    this.#isDurable = isDurable
   }
 
   /** Creates a run of sorted entries. They stay in memory until they are saved. */
-  static of(disk: Disk, dir: string, name: string, entries: readonly TimerEntry[]): TimerRun {
+  static of(place: RunPlace, name: string, entries: readonly TimerEntry[]): TimerRun {
     const block = Buffer.allocUnsafe(entries.length * TIMER_ENTRY_BYTES)
     for (const [index, entry] of entries.entries()) putTimerEntry(block, index * TIMER_ENTRY_BYTES, entry)
-    return new TimerRun({ disk, dir, name, count: entries.length, block, isDurable: false })
+    const sums: number[] = []
+    addSums(sums, block, 0)
+    return new TimerRun(place, { name, count: entries.length, sums }, block, false)
   }
 
-  /**
-   * Opens a run on disk.
-   * @returns undefined if its file is missing or has a wrong size
-   */
-  static open(disk: Disk, dir: string, name: string, count: number): TimerRun | undefined {
-    const sizeBytes = disk.statSync(`${dir}/${name}`)?.sizeBytes
-    if (sizeBytes !== count * TIMER_ENTRY_BYTES) return undefined
-    return new TimerRun({ disk, dir, name, count, block: Buffer.alloc(0), isDurable: true })
+  /** Opens a run on disk. Each block is checked when it is read. */
+  static open(place: RunPlace, { count, name, sums }: TimerRunName): TimerRun {
+    const known = sums ?? runToEnd(sumsOfFile(place.disk, `${place.dir}/${name}`))
+    return new TimerRun(place, { name, count, sums: known }, Buffer.alloc(0), true)
+  }
+
+  /** Whether its file is missing or has a wrong size. */
+  get isLost(): boolean {
+    return this.#isDurable && this.#place.disk.statSync(this.#path)?.sizeBytes !== this.count * TIMER_ENTRY_BYTES
   }
 
   /**
    * A run that reads the same entries by itself, also if this one is deleted. It must be closed.
    * @throws the disk's error
    */
-  copy(dir: string): TimerRun {
-    const { name, count, isDurable } = this
-    const copy = new TimerRun({ disk: this.#disk, dir, name, count, block: this.#block, isDurable })
+  copy(): TimerRun {
+    const { isDurable } = this
+    const copy = new TimerRun(this.#place, this, this.#block, isDurable)
     copy.#blockFrom = this.#blockFrom
     copy.#next = this.#next
     if (isDurable && !this.isDone) copy.#open('read')
@@ -118,12 +130,10 @@ export class TimerRun {
    * @throws the disk's error
    */
   async load(): Promise<void> {
-    const from = this.#next
-    const block = Buffer.allocUnsafe(Math.min(BLOCK_ENTRIES, this.count - from) * TIMER_ENTRY_BYTES)
-    const bytes = await this.#open('read').read(block, from * TIMER_ENTRY_BYTES)
-    this.#blockFrom = from
-    this.#block = block.subarray(0, bytes - (bytes % TIMER_ENTRY_BYTES))
-    if (this.#block.length === 0) throw new Error(`${this.#path} ends before entry ${from}`)
+    const from = this.#next - (this.#next % BLOCK_ENTRIES)
+    const block = this.#bufferFor(from)
+    const bytes = await this.#open('read').read(block, from * TIMER_ENTRY_BYTES).catch(noneIfLost)
+    this.#take(block.subarray(0, bytes), from)
   }
 
   /**
@@ -156,18 +166,17 @@ export class TimerRun {
     if (isDone) return Number.POSITIVE_INFINITY
     if (!this.#isDurable) return lowestIn(this.#block.subarray(this.#next * TIMER_ENTRY_BYTES))
     // the run may be closed meanwhile
-    const file = this.#disk.openSync(this.#path, 'read')
-    const block = Buffer.allocUnsafe(BLOCK_ENTRIES * TIMER_ENTRY_BYTES)
+    const copy = this.copy()
     let lowest = Number.POSITIVE_INFINITY
     try {
-      for (let at = this.#next; at < count; at += BLOCK_ENTRIES) {
-        const bytes = await file.read(block, at * TIMER_ENTRY_BYTES)
-        lowest = Math.min(lowest, lowestIn(block.subarray(0, bytes - (bytes % TIMER_ENTRY_BYTES))))
+      for (; copy.#next < count; copy.#next = copy.#blockFrom + BLOCK_ENTRIES) {
+        await copy.load()
+        lowest = Math.min(lowest, lowestIn(copy.#block.subarray((copy.#next - copy.#blockFrom) * TIMER_ENTRY_BYTES)))
         await pause()
       }
       return lowest
     } finally {
-      file.closeSync()
+      copy.close()
     }
   }
 
@@ -182,17 +191,46 @@ export class TimerRun {
   }
 
   #open(mode: 'read' | 'create'): File {
-    this.#file ??= this.#disk.openSync(this.#path, mode)
+    if (!this.#file && this.isLost) this.#damaged()
+    this.#file ??= this.#place.disk.openSync(this.#path, mode)
     return this.#file
   }
 
   #entrySync(index: number): TimerEntry {
     const at = (index - this.#blockFrom) * TIMER_ENTRY_BYTES
     if (at >= 0 && at < this.#block.length) return timerEntryAt(this.#block, at)
-    const bytes = Buffer.allocUnsafe(TIMER_ENTRY_BYTES)
-    this.#open('read').readSync(bytes, index * TIMER_ENTRY_BYTES)
-    return timerEntryAt(bytes, 0)
+    const from = index - (index % BLOCK_ENTRIES)
+    const block = this.#bufferFor(from)
+    let bytes: number
+    try {
+      bytes = this.#open('read').readSync(block, from * TIMER_ENTRY_BYTES)
+    } catch (error) {
+      bytes = noneIfLost(error)
+    }
+    this.#take(block.subarray(0, bytes), from)
+    return timerEntryAt(block, (index - from) * TIMER_ENTRY_BYTES)
   }
+
+  #bufferFor(from: number): Buffer {
+    return Buffer.allocUnsafe(Math.min(BLOCK_ENTRIES, this.count - from) * TIMER_ENTRY_BYTES)
+  }
+
+  #take(block: Buffer, from: number): void {
+    if (sumOf(block) !== this.sums[from / BLOCK_ENTRIES]) this.#damaged()
+    this.#blockFrom = from
+    this.#block = block
+  }
+
+  #damaged(): never {
+    this.#place.onDamaged(this.#path)
+    throw new MqError('storeUnreadable', `${this.#path} is missing or does not match its checksums`)
+  }
+}
+
+/** An unreadable page counts as a read of no bytes. */
+function noneIfLost(error: unknown): number {
+  if (errnoOf(error) === 'EIO') return 0
+  throw error
 }
 
 /** Returns the lowest log offset of these entries. */
