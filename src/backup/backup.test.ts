@@ -257,6 +257,20 @@ describe('a backup', () => {
     assert.equal((await machine.restore('/new')).records, bodies.length - 1 - PER_FILE)
   })
 
+  it('takes a damaged or missing file from its twin, and says so', async () => {
+    const { machine } = await withMessages(3)
+    const { disk } = machine
+    const paths = ['config/topics.json', 'ternmq/format.json']
+    const intact = paths.map((path) => readFile(disk, `/store/${path}`))
+    disk.corrupt('/store/config/topics.json', 5, 1)
+    disk.unlinkSync('/store/ternmq/format.json')
+    const text = (await machine.backup()).problems.join('\n')
+    assert.match(text, /topics.json is damaged: it has one changed bit/)
+    assert.match(text, /format.json is damaged: it is missing/)
+    await machine.restore('/new')
+    assert.deepEqual(paths.map((path) => readFile(disk, `/new/${path}`)), intact)
+  })
+
   it('waits as long as its rate requires, and ends when it is interrupted', async () => {
     const { clock } = new TestMachine()
     const interrupt = new AbortController()

@@ -70,7 +70,7 @@ export class Job {
   }
 
   /** Reads the beginning of a file at the pace of this job. A chunk is valid until the next one. */
-  async *chunksOf(file: File, bytes: number): AsyncGenerator<Buffer> {
+  async *chunksOf(file: Pick<File, 'readSync'>, bytes: number): AsyncGenerator<Buffer> {
     const buffer = Buffer.allocUnsafe(Math.min(bytes, CHUNK_BYTES))
     for (let at = 0; at < bytes; ) {
       const count = file.readSync(buffer.subarray(0, Math.min(buffer.length, bytes - at)), at)

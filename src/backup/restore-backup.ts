@@ -1,3 +1,4 @@
+import { TwinnedFile } from '../base/twinned-file.ts'
 import { basename, dirname, resolve } from 'node:path'
 import { backupOf } from '../base/atomic-file.ts'
 import { MqError } from '../base/errors.ts'
@@ -272,6 +273,8 @@ class RestoreRun {
   /** @returns false if the backup lacks it */
   async #writeFile(disk: Disk, saved: SavedFile, path: string): Promise<boolean> {
     if (!disk.statSync(this.#folder.pathOf(saved))) return this.#read(saved, {})
+    // the rebuild of the queues may have written this file
+    new TwinnedFile(disk, path).twin.delete()
     this.#makeDir(disk, dirname(path))
     await writing(disk, path, async (file) => {
       await this.#read(saved, { take: (chunk, at) => writeAll(file, chunk, at) })

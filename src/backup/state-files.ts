@@ -1,9 +1,10 @@
+import { substitutesIn } from './damaged-files.ts'
 import { createHash } from 'node:crypto'
 import { MqError } from '../base/errors.ts'
 import { type FileCatalogue, STATE_DIRS } from '../base/file-catalogue.ts'
 import type { Disk, File } from '../base/host.ts'
 import { isLineOf } from '../broker/metadata/metadata.ts'
-import { textsOf } from '../broker/metadata/metadata-journal.ts'
+import { textsOf, validPartOf } from '../broker/metadata/journal-lines.ts'
 import { TopicPolicies } from '../broker/retention/topic-policies.ts'
 import { JsonFields } from '../protocol/json/json-fields.ts'
 import { JOURNAL_FOLDER } from '../store/files/store-layout.ts'
@@ -16,8 +17,10 @@ import type { Stored } from './manifest.ts'
 /** A file with the size that it had at one moment. */
 export interface OpenFile {
   readonly path: string
-  readonly file: File
+  readonly file: Pick<File, 'readSync' | 'sizeSync' | 'closeSync'>
   readonly bytes: number
+  /** Set for a `Substitute`. */
+  readonly fault?: string
 }
 
 /**
@@ -29,11 +32,14 @@ export interface OpenFile {
  * @throws StoreMoved
  */
 export function openStateFiles(disk: Disk, rootDir: string, catalogue: FileCatalogue): OpenFile[] {
-  const list = (): string[] => STATE_DIRS.flatMap((dir) => pathsBelow(disk, rootDir, dir, catalogue))
+  const listAll = (): string[] => STATE_DIRS.flatMap((dir) => pathsBelow(disk, rootDir, dir))
+  const list = (): string[] => listAll().filter((path) => catalogue.backupFateOf(path) !== 'leftOut')
   const paths = list()
+  const substitutes = substitutesIn(disk, rootDir, catalogue, listAll())
   const opened: Omit<OpenFile, 'bytes'>[] = []
+  for (const [path, { content, fault }] of substitutes) opened.push({ path, fault, file: fileWith(content) })
   try {
-    for (const path of paths)
+    for (const path of paths.filter((each) => !substitutes.has(each)))
       opened.push({ path, file: whileThere(() => disk.openSync(`${rootDir}/${path}`, 'read')) })
     const files = opened.map((each) => ({ ...each, bytes: each.file.sizeSync() }))
     if (list().join() !== paths.join()) throw new StoreMoved('the tables have other files')
@@ -44,12 +50,19 @@ export function openStateFiles(disk: Disk, rootDir: string, catalogue: FileCatal
   }
 }
 
-function pathsBelow(disk: Disk, rootDir: string, dir: string, catalogue: FileCatalogue): string[] {
+function fileWith(content: Buffer): OpenFile['file'] {
+  return {
+    readSync: (target, at) => content.copy(target, 0, at),
+    sizeSync: () => content.length,
+    closeSync: () => undefined,
+  }
+}
+
+function pathsBelow(disk: Disk, rootDir: string, dir: string): string[] {
   return disk.listSync(`${rootDir}/${dir}`).flatMap((name) => {
     const path = `${dir}/${name}`
-    if (catalogue.backupFateOf(path) === 'leftOut') return []
     return disk.statSync(`${rootDir}/${path}`)?.isDirectory
-      ? pathsBelow(disk, rootDir, path, catalogue)
+      ? pathsBelow(disk, rootDir, path)
       : [path]
   })
 }
@@ -77,7 +90,8 @@ function contentOf({ bytes, file }: OpenFile): Buffer {
 
 /** @returns what is wrong with a table or a journal; undefined if it is intact, or another kind of file */
 export function faultOf(open: OpenFile): string | undefined {
-  const { path } = open
+  const { fault, path } = open
+  if (fault !== undefined) return fault
   const isTable = /(^|\/)config\/[^/]+\.json$/.test(path)
   if (!isTable && !/(^|\/)journal\/\d{20}$/.test(path)) return undefined
   const content = contentOf(open)
@@ -96,8 +110,7 @@ function faultOfTable(content: Buffer): string | undefined {
 
 /** The last line may be incomplete, because it is being written. */
 function faultOfJournal(content: Buffer): string | undefined {
-  let end = 0
-  for (const text of textsOf(content)) end = text.byteOffset - content.byteOffset + text.length + 1
+  const end = validPartOf(content).length
   return content.includes('\n', end) ? `the line at byte ${end} does not match its checksum` : undefined
 }
 

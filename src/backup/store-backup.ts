@@ -1,3 +1,4 @@
+import { runToEnd } from '../base/steps.ts'
 import { readFile } from '../base/atomic-file.ts'
 import { MqError } from '../base/errors.ts'
 import type { FileCatalogue } from '../base/file-catalogue.ts'
@@ -191,10 +192,15 @@ export class StoreBackup {
     try {
       this.#parts.job.begin('copying tables', 2 * files.reduce((sum, { bytes }) => sum + bytes, 0))
       for (const each of files) {
+        const path = `${this.#settings.rootDir}/${each.path}`
+        const check = this.#parts.files.find(each.path)?.rules.check
+        if (check && !runToEnd(check(this.#worn, path)) && this.#worn.statSync(path)) {
+          this.problems.push(`${path} is damaged, and not in the backup. A restored broker builds it from the log`)
+          continue
+        }
         const fault = faultOf(each)
         const { isNew, stored } = await saveFile(this.#parts, each)
-        const path = `${this.#settings.rootDir}/${each.path}`
-        if (this.#worn.hasLost(path, 0, each.bytes))
+        if (each.fault === undefined && this.#worn.hasLost(path, 0, each.bytes))
           this.problems.push(`${path} has a page that the disk cannot read. The backup has zeros there`)
         else if (fault) this.problems.push(`${path} is damaged: ${fault}`)
         if (isNew) this.#parts.onCopied(stored)

@@ -1,0 +1,64 @@
+import { readWorn } from '../base/twin.ts'
+import { basename } from 'node:path'
+import { MqError } from '../base/errors.ts'
+import type { FileCatalogue } from '../base/file-catalogue.ts'
+import type { Disk } from '../base/host.ts'
+import { runToEnd } from '../base/steps.ts'
+import { StateFile } from '../base/store-file.ts'
+import { type Reading, TwinnedFile, twinOf } from '../base/twinned-file.ts'
+import { longerTwins } from '../broker/metadata/journal-twins.ts'
+import { JsonFields } from '../protocol/json/json-fields.ts'
+import { JOURNAL_FOLDER, TWINS_FOLDER } from '../store/files/store-layout.ts'
+
+export interface Substitute {
+  readonly content: Buffer
+  readonly fault: string
+}
+
+const FROM_TWIN = 'The backup has the intact content, from its twin'
+
+/**
+ * The intact content of the files that a start would restore from their twins.
+ * @param all all paths below the store, also those that backups leave out
+ */
+export function substitutesIn(
+  disk: Disk,
+  rootDir: string,
+  catalogue: FileCatalogue,
+  all: readonly string[],
+): Map<string, Substitute> {
+  const substitutes = new Map<string, Substitute>()
+  const check = (path: string, twin: string): void => {
+    const file = new TwinnedFile(disk, `${rootDir}/${path}`, { twinPath: `${rootDir}/${twin}` })
+    if (catalogue.backupFateOf(path) === 'leftOut' || runToEnd(file.twin.matches(file.path))) return
+    const declared = catalogue.find(path)
+    try {
+      const { found, verdict } = declared instanceof StateFile ? declared.in(disk, rootDir).inspect() : read(file)
+      if (found && verdict?.kind === 'damaged')
+        substitutes.set(path, { content: found.content, fault: `it ${verdict.reason}. ${FROM_TWIN}` })
+    } catch (error) {
+      if (!(error instanceof MqError)) throw error
+      substitutes.set(path, { content: readWorn(disk, file.path) ?? Buffer.alloc(0), fault: error.message })
+    }
+  }
+  // the tables of users have their own root
+  const roots = new Set<string>()
+  for (const twin of all) {
+    const at = twin.indexOf(TWINS_FOLDER.pattern)
+    if (at >= 0) roots.add(twin.slice(0, at))
+    if (at >= 0 && twin.endsWith('.json')) check(`${twin.slice(0, at)}config/${basename(twin)}`, twin)
+    if (twin.endsWith(twinOf(''))) check(twin.slice(0, -twinOf('').length), twin)
+  }
+  for (const root of roots)
+    for (const [name, content] of longerTwins(disk, `${rootDir}/${root}`.slice(0, -1)))
+      substitutes.set(root + JOURNAL_FOLDER.pattern + name, { content, fault: `it lacks lines. ${FROM_TWIN}` })
+  return substitutes
+}
+
+function read(file: TwinnedFile): Reading<unknown> {
+  return runToEnd(
+    file.reading(function* (content) {
+      if (file.path.endsWith('.json')) yield* JsonFields.readingFile(content, 'the table')
+    }),
+  )
+}
