@@ -1,3 +1,4 @@
+import { dirname } from 'node:path'
 import type { Clock, Disk } from '../../base/host.ts'
 import { StoreFile } from '../../base/store-file.ts'
 import { type FileSequence, offsetName, writeAll } from '../files/file-sequence.ts'
@@ -87,7 +88,7 @@ function copyAside({ clock, disk, dir, files }: CopyParts, from: number, end: nu
   } finally {
     copy.closeSync()
   }
-  disk.syncDirSync(dir)
+  for (const each of [dir, dirname(dir)]) disk.syncDirSync(each)
   return copiedTo
 }
 

@@ -147,6 +147,7 @@ export class LogTruncation {
     const disk = this.#disk
     // an operator can move expired files to the folder of cuts
     if (keptIn) for (const dir of [keptIn, this.#cutDir]) disk.mkdirSync(dir)
+    if (keptIn) disk.syncDirSync(dirname(keptIn))
     for (const dir of allLogDirs(settings).filter((each) => disk.statSync(each))) {
       for (const name of filesIn(disk, dir)) {
         if (keptIn) move(disk, `${dir}/${name}`, `${keptIn}/${name}-${clock.nowMs()}`)

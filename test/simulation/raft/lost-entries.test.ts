@@ -85,6 +85,8 @@ class Scene {
     await this.clock.advance(11_000)
     for (const machine of machines) {
       const { store } = this.brokerOf(machine)
+      // a follower waits for the next report of its leader
+      await this.clock.advance(500)
       await this.settle(store.deleteExpired())
       assert.ok(store.log.minOffset > 0)
     }
