@@ -292,8 +292,7 @@ export class GroupView {
       lagMs,
       isDiverged: report?.isDiverged === true,
       isInSync: this.#isLed(role, own) && isInSync && !report?.isCopying && !report?.lacksData,
-      ...(report?.syncMs !== undefined && { syncMs: Math.round(report.syncMs * 100) / 100 }),
-      ...(report?.isSlow && { isSlow: true }),
+      ...diskOf(report),
       problem,
     }
   }
@@ -339,6 +338,13 @@ export class GroupView {
     const record = new RecordScan()
     if (!store || !bytes || record.read(bytes, 0, bytes.length, at) !== 'message') return 0
     return Math.max(store.time.ageMs(record.storeTimestampMs), 0)
+  }
+}
+
+function diskOf(report: MemberReport | undefined): Pick<MemberStatus, 'isSlow' | 'syncMs'> {
+  return {
+    ...(report?.syncMs !== undefined && { syncMs: Math.round(report.syncMs * 100) / 100 }),
+    ...(report?.isSlow && { isSlow: true }),
   }
 }
 
