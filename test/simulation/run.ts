@@ -151,6 +151,6 @@ function schedulesOf(kind: ScheduleKind, failed: (failure: Failure) => boolean):
   const count = Number(values.count ?? (values.short ? kind.shortCount : undefined) ?? kind.count)
   const threads = Number(values.threads ?? availableParallelism())
   // a thread would load the program again, for each planted bug
-  if (count === 1) return runSchedules(kind, { from, count, step: 1 }, { failed })
+  if (count === 1 || threads === 1) return runSchedules(kind, { from, count, step: 1 }, { failed })
   return runOnThreads(kind.name, { from, count }, { threads, failed })
 }

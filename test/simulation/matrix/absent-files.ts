@@ -9,6 +9,15 @@ export const ABSENT: Readonly<Record<string, readonly string[]>> = {
     'namesrv/dynamic.json',
     'namesrv/kvConfig.json',
   ],
+  'they are left by an earlier fault, and a cell has only one': [
+    ...['ternmq/holes', 'ternmq/damage.json', 'ternmq/settled-damage', 'ternmq/unsaved', 'ternmq/sync-failed'],
+    ...['ternmq/cut/', 'ternmq/log-cut.json', 'ternmq/expired/', 'ternmq/aside/', 'ternmq/excluded'],
+    ...['ternmq/name-refused', 'config/ownAlerts.json'],
+  ],
+  'only a restore writes them': ['ternmq/restored', 'ternmq/restored-marks', 'restore-unfinished', 'restored-settings/'],
+  'only a real process writes them': ['ternmq/lock-owner*', 'tls/self-signed.pem', '.gitignore'],
+  'only RocketMQ writes it': ['config/timercheck'],
+  'the log is in its default folder': ['ternmq/log-folders'],
 }
 
 /** What is wrong with `ABSENT`. */

@@ -50,6 +50,7 @@ export async function runCell(cell: Cell, log: Logger): Promise<void> {
       differenceOf(machines.map(queuesOf)) ??
       differenceOf(machines.map(tablesOf)),
   )
+  log.info({ atMs: replicas.clock.monoMs() }, 'REPLICAS ARE EQUAL')
   await replicas.finish('the search by key', check.findByKey())
   checkKept(cell, damaged)
 }

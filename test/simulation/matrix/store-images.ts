@@ -49,6 +49,8 @@ export async function buildImages(shape: Shape, log: Logger): Promise<StoreImage
     earlier.push(copies())
     await replicas.finish(`round ${round}`, fill(round))
     await clock.advance(3500)
+    for (const { system } of round < 2 ? machines : [])
+      await replicas.finish('scrubbing', Promise.resolve(system?.broker?.store.scrubber.runPass()))
     if (round === 0) await replicas.handTo(leader)
     // a client that closes would give back the messages that it has popped
     replicas.clientMachine.crashAs('kill')

@@ -60,6 +60,7 @@ export async function fillTables(client: Client, replicas: Replicas, round: numb
     {},
     encodeLockBatch({ consumerGroup, clientId: 'holder', onlyThisBroker: true, queues }),
   )
+  await ask(RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, {}, fastJsonBytes({ groupName: 'resumed' }))
   await ask(RequestCode.UPDATE_CONSUMER_OFFSET, {
     topic,
     consumerGroup: 'resumed',
@@ -82,19 +83,22 @@ export async function fillTables(client: Client, replicas: Replicas, round: numb
 /** The users and the replicated tables of a replica, with one line for each value. */
 export function tablesOf({ system }: ServerMachine): string[] {
   const tables = system?.broker?.tables.filter(({ isOwn, isUnused }) => !isOwn && !isUnused) ?? []
+  // a Raft member creates these when it leads
+  const isOfSystemTopic = (line: string): boolean | undefined =>
+    line.startsWith('topics.json/') && system?.broker?.topics.isSystem(line.split('/')[2] ?? '')
   return [
     ...ROUNDS.map((round) => `user ${system?.users?.principal(userOf(round).accessKey)?.secret}`),
     ...tables.flatMap((table) => {
       // fastjson writes integer keys without quotes
       const text = String(fastJsonBytes(table.content())).replace(/([{,])(-?\d+):/g, '$1"$2":')
-      return linesOf(table.fileName, JSON.parse(text))
+      return linesOf(table.fileName, JSON.parse(text)).filter((line) => !isOfSystemTopic(line))
     }),
   ]
 }
 
 function linesOf(path: string, value: unknown): string[] {
   if (typeof value !== 'object' || value === null) return [`${path} = ${value}`]
-  if (Array.isArray(value)) return value.map((item) => `${path} has ${JSON.stringify(item)}`)
+  if (Array.isArray(value)) return value.map((item) => `${path} has ${linesOf('', item).sort()}`)
   return Object.entries(value).flatMap(([key, inner]) =>
     key === 'dataVersion' ? [] : linesOf(`${path}/${key}`, inner),
   )
