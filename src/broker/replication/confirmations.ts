@@ -140,7 +140,7 @@ export class Confirmations implements BrokerFeature {
 
   #outcomeOf({ copies, end, needsSync }: Requirement, ends: readonly number[]): AppendOutcome {
     const { confirmedEnd, copyRule, log, storedEnd } = this.#parts.store
-    const usualEnd = copyRule?.copiedEnd?.() ?? (copyRule?.isRevocable ? confirmedEnd : 0)
+    const usualEnd = copyRule?.copiedEnd?.() ?? confirmedEnd
     if (Math.max(storedEnd, confirmedEnd) < end || (needsSync && log.durableEnd < end)) return 'flushTimeout'
     const isCopied =
       copies > this.usualCopies

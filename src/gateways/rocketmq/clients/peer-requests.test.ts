@@ -48,7 +48,7 @@ describe('calls between gateways', () => {
     assert.deepEqual(sent, [
       '31023 {"topic":"t","create":"true"} ',
       '31024 {"method":"SendMessage","address":"10.0.0.7:5","queueId":"2"} bytes',
-      '31025 {} ',
+      '31025 {"epoch":"7"} ',
       '31026 {"address":"10.0.0.7:5","user":"app","timeoutMs":"9"} bytes',
     ])
   })
