@@ -124,6 +124,15 @@ export function readFile(disk: Disk, path: string): Buffer | undefined {
   }
 }
 
+export function freeBytesIn(disk: Disk, dir: string): number {
+  try {
+    return disk.space(dir).freeBytes
+  } catch {
+    // the store logs that it cannot measure the disk, and the write shows whether there is space
+    return Number.POSITIVE_INFINITY
+  }
+}
+
 export function backupOf(path: string): string {
   return `${path}.bak`
 }

@@ -54,7 +54,7 @@ export interface FileRules extends Protection {
    * neither followers nor backups. Yields the sizes of its reads.
    */
   readonly check?: (disk: Disk, path: string) => Generator<{ bytes: number }, boolean, void>
-  /** Whether operators may delete a file with a twin, so that it is not restored. Default: whether it has `removedBy`. */
+  /** Whether operators or older programs delete this file with its `.bak`, so that its twin must not restore it. Default: false. */
   readonly mayBeDeleted?: boolean
 }
 
@@ -113,7 +113,7 @@ export class StateFile<Value> extends StoreFile {
 
   /** Like `in`, with the whole path. */
   at(disk: Disk, path: string): SavedState<Value> {
-    const { detectedBy, removedBy, mayBeDeleted = removedBy !== undefined } = this.rules
+    const { detectedBy, mayBeDeleted = false } = this.rules
     return new SavedState(disk, path, this.#codec, detectedBy === 'twin' ? { mayBeDeleted } : undefined)
   }
 }

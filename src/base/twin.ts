@@ -1,6 +1,7 @@
+import { errnoError } from './host/errno-error.ts'
 import { dirname } from 'node:path'
 import { crc32 } from 'node:zlib'
-import { readFile, writeWhole } from './atomic-file.ts'
+import { freeBytesIn, readFile, writeWhole } from './atomic-file.ts'
 import { errnoOf, isDiskFull } from './errors.ts'
 import type { Disk, File } from './host.ts'
 
@@ -22,6 +23,9 @@ const HEAD_BYTES = 2048
 const EARLIER_AT = 20
 const EARLIER_MAX = (HEAD_BYTES - EARLIER_AT) / 4
 const CHUNK_BYTES = 256 * 1024
+
+/** Free space that a twin leaves to the files themselves. */
+const SPARE_BYTES = 1024 * 1024
 
 /**
  * The second copy of a file. It is overwritten in place when the file is durable, so a crash damages at most one of
@@ -74,7 +78,7 @@ export class Twin {
     const before = this.head()
     let file: File | undefined
     try {
-      file = this.#open()
+      file = this.#open(pieces.reduce((sum, { length }) => sum + length, 0))
       let [bytes, sum] = [0, 0]
       for (const piece of pieces) {
         if (bytes === 0) writeWhole(file, piece, HEAD_BYTES)
@@ -101,7 +105,7 @@ export class Twin {
     const before = this.head()
     let file: File | undefined
     try {
-      file = this.#open()
+      file = this.#open(kept.bytes + content.length)
       writeWhole(file, content, HEAD_BYTES + kept.bytes)
       finish(file, { bytes: kept.bytes + content.length, sum: sumOf(content, kept.sum), backupSum }, before)
       file.datasyncSync()
@@ -119,8 +123,11 @@ export class Twin {
     this.#disk.syncDirSync(dirname(this.path))
   }
 
-  #open(): File {
+  #open(bytes: number): File {
     if (!this.#disk.statSync(dirname(this.path))) this.#disk.mkdirSync(dirname(this.path))
+    const growth = HEAD_BYTES + bytes - (this.#disk.statSync(this.path)?.sizeBytes ?? 0)
+    if (growth > 0 && freeBytesIn(this.#disk, dirname(this.path)) < growth + SPARE_BYTES)
+      throw errnoError('ENOSPC', 'write', this.path)
     return this.#disk.openSync(this.path, 'create')
   }
 

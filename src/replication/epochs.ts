@@ -22,6 +22,7 @@ export const EPOCHS_FILE = new StateFile<readonly Epoch[]>('ternmq/epochs.json',
   about: 'periods in which one master wrote the log',
   detectedBy: 'twin',
   repairedFrom: 'twin',
+  mayBeDeleted: true,
   removedBy: 'logReset',
   codec: { encode: encodeEpochs, decode: decodeEpochs },
 })

@@ -75,6 +75,14 @@ export class JournalTwins {
     return names.length > 0
   }
 
+  /** Deletes all twins, because the disk is full. Returns whether there were any. */
+  freeSpace(): boolean {
+    this.close()
+    if (!this.delete(() => true)) return false
+    this.#host.disk.syncDirSync(this.#dir)
+    return true
+  }
+
   close(): void {
     this.#file?.closeSync()
     this.#file = undefined

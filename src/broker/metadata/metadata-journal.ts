@@ -1,6 +1,7 @@
+import { isDiskFull } from '../../base/errors.ts'
 import { CRC_DIGITS, journalsIn, LINE_FEED, textsOf } from './journal-lines.ts'
 import { type JournalTwins } from './journal-twins.ts'
-import { readFile } from '../../base/atomic-file.ts'
+import { readFile, writeWhole } from '../../base/atomic-file.ts'
 import type { Disk, File } from '../../base/host.ts'
 import type { Steps } from '../../base/steps.ts'
 import type { Turn } from '../../base/turn.ts'
@@ -285,8 +286,12 @@ export class MetadataJournal {
   }
 
   #write(file: File, bytes: Buffer): void {
-    let done = 0
-    while (done < bytes.length) done += file.writeSync([bytes.subarray(done)], this.#end + done)
+    try {
+      writeWhole(file, bytes, this.#end)
+    } catch (error) {
+      if (!isDiskFull(error) || !this.#twins.freeSpace()) throw error
+      writeWhole(file, bytes, this.#end)
+    }
     this.#twins.write(bytes, this.#end)
     this.#end += bytes.length
   }

@@ -466,6 +466,8 @@ describe('Metadata with a large table', () => {
       urgent.add('small')
       await clock.settle()
       const killed = disk.afterProcessKill()
+      // the table would fit into the space of its twin
+      killed.unlinkSync('/store/ternmq/twins/o.json')
       fill(killed, freeBytes)
       const next = started('ASYNC_FLUSH', killed)
       assert.deepEqual([next.urgent.words, next.other.words.length], [['small'], 3002])

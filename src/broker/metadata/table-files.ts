@@ -1,4 +1,4 @@
-import { backupOf, isBlank, temporaryOf } from '../../base/atomic-file.ts'
+import { backupOf, freeBytesIn, isBlank, temporaryOf } from '../../base/atomic-file.ts'
 import type { Host } from '../../base/host.ts'
 import { errnoError } from '../../base/host/errno-error.ts'
 import type { Steps } from '../../base/steps.ts'
@@ -59,7 +59,7 @@ export class TableFiles {
 
   /** Whether the disk has hardly any free space. */
   get isDiskTight(): boolean {
-    return this.#freeBytes() < SPARE_BYTES
+    return freeBytesIn(this.#host.disk, this.#dir) < SPARE_BYTES
   }
 
   isSmall(table: FiledTable): boolean {
@@ -129,7 +129,7 @@ export class TableFiles {
     if (bytes <= SMALL_BYTES_MAX) return
     const { disk } = this.#host
     const path = this.#pathOf(table)
-    const freeBytes = this.#freeBytes()
+    const freeBytes = freeBytesIn(this.#host.disk, this.#dir)
     if (freeBytes >= bytes + SPARE_BYTES) return
     const sizeOf = (name: string): number => disk.statSync(name)?.sizeBytes ?? 0
     // a kill may have left it
@@ -142,15 +142,6 @@ export class TableFiles {
     if (lackingBytes > twinBytes) throw errnoError('ENOSPC', 'write', path)
     if (lackingBytes > 0) twin.delete()
     if (backupBytes > 0) disk.unlinkSync(backupOf(path))
-  }
-
-  #freeBytes(): number {
-    try {
-      return this.#host.disk.space(this.#dir).freeBytes
-    } catch {
-      // the store logs that it cannot measure the disk, and the write shows whether there is space
-      return Number.POSITIVE_INFINITY
-    }
   }
 
   #written(table: FiledTable, bytes: number): void {

@@ -325,7 +325,7 @@ describe('TimerSchedule', () => {
       const path = `/store/ternmq/timers/${name}`
       const damaged = disk.afterProcessKill()
       assert.ok(runToEnd(check(damaged, path)))
-      for (let at = 0; at < (disk.statSync(path)?.sizeBytes ?? 0); at++) {
+      for (let at = 0; at < (damaged.statSync(path)?.sizeBytes ?? 0); at++) {
         damaged.corrupt(path, at, 1)
         assert.ok(!runToEnd(check(damaged, path)), `${name} ${at}`)
         damaged.corrupt(path, at, 1)

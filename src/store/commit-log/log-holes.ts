@@ -12,6 +12,7 @@ export const HOLES_FILE = new StateFile<readonly number[]>('ternmq/holes', {
   about: 'log files that an operator has accepted as lost',
   detectedBy: 'twin',
   repairedFrom: 'twin',
+  mayBeDeleted: true,
   backup: 'restoredFirst',
   removedBy: 'logReset',
   codec: { encode: (starts) => Buffer.from(starts.join('\n')), decode },

@@ -18,6 +18,7 @@ export const LOG_FOLDERS_FILE = new StateFile<readonly NotedFolder[]>('ternmq/lo
   about: 'folders of the log at the last start, unless it was always in `commitlog/`',
   detectedBy: 'twin',
   repairedFrom: 'twin',
+  mayBeDeleted: true,
   backup: 'leftOut',
   removedBy: 'logReset',
   codec: { encode, decode },

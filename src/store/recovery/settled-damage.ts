@@ -10,6 +10,7 @@ export const SETTLED_DAMAGE_FILE = new StateFile<readonly DamagedPlace[]>('ternm
   about: 'damaged parts of the log that are no longer reported after `ternmq store rebuild`',
   detectedBy: 'twin',
   repairedFrom: 'twin',
+  mayBeDeleted: true,
   backup: 'leftOut',
   removedBy: 'logReset',
   codec: {
