@@ -1,8 +1,8 @@
-import { SILENT_LOG } from '../base/silent-log.ts'
-import { type Codec, SavedState } from '../base/saved-state.ts'
 import { createCipheriv, createDecipheriv } from 'node:crypto'
 import { MqError } from '../base/errors.ts'
 import type { Disk, Logger, Random } from '../base/host.ts'
+import { type Codec, SavedState } from '../base/saved-state.ts'
+import { SILENT_LOG } from '../base/silent-log.ts'
 
 const KEY_BYTES = 32
 const NONCE_BYTES = 12

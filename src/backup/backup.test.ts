@@ -268,7 +268,10 @@ describe('a backup', () => {
     assert.match(text, /topics.json is damaged: it has one changed bit/)
     assert.match(text, /format.json is damaged: it is missing/)
     await machine.restore('/new')
-    assert.deepEqual(paths.map((path) => readFile(disk, `/new/${path}`)), intact)
+    assert.deepEqual(
+      paths.map((path) => readFile(disk, `/new/${path}`)),
+      intact,
+    )
   })
 
   it('waits as long as its rate requires, and ends when it is interrupted', async () => {

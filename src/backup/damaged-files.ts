@@ -1,10 +1,10 @@
-import { readWorn } from '../base/twin.ts'
 import { basename } from 'node:path'
 import { MqError } from '../base/errors.ts'
 import type { FileCatalogue } from '../base/file-catalogue.ts'
 import type { Disk } from '../base/host.ts'
 import { runToEnd } from '../base/steps.ts'
 import { StateFile } from '../base/store-file.ts'
+import { readWorn } from '../base/twin.ts'
 import { type Reading, TwinnedFile, twinOf } from '../base/twinned-file.ts'
 import { longerTwins } from '../broker/metadata/journal-twins.ts'
 import { JsonFields } from '../protocol/json/json-fields.ts'
@@ -33,7 +33,8 @@ export function substitutesIn(
     if (catalogue.backupFateOf(path) === 'leftOut' || runToEnd(file.twin.matches(file.path))) return
     const declared = catalogue.find(path)
     try {
-      const { found, verdict } = declared instanceof StateFile ? declared.in(disk, rootDir).inspect() : read(file)
+      const { found, verdict } =
+        declared instanceof StateFile ? declared.in(disk, rootDir).inspect() : read(file)
       if (found && verdict?.kind === 'damaged')
         substitutes.set(path, { content: found.content, fault: `it ${verdict.reason}. ${FROM_TWIN}` })
     } catch (error) {
@@ -51,7 +52,10 @@ export function substitutesIn(
   }
   for (const root of roots)
     for (const [name, content] of longerTwins(disk, `${rootDir}/${root}`.slice(0, -1)))
-      substitutes.set(root + JOURNAL_FOLDER.pattern + name, { content, fault: `it lacks lines. ${FROM_TWIN}` })
+      substitutes.set(root + JOURNAL_FOLDER.pattern + name, {
+        content,
+        fault: `it lacks lines. ${FROM_TWIN}`,
+      })
   return substitutes
 }
 

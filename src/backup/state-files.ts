@@ -1,15 +1,15 @@
-import { substitutesIn } from './damaged-files.ts'
 import { createHash } from 'node:crypto'
 import { MqError } from '../base/errors.ts'
 import { type FileCatalogue, STATE_DIRS } from '../base/file-catalogue.ts'
 import type { Disk, File } from '../base/host.ts'
-import { isLineOf } from '../broker/metadata/metadata.ts'
 import { textsOf, validPartOf } from '../broker/metadata/journal-lines.ts'
+import { isLineOf } from '../broker/metadata/metadata.ts'
 import { TopicPolicies } from '../broker/retention/topic-policies.ts'
 import { JsonFields } from '../protocol/json/json-fields.ts'
 import { JOURNAL_FOLDER } from '../store/files/store-layout.ts'
 import { FORMAT_FILE } from '../store/store-format.ts'
 import type { BackupFolder } from './backup-folder.ts'
+import { substitutesIn } from './damaged-files.ts'
 import type { Job } from './job.ts'
 import { StoreMoved, whileThere } from './live-log.ts'
 import type { Stored } from './manifest.ts'
@@ -61,9 +61,7 @@ function fileWith(content: Buffer): OpenFile['file'] {
 function pathsBelow(disk: Disk, rootDir: string, dir: string): string[] {
   return disk.listSync(`${rootDir}/${dir}`).flatMap((name) => {
     const path = `${dir}/${name}`
-    return disk.statSync(`${rootDir}/${path}`)?.isDirectory
-      ? pathsBelow(disk, rootDir, path)
-      : [path]
+    return disk.statSync(`${rootDir}/${path}`)?.isDirectory ? pathsBelow(disk, rootDir, path) : [path]
   })
 }
 

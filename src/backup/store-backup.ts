@@ -1,10 +1,10 @@
-import { runToEnd } from '../base/steps.ts'
 import { readFile } from '../base/atomic-file.ts'
 import { MqError } from '../base/errors.ts'
 import type { FileCatalogue } from '../base/file-catalogue.ts'
 import { WornDisk } from '../base/host/worn/worn-disk.ts'
 import type { Disk } from '../base/host.ts'
 import { SILENT_LOG } from '../base/silent-log.ts'
+import { runToEnd } from '../base/steps.ts'
 import { BROKER_NAME_FILE } from '../broker/broker-name.ts'
 import { exclusionOf } from '../replication/exclusion.ts'
 import { SYNC_FAILED_FILE } from '../store/commit-log/sync-failure-mark.ts'
@@ -195,7 +195,9 @@ export class StoreBackup {
         const path = `${this.#settings.rootDir}/${each.path}`
         const check = this.#parts.files.find(each.path)?.rules.check
         if (check && !runToEnd(check(this.#worn, path)) && this.#worn.statSync(path)) {
-          this.problems.push(`${path} is damaged, and not in the backup. A restored broker builds it from the log`)
+          this.problems.push(
+            `${path} is damaged, and not in the backup. A restored broker builds it from the log`,
+          )
           continue
         }
         const fault = faultOf(each)

@@ -1,9 +1,9 @@
-import { type Reading, type TwinOptions, TwinnedFile } from './twinned-file.ts'
-import { runToEnd } from './steps.ts'
-import { messageOf } from './errors.ts'
 import { readNewest, replaceFile, replaceFileSync } from './atomic-file.ts'
+import { messageOf } from './errors.ts'
 import type { Disk, Logger } from './host.ts'
 import { replaceAloneSync } from './lone-file.ts'
+import { runToEnd } from './steps.ts'
+import { type Reading, TwinnedFile, type TwinOptions } from './twinned-file.ts'
 
 /** The bytes of a small file. */
 export interface Codec<Value> {

@@ -1,7 +1,7 @@
-import { twinOf } from './twinned-file.ts'
 import { backupOf } from './atomic-file.ts'
 import type { Disk } from './host.ts'
 import { type Codec, SavedState } from './saved-state.ts'
+import { twinOf } from './twinned-file.ts'
 
 /**
  * - `copied`: backups have the file.

@@ -1,8 +1,8 @@
-import { errnoError } from './host/errno-error.ts'
 import { dirname } from 'node:path'
 import { crc32 } from 'node:zlib'
 import { freeBytesIn, readFile, writeWhole } from './atomic-file.ts'
 import { errnoOf, isDiskFull } from './errors.ts'
+import { errnoError } from './host/errno-error.ts'
 import type { Disk, File } from './host.ts'
 
 /** Checksums of what this program has written to a file. */
@@ -183,7 +183,8 @@ function finish(file: File, { backupSum, bytes, sum }: Omit<TwinHead, 'earlier'>
 }
 
 function decodeHead(head: Buffer): TwinHead | undefined {
-  if (head.length < HEAD_BYTES || head.readUInt32BE(0) !== sumOf(head.subarray(4, HEAD_BYTES))) return undefined
+  if (head.length < HEAD_BYTES || head.readUInt32BE(0) !== sumOf(head.subarray(4, HEAD_BYTES)))
+    return undefined
   const length = Math.min(head.readUInt32BE(16), EARLIER_MAX)
   const earlier = Array.from({ length }, (_, index) => head.readUInt32BE(EARLIER_AT + 4 * index))
   return { bytes: head.readUInt32BE(4), sum: head.readUInt32BE(8), backupSum: head.readUInt32BE(12), earlier }

@@ -58,7 +58,8 @@ export class TwinnedFile {
     let verdict = this.#verdictOf(twin, content)
     try {
       if (verdict.kind === 'deleted') return { found: undefined, verdict }
-      if (verdict.kind === 'same' || verdict.kind === 'rewritten') return { found: yield* this.#newest(accept), verdict }
+      if (verdict.kind === 'same' || verdict.kind === 'rewritten')
+        return { found: yield* this.#newest(accept), verdict }
       if (content && verdict.kind === 'edited')
         return { found: { value: yield* accept(content), content, isBackup: false }, verdict }
     } catch (error) {

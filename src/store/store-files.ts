@@ -11,7 +11,13 @@ import { QUEUE_SIZE_FILE } from './consume-queue/queue-file-size.ts'
 import { INVENTORY_FILE } from './consume-queue/queue-inventory.ts'
 import { EXPIRED_FOLDER, TRUNCATION_FILE } from './copy/log-truncation.ts'
 import { ENTRY_CHECKSUMS_FOLDER } from './files/entry-checksums.ts'
-import { INDEX_FOLDER, JOURNAL_FOLDER, LOG_FOLDER, QUEUES_FOLDER, TWINS_FOLDER } from './files/store-layout.ts'
+import {
+  INDEX_FOLDER,
+  JOURNAL_FOLDER,
+  LOG_FOLDER,
+  QUEUES_FOLDER,
+  TWINS_FOLDER,
+} from './files/store-layout.ts'
 import { ABORT_FILE } from './recovery/abort-file.ts'
 import { LOG_FOLDERS_FILE } from './recovery/log-folders.ts'
 import { POSITIONS_FILE } from './recovery/recovery-positions.ts'
@@ -30,7 +36,8 @@ export const storeFiles: readonly StoreFile[] = [
   CHECKSUMS_FOLDER,
   ENTRY_CHECKSUMS_FOLDER,
   SCRUB_FILE,
-  JOURNAL_FOLDER, TWINS_FOLDER,
+  JOURNAL_FOLDER,
+  TWINS_FOLDER,
   LOCK_FILE,
   LOCK_OWNER_FILES,
   ABORT_FILE,

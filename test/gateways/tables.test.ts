@@ -70,7 +70,8 @@ describe('tables that src/ does not know', () => {
     const machine = afterKill((await filledMachine()).machine)
     const dir = '/store/ternmq/journal'
     for (const name of machine.disk.listSync(dir))
-      for (const each of [dir, '/store/ternmq/twins']) machine.disk.openSync(`${each}/${name}`, 'write').truncateSync(0)
+      for (const each of [dir, '/store/ternmq/twins'])
+        machine.disk.openSync(`${each}/${name}`, 'write').truncateSync(0)
     assert.deepEqual(contentOf(open(machine)), { bindings: [], packet: 2 })
   })
 

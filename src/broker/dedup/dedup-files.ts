@@ -1,9 +1,9 @@
-import { readWorn } from '../../base/twin.ts'
 import { dirname } from 'node:path'
 import { replaceFile, replaceFileSync } from '../../base/atomic-file.ts'
 import { messageOf } from '../../base/errors.ts'
 import type { Disk, Logger } from '../../base/host.ts'
 import { StoreFile } from '../../base/store-file.ts'
+import { readWorn } from '../../base/twin.ts'
 import { crc32Of } from '../../protocol/bytes/crc32.ts'
 import type { DedupSegment } from './dedup-window.ts'
 
@@ -54,7 +54,8 @@ export class DedupFiles {
     const segments: DedupSegment[] = []
     for (const name of this.#names()) {
       const segment = decodeSegment(readWorn(this.#disk, this.#pathOf(name)) ?? Buffer.alloc(0))
-      if (!segment) this.#log.warn({ name }, 'a file of deduplication keys is damaged; reading them from the log')
+      if (!segment)
+        this.#log.warn({ name }, 'a file of deduplication keys is damaged; reading them from the log')
       if (segment && segment.end <= logEnd) segments.push(segment)
       else this.#delete(name)
     }

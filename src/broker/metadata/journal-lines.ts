@@ -28,5 +28,8 @@ export function validPartOf(content: Buffer): Buffer {
 
 /** Names of the journals in a folder, the oldest first. */
 export function journalsIn(disk: Disk, dir: string): string[] {
-  return disk.listSync(dir).filter((name) => /^\d{20}$/.test(name)).sort()
+  return disk
+    .listSync(dir)
+    .filter((name) => /^\d{20}$/.test(name))
+    .sort()
 }

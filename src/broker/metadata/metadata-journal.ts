@@ -1,11 +1,11 @@
-import { isDiskFull } from '../../base/errors.ts'
-import { CRC_DIGITS, journalsIn, LINE_FEED, textsOf } from './journal-lines.ts'
-import { type JournalTwins } from './journal-twins.ts'
 import { readFile, writeWhole } from '../../base/atomic-file.ts'
+import { isDiskFull } from '../../base/errors.ts'
 import type { Disk, File } from '../../base/host.ts'
 import type { Steps } from '../../base/steps.ts'
 import type { Turn } from '../../base/turn.ts'
 import { crc32Of, crc32OfAll } from '../../protocol/bytes/crc32.ts'
+import { CRC_DIGITS, journalsIn, LINE_FEED, textsOf } from './journal-lines.ts'
+import type { JournalTwins } from './journal-twins.ts'
 
 const NAME_DIGITS = 20
 

@@ -336,7 +336,11 @@ describe('Metadata with damaged files', () => {
         if (fault === 'flipped') killed.corrupt(path, 17, 1)
         else if (fault === 'truncated') killed.openSync(path, 'write').truncateSync(14)
         else killed.unlinkSync(path)
-        assert.deepEqual(started('ASYNC_FLUSH', killed).other.words, ['filed', 'one', 'two'], `${path} ${fault}`)
+        assert.deepEqual(
+          started('ASYNC_FLUSH', killed).other.words,
+          ['filed', 'one', 'two'],
+          `${path} ${fault}`,
+        )
       }
   })
 
@@ -345,7 +349,8 @@ describe('Metadata with damaged files', () => {
     replaceFileSync(killed, TABLE, Buffer.from('{"words":["later"]}'))
     killed.unlinkSync(JOURNAL)
     killed.openSync(JOURNAL.replace(/2$/, '3'), 'create').closeSync()
-    for (let start = 0; start < 2; start++) assert.deepEqual(started('ASYNC_FLUSH', killed).other.words, ['later'])
+    for (let start = 0; start < 2; start++)
+      assert.deepEqual(started('ASYNC_FLUSH', killed).other.words, ['later'])
   })
 
   it('writes a damaged table again when it is scrubbed', async () => {

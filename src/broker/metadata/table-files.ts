@@ -1,6 +1,6 @@
 import { backupOf, freeBytesIn, isBlank, temporaryOf } from '../../base/atomic-file.ts'
-import type { Host } from '../../base/host.ts'
 import { errnoError } from '../../base/host/errno-error.ts'
+import type { Host } from '../../base/host.ts'
 import type { Steps } from '../../base/steps.ts'
 import type { Protection } from '../../base/store-file.ts'
 import { TwinnedFile } from '../../base/twinned-file.ts'
@@ -156,7 +156,9 @@ export class TableFiles {
   }
 
   #fileOf(table: FiledTable): TwinnedFile {
-    return new TwinnedFile(this.#host.disk, this.#pathOf(table), { twinPath: `${this.#twinsDir}/${table.fileName}` })
+    return new TwinnedFile(this.#host.disk, this.#pathOf(table), {
+      twinPath: `${this.#twinsDir}/${table.fileName}`,
+    })
   }
 
   #pathOf({ fileName }: FiledTable): string {

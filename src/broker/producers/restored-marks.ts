@@ -10,7 +10,10 @@ export const RESTORED_MARKS_FILE = new StateFile<readonly string[]>('ternmq/rest
   detectedBy: 'twin',
   repairedFrom: 'twin',
   backup: 'leftOut',
-  codec: { encode: (lines) => Buffer.from(lines.join('\n')), decode: (content) => content.toString().split('\n') },
+  codec: {
+    encode: (lines) => Buffer.from(lines.join('\n')),
+    decode: (content) => content.toString().split('\n'),
+  },
 })
 
 /**
@@ -26,7 +29,10 @@ export function noteRestoredMarks(disk: Disk, store: MessageStore): () => void {
   }
   return () => {
     if (firsts.size > 0)
-      RESTORED_MARKS_FILE.in(disk, store.settings.rootDir).replaceSync([`${store.log.end}`, ...firsts.values()])
+      RESTORED_MARKS_FILE.in(disk, store.settings.rootDir).replaceSync([
+        `${store.log.end}`,
+        ...firsts.values(),
+      ])
   }
 }
 

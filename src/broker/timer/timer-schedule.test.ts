@@ -1,6 +1,3 @@
-import { runToEnd } from '../../base/steps.ts'
-import { TIMER_ENTRY_BYTES } from './index/timer-entry.ts'
-import { TIMERS_FOLDER } from './timer-snapshot.ts'
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
@@ -8,9 +5,12 @@ import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
 import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import type { Timer } from '../../base/host.ts'
+import { runToEnd } from '../../base/steps.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
 import { silentLog, TEST_START_MS, testHost } from '../../store/test-kit/test-store.ts'
 import { BrokerFixture } from '../test-kit/broker-fixture.ts'
+import { TIMER_ENTRY_BYTES } from './index/timer-entry.ts'
+import { TIMERS_FOLDER } from './timer-snapshot.ts'
 
 const STORE = { commitLogFileBytes: 1024 * 1024 }
 

@@ -1,6 +1,6 @@
-import { type ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import { messageOf } from '../../base/errors.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
+import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
 import type { TimerEntry } from './index/timer-entry.ts'
 import { TimerCheckpoints } from './timer-checkpoints.ts'
@@ -82,7 +82,10 @@ export class TimerSchedule implements BrokerFeature {
     this.#restore(queue, false)
     index.onDamaged = (path) =>
       this.#moves.replaceIndex(() => {
-        this.#state.log.error({ path }, 'a file of the timer index is damaged; building the index from the log')
+        this.#state.log.error(
+          { path },
+          'a file of the timer index is damaged; building the index from the log',
+        )
         this.#state.counts.clear(clock.nowMs())
         this.#restore(queue, true)
       })

@@ -1,12 +1,12 @@
-import { type Disk } from '../../base/host.ts'
-import { MqError } from '../../base/errors.ts'
-import { readWorn, sumOf } from '../../base/twin.ts'
 import { basename, dirname } from 'node:path'
+import { MqError } from '../../base/errors.ts'
+import type { Disk } from '../../base/host.ts'
 import type { Codec } from '../../base/saved-state.ts'
 import { StoreFile } from '../../base/store-file.ts'
+import { readWorn, sumOf } from '../../base/twin.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
-import type { TimerPosition } from './index/timer-entry.ts'
 import { sumsOfFile, type TimerRunName } from './index/run-sums.ts'
+import type { TimerPosition } from './index/timer-entry.ts'
 import type { TimerCount } from './timer-counts.ts'
 
 /** State of the timers. Together with the log, it is all that a start needs. */

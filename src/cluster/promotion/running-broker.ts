@@ -1,5 +1,5 @@
-import { fileScrub } from '../../base/file-checks.ts'
 import { MqError } from '../../base/errors.ts'
+import { fileScrub } from '../../base/file-checks.ts'
 import type { Endpoint } from '../../base/host.ts'
 import { StepRunner } from '../../base/steps.ts'
 import { endpointText } from '../../base/written/address.ts'

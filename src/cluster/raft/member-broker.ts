@@ -1,4 +1,4 @@
-import { messageOf, MqError } from '../../base/errors.ts'
+import { MqError, messageOf } from '../../base/errors.ts'
 import { fileScrub } from '../../base/file-checks.ts'
 import type { Logger } from '../../base/host.ts'
 import type { StepRunner, Steps } from '../../base/steps.ts'
@@ -18,7 +18,12 @@ import { meshTransport } from '../../replication/raft/links/mesh-transport.ts'
 import type { Peer } from '../../replication/raft/links/peer.ts'
 import { encodeChanges, NO_POSITION } from '../../replication/raft/log/entry.ts'
 import type { Journaled } from '../../replication/raft/log/journal-format.ts'
-import { type Divergence, type Found, type RaftFolder, recoverableEnd } from '../../replication/raft/log/raft-folder.ts'
+import {
+  type Divergence,
+  type Found,
+  type RaftFolder,
+  recoverableEnd,
+} from '../../replication/raft/log/raft-folder.ts'
 import { RaftLog, type RaftLogParts } from '../../replication/raft/log/raft-log.ts'
 import { votersOf } from '../../replication/raft/log/roster.ts'
 import type { Seal } from '../../replication/raft/log/seal.ts'

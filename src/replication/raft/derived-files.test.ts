@@ -3,9 +3,9 @@ import { describe, it } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { readFile } from '../../base/atomic-file.ts'
 import { FileCatalogue } from '../../base/file-catalogue.ts'
-import type { Disk } from '../../base/host.ts'
 import { MemoryDisk } from '../../base/host/simulated/memory-disk.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
+import type { Disk } from '../../base/host.ts'
 import { StoreFile } from '../../base/store-file.ts'
 import { writeAll } from '../../store/files/file-sequence.ts'
 import { DerivedFiles } from './derived-files.ts'
@@ -40,7 +40,15 @@ function memberWith(files: Readonly<Record<string, string>>) {
   const derived = new DerivedFiles(
     { clock, disk, log: { debug: ignore, info: ignore, warn: ignore, error: ignore } },
     '/store',
-    new FileCatalogue([new StoreFile('ternmq/timers/', { about: '', detectedBy: 'nothing', repairedFrom: 'scratch', toFollowers: true, check })]),
+    new FileCatalogue([
+      new StoreFile('ternmq/timers/', {
+        about: '',
+        detectedBy: 'nothing',
+        repairedFrom: 'scratch',
+        toFollowers: true,
+        check,
+      }),
+    ]),
   )
   return { disk, put, contents, derived }
 }

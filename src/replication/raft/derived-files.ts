@@ -1,9 +1,9 @@
-import { runToEnd, StepRunner, type Steps } from '../../base/steps.ts'
-import { dropIfDamaged } from '../../base/file-checks.ts'
 import { readFile } from '../../base/atomic-file.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { FileCatalogue } from '../../base/file-catalogue.ts'
+import { dropIfDamaged } from '../../base/file-checks.ts'
 import type { Host } from '../../base/host.ts'
+import { runToEnd, StepRunner, type Steps } from '../../base/steps.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import { writeAll } from '../../store/files/file-sequence.ts'
 import { decodeOffsets, encodeOffsets } from './links/envelope.ts'
@@ -136,7 +136,10 @@ export class DerivedFiles {
       }))
       const listed = all.filter(({ path }) => this.#isDerived(path))
       const missing = listed.filter(
-        (each) => term !== this.#term || this.#copied.get(each.path) !== versionOf(each) || !this.#host.disk.statSync(this.#full(each.path)),
+        (each) =>
+          term !== this.#term ||
+          this.#copied.get(each.path) !== versionOf(each) ||
+          !this.#host.disk.statSync(this.#full(each.path)),
       )
       for (const each of missing) await this.#download(leader, each)
       const isUsable = listed.length > 0 && leader.report?.term === term && leader.report.isServing

@@ -1,7 +1,7 @@
 import { MqError } from '../../../base/errors.ts'
-import { type TimerRunName } from './run-sums.ts'
 import type { Disk } from '../../../base/host.ts'
 import { lowestOf, pushAll } from '../../../base/lists.ts'
+import type { TimerRunName } from './run-sums.ts'
 import {
   compareTimers,
   movesBy,

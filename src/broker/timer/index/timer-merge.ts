@@ -1,5 +1,5 @@
-import { addSums } from './run-sums.ts'
 import type { File } from '../../../base/host.ts'
+import { addSums } from './run-sums.ts'
 import {
   compareTimers,
   positionAfter,

@@ -1,8 +1,8 @@
 import { errnoOf, MqError } from '../../../base/errors.ts'
+import type { Disk, File } from '../../../base/host.ts'
 import { runToEnd } from '../../../base/steps.ts'
 import { sumOf } from '../../../base/twin.ts'
 import { addSums, BLOCK_ENTRIES, sumsOfFile, type TimerRunName } from './run-sums.ts'
-import type { Disk, File } from '../../../base/host.ts'
 import {
   compareTimers,
   putTimerEntry,
@@ -72,7 +72,9 @@ export class TimerRun {
 
   /** Whether its file is missing or has a wrong size. */
   get isLost(): boolean {
-    return this.#isDurable && this.#place.disk.statSync(this.#path)?.sizeBytes !== this.count * TIMER_ENTRY_BYTES
+    return (
+      this.#isDurable && this.#place.disk.statSync(this.#path)?.sizeBytes !== this.count * TIMER_ENTRY_BYTES
+    )
   }
 
   /**
@@ -132,7 +134,9 @@ export class TimerRun {
   async load(): Promise<void> {
     const from = this.#next - (this.#next % BLOCK_ENTRIES)
     const block = this.#bufferFor(from)
-    const bytes = await this.#open('read').read(block, from * TIMER_ENTRY_BYTES).catch(noneIfLost)
+    const bytes = await this.#open('read')
+      .read(block, from * TIMER_ENTRY_BYTES)
+      .catch(noneIfLost)
     this.#take(block.subarray(0, bytes), from)
   }
 
@@ -171,7 +175,10 @@ export class TimerRun {
     try {
       for (; copy.#next < count; copy.#next = copy.#blockFrom + BLOCK_ENTRIES) {
         await copy.load()
-        lowest = Math.min(lowest, lowestIn(copy.#block.subarray((copy.#next - copy.#blockFrom) * TIMER_ENTRY_BYTES)))
+        lowest = Math.min(
+          lowest,
+          lowestIn(copy.#block.subarray((copy.#next - copy.#blockFrom) * TIMER_ENTRY_BYTES)),
+        )
         await pause()
       }
       return lowest
