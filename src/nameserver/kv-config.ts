@@ -1,5 +1,5 @@
 import { dirname } from 'node:path'
-import { MqError, messageOf } from '../base/errors.ts'
+import { errnoOf, MqError, messageOf } from '../base/errors.ts'
 import type { Disk } from '../base/host.ts'
 import { copiedString } from '../base/own-memory.ts'
 import type { SavedState } from '../base/saved-state.ts'
@@ -188,6 +188,13 @@ export function makeDirectory(disk: Disk, path: string): void {
   if (disk.statSync(path)) return
   disk.mkdirSync(path)
   disk.syncDirSync(dirname(path))
+  try {
+    // the store's own folder may be new too
+    disk.syncDirSync(dirname(dirname(path)))
+  } catch (error) {
+    // then this process has not created it
+    if (!['EACCES', 'EPERM', 'EROFS', 'EINVAL'].includes(errnoOf(error) ?? '')) throw error
+  }
 }
 
 function decodeNamespaces(content: Buffer): Namespaces {
