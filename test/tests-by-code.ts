@@ -188,7 +188,7 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
   'test/e2e/hostile-input.test.ts': ['QUERY_CONSUMER_OFFSET', 'CHECK_CLIENT_CONFIG'],
   'test/e2e/raft-hand-over.test.ts': ['TERN_TRANSFER_LEADER'],
   'test/e2e/feature-levels.test.ts': ['TERN_RAISE_FEATURE_LEVEL'],
-  'test/simulation/raft/recovery.test.ts': ['TERN_RECOVER_GROUP'],
+  'test/simulation/raft/one-name.test.ts': ['TERN_RECOVER_GROUP'],
   'test/e2e/raft-members.test.ts': ['TERN_REMOVE_MEMBER'],
   'test/vectors/admin-replay.test.ts': ['CONSUMER_SEND_MSG_BACK', 'RESET_CONSUMER_CLIENT_OFFSET'],
   'test/vectors/pop-replay.test.ts': [

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net.ts'
+import { SILENT_LOG } from '#ternmq/base/silent-log.ts'
 import { type Client, connect } from '#ternmq/client/index.ts'
 import { deleteBelow } from '#ternmq/store/files/delete-below.ts'
 import { storedMessages } from '#ternmq/testing/stored-messages.ts'
@@ -12,7 +13,6 @@ import { SimulationClock } from '../machine/simulation-clock.ts'
 import { CAPACITY_BYTES } from './simulated-group.ts'
 
 const WAIT_MS_MAX = 60_000
-const nothing = (): void => undefined
 
 export type Three = [ServerMachine, ServerMachine, ServerMachine]
 
@@ -35,13 +35,7 @@ export class NamedGroups {
   constructor(isEmbedded = false) {
     const { clock } = this
     const random = new SeededRandom('one name')
-    const info = (_: object, text: string): void => {
-      if (text !== 'this member is the leader') return
-      for (const each of this.#machines.values())
-        if (each.system?.broker?.role.isSlave === false) this.leaders.add(each)
-    }
-    const log = { debug: nothing, info, warn: nothing, error: nothing }
-    this.world = { clock, log, random, network: new SimulatedNetwork(clock, random.fork('network')) }
+    this.world = { clock, log: SILENT_LOG, random, network: new SimulatedNetwork(clock, random.fork('network')) }
     this.#isEmbedded = isEmbedded
     this.#namesrvAddr = (isEmbedded ? [1, 2, 3] : [9]).map((number) => `10.0.0.${number}:9876`).join(';')
     this.namesrv = this.startNamesrv(9)
@@ -77,7 +71,11 @@ export class NamedGroups {
         flags,
         capacityBytes: CAPACITY_BYTES,
       } as const
-      const machine = this.#machines.get(number) ?? new ServerMachine(this.world, `10.0.0.${number}`, options)
+      const info = (_: object, text: string): void => {
+        if (text === 'this member is the leader') this.leaders.add(machine)
+      }
+      const world = { ...this.world, log: { ...SILENT_LOG, info } }
+      const machine: ServerMachine = this.#machines.get(number) ?? new ServerMachine(world, `10.0.0.${number}`, options)
       this.#machines.set(number, machine)
       machine.configure({
         ...common,
@@ -147,7 +145,9 @@ export class NamedGroups {
       )
   }
 
-  run(words: string): Promise<CliRun> {
+  async run(words: string): Promise<CliRun> {
+    // commands load this on demand, which takes real time
+    await import('#ternmq/admin/cli/run-verb.ts')
     return this.clock.advanceUntilSettled(this.cli.run(...words.split(' ')), WAIT_MS_MAX)
   }
 

@@ -48,7 +48,9 @@ export function rivalOfMember({
   // NameServers can disagree, because an embedded one comes with its store
   const countOf = ({ id }: NameHolder): number =>
     sightings.reduce((sum, { holder, weight }) => sum + (holder?.id === id ? weight : 0), 0)
-  const holder = others.find(
+  // an earlier group yields when it reads one entry of this group
+  const contenders = countOf(own) < 1 ? others : others.filter((other) => !isEarlier(other, own))
+  const holder = contenders.find(
     (other) =>
       (countOf(other) - countOf(own) || sizeOf(other) - sizeOf(own) || (other.id < own.id ? 1 : -1)) > 0,
   )
