@@ -98,7 +98,7 @@ describe('FeatureLevel', () => {
   })
 
   it('never adds a feature to an existing level, whose groups would use it before all replicas have it', () => {
-    const featuresByLevel: Record<number, string[]> = { 1: [], 2: [] }
+    const featuresByLevel: Record<number, string[]> = { 1: [], 2: [], 3: [] }
     assert.deepEqual(RELEASE.features, featuresByLevel[RELEASE.level])
   })
 
