@@ -1,4 +1,4 @@
-import { MqError, messageOf } from '../../base/errors.ts'
+import { MqError } from '../../base/errors.ts'
 import type { Clock, Logger } from '../../base/host.ts'
 import type { WaitingPeer } from '../../base/peer.ts'
 import type { Arrivals } from '../../store/consume-queue/arrivals.ts'
@@ -11,6 +11,7 @@ import type { FilterBudget } from '../filter/filter-budget.ts'
 import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
 import { shuttingDown } from '../shutting-down.ts'
 import type { BrokerCounters } from '../stats/broker-counters.ts'
+import { readFailure } from '../view/read-failure.ts'
 import { HeldPops, type HoldOutcome, type WaitingPop } from './held-pops.ts'
 import type { GroupQueue } from './pop-order.ts'
 import { type Pop, type PopRequest, PopResult } from './pop-request.ts'
@@ -35,7 +36,7 @@ export interface PopWaiter {
    */
   missed(result: PopResult, isFull: boolean): void
   /**
-   * @param error busy if the broker is shutting down, notWritable if the pop could not be recorded,
+   * @param error busy if the client should try again, notWritable if the pop could not be recorded,
    *   badRecord if messages could not be read
    */
   failed(error: MqError): void
@@ -83,7 +84,7 @@ export class PopRequests implements BrokerFeature {
   /**
    * Takes messages for a client.
    * @param waitMs how long to wait for a message; 0: returns a result at once
-   * @throws MqError as `MessagePopper.begin`; busy if the broker is shutting down, badRecord
+   * @throws MqError as `MessagePopper.begin`; busy if the client should try again, badRecord
    */
   pop(request: PopRequest, waitMs: number, waiter: PopWaiter): void {
     if (this.#isStopped) throw shuttingDown()
@@ -273,9 +274,6 @@ export class PopRequests implements BrokerFeature {
   }
 
   #failed({ waiter }: Waiting, error: unknown): void {
-    this.#parts.log.error({ error: messageOf(error) }, 'messages could not be read')
-    waiter.failed(
-      new MqError('badRecord', `messages could not be read: ${messageOf(error)}`, { cause: error }),
-    )
+    waiter.failed(readFailure(this.#parts.log, error))
   }
 }

@@ -16,6 +16,7 @@ import type { Role } from '../role.ts'
 import { shuttingDown } from '../shutting-down.ts'
 import type { BrokerCounters } from '../stats/broker-counters.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
+import { readFailure } from '../view/read-failure.ts'
 import { DeferredPulls } from './deferred-pulls.ts'
 import type { MessagePuller, Pull, PullRequest, PullStatus } from './message-puller.ts'
 import { type HeldPull, PullHold } from './pull-hold.ts'
@@ -67,7 +68,7 @@ export interface PullResult {
 export interface PullWaiter {
   readonly peer: WaitingPeer
   pulled(pull: Pull, status: PullStatus, result: PullResult): void
-  /** @param error busy if the broker is shutting down, badRecord if messages could not be read */
+  /** @param error busy if the client should try again, badRecord if messages could not be read */
   failed(error: MqError): void
 }
 
@@ -343,10 +344,7 @@ export class Pulls implements BrokerFeature {
       if (this.#isStopped) waiter.failed(shuttingDown())
       else this.#attempt(waiting, deadlineMs)
     } catch (error) {
-      log.error({ error: messageOf(error) }, 'messages could not be read')
-      waiter.failed(
-        new MqError('badRecord', `messages could not be read: ${messageOf(error)}`, { cause: error }),
-      )
+      waiter.failed(readFailure(log, error))
     } finally {
       waiter.peer.ended()
     }

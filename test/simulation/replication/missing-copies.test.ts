@@ -18,6 +18,11 @@ async function startPair(isStrict: boolean) {
   let groupCount = 0
   return {
     ...{ scene, master, slave },
+    /** Without users, roles change only on the broker's machine. */
+    runAt: ({ host }: ServerMachine, words: string) => {
+      scene.cli.host = host
+      return scene.run(words)
+    },
     /** Returns the status or the error. */
     send: (body: string | Buffer) =>
       scene
@@ -57,7 +62,8 @@ describe('a strict master whose slave hangs', () => {
       if (isKilled) master.crash('kill')
       else void master.restart()
       await scene.until(() => master.system !== undefined)
-      assert.deepEqual([await read(), await read('pop')], [[], []])
+      assert.deepEqual(await read(), [])
+      await assert.rejects(read('pop'), { retriable: true, message: /consumers wait until the slaves/ })
       assert.match((await scene.run('doctor')).out, /1 of 2 missing/)
       scene.clock.after(2000, () => slave.start())
       assert.deepEqual(await read(), ['first', 'late'])
@@ -66,15 +72,15 @@ describe('a strict master whose slave hangs', () => {
 
 describe('the number of replicas', () => {
   it('survives a promotion, falls only by the command, and rises with the next slave', async () => {
-    const { master, read, scene, send, slave } = await startPair(true)
-    assert.match((await scene.run('broker set-replicas broker-a 1 --yes')).error, /First stop the slaves/)
-    assert.match((await scene.run('broker set-replicas broker-a 3 --yes')).error, /start another slave/)
+    const { master, read, runAt, scene, send, slave } = await startPair(true)
+    assert.match((await runAt(master, 'broker set-replicas broker-a 1 --yes')).error, /First stop the slaves/)
+    assert.match((await runAt(master, 'broker set-replicas broker-a 3 --yes')).error, /start another slave/)
     master.retire()
-    assert.match((await scene.run('broker promote 10.0.0.2:10911')).out, /is a SYNC_MASTER/)
+    assert.match((await runAt(slave, 'broker promote 10.0.0.2:10911')).out, /is a SYNC_MASTER/)
     assert.equal(brokerOf(slave).replication?.replicaCount, 2)
     assert.match(await send('held'), /FLUSH_SLAVE_TIMEOUT/)
 
-    assert.equal((await scene.run('broker set-replicas broker-a 1 --yes')).error, '')
+    assert.equal((await runAt(slave, 'broker set-replicas broker-a 1 --yes')).error, '')
     await scene.send('alone')
     assert.deepEqual(await read(), ['first', 'held', 'alone'])
     slave.crash('kill')
@@ -108,15 +114,15 @@ describe('a slave whose disk is nearly full', () => {
   })
 
   it('is not in sync after a deletion otherwise, and is promoted only by force, also after a restart', async () => {
-    const { master, scene, slave } = await fill(false)
+    const { master, runAt, scene, slave } = await fill(false)
     assert.ok(brokerOf(slave).store.log.minOffset > 0)
     assert.equal(brokerOf(slave).replication?.status().self.isInSync, false)
     assert.match((await scene.run('doctor --json')).out, /its disk was full/)
-    assert.match((await scene.run('broker promote 10.0.0.2:10911 --force')).error, /its disk was full/)
+    assert.match((await runAt(slave, 'broker promote 10.0.0.2:10911 --force')).error, /its disk was full/)
     master.retire()
     slave.crash('kill')
     await scene.until(() => slave.system !== undefined)
-    assert.match((await scene.run('broker promote 10.0.0.2:10911')).error, /its disk was full/)
-    assert.equal((await scene.run('broker promote 10.0.0.2:10911 --force')).error, '')
+    assert.match((await runAt(slave, 'broker promote 10.0.0.2:10911')).error, /its disk was full/)
+    assert.equal((await runAt(slave, 'broker promote 10.0.0.2:10911 --force')).error, '')
   })
 })
