@@ -120,7 +120,7 @@ export class RocketmqCheck {
     await deciding.send({ topic: 'Later', body: 'new-2' }, () => 'commit')
   }
 
-  /** All messages of `Plain` share a key. */
+  /** All messages of `Plain` share a key. A damaged index is rebuilt in the background. */
   async findByKey(): Promise<void> {
     const extFields = {
       topic: 'Plain',
@@ -130,9 +130,14 @@ export class RocketmqCheck {
       endTimestamp: String(2 * START_MS),
     }
     const address = `${this.#replicas.leading?.address}:10911`
-    const { body } = await this.#client.admin.ask(address, { code: RequestCode.QUERY_MESSAGE, extFields })
-    const { length } = decodeMessages(body)
-    assert.equal(length, PLAIN_COUNT + 1, `the key index finds ${length} messages`)
+    for (let attempt = 0; ; attempt++) {
+      const found = await this.#client.admin
+        .ask(address, { code: RequestCode.QUERY_MESSAGE, extFields })
+        .then(({ body }) => decodeMessages(body).length, String)
+      if (found === PLAIN_COUNT + 1) return
+      assert(attempt < 10, `the key index finds ${found} instead of ${PLAIN_COUNT + 1} messages`)
+      await this.#replicas.pause(1000)
+    }
   }
 
   readonly #failed = (error: unknown): void => {

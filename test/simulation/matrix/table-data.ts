@@ -83,15 +83,12 @@ export async function fillTables(client: Client, replicas: Replicas, round: numb
 /** The users and the replicated tables of a replica, with one line for each value. */
 export function tablesOf({ system }: ServerMachine): string[] {
   const tables = system?.broker?.tables.filter(({ isOwn, isUnused }) => !isOwn && !isUnused) ?? []
-  // a Raft member creates these when it leads
-  const isOfSystemTopic = (line: string): boolean | undefined =>
-    line.startsWith('topics.json/') && system?.broker?.topics.isSystem(line.split('/')[2] ?? '')
   return [
     ...ROUNDS.map((round) => `user ${system?.users?.principal(userOf(round).accessKey)?.secret}`),
     ...tables.flatMap((table) => {
       // fastjson writes integer keys without quotes
       const text = String(fastJsonBytes(table.content())).replace(/([{,])(-?\d+):/g, '$1"$2":')
-      return linesOf(table.fileName, JSON.parse(text)).filter((line) => !isOfSystemTopic(line))
+      return linesOf(table.fileName, JSON.parse(text))
     }),
   ]
 }
