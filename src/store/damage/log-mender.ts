@@ -145,7 +145,8 @@ export class LogMender {
     const walk = new LogWalk(files, first, passAll(end), PATCH_BYTES)
     while (walk.end < end && walk.next() && walk.record.physicalOffset < end) {
       const { bytes, physicalOffset, queueOffset, storeTimestampMs } = walk.record
-      const { queue, tagsCode } = redispatch.copied(walk.record, deletions.isDeleted(walk.record))
+      const isDeleted = physicalOffset < (deletions.all.get(walk.record.topic) ?? 0)
+      const { queue, tagsCode } = redispatch.copied(walk.record, isDeleted)
       if (queue && restoreEntry(queues, queue, queueOffset, { physicalOffset, bytes, tagsCode }))
         this.#hasNewEntries = true
       pipeline.confirmedMs = Math.max(pipeline.confirmedMs, storeTimestampMs)
