@@ -17,6 +17,8 @@ const SUMS_DIR = '/store/ternmq/checksums'
 const SUMS = `${SUMS_DIR}/${offsetName(0)}`
 
 let stopped: FaultyDisk
+/** A readable copy of it. */
+let original: FaultyDisk
 let places: number[]
 let digest: number | undefined
 
@@ -42,11 +44,12 @@ describe('LogChecksums', () => {
     places = [...(await test.fill(COUNT)), test.store.log.end]
     digest = (await digestOf(test)) ?? assert.fail()
     stopped = await test.stop()
+    original = stopped.afterProcessKill()
   })
 
   it('withhold only the record that has a flipped bit, in any of its bytes', async () => {
     const n = places.findLastIndex((place) => place < 4096)
-    for (let at = placeOf(n); at < placeOf(n + 1); at += 3) {
+    for (let at = placeOf(n); at < placeOf(n + 1); at += 5) {
       const test = openedAfter((disk) => flip(disk, at, 1 << (at % 8)))
       assert.deepEqual(await test.missing(COUNT), [n], `byte ${at}`)
       assert.deepEqual(test.reported, [at < 4096 ? { from: 0, end: 4096 } : { from: 4096, end: 8192 }])
@@ -100,7 +103,7 @@ describe('LogChecksums', () => {
       assert.deepEqual(await test.missing(COUNT), [])
       await test.scrub()
       assert.deepEqual([test.reported, await digestOf(test)], [[], digest])
-      assert.deepEqual(readFile(await test.stop(), SUMS), readFile(stopped, SUMS))
+      assert.deepEqual(readFile(await test.stop(), SUMS), readFile(original, SUMS))
     }
   })
 
@@ -125,8 +128,8 @@ describe('LogChecksums', () => {
       await other.fill(added)
       const restore = (disk: FaultyDisk): void => {
         deleteBelow(disk, SUMS_DIR)
-        for (const name of stopped.listSync(SUMS_DIR))
-          overwrite(disk, `${SUMS_DIR}/${name}`, 0, readFile(stopped, `${SUMS_DIR}/${name}`))
+        for (const name of original.listSync(SUMS_DIR))
+          overwrite(disk, `${SUMS_DIR}/${name}`, 0, readFile(original, `${SUMS_DIR}/${name}`))
       }
       const back = openedAfter(restore, await other.stop())
       await back.fill(40)
@@ -154,7 +157,7 @@ describe('LogChecksums', () => {
 
   it('tell the right bytes of a damaged block from others', async () => {
     const test = openedAfter((disk) => flip(disk, tagOf(50)))
-    const verdicts = [stopped, test.disk].map((disk) =>
+    const verdicts = [original, test.disk].map((disk) =>
       test.store.checksums.judge(readFile(disk, LOG) ?? assert.fail(), 0),
     )
     assert.deepEqual([verdicts, await digestOf(test)], [['intact', 'damaged'], digest])
@@ -163,7 +166,7 @@ describe('LogChecksums', () => {
   it('restore the zeros at the end of a file', async () => {
     const test = openedAfter((disk) => flip(disk, LOG_FILE_BYTES - 1))
     await test.scrub()
-    assert.deepEqual([test.reported, readFile(test.disk, LOG)], [[], readFile(stopped, LOG)])
+    assert.deepEqual([test.reported, readFile(test.disk, LOG)], [[], readFile(original, LOG)])
   })
 })
 

@@ -404,6 +404,11 @@ export class MessageReader {
       this.#load ??= () => this.#log.load(physicalOffset, bytes)
       return false
     }
+    if (this.#failsChecksum(physicalOffset, bytes)) {
+      // zeros fail every check, also that of a caller
+      slices.cutTo(count, endBefore, bytesBefore)
+      slices.add(Buffer.alloc(bytes), 0, bytes)
+    }
     // an entry and a record that this process has written and still has in memory need no check
     const isKnown = this.#isAsWritten && queueOffset >= queue.trustedFrom
     const isWhole = isKnown || this.#isLastWhole(queue, { queueOffset, physicalOffset, bytes })
@@ -454,7 +459,6 @@ export class MessageReader {
     queue: ConsumeQueue,
     place: { readonly queueOffset: number; readonly physicalOffset: number; readonly bytes: number },
   ): boolean {
-    if (this.#failsChecksum(place.physicalOffset, place.bytes)) return false
     const damaged = this.#damaged
     if (!damaged) return true
     const { buffer, at } = this.slices.lastRange(place.bytes)

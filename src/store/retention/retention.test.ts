@@ -226,6 +226,8 @@ describe('Retention', () => {
     }
     assert.equal(test.store.refusal, undefined)
     assert(test.store.log.minOffset > 0)
+    // the run that sees the last messages
+    await clock.advance(10_000)
     const kept = test.store.log.files.fileCount
     await clock.advance(60_000)
     assert.equal(test.store.log.files.fileCount, kept, 'no further file is deleted')

@@ -127,10 +127,7 @@ export class IndexScrub implements ScrubCheck {
       }
       lastOffset = offset
       if (offset < log.minOffset) continue
-      // an entry may point to a damaged record, but not into a whole one
-      const isRight = record
-        ? this.#isEntryOf(record, group.entries.subarray(at), { number, beginMs: file.beginMs })
-        : endOfWholeBefore(log.files, offset) <= offset
+      const isRight = this.#isEntryOf(record, group.entries.subarray(at), { number, beginMs: file.beginMs })
       if (!isRight) return `entry ${number} does not match the log`
       isComplete &&= record !== undefined
     }
@@ -139,7 +136,10 @@ export class IndexScrub implements ScrubCheck {
   }
 
   /** The time of the first entry is never read. */
-  #isEntryOf(bytes: Buffer, entry: Buffer, { beginMs, number }: { beginMs: number; number: number }): boolean {
+  #isEntryOf(bytes: Buffer | undefined, entry: Buffer, { beginMs, number }: { beginMs: number; number: number }): boolean {
+    const offset = int64At(entry, LOG_OFFSET_AT)
+    // an entry may point to a damaged record, but not into a whole one
+    if (!bytes) return endOfWholeBefore(this.#parts.log.files, offset) <= offset
     const record = this.#record
     record.readChecked(bytes, 0)
     const { count, hashes } = this.#parts.redispatch.keysOf(record)

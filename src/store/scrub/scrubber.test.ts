@@ -34,8 +34,9 @@ function* damagedDisks(
   dir: string,
   damages: Record<string, Damage>,
 ): Generator<[string, FaultyDisk]> {
-  assert.equal(from.listSync(dir).length, 3)
-  for (const name of from.listSync(dir)) {
+  const names = from.afterProcessKill().listSync(dir)
+  assert.equal(names.length, 3)
+  for (const name of names) {
     for (const [kind, damage] of Object.entries(damages)) {
       const disk = from.afterProcessKill()
       damage(disk, `${dir}/${name}`)
@@ -53,7 +54,7 @@ describe('The checks of queues and key index', () => {
     await test.fill(COUNT)
     await test.host.clock.advance(11_000)
     killed = test.disk.afterProcessKill()
-    stopped = await test.stop()
+    stopped = await new TaggedStore(killed).stop()
   })
 
   it('let a consumer of a tag miss nothing after any damage of a queue file', async () => {
@@ -80,7 +81,7 @@ describe('The checks of queues and key index', () => {
     for (const [what, disk] of damagedDisks(stopped, QUEUE, { ...ofAnyFile, ...flips([206, 219]) })) {
       const test = new TaggedStore(disk)
       await test.scrub()
-      assert.deepEqual(contentOf(await test.stop(), QUEUE), contentOf(stopped, QUEUE), what)
+      assert.deepEqual(contentOf(await test.stop(), QUEUE), contentOf(stopped.afterProcessKill(), QUEUE), what)
     }
   })
 
@@ -91,7 +92,8 @@ describe('The checks of queues and key index', () => {
       const test = new TaggedStore(disk)
       await test.scrub()
       await test.host.clock.advance(3000)
-      const paths = disk.listSync('/store/index')
+      const damaged = disk.afterProcessKill()
+      const paths = damaged.listSync('/store/index')
       const { index } = test.store
       for (let n = 0; n < COUNT; n += 15) {
         const hits = await index?.query({ topic: 'T', key: `k${n}`, beginMs: 0, endMs: 2 ** 50, countMax: 1 })
@@ -99,7 +101,7 @@ describe('The checks of queues and key index', () => {
       }
       const [name = ''] = what.split(',')
       const now = readFile(await test.stop(), `/store/index/${name}`)
-      if (paths.includes(name)) assert.notDeepEqual(now, readFile(disk, `/store/index/${name}`), what)
+      if (paths.includes(name)) assert.notDeepEqual(now, readFile(damaged, `/store/index/${name}`), what)
     }
   })
 
