@@ -1,4 +1,6 @@
 import assert from 'node:assert/strict'
+// the command line loads it on demand, which would take real time
+import '#ternmq/admin/cli/run-verb.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net.ts'
 import { SILENT_LOG } from '#ternmq/base/silent-log.ts'
