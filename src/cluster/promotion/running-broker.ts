@@ -94,6 +94,30 @@ export class RunningBroker {
    * @param isHeld see `Replication.isHeld`
    */
   async start(known?: KnownMasters, isHeld = false): Promise<void> {
+    const { host, setup } = this.#parts
+    const { broker, competitor, cut, note, replication, search } = await this.#open(known, isHeld)
+    const obstacle = isHeld ? undefined : await beginWork(broker, search)
+    broker.store.isUnused = isHeld || obstacle === 'held'
+    if (obstacle) {
+      await closeUnused(broker, replication)
+      return obstacle === 'held' ? this.start(known, true) : this.start({ competitor: obstacle })
+    }
+    if (!competitor) note.settled()
+    if (!isHeld) this.#noteRole(note, broker, known)
+    this.broker = broker
+    this.#replication = replication
+    setup.opened(broker)
+    if (replication instanceof StandbyReplication)
+      host.log.error({ master: replication.competitor }, replication.problem)
+    await search?.takeCommits(broker)
+    await this.#search?.stop()
+    if (replication instanceof MasterReplication) await replication.start(setup)
+    const slavesAtStart = search?.runningSlaves(endpointText(broker.settings.advertised)) ?? []
+    await this.#serve({ broker, replication, cut, note, former: known?.former }, slavesAtStart)
+    if (isHeld) this.#startAfterRepair(known)
+  }
+
+  async #open(known: KnownMasters | undefined, isHeld: boolean): Promise<Omit<Opened, 'former'> & { competitor: Competitor | undefined; search: MasterSearch | undefined }> {
     const { config, host, ports, processId, setup, turn, users } = this.#parts
     const { values } = config
     refuseMemberStore(host.disk, values.storePathRootDir)
@@ -122,27 +146,7 @@ export class RunningBroker {
     store.scrubber.add(fileScrub(host, storeSettings.rootDir, setup.files))
     await this.recovery.run(broker.openingStore())
     if (values.brokerRole !== 'SLAVE') await refuseIncomplete(broker, cut)
-    const obstacle = isHeld ? undefined : await beginWork(broker, search)
-    store.isUnused = isHeld || obstacle === 'held'
-    if (obstacle) {
-      if (replication instanceof MasterReplication) replication.release()
-      await broker.close()
-      await replication.stop()
-      return obstacle === 'held' ? this.start(known, true) : this.start({ competitor: obstacle })
-    }
-    if (!competitor) note.settled()
-    if (!isHeld) this.#noteRole(note, broker, known)
-    this.broker = broker
-    this.#replication = replication
-    setup.opened(broker)
-    if (replication instanceof StandbyReplication)
-      host.log.error({ master: replication.competitor }, replication.problem)
-    await search?.takeCommits(broker)
-    await this.#search?.stop()
-    if (replication instanceof MasterReplication) await replication.start(setup)
-    const slavesAtStart = search?.runningSlaves(endpointText(advertised)) ?? []
-    await this.#serve({ broker, replication, cut, note, former: known?.former }, slavesAtStart)
-    if (isHeld) this.#startAfterRepair(known)
+    return { broker, competitor, cut, note, replication, search }
   }
 
   #startAfterRepair(known: KnownMasters | undefined): void {
@@ -259,6 +263,12 @@ export class RunningBroker {
     claim.onLost = (holder) => void contest.lost(holder)
     claim.onWanted = (address) => void contest.wanted(address)
   }
+}
+
+async function closeUnused(broker: Broker, replication: BrokerReplication): Promise<void> {
+  if (replication instanceof MasterReplication) replication.release()
+  await broker.close()
+  await replication.stop()
 }
 
 /**

@@ -83,8 +83,10 @@ export class SideFolder {
     await this.#disk.syncDir(this.dir)
   }
 
+  /** Deletes durably: a replica takes a file here as a sign that its log file should exist. */
   deleteBefore(offset: number): void {
-    for (const start of this.list().filter((each) => each < offset)) {
+    const starts = this.list().filter((each) => each < offset)
+    for (const start of starts) {
       this.#unsynced.delete(start)
       try {
         this.#disk.unlinkSync(this.#pathOf(start))
@@ -92,6 +94,7 @@ export class SideFolder {
         if (errnoOf(error) !== 'ENOENT') throw error
       }
     }
+    if (starts.length > 0) this.#disk.syncDirSync(this.dir)
   }
 
   #pathOf(start: number): string {

@@ -136,7 +136,7 @@ export function* recover(parts: RecoveryParts): Steps<RecoveryReport> {
   }
   const { walk, redo, gaps } = scan
   if (!wasCleanStop && positions) yield* checkDevice({ ...parts, files: log.files }, from, walk.end)
-  for (const gap of gaps) if (!parts.damage.overlaps(gap.from, gap.end)) setAside(parts, gap)
+  for (const gap of gaps) setAside(parts, gap)
   if (parts.isRebuild) parts.settle(gaps)
   const cut = yield* endLog(parts, scan)
   const storeMs = Math.max(redo.lastStoreMs, positions?.lastStoreTimestampMs ?? 0)
@@ -238,6 +238,8 @@ function* dispatchFrom(parts: RecoveryParts, from: number, limit: number): Steps
 
 /** Copies a damaged part of the log. The original stays in place until its file expires. */
 function setAside(parts: RecoveryParts, { from, end, reason }: LogGap): void {
+  // a replica repairs it instead
+  if (parts.damage.overlaps(from, end)) return
   const copiedTo = copyGap({ ...parts, files: parts.log.files, dir: parts.cutDir }, from, end)
   parts.logger.error({ from, end, reason, copiedTo }, 'skipped a damaged part of the log')
 }

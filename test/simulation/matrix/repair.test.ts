@@ -7,6 +7,7 @@ import type { ServerMachine } from '../cluster/server-machine.ts'
 import { contentOf, inflict, pathsIn } from '../machine/file-faults.ts'
 import { ADMIN, Replicas, type Shape } from './replicas.ts'
 
+const SETTINGS = { strictReplication: 'false', dedupWindowMs: '0' }
 const NUMBERS = Array.from({ length: 160 }, (_, number) => number)
 const textOf = (number: number): string => `<${number}>`
 
@@ -18,6 +19,7 @@ class Stage extends Replicas {
   /** @returns the replicas after a checkpoint */
   static async filled(shape: Shape): Promise<Stage> {
     const stage = new Stage(shape, { seed: 'repair', log: SILENT_LOG })
+    for (const machine of stage.machines) machine.configure(SETTINGS)
     await stage.startNamesrv()
     await stage.startAll()
     stage.#client = await stage.finish('the login', stage.connect(ADMIN))
@@ -49,7 +51,7 @@ class Stage extends Replicas {
       tag: `tag-${number}`,
     }))
     const producer = (this.#client ?? assert.fail()).producer()
-    for (const message of messages) await this.finish('a send', producer.send(message))
+    while (messages.length > 0) await this.finish('a send', producer.sendBatch(messages.splice(0, 20)))
   }
 
   /** @returns the growing list of what a new consumer gets */
@@ -96,6 +98,8 @@ for (const shape of ['group', 'pair'] as const)
       stage.killAll()
       for (const [index, machine] of stage.machines.entries())
         harm(machine, index === 0 ? 'tag-0' : textOf(index))
+      // a takeover reads the whole log then
+      for (const machine of stage.machines) machine.configure({ dedupWindowMs: '3600000' })
       await stage.startAll()
       await stage.expect(NUMBERS)
       for (const { system } of stage.machines)
@@ -123,7 +127,7 @@ for (const shape of ['group', 'pair'] as const)
       await stage.clock.advance(shape === 'pair' ? 16_000 : 3000)
       const got = stage.consume()
       await stage.clock.advance(6000)
-      assert(got.every((number) => number < 20))
+      assert.deepEqual(new Set(got), new Set(NUMBERS.slice(0, 20)))
       for (const { system } of others)
         assert.match(system?.broker?.store.damage.problem ?? '', /waits for a copy from (n2|a slave)/)
       for (const { system } of others) assert(syncProblem(system?.broker?.replication?.status()))
