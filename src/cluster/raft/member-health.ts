@@ -16,6 +16,9 @@ const STEP_TICKS = ticksOf(1000)
 /** Clients read their routes every 30 s. */
 const REST_MS_MAX = 35_000
 
+/** A client that has closed its connection after a timeout can return with its old route. */
+const RETURN_MS = 5000
+
 const SLOW_DISK: Handicap = {
   kind: 'slowDisk',
   text: 'its syncs are much slower than those of the other members. Check its disk, and whether it is short of CPU',
@@ -80,7 +83,12 @@ export class MemberHealth {
     const heard = [...peers.values()].filter(({ isHeard }) => isHeard)
     const isNeeded = (): boolean =>
       !ports.leader && (!ports.waitsForLeader || heard.some(({ isLinked }) => !isLinked))
-    return waitUntil(host.clock, () => ports.relayedCount === 0 || isNeeded() || isStopping(), REST_MS_MAX)
+    let usedMs = host.clock.monoMs()
+    const isUnused = (): boolean => {
+      if (ports.relayedCount > 0) usedMs = host.clock.monoMs()
+      return host.clock.monoMs() - usedMs >= RETURN_MS
+    }
+    return waitUntil(host.clock, () => isUnused() || isNeeded() || isStopping(), REST_MS_MAX)
   }
 
   /** The number of members, without those of earlier releases, which report no clock. */
