@@ -64,9 +64,12 @@ async function failOver(replicas: Replicas, slave: ServerMachine): Promise<void>
 }
 
 /** Equal replicas could all have taken over the damage. */
-function checkKept({ damage, ending, file, images }: Cell, machine: ServerMachine): void {
+function checkKept({ damage, ending, file, images, role }: Cell, machine: ServerMachine): void {
   const tables = new Set(tablesOf(machine))
-  const lost = images.tables.find((line) => !tables.has(line) && !CHANGING.test(line))
+  // members of Kafka groups must join again if a broker cannot rule out a loss
+  const mayRejoin = role === 'slave' || damage?.path.startsWith(LOG_FOLDER)
+  const kept = images.tables.filter((line) => !(mayRejoin && line.startsWith('kafkaGroups.json')))
+  const lost = kept.find((line) => !tables.has(line) && !CHANGING.test(line))
   assert(lost === undefined, `a table has lost ${lost}`)
   const before = images[ending][0] ?? assert.fail()
   for (const path of pathsIn(before, LOG_FOLDER)) {

@@ -26,7 +26,7 @@ export interface StoreImages extends Readonly<Record<Ending, readonly FaultyDisk
   readonly tables: readonly string[]
 }
 
-/** Fills replicas in three rounds, with checkpoints and leader changes between them. */
+/** Fills replicas in three rounds, with checkpoints and a leader change between them. */
 export async function buildImages(shape: Shape, log: Logger): Promise<StoreImages> {
   const replicas = new Replicas(shape, { seed: shape, log })
   const { clock, machines } = replicas
@@ -51,8 +51,7 @@ export async function buildImages(shape: Shape, log: Logger): Promise<StoreImage
     await clock.advance(3500)
     for (const { system } of round < 2 ? machines : [])
       await replicas.finish('scrubbing', Promise.resolve(system?.broker?.store.scrubber.runPass()))
-    // each replica leads once, which gives it the system topics and groups
-    if (round === 0) for (const machine of machines.slice(LEADER).reverse()) await replicas.handTo(machine)
+    if (round === 0) await replicas.handTo(leader)
     // a client that closes would give back the messages that it has popped
     replicas.clientMachine.crashAs('kill')
   }

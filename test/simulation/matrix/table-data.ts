@@ -3,6 +3,7 @@ import { encodeLockBatch } from '#ternmq/protocol/body/lock-batch.ts'
 import { encodeMessageRequestMode } from '#ternmq/protocol/body/message-request-mode.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { fastJsonBytes } from '#ternmq/protocol/json/fastjson-writer.ts'
+import { isSystemGroup } from '#ternmq/protocol/model/names.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
 import { DAY_MS, type Replicas } from './replicas.ts'
 import { ROUNDS, resumedAt } from './rocketmq-data.ts'
@@ -83,12 +84,18 @@ export async function fillTables(client: Client, replicas: Replicas, round: numb
 /** The users and the replicated tables of a replica, with one line for each value. */
 export function tablesOf({ system }: ServerMachine): string[] {
   const tables = system?.broker?.tables.filter(({ isOwn, isUnused }) => !isOwn && !isUnused) ?? []
+  // a Raft member creates these when it leads
+  const isPredefined = (line: string): boolean | undefined => {
+    const [file, , name = ''] = line.split('/')
+    if (file === 'topics.json') return system?.broker?.topics.isSystem(name)
+    return file === 'subscriptionGroup.json' && isSystemGroup(name)
+  }
   return [
     ...ROUNDS.map((round) => `user ${system?.users?.principal(userOf(round).accessKey)?.secret}`),
     ...tables.flatMap((table) => {
       // fastjson writes integer keys without quotes
       const text = String(fastJsonBytes(table.content())).replace(/([{,])(-?\d+):/g, '$1"$2":')
-      return linesOf(table.fileName, JSON.parse(text))
+      return linesOf(table.fileName, JSON.parse(text)).filter((line) => !isPredefined(line))
     }),
   ]
 }
