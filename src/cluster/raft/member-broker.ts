@@ -137,7 +137,7 @@ export class MemberBroker {
     this.broker = broker
     this.calls = new ReplicaCalls(
       host,
-      meshTransport(parts.peers, () => this.#groupId),
+      meshTransport(parts.peers, () => (this.divergence ? '' : this.#groupId)),
     )
     broker.replication = parts.replication
     const voterCount = (): number => (this.node ? votersOf(this.node.roster).length : 1)

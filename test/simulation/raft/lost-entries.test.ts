@@ -229,6 +229,7 @@ describe('a Raft member on an old copy of its disk', () => {
       await scene.until(() => scene.group.isWhole)
       await scene.send('last')
       await scene.assertAllHave(['first', ...later, 'last'])
+      assert.doesNotMatch(scene.lines.join('\n'), /damaged or missing/)
     })
 })
 

@@ -9,7 +9,10 @@ import type { Peer } from './peer.ts'
 export function meshTransport(peers: ReadonlyMap<string, Peer>, group: () => string): CallTransport {
   // a member with a damaged Raft log reports no group. It refuses the calls of another one
   const isCallable = ({ isHeard, release, report }: Peer): boolean =>
-    isHeard && takesCalls(release) && (report?.groupId === group() || report?.standing === 'damaged')
+    isHeard &&
+    takesCalls(release) &&
+    !report?.isDiverged &&
+    (report?.groupId === group() || report?.standing === 'damaged')
   return {
     group,
     peers: () => (group() === '' ? [] : [...peers.values()].filter(isCallable).map(({ name }) => name)),

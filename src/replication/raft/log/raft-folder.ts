@@ -68,12 +68,14 @@ export class RaftFolder {
     const seal = readSeal(this.#disk, this.sealPath)
     const mark = readFile(this.#disk, this.#damagePath)?.toString().trim()
     const paths = this.#journals()
-    const damaged = (reason: string): Found => {
+    const damaged = (reason: string, committedEnd = seal?.committedEnd ?? 0): Found => {
       // an earlier release writes journals, but no seal
       const isCurrent = seal !== undefined && seal.end.journal >= journalNumberOf(paths.at(-1))
-      return { kind: 'damaged', reason, seal: isCurrent ? seal : undefined, divergence: divergenceIn(reason) }
+      const current = isCurrent ? { ...seal, committedEnd } : undefined
+      return { kind: 'damaged', reason, seal: current, divergence: divergenceIn(reason) }
     }
-    if (mark !== undefined) return damaged(mark)
+    // a rebuild cuts the commit log, so only its checkpoint counts
+    if (mark !== undefined) return damaged(mark, 0)
     const sealed = (seal?.unsyncedBoot ?? bootId) === bootId ? seal : undefined
     for (const path of paths.toReversed()) {
       const journaled = yield* this.#readJournal(path, sealed)
