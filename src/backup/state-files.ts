@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto'
 import { MqError } from '../base/errors.ts'
 import { type FileCatalogue, STATE_DIRS } from '../base/file-catalogue.ts'
 import type { Disk, File } from '../base/host.ts'
+import { withoutBom } from '../base/twinned-file.ts'
 import { textsOf, validPartOf } from '../broker/metadata/journal-lines.ts'
 import { isLineOf } from '../broker/metadata/metadata.ts'
 import { TopicPolicies } from '../broker/retention/topic-policies.ts'
@@ -98,7 +99,7 @@ export function faultOf(open: OpenFile): string | undefined {
 
 function faultOfTable(content: Buffer): string | undefined {
   try {
-    JsonFields.ofFile(content, 'the table')
+    JsonFields.ofFile(withoutBom(content), 'the table')
     return undefined
   } catch (error) {
     if (!(error instanceof MqError)) throw error

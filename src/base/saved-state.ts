@@ -113,8 +113,7 @@ export class SavedState<Value> {
     return runToEnd(
       this.#twinned.reading(function* (content) {
         yield
-        // an editor may have added a byte order mark
-        return accept(content.subarray(content.toString('utf8', 0, 3) === '\uFEFF' ? 3 : 0))
+        return accept(content)
       }),
     )
   }

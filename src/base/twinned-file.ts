@@ -46,10 +46,11 @@ export class TwinnedFile {
   }
 
   /**
-   * @param accept throws if the content is invalid
+   * @param decode throws if the content is invalid
    * @throws MqError storeUnreadable if no version is valid
    */
-  *reading<Value>(accept: (content: Buffer) => Steps<Value>): Steps<Reading<Value>> {
+  *reading<Value>(decode: (content: Buffer) => Steps<Value>): Steps<Reading<Value>> {
+    const accept = (bytes: Buffer): Steps<Value> => decode(withoutBom(bytes))
     // the twin first: the owner writes it last
     const twin = this.twin.read()
     if (!twin) return { found: yield* this.#newest(accept), verdict: undefined }
@@ -177,6 +178,11 @@ export class TwinnedFile {
   #backupSum(): number {
     return sumOf(readWorn(this.#disk, backupOf(this.path)))
   }
+}
+
+/** An editor may have added a byte order mark. */
+export function withoutBom(content: Buffer): Buffer {
+  return content.toString('utf8', 0, 3) === '\uFEFF' ? content.subarray(3) : content
 }
 
 export function twinOf(path: string): string {

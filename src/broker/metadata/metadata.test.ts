@@ -4,6 +4,7 @@ import { readFile, replaceFileSync } from '../../base/atomic-file.ts'
 import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
 import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
+import { replaceAloneSync } from '../../base/lone-file.ts'
 import { runToEnd } from '../../base/steps.ts'
 import { Turn } from '../../base/turn.ts'
 import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
@@ -342,6 +343,12 @@ describe('Metadata with damaged files', () => {
           `${path} ${fault}`,
         )
       }
+  })
+
+  it('takes a table that was edited on Windows', async () => {
+    const killed = (await withFileAndJournal()).disk.afterProcessKill()
+    replaceAloneSync(killed, TABLE, Buffer.from('\uFEFF{\r\n"words": ["typed"]\r\n}\r\n'))
+    assert.deepEqual(started('ASYNC_FLUSH', killed).other.words, ['typed', 'one', 'two'])
   })
 
   it('ignores its twins after an older program has run', async () => {

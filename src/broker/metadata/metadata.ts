@@ -544,5 +544,7 @@ export function isLineOf(journalKind: string, line: Buffer): boolean {
 
 /** Whether a broker has used this folder before. */
 export function hasMetadata(disk: Disk, rootDir: string): boolean {
-  return [CONFIG_DIR, JOURNAL_FOLDER.path].some((dir) => disk.listSync(`${rootDir}/${dir}`).length > 0)
+  return [CONFIG_DIR, JOURNAL_FOLDER.path, TWINS_FOLDER.path].some(
+    (dir) => disk.listSync(`${rootDir}/${dir}`).length > 0,
+  )
 }

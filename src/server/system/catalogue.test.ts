@@ -21,7 +21,9 @@ describe('the catalogue of store files', () => {
   it('gives files the fates in backups that they have in TernMQ 0.2.0', () => {
     const local = 'reserve reserve-start name-refused raft expired aside restored restored-marks lock-owner-1'
     const pathsByFate = {
-      leftOut: own(`${ABOUT_LOG} ${local} positions.bak clock.tmp timers/run.part unknown.tmp`),
+      leftOut: own(
+        `${ABOUT_LOG} ${local} positions.bak clock.twin twins/topics.json clock.tmp timers/run.part unknown.tmp`,
+      ),
       restoredFirst: own('holes holes.bak cut/1 format.json'),
       copied: [
         ...own('epochs.json role.json group.json broker-name group-name log-cut.json clock'),
@@ -36,11 +38,11 @@ describe('the catalogue of store files', () => {
 
   it('names what replicas remove and copy', () => {
     const sorted = (files: StoreFile[]): string[] => files.map(({ path }) => path).sort()
-    assert.deepEqual(sorted(catalogue.removedBy('truncation')), own('timers'))
+    assert.deepEqual(sorted(catalogue.removedBy('truncation')), own('caught-up.json timers'))
     assert.deepEqual(sorted(catalogue.removedBy('logReset')), [
       'consumequeue',
       'index',
-      ...own(`${ABOUT_LOG} holes epochs.json`).sort(),
+      ...own(`${ABOUT_LOG} holes epochs.json checksums entry-checksums scrub damage.json`).sort(),
     ])
     assert.deepEqual(catalogue.toFollowers, own('timers dedup'))
   })
