@@ -32,7 +32,7 @@ export function* dropIfDamaged(
   disk.unlinkSync(path)
 }
 
-/** The scrubber's check of the declared files that have a twin or a `check`. */
+/** The scrubber's check of the state files, and of the folders that have a `check`. */
 export function fileScrub(
   host: Parts,
   rootDir: string,
@@ -42,6 +42,9 @@ export function fileScrub(
     name: 'files',
     *check() {
       yield* mendStateFiles(host, rootDir, files)
+      for (const file of files.all)
+        if (file instanceof StateFile && file.rules.repairedFrom === 'log')
+          file.in(host.disk, rootDir).dropIfDamaged(host.log)
       for (const folder of files.all.filter(({ rules }) => rules.check))
         for (const name of host.disk.listSync(folder.pathIn(rootDir)))
           yield* dropIfDamaged(host, rootDir, files, folder.pattern + name)

@@ -1,8 +1,9 @@
-import { readNewest, replaceFile, replaceFileSync } from './atomic-file.ts'
+import { backupOf, readNewest, replaceFile, replaceFileSync } from './atomic-file.ts'
 import { messageOf } from './errors.ts'
 import type { Disk, Logger } from './host.ts'
 import { replaceAloneSync } from './lone-file.ts'
 import { runToEnd } from './steps.ts'
+import { readWorn } from './twin.ts'
 import { type Reading, TwinnedFile, type TwinOptions } from './twinned-file.ts'
 
 /** The bytes of a small file. */
@@ -78,6 +79,22 @@ export class SavedState<Value> {
       // the reader of the file decides whether it can do without it
       log.warn({ path: this.path, error: messageOf(error) }, 'the file has no intact version')
       return 0
+    }
+  }
+
+  /** For a file that checks itself, and of which any older version is right: a damaged one gives way to its `.bak`. */
+  dropIfDamaged(log: Logger): void {
+    const { path } = this
+    const content = readWorn(this.#disk, path)
+    try {
+      if (content) this.#codec.decode(content)
+    } catch (error) {
+      log.error(
+        { path, error: messageOf(error) },
+        'the file is damaged; deleting it, as it follows from the log',
+      )
+      if (this.#disk.statSync(backupOf(path))) this.#disk.renameSync(backupOf(path), path)
+      else this.#disk.unlinkSync(path)
     }
   }
 

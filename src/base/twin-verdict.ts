@@ -19,7 +19,7 @@ export interface Evidence {
   readonly mayBeDeleted: boolean
 }
 
-/** A copy of a store gives its files new times, in any order. */
+/** The clock may have been set back before an edit. */
 const OLDER_MS_MAX = 30 * 60_000
 
 /** For a file that differs from its twin: tells damage from intended changes (docs/decisions/0037-small-files-have-twins.md). */
@@ -33,10 +33,10 @@ export function verdictOf(evidence: Evidence): Verdict {
 }
 
 /** Each program that replaces the file also replaces its `.bak`. */
-function hasOtherWriter({ backup, mayBeDeleted, olderMs, twin }: Evidence): boolean {
+function hasOtherWriter({ backup, mayBeDeleted, twin }: Evidence): boolean {
   if (!backup) return mayBeDeleted && twin.backupSum !== 0
   const sum = sumOf(backup)
-  return sum !== twin.backupSum && !twin.earlier.includes(sum) && olderMs <= OLDER_MS_MAX
+  return sum !== twin.backupSum && !twin.earlier.includes(sum)
 }
 
 function damageOf({ content, olderMs, twin }: Evidence): string | undefined {

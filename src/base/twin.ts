@@ -11,6 +11,8 @@ export interface TwinHead {
   readonly sum: number
   /** Checksum of the `.bak`; 0 without one. */
   readonly backupSum: number
+  /** Modification time of the twin then. A copy of the twin has another one. */
+  readonly writtenMs: number
   /** Checksums of earlier versions, the newest first. */
   readonly earlier: readonly number[]
 }
@@ -20,7 +22,7 @@ export interface TwinContent extends TwinHead {
 }
 
 const HEAD_BYTES = 2048
-const EARLIER_AT = 20
+const EARLIER_AT = 28
 const EARLIER_MAX = (HEAD_BYTES - EARLIER_AT) / 4
 const CHUNK_BYTES = 256 * 1024
 
@@ -31,7 +33,7 @@ const SPARE_BYTES = 1024 * 1024
  * The second copy of a file. It is overwritten in place when the file is durable, so a crash damages at most one of
  * the two. A write that fails deletes it, because an outdated twin would undo changes.
  *
- *     head of 2048 bytes, all uint32: CRC-32 of its rest, bytes, sum, backupSum, count, count x earlier
+ *     head of 2048 bytes, in uint32: CRC-32 of its rest, bytes, sum, backupSum, count, writtenMs (double), count x earlier
  *     content
  */
 export class Twin {
@@ -88,7 +90,7 @@ export class Twin {
         bytes += piece.length
         sum = sumOf(piece, sum)
       }
-      finish(file, { bytes, sum, backupSum }, before)
+      finish(file, { bytes, sum, backupSum, writtenMs: this.#modifiedMs }, before)
       await file.datasync()
     } catch (error) {
       this.#failed(error)
@@ -107,7 +109,16 @@ export class Twin {
     try {
       file = this.#open(kept.bytes + content.length)
       writeWhole(file, content, HEAD_BYTES + kept.bytes)
-      finish(file, { bytes: kept.bytes + content.length, sum: sumOf(content, kept.sum), backupSum }, before)
+      finish(
+        file,
+        {
+          bytes: kept.bytes + content.length,
+          sum: sumOf(content, kept.sum),
+          backupSum,
+          writtenMs: this.#modifiedMs,
+        },
+        before,
+      )
       file.datasyncSync()
     } catch (error) {
       this.#failed(error)
@@ -121,6 +132,10 @@ export class Twin {
     if (!this.#disk.statSync(this.path)) return
     this.#disk.unlinkSync(this.path)
     this.#disk.syncDirSync(dirname(this.path))
+  }
+
+  get #modifiedMs(): number {
+    return this.#disk.statSync(this.path)?.modifiedMs ?? 0
   }
 
   #open(bytes: number): File {
@@ -171,12 +186,18 @@ export function* chunksOf(disk: Disk, path: string, from: number, bytes = CHUNK_
   }
 }
 
-function finish(file: File, { backupSum, bytes, sum }: Omit<TwinHead, 'earlier'>, before?: TwinHead): void {
+function finish(
+  file: File,
+  { backupSum, bytes, sum, writtenMs }: Omit<TwinHead, 'earlier'>,
+  before?: TwinHead,
+): void {
   const known = before ? [before.sum, ...before.earlier] : []
   const earlier = known.filter((each) => each !== sum).slice(0, EARLIER_MAX)
   const head = Buffer.alloc(HEAD_BYTES)
   let at = 4
-  for (const value of [bytes, sum, backupSum, earlier.length, ...earlier]) at = head.writeUInt32BE(value, at)
+  for (const value of [bytes, sum, backupSum, earlier.length]) at = head.writeUInt32BE(value, at)
+  at = head.writeDoubleBE(writtenMs, at)
+  for (const value of earlier) at = head.writeUInt32BE(value, at)
   head.writeUInt32BE(sumOf(head.subarray(4)))
   writeWhole(file, head)
   if (file.sizeSync() > HEAD_BYTES + bytes) file.truncateSync(HEAD_BYTES + bytes)
@@ -187,5 +208,11 @@ function decodeHead(head: Buffer): TwinHead | undefined {
     return undefined
   const length = Math.min(head.readUInt32BE(16), EARLIER_MAX)
   const earlier = Array.from({ length }, (_, index) => head.readUInt32BE(EARLIER_AT + 4 * index))
-  return { bytes: head.readUInt32BE(4), sum: head.readUInt32BE(8), backupSum: head.readUInt32BE(12), earlier }
+  return {
+    bytes: head.readUInt32BE(4),
+    sum: head.readUInt32BE(8),
+    backupSum: head.readUInt32BE(12),
+    writtenMs: head.readDoubleBE(20),
+    earlier,
+  }
 }

@@ -69,6 +69,15 @@ describe('a file with a twin', () => {
     }
   })
 
+  it('is not replaced by an old twin with a new time', () => {
+    const disk = written()
+    const old = readFile(disk, `${PATH}.twin`) ?? assert.fail()
+    new SavedState(disk, PATH, INDENTED_JSON, {}).writeAloneSync({ offset: 77 })
+    replaceAloneSync(disk, `${PATH}.twin`, old)
+    disk.setModifiedSync(`${PATH}.twin`, 86_400_000)
+    assert.deepEqual(start(disk).value, { offset: 77 })
+  })
+
   it('keeps what an older program has written', () => {
     for (const offsets of [[41], [30], [77, 41], [41, 41]]) {
       const disk = written()

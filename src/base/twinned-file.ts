@@ -130,8 +130,7 @@ export class TwinnedFile {
   #verdictOf(twin: TwinContent, content: Buffer | undefined): Verdict {
     if (content?.equals(twin.content)) return { kind: 'same' }
     const disk = this.#disk
-    const twinMs = disk.statSync(this.twin.path)?.modifiedMs ?? 0
-    const olderMs = twinMs - (disk.statSync(this.path)?.modifiedMs ?? twinMs)
+    const olderMs = twin.writtenMs - (disk.statSync(this.path)?.modifiedMs ?? twin.writtenMs)
     const backup = readWorn(disk, backupOf(this.path))
     return verdictOf({ twin, content, backup, olderMs, mayBeDeleted: this.#mayBeDeleted })
   }
