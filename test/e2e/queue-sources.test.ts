@@ -82,11 +82,7 @@ it('a slow source that fails causes neither an offset reset nor a skip', async (
     assert.deepEqual(results[0], [])
   }
 
-  const ask = async (
-    code: number,
-    fields: object,
-    responseCode: number = ResponseCode.SYSTEM_ERROR,
-  ): Promise<string[]> => {
+  const ask = async (code: number, fields: object): Promise<string[]> => {
     const pairs = Object.entries({ ...QUEUE, ...fields }).map(([name, value]) => [name, String(value)])
     const asked = admin.ask(`127.0.0.1:${test.brokerAddress.port}`, {
       code,
@@ -94,7 +90,7 @@ it('a slow source that fails causes neither an offset reset nor a skip', async (
     })
     return asked.then(
       (response) => decodeMessages(response.body).map(({ body }) => String(body)),
-      () => assert.rejects(asked, { responseCode, message: REASON }).then(() => []),
+      () => assert.rejects(asked, { responseCode: ResponseCode.SYSTEM_BUSY, message: REASON }).then(() => []),
     )
   }
 
@@ -116,9 +112,7 @@ it('a slow source that fails causes neither an offset reset nor a skip', async (
   })
 
   await t.test('in the reads of an import', async () => {
-    await readAll((offset) =>
-      ask(RequestCode.TERN_READ_COMMITTED, { offset, maxNum: 3 }, ResponseCode.SYSTEM_BUSY),
-    )
+    await readAll((offset) => ask(RequestCode.TERN_READ_COMMITTED, { offset, maxNum: 3 }))
   })
 
   await t.test('in a gRPC receive, and in a move to the dead letters', async (t) => {
@@ -131,7 +125,7 @@ it('a slow source that fails causes neither an offset reset nor a skip', async (
       const call = grpc.post('ReceiveMessage', receiveRequest('grpc', 'orders'))
       await call.ended
       const [first] = messagesIn(call)
-      if (!first) assertStatus(call.responses[0]?.status, 'INTERNAL_SERVER_ERROR', REASON)
+      if (!first) assertStatus(call.responses[0]?.status, 'TOO_MANY_REQUESTS', REASON)
       receiptHandle ||= first?.systemProperties?.receiptHandle ?? ''
       return bodiesOf(messagesIn(call))
     })

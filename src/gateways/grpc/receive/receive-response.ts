@@ -117,9 +117,9 @@ export class ReceiveResponse implements PopWaiter, WaitingPeer {
     this.#respond(isFull ? TOO_MANY : NO_MESSAGE)
   }
 
-  /** If the broker stops while the receive waits, that is no error for the client. */
+  /** If the broker stops while the receive waits, that is no error for the client. A failed read has a cause. */
   failed(error: MqError): void {
-    this.#respond(error.kind === 'busy' ? NO_MESSAGE : statusOf(error))
+    this.#respond(error.kind === 'busy' && error.cause === undefined ? NO_MESSAGE : statusOf(error))
   }
 
   /** Called if the broker does not accept the pop. */
