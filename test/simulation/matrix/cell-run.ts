@@ -46,6 +46,7 @@ export async function runCell(cell: Cell, log: Logger): Promise<void> {
     () =>
       check.missing ??
       replicas.problem ??
+      damageLeft(cell, damaged) ??
       logDifferenceOf(machines) ??
       differenceOf(machines.map(queuesOf)) ??
       differenceOf(machines.map(tablesOf)),
@@ -64,7 +65,7 @@ async function failOver(replicas: Replicas, slave: ServerMachine): Promise<void>
 }
 
 /** Equal replicas could all have taken over the damage. */
-function checkKept({ damage, ending, file, images, role }: Cell, machine: ServerMachine): void {
+function checkKept({ damage, ending, images, role }: Cell, machine: ServerMachine): void {
   const tables = new Set(tablesOf(machine))
   // members of Kafka groups must join again if a broker cannot rule out a loss
   const mayRejoin = role === 'slave' || damage?.path.startsWith(LOG_FOLDER)
@@ -80,11 +81,12 @@ function checkKept({ damage, ending, file, images, role }: Cell, machine: Server
       `I1: ${path} has changed`,
     )
   }
-  if (damage?.content && file?.rules.detectedBy !== 'nothing')
-    assert(
-      !contentOf(machine.disk, damage.path)?.equals(damage.content),
-      'I26: the file is still damaged after scrubbing',
-    )
+}
+
+/** The key index saves its repair with the next checkpoint. */
+function damageLeft({ damage, file }: Cell, { disk }: ServerMachine): string | undefined {
+  if (!damage?.content || file?.rules.detectedBy === 'nothing') return undefined
+  return contentOf(disk, damage.path)?.equals(damage.content) ? 'I26: the file is still damaged' : undefined
 }
 
 /** The entries of all queues. */
