@@ -313,12 +313,13 @@ export class MessageStore {
     })
     this.reader = this.#readerWith(settings.readLimits, damaged)
     this.#catchUp =
-      index && new IndexCatchUp({ index, files: log.files, redispatch, confirmedEnd, clock, log: logger })
+      index && new IndexCatchUp({ index, damage, files: log.files, redispatch, confirmedEnd, clock, log: logger })
     checksums.onDamaged = (range) => holes.has(range.from) || damage.add(range)
     this.excerpts = new LogExcerpts({ log, checksums, damage, holes })
     this.mender = new LogMender({
       ...{ log, checksums, damage, damaged, holes, cache, queues, redispatch },
       ...{ excerpts: this.excerpts, deletions: this.deletions, pipeline: this.#pipeline },
+      indexAgain: (from) => this.#catchUp?.repeatFrom(from),
       saveQueues: () => checkpointer.saveQueues(),
       isOpen: () => this.isOpen,
     })

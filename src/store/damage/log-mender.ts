@@ -32,6 +32,7 @@ interface Parts {
   readonly deletions: TopicDeletions
   readonly redispatch: Redispatch
   readonly pipeline: AppendPipeline
+  readonly indexAgain: (from: number) => Promise<void> | undefined
   readonly saveQueues: () => Promise<void>
   readonly isOpen: () => boolean
 }
@@ -86,7 +87,7 @@ export class LogMender {
 
   /** Stores what a patch has got. The blocks that it has completed wait no longer. */
   async finish(patch: LogPatch): Promise<void> {
-    const { damage, isOpen, log, saveQueues } = this.#parts
+    const { damage, indexAgain, isOpen, log, saveQueues } = this.#parts
     const { changed, core } = patch
     const complete = patch.missing.outside(core)
     if (!isOpen() || !log.files.has(core.from) || (changed.isEmpty && complete.length === 0)) return
@@ -95,7 +96,8 @@ export class LogMender {
     await log.datasyncOld(core.from)
     this.#unsynced.delete(core)
     if (!isOpen()) return
-    if (damage.isNeeded) this.#dispatch(core)
+    if (damage.isNeeded) await indexAgain(this.#dispatch(core))
+    if (!isOpen()) return
     if (this.#hasNewEntries) await saveQueues()
     this.#hasNewEntries = false
     if (!changed.isEmpty) this.#suspectNeighbours(patch)
@@ -136,7 +138,8 @@ export class LogMender {
     damage.repairedBytes += changed.size
   }
 
-  #dispatch({ from, end }: Range): void {
+  /** @returns the offset of the first record */
+  #dispatch({ from, end }: Range): number {
     const { deletions, excerpts, pipeline, queues, redispatch } = this.#parts
     // finds the records again that only their checksums show to be damaged
     excerpts.examine({ from, end })
@@ -152,6 +155,7 @@ export class LogMender {
       pipeline.confirmedMs = Math.max(pipeline.confirmedMs, storeTimestampMs)
       if (walk.end === pipeline.confirmedEnd) pipeline.confirmedRecordAt = physicalOffset
     }
+    return first
   }
 
   /** A reader meets only one block of a file that is zeroed or old. */

@@ -134,6 +134,20 @@ export class IndexService {
     this.reopen()
   }
 
+  /**
+   * Stops the index, and lets it end before a log offset. `IndexCatchUp` then adds the rest again.
+   * @throws MqError busy during a flush; the disk's error
+   */
+  goBackTo(offset: number): void {
+    this.failure ??= 'it lacks the keys of repaired messages'
+    this.reopen()
+    this.cutAfter(offset)
+  }
+
+  get isFlushing(): boolean {
+    return this.#isFlushing
+  }
+
   /** Called when the index has caught up with the log. It takes new entries again. */
   recovered(): void {
     this.failure = undefined

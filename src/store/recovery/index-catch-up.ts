@@ -1,3 +1,5 @@
+import { waitUntil } from '../../base/wait-until.ts'
+import type { LogDamage } from '../commit-log/log-damage.ts'
 import { messageOf } from '../../base/errors.ts'
 import type { Clock, Logger, Timer } from '../../base/host.ts'
 import { passAll } from '../commit-log/log-gap.ts'
@@ -19,6 +21,7 @@ const PAUSE_MS = 5
  */
 export class IndexCatchUp {
   readonly #index: IndexService
+  readonly #damage: LogDamage
   readonly #files: FileSequence
   readonly #redispatch: Redispatch
   readonly #confirmedEnd: () => number
@@ -32,6 +35,7 @@ export class IndexCatchUp {
 
   constructor(parts: {
     index: IndexService
+    damage: LogDamage
     files: FileSequence
     redispatch: Redispatch
     confirmedEnd: () => number
@@ -39,6 +43,7 @@ export class IndexCatchUp {
     log: Logger
   }) {
     this.#index = parts.index
+    this.#damage = parts.damage
     this.#files = parts.files
     this.#redispatch = parts.redispatch
     this.#confirmedEnd = parts.confirmedEnd
@@ -55,6 +60,19 @@ export class IndexCatchUp {
     this.#timer = undefined
   }
 
+  /**
+   * Called for repaired messages that the index may have passed. It waits for the end of the repair.
+   * @throws as `IndexService.goBackTo`
+   */
+  async repeatFrom(offset: number): Promise<void> {
+    const index = this.#index
+    await waitUntil(this.#clock, () => !index.isFlushing, INTERVAL_MS)
+    const isBefore = index.failure !== undefined && this.#at === undefined && index.nextOffset <= offset
+    if (!this.#timer || isBefore) return
+    this.#at = undefined
+    index.goBackTo(offset)
+  }
+
   #arm(delayMs: number): void {
     this.#timer = this.#clock.after(delayMs, () => {
       this.#arm(this.#step() ? PAUSE_MS : INTERVAL_MS)
@@ -63,7 +81,7 @@ export class IndexCatchUp {
 
   /** @returns whether to continue at once */
   #step(): boolean {
-    if (this.#index.failure === undefined) return false
+    if (this.#index.failure === undefined || this.#damage.isNeeded) return false
     try {
       this.#at ??= this.#begin()
       return this.#slice(this.#at)
