@@ -313,7 +313,8 @@ export class MessageStore {
     })
     this.reader = this.#readerWith(settings.readLimits, damaged)
     this.#catchUp =
-      index && new IndexCatchUp({ index, damage, files: log.files, redispatch, confirmedEnd, clock, log: logger })
+      index &&
+      new IndexCatchUp({ index, damage, files: log.files, redispatch, confirmedEnd, clock, log: logger })
     checksums.onDamaged = (range) => holes.has(range.from) || damage.add(range)
     this.excerpts = new LogExcerpts({ log, checksums, damage, holes })
     this.mender = new LogMender({

@@ -99,6 +99,7 @@ describe('A store whose log is missing', () => {
   it('is detected by the queues of RocketMQ, also if a part of the log exists', async () => {
     const disk = await used(newDisk())
     deleteBelow(disk, '/store/ternmq')
+    for (const name of disk.listSync('/store/ternmq')) disk.rmdirSync(`/store/ternmq/${name}`)
     disk.rmdirSync('/store/ternmq')
     const [, ...others] = disk.listSync('/store/commitlog')
     disk.mkdirSync('/disk2')
