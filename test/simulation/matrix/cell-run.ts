@@ -83,7 +83,7 @@ function checkKept({ damage, ending, images, role }: Cell, machine: ServerMachin
   }
 }
 
-/** The key index saves its repair with the next checkpoint. */
+/** Queues and the key index save their repairs with the next checkpoint. */
 function damageLeft({ damage, file }: Cell, { disk }: ServerMachine): string | undefined {
   if (!damage?.content || file?.rules.detectedBy === 'nothing') return undefined
   return contentOf(disk, damage.path)?.equals(damage.content) ? 'I26: the file is still damaged' : undefined

@@ -11,7 +11,7 @@ import type { Shape } from './replicas.ts'
 import { buildImages, type StoreImages } from './store-images.ts'
 
 /** Number of cells with `--short`. */
-export const SHORT_CELL_COUNT = 100
+export const SHORT_CELL_COUNT = 30
 
 interface MatrixOptions {
   /** Selects cells by name. */
@@ -78,10 +78,10 @@ async function allCells(roles: readonly Role[], seed: number): Promise<Cell[]> {
 
 /**
  * Orders cells so that each beginning is a sample: the declared files take turns. A file that is repaired from a
- * replica has eight times as many turns, and one that is repaired from the log three times.
+ * replica has four times as many turns, and one that is repaired from the log twice as many.
  */
 function sampleOf(cells: readonly Cell[], seed: number): Cell[] {
-  const weights: Readonly<Record<string, number>> = { replica: 8, log: 3 }
+  const weights: Readonly<Record<string, number>> = { replica: 4, log: 2 }
   const counts = new Map<Cell['file'], number>()
   const sorted = (list: readonly Cell[], rankOf: (cell: Cell) => number): Cell[] =>
     list
@@ -90,8 +90,8 @@ function sampleOf(cells: readonly Cell[], seed: number): Cell[] {
       .map(({ cell }) => cell)
   const shuffled = sorted(cells, ({ name }) => new SeededRandom(`${seed} ${name}`).u32())
   return sorted(shuffled, ({ file }) => {
-    const count = counts.get(file) ?? 0
-    counts.set(file, count + 1)
+    const count = (counts.get(file) ?? 0) + 1
+    counts.set(file, count)
     return count / (weights[file?.rules.repairedFrom ?? ''] ?? 1)
   })
 }

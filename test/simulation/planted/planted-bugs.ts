@@ -94,7 +94,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     part: 'replication',
     seed: 7,
     file: 'replication/master/copy-wait.js',
-    find: 'this.#slavesNeeded - 1]',
+    find: 'this.slavesNeeded - 1]',
     replace: '0]',
   },
   {
@@ -102,8 +102,8 @@ export const plantedBugs: readonly PlantedBug[] = [
     part: 'replication',
     seed: 4,
     file: 'store/message-store.js',
-    find: "this.#pipeline.answerUnconfirmed(position, 'replicaTimeout');",
-    replace: '',
+    find: "this.#pipeline.answerUnconfirmed(position, 'replicaTimeout');\n        this.#pipeline.confirm(",
+    replace: 'this.#pipeline.confirm(',
   },
   {
     name: 'a slave reports what it has not stored yet',
