@@ -42,6 +42,23 @@ export async function unregisteredMembers(
   return members.flat()
 }
 
+/** Running members of Raft groups that are kept out of the routes, also if no broker of their name is registered. */
+export async function fencedMembers(
+  cluster: Servers,
+  known: readonly BrokerAddress[],
+): Promise<BrokerAddress[]> {
+  const { namesrvAddresses } = cluster.client.admin
+  const lists = await Promise.all(namesrvAddresses.map((namesrv) => refusedBrokers(cluster, namesrv)))
+  const members = await Promise.all(
+    [...new Map(lists.flatMap((list) => [...list]))].map(async ([address, brokerName]) => {
+      if (known.some((broker) => broker.address === address)) return []
+      const status = await statusOfRefused(cluster, address)
+      return status?.raft ? [{ cluster: '', brokerName, address, brokerId: status.self.brokerId }] : []
+    }),
+  )
+  return members.flat()
+}
+
 /**
  * Why a broker of this name runs but is not registered. Undefined if there is none.
  * @param brokerName default: any

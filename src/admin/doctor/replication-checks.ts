@@ -5,7 +5,7 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { adviceForMaster, withMostMessages } from '../cluster/master-advice.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
-import { statusAt, unregisteredMembers } from '../cluster/refused-brokers.ts'
+import { fencedMembers } from '../cluster/refused-brokers.ts'
 import { objectsOf } from '../cluster-file/acl-file.ts'
 import { counted } from '../output/rows.ts'
 import { raftFindings } from '../replication/raft-findings.ts'
@@ -47,13 +47,6 @@ export async function checkReplication(
     await checkFileSizes(cluster, group, report)
     await checkUsers(cluster, group, report)
   }
-}
-
-/** Other brokers that are kept out of the routes are reported with their names. */
-async function fencedMembers(cluster: Cluster, all: readonly BrokerAddress[]): Promise<BrokerAddress[]> {
-  const others = await unregisteredMembers(cluster, all)
-  const statuses = await Promise.all(others.map(({ address }) => statusAt(cluster, address)))
-  return others.filter((_, index) => statuses[index]?.raft)
 }
 
 /** Checks whether a SYNC_MASTER waits for as many slaves as there are. */

@@ -5,9 +5,10 @@ import {
   isMemberUp,
   type MemberStatus,
 } from '../../protocol/body/replication-status.ts'
+import type { BrokerAddress, BrokerChoice, Cluster } from '../cluster/cluster.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
 import { adviceForLeader, hasLeader, withoutLeader } from '../cluster/raft-leader.ts'
-import { unregisteredMembers } from '../cluster/refused-brokers.ts'
+import { fencedMembers, unregisteredMembers } from '../cluster/refused-brokers.ts'
 import { rivalFindings, runningMembers } from '../replication/raft-findings.ts'
 import type { RaftGroup } from '../replication/raft-groups.ts'
 import {
@@ -41,9 +42,7 @@ const replication = verb('broker', 'replication', {
     flags: { 'b,brokerAddr': 'broker', 'c,clusterName': 'cluster', 'i,interval': '' },
   },
   async run({ cluster, clock }, input) {
-    const registered = await cluster.chosen(input)
-    const others = await unregisteredMembers(cluster, registered)
-    const groups = await replicationGroups(cluster, clock, [...registered, ...others])
+    const groups = await replicationGroups(cluster, clock, await brokersOf(cluster, input))
     const all = groups.flatMap(({ members }) => members)
     if (all[0] && all.every(({ problem }) => problem.startsWith(REFUSES)))
       throw new ClientError('noPermission', `${all[0].address} ${all[0].problem}`)
@@ -86,6 +85,26 @@ const replication = verb('broker', 'replication', {
 })
 
 export const replicationVerbs: readonly Verb[] = [replication]
+
+/** The chosen brokers, registered or not. */
+async function brokersOf(cluster: Cluster, where: BrokerChoice): Promise<BrokerAddress[]> {
+  const isByName = where.cluster === undefined && !where.broker?.includes(':')
+  const fenced = async (known: readonly BrokerAddress[]): Promise<BrokerAddress[]> =>
+    isByName
+      ? (await fencedMembers(cluster, known)).filter(
+          ({ brokerName }) => brokerName === (where.broker ?? brokerName),
+        )
+      : []
+  try {
+    const registered = await cluster.chosen(where)
+    const known = [...registered, ...(await unregisteredMembers(cluster, registered))]
+    return [...known, ...(await fenced(known))]
+  } catch (error) {
+    const found = error instanceof ClientError && error.code === 'notFound' ? await fenced([]) : []
+    if (found.length === 0) throw error
+    return found
+  }
+}
 
 /** The problems of these rows that say what to do. That is too long for a column. */
 function adviceOf(rows: readonly Row[]): string[] {

@@ -195,7 +195,8 @@ export class GroupView {
       const [isSelf, peer] = [name === config.dLegerSelfId, peers.get(name)]
       const report = isSelf ? own : peer?.report
       // clients must not be sent to a member of another group
-      const isForeign = report !== undefined && this.#isForeign(report)
+      const last = isSelf ? own : peer?.lastReport
+      const isForeign = isOfOtherGroup(last, this.#parts.guard.groupId)
       return {
         name,
         address: (report ?? peer?.lastReport)?.address ?? '',
@@ -209,7 +210,7 @@ export class GroupView {
         isSlow: peer?.lastReport?.isSlow === true,
         isInRoster: seats.some((member) => member.name === name),
         isRemoved: isForeign || (report !== undefined && this.#roleOf(report, own, roster) === 'REMOVED'),
-        ports: (isSelf ? own : peer?.lastReport)?.ports,
+        ports: isForeign ? undefined : last?.ports,
       }
     })
   }

@@ -156,7 +156,7 @@ export class BrokerRegistration {
   get problem(): string | undefined {
     if (this.#settings.history.wasAccepted || this.#uploads.size === 0) return undefined
     if (this.#settings.group && this.#withdrawn.size > 0)
-      return 'this member is not registered, because another Raft group has its name. See: ternmq broker replication'
+      return 'this member registers when it is in the Raft group that has its name. See: ternmq broker replication'
     const [failure] = this.#unreachable
     if (failure === undefined || this.#accepting.size > 0)
       return 'this broker is registering its topics with the NameServers'

@@ -25,6 +25,7 @@ describe('members that a manual recovery has given up', () => {
     site.leaders.clear()
     for (const machine of lost) machine.start()
     await site.untilRefusing(lost, REPLACED)
+    assert.match((await site.run('broker replication')).out, /these members are fenced.*start that group/)
     assert.match(exclusionOf(lost[0].disk, '/store') ?? '', /was replaced/)
 
     site.namesrv.loseDisk()

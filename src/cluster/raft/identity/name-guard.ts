@@ -184,7 +184,7 @@ export class NameGuard implements GroupGate {
     this.#remember(rival)
     const taken = `it begins no group, because ${holderText(rival.holder)} has the name ${config.brokerName}`
     if (!rival.isLasting) return `${taken}. It does when that group has left the routes for some seconds`
-    return `${taken}. For a trial, use another NameServer or brokerName. To replace that group, stop it, and run: ternmq broker recover ${config.brokerName}`
+    return `${taken}. For a trial, use another NameServer or brokerName. To replace that group, stop it, and run: ternmq broker recover ${config.brokerName} --from ${this.#parts.address()}`
   }
 
   /**
