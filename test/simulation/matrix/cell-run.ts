@@ -14,6 +14,9 @@ import { tablesOf, userOf } from './table-data.ts'
 const CHANGING =
   /^(delayOffset|transaction\w+|producerIds|queueHolders)\.json|^consumerOffset\.json.*@(resumed|popped|CID_)/
 
+/** A comparison of replicas costs more CPU time than seconds of their work. */
+const COMPARE_MS = 2500
+
 /** A Raft member that starts this much earlier mostly wins the first election. */
 const HEAD_START_MS = 500
 
@@ -47,11 +50,11 @@ export async function runCell(cell: Cell, log: Logger): Promise<void> {
       check.missing ??
       replicas.problem ??
       damageLeft(cell, damaged) ??
-      logDifferenceOf(machines) ??
+      differenceOf(machines.map(tablesOf)) ??
       differenceOf(machines.map(queuesOf)) ??
-      differenceOf(machines.map(tablesOf)),
+      logDifferenceOf(machines),
+    COMPARE_MS,
   )
-  log.info({ atMs: replicas.clock.monoMs() }, 'REPLICAS ARE EQUAL')
   await replicas.finish('the search by key', check.findByKey())
   checkKept(cell, damaged)
 }

@@ -145,9 +145,9 @@ export class Replicas {
   }
 
   /** Advances the time until `missing` describes nothing. */
-  async until(missing: () => string | undefined): Promise<void> {
+  async until(missing: () => string | undefined, firstStepMs = STEP_MS): Promise<void> {
     const endMs = this.clock.monoMs() + WAIT_MS_MAX
-    for (let text = missing(), stepMs = STEP_MS; text !== undefined; text = missing(), stepMs *= 1.1) {
+    for (let text = missing(), stepMs = firstStepMs; text !== undefined; text = missing(), stepMs *= 1.1) {
       if (this.clock.monoMs() >= endMs) assert.fail(`${text}. Last error: ${this.#lastError}`)
       await this.clock.advance(Math.round(stepMs))
     }

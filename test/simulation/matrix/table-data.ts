@@ -86,7 +86,7 @@ export function tablesOf({ system }: ServerMachine): string[] {
   const tables = system?.broker?.tables.filter(({ isOwn, isUnused }) => !isOwn && !isUnused) ?? []
   // a Raft member creates these when it leads
   const isPredefined = (line: string): boolean | undefined => {
-    const [file, , name = ''] = line.split('/')
+    const [file, , name = ''] = line.split('/', 3)
     if (file === 'topics.json') return system?.broker?.topics.isSystem(name)
     return file === 'subscriptionGroup.json' && isSystemGroup(name)
   }

@@ -357,6 +357,7 @@ function stressedOf(seed: number, isLazy: boolean): Partial<Record<RaftFault, nu
   if (hasSpare(seed)) return { removeMember: 15 }
   if (seed % 16 === 3) return { damagedJournal: 20 }
   if (seed % 16 === 11) return { damagedLog: 10, decayedLogs: 10 }
+  if (!isLazy && seed % 8 === 6) return { damagedFile: 20, decayedFile: 15 }
   if (seed % 16 === 5) return { lostDeletion: 10 }
   if (isLazy && seed % 4 === 1) return { blackout: 20 }
   return isLazy && seed % 2 === 0 ? { lostWitness: 30 } : {}
