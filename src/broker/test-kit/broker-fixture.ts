@@ -206,7 +206,11 @@ export class BrokerFixture {
   /** From now on, no slave copies a message in time. */
   loseSlaves(): void {
     const { store } = this.broker
-    store.copyRule = { waits: true, stored: (position) => store.confirmUncopied(position), copiedEnd: () => 0 }
+    store.copyRule = {
+      waits: true,
+      stored: (position) => store.confirmUncopied(position),
+      copiedEnd: () => 0,
+    }
   }
 
   /**

@@ -67,12 +67,12 @@ export class FetchedPartition implements BatchTarget {
   }
 
   leaderEpochOf(offset: number, logOffset: number): number {
-    return epochAt(this.#broker, this.queue, offset, logOffset)
+    return epochAt(this.#broker, this.view, offset, logOffset)
   }
 
   /** @throws the disk's error */
   continueAt(next: number): void {
-    if (next > this.writtenEnd) this.#skippedEpoch = epochAt(this.#broker, this.queue, next - 1)
+    if (next > this.writtenEnd) this.#skippedEpoch = epochAt(this.#broker, this.view, next - 1)
     this.next = next
   }
 

@@ -2,7 +2,7 @@ import { WorkSlices } from '../../../base/work-slices.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
 import { queueEndAt } from '../../../broker/offsets/log-epochs.ts'
-import type { ConsumeQueue } from '../../../broker/view/queue-view.ts'
+import type { QueueView } from '../../../broker/view/queue-view.ts'
 import { type AnyHandler, defineHandler } from '../call.ts'
 import { defineApi } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
@@ -73,13 +73,15 @@ export function epochErrorOf({ broker: { history }, log }: GatewayParts, given: 
  */
 export function epochAt(
   { history, store }: Broker,
-  queue: ConsumeQueue,
+  view: QueueView,
   offset: number,
   logOffset?: number,
 ): number {
+  const { queue } = view
   if (offset >= queue.maxOffset) return history.epoch
-  const at =
-    offset < queue.localStart ? store.log.minOffset : (logOffset ?? queue.entrySync(offset)?.physicalOffset)
+  const at = view.isLocal(offset)
+    ? (logOffset ?? queue.entrySync(offset)?.physicalOffset)
+    : store.log.minOffset
   return history.epochs.numberAt(at ?? store.confirmedEnd)
 }
 

@@ -86,7 +86,7 @@ export class OffsetLister {
       const view = partitionView(broker, topic, partition, isolationLevel)
       const listed = (offset: number): Listed => ({
         offset,
-        leaderEpoch: epochAt(broker, view.queue, offset),
+        leaderEpoch: epochAt(broker, view, offset),
       })
       if (timestamp === Wanted.EARLIEST) return listed(view.start)
       // after a start the last stable offset is too low for a while

@@ -1,7 +1,7 @@
-import { type TopicPolicy } from '../../../broker/retention/topic-policies.ts'
 import { MqError } from '../../../base/errors.ts'
 import { remoteOf } from '../../../base/peer.ts'
 import type { Broker } from '../../../broker/broker.ts'
+import type { TopicPolicy } from '../../../broker/retention/topic-policies.ts'
 import { RecordSender } from '../../../broker/send/record-sender.ts'
 import { hostBytes } from '../../../protocol/message/message-codec.ts'
 import { PRODUCER_MARK_BYTES_MAX, ProducerMarkWriter } from '../../../protocol/message/producer-mark.ts'
@@ -242,17 +242,17 @@ export class BatchAppender {
 
 /** @throws Refusal INVALID_TIMESTAMP */
 function checkTime(index: number, timeMs: number, policy: TopicPolicy, nowMs: number): void {
-      if ((timeMs < NO_TIME || timeMs > TIME_MS_MAX))
-        throw new Refusal(
-          ErrorCode.INVALID_TIMESTAMP,
-          `record ${index} has the time ${timeMs}. Give it milliseconds since 1970`,
-        )
-      const isOutside = nowMs - timeMs > policy.pastMsMax || timeMs - nowMs > policy.futureMsMax
-      if (isOutside && timeMs !== NO_TIME)
-        throw new Refusal(
-          ErrorCode.INVALID_TIMESTAMP,
-          `record ${index} has the time ${timeMs}, further from ${nowMs} than message.timestamp.${timeMs < nowMs ? 'before' : 'after'}.max.ms allows`,
-        )
+  if (timeMs < NO_TIME || timeMs > TIME_MS_MAX)
+    throw new Refusal(
+      ErrorCode.INVALID_TIMESTAMP,
+      `record ${index} has the time ${timeMs}. Give it milliseconds since 1970`,
+    )
+  const isOutside = nowMs - timeMs > policy.pastMsMax || timeMs - nowMs > policy.futureMsMax
+  if (isOutside && timeMs !== NO_TIME)
+    throw new Refusal(
+      ErrorCode.INVALID_TIMESTAMP,
+      `record ${index} has the time ${timeMs}, further from ${nowMs} than message.timestamp.${timeMs < nowMs ? 'before' : 'after'}.max.ms allows`,
+    )
 }
 
 function refusalOf(
