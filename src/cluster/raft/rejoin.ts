@@ -1,4 +1,5 @@
 import type { Random } from '../../base/host.ts'
+import { highestOf } from '../../base/lists.ts'
 import type { MemberReport } from '../../replication/raft/links/member-report.ts'
 import { isBefore, laterOf } from '../../replication/raft/log/entry.ts'
 import type { NodeState } from '../../replication/raft/log/journal-format.ts'
@@ -26,7 +27,7 @@ export function rejoinedState(found: Found, { name, random, reports }: Parts): N
     .filter(({ groupId }) => groupId === (found.seal?.groupId ?? groupId))
   // without its folder, nothing shows that the seal is recent
   const seal = found.kind === 'damaged' ? found.seal : undefined
-  const term = Math.max(...running.map((each) => each.term))
+  const term = highestOf(running.map((each) => each.term))
   const leader = running.find((each) => each.isServing && each.term === term)
   const reachesAll = reports.every((each) => each !== undefined && each.standing !== 'paused')
   const witness = leader ?? (seal && reachesAll ? bestVoter(running, seal) : undefined)

@@ -1,5 +1,6 @@
 import { messageOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
+import { highestOf, lowestOf } from '../../base/lists.ts'
 import { majorityOf } from '../../protocol/model/majority.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { type ReplicaCalls, takesCalls } from '../calls/replica-calls.ts'
@@ -191,7 +192,7 @@ export class Agreement {
     if (count < majorityOf(voters.length) && !leader?.hasOtherEntries) return
     const ends = differing.map(({ comparison }) => comparison.comparedEnd)
     const conflicts = differing.flatMap(({ comparison }) => comparison.divergedAt ?? [])
-    end({ kind: 'diverged', logOffset: Math.min(Math.max(...ends), ...conflicts) })
+    end({ kind: 'diverged', logOffset: lowestOf([highestOf(ends), ...conflicts]) })
   }
 }
 
