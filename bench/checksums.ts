@@ -45,14 +45,17 @@ try {
   const backlog = await compare('backlog')
   // the first pass compares the unfinished groups of entries with the log
   await checked.store.scrubber.runPass()
-  const passUs = (await cpuUs(() => checked.store.scrubber.runPass())) / (count * (rounds + 1))
+  const passesUs: number[] = []
+  while (passesUs.length < 5) passesUs.push(await cpuUs(() => checked.store.scrubber.runPass()))
+  const passUs = median(passesUs) / (count * (rounds + 1))
+  process.stdout.write(`one pass of the scrubber: ${passUs.toFixed(2)} us/message\n`)
   const { checkedBytes, failure } = checked.store.scrubber.status
-  if (failure || checkedBytes < 2 * checked.store.log.end)
+  if (failure || checkedBytes < 6 * checked.store.log.end)
     throw new Error(`the passes are incomplete: ${failure}`)
   const scrubbed = { ...live, share: live.share + (passUs * checked.passCount) / live.plainUs }
   const results = Object.entries({
     'send and live consumer': live,
-    [`the same, scrubbed ${checked.passCount} times`]: scrubbed,
+    [`the same, scrubbed ${checked.passCount.toFixed(1)} times`]: scrubbed,
     backlog,
   })
   const percent = (share: number): string => `${(share * 100).toFixed(1)} %`
