@@ -1,5 +1,6 @@
 import type { DiskOp } from '../../base/host/simulated/disk-faults.ts'
 import type { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
+import { offsetName } from '../files/file-sequence.ts'
 import { type CrashPoint, imageOf, type Outcome, runScene, type Scene } from './test-crash.ts'
 import type { ScenarioRun } from './test-scenario.ts'
 
@@ -39,6 +40,12 @@ export async function damagedDisks(): Promise<DamagedDisk[]> {
     await damaged('emptied queues whose first messages have expired', end, (image) => {
       for (const topic of image.listSync('/store/consumequeue'))
         emptyQueues(image, `/store/consumequeue/${topic}`)
+    }),
+    await damaged('checksums of a longer log', midst(plainOps), (image) => {
+      const [last = ''] = image.listSync('/store/ternmq/checksums').reverse()
+      const file = image.openSync(`/store/ternmq/checksums/${offsetName(Number(last) * 16)}`, 'create')
+      file.truncateSync(512)
+      file.closeSync()
     }),
     await corrupted(plainOps),
     await marked(),
