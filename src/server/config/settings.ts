@@ -230,7 +230,7 @@ export const settings = {
     'data that the scrubber reads per second to find damage in the store. 0 turns it off',
   ),
   scrubIntervalHours: integer(
-    24,
+    168,
     { min: 0, max: 576, unit: 'h' },
     'pause between two passes of the scrubber',
   ),
