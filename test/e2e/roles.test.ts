@@ -796,7 +796,8 @@ it('an old master that was alone for a while compares its log with that of a sla
   assert.equal(first.system?.refusal, undefined)
   await first.stop()
   await second.start()
-  await first.start({ brokerRole: 'SYNC_MASTER' })
+  // if it has reached the later master as a slave, only its promise of two copies makes the longer log count
+  await first.start({ brokerRole: 'SYNC_MASTER', inSyncReplicas: '2' })
   assert.match(first.system?.refusal ?? '', /has messages of group that are missing here/)
 })
 
