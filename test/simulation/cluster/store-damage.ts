@@ -91,12 +91,15 @@ export class StoreDamage {
     return pages.size > 0
   }
 
-  /** Lets each broker with a damaged file check its store once. Its scrubber would wait a minute first. */
-  scrub(failed: (error: unknown) => void): void {
-    for (const { system } of [...this.#unrepaired.keys(), ...this.#hit]) {
+  /**
+   * Lets each broker with a damaged file check its store. Its scrubber would wait a minute first.
+   * @param scrubbed the brokers that have done so; it adds to them. Default: those of all calls without it
+   */
+  scrub(failed: (error: unknown) => void, scrubbed: WeakSet<Broker> = this.#scrubbed): void {
+    for (const { process, system } of [...this.#unrepaired.keys(), ...this.#hit]) {
       const broker = system?.broker
-      if (!broker || this.#scrubbed.has(broker)) continue
-      this.#scrubbed.add(broker)
+      if (!broker || process.isPaused || scrubbed.has(broker)) continue
+      scrubbed.add(broker)
       broker.store.scrubber.runPass().catch(failed)
     }
   }

@@ -102,8 +102,12 @@ export function tablesOf({ system }: ServerMachine): string[] {
 
 function linesOf(path: string, value: unknown): string[] {
   if (typeof value !== 'object' || value === null) return [`${path} = ${value}`]
-  if (Array.isArray(value)) return value.flatMap((item) =>
- item?.key === undefined ? `${path} has ${linesOf('', item).sort()}` : linesOf(`${path}/${item.key}`, item))
+  if (Array.isArray(value))
+    return value.flatMap((item) =>
+      item?.key === undefined
+        ? `${path} has ${linesOf('', item).sort()}`
+        : linesOf(`${path}/${item.key}`, item),
+    )
   return Object.entries(value).flatMap(([key, inner]) =>
     key === 'dataVersion' ? [] : linesOf(`${path}/${key}`, inner),
   )

@@ -42,7 +42,10 @@ export const memberFaults = {
 
 export type RaftFault = keyof typeof raftFaults | keyof typeof memberFaults
 
-export const DAMAGE: readonly RaftFault[] = [
+/** Faults that take data from a member. */
+export const LOSSES: readonly RaftFault[] = [
+  'lostDisk',
+  'lostWitness',
   'damagedLog',
   'damagedJournal',
   'damagedFile',
@@ -84,7 +87,7 @@ export class RaftFaults {
   /** @returns false if the group need not survive this fault now */
   begin(fault: RaftFault, machine: ServerMachine): boolean {
     const { group, isLazy } = this.#parts
-    const isLoss = ['lostDisk', 'lostWitness', ...DAMAGE].includes(fault) || (isLazy && fault === 'powerLoss')
+    const isLoss = LOSSES.includes(fault) || (isLazy && fault === 'powerLoss')
     if (isLoss && (!group.isWhole || this.#isWeakened)) return false
     if (isLazy && fault === 'blackout' && !this.#parts.mayLose) return false
     this.hasLost ||= isLazy && fault === 'blackout'

@@ -20,7 +20,7 @@ import { SimulationClock } from '../machine/simulation-clock.ts'
 import type { Notes } from '../schedule-kind.ts'
 import { timedLog } from '../timed-log.ts'
 import { administering, type Command } from './administering.ts'
-import { DAMAGE, memberFaults, type RaftFault, RaftFaults, raftFaults } from './raft-faults.ts'
+import { LOSSES, memberFaults, type RaftFault, RaftFaults, raftFaults } from './raft-faults.ts'
 import { RaftLedger, stateOf } from './raft-ledger.ts'
 import { CAPACITY_BYTES, SimulatedGroup } from './simulated-group.ts'
 
@@ -84,6 +84,7 @@ export class RaftSchedule {
   constructor(seed: number, notes: Notes) {
     const random = new SeededRandom(`raft ${seed}`)
     const clock = this.#clock
+    const failed = this.#failed
     const log = countingLog(timedLog(notes.log, clock), notes, (text) => failed(new Error(`I13: ${text}`)))
     const world = {
       clock,
@@ -120,9 +121,6 @@ export class RaftSchedule {
     const stage = stageIn(world, notes)
     this.#stage = stage
     const commands: Command[] = []
-    const failed = (error: unknown): void => {
-      stage.failure ??= error
-    }
     this.#faults = new RaftFaults({
       world,
       group,
@@ -196,9 +194,7 @@ export class RaftSchedule {
     })
     if (below(random, 3) === 0) for (const each of this.#group.machines) this.#faults.damage.remember(each)
     await this.#advance(below(random, below(random, 2) === 0 ? 100 : 1500))
-    // damage needs a moment in which all members have the same log
-    for (let left = DAMAGE.includes(fault) ? 10 : 0; left > 0 && !this.#group.isWhole; left--)
-      await this.#advance(STEP_MS)
+    if (LOSSES.includes(fault)) await this.#awaitComplete()
     const machine = this.#group.drawTarget()
     const role = machine === this.#group.leaders[0] ? 'the leader' : 'another member'
     const isBegun = this.#faults.begin(fault, machine)
@@ -209,6 +205,18 @@ export class RaftSchedule {
     if (below(random, 2) > 0) return
     this.#world.log.info({}, 'FAULTS END')
     this.#faults.endAll()
+  }
+
+  /** A loss needs a moment in which all members have the same intact log. Waits a second for one. */
+  async #awaitComplete(): Promise<void> {
+    const { damage } = this.#faults
+    if (!damage.isRepaired) damage.scrub(this.#failed, new WeakSet())
+    for (let left = 10; left > 0 && !(this.#group.isWhole && damage.isRepaired); left--)
+      await this.#advance(STEP_MS)
+  }
+
+  readonly #failed = (error: unknown): void => {
+    this.#stage.failure ??= error
   }
 
   async #advance(delayMs: number): Promise<void> {
@@ -317,9 +325,7 @@ export class RaftSchedule {
 
   /** I26: a pass of the scrubber repairs the damage that no reader has met. */
   #difference(): string | undefined {
-    this.#faults.damage.scrub((error) => {
-      this.#stage.failure ??= error
-    })
+    this.#faults.damage.scrub(this.#failed)
     const from = this.#expiredEnd
     return (
       logDifferenceOf(this.#group.voters, from) ??
