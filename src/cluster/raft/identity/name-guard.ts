@@ -174,11 +174,14 @@ export class NameGuard implements GroupGate {
 
   /** Why this store must not begin a group yet. Undefined if it may. */
   foundingProblem(): string | undefined {
-    const { config, configured } = this.#parts
+    const { config } = this.#parts
     const former = this.#note.lineage.id
     if (!this.#hasAsked) return 'it asks the NameServers for other groups of its name'
-    if (former !== '' && configured.size === 1 && this.#watches.length > 0 && this.#reached.length === 0)
-      return `its store was in group ${former}, which may still run. Start a NameServer, so that it can check that`
+    // an embedded NameServer that is not in namesrvAddr does not know the former group
+    const shared = this.#watches.filter(({ namesrv }) => config.namesrvAddr.includes(namesrv))
+    const informed = shared.length > 0 ? shared : this.#watches
+    if (former !== '' && informed.length > 0 && !informed.some(({ state }) => state === 'up'))
+      return `its store was in group ${former}, which may still run. Start a NameServer of namesrvAddr, so that it can check that`
     const rival = rivalOfFounder(this.#evidence(this.#reached))
     if (!rival) return undefined
     this.#remember(rival)
