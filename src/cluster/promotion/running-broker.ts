@@ -117,7 +117,12 @@ export class RunningBroker {
     if (isHeld) this.#startAfterRepair(known)
   }
 
-  async #open(known: KnownMasters | undefined, isHeld: boolean): Promise<Omit<Opened, 'former'> & { competitor: Competitor | undefined; search: MasterSearch | undefined }> {
+  async #open(
+    known: KnownMasters | undefined,
+    isHeld: boolean,
+  ): Promise<
+    Omit<Opened, 'former'> & { competitor: Competitor | undefined; search: MasterSearch | undefined }
+  > {
     const { config, host, ports, processId, setup, turn, users } = this.#parts
     const { values } = config
     refuseMemberStore(host.disk, values.storePathRootDir)

@@ -17,7 +17,13 @@ function member(
   return {
     ...{ clusterName: 'c', brokerName: 'g', brokerAddr, brokerId, raftGroup, haServerAddr: '', peerId: 1 },
     ...{ zoneName: undefined, enableActingMaster: false, timeoutMs: undefined },
-    topics: { dataVersion, mappingDataVersion: dataVersion, topicQueueMappingDetailMap: new Map(), topicConfigTable: new Map(), topicQueueMappingInfoMap: new Map() },
+    topics: {
+      dataVersion,
+      mappingDataVersion: dataVersion,
+      topicQueueMappingDetailMap: new Map(),
+      topicConfigTable: new Map(),
+      topicQueueMappingInfoMap: new Map(),
+    },
   }
 }
 

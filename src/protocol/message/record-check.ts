@@ -61,7 +61,11 @@ export class RecordCheck {
     // properties end with a zero if the disk has lost their end
     if (topicEnd + 2 < end && view.getUint8(end - 1) === 0) return false
     if (!this.#isTopicAt(view, bodyEnd + 1, topicEnd) || hasCrcProperty(view, topicEnd, end)) return false
-    return this.skipsBodies || bodyBytes === 0 || bodyCrc(this.#view.buffer, bodyAt, bodyEnd) === view.getInt32(at + 8)
+    return (
+      this.skipsBodies ||
+      bodyBytes === 0 ||
+      bodyCrc(this.#view.buffer, bodyAt, bodyEnd) === view.getInt32(at + 8)
+    )
   }
 
   #isTopicAt(view: DataView, at: number, end: number): boolean {

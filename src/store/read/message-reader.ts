@@ -329,7 +329,13 @@ export class MessageReader {
     const isWhole =
       this.#isAsWritten ||
       !this.#damaged ||
-      this.#damaged.isRunWhole(queue, queueOffset, entries, slices.lastRange(this.#runBytes), this.#isVerified)
+      this.#damaged.isRunWhole(
+        queue,
+        queueOffset,
+        entries,
+        slices.lastRange(this.#runBytes),
+        this.#isVerified,
+      )
     if (!isWhole || this.#failsChecksum(offset, this.#runBytes)) {
       slices.cutTo(countBefore, endBefore, bytesBefore)
       this.#isCareful = true

@@ -136,7 +136,11 @@ export class IndexScrub implements ScrubCheck {
   }
 
   /** The time of the first entry is never read. */
-  #isEntryOf(bytes: Buffer | undefined, entry: Buffer, { beginMs, number }: { beginMs: number; number: number }): boolean {
+  #isEntryOf(
+    bytes: Buffer | undefined,
+    entry: Buffer,
+    { beginMs, number }: { beginMs: number; number: number },
+  ): boolean {
     const offset = int64At(entry, LOG_OFFSET_AT)
     // an entry may point to a damaged record, but not into a whole one
     if (!bytes) return endOfWholeBefore(this.#parts.log.files, offset) <= offset
@@ -145,7 +149,8 @@ export class IndexScrub implements ScrubCheck {
     const { count, hashes } = this.#parts.redispatch.keysOf(record)
     if (!hashes.subarray(0, count).includes(int32At(entry, 0))) return false
     return (
-      number === 1 || int32At(entry, 12) === Math.max(Math.floor((record.storeTimestampMs - beginMs) / 1000), 0)
+      number === 1 ||
+      int32At(entry, 12) === Math.max(Math.floor((record.storeTimestampMs - beginMs) / 1000), 0)
     )
   }
 }

@@ -1,6 +1,6 @@
-import { AwaitsRepair } from '../commit-log/log-damage.ts'
 import type { Clock } from '../../base/host.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
+import { AwaitsRepair } from '../commit-log/log-damage.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
 import { CQ_ENTRY_BYTES, entryAt, type QueueEntry } from '../consume-queue/queue-entry.ts'

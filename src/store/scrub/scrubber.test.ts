@@ -81,7 +81,11 @@ describe('The checks of queues and key index', () => {
     for (const [what, disk] of damagedDisks(stopped, QUEUE, { ...ofAnyFile, ...flips([206, 219]) })) {
       const test = new TaggedStore(disk)
       await test.scrub()
-      assert.deepEqual(contentOf(await test.stop(), QUEUE), contentOf(stopped.afterProcessKill(), QUEUE), what)
+      assert.deepEqual(
+        contentOf(await test.stop(), QUEUE),
+        contentOf(stopped.afterProcessKill(), QUEUE),
+        what,
+      )
     }
   })
 

@@ -246,7 +246,10 @@ describe('a Raft group that has just promoted its last voter', () => {
       ),
     )
     await scene.until(() => scene.lines.filter((line) => line.endsWith('votes now')).length === 2, 20)
-    await scene.until(() => [second, last].some((each) => scene.brokerOf(each).replication?.replicaCount === 3), 2)
+    await scene.until(
+      () => [second, last].some((each) => scene.brokerOf(each).replication?.replicaCount === 3),
+      2,
+    )
     leader.retire()
     for (const end of ends) end()
     for (const machine of [second, last]) machine.crash('lost')

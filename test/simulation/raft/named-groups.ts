@@ -37,7 +37,12 @@ export class NamedGroups {
   constructor(isEmbedded = false) {
     const { clock } = this
     const random = new SeededRandom('one name')
-    this.world = { clock, log: SILENT_LOG, random, network: new SimulatedNetwork(clock, random.fork('network')) }
+    this.world = {
+      clock,
+      log: SILENT_LOG,
+      random,
+      network: new SimulatedNetwork(clock, random.fork('network')),
+    }
     this.#isEmbedded = isEmbedded
     this.#namesrvAddr = (isEmbedded ? [1, 2, 3] : [9]).map((number) => `10.0.0.${number}:9876`).join(';')
     this.namesrv = this.startNamesrv(9)
@@ -77,7 +82,8 @@ export class NamedGroups {
         if (text === 'this member is the leader') this.leaders.add(machine)
       }
       const world = { ...this.world, log: { ...SILENT_LOG, info } }
-      const machine: ServerMachine = this.#machines.get(number) ?? new ServerMachine(world, `10.0.0.${number}`, options)
+      const machine: ServerMachine =
+        this.#machines.get(number) ?? new ServerMachine(world, `10.0.0.${number}`, options)
       this.#machines.set(number, machine)
       machine.configure({
         ...common,
