@@ -363,12 +363,12 @@ export const plantedBugs: readonly PlantedBug[] = [
     replace: 'return false;',
   },
   {
-    name: 'a wrong checksum of the log starts no repair',
+    name: 'a repair does not write the fetched bytes',
     part: 'matrix',
     cell: 'master:commitlog/N:first:flipped',
     seed: 0,
-    file: 'store/checksums/log-checksums.js',
-    find: 'this.onDamaged({ from: range.from, end });',
+    file: 'store/damage/log-mender.js',
+    find: 'log.overwrite(bytesIn(excerpt, range), range.from);',
     replace: ';',
   },
   {
