@@ -1,5 +1,6 @@
 import { errnoOf } from '../../base/errors.ts'
 import type { Disk } from '../../base/host.ts'
+import { replaceAloneSync } from '../../base/lone-file.ts'
 import { filesIn } from './file-folders.ts'
 import { offsetName, writeAll } from './file-sequence.ts'
 
@@ -11,6 +12,8 @@ export class SideFolder {
   readonly dir: string
   readonly #disk: Disk
   readonly #unsynced = new Set<number>()
+  /** Files whose sync has failed. Another one could succeed without their pages, so they are replaced. */
+  readonly #failed = new Set<number>()
   #hasNewNames = false
 
   constructor(disk: Disk, dir: string) {
@@ -67,13 +70,21 @@ export class SideFolder {
     }
   }
 
-  /** Makes all writes durable. After a failure, they are not synced again. */
+  /** Makes all writes durable, also those before a failure. */
   async sync(): Promise<void> {
+    for (const start of this.#failed) {
+      const bytes = this.sizeOf(start)
+      if (bytes > 0) replaceAloneSync(this.#disk, this.#pathOf(start), this.read(start, 0, bytes))
+      this.#failed.delete(start)
+    }
     for (const start of [...this.#unsynced]) {
       if (!this.#unsynced.delete(start)) continue
       const file = this.#disk.openSync(this.#pathOf(start), 'write')
       try {
         await file.datasync()
+      } catch (error) {
+        this.#failed.add(start)
+        throw error
       } finally {
         file.closeSync()
       }

@@ -6,6 +6,7 @@ import { messageOf } from '../../base/errors.ts'
 import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { runToEnd } from '../../base/steps.ts'
+import { Twin } from '../../base/twin.ts'
 import { QueueInventory } from '../consume-queue/queue-inventory.ts'
 import {
   allowanceOf,
@@ -168,6 +169,35 @@ describe('A list of queues that is written in place', () => {
   })
 })
 
+/** Creates a twin in a new folder, shortens it and deletes it, unless the process dies at this point. */
+async function twinned(crash?: { index: number; share: number }): Promise<FaultyDisk> {
+  const clock = new VirtualClock(0)
+  const disk = new FaultyDisk({ clock, record: true })
+  if (crash) disk.crashAt(crash.index, crash.share)
+  const change = async () => {
+    const twin = new Twin(disk, '/twins/table')
+    await twin.write([Buffer.from('old '), Buffer.from('text')], 0)
+    twin.writeSync(Buffer.from('new'), 0)
+    twin.delete()
+  }
+  const done = Promise.allSettled([change()])
+  await clock.advance(60_000)
+  if (!crash) assert.equal((await done)[0].status, 'fulfilled')
+  return disk
+}
+
+describe('A twin', () => {
+  it('has a whole version or none after a crash at any point', async () => {
+    const found = new Set<string | undefined>()
+    for (const point of crashPoints((await twinned()).ops)) {
+      const disk = await twinned(point)
+      for (const outcome of ['kill', 'lost', `torn ${point.index}`] as const)
+        found.add(new Twin(imageOf(disk, outcome), '/twins/table').read()?.content.toString())
+    }
+    assert.deepEqual([...found], [undefined, 'old text', 'new'])
+  })
+})
+
 describe('The crash points', () => {
   it('cover every call in the code that changes the disk', async (t) => {
     const cut = new Set<string>()
@@ -178,14 +208,14 @@ describe('The crash points', () => {
       }
     }
     const disks = await damagedDisks()
-    const more = [...(await replacedInPieces()).ops, ...listedOnFullDisk().ops]
+    const more = [...(await replacedInPieces()).ops, ...listedOnFullDisk().ops, ...(await twinned()).ops]
     for (const { site } of [...disks.flatMap(opsOfStart), ...more]) cut.add(site)
     // a tool that inspects a store takes its lock and changes nothing else; log-truncation.test.ts has its
     // own crash points
     const others = ['store-inspector.js', 'copy/log-truncation.js', 'files/delete-below.js']
     const isPart = (name: string): boolean => !name.includes('.test.') && !others.includes(name)
     const own = callSites('store', (name) => isPart(name) && !name.startsWith('test-kit/'))
-    const sites = [...own, ...callSites('base', (name) => name === 'atomic-file.js')]
+    const sites = [...own, ...callSites('base', (name) => name === 'atomic-file.js' || name === 'twin.js')]
     t.diagnostic(`${cut.size} of ${sites.length} call sites`)
     assert.deepEqual(
       sites.filter((site) => !cut.has(site)),
