@@ -374,7 +374,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a repair brings back the messages of a deleted topic',
     part: 'matrix',
-    cell: 'master:commitlog/N:first:deleted',
+    cell: 'leader:commitlog/.*:old',
     seed: 0,
     file: 'store/damage/log-mender.js',
     find: '(walk.record, isDeleted)',
@@ -383,7 +383,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'an old copy of a table counts as an edit',
     part: 'matrix',
-    cell: 'master:config/startOffsets.json:only:old',
+    cell: 'master:config/.*:old',
     seed: 0,
     file: 'base/twin-verdict.js',
     find: 'twin.earlier.includes(sumOf(content)) ||',
