@@ -56,6 +56,15 @@ describe('LogChecksums', () => {
     }
   })
 
+  it('survive a moment without file descriptors', async () => {
+    const disk = stopped.afterProcessKill()
+    const heal = disk.fail(({ kind, path }) => kind === 'read' && path === SUMS, 'EMFILE')
+    const test = new TaggedStore(disk)
+    assert.deepEqual(await test.missing(COUNT), [])
+    heal()
+    assert.deepEqual(readFile(await test.stop(), SUMS), readFile(original, SUMS))
+  })
+
   it('keep a damaged tag from every way to read, also in the last record', async () => {
     for (const n of [50, COUNT - 1]) {
       const open = (): TaggedStore => openedAfter((disk) => flip(disk, tagOf(n)))

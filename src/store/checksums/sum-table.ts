@@ -1,4 +1,4 @@
-import { messageOf } from '../../base/errors.ts'
+import { errnoOf, messageOf } from '../../base/errors.ts'
 import type { Disk, Logger } from '../../base/host.ts'
 import { StoreFile } from '../../base/store-file.ts'
 import { int32At, int64At, putInt32, putInt64, uint16At } from '../../protocol/bytes/big-endian.ts'
@@ -26,6 +26,9 @@ const PAGE_SPAN = PAGE_BLOCKS * CHECKED_BYTES
 /** Number of saved pages in memory. */
 const CACHED_MAX = 2048
 
+/** Errors that say nothing about a file. */
+const PASSING_ERRORS = ['EMFILE', 'ENFILE', 'ENOMEM']
+
 /**
  * The checksums of a log's blocks. A block is named by its log offset, and each log file begins with a new one. A
  * file of checksums has pages of one sector:
@@ -50,6 +53,8 @@ export class SumTable {
   readonly #pageCounts = new Map<number, number>()
   /** Files that have outdated pages after these. */
   readonly #uncut = new Set<number>()
+  /** Pages that count as empty after a passing error, although their file may have checksums. */
+  readonly #unread = new Set<number>()
   /** The page that was used last, and the log offsets that it covers. */
   #page: Buffer = Buffer.alloc(0)
   #pageFrom = 0
@@ -109,7 +114,7 @@ export class SumTable {
     for (const start of starts) if (start > end) this.#dropPages(start)
     this.#rowOf(this.blockOf(end))
     const [page, from, pageEnd] = [this.#page, this.#pageFrom, this.#pageEnd]
-    let isChanged = false
+    let isChanged = this.#unread.delete(from)
     for (let block = this.blockOf(end); block < pageEnd; block += CHECKED_BYTES) {
       if (this.find(block) <= Math.max(end - block, 0)) continue
       this.set(block, 0, 0)
@@ -142,7 +147,7 @@ export class SumTable {
 
   /** @throws the disk's error */
   deleteBefore(offset: number): void {
-    for (const held of [this.#cached, this.#unwritten, this.#pageCounts, this.#uncut])
+    for (const held of [this.#cached, this.#unwritten, this.#pageCounts, this.#uncut, this.#unread])
       for (const key of held.keys()) if (key < offset) held.delete(key)
     this.#pageEnd = 0
     this.#folder.deleteBefore(offset)
@@ -206,7 +211,8 @@ export class SumTable {
       const isWhole = int64At(page, OFFSET_AT) === from && int32At(page, CRC_AT) === bulkCrc(page, 0, CRC_AT)
       return isWhole ? page : undefined
     } catch (error) {
-      this.#giveUp(start, error)
+      if (PASSING_ERRORS.includes(errnoOf(error) ?? '')) this.#unread.add(from)
+      else this.#giveUp(start, error)
       return undefined
     }
   }
