@@ -288,10 +288,10 @@ export class MessageStore {
       forcibleEnd: () => this.copyRule?.forcibleEnd?.() ?? Number.POSITIVE_INFINITY,
       beforeDeletion: (minOffset) => this.logGuard.noteDeletion(minOffset),
       appendedMs: (start) => damage.appendedMs(start),
+      beforeFile: (end) => checksums.expire(end),
       afterDeletion: () => checkpointer.roomMade(),
       deleted: async () => {
         damage.trim()
-        checksums.expire()
         entryChecksums.expire()
         await this.onDeleted()
         await inventory.expire(log.minOffset, new WorkSlices(clock))

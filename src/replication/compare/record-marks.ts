@@ -46,6 +46,8 @@ function markAt(files: FileSequence, from: number): Mark | undefined {
   const bytes = Buffer.alloc(size || BLANK_BYTES)
   files.readSync(bytes, from)
   if (size > 0) return { from, end: from + size, crc: crc32Of(bytes) }
+  // a file that is one blank stands for a lost one
+  if (from === files.startOf(from)) return undefined
   const end = files.startOf(from) + files.fileBytes
   const isBlank =
     int32At(bytes, 0) === end - from && new RecordScan().read(bytes, 0, bytes.length, from) === 'blank'

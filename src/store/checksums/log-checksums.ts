@@ -3,6 +3,7 @@ import type { Clock, Disk, Logger } from '../../base/host.ts'
 import type { Steps } from '../../base/steps.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import type { CommitLog, WrittenBytes } from '../commit-log/commit-log.ts'
+import { isBlankFile, type LogBytes } from '../commit-log/whole-records.ts'
 import { bulkCrc } from '../files/bulk-crc.ts'
 import { CHECKED_BYTES, type Verdict } from '../files/read-check.ts'
 import { BlockCheck, readingWith } from './block-check.ts'
@@ -36,6 +37,7 @@ export class LogChecksums implements WrittenBytes {
   onDamaged: (range: Span) => void = () => undefined
   readonly #parts: Parts
   readonly #table: SumTable
+  readonly #raw: LogBytes
   readonly #check: BlockCheck
   readonly #survey: RecordSurvey
   /** Blocks that are about to get damaged bytes. */
@@ -54,6 +56,7 @@ export class LogChecksums implements WrittenBytes {
     this.#parts = parts
     this.#table = new SumTable({ ...parts, fileBytes: files.fileBytes })
     const raw = readingWith(files, (target, offset) => this.#readRaw(target, offset))
+    this.#raw = raw
     this.#check = new BlockCheck(raw, this.#table, logger)
     this.#survey = new RecordSurvey({ ...raw, isDamaged: (from, end) => this.#check.isDamaged(from, end) })
     files.check = this.#check
@@ -67,6 +70,7 @@ export class LogChecksums implements WrittenBytes {
    */
   *open(scannedFrom: number, isEndKnown: boolean): Steps {
     const { log } = this.#parts
+    this.expire(log.minOffset)
     this.#check.validate(log.end, log.end + 1)
     if (isEndKnown) this.cut(log.end)
     for (const part of this.#partsOf(Math.max(scannedFrom, log.end - FILL_BYTES_MAX), log.end)) {
@@ -117,6 +121,18 @@ export class LogChecksums implements WrittenBytes {
       table.set(block, 0, 0)
       if (table.after(block) > this.#parts.log.durableEnd) this.#spoiled.add(block)
     }
+  }
+
+  /**
+   * Called before a repair. Removes the checksums that a blank file got when it was copied from another replica.
+   * @throws the disk's error
+   */
+  forgetBlank(offset: number): void {
+    const from = this.#raw.startOf(offset)
+    if (!isBlankFile(this.#raw, from) || this.judge(this.#read({ from, end: from + 1 }), from) !== 'intact')
+      return
+    this.#table.dropFile(from)
+    this.write()
   }
 
   /**
@@ -193,9 +209,8 @@ export class LogChecksums implements WrittenBytes {
     await this.#table.sync().catch((error) => this.#failed(error))
   }
 
-  /** Deletes the checksums of expired files. */
-  expire(): void {
-    const { minOffset } = this.#parts.log
+  /** Deletes the checksums before an offset. They must go before their log files, or these would count as lost. */
+  expire(minOffset: number): void {
     this.#check.expire(minOffset)
     this.#try(() => this.#table.deleteBefore(minOffset))
   }
@@ -240,6 +255,8 @@ export class LogChecksums implements WrittenBytes {
    * @returns the gaps that keep other blocks from getting one
    */
   #adopt(bytes: Buffer, part: Span): Span[] {
+    // the checksums of a blank would contradict the real file
+    if (isBlankFile(this.#raw, part.from)) return []
     const { gaps } = this.#survey.of(part)
     const found = new Set<Span>()
     for (let at = 0; at < bytes.length; at += CHECKED_BYTES) {

@@ -1,5 +1,11 @@
 import { int32At } from '../../protocol/bytes/big-endian.ts'
-import { MAGIC_AT, MAGIC_BEGIN, RECORD_BYTES_MIN } from '../../protocol/message/record-draft.ts'
+import {
+  BLANK_BYTES,
+  MAGIC_AT,
+  MAGIC_BEGIN,
+  RECORD_BYTES_MIN,
+  RecordMagic,
+} from '../../protocol/message/record-draft.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { FileSequence } from '../files/file-sequence.ts'
 
@@ -67,6 +73,13 @@ export function lastWhole(
     end = from
   }
   return undefined
+}
+
+/** Whether the file of an offset is one blank. It stands for a lost file, here or at the replica that it came from. */
+export function isBlankFile(files: LogBytes, offset: number): boolean {
+  const head = Buffer.alloc(BLANK_BYTES)
+  files.readSync(head, files.startOf(offset))
+  return int32At(head, 0) === files.fileBytes && int32At(head, MAGIC_AT) === RecordMagic.BLANK
 }
 
 /** Size of the whole record that begins here; 0 if there is none. */

@@ -7,7 +7,7 @@ import { RecordSurvey } from '../checksums/record-survey.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { LogDamage } from '../commit-log/log-damage.ts'
 import type { LogHoles } from '../commit-log/log-holes.ts'
-import { type LogBytes, nextWhole } from '../commit-log/whole-records.ts'
+import { isBlankFile, type LogBytes, nextWhole } from '../commit-log/whole-records.ts'
 import { type Range, RangeSet } from '../files/range-set.ts'
 import { CHECKED_BYTES } from '../files/read-check.ts'
 
@@ -57,7 +57,8 @@ export class LogExcerpts {
     const count = log.files.readRawSync(excerpt.bytes, from)
     const isGone =
       damage.overlaps(from, end) && isZero(excerpt.bytes) && checksums.judge(excerpt.bytes, from) !== 'intact'
-    if (count === 0 || isGone || this.#isBlankFile(from)) return { ...excerpt, bad: new RangeSet([excerpt]) }
+    if (count === 0 || isGone || isBlankFile(this.unchecked, from))
+      return { ...excerpt, bad: new RangeSet([excerpt]) }
     const doubted = blocksOf(excerpt).flatMap((block) => {
       const bytes = bytesIn(excerpt, block)
       const verdict = isZero(bytes)
@@ -109,11 +110,6 @@ export class LogExcerpts {
     if (this.#lengthAt(from) !== end - from) return false
     const [record, bytes] = [new RecordScan(), Buffer.alloc(end - from)]
     return record.read(bytes, 0, this.unchecked.readSync(bytes, from), from) === 'bad' && record.isPlaced
-  }
-
-  /** Whether the file stands for a lost one, here or at the replica that it was copied from. No record is that long. */
-  #isBlankFile(offset: number): boolean {
-    return this.#lengthAt(this.unchecked.startOf(offset)) === this.unchecked.fileBytes
   }
 
   #lengthAt(offset: number): number {

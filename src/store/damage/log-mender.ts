@@ -82,7 +82,9 @@ export class LogMender {
     const from = Math.max(core.from - CHECKED_BYTES, log.files.startOf(core.from))
     const window = { from, end: Math.min(core.end + CHECKED_BYTES, this.#endAt(from)) }
     await excerpts.preload(window)
-    return isOpen() ? new LogPatch(excerpts.examine(window), core, checksums) : undefined
+    if (!isOpen()) return undefined
+    checksums.forgetBlank(from)
+    return new LogPatch(excerpts.examine(window), core, checksums)
   }
 
   /** Stores what a patch has got. The blocks that it has completed wait no longer. */

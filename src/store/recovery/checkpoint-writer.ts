@@ -333,7 +333,9 @@ export class CheckpointWriter {
     this.#checkOwner()
     this.#beforePositions()
     await this.#positions.replace(
-      hasLog ? { ...positions, index: this.#index?.position ?? NO_INDEX } : NOTHING_DISPATCHED,
+      hasLog
+        ? { ...positions, index: this.#index?.position ?? NO_INDEX, logStart: this.#log.minOffset }
+        : NOTHING_DISPATCHED,
     )
     this.#checkOwner()
     this.notedOffset = positions.dispatched

@@ -7,6 +7,7 @@ import { endOfWholeBefore, nextWhole } from '../commit-log/whole-records.ts'
 import { filesIn } from '../files/file-folders.ts'
 import type { FileSequence } from '../files/file-sequence.ts'
 import { LOG_FOLDER } from '../files/store-layout.ts'
+import { logSpaceOf, usedRatioOf } from '../retention/retention-plan.ts'
 import { allLogDirs, type StoreSettings } from '../store-settings.ts'
 import { LOG_FOLDERS_FILE } from './log-folders.ts'
 import type { Positions } from './recovery-positions.ts'
@@ -21,7 +22,7 @@ interface Parts {
 
 /**
  * Whether a replica may take absent log files for deleted ones. It must not if they may be in another folder, or on a
- * disk that is not mounted.
+ * disk that is not mounted. An empty `commitlog/` in the store counts as deleted.
  */
 export function mayFetchFiles(disk: Disk, settings: StoreSettings): boolean {
   const { acceptsLostLog, rootDir } = settings
@@ -56,7 +57,7 @@ export function loadReplicaLog(
   )
   // files of another size show a wrong setting
   const isSized = [...sizes].every(([start, bytes]) => start % fileBytes === 0 && bytes <= fileBytes)
-  const first = isSized ? firstStart(parts, sizes) : knownEnd
+  const first = isSized ? firstStart(parts, sizes, noted) : knownEnd
   for (let start = first; start < knownEnd; start += fileBytes)
     damage.add({ from: start + (sizes.get(start) ?? 0), end: Math.min(start + fileBytes, knownEnd) })
   damage.save()
@@ -68,12 +69,21 @@ export function loadReplicaLog(
   damage.save()
 }
 
-/** Checksums expire with their log file. So they show which files there were before the first one. */
-function firstStart({ disk, files, settings }: Parts, sizes: ReadonlyMap<number, number>): number {
+/**
+ * Checksums are deleted before their log file, so they show which files are missing before the first one. These count as
+ * expired if an older program has used the store since, or if the disk has no space for them.
+ */
+function firstStart(parts: Parts, sizes: ReadonlyMap<number, number>, noted: Positions | undefined): number {
+  const { disk, files, settings } = parts
   const summed = filesIn(disk, CHECKSUMS_FOLDER.pathIn(settings.rootDir)).map(Number)
-  let first = [...sizes.keys()].sort((one, other) => one - other)[0] ?? summed.at(-1) ?? 0
+  const found = [...sizes.keys()].sort((one, other) => one - other)[0]
+  let first = found ?? summed.at(-1) ?? 0
   while (summed.includes(first - files.fileBytes)) first -= files.fileBytes
-  return first
+  if (found === undefined || first === found) return first
+  if (noted && noted.dispatched > 0) first = Math.min(Math.max(first, noted.logStart ?? found), found)
+  const space = logSpaceOf(disk, settings)
+  const usedRatio = usedRatioOf({ ...space, freeBytes: space.freeBytes - (found - first) })
+  return usedRatio > settings.retention.cleanForciblyRatio ? found : first
 }
 
 /** Finds a last file that is zeroed or old. Whole records in the place of the last one show another log instead. */

@@ -20,6 +20,8 @@ export interface Positions {
    * when there is none.
    */
   readonly lastRecordAt: number
+  /** Start of the log. Programs that keep no checksums do not write it. */
+  readonly logStart?: number
 }
 
 /** Bytes of a record up to and including its physical offset. */

@@ -42,6 +42,7 @@ export class Retention {
   readonly #waitingFrom: (minOffset: number, isForced: boolean) => Promise<number>
   readonly #forcibleEnd: () => number
   readonly #beforeDeletion: (minOffset: number) => void
+  readonly #beforeFile: (end: number) => void
   readonly #appendedMs: (start: number) => number
   readonly #afterDeletion: () => void
   readonly #deleted: () => Promise<void>
@@ -69,6 +70,8 @@ export class Retention {
     beforeDeletion: (minOffset: number) => void
     /** See `LogDamage.appendedMs`. */
     appendedMs: (start: number) => number
+    /** Called with the end of each file, just before its deletion. */
+    beforeFile: (end: number) => void
     /** Called after files were deleted. */
     afterDeletion: () => void
     /** See `MessageStore.onDeleted`. */
@@ -84,6 +87,7 @@ export class Retention {
     this.#waitingFrom = parts.waitingFrom
     this.#forcibleEnd = parts.forcibleEnd
     this.#beforeDeletion = parts.beforeDeletion
+    this.#beforeFile = parts.beforeFile
     this.#appendedMs = parts.appendedMs
     this.#afterDeletion = parts.afterDeletion
     this.#deleted = parts.deleted
@@ -173,6 +177,7 @@ export class Retention {
     try {
       while (deleted < count && !this.#isStopped && isDue()) {
         logger.info({ path: files.pathOf(files.firstOffset), reason }, 'log file deleted')
+        this.#beforeFile(files.firstOffset + files.fileBytes)
         await files.deleteFirst()
         if ((states[deleted]?.ageMs ?? 0) < reservedMsOf(retention)) unexpired++
         deleted++
