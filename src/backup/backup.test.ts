@@ -5,6 +5,7 @@ import { FileCatalogue } from '../base/file-catalogue.ts'
 import { SeededRandom } from '../base/host/simulated/seeded-random.ts'
 import { StoreFile } from '../base/store-file.ts'
 import { testSettings } from '../broker/test-kit/broker-fixture.ts'
+import { RecordMagic } from '../protocol/message/record-draft.ts'
 import { noteExclusion } from '../replication/exclusion.ts'
 import { deleteBelow } from '../store/files/delete-below.ts'
 import { offsetName } from '../store/files/file-sequence.ts'
@@ -434,5 +435,36 @@ describe('a restore', () => {
     await machine.backup()
     await machine.restore('/new')
     assert.equal(machine.open('/new').broker.dedup.count, 1)
+  })
+})
+
+describe('a backup of a replica', () => {
+  it('reports a file that waits for its repair, and copies it afterwards', async () => {
+    const { bodies, machine } = await withMessages(30)
+    const { disk } = machine
+    const real = readFile(disk, logFile(1)) ?? assert.fail()
+    const blank = Buffer.alloc(real.length)
+    blank.writeInt32BE(real.length)
+    blank.writeInt32BE(RecordMagic.BLANK, 4)
+    replaceFileSync(disk, logFile(1), blank)
+    replaceFileSync(disk, '/store/ternmq/damage.json', Buffer.from('{}'))
+    assert.match((await machine.backup()).problems.join(), /4096 .* is missing. The backup has none/)
+    replaceFileSync(disk, logFile(1), real)
+    assert.deepEqual((await machine.backup()).problems, [])
+    assert.deepEqual(await machine.restoredBodies('/new'), bodies)
+  })
+
+  it('copies a repaired record again, unless its piece has new damage', async () => {
+    const { bodies, machine } = await withMessages(30)
+    const content = readFile(machine.disk, logFile(1)) ?? assert.fail()
+    const flip = (text: string): void => machine.disk.corrupt(logFile(1), content.indexOf(text), 1)
+    flip('m-10')
+    const first = piecesIn((await machine.backup()).manifest)
+    flip('m-10')
+    flip('m-12')
+    assert.deepEqual(piecesIn((await machine.backup()).manifest), first)
+    flip('m-12')
+    await machine.backup()
+    assert.deepEqual(await machine.restoredBodies('/new'), bodies)
   })
 })

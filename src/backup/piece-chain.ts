@@ -1,5 +1,9 @@
+import { passAll } from '../store/commit-log/log-gap.ts'
+import { LogWalk } from '../store/commit-log/log-walk.ts'
+import { isBlankFile, nextWhole } from '../store/commit-log/whole-records.ts'
+import { RangeSet } from '../store/files/range-set.ts'
 import type { BackupFolder } from './backup-folder.ts'
-import type { Job } from './job.ts'
+import { CHUNK_BYTES, type Job } from './job.ts'
 import type { LiveLog } from './live-log.ts'
 import type { Piece } from './manifest.ts'
 import { PieceCopy } from './piece-copy.ts'
@@ -30,6 +34,14 @@ export class PieceChain {
   follow(log: LiveLog): void {
     const last = this.pieces.findLastIndex(({ tail }) => tail && log.holds(tail))
     this.pieces = this.pieces.slice(0, last + 1).filter(({ from }) => from >= log.firstOffset)
+  }
+
+  /**
+   * Drops the pieces that the broker has repaired since, so that they are copied again.
+   * @throws StoreMoved; the disk's error
+   */
+  dropRepaired(log: LiveLog): void {
+    this.pieces = this.pieces.filter((piece) => !isRepaired(log, piece))
   }
 
   /**
@@ -73,6 +85,21 @@ export class PieceChain {
     }
     return ranges
   }
+}
+
+/** Whether the log has records that a piece lacks, and all that it has. */
+function isRepaired(log: LiveLog, { damage, end, from, records }: Piece): boolean {
+  if (!log.has(from)) return false
+  if (damage.length === 0) return records === 0 && !isBlankFile(log, from) && nextWhole(log, from, end) < end
+  if (damage.every((gap) => nextWhole(log, gap.from, gap.end) === gap.end)) return false
+  const known = new RangeSet(damage)
+  const walk = new LogWalk(log.fileAt(from), from, { ...passAll(end), knownEnd: end }, CHUNK_BYTES)
+  let [keptCount, newCount] = [0, 0]
+  while (walk.next() && walk.end <= end) {
+    if (known.overlaps(walk.record.physicalOffset, walk.end)) newCount++
+    else keptCount++
+  }
+  return newCount > 0 && keptCount === records
 }
 
 /**

@@ -7,8 +7,10 @@ import { SILENT_LOG } from '../base/silent-log.ts'
 import { runToEnd } from '../base/steps.ts'
 import { BROKER_NAME_FILE } from '../broker/broker-name.ts'
 import { exclusionOf } from '../replication/exclusion.ts'
+import { DAMAGE_FILE } from '../store/commit-log/damage-file.ts'
 import { SYNC_FAILED_FILE } from '../store/commit-log/sync-failure-mark.ts'
 import { UNSAVED_FILE } from '../store/commit-log/unsaved-copy.ts'
+import { isBlankFile } from '../store/commit-log/whole-records.ts'
 import { deletedTopicsIn } from '../store/consume-queue/queue-inventory.ts'
 import { offsetName } from '../store/files/file-sequence.ts'
 import { refuseForeignStore } from '../store/recovery/foreign-store.ts'
@@ -120,6 +122,7 @@ export class StoreBackup {
       // the bulk comes before the cut, so that retention has little time to delete what the cut needs
       const lastAt = await this.#withLog(async (log) => {
         chain.follow(log)
+        chain.dropRepaired(log)
         await chain.extend(log, log.completeEnd)
         return log.findLastRecord()
       })
@@ -246,9 +249,11 @@ export class StoreBackup {
     const { rootDir } = this.#settings
     const end = last?.end ?? log.firstOffset
     const losses: string[] = []
+    // only a replica replaces a missing file without an operator's consent
+    const isReplica = DAMAGE_FILE.existsIn(this.#parts.disk, rootDir)
     for (let start = log.firstOffset; start < end; start += log.fileBytes)
-      if (!log.has(start)) {
-        const isSaved = pieces.some(({ from }) => from === start)
+      if (!log.has(start) || (isReplica && isBlankFile(log, start))) {
+        const isSaved = pieces.some(({ from, records }) => from === start && records > 0)
         losses.push(
           `the file ${offsetName(start)} of the log of ${rootDir} is missing. The backup has ${isSaved ? 'an earlier copy' : 'none of its messages'}`,
         )
