@@ -194,11 +194,18 @@ export class SlaveLink {
     if (nowMs - this.#receivedMs > SILENCE_MS_MAX) {
       this.#parts.log.warn({ slave: this.address }, 'the slave sent nothing for 20 s: closing its connection')
       this.destroy()
-    } else if (nowMs - this.#sentMs >= HEARTBEAT_MS && this.#sentEnd >= 0 && !this.#isFull) {
-      const heartbeat = Buffer.alloc(FRAME_HEAD_BYTES)
-      putFrameHead(heartbeat, 0, this.#sentEnd, 0)
-      this.write(heartbeat)
-    }
+    } else if (nowMs - this.#sentMs >= HEARTBEAT_MS && this.#sentEnd >= 0 && !this.#isFull)
+      this.write(this.#idleFrame())
+  }
+
+  /** A heartbeat tells a TernMQ slave that it has all messages. A stalled one gets a frame without effect instead. */
+  #idleFrame(): Buffer {
+    const { damage, storedEnd } = this.#parts.store
+    if (this.member && (this.#sentEnd < storedEnd || damage.isEndOpen))
+      return encodeControl(ControlKind.REPLICAS, { replicas: [] })
+    const heartbeat = Buffer.alloc(FRAME_HEAD_BYTES)
+    putFrameHead(heartbeat, 0, this.#sentEnd, 0)
+    return heartbeat
   }
 
   /** Whether the stream has begun, and the connection takes more. */
