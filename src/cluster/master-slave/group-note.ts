@@ -26,8 +26,16 @@ interface Content {
   readonly replicaCount: number
   /** Whether an operator has set it at this master. */
   readonly isCountLowered: boolean
+  /** See `JoiningSlaves`. */
+  readonly joining: readonly Joining[]
   /** See `EarlyDeletion`. */
   readonly masterLogStart: number | undefined
+}
+
+export interface Joining {
+  readonly address: string
+  /** The number of replicas before this slave came. */
+  readonly countBefore: number
 }
 
 /** An operator's decision that this broker is the master, whatever messages others have. */
@@ -70,6 +78,7 @@ export class GroupNote {
       wasSlave: false,
       replicaCount: 1,
       isCountLowered: false,
+      joining: [],
       masterLogStart: undefined,
     }
   }
@@ -115,6 +124,16 @@ export class GroupNote {
   setReplicaCount(replicaCount: number, isCountLowered = false): void {
     if (replicaCount !== this.replicaCount || isCountLowered !== this.isCountLowered)
       this.#put({ ...this.#content, replicaCount, isCountLowered })
+  }
+
+  get joining(): readonly Joining[] {
+    return this.#content.joining
+  }
+
+  /** @throws the disk's error. The list then holds until a restart */
+  setJoining(joining: readonly Joining[]): void {
+    this.#content = { ...this.#content, joining: joining.slice(-SLAVES_MAX) }
+    this.#put(this.#content)
   }
 
   get masterLogStart(): number | undefined {
@@ -198,6 +217,10 @@ function decode(content: Buffer): Content {
     replicaCount: fields.integer('replicaCount', 1),
     isCountLowered: fields.flag('isCountLowered', false),
     masterLogStart: fields.has('masterLogStart') ? fields.integer('masterLogStart') : undefined,
+    joining: fields.objects('joining', (each) => ({
+      address: each.text('address'),
+      countBefore: each.integer('countBefore'),
+    })),
     slaveIds: fields.list('slaveIds', readInteger),
     registered: fields.texts('registered'),
     decision: decision && { epoch: decision.text('epoch'), logEnd: decision.integer('logEnd') },

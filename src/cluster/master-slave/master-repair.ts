@@ -5,6 +5,7 @@ import type { HaMaster } from '../../replication/master/ha-master.ts'
 import { awaiting, LogRepairer } from '../../replication/repair/log-repairer.ts'
 import { RangeService } from '../../replication/repair/range-service.ts'
 import type { SlaveHello } from '../../replication/stream/handshake.ts'
+import { JoiningSlaves } from './joining-slaves.ts'
 import type { ReplicationParts } from './replication-parts.ts'
 
 const LOOK_MS = 100
@@ -12,6 +13,7 @@ const LOOK_MS = 100
 /** Lets a master repair its log from its slaves, and theirs from its own. */
 export class MasterRepair {
   readonly service: RangeService
+  readonly joining: JoiningSlaves
   readonly #parts: ReplicationParts
   readonly #master: HaMaster
   readonly #repairer: LogRepairer
@@ -22,6 +24,7 @@ export class MasterRepair {
     const { calls } = master
     this.#parts = parts
     this.#master = master
+    this.joining = new JoiningSlaves(parts, master)
     this.#scope = new Scope(host.clock)
     this.service = new RangeService({ store, calls, isMaster: true })
     this.#repairer = new LogRepairer({
@@ -66,8 +69,11 @@ export class MasterRepair {
 
   /** Nobody waits for RocketMQ and older slaves that are connected, because they cannot be asked. */
   #othersThan(answered: readonly string[]): string | undefined {
-    const muteCount = this.#master.slaves.filter(({ member }) => !takesCalls(member?.release)).length
-    const count = this.#parts.note.replicaCount - 1 - answered.length - muteCount
+    // a slave that has left since its answer may be back under another address
+    const addresses = this.#master.slaves
+      .filter(({ member }) => !member || !takesCalls(member.release) || answered.includes(member.address))
+      .map(({ address, member }) => member?.address ?? address)
+    const count = this.joining.countBesides(addresses)
     if (count <= 0) return undefined
     return count === 1 ? 'a slave that is not connected' : `${count} slaves that are not connected`
   }

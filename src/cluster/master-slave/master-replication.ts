@@ -90,10 +90,16 @@ export class MasterReplication implements Replication {
     this.#master = new HaMaster({
       ...common,
       onProven: (slave) => this.repair.learnEnd(slave, this.#epochs),
-      onSlave: (slave) => this.#noteSlave(slave),
+      onSlave: (slave) => {
+        this.repair.joining.connected(slave)
+        this.#noteSlave(slave)
+      },
       replicas: () => parts.note.replicas,
       count: this.#count,
-      onCopied: () => parts.broker.confirmations.check(),
+      onCopied: () => {
+        this.repair.joining.copied()
+        parts.broker.confirmations.check()
+      },
       onDiverged: (slave) => this.#refused(slave),
       onRocketmqSlave: () => void this.#rocketmqCopies.learn().then(() => this.#master.sendReplicas()),
       checkRocketmq: (remoteHost, end) => this.#rocketmqCopies.check(remoteHost, end),

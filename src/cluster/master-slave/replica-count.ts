@@ -56,6 +56,7 @@ export class ReplicaCount {
         'refused',
         `the number of running replicas is ${presentCount}. First stop the slaves that you want to remove`,
       )
+    if (note.joining.length > 0) note.setJoining([])
     note.setReplicaCount(count, true)
     log.warn({ before: this.value, replicas: count }, 'an operator has lowered the number of replicas')
     this.value = count

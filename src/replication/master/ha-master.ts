@@ -56,7 +56,7 @@ interface Parts {
   /** Called for an authenticated slave before its log is compared with this one. */
   readonly onProven?: (slave: SlaveHello) => void
   /** Called for each TernMQ slave that begins to copy. */
-  readonly onSlave?: (slave: Member) => void
+  readonly onSlave?: (slave: SlaveHello) => void
   /** Called when a slave has reported the end of its log. */
   readonly onCopied?: () => void
   /** Returns the addresses of all known replicas. */

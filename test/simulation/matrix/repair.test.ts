@@ -1,8 +1,12 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { replaceFileSync } from '#ternmq/base/atomic-file.ts'
 import { SILENT_LOG } from '#ternmq/base/silent-log.ts'
 import type { Client } from '#ternmq/client/index.ts'
+import { MasterReplication } from '#ternmq/cluster/master-slave/master-replication.ts'
 import { syncProblem } from '#ternmq/monitoring/sync-problem.ts'
+import type { MessageStore } from '#ternmq/store/message-store.ts'
+import { POSITIONS_FILE } from '#ternmq/store/recovery/recovery-positions.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
 import { contentOf, inflict, pathsIn } from '../machine/file-faults.ts'
 import { ADMIN, Replicas, type Shape } from './replicas.ts'
@@ -11,7 +15,7 @@ const SETTINGS = { strictReplication: 'false', dedupWindowMs: '0' }
 const NUMBERS = Array.from({ length: 160 }, (_, number) => number)
 const textOf = (number: number): string => `<${number}>`
 
-/** Replicas with three log files. The matrix damages one replica while all run; these tests do more. */
+/** Replicas with four log files. The matrix damages one replica while all run; these tests do more. */
 class Stage extends Replicas {
   #client: Client | undefined
   #groupCount = 0
@@ -84,6 +88,17 @@ function harm({ disk }: ServerMachine, text: string, fault: 'flipped' | 'zeroed'
   if (fault === 'zeroed') content.fill(0, at, at + 88)
   else content.writeUInt8(content.readUInt8(at) ^ 1, at)
   inflict(disk, { path, fault, at, content })
+}
+
+function deleteLogFile({ disk }: ServerMachine, index: number): void {
+  const path = pathsIn(disk, 'commitlog/')[index] ?? assert.fail()
+  inflict(disk, { path, fault: 'deleted', at: 0, content: undefined })
+}
+
+async function started(stage: Stage, machine: ServerMachine): Promise<MessageStore> {
+  machine.start()
+  await stage.until(() => (machine.system?.broker?.store.isOpen ? undefined : 'not started'))
+  return machine.system?.broker?.store ?? assert.fail()
 }
 
 function logOf({ disk }: ServerMachine): Buffer {
@@ -170,4 +185,87 @@ describe('waitForAbsentReplicas=false', () => {
     await stage.until(() => (stage.leader.store.damage.isNone ? undefined : 'not repaired'))
     await stage.expect(NUMBERS)
   })
+
+  it('does not take the blank of a missing file for its content', async () => {
+    const stage = await Stage.filled('pair')
+    const [master, slave] = stage.machines as [ServerMachine, ServerMachine]
+    stage.killAll()
+    deleteLogFile(master, 1)
+    master.configure({ waitForAbsentReplicas: 'false' })
+    master.start()
+    await stage.clock.advance(17_000)
+    await stage.finish('scrubbing', stage.leader.store.scrubber.runPass())
+    await stage.startAll([slave])
+    await stage.until(() => (stage.leader.store.damage.isNone ? stage.problem : 'not repaired'))
+    await stage.expect(NUMBERS)
+  })
+})
+
+describe('a first log file', () => {
+  it('stays deleted after a kill during retention', async () => {
+    const stage = await Stage.filled('pair')
+    const master = stage.machines[0] ?? assert.fail()
+    stage.killAll()
+    master.configure({ fileReservedTime: '1' })
+    await stage.startAll()
+    const { store } = stage.leader
+    master.disk.slowDown(
+      ({ kind, path }) => kind === 'unlink' && path.includes('consumequeue'),
+      () => new Promise(() => undefined),
+    )
+    await stage.until(() => (store.checkpointedEnd === store.log.end ? undefined : 'no checkpoint'))
+    stage.clock.pass(7_200_000)
+    await stage.clock.advance(2000)
+    void store.deleteExpired()
+    await stage.until(() => (pathsIn(master.disk, 'commitlog/').length === 1 ? undefined : 'not deleted'))
+    master.retire()
+    const { damage, log } = await started(stage, master)
+    assert.deepEqual([damage.ranges, log.minOffset], [[], 196_608])
+  })
+
+  for (const cause of ['an older program', 'a full disk'])
+    it(`stays deleted after ${cause}`, async () => {
+      const stage = await Stage.filled('pair')
+      const slave = stage.machines[1] ?? assert.fail()
+      const { rootDir } = stage.leader.store.settings
+      stage.killAll()
+      const { disk } = slave
+      replaceFileSync(disk, '/ballast', Buffer.alloc(16 * 1024 * 1024, 1))
+      const { freeBytes, totalBytes } = disk.space(rootDir)
+      const file = POSITIONS_FILE.in(disk, rootDir)
+      const { logStart: _, ...older } = file.read() ?? assert.fail()
+      if (cause === 'a full disk') disk.capacityBytes = totalBytes - freeBytes
+      else file.replaceSync(older)
+      deleteLogFile(slave, 0)
+      const { damage, log } = await started(stage, slave)
+      assert.deepEqual([damage.ranges, log.minOffset], [[], 65_536])
+      assert.equal(pathsIn(slave.disk, 'ternmq/checksums/').length, 3)
+    })
+})
+
+describe('a new slave that stops at damage of its master', () => {
+  for (const end of ['returns', 'is given up'])
+    it(`has not caught up, and the master waits until the absent slave ${end}`, async () => {
+      const stage = await Stage.filled('pair')
+      const [master, slave] = stage.machines as [ServerMachine, ServerMachine]
+      const fresh = stage.newSlave()
+      stage.killAll()
+      harm(master, textOf(20))
+      for (const machine of [master, fresh]) await started(stage, machine)
+      await stage.clock.advance(5000)
+      master.retire()
+      const { damage } = await started(stage, master)
+      await stage.clock.advance(25_000)
+      assert.match(damage.problem ?? '', /a slave that is not connected/)
+      assert(fresh.system?.broker?.replication?.isMasterUp)
+      const isCaughtUp = (): boolean =>
+        pathsIn(fresh.disk, 'ternmq/').some((path) => path.endsWith('caught-up.json'))
+      assert(!isCaughtUp())
+      const { replication } = stage.leader
+      assert(replication instanceof MasterReplication)
+      if (end === 'returns') slave.start()
+      else replication.lowerReplicas(2)
+      await stage.until(() => (isCaughtUp() ? undefined : 'not caught up'))
+      await stage.expect(NUMBERS.filter((number) => end === 'returns' || number !== 20))
+    })
 })

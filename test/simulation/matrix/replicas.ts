@@ -49,6 +49,7 @@ export class Replicas {
   readonly clock = new SimulationClock(START_MS)
   readonly machines: readonly ServerMachine[]
   readonly clientMachine: Machine
+  readonly #world: World
   readonly #namesrv: ServerMachine
   #operator: Client | undefined
   #lastError = 'none'
@@ -65,7 +66,11 @@ export class Replicas {
     const network = new SimulatedNetwork(clock, random.fork('network'), { slowShare: 0, cutShare: 0 })
     const world = { clock, random, network, log: { ...log, error } }
     this.shape = shape
-    this.machines = shape === 'group' ? new SimulatedGroup(world, 3, settings).machines : pairIn(world)
+    this.#world = world
+    this.machines =
+      shape === 'group'
+        ? new SimulatedGroup(world, 3, settings).machines
+        : [0, 1].map((id) => brokerIn(world, id))
     this.#namesrv = new ServerMachine(world, NAMESRV, {
       part: 'namesrv',
       flags,
@@ -102,6 +107,11 @@ export class Replicas {
     if (unsound) return `${unsound.address} is not in sync: ${unsound.problem}`
     const behind = this.machines.find(({ system }) => system?.broker?.store.confirmedEnd !== store.log.end)
     return behind && `${behind.address} is behind`
+  }
+
+  /** Returns a further slave for a pair. It is not one of `machines`. */
+  newSlave(): ServerMachine {
+    return brokerIn(this.#world, 2)
   }
 
   async startNamesrv(): Promise<void> {
@@ -171,14 +181,12 @@ export class Replicas {
   }
 }
 
-function pairIn(world: World): ServerMachine[] {
+function brokerIn(world: World, id: number): ServerMachine {
   const shared = { ...flags, ...settings, inSyncReplicas: '2', strictReplication: 'true' }
-  return ['SYNC_MASTER', 'SLAVE'].map(
-    (brokerRole, id) =>
-      new ServerMachine(world, `10.0.0.${id + 1}`, {
-        part: 'broker',
-        capacityBytes: CAPACITY_BYTES,
-        flags: { ...shared, brokerRole, brokerId: String(id) },
-      }),
-  )
+  const brokerRole = id === 0 ? 'SYNC_MASTER' : 'SLAVE'
+  return new ServerMachine(world, `10.0.0.${id + 1}`, {
+    part: 'broker',
+    capacityBytes: CAPACITY_BYTES,
+    flags: { ...shared, brokerRole, brokerId: String(id) },
+  })
 }

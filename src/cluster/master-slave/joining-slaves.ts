@@ -1,0 +1,56 @@
+import { messageOf } from '../../base/errors.ts'
+import type { HaMaster } from '../../replication/master/ha-master.ts'
+import type { SlaveHello } from '../../replication/stream/handshake.ts'
+import type { Joining } from './group-note.ts'
+import type { ReplicationParts } from './replication-parts.ts'
+
+/**
+ * Tracks the slaves that came empty from a new address, until they have copied the log. That such a slave lacks a
+ * range says nothing about a replica that is down.
+ */
+export class JoiningSlaves {
+  readonly #parts: ReplicationParts
+  readonly #master: HaMaster
+  /** End of the log when the last of them connected. */
+  #goal = 0
+
+  constructor(parts: ReplicationParts, master: HaMaster) {
+    this.#parts = parts
+    this.#master = master
+  }
+
+  /** Called before the note of the group learns of a slave. */
+  connected({ address, end }: SlaveHello): void {
+    const { note, store } = this.#parts
+    const isListed = note.joining.some((each) => each.address === address)
+    const isNew = !isListed && end === 0 && note.hasCopies && !note.replicas.includes(address)
+    if (isNew) this.#save([...note.joining, { address, countBefore: note.replicaCount }])
+    if (isNew || isListed) this.#goal = store.storedEnd
+  }
+
+  /** Called for each report of a slave. */
+  copied(): void {
+    const { note, store } = this.#parts
+    if (note.joining.length === 0 || store.damage.isWaiting || store.damage.isEndOpen) return
+    const done = this.#master.slaves.filter(({ ackedEnd }) => ackedEnd >= this.#goal)
+    const left = note.joining.filter(({ address }) => !done.some(({ member }) => member?.address === address))
+    if (left.length < note.joining.length) this.#save(left)
+  }
+
+  /** Number of slaves that may have the log, besides those at these addresses. */
+  countBesides(addresses: readonly string[]): number {
+    const { joining, replicaCount } = this.#parts.note
+    const present = joining.filter(({ address }) => addresses.includes(address))
+    const expected = Math.max(replicaCount, (present[0]?.countBefore ?? 0) + present.length)
+    return expected - 1 - addresses.length
+  }
+
+  #save(joining: readonly Joining[]): void {
+    const { host, note } = this.#parts
+    try {
+      note.setJoining(joining)
+    } catch (error) {
+      host.log.warn({ error: messageOf(error) }, 'could not save the list of new slaves')
+    }
+  }
+}
