@@ -44,6 +44,17 @@ describe('QueueEnds', () => {
     )
   })
 
+  it('drops a topic that is deleted while its ends are being added', () => {
+    const ends = new QueueEnds(testHost().disk, '/queue-ends')
+    const queue = { queueId: 0, maxOffset: 5, lastRecordAt: 10 }
+    const queues = Array.from({ length: 600 }, (_, at) => ({ ...queue, topic: `t${at}` }))
+    const steps = ends.add(queues, 0)
+    assert.equal(steps.next().done, false)
+    ends.forgetTopic('t0', 100)
+    runToEnd(steps)
+    assert.deepEqual([ends.of('t0', 0), ends.of('t1', 0)?.queueOffset], [undefined, 5])
+  })
+
   it('sorts many queues between the known ones', () => {
     const ends = new QueueEnds(testHost().disk, '/queue-ends')
     const queues = Array.from({ length: 300 }, (_, at) => ({

@@ -61,6 +61,8 @@ export class QueueEnds {
   #rows: Buffer = Buffer.alloc(0)
   /** Rows in the file. */
   #savedRows = this.#rows
+  /** For each `add` under way: the topics that were deleted since it began. */
+  readonly #deletedSince = new Set<Map<string, number>>()
 
   constructor(disk: Disk, path: string) {
     this.#file = QUEUE_ENDS_FILE.at(disk, path)
@@ -97,6 +99,7 @@ export class QueueEnds {
    * again.
    */
   forgetTopic(topic: string, logEnd: number): void {
+    for (const deleted of this.#deletedSince) deleted.set(topic, logEnd)
     const crc = crcOf(topic)
     const from = find(this.#rows, crc, 0)
     const kept = [this.#rows.subarray(0, from)]
@@ -112,6 +115,17 @@ export class QueueEnds {
    * @param logMinOffset rows of earlier records are left out
    */
   *add(queues: Iterable<QueueLength>, logMinOffset: number): Steps {
+    const deleted = new Map<string, number>()
+    this.#deletedSince.add(deleted)
+    try {
+      yield* this.#merge(queues, logMinOffset)
+    } finally {
+      this.#deletedSince.delete(deleted)
+    }
+    for (const [topic, logEnd] of deleted) this.forgetTopic(topic, logEnd)
+  }
+
+  *#merge(queues: Iterable<QueueLength>, logMinOffset: number): Steps {
     const parts = yield* sortedEnds(queues, logMinOffset)
     for (;;) {
       const known = this.#rows
