@@ -100,11 +100,13 @@ export class SavedState<Value> {
 
   replace(value: Value): Promise<void> {
     const content = this.#codec.encode(value)
+    if (this.#isSaved(content)) return Promise.resolve()
     return this.#twinned?.replace([content]) ?? replaceFile(this.#disk, this.path, content)
   }
 
   replaceSync(value: Value): void {
     const content = this.#codec.encode(value)
+    if (this.#isSaved(content)) return
     if (this.#twinned) this.#twinned.replaceSync(content)
     else replaceFileSync(this.#disk, this.path, content)
   }
@@ -119,6 +121,11 @@ export class SavedState<Value> {
   /** See `TwinnedFile.appended`. */
   appended(bytes: Buffer, at: number): void {
     this.#twinned?.appended(bytes, at)
+  }
+
+  /** A `.bak` that equals its file would hide the next write of a program that knows no twins. */
+  #isSaved(content: Buffer): boolean {
+    return this.#twinned?.has(content) ?? false
   }
 
   #newest<Result>(accept: (content: Buffer) => Result): { value: Result; isBackup: boolean } | undefined {

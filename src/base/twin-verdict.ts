@@ -16,11 +16,16 @@ export interface Evidence {
   readonly backup: Buffer | undefined
   /** How much earlier than its twin the file was modified. */
   readonly olderMs: number
+  /** How much later than the twin both the file and its `.bak` were modified. */
+  readonly bothNewerMs: number
   readonly mayBeDeleted: boolean
 }
 
 /** The clock may have been set back before an edit. */
 const OLDER_MS_MAX = 30 * 60_000
+
+/** A copy of a store gives neighbouring files new times, in any order. */
+const NEWER_MS_MIN = 1000
 
 /** For a file that differs from its twin: tells damage from intended changes (docs/decisions/0037-small-files-have-twins.md). */
 export function verdictOf(evidence: Evidence): Verdict {
@@ -32,9 +37,10 @@ export function verdictOf(evidence: Evidence): Verdict {
   return { kind: content && startsWith(content, twin.content) ? 'rewritten' : 'edited' }
 }
 
-/** Each program that replaces the file also replaces its `.bak`. */
-function hasOtherWriter({ backup, mayBeDeleted, twin }: Evidence): boolean {
+/** Each program that replaces the file also replaces its `.bak`. If it repeats earlier versions, only the times tell. */
+function hasOtherWriter({ backup, bothNewerMs, mayBeDeleted, twin }: Evidence): boolean {
   if (!backup) return mayBeDeleted && twin.backupSum !== 0
+  if (bothNewerMs > NEWER_MS_MIN) return true
   const sum = sumOf(backup)
   return sum !== twin.backupSum && !twin.earlier.includes(sum)
 }

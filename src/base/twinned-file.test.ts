@@ -86,6 +86,18 @@ describe('a file with a twin', () => {
     }
   })
 
+  it('keeps earlier versions that an older program has written again', () => {
+    const disk = written()
+    for (const offset of [30, 20]) replaceFileSync(disk, PATH, textOf(offset))
+    for (const path of [PATH, `${PATH}.bak`]) disk.setModifiedSync(path, 60_000)
+    assert.deepEqual(start(disk), { value: { offset: 20 }, log: '' })
+
+    const repeated = written()
+    new SavedState(repeated, PATH, INDENTED_JSON, {}).replaceSync(LAST)
+    replaceFileSync(repeated, PATH, textOf(30))
+    assert.deepEqual(start(repeated), { value: { offset: 30 }, log: '' })
+  })
+
   it('keeps an edit with BOM and CRLF, and protects it', () => {
     const disk = written()
     replaceAloneSync(disk, PATH, Buffer.from('\uFEFF{\r\n"offset": 41\r\n}\r\n'))

@@ -130,9 +130,11 @@ export class TwinnedFile {
   #verdictOf(twin: TwinContent, content: Buffer | undefined): Verdict {
     if (content?.equals(twin.content)) return { kind: 'same' }
     const disk = this.#disk
-    const olderMs = twin.writtenMs - (disk.statSync(this.path)?.modifiedMs ?? twin.writtenMs)
+    const timeOf = (path: string): number => disk.statSync(path)?.modifiedMs ?? twin.writtenMs
+    const olderMs = twin.writtenMs - timeOf(this.path)
+    const bothNewerMs = Math.min(timeOf(this.path), timeOf(backupOf(this.path))) - timeOf(this.twin.path)
     const backup = readWorn(disk, backupOf(this.path))
-    return verdictOf({ twin, content, backup, olderMs, mayBeDeleted: this.#mayBeDeleted })
+    return verdictOf({ twin, content, backup, olderMs, bothNewerMs, mayBeDeleted: this.#mayBeDeleted })
   }
 
   *#newest<Value>(accept: (content: Buffer) => Steps<Value>): Steps<Version<Value> | undefined> {
