@@ -13,6 +13,8 @@ export interface LogEpoch {
   readonly start: number
   /** After `loss` and `restore`, its messages can have the offsets of lost ones. For `conflict`, see `outbid`. */
   readonly cause: (typeof CAUSES)[number]
+  /** Log offset of the dropped epochs just before it. Their records count for this one. */
+  readonly droppedStart?: number
 }
 
 export const NO_EPOCH = -1
@@ -23,6 +25,9 @@ const NUMBER_MIN = 2 ** 24
 /** Numbers are seconds since 2020, and have 31 bits. A clock after the year 2087 is ignored. */
 const ZERO_MS = 1_577_836_800_000
 const BY_CLOCK_MAX = 2 ** 31 - 2 ** 24
+
+/** Each epoch makes all consumers check their positions, and any client can cause a conflict. */
+const CONFLICT_PAUSE_SECONDS = 60
 
 const EPOCHS_MAX = 500
 const READERS_MAX = 200_000
@@ -41,6 +46,7 @@ const entries = jsonEntries<Entry>({
           number: each.integer('number'),
           start: each.integer('start'),
           cause: each.word('cause', CAUSES),
+          ...(each.has('droppedStart') && { droppedStart: each.integer('droppedStart') }),
         })),
   write: (entry): FastJsonObject =>
     typeof entry === 'number' ? { checked: entry } : { epochs: entry.map((each) => ({ ...each })) },
@@ -90,21 +96,22 @@ export class LogEpochs {
     const number = Math.max(this.last + 1, this.#byClock, NUMBER_MIN)
     // the table can be ahead of the log
     const before = this.list.map((each) => ({ ...each, start: Math.min(each.start, start) }))
-    this.table.set(LIST, [...before, { number, start, cause }].slice(-EPOCHS_MAX))
+    this.table.set(LIST, trimmed([...before, { number, start, cause }]))
   }
 
   /** Begins an epoch above one of a rival or lost master. Only the clock raises numbers, so no client can use them up. */
   outbid(number: number, logEnd: number): void {
+    if (this.list.at(-1)?.cause === 'conflict' && this.#byClock < this.last + CONFLICT_PAUSE_SECONDS) return
     if (number > this.last && number < this.#byClock) this.begin(logEnd, 'conflict')
   }
 
-  /** The epoch of a record. One before all known epochs counts for the first, so that its number never goes down. */
+  /** The epoch of a record. One of an unknown epoch counts for the next known one, so that its number never goes down. */
   numberAt(logOffset: number): number {
     const { list } = this
     if (list.length === 0) return NO_EPOCH
     let at = Math.min(this.#cursor, list.length - 1)
-    while (at > 0 && (list[at] as LogEpoch).start > logOffset) at--
-    while (at + 1 < list.length && (list[at + 1] as LogEpoch).start <= logOffset) at++
+    while (at > 0 && firstOffsetOf(list[at] as LogEpoch) > logOffset) at--
+    while (at + 1 < list.length && firstOffsetOf(list[at + 1] as LogEpoch) <= logOffset) at++
     this.#cursor = at
     return (list[at] as LogEpoch).number
   }
@@ -118,7 +125,11 @@ export class LogEpochs {
     let at = list.findIndex((each) => each.number > number)
     if (at < 0 || number < NUMBER_MIN) return { number, next: undefined }
     // a rival has continued the log from where this one lost its end
-    if (list[at]?.cause === 'conflict' && list[at - 1]?.number !== number) {
+    if (
+      list[at]?.cause === 'conflict' &&
+      list[at]?.droppedStart === undefined &&
+      list[at - 1]?.number !== number
+    ) {
       const lossAt = list.slice(0, at).findLastIndex(isAfterLoss)
       if (lossAt >= 0) at = lossAt
     }
@@ -146,6 +157,19 @@ export class LogEpochs {
     const seconds = Math.floor((this.#clock.nowMs() - ZERO_MS) / 1000)
     return seconds > BY_CLOCK_MAX ? 0 : seconds
   }
+}
+
+/** Drops one epoch from the older half of a full list: the oldest without a loss, or else the oldest. */
+function trimmed(list: readonly LogEpoch[]): readonly LogEpoch[] {
+  if (list.length <= EPOCHS_MAX) return list
+  const found = list.slice(0, EPOCHS_MAX / 2).findIndex((each) => !isAfterLoss(each))
+  const at = Math.max(found, 0)
+  const droppedStart = firstOffsetOf(list[at] as LogEpoch)
+  return list.toSpliced(at, 2, { ...(list[at + 1] as LogEpoch), droppedStart })
+}
+
+function firstOffsetOf({ droppedStart, start }: LogEpoch): number {
+  return Math.min(droppedStart ?? start, start)
 }
 
 export function isAfterLoss({ cause }: LogEpoch): boolean {
