@@ -12,7 +12,7 @@ import type { Response } from '../../../protocol/frame/request.ts'
 import { RequestCode, requestCodeName } from '../../../protocol/frame/request-code.ts'
 import { ResponseCode, responseCodeName } from '../../../protocol/frame/response-code.ts'
 import { ACCESS_KEY, LOGIN_CHECK } from '../../../protocol/frame/signature.ts'
-import { RAFT_GROUPS_NAMESPACE } from '../../../protocol/model/group-lineage.ts'
+import { parseHolder, RAFT_GROUPS_NAMESPACE } from '../../../protocol/model/group-lineage.ts'
 import type { RemotingConnection } from '../../../remoting/remoting-connection.ts'
 import type { BodyCheck, Watch, Watcher } from '../../../remoting/request-dispatcher.ts'
 import type { RequestGuardParts } from '../guard/request-guard.ts'
@@ -85,12 +85,21 @@ export class RequestAudit implements Watcher {
         return false
       case RequestCode.PUT_KV_CONFIG:
       case RequestCode.DELETE_KV_CONFIG:
-        // brokers write to these namespaces
-        return ![KEPT_OUT_NAMESPACE, RAFT_GROUPS_NAMESPACE].includes(header.optionalText('namespace') ?? '')
+        return !isRoutineKeyChange(header)
       default:
         return this.#parts.declarationOf(header.code)?.audit !== 'ofTools'
     }
   }
+}
+
+/** Whether brokers make such a change in normal operation. An entry that names another group can fence it for good. */
+function isRoutineKeyChange(header: HeaderScan): boolean {
+  const namespace = header.optionalText('namespace')
+  if (namespace !== RAFT_GROUPS_NAMESPACE) return namespace === KEPT_OUT_NAMESPACE
+  if (header.code === RequestCode.DELETE_KV_CONFIG) return false
+  const value = header.optionalText('value') ?? ''
+  const holder = value.length > SMALL_BODY_BYTES ? undefined : parseHolder(value)
+  return holder?.replacedBy === '' && holder.replaces.length + holder.follows.length === 0
 }
 
 interface Watched extends SeenRequest {
