@@ -120,6 +120,7 @@ tests:
           - exp_labels: { severity: critical, instance: a }
             exp_annotations: { summary: 'a has a damaged store. Run ternmq doctor.' }
       - { alertname: TernMQDamagedStore, eval_time: 5m, exp_alerts: [] }
+      - { alertname: TernMQRepairedLog, eval_time: 3m, exp_alerts: [] }
       - alertname: TernMQRepairedLog
         eval_time: 5m
         exp_alerts:
