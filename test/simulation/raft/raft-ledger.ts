@@ -87,9 +87,7 @@ export class RaftLedger {
 
   /** I1: a member has all acknowledged messages, except those before `expiredEnd` in the log. */
   checkAcknowledged(broker: Broker, sent: Iterable<Sent>, expiredEnd: number): void {
-    const stored = new Set(
-      TOPICS.flatMap((topic) => storedMessages(broker, topic).map(({ text }) => text.split(' ')[0])),
-    )
+    const stored = new Set(TOPICS.flatMap((topic) => idsIn(broker, topic)))
     const hasExpired = (id: string): boolean => (this.#places.get(id) ?? expiredEnd) < expiredEnd
     for (const { id, kind, outcome } of sent)
       if (outcome === 'ok' && kind !== 'transaction')
@@ -100,6 +98,18 @@ export class RaftLedger {
       assert(found === end, `I2: ${queue} ends at ${found} instead of ${end}`)
     }
   }
+}
+
+/** The ids of the messages in the queues of a topic. That of waiting timers is not in the table of topics. */
+function idsIn({ store }: Broker, topic: string): string[] {
+  const ids: string[] = []
+  for (const queue of store.queues.allOf(topic))
+    for (let offset = queue.localStart; offset < queue.maxOffset; offset++) {
+      const entry = queue.entrySync(offset)
+      const record = entry && store.recordAt(entry.physicalOffset)
+      if (record) ids.push(String(decodeMessage(record, 0).body).split(' ')[0] ?? '')
+    }
+  return ids
 }
 
 /** Tables of a member, and its queues from a log offset on, as text that is the same at all members. */
