@@ -1,11 +1,12 @@
 import type { Disk } from '../../base/host.ts'
+import { BLANK_BYTES } from '../../protocol/message/record-draft.ts'
 import { readingWith } from '../checksums/block-check.ts'
 import { CHECKSUMS_FOLDER } from '../checksums/sum-table.ts'
 import type { LogDamage } from '../commit-log/log-damage.ts'
 import type { LogHoles } from '../commit-log/log-holes.ts'
-import { endOfWholeBefore, nextWhole } from '../commit-log/whole-records.ts'
+import { endOfWholeBefore, lastWhole, nextWhole } from '../commit-log/whole-records.ts'
 import { filesIn } from '../files/file-folders.ts'
-import type { FileSequence } from '../files/file-sequence.ts'
+import { type FileSequence, writeAll } from '../files/file-sequence.ts'
 import { LOG_FOLDER } from '../files/store-layout.ts'
 import { logSpaceOf, usedRatioOf } from '../retention/retention-plan.ts'
 import { allLogDirs, type StoreSettings } from '../store-settings.ts'
@@ -65,6 +66,7 @@ export function loadReplicaLog(
     if (!sizes.has(start) && start + fileBytes < knownEnd) holes.expect(start)
   holes.load(repairsFrom, settings.acceptsHole, { from: first, end: knownEnd })
   for (const start of files.starts) if (holes.has(start)) damage.add({ from: start, end: start + fileBytes })
+  for (const [start, bytes] of sizes) if (bytes < fileBytes) spoilRecordAround(parts, start + bytes)
   if (noted) checkLastRecord(parts, noted)
   damage.save()
 }
@@ -84,6 +86,19 @@ function firstStart(parts: Parts, sizes: ReadonlyMap<number, number>, noted: Pos
   const space = logSpaceOf(disk, settings)
   const usedRatio = usedRatioOf({ ...space, freeBytes: space.freeBytes - (found - first) })
   return usedRatio > settings.retention.cleanForciblyRatio ? found : first
+}
+
+/** A record that was cut after its body passes its own check once zeros fill its file, and may have no checksum yet. */
+function spoilRecordAround({ damage, files }: Parts, cut: number): void {
+  if (!files.has(cut) || !damage.overlaps(cut, cut + 1)) return
+  const raw = readingWith(files, (target, offset) => files.readRawSync(target, offset))
+  const { at: from, bytes } = lastWhole(raw, cut, Number.POSITIVE_INFINITY) ?? { at: cut, bytes: 0 }
+  if (from + bytes <= cut) return
+  damage.add({ from, end: cut })
+  damage.save()
+  const start = files.startOf(from)
+  writeAll(files.fileAt(start), Buffer.alloc(BLANK_BYTES), from - start)
+  files.datasyncSync(start)
 }
 
 /** Finds a last file that is zeroed or old. Whole records in the place of the last one show another log instead. */

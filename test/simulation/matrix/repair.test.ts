@@ -107,6 +107,20 @@ function logOf({ disk }: ServerMachine): Buffer {
 
 for (const shape of ['group', 'pair'] as const)
   describe(`the repair of a ${shape}`, () => {
+    it('restores a record without a checksum that was cut in its properties', async () => {
+      const stage = await Stage.filled(shape)
+      const [intact, cut] = stage.machines as [ServerMachine, ServerMachine]
+      cut.retire()
+      for (const path of pathsIn(cut.disk, 'ternmq/checksums/'))
+        inflict(cut.disk, { path, fault: 'deleted', at: 0, content: undefined })
+      const path = pathsIn(cut.disk, 'commitlog/')[0] ?? assert.fail()
+      const content = contentOf(cut.disk, path) ?? assert.fail()
+      const at = content.readInt32BE(0) - 3
+      inflict(cut.disk, { path, fault: 'truncated', at, content: content.subarray(0, at) })
+      await stage.startAll([cut])
+      await stage.until(() => (logOf(cut).equals(logOf(intact)) ? stage.problem : 'the logs differ'))
+    })
+
     it('joins copies that have different damaged records in one block', async () => {
       const stage = await Stage.filled(shape)
       const logs = stage.machines.map(logOf)
