@@ -446,6 +446,8 @@ export class ClusterSchedule {
       undefined,
       'I14: messages are refused after the end of all faults',
     )
+    // the next check cannot wait for the repair of damage that no reader has met
+    if (!this.#damage.isRepaired) await this.#checkSlave()
     this.#deliveries.checkStored()
     await this.#stop(this.#clients.slice(0, -OPERATORS))
     await this.#untilLocksRunOut()

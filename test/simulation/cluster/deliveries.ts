@@ -3,6 +3,7 @@ import type { Broker } from '#ternmq/broker/broker.ts'
 import type { ReceivedMessage } from '#ternmq/client/index.ts'
 import { PropertyName } from '#ternmq/protocol/message/message-properties.ts'
 import { dlqTopicOf, SystemTopic } from '#ternmq/protocol/model/names.ts'
+import { AwaitsRepair } from '#ternmq/store/commit-log/log-damage.ts'
 import { storedMessages } from '#ternmq/testing/stored-messages.ts'
 import { CHECKS_MAX, type Sent } from './cluster-ledger.ts'
 import type { Stage } from './programs.ts'
@@ -23,6 +24,15 @@ export class Deliveries {
    * @param mayLoseRetries whether messages for retry can have been lost with a master
    */
   outstanding(mayLoseRetries = false): string | undefined {
+    try {
+      return this.#outstanding(mayLoseRetries)
+    } catch (error) {
+      if (error instanceof AwaitsRepair) return error.message
+      throw error
+    }
+  }
+
+  #outstanding(mayLoseRetries: boolean): string | undefined {
     const { ledger } = this.#stage
     const parked = new Set(this.#bodies(SystemTopic.TRANS_CHECK_MAX_TIME))
     const rest = [...ledger.sent].filter(({ id }) => !parked.has(id))
