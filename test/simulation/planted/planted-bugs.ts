@@ -43,7 +43,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'recovery skips queue entries',
     part: 'store',
-    seed: 0,
+    seed: 1,
     file: 'store/recovery/recovery.js',
     find: 'redo.queue(record, rules);',
     replace: 'if (walk.recordCount % 5 !== 4) redo.queue(record, rules);',
@@ -60,7 +60,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a checkpoint is written before the log is durable',
     part: 'store',
-    seed: 4,
+    seed: 223,
     file: 'store/recovery/checkpoint-writer.js',
     find: 'await this.#syncLog(positions.dispatched);',
     replace: '',
@@ -197,7 +197,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'finished transactions are lost at a restart',
     part: 'cluster',
-    seed: 9,
+    seed: 2,
     file: 'broker/transaction/transactions.js',
     find: 'recovery.readOps(isCut ? 0 : opOffset);',
     replace: '',
@@ -213,7 +213,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'consumers that are ahead of a new master miss its first messages',
     part: 'cluster',
-    seed: 84,
+    seed: 40,
     file: 'broker/offsets/readers-ahead.js',
     find: 'if (isNew || isSystemGroup(group.group))',
     replace: 'if (pullOffset >= 0)',
@@ -261,7 +261,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a member confirms entries without syncing their messages',
     part: 'raft',
-    seed: 13,
+    seed: 4,
     file: 'replication/raft/log/raft-log.js',
     find: 'hasMessages && log.datasync()',
     replace: 'false',
@@ -269,7 +269,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a leader acknowledges messages before their commit',
     part: 'raft',
-    seed: 5,
+    seed: 2,
     file: 'replication/raft/raft-node.js',
     find: 'if (this.#inbox.copy)\n            this.#parts.store.confirm(position);',
     replace: 'this.#parts.store.confirm(position);\n        if (this.#inbox.copy) return;',
