@@ -26,10 +26,10 @@ interface RequestContext {
  * Changes and reads topic settings, and locks a queue. `Histories` checks the results (I16).
  * @param broker returns `host:port` of the broker
  */
-export function operating(stage: Stage, broker: () => string) {
+export function operating(stage: Stage, broker: () => string, pauseMsMax = 2000) {
   return async (client: Client, machine: ClientMachine): Promise<void> => {
     while (!machine.isStopped) {
-      await machine.pause(below(machine.random, 2000))
+      await machine.pause(below(machine.random, pauseMsMax))
       if (!stage.isSending && !stage.isOperating) continue
       const request = draw(machine.random, requests)
       const context = { client, machine, broker: broker() }

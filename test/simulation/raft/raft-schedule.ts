@@ -137,6 +137,8 @@ export class RaftSchedule {
   #programs(commands: Command[]): ReturnType<typeof producing>[] {
     const stage = this.#stage
     const anyMember = (): string => `${this.#group.drawTarget().address}:10911`
+    // a leader that is cut off must get changes of tables before it notices that
+    const pauseMsMax = this.#stressed.isolation ? 400 : undefined
     const consumers = [
       ...[transacting(stage), popping(stage), consuming(stage, { isOrdered: false })],
       ...[consuming(stage, { isOrdered: true }), consuming(stage, { isOrdered: true })],
@@ -144,8 +146,8 @@ export class RaftSchedule {
     return [
       ...[
         producing(stage),
-        operating(stage, anyMember),
-        operating(stage, anyMember),
+        operating(stage, anyMember, pauseMsMax),
+        operating(stage, anyMember, pauseMsMax),
         administering(stage, {
           commands,
           broker: anyMember,
@@ -364,6 +366,7 @@ function stressedOf(seed: number, isLazy: boolean): Partial<Record<RaftFault, nu
   if (seed % 16 === 3) return { damagedJournal: 20 }
   if (seed % 16 === 11) return { damagedLog: 10, decayedLogs: 10 }
   if (!isLazy && seed % 8 === 6) return { damagedFile: 20, decayedFile: 15 }
+  if (seed % 32 === 12) return { isolation: 60 }
   if (seed % 16 === 5) return { lostDeletion: 10 }
   if (isLazy && seed % 4 === 1) return { blackout: 20 }
   return isLazy && seed % 2 === 0 ? { lostWitness: 30 } : {}
