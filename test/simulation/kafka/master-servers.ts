@@ -131,6 +131,13 @@ export class MasterServers implements Servers {
 
   #machineAt(address: string, role: Flags): ServerMachine {
     const flags = { ...this.#flags, ...role }
-    return new ServerMachine(this.#world, address, { part: 'broker', flags, capacityBytes: CAPACITY_BYTES })
+    const machine: ServerMachine = new ServerMachine(this.#world, address, {
+      ...{ part: 'broker', flags, capacityBytes: CAPACITY_BYTES },
+      // a start cannot tell half a write from an acknowledged record that the disk has damaged
+      onServing: () => {
+        this.mayRetire ||= machine.system?.broker?.store.recovery?.cut !== undefined
+      },
+    })
+    return machine
   }
 }

@@ -277,7 +277,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'responses about tables do not wait for the commit',
     part: 'raft',
-    seed: 10,
+    seed: 44,
     file: 'access/commit-barrier.js',
     find: 'this.isStrict || this.isAlwaysStrict ? this.barrier : undefined',
     replace: 'undefined',
@@ -285,7 +285,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'the messages of replaced entries stay in the log',
     part: 'raft',
-    seed: 5,
+    seed: 44,
     file: 'replication/raft/log/raft-log.js',
     find: 'store.log.cutAt(Math.max(this.last.logEnd, store.confirmedEnd));',
     replace: '',
@@ -293,7 +293,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a start dispatches messages that are not committed',
     part: 'raft',
-    seed: 1,
+    seed: 44,
     file: 'store/recovery/recovery.js',
     find: 'return Math.max(committedEnd, from);',
     replace: 'return Number.POSITIVE_INFINITY;',
@@ -309,7 +309,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a new leader forgets queue locks',
     part: 'raft',
-    seed: 0,
+    seed: 12,
     file: 'broker/groups/client-upkeep.js',
     find: 'locks.lock(group, clientId, [queue], beganMs);',
     replace: ';',
@@ -317,7 +317,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a topic is deleted before the group knows it',
     part: 'raft',
-    seed: 62,
+    seed: 21,
     file: 'broker/admin/deletions.js',
     find: '!replication?.committed ||',
     replace: 'true ||',
