@@ -14,6 +14,11 @@ export interface Command {
 
 export const DELETION: Command = { code: RequestCode.DELETE_TOPIC_IN_BROKER, extFields: { topic: 'Churn' } }
 
+export function creationOf(topic: string): Command {
+  const extFields = { topic, readQueueNums: '1', writeQueueNums: '1', perm: '6', order: 'false' }
+  return { code: RequestCode.UPDATE_AND_CREATE_TOPIC, extFields }
+}
+
 /**
  * Sends the commands of the schedule. In between, it fills a topic with large messages and deletes it, so that
  * members meet deletions and new files at all points.

@@ -5,7 +5,7 @@ import type { ServerMachine } from '../cluster/server-machine.ts'
 import { StoreDamage } from '../cluster/store-damage.ts'
 import type { World } from '../machine/machine.ts'
 import { beginFault, type MachineFault, machineFaults } from '../machine/machine-faults.ts'
-import { type Command, DELETION } from './administering.ts'
+import { type Command, creationOf, DELETION } from './administering.ts'
 import type { SimulatedGroup } from './simulated-group.ts'
 
 const groupFaults = {
@@ -40,7 +40,8 @@ export const memberFaults = {
   clockSkew: 1.5,
 } as const
 
-export type RaftFault = keyof typeof raftFaults | keyof typeof memberFaults
+/** Only schedules that stress it have `lostCreation`. */
+export type RaftFault = keyof typeof raftFaults | keyof typeof memberFaults | 'lostCreation'
 
 /** Faults that take data from a member. */
 export const LOSSES: readonly RaftFault[] = [
@@ -143,7 +144,8 @@ export class RaftFaults {
     else if (fault === 'restart') machine.restart().catch(failed)
     else if (fault === 'outage') this.#keepDown(machine)
     else if (fault === 'lostWitness') this.#loseWitness()
-    else if (fault === 'lostDeletion') this.#loseDeletion(machine)
+    else if (fault === 'lostDeletion') this.#loseCommand(machine, DELETION)
+    else if (fault === 'lostCreation') this.#loseCommand(machine, creationOf(`Lost${below(world.random, 1e6)}`))
     else if (fault === 'lostDisk') machine.loseDisk()
     else return this.#damage(fault, machine)
     return true
@@ -176,10 +178,10 @@ export class RaftFaults {
     world.clock.after(400, lose)
   }
 
-  /** A member that has just been cut off is asked to delete a topic. */
-  #loseDeletion(machine: ServerMachine): void {
+  /** A member that has just been cut off is asked to delete or create a topic. */
+  #loseCommand(machine: ServerMachine, command: Command): void {
     this.#cut('isolation', machine)
-    this.#parts.commands.push({ ...DELETION, to: `${machine.address}:10911` })
+    this.#parts.commands.push({ ...command, to: `${machine.address}:10911` })
   }
 
   #damage(fault: RaftFault, machine: ServerMachine): boolean {

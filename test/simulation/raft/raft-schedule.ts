@@ -191,6 +191,7 @@ export class RaftSchedule {
     const fault = draw(random, {
       ...raftFaults,
       ...memberFaults,
+      lostCreation: 0,
       ...this.#stressed,
       ...(!this.#losesTime && { wallJump: 0 }),
     })
@@ -367,6 +368,7 @@ function stressedOf(seed: number, isLazy: boolean): Partial<Record<RaftFault, nu
   if (seed % 16 === 11) return { damagedLog: 10, decayedLogs: 10 }
   if (!isLazy && seed % 8 === 6) return { damagedFile: 20, decayedFile: 15 }
   if (seed % 32 === 12) return { isolation: 60 }
+  if (seed % 64 === 28) return { lostCreation: 30 }
   if (seed % 16 === 5) return { lostDeletion: 10 }
   if (isLazy && seed % 4 === 1) return { blackout: 20 }
   return isLazy && seed % 2 === 0 ? { lostWitness: 30 } : {}
