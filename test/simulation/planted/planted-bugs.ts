@@ -301,7 +301,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a former leader keeps the tables that it has changed',
     part: 'raft',
-    seed: 25,
+    seed: 28,
     file: 'replication/raft/raft-tables.js',
     find: 'const changes = decodeChanges(snapshot.tables);',
     replace: 'const changes = [];',
@@ -357,7 +357,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'the new owner of a partition does not wait for pending offsets',
     part: 'kafka',
-    seed: 4,
+    seed: 3,
     file: 'gateways/kafka/state/pending-offsets.js',
     find: 'return this.#listOf(group, queue) !== undefined;',
     replace: 'return false;',

@@ -145,7 +145,8 @@ export class RaftFaults {
     else if (fault === 'outage') this.#keepDown(machine)
     else if (fault === 'lostWitness') this.#loseWitness()
     else if (fault === 'lostDeletion') this.#loseCommand(machine, DELETION)
-    else if (fault === 'lostCreation') this.#loseCommand(machine, creationOf(`Lost${below(world.random, 1e6)}`))
+    else if (fault === 'lostCreation')
+      this.#loseCommand(machine, creationOf(`Lost${below(world.random, 1e6)}`))
     else if (fault === 'lostDisk') machine.loseDisk()
     else return this.#damage(fault, machine)
     return true
