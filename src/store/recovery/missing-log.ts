@@ -66,7 +66,7 @@ export function loadReplicaLog(
     if (!sizes.has(start) && start + fileBytes < knownEnd) holes.expect(start)
   holes.load(repairsFrom, settings.acceptsHole, { from: first, end: knownEnd })
   for (const start of files.starts) if (holes.has(start)) damage.add({ from: start, end: start + fileBytes })
-  for (const [start, bytes] of sizes) if (bytes < fileBytes) spoilRecordAround(parts, start + bytes)
+  for (const [start, bytes] of sizes) spoilRecordAround(parts, start + bytes)
   if (noted) checkLastRecord(parts, noted)
   damage.save()
 }
@@ -90,7 +90,7 @@ function firstStart(parts: Parts, sizes: ReadonlyMap<number, number>, noted: Pos
 
 /** A record that was cut after its body passes its own check once zeros fill its file, and may have no checksum yet. */
 function spoilRecordAround({ damage, files }: Parts, cut: number): void {
-  if (!files.has(cut) || !damage.overlaps(cut, cut + 1)) return
+  if (cut === files.startOf(cut) || !files.has(cut) || !damage.overlaps(cut, cut + 1)) return
   const raw = readingWith(files, (target, offset) => files.readRawSync(target, offset))
   const { at: from, bytes } = lastWhole(raw, cut, Number.POSITIVE_INFINITY) ?? { at: cut, bytes: 0 }
   if (from + bytes <= cut) return
