@@ -86,7 +86,7 @@ export class KafkaSchedule {
     const servers =
       seed % 4 === 3
         ? new GroupServers(world, more, { commands, failed })
-        : new MasterServers(world, more, { hasSlave: seed % 4 === 1, failed })
+        : new MasterServers(world, more, { hasSlave: seed % 4 === 1, isStressed: seed % 40 >= 32, failed })
     const hosts = (): string[] => servers.machines.map(({ address }) => address)
     const stage = {
       ...notes,
@@ -237,7 +237,7 @@ export class KafkaSchedule {
 
 function countingLog(log: Logger, { tally }: Notes, failed: (error: Error) => void): Logger {
   const counting =
-    (level: 'warn' | 'error'): Logger['warn'] =>
+    (level: 'info' | 'warn' | 'error'): Logger['warn'] =>
     (fields, text) => {
       const line = COUNTED_LINES.find((each) => text.includes(each))
       if (line) tally.add(line)
@@ -245,5 +245,5 @@ function countingLog(log: Logger, { tally }: Notes, failed: (error: Error) => vo
       if (FAILURE.test(text) && !DISK_FAILURE.test(whole)) failed(new Error(whole))
       log[level](fields, text)
     }
-  return { ...log, warn: counting('warn'), error: counting('error') }
+  return { ...log, info: counting('info'), warn: counting('warn'), error: counting('error') }
 }

@@ -9,7 +9,7 @@ export const kafkaSchedules: ScheduleKind = {
   about:
     "Kafka's transactions and idempotent sends, with one broker, a master and its slave, or a Raft group",
   count: 300,
-  shortCount: 32,
+  shortCount: 34,
   expected: [
     ...SHAPES.flatMap((shape) => [
       `kill of a ${shape}`,

@@ -16,6 +16,13 @@ const SLAVE = { brokerRole: 'SLAVE', brokerId: '1' } as const
 
 type Flags = Readonly<Record<string, string>>
 
+interface Options {
+  readonly hasSlave: boolean
+  /** Makes rare cases likely: the promotion of a sync slave, or power losses of a single broker with ASYNC_FLUSH. */
+  readonly isStressed: boolean
+  readonly failed: (error: unknown) => void
+}
+
 /** One broker, or a master with a slave. */
 export class MasterServers implements Servers {
   readonly shape: 'single' | 'pair'
@@ -29,24 +36,22 @@ export class MasterServers implements Servers {
   readonly #isSyncFlush: boolean
   /** Whether a machine with ASYNC_FLUSH may lose power. */
   readonly #mayLose: boolean
+  readonly #stressed: { takeover?: number; powerLoss?: number } = {}
   readonly #failed: (error: unknown) => void
   readonly #ends: (() => void)[] = []
   #slave: ServerMachine | undefined
   #hasChanged = false
 
-  constructor(
-    world: World,
-    flags: Flags,
-    { failed, hasSlave }: { hasSlave: boolean; failed: (error: unknown) => void },
-  ) {
+  constructor(world: World, flags: Flags, { failed, hasSlave, isStressed }: Options) {
     const { random } = world
     this.shape = hasSlave ? 'pair' : 'single'
     this.#world = world
     this.#failed = failed
-    this.#isSyncFlush = below(random, 2) === 0
+    if (isStressed) this.#stressed = hasSlave ? { takeover: 30 } : { powerLoss: 100 }
+    this.#isSyncFlush = !isStressed && below(random, 2) === 0
     // a master that has lost what its slave has waits for an operator
-    this.#mayLose = !hasSlave && below(random, 3) > 0
-    const isSync = hasSlave && below(random, 2) === 0
+    this.#mayLose = !hasSlave && (isStressed || below(random, 3) > 0)
+    const isSync = hasSlave && (isStressed || below(random, 2) === 0)
     const isByTopic = hasSlave && !isSync && below(random, 2) === 0
     this.#masterFlags = { brokerRole: isSync ? 'SYNC_MASTER' : 'ASYNC_MASTER', brokerId: '0' }
     this.#flags = {
@@ -74,7 +79,7 @@ export class MasterServers implements Servers {
   strike(): string {
     const { network, random } = this.#world
     const [master, slave] = [this.leading, this.#slave]
-    const fault = draw(random, { ...faults, ...(slave ? pairFaults : noPair) })
+    const fault = draw(random, { ...faults, ...(slave ? pairFaults : noPair), ...this.#stressed })
     if (fault === 'kill') master.crash('kill')
     else if (fault === 'powerLoss') this.#losePower()
     else if (fault === 'restart') {

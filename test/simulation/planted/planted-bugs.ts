@@ -333,7 +333,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a group keeps the offsets of Kafka transactions that the log has lost',
     part: 'kafka',
-    seed: 22,
+    seed: 34,
     file: 'broker/metadata/logged-table.js',
     find: 'lost?.takeBack(log);',
     replace: '',
