@@ -104,9 +104,10 @@ export class SavedState<Value> {
     return this.#twinned?.replace([content]) ?? replaceFile(this.#disk, this.path, content)
   }
 
-  replaceSync(value: Value): void {
+  /** @param isRepeated writes an unchanged value too, so that the `.bak` has it */
+  replaceSync(value: Value, isRepeated = false): void {
     const content = this.#codec.encode(value)
-    if (this.#isSaved(content)) return
+    if (!isRepeated && this.#isSaved(content)) return
     if (this.#twinned) this.#twinned.replaceSync(content)
     else replaceFileSync(this.#disk, this.path, content)
   }

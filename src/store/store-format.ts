@@ -56,7 +56,7 @@ export function writeStoreFormat(disk: Disk, rootDir: string, features: GroupFea
   const format = { features, neededVersion: FIRST_VERSIONS[features.format] }
   file.replaceSync(format)
   // an older program would open the store with the old backup file if the new file were damaged
-  if (disk.statSync(backupOf(file.path))) file.replaceSync(format)
+  if (disk.statSync(backupOf(file.path))) file.replaceSync(format, true)
 }
 
 function encode({ features: { format, ...levels }, neededVersion }: Format): Buffer {
