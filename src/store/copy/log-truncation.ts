@@ -202,8 +202,9 @@ function move(disk: Disk, from: string, to: string): void {
       source.closeSync()
       target.closeSync()
     }
-    disk.unlinkSync(from)
   }
+  // a power loss can leave both names of a file, and a rename between them does nothing
+  if (disk.statSync(from)) disk.unlinkSync(from)
 }
 
 function decode(content: Buffer): Plan {
