@@ -29,7 +29,7 @@ const REPAIRED: Record<RepairSource, string> = {
   replica: 'a replica',
   log: 'the log',
   twin: 'its twin',
-  scratch: 'written anew',
+  scratch: 'created again',
   nowhere: 'not repaired',
 }
 
