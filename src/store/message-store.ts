@@ -51,9 +51,9 @@ import { INDEX_FOLDER, QUEUES_FOLDER } from './files/store-layout.ts'
 import { IndexService } from './index/index-service.ts'
 import { AsyncLookup } from './read/async-lookup.ts'
 import { DamagedRecords } from './read/damaged-records.ts'
-import { EntryAudit } from './read/entry-audit.ts'
-import { EntryRepair } from './read/entry-repair.ts'
-import { MessageReader, type ReadLimits } from './read/message-reader.ts'
+import type { EntryAudit } from './read/entry-audit.ts'
+import type { MessageReader } from './read/message-reader.ts'
+import { countLimits, QueueRecords } from './read/queue-records.ts'
 import { RecordLookup } from './read/record-lookup.ts'
 import { AbortFile } from './recovery/abort-file.ts'
 import { CheckpointWriter } from './recovery/checkpoint-writer.ts'
@@ -161,7 +161,7 @@ export class MessageStore {
   readonly #holes: LogHoles
   readonly #logReader: LogReader
   readonly #lookup: RecordLookup
-  readonly #entryRepair: EntryRepair
+  readonly #records: QueueRecords
   readonly #pipeline: AppendPipeline
   readonly #checkpointer: CheckpointWriter
   readonly #retention: Retention
@@ -304,14 +304,15 @@ export class MessageStore {
     this.#redispatch = new Redispatch({ queues, tagsCode: this.tagsCode, onCopiedMark: onMark })
     const redispatch = this.#redispatch
     this.#missing = new MissingEntries({ log, logger, redispatch, queues })
-    this.#entryRepair = this.#makeEntryRepair()
-    const recordOf = this.recordOf.bind(this)
-    this.entryAudit = new EntryAudit({ logger, queues, tagsCode: this.tagsCode, recordOf })
-    this.scrubber = storeScrubber({
-      ...{ ...parts, clock, damaged, redispatch, search: this.search, lookup: this.#lookup },
-      ...{ entryAudit: this.entryAudit, entryRepair: this.#entryRepair },
+    const reads = { ...parts, clock, damaged, redispatch, lookup: this.#lookup }
+    this.#records = new QueueRecords({
+      ...{ ...reads, logger, holes, damage, confirmedEnd, reader: logReader, tagsCode: this.tagsCode },
+      deletedEnd: (topic) => this.deletions.all.get(topic) ?? 0,
     })
-    this.reader = this.#readerWith(settings.readLimits, damaged)
+    const { entryAudit, entryRepair } = this.#records
+    this.entryAudit = entryAudit
+    this.scrubber = storeScrubber({ ...reads, entryAudit, entryRepair, search: this.search })
+    this.reader = this.#records.reader(settings.readLimits, true)
     this.#catchUp =
       index &&
       new IndexCatchUp({ index, damage, files: log.files, redispatch, confirmedEnd, clock, log: logger })
@@ -550,29 +551,7 @@ export class MessageStore {
    * @param isChecking whether it skips damaged records. If not, the caller iterates with `FoundRecords`
    */
   makeReader(countMax: number, isChecking = false): MessageReader {
-    const bytesMax = Number.MAX_SAFE_INTEGER
-    const limits = {
-      hotCountMax: countMax,
-      hotBytesMax: bytesMax,
-      coldCountMax: countMax,
-      coldBytesMax: bytesMax,
-      hotDistanceBytes: 0,
-    }
-    return this.#readerWith(limits, isChecking ? this.damaged : undefined)
-  }
-
-  #readerWith(limits: ReadLimits, damaged?: DamagedRecords): MessageReader {
-    return new MessageReader({
-      queues: this.queues,
-      log: this.#logReader,
-      holes: this.#holes,
-      damage: this.damage,
-      entryRepair: this.#entryRepair,
-      entryAudit: this.entryAudit,
-      damaged,
-      limits,
-      logEnd: () => this.#pipeline.confirmedEnd,
-    })
+    return this.#records.reader(countLimits(countMax), isChecking)
   }
 
   #makeIntake(): Intake {
@@ -587,27 +566,9 @@ export class MessageStore {
     })
   }
 
-  #makeEntryRepair(): EntryRepair {
-    const { damaged, log, queues } = this
-    const { clock, log: logger } = this.#host
-    return new EntryRepair({
-      damage: this.damage,
-      clock,
-      logger,
-      log,
-      queues,
-      damaged,
-      redispatch: this.#redispatch,
-      reader: this.#logReader,
-      lookup: this.#lookup,
-      confirmedEnd: () => this.#pipeline.confirmedEnd,
-      deletedEnd: (topic) => this.deletions.all.get(topic) ?? 0,
-    })
-  }
-
   /** Whether the record of this offset is known to be lost. It was counted and logged then. */
   isRecordLost(queue: ConsumeQueue, queueOffset: number): boolean {
-    return this.#entryRepair.isRecordLost(queue, queueOffset)
+    return this.#records.entryRepair.isRecordLost(queue, queueOffset)
   }
 
   /**
@@ -616,7 +577,7 @@ export class MessageStore {
    * @throws the disk's error
    */
   repair(queue: ConsumeQueue, queueOffset: number): Promise<void> {
-    return this.#entryRepair.repair(queue, queueOffset)
+    return this.#records.entryRepair.repair(queue, queueOffset)
   }
 
   /**
@@ -624,7 +585,7 @@ export class MessageStore {
    * @throws AwaitsRepair
    */
   noteDamaged(queue: ConsumeQueue, queueOffset: number, reason: string): void {
-    this.#entryRepair.markLost(queue, queueOffset, reason || 'there is no record')
+    this.#records.entryRepair.markLost(queue, queueOffset, reason || 'there is no record')
   }
 
   /** Store time of a message appended now, in ms since 1970. */
@@ -658,10 +619,7 @@ export class MessageStore {
    * @throws AwaitsRepair
    */
   recordOf(queue: ConsumeQueue, queueOffset: number): Buffer | undefined {
-    const record = this.#lookup.recordOf(queue, queueOffset)
-    if (record || this.isRecordLost(queue, queueOffset)) return record
-    this.#entryRepair.repairSync(queue, queueOffset)
-    return this.#lookup.recordOf(queue, queueOffset)
+    return this.#records.recordOf(queue, queueOffset)
   }
 
   /**
@@ -772,7 +730,7 @@ export class MessageStore {
     this.#watch.stop()
     this.#retention.stop()
     this.#catchUp?.stop()
-    this.#entryRepair.stop()
+    this.#records.entryRepair.stop()
     if (this.recovery) this.damage.tryToSave()
     this.#intake.close()
     const { syncFlushTimeoutMs } = this.settings

@@ -8,16 +8,13 @@ import type { QueueEnd } from './queue-ends.ts'
 import {
   CQ_ENTRY_BYTES,
   EXPIRED_SIZE,
-  entryAt,
   FILLER_SIZE,
   fillerEntries,
   putEntry,
   type QueueEntry,
 } from './queue-entry.ts'
+import { beginOf, entryInFile, entryOf, findEnd, findStart, isPossible } from './queue-search.ts'
 import { QueueTail } from './queue-tail.ts'
-
-/** Number of entries read to look beyond a lost page. More than a page of a file has. */
-const PAGE_ENTRIES = 256
 
 /**
  * Capacity from which on the older half of the entries is dropped from memory once the files have
@@ -213,15 +210,15 @@ export class ConsumeQueue implements ArrivalSource {
   open(): void {
     if (this.#isOpen) return
     this.#load()
-    const endFound = this.#endInFiles()
+    const endFound = findEnd(this, this.#log, (index) => this.#isHeld(index))
     const endNoted = this.#log.notedEnd(this)?.queueOffset ?? 0
     // a damaged entry looks like the end
     const endInFiles = endNoted > endFound && this.#isEntry(endNoted - 1) ? endNoted : endFound
     let end = endInFiles
-    while (end > this.#begin && !this.#isHeld(end - 1)) end--
+    while (end > beginOf(this) && !this.#isHeld(end - 1)) end--
     this.#isEndStale = end < endInFiles
     this.#setEnd(end)
-    const last = end > this.#begin ? this.#entryInFile(end - 1) : undefined
+    const last = end > beginOf(this) ? entryInFile(this, end - 1) : undefined
     if (last && last.bytes !== FILLER_SIZE) this.#lastRecordAt = last.physicalOffset
     this.#isOpen = true
     // data lost by the device looks like the end, and there may be more entries than at any clean
@@ -254,7 +251,7 @@ export class ConsumeQueue implements ArrivalSource {
     if (!this.#isStartChecked && !this.#log.isRecovering) this.#checkStart()
     const logMin = this.#log.minOffset
     if (this.#localStartOf !== logMin) {
-      this.#localStart = this.#findMin(logMin)
+      this.#localStart = findStart(this, this.#log)
       this.#localStartOf = logMin
     }
     return this.#localStart
@@ -283,12 +280,13 @@ export class ConsumeQueue implements ArrivalSource {
   openAt(queueOffset: number): void {
     if (this.#isOpen) return
     this.#load()
-    const isJoint = queueOffset > this.#begin ? this.#isValid(queueOffset - 1) : queueOffset === this.#begin
+    const isJoint =
+      queueOffset > beginOf(this) ? this.#isValid(queueOffset - 1) : queueOffset === beginOf(this)
     if (!isJoint) {
       this.open()
       return
     }
-    const before = queueOffset > this.#begin ? this.#entryInFile(queueOffset - 1) : undefined
+    const before = queueOffset > beginOf(this) ? entryInFile(this, queueOffset - 1) : undefined
     // the filler entries of the first file may not be durable either
     if (before?.bytes === FILLER_SIZE) this.files.clear()
     this.#isEndStale = this.files.has(queueOffset * CQ_ENTRY_BYTES)
@@ -317,7 +315,7 @@ export class ConsumeQueue implements ArrivalSource {
   keepDamaged(gaps: readonly { readonly from: number; readonly end: number }[]): boolean {
     const before = this.maxOffset
     for (;;) {
-      const entry = this.files.has(this.maxOffset * CQ_ENTRY_BYTES) && this.#entryInFile(this.maxOffset)
+      const entry = this.files.has(this.maxOffset * CQ_ENTRY_BYTES) && entryInFile(this, this.maxOffset)
       if (!entry || entry.bytes <= 0) break
       const { physicalOffset, bytes, tagsCode } = entry
       if (!gaps.some(({ from, end }) => physicalOffset >= from && physicalOffset + bytes <= end)) break
@@ -359,15 +357,15 @@ export class ConsumeQueue implements ArrivalSource {
 
   /** Removes the entries of records at or after the end of the log, in memory and in the files. */
   cutAfter(logEnd: number): void {
-    let end = firstIndex(this.#begin, this.maxOffset, (index) => {
-      const entry = this.#entry(index)
+    let end = firstIndex(beginOf(this), this.maxOffset, (index) => {
+      const entry = entryOf(this, index)
       return entry === undefined || entry.physicalOffset >= logEnd
     })
     if (end < this.maxOffset) {
       // entries that repeat the last message only fill the gap before the first removed one
       while (
-        end > this.#begin + 1 &&
-        this.#entry(end - 1)?.physicalOffset === this.#entry(end - 2)?.physicalOffset
+        end > beginOf(this) + 1 &&
+        entryOf(this, end - 1)?.physicalOffset === entryOf(this, end - 2)?.physicalOffset
       )
         end--
       this.#cutTo(end)
@@ -445,8 +443,8 @@ export class ConsumeQueue implements ArrivalSource {
   reloadUnsynced(): void {
     const { tail } = this
     const [synced, end] = [this.#syncedOffset, tail.from]
-    const isBegun = synced > this.#begin
-    const last = isBegun ? this.#entryInFile(synced - 1) : undefined
+    const isBegun = synced > beginOf(this)
+    const last = isBegun ? entryInFile(this, synced - 1) : undefined
     const hasRecord = last !== undefined && last.bytes > 0 && last.bytes !== FILLER_SIZE
     if (synced < end) {
       const recordAt = end < this.maxOffset ? tail.recordAt(end) : this.#log.durableEnd
@@ -490,7 +488,7 @@ export class ConsumeQueue implements ArrivalSource {
   entrySync(queueOffset: number): QueueEntry | undefined {
     this.open()
     if (queueOffset < this.localStart || queueOffset >= this.maxOffset) return undefined
-    return this.#entry(queueOffset)
+    return entryOf(this, queueOffset)
   }
 
   /**
@@ -502,11 +500,6 @@ export class ConsumeQueue implements ArrivalSource {
       const entry = this.entrySync(index)
       return entry === undefined || fulfils(entry)
     })
-  }
-
-  /** Offset of the first entry in the files or in memory. */
-  get #begin(): number {
-    return this.files.isEmpty ? this.tail.from : this.files.firstOffset / CQ_ENTRY_BYTES
   }
 
   #load(): void {
@@ -525,8 +518,8 @@ export class ConsumeQueue implements ArrivalSource {
 
   /** The first file usually begins with offset 0, with fillers or with expired entries. If not, files may be lost. */
   #checkStart(): void {
-    const first = this.files.firstOffset > 0 ? this.#entryInFile(this.#begin) : undefined
-    if (first && this.#isPossible(first) && first.physicalOffset > this.#log.minOffset)
+    const first = this.files.firstOffset > 0 ? entryInFile(this, beginOf(this)) : undefined
+    if (first && isPossible(first, this.#log) && first.physicalOffset > this.#log.minOffset)
       this.#log.restoreStart(this, first.physicalOffset)
     this.#isStartChecked = true
   }
@@ -572,7 +565,7 @@ export class ConsumeQueue implements ArrivalSource {
   }
 
   #isHeld(index: number): boolean {
-    const entry = this.#entryInFile(index)
+    const entry = entryInFile(this, index)
     if (!entry) return false
     if (entry.bytes === FILLER_SIZE) return true
     const noted = this.#log.notedEnd(this)
@@ -580,105 +573,8 @@ export class ConsumeQueue implements ArrivalSource {
     return this.#log.holds(this, entry, index, isNoted)
   }
 
-  /**
-   * End offset of the last entry in the files that points into the log. There are no gaps between
-   * entries, except where a power loss has damaged them: these come after all durable ones and are
-   * dispatched again.
-   */
-  #endInFiles(): number {
-    const fileEntries = this.files.fileBytes / CQ_ENTRY_BYTES
-    for (let i = this.files.fileCount - 1; i >= 0; i--) {
-      const first = (this.files.starts[i] as number) / CQ_ENTRY_BYTES
-      const fileEnd = first + fileEntries
-      let end = firstIndex(first, fileEnd, (index) => !this.#isEntry(index))
-      // entries that the disk has replaced with zeros look like the end
-      for (let next = this.#nextValid(end, fileEnd); next > end; next = this.#nextValid(end, fileEnd))
-        end = firstIndex(next, fileEnd, (index) => !this.#isEntry(index))
-      if (end > first) return end
-    }
-    return this.files.firstOffset / CQ_ENTRY_BYTES
-  }
-
-  /**
-   * Finds the next entry after this index, before `end` and within a page, and checks that its
-   * record is there. Returns -1 if not.
-   */
-  #nextValid(index: number, end: number): number {
-    // queues are opened often, and a lost page is the usual damage, so that reading more is not
-    // worth it
-    const page = nearby.subarray(0, PAGE_ENTRIES * CQ_ENTRY_BYTES)
-    const bytes = index < end ? this.files.readSync(page, index * CQ_ENTRY_BYTES) : 0
-    const count = Math.min(Math.floor(bytes / CQ_ENTRY_BYTES), end - index)
-    for (let ahead = 1; ahead < count; ahead++) {
-      if (!this.#isPossible(entryAt(nearby, ahead * CQ_ENTRY_BYTES))) continue
-      return this.#isHeld(index + ahead) ? index + ahead : -1
-    }
-    return -1
-  }
-
   #isEntry(index: number): boolean {
-    const entry = this.#entryInFile(index)
-    return entry !== undefined && this.#isPossible(entry)
-  }
-
-  #isPossible({ bytes, physicalOffset }: QueueEntry): boolean {
-    if (bytes <= 0 || physicalOffset < 0) return false
-    return bytes === FILLER_SIZE || physicalOffset + bytes <= this.#log.confirmedEnd
-  }
-
-  /** Returns the entry at this index, or the next possible one if the disk has damaged it. */
-  #entryNear(index: number): QueueEntry | undefined {
-    const entry = this.#entry(index)
-    if (!entry || this.#isPossible(entry)) return entry
-    const bytes = this.files.readSync(nearby, index * CQ_ENTRY_BYTES)
-    const count = Math.min(Math.floor(bytes / CQ_ENTRY_BYTES), this.tail.from - index)
-    for (let ahead = 1; ahead < count; ahead++) {
-      const next = entryAt(nearby, ahead * CQ_ENTRY_BYTES)
-      if (this.#isPossible(next)) return next
-    }
-    return this.tail.from < this.maxOffset ? this.#entry(this.tail.from) : undefined
-  }
-
-  #findMin(logMin: number): number {
-    const isKept = (entry: QueueEntry | undefined): boolean =>
-      entry !== undefined && entry.bytes !== FILLER_SIZE && entry.physicalOffset >= logMin
-    let min = firstIndex(this.#begin, this.maxOffset, (index) => isKept(this.#entry(index)))
-    while (this.#isOutOfOrder(min - 1))
-      min = firstIndex(this.#begin, min - 1, (index) => isKept(this.#entry(index)))
-    const before = min > this.#begin ? this.#entry(min - 1) : undefined
-    if (!before || this.#isPossible(before)) return min
-    // a damaged entry looks like one whose record has expired: unless later entries show that, its
-    // record is assumed to exist
-    return firstIndex(this.#begin, min, (index) => {
-      const near = this.#entryNear(index)
-      return near === undefined || isKept(near)
-    })
-  }
-
-  /** Whether an entry points before its predecessor. Then it may only seem to have expired. */
-  #isOutOfOrder(index: number): boolean {
-    const entry = index > this.#begin ? this.#entry(index) : undefined
-    if (!entry || entry.bytes <= EXPIRED_SIZE || entry.bytes === FILLER_SIZE) return false
-    const before = this.#entry(index - 1)
-    return before !== undefined && this.#isPossible(before) && before.physicalOffset > entry.physicalOffset
-  }
-
-  #entryInFile(index: number): QueueEntry | undefined {
-    const bytes = this.files.readSync(scratch, index * CQ_ENTRY_BYTES)
-    return bytes === CQ_ENTRY_BYTES ? entryAt(scratch, 0) : undefined
-  }
-
-  #entry(index: number): QueueEntry | undefined {
-    return this.#copyEntry(index) ? entryAt(scratch, 0) : undefined
-  }
-
-  /** Copies an entry to `scratch`, from memory or file. Returns false if it is in neither. */
-  #copyEntry(index: number): boolean {
-    if (index < this.tail.from) {
-      return this.files.readSync(scratch, index * CQ_ENTRY_BYTES) === CQ_ENTRY_BYTES
-    }
-    this.tail.copyTo(scratch, index)
-    return true
+    return isPossible(entryInFile(this, index), this.#log)
   }
 
   /** End offset of the last entry whose record is durable. */
@@ -754,7 +650,7 @@ export class ConsumeQueue implements ArrivalSource {
    * @returns whether the gap was filled
    */
   #bridge(queueOffset: number, physicalOffset: number): boolean {
-    const last = this.maxOffset > this.#begin ? this.#entry(this.maxOffset - 1) : undefined
+    const last = this.maxOffset > beginOf(this) ? entryOf(this, this.maxOffset - 1) : undefined
     if (!last || last.bytes === FILLER_SIZE) return false
     const lost = this.#log.lostBetween(last.physicalOffset + last.bytes, physicalOffset)
     if (lost === undefined && last.physicalOffset < this.#log.minOffset) return false
@@ -791,8 +687,3 @@ export class ConsumeQueue implements ArrivalSource {
     if (this.files.has(position)) this.#noteUnsynced(this.files.startOf(position))
   }
 }
-
-const scratch = Buffer.alloc(CQ_ENTRY_BYTES)
-
-/** Larger than the sectors that a disk typically loses at once. */
-const nearby = Buffer.alloc(1024 * CQ_ENTRY_BYTES)

@@ -26,7 +26,7 @@ const PAUSE_MS = 1
 /** How long a reader waits for a repair from another replica before it gets an error, and tries again. */
 const WAIT_MS_MAX = 2000
 
-interface EntryRepairParts {
+export interface EntryRepairParts {
   readonly damage: LogDamage
   readonly clock: Clock
   readonly logger: Logger

@@ -1,0 +1,121 @@
+/** Reads single entries of a queue, and finds its start and its end among entries that may be damaged. */
+import { firstIndex } from '../../base/first-index.ts'
+import type { FileSequence } from '../files/file-sequence.ts'
+import { CQ_ENTRY_BYTES, EXPIRED_SIZE, entryAt, FILLER_SIZE, type QueueEntry } from './queue-entry.ts'
+import type { QueueTail } from './queue-tail.ts'
+
+/** Number of entries read to look beyond a lost page. More than a page of a file has. */
+const PAGE_ENTRIES = 256
+
+const scratch = Buffer.alloc(CQ_ENTRY_BYTES)
+
+/** Larger than the sectors that a disk typically loses at once. */
+const nearby = Buffer.alloc(1024 * CQ_ENTRY_BYTES)
+
+interface Queue {
+  readonly files: FileSequence
+  readonly tail: QueueTail
+  readonly maxOffset: number
+}
+
+interface Log {
+  readonly minOffset: number
+  readonly confirmedEnd: number
+}
+
+/** Offset of the first entry in the files or in memory. */
+export function beginOf({ files, tail }: Queue): number {
+  return files.isEmpty ? tail.from : files.firstOffset / CQ_ENTRY_BYTES
+}
+
+export function entryInFile({ files }: Queue, index: number): QueueEntry | undefined {
+  return files.readSync(scratch, index * CQ_ENTRY_BYTES) === CQ_ENTRY_BYTES ? entryAt(scratch, 0) : undefined
+}
+
+/** Reads an entry from memory or file. */
+export function entryOf(queue: Queue, index: number): QueueEntry | undefined {
+  if (index < queue.tail.from) return entryInFile(queue, index)
+  queue.tail.copyTo(scratch, index)
+  return entryAt(scratch, 0)
+}
+
+/** Whether this is a filler, or an entry that points before the end of the log. */
+export function isPossible(entry: QueueEntry | undefined, log: Log): boolean {
+  if (!entry || entry.bytes <= 0 || entry.physicalOffset < 0) return false
+  return entry.bytes === FILLER_SIZE || entry.physicalOffset + entry.bytes <= log.confirmedEnd
+}
+
+/**
+ * End offset of the last entry in the files that points into the log. There are no gaps between
+ * entries, except where a power loss has damaged them: these come after all durable ones and are
+ * dispatched again.
+ * @param isHeld whether the record of the entry at an index is, or was, in the log
+ */
+export function findEnd(queue: Queue, log: Log, isHeld: (index: number) => boolean): number {
+  const { files } = queue
+  const isEnd = (index: number): boolean => !isPossible(entryInFile(queue, index), log)
+  for (let i = files.fileCount - 1; i >= 0; i--) {
+    const first = (files.starts[i] as number) / CQ_ENTRY_BYTES
+    const fileEnd = first + files.fileBytes / CQ_ENTRY_BYTES
+    let end = firstIndex(first, fileEnd, isEnd)
+    // entries that the disk has replaced with zeros look like the end
+    while (end < fileEnd) {
+      const next = nextInPage(queue, log, end, fileEnd)
+      if (next === undefined || !isHeld(next)) break
+      end = firstIndex(next, fileEnd, isEnd)
+    }
+    if (end > first) return end
+  }
+  return files.firstOffset / CQ_ENTRY_BYTES
+}
+
+/** First offset whose message is still in the log, else `maxOffset`. */
+export function findStart(queue: Queue, log: Log): number {
+  const begin = beginOf(queue)
+  const isKept = (entry: QueueEntry | undefined): boolean =>
+    entry !== undefined && entry.bytes !== FILLER_SIZE && entry.physicalOffset >= log.minOffset
+  const firstKept = (end: number): number => firstIndex(begin, end, (index) => isKept(entryOf(queue, index)))
+  let min = firstKept(queue.maxOffset)
+  while (min - 1 > begin && isOutOfOrder(queue, log, min - 1)) min = firstKept(min - 1)
+  const before = min > begin ? entryOf(queue, min - 1) : undefined
+  if (!before || isPossible(before, log)) return min
+  // a damaged entry looks like one whose record has expired: unless later entries show that, its
+  // record is assumed to exist
+  return firstIndex(begin, min, (index) => {
+    const near = entryNear(queue, log, index)
+    return near === undefined || isKept(near)
+  })
+}
+
+/** Index of the next possible entry after this one, before `end` and within a page. */
+function nextInPage({ files }: Queue, log: Log, index: number, end: number): number | undefined {
+  // queues are opened often, and a lost page is the usual damage, so that reading more is not
+  // worth it
+  const bytes = files.readSync(nearby.subarray(0, PAGE_ENTRIES * CQ_ENTRY_BYTES), index * CQ_ENTRY_BYTES)
+  const count = Math.min(Math.floor(bytes / CQ_ENTRY_BYTES), end - index)
+  for (let ahead = 1; ahead < count; ahead++)
+    if (isPossible(entryAt(nearby, ahead * CQ_ENTRY_BYTES), log)) return index + ahead
+  return undefined
+}
+
+/** Returns the entry at this index, or the next possible one if the disk has damaged it. */
+function entryNear(queue: Queue, log: Log, index: number): QueueEntry | undefined {
+  const { files, tail } = queue
+  const entry = entryOf(queue, index)
+  if (!entry || isPossible(entry, log)) return entry
+  const bytes = files.readSync(nearby, index * CQ_ENTRY_BYTES)
+  const count = Math.min(Math.floor(bytes / CQ_ENTRY_BYTES), tail.from - index)
+  for (let ahead = 1; ahead < count; ahead++) {
+    const next = entryAt(nearby, ahead * CQ_ENTRY_BYTES)
+    if (isPossible(next, log)) return next
+  }
+  return tail.from < queue.maxOffset ? entryOf(queue, tail.from) : undefined
+}
+
+/** Whether an entry points before its predecessor. Then it may only seem to have expired. */
+function isOutOfOrder(queue: Queue, log: Log, index: number): boolean {
+  const entry = entryOf(queue, index)
+  if (!entry || entry.bytes <= EXPIRED_SIZE || entry.bytes === FILLER_SIZE) return false
+  const before = entryOf(queue, index - 1)
+  return before !== undefined && isPossible(before, log) && before.physicalOffset > entry.physicalOffset
+}

@@ -1,0 +1,58 @@
+import type { LogHoles } from '../commit-log/log-holes.ts'
+import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
+import type { TagsCode } from '../consume-queue/tags-code.ts'
+import { EntryAudit } from './entry-audit.ts'
+import { EntryRepair, type EntryRepairParts } from './entry-repair.ts'
+import { MessageReader, type ReadLimits } from './message-reader.ts'
+
+interface Parts extends EntryRepairParts {
+  readonly holes: LogHoles
+  readonly tagsCode: TagsCode
+}
+
+/** Reads records through their queues. All readers share one repair and one audit of entries. */
+export class QueueRecords {
+  readonly entryRepair: EntryRepair
+  readonly entryAudit: EntryAudit
+  readonly #parts: Parts
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+    this.entryRepair = new EntryRepair(parts)
+    this.entryAudit = new EntryAudit({ ...parts, recordOf: this.recordOf.bind(this) })
+  }
+
+  /** See `MessageStore.recordOf`. */
+  recordOf(queue: ConsumeQueue, queueOffset: number): Buffer | undefined {
+    const { lookup } = this.#parts
+    const record = lookup.recordOf(queue, queueOffset)
+    if (record || this.entryRepair.isRecordLost(queue, queueOffset)) return record
+    this.entryRepair.repairSync(queue, queueOffset)
+    return lookup.recordOf(queue, queueOffset)
+  }
+
+  /** @param isChecking whether the reader skips damaged records */
+  reader(limits: ReadLimits, isChecking: boolean): MessageReader {
+    const { confirmedEnd, damaged, reader } = this.#parts
+    return new MessageReader({
+      ...this.#parts,
+      log: reader,
+      entryRepair: this.entryRepair,
+      entryAudit: this.entryAudit,
+      damaged: isChecking ? damaged : undefined,
+      limits,
+      logEnd: confirmedEnd,
+    })
+  }
+}
+
+/** Limits a read by its number of messages only. */
+export function countLimits(countMax: number): ReadLimits {
+  return {
+    hotCountMax: countMax,
+    hotBytesMax: Number.MAX_SAFE_INTEGER,
+    coldCountMax: countMax,
+    coldBytesMax: Number.MAX_SAFE_INTEGER,
+    hotDistanceBytes: 0,
+  }
+}
