@@ -136,7 +136,7 @@ export class TestReplicas {
     // a process that starts again must not get the same ids
     const random = this.#random.fork(`${address} ${this.#startCount++}`)
     const host = {
-      clock: this.#asVirtual(clock),
+      clock: this.clock,
       random,
       disk,
       net: this.network.net(address),
@@ -145,14 +145,14 @@ export class TestReplicas {
     }
     const settings = { brokerId, isSlave: brokerId > 0 }
     const store = { commitLogFileBytes: 256 * 1024, ...this.#store }
-    const test = BrokerFixture.make({ host, settings, store })
+    const test = BrokerFixture.make({ host, processClock: clock, settings, store })
     const { broker } = test
     const { brokerClusterName: clusterName, brokerName } = broker.settings
     return {
       test,
       parts: { clock, random },
       common: {
-        host,
+        host: { ...host, clock },
         store: broker.store,
         epochs: new Epochs(disk, broker.store.settings.rootDir),
         tables: broker.tableCopies,
@@ -167,13 +167,6 @@ export class TestReplicas {
         settings: { secret: 'secret', isTrusted: () => false, isPlainAllowed: () => true },
       },
     }
-  }
-
-  /** Tests let time pass for all processes through the clock of any of them. */
-  #asVirtual(clock: PausableClock): VirtualClock {
-    const { clock: shared } = this
-    const ofTest = { advance: (ms: number) => shared.advance(ms), settle: () => shared.settle() }
-    return Object.assign(clock, ofTest) as unknown as VirtualClock
   }
 }
 

@@ -1,5 +1,5 @@
 import type { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
-import type { Host } from '../../base/host.ts'
+import type { Clock, Host } from '../../base/host.ts'
 import { pushAll } from '../../base/lists.ts'
 import { runToEnd } from '../../base/steps.ts'
 import { Turn } from '../../base/turn.ts'
@@ -124,6 +124,8 @@ interface Options {
   settings?: Partial<BrokerSettings & Role>
   store?: Partial<StoreSettings>
   host?: Host & { clock: VirtualClock }
+  /** The broker's view of the host's clock, if the test pauses this process alone. */
+  processClock?: Clock
   features?: readonly FeatureFactory[]
 }
 
@@ -136,8 +138,9 @@ export class BrokerFixture {
   /** Returns the channel of each client that `consume` and `produce` connect from now on. */
   channelOf: (connectionId: number) => ClientChannel = () => silentChannel
 
-  private constructor({ features = [], host = testHost(), settings, store }: Options) {
-    this.host = host
+  private constructor({ features = [], host: given = testHost(), processClock, settings, store }: Options) {
+    this.host = given
+    const host = processClock ? { ...given, clock: processClock } : given
     const turn = new Turn(host.clock)
     this.turn = turn
     const { brokerId = 0, isSlave = false, ...others } = settings ?? {}
