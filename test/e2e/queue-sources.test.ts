@@ -46,7 +46,7 @@ async function setUp(t: TestContext) {
   await cli.json('topic', 'create', 'orders', '--queues', '1')
   await put('orders', BODIES.slice(0, 6))
   const sinceMs = clock.nowMs() + 3
-  await until(() => clock.nowMs() > sinceMs + 3)
+  await until(() => broker().store.nextStoreTimestampMs > sinceMs + 3)
   await put('orders', BODIES.slice(6, 10))
   await put('filler', Array(4).fill('x'.repeat(40_000)))
   const source = new TestSource(broker(), clock, QUEUE)

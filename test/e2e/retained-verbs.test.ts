@@ -24,9 +24,10 @@ it('commands count retained records for the groups of Kafka clients', async (t) 
   broker().topics.put(topicConfig('filler', {}))
   broker().policies.set('events', new Map([['retention.ms', '-1']]))
   for (let i = 0; i < 6; i++) put('early')
-  const earlyMs = broker().host.clock.nowMs()
-  await until(() => broker().host.clock.nowMs() > earlyMs + 5)
-  const betweenMs = broker().host.clock.nowMs() - 2
+  // all messages of one turn get one store time, however far the wall clock has advanced
+  const earlyMs = broker().store.nextStoreTimestampMs
+  await until(() => broker().store.nextStoreTimestampMs > earlyMs + 5)
+  const betweenMs = broker().store.nextStoreTimestampMs - 2
   for (let i = 0; i < 4; i++) put('late')
   for (let i = 0; i < 6; i++)
     putRecord(broker(), queueOf(broker(), 'filler'), { key: undefined, value: 'x'.repeat(40_000) })
