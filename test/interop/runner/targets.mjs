@@ -205,6 +205,8 @@ export class Target {
   }
 
   async kill() {
+    // the brokers of a killed supervisor stop cleanly anyway, but nobody would wait for their last writes
+    if (brokerCountOf(this.#settings) > 1) return this.stop()
     await Promise.all(this.#children.splice(0).map((child) => child.stop('SIGKILL')))
     await this.#ending.run()
   }
