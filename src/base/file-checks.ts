@@ -1,5 +1,6 @@
 import type { FileCatalogue } from './file-catalogue.ts'
 import type { Host } from './host.ts'
+import type { ReadSteps } from './steps.ts'
 import { StateFile } from './store-file.ts'
 
 type Parts = Pick<Host, 'disk' | 'log'>
@@ -8,11 +9,7 @@ type Parts = Pick<Host, 'disk' | 'log'>
 const NAMESRV_DIR = 'namesrv/'
 
 /** Repairs the state files of a store from their twins, and the reverse. The caller must own the store. */
-export function* mendStateFiles(
-  { disk, log }: Parts,
-  rootDir: string,
-  files: FileCatalogue,
-): Generator<{ bytes: number }, void, void> {
+export function* mendStateFiles({ disk, log }: Parts, rootDir: string, files: FileCatalogue): ReadSteps {
   for (const file of files.all)
     if (file instanceof StateFile && !file.path.startsWith(NAMESRV_DIR))
       yield { bytes: file.in(disk, rootDir).mend(log) }
@@ -24,7 +21,7 @@ export function* dropIfDamaged(
   rootDir: string,
   files: FileCatalogue,
   name: string,
-): Generator<{ bytes: number }, void, void> {
+): ReadSteps {
   const check = files.find(name)?.rules.check
   const path = `${rootDir}/${name}`
   if (!check || (yield* check(disk, path)) || !disk.statSync(path)) return
@@ -37,7 +34,7 @@ export function fileScrub(
   host: Parts,
   rootDir: string,
   files: FileCatalogue,
-): { name: string; check(): Generator<{ bytes: number }, void, void> } {
+): { name: string; check(): ReadSteps } {
   return {
     name: 'files',
     *check() {

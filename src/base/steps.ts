@@ -8,6 +8,9 @@ import { STEPS_PER_READING, WorkSlices } from './work-slices.ts'
  */
 export type Steps<Result = void> = Generator<void, Result, void>
 
+/** Steps that yield the sizes of their reads, so that the scrubber can limit their rate. */
+export type ReadSteps<Result = void> = Generator<{ bytes: number }, Result, void>
+
 /** Ignores what the steps yield, such as their weights. */
 export function runToEnd<Result>(steps: Generator<unknown, Result, void>): Result {
   for (;;) {

@@ -1,6 +1,7 @@
 import { backupOf } from './atomic-file.ts'
 import type { Disk } from './host.ts'
 import { type Codec, SavedState } from './saved-state.ts'
+import type { ReadSteps } from './steps.ts'
 import { twinOf } from './twinned-file.ts'
 
 /**
@@ -51,9 +52,9 @@ export interface FileRules extends Protection {
   readonly toFollowers?: boolean
   /**
    * For a folder whose files follow from the log: whether one of them is intact. A damaged one is deleted, and reaches
-   * neither followers nor backups. Yields the sizes of its reads.
+   * neither followers nor backups.
    */
-  readonly check?: (disk: Disk, path: string) => Generator<{ bytes: number }, boolean, void>
+  readonly check?: (disk: Disk, path: string) => ReadSteps<boolean>
   /** Whether operators or older programs delete this file with its `.bak`, so that its twin must not restore it. Default: false. */
   readonly mayBeDeleted?: boolean
 }

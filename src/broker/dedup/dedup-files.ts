@@ -2,6 +2,7 @@ import { dirname } from 'node:path'
 import { replaceFile, replaceFileSync } from '../../base/atomic-file.ts'
 import { messageOf } from '../../base/errors.ts'
 import type { Disk, Logger } from '../../base/host.ts'
+import type { ReadSteps } from '../../base/steps.ts'
 import { StoreFile } from '../../base/store-file.ts'
 import { readWorn } from '../../base/twin.ts'
 import { crc32Of } from '../../protocol/bytes/crc32.ts'
@@ -136,7 +137,7 @@ function isIntact(bytes: Buffer): boolean {
   return bytes.length >= HEAD_BYTES && crc32Of(bytes, 4) === bytes.readUInt32BE(0)
 }
 
-function* checkFile(disk: Disk, path: string): Generator<{ bytes: number }, boolean, void> {
+function* checkFile(disk: Disk, path: string): ReadSteps<boolean> {
   const content = /\/\d{20}$/.test(path) ? readWorn(disk, path) : undefined
   if (content && !isIntact(content)) return false
   yield { bytes: content?.length ?? 0 }

@@ -1,7 +1,7 @@
 import { backupOf, freeBytesIn, isBlank, temporaryOf } from '../../base/atomic-file.ts'
 import { errnoError } from '../../base/host/errno-error.ts'
 import type { Host } from '../../base/host.ts'
-import type { Steps } from '../../base/steps.ts'
+import type { ReadSteps, Steps } from '../../base/steps.ts'
 import type { Protection } from '../../base/store-file.ts'
 import { TwinnedFile } from '../../base/twinned-file.ts'
 import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
@@ -88,8 +88,8 @@ export class TableFiles {
     if (!file.mend(reading, log)) this.#inBackup.add(table)
   }
 
-  /** Whether a file or its twin has changed since it was read or written. Yields the sizes of its reads. */
-  *isDamaged(table: FiledTable): Generator<{ bytes: number }, boolean, void> {
+  /** Whether a file or its twin has changed since it was read or written. */
+  *isDamaged(table: FiledTable): ReadSteps<boolean> {
     const { path, twin } = this.#fileOf(table)
     return this.#bytes.has(table) && !(yield* twin.matches(path))
   }

@@ -2,6 +2,7 @@ import { basename, dirname } from 'node:path'
 import { MqError } from '../../base/errors.ts'
 import type { Disk } from '../../base/host.ts'
 import type { Codec } from '../../base/saved-state.ts'
+import type { ReadSteps } from '../../base/steps.ts'
 import { StoreFile } from '../../base/store-file.ts'
 import { readWorn, sumOf } from '../../base/twin.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
@@ -81,7 +82,7 @@ function decode(content: Buffer): TimerSnapshot {
 }
 
 /** A run that no snapshot lists passes: it is being written, or will be deleted. */
-function* checkFile(disk: Disk, path: string): Generator<{ bytes: number }, boolean, void> {
+function* checkFile(disk: Disk, path: string): ReadSteps<boolean> {
   const name = basename(path)
   const content = readWorn(disk, `${dirname(path)}/snapshot`)
   let sums: readonly number[] | undefined

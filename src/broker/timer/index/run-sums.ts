@@ -1,4 +1,5 @@
 import type { Disk } from '../../../base/host.ts'
+import type { ReadSteps } from '../../../base/steps.ts'
 import { chunksOf, sumOf } from '../../../base/twin.ts'
 import { TIMER_ENTRY_BYTES } from './timer-entry.ts'
 
@@ -24,8 +25,8 @@ export function addSums(sums: number[], bytes: Buffer, at: number): void {
   }
 }
 
-/** Computes the checksums of a file. Yields the sizes of its reads. */
-export function* sumsOfFile(disk: Disk, path: string): Generator<{ bytes: number }, number[], void> {
+/** Computes the checksums of a file. */
+export function* sumsOfFile(disk: Disk, path: string): ReadSteps<number[]> {
   const sums: number[] = []
   for (const block of chunksOf(disk, path, 0, BLOCK_BYTES)) {
     sums.push(sumOf(block))
