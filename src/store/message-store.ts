@@ -65,6 +65,7 @@ import { POSITIONS_FILE } from './recovery/recovery-positions.ts'
 import { SETTLED_DAMAGE_FILE } from './recovery/settled-damage.ts'
 import { StoreStart } from './recovery/store-start.ts'
 import { DiskWatch } from './retention/disk-watch.ts'
+import { RecordAges } from './retention/record-ages.ts'
 import { Retention } from './retention/retention.ts'
 import { logSpaceOf, usedRatioOf } from './retention/retention-plan.ts'
 import type { Scrubber } from './scrub/scrubber.ts'
@@ -282,6 +283,12 @@ export class MessageStore {
     this.logGuard = new LogGuard({ host, worn, settings, holes, files: log.files, checkpointer })
     this.#retention = new Retention({
       ...parts,
+      recordAges: new RecordAges({
+        time: this.time,
+        groupClock,
+        newestMs: () => this.lastStoreTimestampMs,
+        storedMsAt: (offset) => this.#lookup.storedMsAt(offset),
+      }),
       neededFrom: () => checkpointer.neededFrom,
       startedAheadMs: () => groupClock.startedAheadMs,
       waitingFrom: (minOffset, isForced) => this.waitingFrom(minOffset, isForced),

@@ -137,21 +137,21 @@ export class RecordLookup {
       return undefined
     const hole = this.#holes.around(physicalOffset)
     // the only thing known about a lost record is that it is older than the one after the hole
-    if (hole) return this.#storedMsAfter(hole.end)
+    if (hole) return this.storedMsAt(hole.end)
     const head = this.#reader.readSync(physicalOffset, Math.min(bytes, HEAD_BYTES))
     if (bytes < HEAD_BYTES || int64At(head, 28) === physicalOffset) return storedMsIn(head)
-    return this.#storedMsAfter(nextWhole(this.#log.files, physicalOffset, this.#log.writtenEnd))
+    return this.storedMsAt(nextWhole(this.#log.files, physicalOffset, this.#log.writtenEnd))
   }
 
-  #storedMsAfter(offset: number): number | undefined {
+  /** Store time of the record that begins at this offset, if there is one. */
+  storedMsAt(offset: number): number | undefined {
     const record = this.recordAt(offset)
     return record && storedMsIn(record)
   }
 
   /** Store time of the oldest record; undefined when there is none. */
   earliestStoredMs(): number | undefined {
-    const record = this.recordAt(this.#log.minOffset)
-    return record && storedMsIn(record)
+    return this.storedMsAt(this.#log.minOffset)
   }
 
   /** See `MessageStore.logOffsetByTime`. */
@@ -162,7 +162,7 @@ export class RecordLookup {
     while (end - from > NEAR_BYTES) {
       const middle = Math.floor((from + end) / 2)
       const at = nextWhole(files, middle, end)
-      const storedMs = at < end ? this.#storedMsAfter(at) : undefined
+      const storedMs = at < end ? this.storedMsAt(at) : undefined
       if (storedMs !== undefined && storedMs < timestampMs) from = at
       else end = middle
     }

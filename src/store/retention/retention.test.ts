@@ -91,6 +91,44 @@ describe('Retention', () => {
     })
   }
 
+  for (const byHours of [-100, 100])
+    it(`keeps young messages if some files were written with the machine's clock off by ${byHours} h`, async () => {
+      const { host, store } = await filled(200)
+      const paths = store.log.files.starts.map((start) => store.log.files.pathOf(start))
+      await store.close()
+      for (const path of paths.slice(byHours < 0 ? 0 : 2, 4))
+        host.disk.setModifiedSync?.(path, host.clock.nowMs() + byHours * HOUR_MS)
+      const next = new TestStore(host, testSettings())
+      next.store.open()
+      assert.equal(await next.store.deleteExpired(), 0)
+      pass(next)
+      await next.send({ topic: 'T' })
+      assert(await next.store.deleteExpired())
+      await next.store.close()
+    })
+
+  it('keeps young messages while the clock of a replica is behind its group', async () => {
+    const test = await filled(1)
+    const { clock } = test.host
+    test.store.groupClock.isShared = true
+    clock.setWallMs(clock.nowMs() - 100 * HOUR_MS)
+    await clock.advance(100)
+    for (let i = 0; i < 200; i++) await test.send({ topic: 'T', body: 'm'.padEnd(100) })
+    await clock.advance(11_000)
+    await test.store.deleteExpired()
+    assert.equal(test.store.log.minOffset, 0)
+    await test.store.close()
+  })
+
+  it('deletes a file although the first record of the next one is damaged', async () => {
+    const test = await filled(200)
+    test.store.log.overwrite(Buffer.alloc(64), 4096)
+    pass(test)
+    await test.send({ topic: 'T' })
+    assert((await test.store.deleteExpired()) > 1)
+    await test.store.close()
+  })
+
   it('deletes messages that expired while the broker was stopped', async () => {
     const { host, store } = await filled(200, undefined, 'boot')
     await store.close()

@@ -7,6 +7,7 @@ import type { IndexService } from '../index/index-service.ts'
 import type { RetentionSettings, StoreSettings } from '../store-settings.ts'
 import { AGES_FILE, type AgesNote } from './ages-note.ts'
 import { FileAges } from './file-ages.ts'
+import type { RecordAges } from './record-ages.ts'
 import {
   type FileState,
   isNearlyFull,
@@ -37,6 +38,7 @@ export class Retention {
   readonly #queues: ConsumeQueueTable
   readonly #index: IndexService | undefined
   readonly #settings: StoreSettings
+  readonly #recordAges: RecordAges
   readonly #neededFrom: () => number
   readonly #startedAheadMs: () => number
   readonly #waitingFrom: (minOffset: number, isForced: boolean) => Promise<number>
@@ -58,6 +60,7 @@ export class Retention {
     queues: ConsumeQueueTable
     index: IndexService | undefined
     settings: StoreSettings
+    recordAges: RecordAges
     /** Offset of the log from which on its files must be kept. */
     neededFrom: () => number
     /** See `GroupClock`. */
@@ -82,6 +85,7 @@ export class Retention {
     this.#queues = parts.queues
     this.#index = parts.index
     this.#settings = parts.settings
+    this.#recordAges = parts.recordAges
     this.#startedAheadMs = parts.startedAheadMs
     this.#neededFrom = parts.neededFrom
     this.#waitingFrom = parts.waitingFrom
@@ -166,7 +170,9 @@ export class Retention {
       mayBeDeleted: start + files.fileBytes <= neededFrom,
     }))
     const settings = isAnyHour ? { ...retention, deleteWhen: [hour] } : retention
-    const { count: due, reason } = this.#plan(states, hour, settings)
+    const { count: old, reason } = this.#plan(states, hour, settings)
+    const due =
+      reason === 'expired' ? this.#recordAges.expiredCount(starts, old, reservedMsOf(retention)) : old
     const planned = await this.#withoutWaiting(starts, due, reason !== 'expired')
     const count = this.#prepare(planned)
     let deleted = 0

@@ -1,0 +1,48 @@
+import type { GroupClock } from '../../base/group-clock.ts'
+import type { StoreClock } from '../append/store-clock.ts'
+
+interface Parts {
+  readonly time: StoreClock
+  readonly groupClock: GroupClock
+  /** Store time of the newest record. */
+  readonly newestMs: () => number
+  /** Store time of the record at a log offset; undefined if it is damaged. */
+  readonly storedMsAt: (offset: number) => number | undefined
+}
+
+/**
+ * Confirms the expiry of log files by the store times of their records. These are times of the group,
+ * whereas the times of files are from the machine's clock, which may have been wrong.
+ */
+export class RecordAges {
+  readonly #parts: Parts
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  /**
+   * @param starts start offsets of all files, oldest first
+   * @returns how many of the first `countMax` files have no record younger than `reservedMs`
+   * @throws the disk's error
+   */
+  expiredCount(starts: readonly number[], countMax: number, reservedMs: number): number {
+    if (countMax === 0) return 0
+    const { groupClock, storedMsAt, time } = this.#parts
+    const newestMs = this.#parts.newestMs()
+    const isTimeKnown = Number.isFinite(groupClock.startedAheadMs)
+    const nowMs = isTimeKnown ? Math.max(time.nowMs(), newestMs) : newestMs
+    const isExpired = (storedMs: number): boolean => Math.max(time.ageMs(storedMs, nowMs), 0) >= reservedMs
+    if (isExpired(newestMs)) return countMax
+    let count = 0
+    // the first record of a file is no older than any in the files before it
+    for (let index = 1; index < starts.length && count < countMax; index++) {
+      const storedMs = storedMsAt(starts[index] as number)
+      // RocketMQ's store times go back with its clock, so one from the future shows nothing
+      if (storedMs === undefined || storedMs > nowMs) continue
+      if (!isExpired(storedMs)) break
+      count = index
+    }
+    return Math.min(count, countMax)
+  }
+}
