@@ -5,10 +5,10 @@ import type { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { checkNumbers } from '../message/number-properties.ts'
 
 /**
- * Prefixes of the property names that need a check. Most batches contain none of them, so one
- * search per batch is enough.
+ * Parts of the property names that need a check: DELAY, TIMER_DEL… and INNER_NUM. Most batches contain none of them,
+ * so one search per batch is enough. A search stops at each first letter, so ids and the usual names lack these.
  */
-const REQUESTS = ['DELAY\u0001', 'TIMER_DEL', 'INNER_NUM\u0001'].map((text) => Buffer.from(text))
+const REQUESTS = ['LAY\u0001', 'R_DEL', 'R_NUM\u0001'].map((text) => Buffer.from(text))
 
 const TIMER_REQUESTS = [
   PropertyName.TIMER_DELAY_SEC,

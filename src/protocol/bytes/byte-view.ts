@@ -55,7 +55,14 @@ export function copyBytes(target: ByteView, at: number, source: ByteView, from: 
   const into = target.view
   const outOf = source.view
   let done = 0
-  for (; done + 4 <= bytes; done += 4) into.setInt32(at + done, outOf.getInt32(from + done))
+  // in the processor's byte order, which saves two swaps
+  for (; done + 16 <= bytes; done += 16) {
+    into.setInt32(at + done, outOf.getInt32(from + done, true), true)
+    into.setInt32(at + done + 4, outOf.getInt32(from + done + 4, true), true)
+    into.setInt32(at + done + 8, outOf.getInt32(from + done + 8, true), true)
+    into.setInt32(at + done + 12, outOf.getInt32(from + done + 12, true), true)
+  }
+  for (; done + 4 <= bytes; done += 4) into.setInt32(at + done, outOf.getInt32(from + done, true), true)
   for (; done < bytes; done++) into.setUint8(at + done, outOf.getUint8(from + done))
   return at + bytes
 }
