@@ -21,10 +21,10 @@ const GROWTH_MAX = 1.25
 const ROUNDS_MIN = 40
 
 /**
- * Maximum number of rounds. A load that is above its limit is measured again, in case the machine
- * was busy.
+ * Maximum number of rounds. A load that is above its limit is measured again. A shared machine can run at half its
+ * speed for a minute, and the short reference meets an undisturbed moment sooner than the loads.
  */
-const ROUNDS_MAX = 160
+const ROUNDS_MAX = 640
 
 const baselinePath = join(benchDir, 'gate-baseline.json')
 const { values: options } = parseArgs({ options: { write: { type: 'boolean', default: false } } })
