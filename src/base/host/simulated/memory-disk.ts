@@ -207,12 +207,16 @@ export class MemoryFile implements File {
 
   writeSync(buffers: readonly Buffer[], position: number): number {
     this.#check('write', position, this.#mode !== 'read')
-    const bytes = buffers.length === 1 ? buffers[0] : Buffer.concat(buffers)
-    if (!bytes || bytes.length === 0) return 0
-    const written = this.#disk.change(this.node, (newPagesMax) =>
-      this.node.image.write(bytes, position, newPagesMax),
-    )
-    if (written === 0) throw errnoError('ENOSPC', 'write', this.#path)
+    let written = 0
+    for (const bytes of buffers) {
+      if (bytes.length === 0) continue
+      const count = this.#disk.change(this.node, (newPagesMax) =>
+        this.node.image.write(bytes, position + written, newPagesMax),
+      )
+      written += count
+      if (written === 0) throw errnoError('ENOSPC', 'write', this.#path)
+      if (count < bytes.length) break
+    }
     return written
   }
 
