@@ -71,7 +71,7 @@ describe('gateways in a cluster', () => {
     for (const member of group.members) {
       assert.match(
         member.errors.splice(0).join('\n'),
-        /^this member is fenced: its group \w+ was replaced.*$/,
+        /^this member is fenced: its store is of group \w+, but group next .*$/,
       )
       assert.ok(!member.texts().includes('after'))
     }

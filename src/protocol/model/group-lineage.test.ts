@@ -4,7 +4,14 @@ import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
 import { parseHolder } from './group-lineage.ts'
 
 describe('parseHolder', () => {
-  const holder = { id: 'c', replaces: ['a'], follows: ['b'], replacedBy: '', members: { n0: 'h:1', n1: '' } }
+  const holder = {
+    id: 'c',
+    replaces: ['a'],
+    follows: ['b'],
+    replacedBy: '',
+    proofs: ['p'],
+    members: { n0: 'h:1', n1: '' },
+  }
   const text = JSON.stringify(holder)
 
   it('reads a whole value only', () => {

@@ -4,7 +4,7 @@ import { JsonFields, readText } from '../json/json-fields.ts'
 /** Namespace of the NameServers' key-value configuration: the `NameHolder` of each brokerName. */
 export const RAFT_GROUPS_NAMESPACE = 'TERNMQ_RAFT_GROUPS'
 
-/** A handshake must have room for both lists of a lineage. */
+/** A handshake must have room for the lists of a lineage. */
 const IDS_MAX = 32
 
 /** A Raft group, and the earlier groups of its name. */
@@ -17,9 +17,11 @@ export interface GroupLineage {
   readonly follows: readonly string[]
   /** The group that replaces this one. Empty if none is known. */
   readonly replacedBy: string
+  /** Signatures of these claims. Members pass on those of the first store, which may be of an earlier haSecret. */
+  readonly proofs: readonly string[]
 }
 
-export const NO_LINEAGE: GroupLineage = { id: '', replaces: [], follows: [], replacedBy: '' }
+export const NO_LINEAGE: GroupLineage = { id: '', replaces: [], follows: [], replacedBy: '', proofs: [] }
 
 /** A group that has a brokerName. */
 export interface NameHolder extends GroupLineage {
@@ -36,9 +38,10 @@ export function joinedIds(...lists: readonly (readonly string[])[]): string[] {
 export function readLineage(fields: JsonFields): GroupLineage {
   return {
     id: fields.text('id'),
-    replaces: fields.texts('replaces'),
-    follows: fields.texts('follows'),
+    replaces: fields.texts('replaces').slice(-IDS_MAX),
+    follows: fields.texts('follows').slice(-IDS_MAX),
     replacedBy: fields.text('replacedBy', ''),
+    proofs: fields.texts('proofs'),
   }
 }
 

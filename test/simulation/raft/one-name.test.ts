@@ -43,6 +43,56 @@ describe('members that a manual recovery has given up', () => {
     assert.deepEqual([exitCode, /two Raft groups/.test(error)], [1, true])
   })
 
+  for (const isByHand of [true, false])
+    it(`stay fenced if haSecret has changed, and the recovery was ${isByHand ? 'by hand' : 'a command'}`, async () => {
+      const site = new NamedGroups()
+      const [kept, ...lost] = await site.begin()
+      retire([kept, ...lost])
+      if (isByHand) deleteRaftFolder(kept)
+      const next = site.members([1, 4, 5], { haSecret: 'changed' })
+      if (!isByHand) {
+        kept.start()
+        await site.clock.advance(3000)
+        site.cli.host = kept.host
+        const { error, exitCode } = await site.run('broker recover broker-a --yes')
+        assert.equal(exitCode, 0, error)
+      }
+      await site.start(next)
+      // members that never had the old secret write the entry again
+      kept.retire()
+      site.namesrv.loseDisk()
+      await site.clock.advance(6000)
+      retire(next)
+      site.leaders.clear()
+      lost[1].configure({ haSecret: 'changed' })
+      for (const machine of lost) machine.start()
+      await site.untilRefusing(lost, REPLACED)
+      site.namesrv.loseDisk()
+      for (const machine of lost) machine.crash('lost')
+      await site.clock.advance(5000)
+      await site.untilRefusing(lost, REPLACED)
+      assert.equal(site.leaders.size, 0)
+    })
+
+  for (const haSecret of ['secret', 'changed'])
+    it(`remember a restored group ${haSecret === 'secret' ? 'from its signed entry' : 'with another haSecret that they have seen in service'}`, async () => {
+      const site = new NamedGroups()
+      const [kept, ...lost] = await site.begin()
+      retire([kept, ...lost])
+      forgetGroup(kept)
+      await site.start(site.members([1], { haSecret }))
+      if (haSecret === 'secret') kept.retire()
+      site.leaders.clear()
+      for (const machine of lost) machine.start()
+      await site.untilRefusing(lost, KEPT_OUT)
+      kept.retire()
+      site.namesrv.loseDisk()
+      for (const machine of lost) machine.crash('lost')
+      await site.clock.advance(8000)
+      await site.untilRefusing(lost, KEPT_OUT)
+      assert.equal(site.leaders.size, 0)
+    })
+
   it('learn of it from a handshake, if they use another NameServer', async () => {
     const site = new NamedGroups()
     const [kept, ...lost] = await site.begin()

@@ -11,13 +11,23 @@ import {
   readHolder,
   readLineage,
 } from '../../../protocol/model/group-lineage.ts'
+import type { SuccessionProofs } from './succession-proofs.ts'
 
 const RETRY_MS = 5000
 
 interface Content {
   readonly lineage: GroupLineage
+  /** What a successor needs to fence this group: one proof for each haSecret that the store has had in it. */
+  readonly heldProofs: readonly string[]
   /** A group that was seen in service, with the brokerName and the NameServers of that time. */
   readonly rival?: { readonly holder: NameHolder; readonly scope: string } | undefined
+}
+
+interface Options {
+  readonly rootDir: string
+  /** The brokerName and the NameServers. A rival of another scope is forgotten. */
+  readonly scope: string
+  readonly proofs: SuccessionProofs
 }
 
 /** It is outside `ternmq/raft`, so it outlasts a manual recovery. Backups lack it: a restore may be a trial. */
@@ -34,16 +44,17 @@ export class LineageNote {
   readonly #host: Host
   readonly #file: SavedState<Content>
   readonly #scope: string
-  #content: Content = { lineage: NO_LINEAGE }
+  readonly #proofs: SuccessionProofs
+  #content: Content = { lineage: NO_LINEAGE, heldProofs: [] }
   #isRead = false
   /** Undefined unless a write has failed. */
   #retryMs: number | undefined
 
-  /** @param scope the brokerName and the NameServers. A rival of another scope is forgotten */
-  constructor(host: Host, { rootDir, scope }: { readonly rootDir: string; readonly scope: string }) {
+  constructor(host: Host, { proofs, rootDir, scope }: Options) {
     this.#host = host
     this.#file = LINEAGE_FILE.in(host.disk, rootDir)
     this.#scope = scope
+    this.#proofs = proofs
   }
 
   get lineage(): GroupLineage {
@@ -57,25 +68,34 @@ export class LineageNote {
 
   set rival(holder: NameHolder | undefined) {
     if (holder?.id !== this.rival?.id)
-      this.#put({ lineage: this.lineage, rival: holder && { holder, scope: this.#scope } })
+      this.#put({ ...this.#content, rival: holder && { holder, scope: this.#scope } })
   }
 
   /** @param id from the Raft log, which decides: an earlier release may have moved the store to another group */
   opened(id: string | undefined): void {
     if (!this.#isRead) this.#read()
-    if (id !== undefined && id !== this.lineage.id) this.#put({ lineage: { ...NO_LINEAGE, id } })
+    if (id === undefined) return
+    const [proof, { heldProofs }] = [this.#proofs.ofReplaced(id), this.#content]
+    if (id !== this.lineage.id) this.#put({ lineage: { ...NO_LINEAGE, id }, heldProofs: [proof] })
+    else if (!heldProofs.includes(proof))
+      this.#put({ ...this.#content, heldProofs: joinedIds(heldProofs, [proof]) })
   }
 
   /**
    * Called before the Raft log of a new group is created.
    * @throws the disk's error
    */
-  begin(lineage: GroupLineage): void {
-    this.#file.replaceSync({ lineage })
-    this.#content = { lineage }
+  begin({ follows, id, replaces }: Pick<GroupLineage, 'follows' | 'id' | 'replaces'>): void {
+    const proofs = joinedIds(this.lineage.proofs, this.#content.heldProofs)
+    const content = {
+      lineage: { id, replaces, follows, replacedBy: '', proofs },
+      heldProofs: [this.#proofs.ofReplaced(id)],
+    }
+    this.#file.replaceSync(content)
+    this.#content = content
   }
 
-  /** Takes what another member or a NameServer knows about this group. */
+  /** Takes what another member knows about this group, or what an entry proves. */
   learn(other: GroupLineage): void {
     const own = this.lineage
     if (own.id === '') return
@@ -83,7 +103,7 @@ export class LineageNote {
     else if (other.replaces.includes(own.id)) this.add({ replacedBy: other.id })
   }
 
-  add({ follows = [], replacedBy = '', replaces = [] }: Partial<GroupLineage>): void {
+  add({ follows = [], proofs = [], replacedBy = '', replaces = [] }: Partial<GroupLineage>): void {
     if (follows.length + replaces.length + replacedBy.length === 0) return
     const own = this.lineage
     const lineage = {
@@ -91,8 +111,9 @@ export class LineageNote {
       replaces: joinedIds(own.replaces, replaces),
       follows: joinedIds(own.follows, follows),
       replacedBy: own.replacedBy || replacedBy,
+      proofs: own.proofs.length > 0 ? own.proofs : proofs,
     }
-    if (JSON.stringify(lineage) !== JSON.stringify(own)) this.#put({ lineage, rival: this.#content.rival })
+    if (JSON.stringify(lineage) !== JSON.stringify(own)) this.#put({ ...this.#content, lineage })
   }
 
   /** Repeats a failed write. */
@@ -132,6 +153,7 @@ function decode(content: Buffer): Content {
   const rival = fields.optionalObject('rival')
   return {
     lineage: readLineage(fields.object('lineage')),
+    heldProofs: fields.texts('heldProofs'),
     rival: rival && { holder: readHolder(rival.object('holder')), scope: rival.text('scope') },
   }
 }

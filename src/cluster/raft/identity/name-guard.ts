@@ -22,6 +22,7 @@ import { LineageNote } from './lineage-note.ts'
 import { type Evidence, mayTake, type Rival, rivalOfFounder, rivalOfMember } from './name-rules.ts'
 import { NameWatch } from './name-watch.ts'
 import { addressesOf, surroundingGroup } from './peer-groups.ts'
+import { SuccessionProofs } from './succession-proofs.ts'
 
 /** Time that other members, and a minority of the NameServers, get to respond at a start. */
 const CONTACT_MS = 1000
@@ -61,6 +62,7 @@ export class NameGuard implements GroupGate {
   /** Why this member takes no part in its group, and what to do. Empty unless another group has the name. */
   fence = ''
   readonly #parts: Parts
+  readonly #proofs: SuccessionProofs
   readonly #note: LineageNote
   readonly #watches: readonly NameWatch[]
   /** These two stay while the broker starts again. */
@@ -76,7 +78,9 @@ export class NameGuard implements GroupGate {
     const { config, configured, host, namesrvAddrs } = parts
     const { brokerName, dLegerSelfId, raftElectionTimeoutMs, storePathRootDir: rootDir } = config
     this.#parts = parts
+    this.#proofs = new SuccessionProofs(config)
     this.#note = new LineageNote(host, {
+      proofs: this.#proofs,
       rootDir,
       scope: `${brokerName} at ${namesrvAddrs.toSorted().join(';')}`,
     })
@@ -200,7 +204,7 @@ export class NameGuard implements GroupGate {
     const id = this.#parts.host.random.bytes(8).toString('hex')
     const replaces = joinedIds(former.replaces, [former.id], givenUp ? [...this.#otherIds, ...givenUp] : [])
     const follows = joinedIds(former.follows, this.#otherIds).filter((each) => !replaces.includes(each))
-    this.#note.begin({ id, replaces, follows, replacedBy: '' })
+    this.#note.begin({ id, replaces, follows })
     this.#isUnannounced = this.#reached.length === 0
     return this.#note.lineage
   }
@@ -269,12 +273,13 @@ export class NameGuard implements GroupGate {
       surrounding: surroundingGroup([...configured.keys()], peers, this.groupId),
       remembered: this.#note.rival,
       hasLeader: this.#hasLeader,
+      provenPart: (holder) => this.#proofs.provenPart(holder),
     }
   }
 
   #findRival(): NameHolder | undefined {
     for (const { lineage } of this.#reports) if (lineage) this.#note.learn(lineage)
-    for (const { stored } of this.#watches) if (stored) this.#note.learn(stored)
+    for (const { stored } of this.#watches) if (stored) this.#note.learn(this.#proofs.provenPart(stored))
     if (this.#isUnannounced && this.#reached.length > 0) {
       this.#isUnannounced = false
       this.#note.add({ follows: this.#otherIds.filter((id) => id !== this.groupId) })
@@ -319,7 +324,8 @@ export class NameGuard implements GroupGate {
     }
     // only a member with a seat knows the others
     const isSeated = this.#roster.seats.some(({ name }) => name === this.#parts.config.dLegerSelfId)
-    const entry = this.isAdmitted && isSeated ? updatedEntry(watch.stored, this.#own) : undefined
+    const own = { ...this.#own, proofs: this.#proofs.of(this.#note.lineage) }
+    const entry = this.isAdmitted && isSeated ? updatedEntry(watch.stored, own) : undefined
     if (entry) await watch.put(entry)
     await watch.unlist()
     return entry !== undefined || !this.#isInGroup || (watch.stored?.id ?? this.groupId) === this.groupId
@@ -335,6 +341,7 @@ function updatedEntry(stored: NameHolder | undefined, own: NameHolder): NameHold
   const isSame =
     members.length === Object.keys(stored.members).length &&
     members.every(([name, address]) => stored.members[name] === address) &&
+    own.proofs.every((proof) => stored.proofs.includes(proof)) &&
     own.replaces.every((id) => stored.replaces.includes(id)) &&
     own.follows.every((id) => stored.follows.includes(id))
   return isSame ? undefined : { ...own, members: Object.fromEntries(members) }

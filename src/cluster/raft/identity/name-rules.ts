@@ -1,4 +1,4 @@
-import type { NameHolder } from '../../../protocol/model/group-lineage.ts'
+import type { GroupLineage, NameHolder } from '../../../protocol/model/group-lineage.ts'
 
 /** What one NameServer showed when it last responded. */
 export interface Sighting {
@@ -23,6 +23,8 @@ export interface Evidence {
   readonly remembered: NameHolder | undefined
   /** Whether another member of this group leads, and so has found the name free. */
   readonly hasLeader: boolean
+  /** See `SuccessionProofs`. */
+  readonly provenPart: (holder: NameHolder) => GroupLineage
 }
 
 /** The group to which a member leaves the name. */
@@ -36,13 +38,19 @@ export interface Rival {
 export function rivalOfMember({
   hasLeader,
   own,
+  provenPart,
   remembered,
   sightings,
   surrounding,
 }: Evidence): Rival | undefined {
   const others = sightings.flatMap((each) => (each.holder && !mayTake(own, each) ? [each.holder] : []))
-  const successor = others.find(({ follows }) => follows.includes(own.id))
-  if (successor) return { holder: successor, isLasting: true }
+  const isLed = ({ id }: NameHolder): boolean =>
+    sightings.some((each) => each.isLed && each.holder?.id === id)
+  const successors = others.filter((other) => isEarlier(own, other))
+  const proven = successors.find((other) => isLed(other) || isEarlier(own, provenPart(other)))
+  // one without a proof may be a restore with another haSecret, so it counts while its entry exists
+  const successor = proven ?? successors[0]
+  if (successor) return { holder: successor, isLasting: proven !== undefined }
   if (hasLeader) return undefined
   if (surrounding && !isEarlier(surrounding, own)) return { holder: surrounding, isLasting: true }
   // NameServers can disagree, because an embedded one comes with its store
@@ -54,8 +62,7 @@ export function rivalOfMember({
     (other) =>
       (countOf(other) - countOf(own) || sizeOf(other) - sizeOf(own) || (other.id < own.id ? 1 : -1)) > 0,
   )
-  if (holder)
-    return { holder, isLasting: sightings.some((each) => each.isLed && each.holder?.id === holder.id) }
+  if (holder) return { holder, isLasting: isLed(holder) }
   if (!remembered || countOf(own) > 0 || isGivenUp(remembered, own)) return undefined
   return { holder: remembered, isLasting: true }
 }
@@ -76,8 +83,9 @@ export function rivalOfFounder({ own, remembered, sightings }: Evidence): Rival 
 
 /** Whether a group has the name at a NameServer, or may take it whatever the others show. */
 export function mayTake(own: NameHolder, { holder, isDeserted }: Sighting): boolean {
-  if (!holder || holder.id === own.id || isGivenUp(holder, own)) return true
-  return isDeserted && own.follows.includes(holder.id)
+  if (!holder || holder.id === own.id) return true
+  if (holder.replaces.includes(own.id)) return own.replaces.includes(holder.id)
+  return isGivenUp(holder, own) || (isDeserted && own.follows.includes(holder.id))
 }
 
 /** A group whose addresses all belong to this one now cannot run. */
@@ -89,7 +97,8 @@ function isGivenUp({ id, members }: NameHolder, own: NameHolder): boolean {
   )
 }
 
-function isEarlier({ id }: NameHolder, { follows, replaces }: NameHolder): boolean {
+/** Whether the second group claims to be a successor of the first. */
+export function isEarlier({ id }: GroupLineage, { follows, replaces }: GroupLineage): boolean {
   return replaces.includes(id) || follows.includes(id)
 }
 

@@ -14,7 +14,7 @@ import { MASTER_ID } from '../../../protocol/model/master-id.ts'
 import type { RemotingClient } from '../../../remoting/remoting-client.ts'
 import { GroupRequests } from '../../registration/group-requests.ts'
 import { registeredGroup } from '../../registration/registered-members.ts'
-import type { Sighting } from './name-rules.ts'
+import { isEarlier, type Sighting } from './name-rules.ts'
 
 /** Pause between two looks: while this group has the name, and otherwise. */
 const HELD_PAUSE_MS = 2000
@@ -129,7 +129,7 @@ export class NameWatch {
     const isForgotten =
       nowMs - this.#heldSinceMs >= SETTLED_MS &&
       this.sighting?.holder?.id === own.id &&
-      !stored?.follows.includes(own.id)
+      !(stored && isEarlier(own, stored))
     if (stored?.id === own.id || isForgotten) {
       this.#heldSinceMs = Math.min(this.#heldSinceMs, nowMs)
       this.sighting = {

@@ -92,7 +92,7 @@ export class RequestAudit implements Watcher {
   }
 }
 
-/** Whether brokers make such a change in normal operation. An entry that names another group can fence it for good. */
+/** Whether brokers make such a change in normal operation. An entry that names another group can fence it. */
 function isRoutineKeyChange(header: HeaderScan): boolean {
   const namespace = header.optionalText('namespace')
   if (namespace !== RAFT_GROUPS_NAMESPACE) return namespace === KEPT_OUT_NAMESPACE
