@@ -127,6 +127,19 @@ tests:
           - exp_labels: { severity: warning, instance: a }
             exp_annotations: { summary: 'a has repaired its log from another replica. Check its disk.' }
 
+  - name: a start repairs a file
+    interval: 1m
+    input_series:
+      - { series: 'ternmq_file_repair_timestamp_seconds{instance="a"}', values: '_ 30x70' }
+      - { series: 'ternmq_file_repair_timestamp_seconds{instance="b"}', values: '0x70' }
+    alert_rule_test:
+      - alertname: TernMQRepairedFile
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations: { summary: 'a has repaired a table or state file. Check its disk.' }
+      - { alertname: TernMQRepairedFile, eval_time: 62m, exp_alerts: [] }
+
   - name: an old count is no alert
     interval: 1m
     input_series:

@@ -50,6 +50,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} has repaired its log from another replica. Check its disk.'
+      # increase() would miss a repair at the start, before the first scrape
+      - alert: TernMQRepairedFile
+        expr: time() - (ternmq_file_repair_timestamp_seconds > 0) < 3600
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} has repaired a table or state file. Check its disk.'
       - alert: TernMQDamagedMessages
         expr: increase(ternmq_damaged_records_total[1h]) > 0 or increase(ternmq_messages_passed_over_total[1h]) > 0
         labels: { severity: critical }

@@ -1,8 +1,9 @@
 import { createCipheriv, createDecipheriv } from 'node:crypto'
 import { MqError } from '../base/errors.ts'
-import type { Disk, Logger, Random } from '../base/host.ts'
+import type { Disk, Random } from '../base/host.ts'
 import { type Codec, SavedState } from '../base/saved-state.ts'
 import { SILENT_LOG } from '../base/silent-log.ts'
+import type { RepairReports } from '../base/twinned-file.ts'
 
 const KEY_BYTES = 32
 const NONCE_BYTES = 12
@@ -39,9 +40,14 @@ export class SecretBox {
    * Opens a box with the key in a file. Creates the file if it does not exist.
    * @throws MqError storeUnreadable if the file is not a key file
    */
-  static open(disk: Disk, path: string, random: Random, log: Logger = SILENT_LOG): SecretBox {
+  static open(
+    disk: Disk,
+    path: string,
+    random: Random,
+    reports: RepairReports = { log: SILENT_LOG },
+  ): SecretBox {
     const file = new SavedState(disk, path, KEY_CODEC, {})
-    file.mend(log)
+    file.mend(reports)
     const saved = file.read()
     const key = saved ?? random.bytes(KEY_BYTES)
     if (!saved) file.replaceSync(key)

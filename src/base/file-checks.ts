@@ -3,16 +3,16 @@ import type { Host } from './host.ts'
 import type { ReadSteps } from './steps.ts'
 import { StateFile } from './store-file.ts'
 
-type Parts = Pick<Host, 'disk' | 'log'>
+type Parts = Pick<Host, 'disk' | 'fileRepairs' | 'log'>
 
 /** A NameServer repairs its own files: it can be another process in the same folder. */
 const NAMESRV_DIR = 'namesrv/'
 
 /** Repairs the state files of a store from their twins, and the reverse. The caller must own the store. */
-export function* mendStateFiles({ disk, log }: Parts, rootDir: string, files: FileCatalogue): ReadSteps {
+export function* mendStateFiles(host: Parts, rootDir: string, files: FileCatalogue): ReadSteps {
   for (const file of files.all)
     if (file instanceof StateFile && !file.path.startsWith(NAMESRV_DIR))
-      yield { bytes: file.in(disk, rootDir).mend(log) }
+      yield { bytes: file.in(host.disk, rootDir).mend(host) }
 }
 
 /** Deletes a file that fails the `check` of its folder. Its owner builds it again, or a follower copies it. */

@@ -1,4 +1,5 @@
 import type { Buffers } from './buffers.ts'
+import type { FileRepairs } from './file-repairs.ts'
 import type { Release } from './release.ts'
 
 /**
@@ -19,6 +20,8 @@ export interface Host {
   /** Returns the IP addresses of a host name. Omitted if the network has no names. */
   readonly lookup?: (name: string) => Promise<readonly string[]>
   readonly log: Logger
+  /** Omitted outside of a server, where nothing reports them. */
+  readonly fileRepairs?: FileRepairs
   /** Memory of the machine. RocketMQ's "40 % of memory" rules are based on it. */
   readonly memoryBytes: number
   /** Lets a test run this program as another release. Default: `RELEASE`. */

@@ -4,7 +4,7 @@ import type { Disk, Logger } from './host.ts'
 import { replaceAloneSync } from './lone-file.ts'
 import { runToEnd } from './steps.ts'
 import { readWorn } from './twin.ts'
-import { type Reading, TwinnedFile, type TwinOptions } from './twinned-file.ts'
+import { type Reading, type RepairReports, TwinnedFile, type TwinOptions } from './twinned-file.ts'
 
 /** The bytes of a small file. */
 export interface Codec<Value> {
@@ -70,14 +70,14 @@ export class SavedState<Value> {
    * See `TwinnedFile.mend`.
    * @returns the size of the file
    */
-  mend(log: Logger): number {
+  mend(reports: RepairReports): number {
     try {
       const reading = this.inspect()
-      this.#twinned?.mend(reading, log)
+      this.#twinned?.mend(reading, reports)
       return reading.found?.content.length ?? 0
     } catch (error) {
       // the reader of the file decides whether it can do without it
-      log.warn({ path: this.path, error: messageOf(error) }, 'the file has no intact version')
+      reports.log.warn({ path: this.path, error: messageOf(error) }, 'the file has no intact version')
       return 0
     }
   }

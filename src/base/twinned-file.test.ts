@@ -25,7 +25,7 @@ function start(disk: FaultyDisk, mayBeDeleted = false): { value: object | undefi
   const lines: string[] = []
   const note = (_: unknown, text: string): void => void lines.push(text)
   const value = file.read()
-  file.mend({ ...SILENT_LOG, warn: note, error: note })
+  file.mend({ log: { ...SILENT_LOG, warn: note, error: note } })
   assert.deepEqual(file.read(), value)
   return { value, log: lines.join('\n') }
 }

@@ -1,7 +1,7 @@
 import { dirname } from 'node:path'
 import { backupOf, readingNewest, replaceFileSync, replaceFileWithPieces } from './atomic-file.ts'
 import { MqError, messageOf } from './errors.ts'
-import type { Disk, Logger } from './host.ts'
+import type { Disk, Host, Logger } from './host.ts'
 import { replaceAloneSync } from './lone-file.ts'
 import type { Steps } from './steps.ts'
 import { readWorn, sumOf, Twin, type TwinContent } from './twin.ts'
@@ -13,6 +13,9 @@ export interface TwinOptions {
   /** Whether the file stays deleted if its `.bak` is gone too. Default: false. */
   readonly mayBeDeleted?: boolean
 }
+
+/** Where a repair is reported. */
+export type RepairReports = Pick<Host, 'fileRepairs' | 'log'>
 
 /** The version of a file that counts. */
 interface Version<Value> {
@@ -77,15 +80,17 @@ export class TwinnedFile {
    * Makes file and twin equal after a reading, and logs why they differed. Only for the owner of the store.
    * @returns whether the file has the version that counts
    */
-  mend({ found, verdict }: Reading<unknown>, log: Logger): boolean {
+  mend({ found, verdict }: Reading<unknown>, { fileRepairs, log }: RepairReports): boolean {
     const { path } = this
     try {
       if (verdict?.kind === 'rewritten') log.info({ path }, 'the file is newer than its twin; using the file')
       if (verdict?.kind === 'edited') log.warn({ path }, 'the file was edited; using the new content')
       if (verdict?.kind === 'deleted') log.warn({ path }, 'the file was deleted; continuing without it')
       if (!found) this.twin.delete()
-      else if (verdict?.kind === 'damaged') this.#restore(found.content, verdict.reason, log)
-      else if (found.isBackup) {
+      else if (verdict?.kind === 'damaged') {
+        this.#restore(found.content, verdict.reason, log)
+        fileRepairs?.add(path)
+      } else if (found.isBackup) {
         log.error({ path }, 'the file is missing or unreadable; using its backup')
         return false
       } else this.#adopt(found.content, verdict?.kind === 'same')

@@ -302,6 +302,18 @@ export const brokerMetrics: readonly Metric<Scrape>[] = [
     ({ broker: { store } }) => one(store.damage.repairedBytes),
   ),
   counter(
+    'ternmq_repaired_files_total',
+    'Damaged tables and state files that were repaired',
+    [],
+    ({ broker: { host } }) => one(host.fileRepairs?.count ?? 0),
+  ),
+  gauge(
+    'ternmq_file_repair_timestamp_seconds',
+    'When a table or state file was last repaired; 0 if none was since the start',
+    [],
+    ({ broker: { host } }) => one((host.fileRepairs?.newest?.atMs ?? 0) / 1000),
+  ),
+  counter(
     'ternmq_repair_fetched_bytes_total',
     'Bytes that other replicas have sent for repairs',
     [],

@@ -76,10 +76,10 @@ export class NameServer {
     this.#config = new NamesrvConfig(settings, { kvConfigPath, ...facts })
     if (settingsPath !== undefined) {
       const file = NAMESRV_SETTINGS_FILE.at(host.disk, settingsPath)
-      file.mend(host.log)
+      file.mend(host)
       file.readInto((content) => this.#config.restore(content))
     }
-    KV_FILE.at(host.disk, kvConfigPath).mend(host.log)
+    KV_FILE.at(host.disk, kvConfigPath).mend(host)
     this.#kv = new KvConfig(host.disk, kvConfigPath)
     this.#routes = new RouteTable(this.#config.values)
     this.#routes.onLeftovers = () => void this.#sweep()

@@ -85,7 +85,7 @@ export class Auth {
       return
     }
     host.disk.mkdirSync(dir)
-    const users = new UserTable(SecretBox.open(host.disk, `${dir}/secret.key`, host.random, host.log))
+    const users = new UserTable(SecretBox.open(host.disk, `${dir}/secret.key`, host.random, host))
     const acls = new AclTable()
     const store = { rootDir: dir, flushDiskType: config.flushDiskType }
     this.#metadata = new Metadata({ host, turn, store, tables: [users, acls] })

@@ -123,6 +123,12 @@ function checkDamage(brokerName: string, { clock, info, isMember }: BrokerState,
       `repairs of ${brokerName}`,
       `${repairedBytes} damaged bytes were replaced from other replicas. Warning: its disk may be failing`,
     )
+  const repairedFiles = info.get('repairedFiles')
+  if (repairedFiles !== undefined)
+    report(
+      `files of ${brokerName}`,
+      `repaired tables and state files: ${repairedFiles}. Newest: ${info.get('repairedFileNewest')}. Warning: its disk may be failing`,
+    )
   const [failure, scrubbedMs] = [info.get('scrubFailure'), info.get('scrubbedTimestamp')]
   if (failure !== undefined)
     report(

@@ -130,7 +130,7 @@ function log({ host, store }: Broker): Pairs {
     ...checkpoints(store.checkpointFailure, host.clock.monoMs()),
     ...unreadable(store.queues.folders.unreadable),
     ...damage(store.damaged),
-    ...repairs(store),
+    ...repairs(store, host),
     ...cut(store.recovery?.cut?.recordCount),
     ...future(store.time.reportedAheadMs),
     ...wrongClock(store.groupClock.aheadMs),
@@ -171,11 +171,13 @@ function damage({ count, newest }: DamagedRecords): Pairs {
 }
 
 /** Not in RocketMQ. Each is only present if there is something to report. */
-function repairs({ damage, mender, scrubber }: MessageStore): Pairs {
+function repairs({ damage, mender, scrubber }: MessageStore, { fileRepairs }: Broker['host']): Pairs {
   const values = {
     logIncomplete: damage.problem,
     logLostBytes: mender.lostBytes,
     logRepairedBytes: damage.repairedBytes,
+    repairedFiles: fileRepairs?.count,
+    repairedFileNewest: fileRepairs?.newest?.path,
     scrubFailure: scrubber.status.failure,
     scrubbedTimestamp: scrubber.status.lastPassEndMs,
   }

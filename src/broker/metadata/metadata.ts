@@ -382,6 +382,7 @@ export class Metadata {
         { file: table.fileName },
         'the file of a table differs from its twin; writing both again. Edit tables only while the broker is stopped',
       )
+      this.#files.reportRepair(table)
       this.#changed.add(table)
       await this.checkpoint()
     }

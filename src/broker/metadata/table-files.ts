@@ -85,13 +85,19 @@ export class TableFiles {
       sizes.set(table, content.length)
     })
     yield
-    if (!file.mend(reading, log)) this.#inBackup.add(table)
+    if (!file.mend(reading, this.#host)) this.#inBackup.add(table)
   }
 
   /** Whether a file or its twin has changed since it was read or written. */
   *isDamaged(table: FiledTable): ReadSteps<boolean> {
     const { path, twin } = this.#fileOf(table)
     return this.#bytes.has(table) && !(yield* twin.matches(path))
+  }
+
+  /** Reports that a damaged table is written again. A missing twin is no damage: a full disk gives it up. */
+  reportRepair(table: FiledTable): void {
+    const { path, twin } = this.#fileOf(table)
+    if (this.#host.disk.statSync(twin.path)) this.#host.fileRepairs?.add(path)
   }
 
   /**

@@ -2,6 +2,7 @@ import { LazyAlerts } from '../../alerts/lazy-alerts.ts'
 import type { Authority } from '../../auth/authority.ts'
 import { isDiskFull, messageOf } from '../../base/errors.ts'
 import { mendStateFiles } from '../../base/file-checks.ts'
+import { FileRepairs } from '../../base/file-repairs.ts'
 import { GroupClock } from '../../base/group-clock.ts'
 import { httpPost } from '../../base/host/real/http-post.ts'
 import { keyFiles } from '../../base/host/real/real-key-files.ts'
@@ -93,7 +94,7 @@ export class System {
     const { host, config, siblings } = options
     this.#tls = new TlsFiles(config.values, { ...host, siblings }, keyFiles())
     const net = securedNet(host.net, config.values, this.#tls.security)
-    this.#options = net === host.net ? options : { ...options, host: { ...host, net } }
+    this.#options = { ...options, host: { ...host, net, fileRepairs: new FileRepairs(host.clock) } }
     this.#turn = new Turn(host.clock)
     const { connectionsPerAddressMax, connectionsPerSecondMax } = config.values
     this.#budget = new ConnectionBudget(
@@ -301,7 +302,7 @@ export class System {
     this.#storeDisk = disk
     // nothing is changed in the store of a newer version
     checkStoreFormat(host, rootDir)
-    runToEnd(mendStateFiles({ disk, log: host.log }, rootDir, catalogueOf(config.protocols)))
+    runToEnd(mendStateFiles({ ...host, disk }, rootDir, catalogueOf(config.protocols)))
     config.useDisk(disk)
     this.#options = { ...this.#options, host: { ...host, disk } }
   }
