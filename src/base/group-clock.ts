@@ -66,6 +66,12 @@ export class GroupClock implements Clock {
     this.#isSettled = true
   }
 
+  /** Takes the time of a slave. Either clock may be wrong, so the earliest counts, and only for `startedAheadMs`. */
+  compareStart(otherMs: number): void {
+    const aheadMs = beyondTolerance(this.machine.nowMs() - this.#setMs - otherMs)
+    this.startedAheadMs = Math.max(this.startedAheadMs, aheadMs)
+  }
+
   nowMs(): number {
     return this.machine.nowMs() - this.#aheadMs
   }

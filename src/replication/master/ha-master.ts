@@ -382,6 +382,7 @@ export class HaMaster implements CopyRule {
   #welcome(link: SlaveLink, hello: SlaveHello, commits: readonly OwnCommit[]): void {
     const { host, store, tables } = this.#parts
     store.features.admit(hello.release)
+    if (hello.machineMs !== undefined) store.groupClock.compareStart(hello.machineMs)
     this.#refusals.delete(hello.address)
     this.#refusals.delete(link.connection.remote.host)
     this.#newcomers.delete(link)

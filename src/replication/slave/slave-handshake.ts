@@ -76,6 +76,7 @@ export class SlaveHandshake {
       epochs: reached(epochs.list, end),
       lastRecord: lastRecordOf(store),
       wantsExpired: end === 0 || (store.log.minOffset > 0 && !hasExpired),
+      machineMs: Math.round(store.groupClock.machine.nowMs()),
       nonce: this.#nonce,
     }
     connection.write(Buffer.concat([HANDSHAKE, encodeSlaveMessage(hello)]))

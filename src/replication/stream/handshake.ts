@@ -78,6 +78,8 @@ export interface SlaveHello extends Member {
   readonly lastRecord: RecordMark | undefined
   /** Whether it may lack the ends of queues whose messages had all expired when it began. */
   readonly wantsExpired?: boolean
+  /** The clock of its machine. Undefined before 0.4.0. */
+  readonly machineMs?: number | undefined
   readonly nonce: string
 }
 
@@ -163,6 +165,7 @@ export function decodeHello(content: Buffer): SlaveHello {
     epochs: readEpochs(fields),
     lastRecord: lastRecord && { at: lastRecord.integer('at'), crc: lastRecord.integer('crc') },
     wantsExpired: fields.flag('wantsExpired', false),
+    machineMs: fields.optionalInteger('machineMs'),
     nonce: fields.text('nonce'),
   }
 }
