@@ -1,5 +1,5 @@
 import { errnoOf } from '../../base/errors.ts'
-import type { Disk } from '../../base/host.ts'
+import type { Disk, File } from '../../base/host.ts'
 import { replaceAloneSync } from '../../base/lone-file.ts'
 import { filesIn } from './file-folders.ts'
 import { offsetName, writeAll } from './file-sequence.ts'
@@ -79,19 +79,25 @@ export class SideFolder {
     }
     for (const start of [...this.#unsynced]) {
       if (!this.#unsynced.delete(start)) continue
-      const file = this.#disk.openSync(this.#pathOf(start), 'write')
+      let file: File | undefined
       try {
+        file = this.#disk.openSync(this.#pathOf(start), 'write')
         await file.datasync()
       } catch (error) {
         this.#failed.add(start)
         throw error
       } finally {
-        file.closeSync()
+        file?.closeSync()
       }
     }
     if (!this.#hasNewNames) return
     this.#hasNewNames = false
-    await this.#disk.syncDir(this.dir)
+    try {
+      await this.#disk.syncDir(this.dir)
+    } catch (error) {
+      this.#hasNewNames = true
+      throw error
+    }
   }
 
   /** Deletes durably: a replica takes a file here as a sign that its log file should exist. */

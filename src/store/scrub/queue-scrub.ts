@@ -42,8 +42,25 @@ export class QueueScrub implements ScrubCheck {
     this.#parts = parts
   }
 
-  /** @param position `topic/queueId` */
+  /**
+   * @param position `topic/queueId`
+   * @throws the first error of a queue, when the others are checked
+   */
   async *check(position = '/0'): AsyncGenerator<ScrubStep> {
+    let failure: unknown
+    for await (const [topic, queueId] of this.#queuesFrom(position)) {
+      yield { bytes: OPEN_BYTES, position: `${topic}/${queueId}` }
+      try {
+        const queue = orIfUnreadable(undefined, () => this.#parts.queues.existing(topic, queueId))
+        if (queue) yield* this.#checkQueue(queue)
+      } catch (error) {
+        failure ??= error
+      }
+    }
+    if (failure !== undefined) throw failure
+  }
+
+  async *#queuesFrom(position: string): AsyncGenerator<readonly [string, number]> {
     const { clock, queues } = this.#parts
     const { folders } = queues
     const [firstTopic = '', firstId] = position.split('/')
@@ -53,12 +70,8 @@ export class QueueScrub implements ScrubCheck {
       const queueIds = orIfUnreadable([], () =>
         folders.hasFolder(topic) ? folders.queueIdsOnDisk(topic) : [],
       )
-      for (const queueId of queueIds) {
-        if (topic === firstTopic && queueId < Number(firstId)) continue
-        yield { bytes: OPEN_BYTES, position: `${topic}/${queueId}` }
-        const queue = orIfUnreadable(undefined, () => queues.existing(topic, queueId))
-        if (queue) yield* this.#checkQueue(queue)
-      }
+      for (const queueId of queueIds)
+        if (topic !== firstTopic || queueId >= Number(firstId)) yield [topic, queueId]
     }
   }
 

@@ -89,6 +89,18 @@ describe('The checks of queues and key index', () => {
     }
   })
 
+  it('continue after a queue that cannot be read, and report it', async () => {
+    const test = new TaggedStore(stopped)
+    const failing = test.store.queues.queue(test.store.topic('A'), 0)
+    test.disk.mkdirSync('/store/consumequeue/A/0')
+    Object.defineProperty(failing, 'localStart', { get: () => assert.fail('no disk'), configurable: true })
+    const intact = contentOf(test.disk, QUEUE)
+    test.disk.corrupt(`${QUEUE}/${offsetName(0)}`, 219, 4)
+    await test.host.clock.advanceUntilSettled(test.store.scrubber.runPass(), 60_000)
+    assert.equal(test.store.scrubber.status.failure, 'queues: no disk')
+    assert.deepEqual(contentOf(test.disk, QUEUE), intact)
+  })
+
   it('build a damaged index again', async () => {
     // header, a slot, and each field of an entry
     const damages = { ...ofAnyFile, ...flips([6, 22, 83, 443, 451, 455, 459]) }
