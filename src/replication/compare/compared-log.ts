@@ -25,7 +25,7 @@ export function localLog(store: MessageStore): ComparedLog {
   return {
     span: async () => ({ from: log.minOffset, end: log.files.isEmpty ? log.minOffset : store.confirmedEnd }),
     digest: async (span) => (has(span, DIGEST_BYTES_MAX) ? checksums.digest(span.from, span.end) : undefined),
-    marks: async (span) => (has(span, MARKS_BYTES_MAX) ? marksIn(log.files, span) : []),
+    marks: async (span) => (has(span, MARKS_BYTES_MAX) ? marksIn(store, span) : []),
   }
 }
 

@@ -18,7 +18,7 @@ async function logOf(bodyOf: (index: number) => string) {
   const ends: number[] = []
   for (let index = 0; index < 100; index++) {
     ends.push(test.store.log.end)
-    await test.send({ topic: 'orders', body: bodyOf(index) })
+    await test.send({ topic: 'orders', body: bodyOf(index), properties: { TAGS: 'paid' } })
   }
   return { group, disk, test, ends }
 }
@@ -59,6 +59,21 @@ describe('the comparison of two logs', () => {
       undefined,
     )
   })
+
+  for (const fault of ['is torn', 'is in a damaged range'])
+    it(`ignores a record without a checksum that ${fault}`, async () => {
+      const [{ ends, test }, other] = [await logOf(usual), await logOf(usual)]
+      const { checksums, damage, log } = other.test.store
+      const [from, end] = [ends[99] ?? 0, log.end]
+      await other.group.clock.advance(11_000)
+      checksums.forget(from, end)
+      writeAll(log.files.fileAt(from), Buffer.from(fault === 'is torn' ? '\0' : '?'), (end - 1) % FILE_BYTES)
+      if (fault !== 'is torn') damage.add({ from, end })
+      assert.equal(
+        await divergenceOf(test, { ...localLog(other.test.store), digest: async () => 1 }),
+        undefined,
+      )
+    })
 
   it('stops a slave whose last record is that of its master', async () => {
     const [own, other] = [

@@ -3,7 +3,7 @@ import { crc32Of } from '../../protocol/bytes/crc32.ts'
 import { BLANK_BYTES } from '../../protocol/message/record-draft.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { lastWhole, nextWhole, wholeBytesAt } from '../../store/commit-log/whole-records.ts'
-import type { FileSequence } from '../../store/files/file-sequence.ts'
+import type { MessageStore } from '../../store/message-store.ts'
 
 export interface Span {
   readonly from: number
@@ -19,12 +19,13 @@ export interface Mark extends Span {
  * Returns the marks that overlap a short part of the log. Damaged records have none.
  * @throws the disk's error
  */
-export function marksIn(files: FileSequence, { end, from }: Span): Mark[] {
+export function marksIn(store: MessageStore, { end, from }: Span): Mark[] {
+  const { files } = store.log
   const marks: Mark[] = []
   if (from >= end) return marks
   let at = (files.has(from) ? lastWhole(files, from, Number.POSITIVE_INFINITY)?.at : undefined) ?? from
   while (at < end) {
-    const mark = markAt(files, at)
+    const mark = markAt(store, at)
     if (mark && mark.end > from && !files.isDamaged(at, mark.end)) marks.push(mark)
     at = mark?.end ?? nextWhole(files, Math.max(at + 1, from), end)
   }
@@ -41,15 +42,27 @@ export function firstConflict(own: readonly Mark[], other: readonly Mark[]): num
   )?.from
 }
 
-function markAt(files: FileSequence, from: number): Mark | undefined {
+function markAt(store: MessageStore, from: number): Mark | undefined {
+  const { files } = store.log
   const size = wholeBytesAt(files, from)
   const bytes = Buffer.alloc(size || BLANK_BYTES)
   files.readSync(bytes, from)
-  if (size > 0) return { from, end: from + size, crc: crc32Of(bytes) }
+  if (size > 0)
+    return isDoubted(store, bytes, from) ? undefined : { from, end: from + size, crc: crc32Of(bytes) }
   // a file that is one blank stands for a lost one
   if (from === files.startOf(from)) return undefined
   const end = files.startOf(from) + files.fileBytes
   const isBlank =
     int32At(bytes, 0) === end - from && new RecordScan().read(bytes, 0, bytes.length, from) === 'blank'
   return isBlank ? { from, end, crc: 0 } : undefined
+}
+
+/** A record's own check passes old bytes, and zeros at the end of its properties. Only a checksum rules these out. */
+function isDoubted({ checksums, damage }: MessageStore, bytes: Buffer, from: number): boolean {
+  const record = new RecordScan()
+  record.readChecked(bytes, 0)
+  const mayBeTorn = record.propertiesAt < record.propertiesEnd && bytes.at(-1) === 0
+  return (
+    (mayBeTorn || damage.overlaps(from, from + bytes.length)) && checksums.judge(bytes, from) !== 'intact'
+  )
 }
