@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import type { Logger } from '#ternmq/base/host.ts'
+import { ROLE_FILE } from '#ternmq/server/config/stored-role.ts'
 import { differenceOf, LOG_FOLDER, logDifferenceOf } from '../cluster/replica-state.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
 import { contentOf, inflict, pathsIn, usedBytesOf } from '../machine/file-faults.ts'
@@ -35,6 +36,8 @@ export async function runCell(cell: Cell, log: Logger): Promise<void> {
   if (role === 'slave') await failOver(replicas, damaged)
   else if (images.shape === 'group') await replicas.clock.advance(HEAD_START_MS)
   for (const machine of machines) if (machine !== damaged) machine.start()
+  if (role === 'master' && cell.file === ROLE_FILE && damage?.fault === 'deleted')
+    await promoteAgain(replicas, damaged)
   await replicas.handTo(damaged)
 
   const client = await replicas.finish('the login', replicas.connect(userOf(ROUNDS.length - 1)))
@@ -65,6 +68,14 @@ async function failOver(replicas: Replicas, slave: ServerMachine): Promise<void>
   if ((await replicas.promote(slave, false)) !== undefined) return
   replicas.machines[LEADER]?.configure({ brokerRole: 'SLAVE', brokerId: '2' })
   await replicas.clock.advance(100)
+}
+
+/** Operators delete the stored role to return to that of the settings. So both brokers must be slaves now. */
+async function promoteAgain(replicas: Replicas, machine: ServerMachine): Promise<void> {
+  await replicas.until(() =>
+    replicas.machines.every(({ system }) => system?.broker?.role.isSlave) ? undefined : 'not all are slaves',
+  )
+  assert.equal(await replicas.promote(machine, false), undefined)
 }
 
 /** Equal replicas could all have taken over the damage. */
