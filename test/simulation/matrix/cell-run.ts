@@ -1,10 +1,12 @@
 import assert from 'node:assert/strict'
 import type { Logger } from '#ternmq/base/host.ts'
 import { ROLE_FILE } from '#ternmq/server/config/stored-role.ts'
+import { ENTRY_CHECKSUMS_FOLDER } from '#ternmq/store/files/entry-checksums.ts'
 import { differenceOf, LOG_FOLDER, logDifferenceOf } from '../cluster/replica-state.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
 import { contentOf, inflict, pathsIn, usedBytesOf } from '../machine/file-faults.ts'
 import { type Cell, ROLES } from './cells.ts'
+import { unlistedFile } from './entry-groups.ts'
 import { KafkaData } from './kafka-data.ts'
 import { Replicas } from './replicas.ts'
 import { ROUNDS, RocketmqCheck } from './rocketmq-data.ts'
@@ -36,8 +38,7 @@ export async function runCell(cell: Cell, log: Logger): Promise<void> {
   if (role === 'slave') await failOver(replicas, damaged)
   else if (images.shape === 'group') await replicas.clock.advance(HEAD_START_MS)
   for (const machine of machines) if (machine !== damaged) machine.start()
-  if (role === 'master' && cell.file === ROLE_FILE && damage?.fault === 'deleted')
-    await promoteAgain(replicas, damaged)
+  if (losesRole(cell)) await promoteSlave(replicas)
   await replicas.handTo(damaged)
 
   const client = await replicas.finish('the login', replicas.connect(userOf(ROUNDS.length - 1)))
@@ -70,19 +71,25 @@ async function failOver(replicas: Replicas, slave: ServerMachine): Promise<void>
   await replicas.clock.advance(100)
 }
 
-/** Operators delete the stored role to return to that of the settings. So both brokers must be slaves now. */
-async function promoteAgain(replicas: Replicas, machine: ServerMachine): Promise<void> {
+/** Operators delete the stored role to return to that of the settings. So both brokers must be slaves then. */
+function losesRole({ damage, file, role }: Cell): boolean {
+  return role === 'master' && file === ROLE_FILE && damage?.fault === 'deleted'
+}
+
+async function promoteSlave(replicas: Replicas): Promise<void> {
   await replicas.until(() =>
     replicas.machines.every(({ system }) => system?.broker?.role.isSlave) ? undefined : 'not all are slaves',
   )
-  assert.equal(await replicas.promote(machine, false), undefined)
+  const slave = replicas.machines[ROLES.slave.index] as ServerMachine
+  assert.equal(await replicas.promote(slave, false), undefined)
 }
 
 /** Equal replicas could all have taken over the damage. */
-function checkKept({ damage, ending, images, role }: Cell, machine: ServerMachine): void {
+function checkKept(cell: Cell, machine: ServerMachine): void {
+  const { damage, ending, images, role } = cell
   const tables = new Set(tablesOf(machine))
   // members of Kafka groups must join again if a broker cannot rule out a loss
-  const mayRejoin = role === 'slave' || damage?.path.startsWith(LOG_FOLDER)
+  const mayRejoin = role === 'slave' || losesRole(cell) || damage?.path.startsWith(LOG_FOLDER)
   const kept = images.tables.filter((line) => !(mayRejoin && line.startsWith('kafkaGroups.json')))
   const lost = kept.find((line) => !tables.has(line) && !CHANGING.test(line))
   assert(lost === undefined, `a table has lost ${lost}`)
@@ -98,9 +105,15 @@ function checkKept({ damage, ending, images, role }: Cell, machine: ServerMachin
 }
 
 /** Queues and the key index save their repairs with the next checkpoint. */
-function damageLeft({ damage, file }: Cell, { disk }: ServerMachine): string | undefined {
+function damageLeft(
+  { damage, ending, file, images, role }: Cell,
+  machine: ServerMachine,
+): string | undefined {
   if (!damage?.content || file?.rules.detectedBy === 'nothing') return undefined
-  return contentOf(disk, damage.path)?.equals(damage.content) ? 'I26: the file is still damaged' : undefined
+  if (!contentOf(machine.disk, damage.path)?.equals(damage.content)) return undefined
+  if (file !== ENTRY_CHECKSUMS_FOLDER) return 'I26: the file is still damaged'
+  const path = unlistedFile(machine, images[ending][ROLES[role].index] ?? assert.fail())
+  return path && `I26: ${path} has no checksum`
 }
 
 /** The entries of all queues. */

@@ -25,6 +25,9 @@ export const DAY_MS = 86_400_000
 /** When the cells start. The machines were off until then, so timers are in files and not in memory. */
 export const RESUME_MS = 7_200_000
 
+/** Size of a file of the key index. */
+export const INDEX_ENTRIES = 100
+
 export const ADMIN = { accessKey: 'admin', secretKey: 'admin-secret' } as const
 
 const NAMESRV = '10.0.0.9'
@@ -33,7 +36,11 @@ const WAIT_MS_MAX = 40_000
 
 const settings = {
   ...{ namesrvAddr: `${NAMESRV}:9876`, brokerName: 'matrix', haSecret: 'secret' },
-  ...{ mappedFileSizeCommitLog: '65536', mappedFileSizeConsumeQueue: '400', maxIndexNum: '100' },
+  ...{
+    mappedFileSizeCommitLog: '65536',
+    mappedFileSizeConsumeQueue: '400',
+    maxIndexNum: String(INDEX_ENTRIES),
+  },
   ...{ connectionsPerAddressMax: '1000', enablePropertyFilter: 'true', dedupWindowMs: String(DAY_MS) },
   ...{ kafkaListenPort: String(KAFKA_PORT), kafkaTransactionTimeoutMsMax: String(DAY_MS) },
   ...{ transactionCheckMax: '1000', authenticationEnabled: 'true', authorizationEnabled: 'true' },
