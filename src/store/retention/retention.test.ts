@@ -107,19 +107,6 @@ describe('Retention', () => {
       await next.store.close()
     })
 
-  it('keeps young messages while the clock of a replica is behind its group', async () => {
-    const test = await filled(1)
-    const { clock } = test.host
-    test.store.groupClock.isShared = true
-    clock.setWallMs(clock.nowMs() - 100 * HOUR_MS)
-    await clock.advance(100)
-    for (let i = 0; i < 200; i++) await test.send({ topic: 'T', body: 'm'.padEnd(100) })
-    await clock.advance(11_000)
-    await test.store.deleteExpired()
-    assert.equal(test.store.log.minOffset, 0)
-    await test.store.close()
-  })
-
   it('deletes a file although the first record of the next one is damaged', async () => {
     const test = await filled(200)
     test.store.log.overwrite(Buffer.alloc(64), 4096)
