@@ -158,6 +158,19 @@ describe('an open Kafka transaction at a promoted slave', () => {
     assert.deepEqual(await scene.committed(), ['a', 'b'])
   })
 
+  it('times out as at any master', async () => {
+    const scene = await Scene.withSlaves(1, SYNC)
+    const { producer } = scene
+    producer.timeoutMs = 8000
+    assert.deepEqual([await producer.init(), await producer.add('out', [0])], [NONE, NONE])
+    await scene.failOver()
+    await scene.clock.advance(9000)
+    assert.deepEqual(
+      [await scene.send('b'), await producer.end(true), await producer.init()],
+      [ErrorCode.INVALID_PRODUCER_EPOCH, ErrorCode.PRODUCER_FENCED, NONE],
+    )
+  })
+
   it('commits with min.insync.replicas, which still holds', async () => {
     const scene = await Scene.withSlaves(1, {}, 2)
     await scene.failOver()

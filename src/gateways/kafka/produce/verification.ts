@@ -28,7 +28,7 @@ export function verifyTransactional(parts: GatewayParts, { header, sent, topic }
       ErrorCode.INVALID_PRODUCER_ID_MAPPING,
       'the transactional id has expired, or has another producer',
     )
-  if (producerIds.isRetired(epoch > state.epoch ? header : state))
+  if (producerIds.isRetired(header) && (epoch > state.epoch || producerIds.isRetired(state)))
     throw new Refusal(
       isStreams(caller) ? ErrorCode.INVALID_PRODUCER_EPOCH : ErrorCode.INVALID_TXN_STATE,
       'the broker may have lost a part of the transaction: abort it',

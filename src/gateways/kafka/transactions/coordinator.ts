@@ -156,7 +156,9 @@ export class Coordinator {
     if (!producerIds.isOld(state.producerId)) return false
     const newer = request.producerId - state.producerId || request.producerEpoch - state.epoch
     if (!producerIds.isRetired(state)) return newer > 0
-    return newer >= 0 || isSame(state.heir, request)
+    // a spared producer whose transaction has timed out has lost nothing, although the next epoch is retired
+    const { heir } = state
+    return newer >= 0 || (heir !== undefined && isSame(heir, request) && producerIds.isRetired(heir))
   }
 
   /**
