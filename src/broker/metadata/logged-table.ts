@@ -19,8 +19,8 @@ export interface LogEnd {
   readonly isUnsynced: boolean
   /** Whether the tables come from the journal of a process that has crashed. */
   readonly hasCrashed: boolean
-  /** After a promotion: the log has all messages that this many slaves have confirmed. Otherwise 0. */
-  readonly coveredSlaves: number
+  /** After a promotion: the log has all messages that the slaves with these replica ids have confirmed. */
+  readonly coveredSlaves: readonly string[]
 }
 
 type TableName = Pick<StoredTable, 'fileName' | 'about' | 'journalKind'>
@@ -146,18 +146,18 @@ export class LoggedTable<Value extends object> {
   /**
    * Makes the tables match the log. Their last changes follow at the end of the turn.
    * @param onLost called if confirmed records may be lost, before the table notes that it has recovered. It gets
-   *   `coveredSlaves`, or 0 if the log lacks records that the table had
+   *   `coveredSlaves`, or none if the log lacks records that the table had
    */
   start(
     { coveredSlaves, hasCrashed, isUnsynced, mayHaveLost }: LogEnd,
-    onLost?: (coveredSlaves: number) => void,
+    onLost?: (coveredSlaves: readonly string[]) => void,
   ): void {
     this.#isStarted = true
     if (this.#values.isUnused && this.#log.end === 0) return
     const hasBooted = !isPresentBoot(this.#parts.host, this.#progress.bootId)
     if (hasCrashed) this.#fillGaps()
     const hasLost = this.#reconcile()
-    if (hasLost || mayHaveLost || (isUnsynced && hasBooted)) onLost?.(hasLost ? 0 : coveredSlaves)
+    if (hasLost || mayHaveLost || (isUnsynced && hasBooted)) onLost?.(hasLost ? [] : coveredSlaves)
     this.#noteBoot()
   }
 

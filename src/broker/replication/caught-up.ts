@@ -13,8 +13,8 @@ interface Note {
   readonly logEnd: number
   /** See `bootMarkOf`. */
   readonly boot: string
-  /** Other slaves that had no more messages when this one was promoted. */
-  readonly comparedCount: number
+  /** Replica ids of the other slaves that had no more messages when this one was promoted. */
+  readonly compared: readonly string[]
 }
 
 export const CAUGHT_UP_FILE = new StateFile<Note>('ternmq/caught-up.json', {
@@ -30,7 +30,7 @@ export const CAUGHT_UP_FILE = new StateFile<Note>('ternmq/caught-up.json', {
       return {
         logEnd: fields.integer('logEnd'),
         boot: fields.text('boot'),
-        comparedCount: fields.integer('comparedCount'),
+        compared: fields.texts('compared'),
       }
     },
   },
@@ -48,36 +48,40 @@ export class CaughtUp {
     this.#store = store
   }
 
+  get isNoted(): boolean {
+    return this.#note !== undefined
+  }
+
   /** Called at the start of a slave. */
   follow(): void {
     this.#note = this.#read()
-    if (!this.#note || this.#note.comparedCount > 0) this.#delete()
+    if (!this.#note || this.#note.compared.length > 0) this.#delete()
   }
 
   /** Called when the master sends a table change or a heartbeat. Both follow all messages before them. */
   reached(): void {
-    if (this.#note?.comparedCount === 0 && !isMarkOutdated(this.#host, this.#note.boot)) return
-    if (this.#host.clock.monoMs() >= this.#retryMs) this.#write(0)
+    if (this.#note?.compared.length === 0 && !isMarkOutdated(this.#host, this.#note.boot)) return
+    if (this.#host.clock.monoMs() >= this.#retryMs) this.#write([])
   }
 
-  /** Called by a promotion, with the number of other slaves that have no more messages. */
-  compared(count: number): void {
-    if (this.#note && count > 0) this.#write(count)
+  /** Called by a promotion, with the other slaves that have caught up too, and have no more messages. */
+  compared(replicaIds: readonly string[]): void {
+    if (this.#note && replicaIds.length > 0) this.#write(replicaIds)
   }
 
   /**
    * Called at the start of a master or leader.
-   * @returns see `LogEnd.coveredSlaves`
+   * @returns the ids of `compared`; undefined if this broker has not caught up as a slave
    */
-  take(): number {
+  take(): readonly string[] | undefined {
     const note = this.#read()
     this.#delete()
-    return note ? 1 + note.comparedCount : 0
+    return note?.compared
   }
 
   /** Reverts `take`, with its result. */
-  giveBack(count: number): void {
-    if (count > 0) this.#write(count - 1)
+  giveBack(compared: readonly string[] | undefined): void {
+    if (compared) this.#write(compared)
   }
 
   #read(): Note | undefined {
@@ -93,10 +97,10 @@ export class CaughtUp {
     }
   }
 
-  #write(comparedCount: number): void {
+  #write(compared: readonly string[]): void {
     const { clock, disk } = this.#host
     const { log, settings } = this.#store
-    const note = { logEnd: this.#note?.logEnd ?? log.end, boot: bootMarkOf(this.#host), comparedCount }
+    const note = { logEnd: this.#note?.logEnd ?? log.end, boot: bootMarkOf(this.#host), compared }
     try {
       CAUGHT_UP_FILE.in(disk, settings.rootDir).replaceSync(note)
       this.#note = note

@@ -13,12 +13,20 @@ const CHECK_MS = 20
 /** The status of the replicas reads the log, so it is reused for this long. */
 const STATUS_MS = 100
 
+/** Certain slaves that must have a part of the log. No other one can take their place. */
+export interface SlaveQuorum {
+  readonly replicaIds: readonly string[]
+  /** How many of them may lack it. */
+  readonly missingMax: number
+}
+
 /** What a sender requires of a written part of the log. */
 export interface Requirement {
   /** Log offset after that part. */
   readonly end: number
   /** With that of this broker. */
   readonly copies: number
+  readonly quorum?: SlaveQuorum | undefined
   /** Whether the disk of this broker must have it, whatever the flush mode is. */
   readonly needsSync: boolean
   /** Monotonic time at which the wait fails. */
@@ -37,6 +45,8 @@ interface Parts {
 
 /** Waits for more copies, a sync or more time than the store does for each message. All counts include this broker. */
 export class Confirmations implements BrokerFeature {
+  /** Called when `caughtUpIds` may have grown. */
+  onSlaveCaughtUp: (() => void) | undefined
   readonly #parts: Parts
   /** With the rule at their start: in another role, the log can get other records at their offsets. */
   readonly #waiting = new Map<Requirement, CopyRule | undefined>()
@@ -51,6 +61,25 @@ export class Confirmations implements BrokerFeature {
   /** See `Replication`. */
   get replicaCount(): number {
     return this.#parts.replication()?.replicaCount ?? 1
+  }
+
+  /** See `Replication`. */
+  get ownId(): string | undefined {
+    return this.#parts.replication()?.replicaId
+  }
+
+  /** See `CopyRule`. */
+  get caughtUpIds(): readonly string[] {
+    return this.#parts.store.copyRule?.caughtUpIds?.() ?? []
+  }
+
+  /** Whether enough slaves of a quorum are connected, and have the log before `end`. One may be this broker by now. */
+  reaches(quorum: SlaveQuorum | undefined, end = 0): boolean {
+    if (!quorum) return true
+    const rule = this.#parts.store.copyRule
+    let missing = 0
+    for (const id of quorum.replicaIds) if (id !== this.ownId && (rule?.endOf?.(id) ?? -1) < end) missing++
+    return missing <= quorum.missingMax
   }
 
   /** The copies that a message has when the store reports it as stored. */
@@ -119,7 +148,10 @@ export class Confirmations implements BrokerFeature {
     const isSameRole = this.#waiting.get(requirement) === store.copyRule
     const outcome = isSameRole ? this.#outcomeOf(requirement, ends) : 'replicaTimeout'
     const isOpen =
-      outcome === 'flushTimeout' || (outcome !== 'stored' && !this.#lacksConnections(requirement.copies))
+      outcome === 'flushTimeout' ||
+      (outcome !== 'stored' &&
+        !this.#lacksConnections(requirement.copies) &&
+        this.reaches(requirement.quorum))
     if (
       isOpen &&
       isSameRole &&
@@ -138,7 +170,7 @@ export class Confirmations implements BrokerFeature {
     requirement.ended(outcome)
   }
 
-  #outcomeOf({ copies, end, needsSync }: Requirement, ends: readonly number[]): AppendOutcome {
+  #outcomeOf({ copies, end, needsSync, quorum }: Requirement, ends: readonly number[]): AppendOutcome {
     const { confirmedEnd, copyRule, log, storedEnd } = this.#parts.store
     const usualEnd = copyRule?.copiedEnd?.() ?? confirmedEnd
     if (Math.max(storedEnd, confirmedEnd) < end || (needsSync && log.durableEnd < end)) return 'flushTimeout'
@@ -146,7 +178,7 @@ export class Confirmations implements BrokerFeature {
       copies > this.usualCopies
         ? 1 + ends.filter((each) => each >= end).length >= copies
         : copies === 1 || usualEnd >= end
-    return isCopied ? 'stored' : 'replicaTimeout'
+    return isCopied && this.reaches(quorum, end) ? 'stored' : 'replicaTimeout'
   }
 
   /** One sync serves all that wait. After a failure, the store repairs the log with its own next sync. */

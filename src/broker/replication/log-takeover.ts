@@ -37,7 +37,7 @@ export class LogTakeover implements BrokerFeature {
   /** End of the log at the takeover. */
   #start: number | undefined
   #wantsEpochs = false
-  #taken = { isIncomplete: false, slaveCount: 0 }
+  #taken: { isIncomplete: boolean; compared?: readonly string[] | undefined } = { isIncomplete: false }
   /** The epoch before one that a Raft group has not committed yet. */
   #committedEpoch: number | undefined
 
@@ -84,8 +84,8 @@ export class LogTakeover implements BrokerFeature {
     const isIncomplete = this.ownCommits.isIncomplete && !isElected
     const isRestored = this.#takeRestored()
     const mayHaveLost = isInDoubt || isIncomplete || isRestored || (recovery?.lostCountMax ?? 0) > 0
-    const slaveCount = this.caughtUp.take()
-    this.#taken = { isIncomplete, slaveCount }
+    const compared = this.caughtUp.take()
+    this.#taken = { isIncomplete, compared }
     this.#start = log.end
     if (mayHaveLost) {
       const cause = isRestored ? 'restore' : 'loss'
@@ -95,13 +95,15 @@ export class LogTakeover implements BrokerFeature {
     this.ownCommits.isIncomplete = false
     const hasCrashed = recovery?.wasCleanStop === false
     const isUnsynced = hasCrashed && settings.flushDiskType === 'ASYNC_FLUSH'
-    return { mayHaveLost, isUnsynced, hasCrashed, coveredSlaves: isIncomplete ? slaveCount : 0 }
+    const ownId = this.#parts.replication()?.replicaId
+    const coveredSlaves = isIncomplete && compared && ownId !== undefined ? [ownId, ...compared] : []
+    return { mayHaveLost, isUnsynced, hasCrashed, coveredSlaves }
   }
 
   /** Called if the features could not start after `takeOver`. The next attempt must know as much as this one. */
   interrupted(): void {
     this.ownCommits.isIncomplete = this.#taken.isIncomplete
-    this.caughtUp.giveBack(this.#taken.slaveCount)
+    this.caughtUp.giveBack(this.#taken.compared)
   }
 
   /** Each start begins an epoch, because it cannot see that a disk has gone back to a snapshot. */

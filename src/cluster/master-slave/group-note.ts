@@ -8,6 +8,8 @@ import { JsonFields, readInteger } from '../../protocol/json/json-fields.ts'
 const SLAVES_MAX = 100
 
 interface Content {
+  /** See `GroupNote.replicaIdAt`. */
+  readonly createdMs: number | undefined
   /** `host:port` of the slaves that this broker had as their master. */
   readonly slaves: readonly string[]
   /** Their ids. */
@@ -60,15 +62,17 @@ export const GROUP_FILE = new StateFile<Content>('ternmq/group.json', {
 export class GroupNote {
   readonly #disk: Disk
   readonly #file: SavedState<Content>
+  readonly #createdMs: number
   #content: Content
   /** Slaves since the last start of the broker. */
   #present: readonly string[] = []
 
   /** @throws MqError storeUnreadable */
-  constructor(disk: Disk, rootDir: string) {
+  constructor(disk: Disk, rootDir: string, nowMs: number) {
     this.#disk = disk
     this.#file = GROUP_FILE.in(disk, rootDir)
     this.#content = this.#file.read() ?? {
+      createdMs: undefined,
       slaves: [],
       slaveIds: [],
       registered: [],
@@ -81,6 +85,12 @@ export class GroupNote {
       joining: [],
       masterLogStart: undefined,
     }
+    this.#createdMs = this.#content.createdMs ?? nowMs
+  }
+
+  /** Tells this replica from one that replaces it: a new store at its address, or a copy of its store at another one. */
+  replicaIdAt(address: string): string {
+    return `${address}/${this.#createdMs}`
   }
 
   get slaves(): readonly string[] {
@@ -160,8 +170,9 @@ export class GroupNote {
 
   /** Called when this broker begins as a master or a slave. */
   began(isSlave: boolean): void {
-    if (this.wasSlave !== isSlave)
-      this.#put({ ...this.#content, wasSlave: isSlave, masterLogStart: undefined })
+    const content = { ...this.#content, createdMs: this.#createdMs }
+    if (this.wasSlave !== isSlave) this.#put({ ...content, wasSlave: isSlave, masterLogStart: undefined })
+    else if (isSlave && this.#content.createdMs === undefined) this.#put(content)
   }
 
   /** Whether a broker has copied this one since its last start. */
@@ -210,6 +221,7 @@ function decode(content: Buffer): Content {
   // files of the first version have only the first two fields
   const decision = fields.optionalObject('decision')
   return {
+    createdMs: fields.optionalInteger('createdMs'),
     slaves: fields.texts('slaves'),
     replacedBy: fields.text('replacedBy'),
     others: fields.texts('others'),

@@ -51,6 +51,7 @@ export interface MasterStart {
 /** Sends the log of this broker to its slaves. */
 export class MasterReplication implements Replication {
   readonly isMasterUp = false
+  readonly replicaId: string | undefined
   readonly repair: MasterRepair
   readonly #parts: ReplicationParts
   readonly #master: HaMaster
@@ -87,6 +88,7 @@ export class MasterReplication implements Replication {
       },
     })
     this.#epochs = common.epochs
+    this.replicaId = common.self.replicaId
     this.#master = new HaMaster({
       ...common,
       onProven: (slave) => this.repair.learnEnd(slave, this.#epochs),
@@ -100,6 +102,7 @@ export class MasterReplication implements Replication {
         this.repair.joining.copied()
         parts.broker.confirmations.check()
       },
+      onCaughtUp: () => parts.broker.confirmations.onSlaveCaughtUp?.(),
       onDiverged: (slave) => this.#refused(slave),
       onRocketmqSlave: () => void this.#rocketmqCopies.learn().then(() => this.#master.sendReplicas()),
       checkRocketmq: (remoteHost, end) => this.#rocketmqCopies.check(remoteHost, end),

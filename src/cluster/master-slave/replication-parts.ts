@@ -25,7 +25,7 @@ export interface ReplicationParts {
 }
 
 /** What both roles have in common. */
-export function sharedParts({ broker, config, host, processId, store, users }: ReplicationParts): {
+export function sharedParts({ broker, config, host, note, processId, store, users }: ReplicationParts): {
   readonly host: Host
   readonly store: MessageStore
   readonly epochs: Epochs
@@ -50,6 +50,7 @@ export function sharedParts({ broker, config, host, processId, store, users }: R
       brokerId,
       processId,
       address: endpointText(advertised),
+      replicaId: note.replicaIdAt(endpointText(advertised)),
       release: store.features.release,
     },
     settings: {

@@ -35,6 +35,7 @@ interface Lines {
 /** Copies the log and the tables of the master. */
 export class SlaveReplication implements Replication {
   readonly #earlyDeletion: EarlyDeletion
+  readonly replicaId: string | undefined
   readonly #parts: ReplicationParts
   readonly #slave: HaSlave
   readonly #repairer: LogRepairer
@@ -58,6 +59,7 @@ export class SlaveReplication implements Replication {
     this.#time = new MasterTime(parts.store.groupClock, parts.host.log)
     const shared = sharedParts(parts)
     this.#epochs = shared.epochs
+    this.replicaId = shared.self.replicaId
     this.#tableRequests = new TableRequests({
       clock: parts.host.clock,
       log: parts.host.log,
@@ -196,8 +198,8 @@ export class SlaveReplication implements Replication {
   }
 
   /** See `CaughtUp.compared`. */
-  compared(slaveCount: number): void {
-    this.#parts.broker.history.caughtUp.compared(slaveCount)
+  compared(replicaIds: readonly string[]): void {
+    this.#parts.broker.history.caughtUp.compared(replicaIds)
   }
 
   /** Address of the present or last master; undefined if it is unknown. */
@@ -231,6 +233,7 @@ export class SlaveReplication implements Replication {
       masterWriteMs: wallMs(reportedMs),
       slaves: [],
       copiesNeeded: 1,
+      caughtUpId: broker.history.caughtUp.isNoted ? this.replicaId : undefined,
       ...epochStatus(this.#epochs, store),
     }
   }

@@ -132,9 +132,12 @@ export class Promotion {
       )
       if (!replication.hasReachedMaster)
         await takeQueueEnds({ requests: this.#requests, store, log: host.log }, slaves)
+      const compared = await Promise.all(
+        slaves.filter(({ logEnd }) => logEnd > 0).map(({ address }) => this.#requests.statusAt(address)),
+      )
       if (this.#yieldsTo !== undefined)
         throw new MqError('refused', `the slave ${this.#yieldsTo} is becoming the master at the same time`)
-      replication.compared(slaves.filter(({ logEnd }) => logEnd > 0).length)
+      replication.compared(compared.flatMap((status) => status?.caughtUpId ?? []))
       return this.#takeOver(replication, { former, isForced })
     } catch (error) {
       this.#takesOver = false

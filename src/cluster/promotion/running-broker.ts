@@ -127,7 +127,7 @@ export class RunningBroker {
     const { values } = config
     refuseMemberStore(host.disk, values.storePathRootDir)
     const advertised = await setup.advertised(await ports.reserve())
-    const note = new GroupNote(host.disk, values.storePathRootDir)
+    const note = new GroupNote(host.disk, values.storePathRootDir, host.clock.nowMs())
     const storeSettings = setup.storeSettings()
     const isEmpty =
       allLogDirs(storeSettings).every((dir) => host.disk.listSync(dir).length === 0) &&

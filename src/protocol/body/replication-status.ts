@@ -138,6 +138,8 @@ export interface ReplicationStatus {
   readonly copiesNeeded: number
   /** The stored number of replicas of a master or leader, with itself. Undefined before 0.4.0. */
   readonly replicaCount?: number
+  /** The replica id of a slave that has caught up with its master, and has lost nothing since. */
+  readonly caughtUpId?: string | undefined
   /**
    * Ids of the last periods (`Epoch`) of its log, oldest first. Empty if a RocketMQ broker has written
    * it.
@@ -185,6 +187,7 @@ export function decodeReplicationStatus(body: JsonBody): ReplicationStatus {
     ...(fields.has('formerReplicas') && { formerReplicas: fields.texts('formerReplicas') }),
     copiesNeeded: fields.integer('copiesNeeded'),
     ...(fields.has('replicaCount') && { replicaCount: fields.integer('replicaCount') }),
+    ...(fields.has('caughtUpId') && { caughtUpId: fields.text('caughtUpId') }),
     epochs: fields.texts('epochs'),
     ...(lastWritten !== '' && { lastWritten }),
     ...(waitsFor !== '' && { waitsFor }),

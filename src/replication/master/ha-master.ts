@@ -59,6 +59,8 @@ interface Parts {
   readonly onSlave?: (slave: SlaveHello) => void
   /** Called when a slave has reported the end of its log. */
   readonly onCopied?: () => void
+  /** Called when `caughtUpIds` may have grown. */
+  readonly onCaughtUp?: () => void
   /** Returns the addresses of all known replicas. */
   readonly replicas?: () => readonly string[]
   /** The stored number of replicas. `seen` gets `caughtUpCount` when that may be higher. */
@@ -83,10 +85,10 @@ export interface SlaveState {
 
 /** The master of a group of brokers: sends its log to the slaves, and waits for their copies. */
 export class HaMaster implements CopyRule {
-  hasHadSlave = false
   readonly calls: ReplicaCalls
   readonly #parts: Parts
   readonly #links = new Set<SlaveLink>()
+  readonly #caughtUp = new Set<SlaveLink>()
   readonly #handshakes = new Map<SlaveLink, MasterHandshake>()
   readonly #rocketmqSlaves = new RocketmqSlaves()
   readonly #newcomers = new Newcomers<SlaveLink>()
@@ -122,6 +124,15 @@ export class HaMaster implements CopyRule {
     return this.slaves.map(({ ackedEnd }) => ackedEnd)
   }
 
+  endOf(replicaId: string): number {
+    for (const { ackedEnd, member } of this.#links) if (member?.replicaId === replicaId) return ackedEnd
+    return -1
+  }
+
+  caughtUpIds(): string[] {
+    return [...this.#caughtUp].flatMap(({ member }) => member?.replicaId ?? [])
+  }
+
   get lacksSlaves(): boolean {
     let missingCount = this.#wait.slavesNeeded
     if (missingCount > 0) for (const { ackedEnd } of this.#links) if (ackedEnd >= 0) missingCount--
@@ -146,8 +157,7 @@ export class HaMaster implements CopyRule {
 
   /** Replicas that have nearly the whole log, with this master. A RocketMQ slave can have a stale second connection. */
   get caughtUpCount(): number {
-    const from = Math.max(this.#parts.store.storedEnd - CAUGHT_UP_BYTES, 0)
-    const links = [...this.#links].filter(({ ackedEnd }) => ackedEnd >= from)
+    const links = [...this.#links].filter((link) => this.#isNearEnd(link))
     return 1 + new Set(links.map(({ connection, member }) => member?.address ?? connection.remote.host)).size
   }
 
@@ -211,8 +221,18 @@ export class HaMaster implements CopyRule {
     if (count && this.#links.size >= count.value) count.seen(this.caughtUpCount)
     const copied = this.copiedEnd()
     if (copied !== undefined) this.#confirm(copied)
-    this.hasHadSlave = true
     this.#parts.onCopied?.()
+    if (this.#caughtUp.size < this.#links.size) this.#noteCaughtUp()
+  }
+
+  #noteCaughtUp(): void {
+    const before = this.#caughtUp.size
+    for (const link of this.#links) if (this.#isNearEnd(link)) this.#caughtUp.add(link)
+    if (this.#caughtUp.size > before) this.#parts.onCaughtUp?.()
+  }
+
+  #isNearEnd({ ackedEnd }: SlaveLink): boolean {
+    return ackedEnd >= Math.max(this.#parts.store.storedEnd - CAUGHT_UP_BYTES, 0)
   }
 
   #confirm(copied: number): void {
@@ -269,6 +289,7 @@ export class HaMaster implements CopyRule {
     if (!this.#links.delete(link)) return
     this.#newcomers.delete(link)
     this.#handshakes.delete(link)
+    this.#caughtUp.delete(link)
     if (link.member) this.calls.disconnected(link.member.address)
     if (link.ackedEnd >= 0 && !this.#isStopped)
       this.#parts.host.log.warn({ ...nameOf(link), ackedEnd: link.ackedEnd }, 'a slave has disconnected')

@@ -66,6 +66,8 @@ export interface Member {
   readonly brokerId: number
   /** `host:port` for clients. */
   readonly address: string
+  /** See `Replication`. Undefined before 0.4.0. */
+  readonly replicaId?: string | undefined
   readonly processId: number
   readonly release: Release
 }
@@ -241,6 +243,7 @@ function readMember(fields: JsonFields): Member {
     brokerName: fields.text('brokerName'),
     brokerId: fields.integer('brokerId'),
     address: fields.text('address'),
+    ...(fields.has('replicaId') && { replicaId: fields.text('replicaId') }),
     processId: fields.integer('processId'),
     release: releaseIn(fields) ?? RELEASE_0_2,
   }

@@ -43,8 +43,10 @@ export interface CopyRule {
   readonly copiesNeeded?: number
   /** The offset before which each connected replica has everything. */
   replicaEnds?(): readonly number[]
-  /** Whether a slave has begun to copy from this master. */
-  readonly hasHadSlave?: boolean
+  /** Like `replicaEnds`, for the slave with this replica id. -1 if it is not connected. */
+  endOf?(replicaId: string): number
+  /** Replica ids of the connected slaves that have had nearly the whole log. */
+  caughtUpIds?(): readonly string[]
   /** Whether consumers must wait, because the queues may have messages that lack their copies. */
   readonly holdsReads?: boolean
   /** Whether fewer slaves are connected than a message waits for. */

@@ -4,6 +4,7 @@ import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net.ts'
 import { VirtualClock } from '#ternmq/base/host/simulated/virtual-clock.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
+import { connect } from '#ternmq/client/index.ts'
 import type { Api } from '#ternmq/gateways/kafka/codec/api.ts'
 import { ErrorCode } from '#ternmq/gateways/kafka/codec/error-code.ts'
 import type { Draft } from '#ternmq/gateways/kafka/codec/schema.ts'
@@ -12,6 +13,7 @@ import { TestKafkaClient } from '#ternmq/gateways/kafka/test-kit/test-client.ts'
 import { fetchOf, partitionsOf } from '#ternmq/gateways/kafka/test-kit/test-fetches.ts'
 import { committedRecords, TestProducer } from '#ternmq/gateways/kafka/test-kit/test-transactions.ts'
 import { CreateTopics } from '#ternmq/gateways/kafka/topics/create-topics.ts'
+import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 // a server loads it on demand, which would take real time
 import '#ternmq/gateways/kafka/gateway-code.ts'
 import { flags as serverFlags } from '../cluster/server-flags.ts'
@@ -61,14 +63,7 @@ class Scene {
     const scene = new Scene()
     for (let id = 0; id <= count; id++) {
       const role = id === 0 ? master : { brokerRole: 'SLAVE', brokerId: String(id) }
-      const flags = { ...serverFlags, ...COMMON, haSecret: 'secret', ...role }
-      const machine = new ServerMachine(scene.world, `10.0.0.${id + 1}`, {
-        part: 'broker',
-        flags,
-        capacityBytes: CAPACITY_BYTES,
-      })
-      scene.machines.push(machine)
-      machine.start()
+      scene.machines.push(scene.startAt(`10.0.0.${id + 1}`, role))
       await scene.until(() => scene.broker?.confirmations.connectedCount === id + 1)
     }
     return scene.#begin(minInsync)
@@ -93,6 +88,26 @@ class Scene {
 
   get broker(): Broker | undefined {
     return this.leading.system?.broker
+  }
+
+  startAt(address: string, role: Record<string, string>): ServerMachine {
+    const flags = { ...serverFlags, ...COMMON, haSecret: 'secret', ...role }
+    const machine = new ServerMachine(this.world, address, {
+      part: 'broker',
+      flags,
+      capacityBytes: CAPACITY_BYTES,
+    })
+    machine.start()
+    return machine
+  }
+
+  /** Starts a new slave when the master has lost its only one. */
+  async replaceSlave(address: string): Promise<ServerMachine> {
+    await this.until(() => this.broker?.confirmations.connectedCount === 1)
+    const machine = this.startAt(address, { brokerRole: 'SLAVE', brokerId: '2' })
+    await this.until(() => this.broker?.confirmations.connectedCount === 2)
+    await this.clock.advance(1000)
+    return machine
   }
 
   async until(isSo: () => boolean): Promise<void> {
@@ -129,6 +144,18 @@ class Scene {
     this.leading.configure({ brokerRole: 'ASYNC_MASTER', brokerId: '0' })
     this.leading.crash(how)
     await this.until(() => this.broker !== undefined)
+  }
+
+  async promoteNext(): Promise<void> {
+    const { leading, next } = this
+    const request = { code: RequestCode.TERN_PROMOTE_SLAVE, extFields: { isForced: 'true' } }
+    const asking = connect({ namesrv: COMMON.namesrvAddr, host: next.host }).then((client) =>
+      client.admin.ask(`${next.address}:10911`, request).finally(() => client.close()),
+    )
+    await this.clock.advanceUntilSettled(asking, 60_000)
+    this.machines.splice(0, 2, next, leading)
+    await this.until(() => this.broker?.role.isSlave === false)
+    await this.clock.advance(6000)
   }
 
   failOver(how?: 'lost'): Promise<void> {
@@ -193,6 +220,59 @@ describe('an open Kafka transaction at a promoted slave', () => {
       await scene.failOver()
       assert.equal(await scene.producer.end(true), UNKNOWN_PRODUCER_ID)
       assert.deepEqual(await scene.committed(), [])
+    })
+
+  it('has no more records from a master at which another slave has replaced this one', async () => {
+    const scene = await Scene.withSlaves(1, SYNC)
+    scene.cutOffNext()
+    const other = await scene.replaceSlave('10.0.0.3')
+    assert.equal(await scene.send('b'), ErrorCode.INVALID_PRODUCER_EPOCH)
+    const { producer } = scene
+    assert.deepEqual(
+      [await producer.init(), await producer.add('out', [0]), await scene.send('c')],
+      [NONE, NONE, NONE],
+    )
+    other.retire()
+    await scene.failOver()
+    assert.equal(await producer.end(true), UNKNOWN_PRODUCER_ID)
+    assert.deepEqual(await scene.committed(), [])
+  })
+
+  it('does not count a new store at the address of the slave, but can commit with it', async () => {
+    const scene = await Scene.withSlaves(1, SYNC)
+    scene.next.retire()
+    await scene.replaceSlave(scene.next.address)
+    assert.deepEqual(
+      [await scene.producer.end(true), await scene.producer.add('out', [0]), await scene.send('b')],
+      [NONE, NONE, ErrorCode.INVALID_PRODUCER_EPOCH],
+    )
+    assert.deepEqual(await scene.committed(), ['a'])
+  })
+
+  it('continues after a restart of the slave, a planned change and a failure', async () => {
+    const scene = await Scene.withSlaves(1, SYNC)
+    scene.next.configure({ inSyncReplicas: '2' })
+    scene.next.crash('kill')
+    await scene.clock.advance(6000)
+    assert.equal(await scene.send('b'), NONE)
+    await scene.promoteNext()
+    await scene.failOver()
+    assert.deepEqual([await scene.send('c'), await scene.producer.end(true)], [NONE, NONE])
+    assert.deepEqual(await scene.committed(), ['a', 'b', 'c'])
+  })
+
+  for (const [other, code] of [
+    ['is intact', NONE],
+    ['has lost power', UNKNOWN_PRODUCER_ID],
+  ] as const)
+    it(`${code === NONE ? 'commits' : 'is aborted'} if the slave with which it was compared ${other}`, async () => {
+      const scene = await Scene.withSlaves(2, SYNC)
+      await scene.clock.advance(6000)
+      scene.leading.retire()
+      if (code !== NONE) scene.machines[2]?.crash('lost')
+      await scene.clock.advance(30_000)
+      await scene.promoteNext()
+      assert.equal(await scene.producer.end(true), code)
     })
 
   it('is aborted if the slave has lost power', async () => {

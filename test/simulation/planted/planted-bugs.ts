@@ -343,7 +343,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     part: 'kafka',
     seed: 14,
     file: 'gateways/kafka/state/producer-transactions.js',
-    find: '(slaveCount) => this.#retireProducers(slaveCount)',
+    find: '(slaves) => this.#retireProducers(slaves)',
     replace: 'undefined',
   },
   {

@@ -131,8 +131,7 @@ export class BatchAppender {
     const { queue } = this.#sender
     this.#storedCount = 0
     if (header.producerId < 0) return true
-    if (header.isTransactional)
-      sent.copies = Math.max(sent.copies, verifyTransactional(this.#parts, this.#present))
+    if (header.isTransactional) sent.quorum = verifyTransactional(this.#parts, this.#present)
     const verdict = producers.check(queue, header)
     if (verdict.kind === 'new') return true
     if (verdict.kind === 'rest') {
@@ -161,6 +160,11 @@ export class BatchAppender {
       throw new Refusal(
         ErrorCode.NOT_ENOUGH_REPLICAS,
         `the batch is not stored, because fewer than ${sent.copies} replicas are in sync (min.insync.replicas, inSyncReplicas)`,
+      )
+    if (this.#storedCount === 0 && !this.#broker.confirmations.reaches(sent.quorum))
+      throw new Refusal(
+        ErrorCode.NOT_ENOUGH_REPLICAS,
+        'the batch is not stored, because a slave that its transaction needs is away',
       )
     const count = header.count - this.#storedCount
     this.#isStaged = isStaged

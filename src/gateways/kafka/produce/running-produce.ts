@@ -91,12 +91,13 @@ export class RunningProduce implements BatchOwner {
    */
   batchWritten(sent: SentBatch, isConfirmed: boolean): void {
     const { confirmations, store } = this.#parts.broker
-    const { copies, needsSync } = sent
-    if (isConfirmed && !needsSync && copies <= confirmations.usualCopies) sent.end('stored')
+    const { copies, needsSync, quorum } = sent
+    if (isConfirmed && !needsSync && !quorum && copies <= confirmations.usualCopies) sent.end('stored')
     else
       confirmations.wait({
         end: sent.logEnd ?? store.confirmedEnd,
         copies,
+        quorum,
         needsSync,
         dueMs: this.#arrivedMs + Math.max(this.request.timeoutMs, WAIT_MS_MIN),
         isWanted: () => !this.#parts.isStopped() && !this.call.connection.isClosed,

@@ -1,5 +1,6 @@
 import { MqError } from '../../../base/errors.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
+import type { SlaveQuorum } from '../../../broker/replication/confirmations.ts'
 import type { TopicPolicy } from '../../../broker/retention/topic-policies.ts'
 import type { AppendOutcome, AppendWaiter } from '../../../broker/send/message-sender.ts'
 import type { Call } from '../call.ts'
@@ -47,6 +48,7 @@ export class SentBatch implements AppendWaiter {
   bytes: Buffer
   /** See `Requirement`. */
   copies = 1
+  quorum: SlaveQuorum | undefined
   needsSync = false
   /** Log offset after its records. Undefined for a repeated batch. */
   logEnd: number | undefined

@@ -1,3 +1,4 @@
+import type { SlaveQuorum } from '../../../broker/replication/confirmations.ts'
 import { isStreams } from '../client-kinds.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
@@ -9,10 +10,13 @@ import type { AdmittedBatch } from './sent-batch.ts'
 /**
  * Checks that a batch belongs to an open transaction that has its partition. Nothing would end any other one, and
  * it would hold up the partition for ever. The batch must be appended before anything else runs.
- * @returns the copies that were promised for its records
+ * @returns the slaves that were promised for its records
  * @throws Refusal
  */
-export function verifyTransactional(parts: GatewayParts, { header, sent, topic }: AdmittedBatch): number {
+export function verifyTransactional(
+  parts: GatewayParts,
+  { header, sent, topic }: AdmittedBatch,
+): SlaveQuorum | undefined {
   const { producerIds, producerTransactions } = parts.state
   const { epoch, producerId } = header
   const { call: caller, request } = sent.owner
@@ -41,10 +45,10 @@ export function verifyTransactional(parts: GatewayParts, { header, sent, topic }
     )
   if (!producerTransactions.accepts(id, { topic: topic.name, queueId: sent.index }))
     throw new Refusal(ErrorCode.INVALID_TXN_STATE, 'the partition was not added to an open transaction')
-  if (!isOverpromised(parts, state)) return producerTransactions.promises.copiesOf(state)
+  if (!isOverpromised(parts, state)) return producerTransactions.promises.quorumOf(state)
   producerTransactions.revoke(state)
   throw new Refusal(
     ErrorCode.INVALID_PRODUCER_EPOCH,
-    'records now get fewer copies than before: initialize again',
+    'records no longer reach the same slaves: initialize again',
   )
 }

@@ -1,57 +1,62 @@
-import type { Confirmations } from '../../../broker/replication/confirmations.ts'
-import type { CopyPromise, TransactionState } from './transaction-state.ts'
+import type { Confirmations, SlaveQuorum } from '../../../broker/replication/confirmations.ts'
+import type { TransactionState } from './transaction-state.ts'
 
 interface Parts {
   readonly confirmations: Confirmations
   readonly settings: { readonly isRaftMember?: boolean }
-  readonly store: { readonly copyRule: { readonly hasHadSlave?: boolean } | undefined }
 }
 
 /**
- * A promoted slave cannot see what its master has acknowledged. So the state of a producer promises how many copies each
- * acknowledged record has. A slave that is away would not learn of a weaker promise, so it holds for the producer's epoch.
+ * A promoted slave cannot see what its master has acknowledged. So the state of a producer promises which slaves have each
+ * acknowledged record. A slave that is away would not learn of a weaker promise, so it holds for the producer's epoch.
  */
 export class CopyPromises {
+  /** Promises on their way to the table, by transactional id. A slave may have their records already. */
+  readonly pending = new Map<string, SlaveQuorum | undefined>()
   readonly #parts: Parts
-  #isPromoted = false
 
   constructor(parts: Parts) {
     this.#parts = parts
   }
 
-  promoted(): void {
-    this.#isPromoted = true
+  /** The slaves that must have the next record of a producer. */
+  quorumOf({ id, promise }: TransactionState): SlaveQuorum | undefined {
+    return this.#parts.settings.isRaftMember ? undefined : (this.pending.get(id) ?? promise)
   }
 
-  /** The copies that keep the promise of a state. A replica that has joined since must not replace one that it counts. */
-  copiesOf({ promise }: Pick<TransactionState, 'promise'>): number {
-    const { confirmations, settings } = this.#parts
-    if (!promise || settings.isRaftMember) return 1
-    return promise.copies + Math.max(confirmations.replicaCount - promise.replicas, 0)
-  }
-
-  /** Whether no slave can rely on the promise of a state, because this broker was the only one. */
-  isReleased({ promise }: Pick<TransactionState, 'promise'>): boolean {
-    const { confirmations, store } = this.#parts
-    return (
-      this.#isPromoted &&
-      promise?.replicas === 2 &&
-      confirmations.replicaCount <= 2 &&
-      !store.copyRule?.hasHadSlave
-    )
-  }
-
-  /** The promise for the next record of a state. */
-  next(state: Pick<TransactionState, 'minCopies' | 'promise'>): CopyPromise | undefined {
+  /** The promise for the next record of a state: what the settings guarantee, unless that is less than before. */
+  next({ minCopies = 1, promise }: Pick<TransactionState, 'minCopies' | 'promise'>): SlaveQuorum | undefined {
     const { confirmations, settings } = this.#parts
     if (settings.isRaftMember) return undefined
-    const copies = confirmations.copiesFor(state.minCopies ?? 1)
-    if (copies <= this.copiesOf(state) && !this.isReleased(state)) return state.promise
-    return copies > 1 ? { copies, replicas: Math.max(confirmations.replicaCount, copies) } : undefined
+    const { caughtUpIds, ownId, replicaCount } = confirmations
+    const kept =
+      promise &&
+      promiseOf(
+        promise.replicaIds.filter((id) => id !== ownId),
+        promise.missingMax,
+      )
+    const ids = [...new Set([...(kept?.replicaIds ?? []), ...caughtUpIds])]
+    const copies = confirmations.copiesFor(minCopies)
+    const missingMax = Math.max(replicaCount, ids.length + 1, copies) - copies
+    return kept && missingMax > kept.missingMax ? kept : promiseOf(ids, missingMax)
+  }
+
+  /** Whether `next` differs from the promise of a state. */
+  isOutdated(state: TransactionState): boolean {
+    const [known, next] = [state.promise, this.next(state)]
+    return known?.missingMax !== next?.missingMax || known?.replicaIds.join() !== next?.replicaIds.join()
   }
 }
 
-/** Whether one of this many slaves has each acknowledged record of a producer. */
-export function isCoveredBy(slaveCount: number, { promise }: TransactionState): boolean {
-  return promise !== undefined && slaveCount > promise.replicas - promise.copies
+/** Whether one of these slaves has each acknowledged record of a producer. */
+export function isCoveredBy(slaves: readonly string[], { promise }: TransactionState): boolean {
+  return (
+    promise !== undefined &&
+    promise.replicaIds.filter((id) => slaves.includes(id)).length > promise.missingMax
+  )
+}
+
+/** Undefined if no slave could rely on it. */
+function promiseOf(replicaIds: readonly string[], missingMax: number): SlaveQuorum | undefined {
+  return replicaIds.length > missingMax ? { replicaIds, missingMax } : undefined
 }

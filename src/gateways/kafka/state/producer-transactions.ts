@@ -5,6 +5,7 @@ import { type LogEnd, LoggedTable } from '../../../broker/metadata/logged-table.
 import type { StoredTable } from '../../../broker/metadata/metadata.ts'
 import type { StateLogParts } from '../../../broker/metadata/state-log.ts'
 import type { TopicTable } from '../../../broker/metadata/topic-table.ts'
+import type { Confirmations } from '../../../broker/replication/confirmations.ts'
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 import { CommittedOffsets, type CommittedOffsetsParts } from './committed-offsets.ts'
 import { type CopyPromises, isCoveredBy } from './copy-promises.ts'
@@ -32,6 +33,9 @@ const CROWDED_IDLE_MS_MAX = 3_600_000
 /** Limit of the queues and offsets of all open transactions. */
 const OPEN_BYTES_MAX = 64 * 1024 * 1024
 
+/** An id that was idle for longer gets a new promise only with its next transaction. */
+const RENEWED_IDLE_MS_MAX = 3_600_000
+
 const SWEEP_MS = 60_000
 const SWEPT_MAX = 5000
 const RETRY_MS = 1000
@@ -40,6 +44,7 @@ const RETRY_MS = 1000
 const GRACE_MS = 5000
 
 interface Parts extends MarkerParts, StateLogParts, CommittedOffsetsParts {
+  readonly confirmations: Confirmations
   readonly ids: ProducerIds
   readonly promises: CopyPromises
   readonly topics: TopicTable
@@ -81,6 +86,7 @@ export class ProducerTransactions {
     })
     this.#markers = new Markers(parts)
     this.#open = new OpenTransactions(parts.scope, this.pendingOffsets, (state) => this.#timeOut(state))
+    parts.confirmations.onSlaveCaughtUp = () => this.#renewPromises()
     parts.topics.followRemovals(({ name }) => this.#topicDeleted(name))
   }
 
@@ -165,7 +171,9 @@ export class ProducerTransactions {
     if (status !== 'open') this.#open.ending.set(id, epoch)
     // a new owner of the queue must not read the old offset meanwhile
     this.pendingOffsets.add(offsets)
+    this.promises.pending.set(id, state.promise)
     const outcome = await stored
+    this.promises.pending.delete(id)
     this.pendingOffsets.remove(offsets)
     this.#open.ending.delete(id)
     const missing = await marking
@@ -200,7 +208,7 @@ export class ProducerTransactions {
       await this.fence(state, { producerId, epoch })
       this.#parts.log.warn(
         { transactionalId: id },
-        'fenced a Kafka producer, because its records now get fewer copies than before',
+        'fenced a Kafka producer, because its records no longer reach the same slaves',
       )
     })
   }
@@ -223,7 +231,7 @@ export class ProducerTransactions {
   start(logEnd: LogEnd): void {
     const { log, producers } = this.#parts
     this.#isStarted = true
-    this.#table.start(logEnd, (slaveCount) => this.#retireProducers(slaveCount))
+    this.#table.start(logEnd, (slaves) => this.#retireProducers(slaves))
     this.#watchOpen()
     this.#starting = producers
       .whenKnown()
@@ -232,10 +240,7 @@ export class ProducerTransactions {
       .finally(() => {
         this.#starting = undefined
       })
-    const isReleased = (state: TransactionState): boolean =>
-      state.status === 'open' && this.promises.isReleased(state) && !this.promises.next(state)
-    for (const id of this.#open.idsWhere(isReleased))
-      this.#changeLater(id, async (state) => isReleased(state) && this.change(state))
+    this.#renewPromises()
   }
 
   clockSet(byMs: number): void {
@@ -255,25 +260,39 @@ export class ProducerTransactions {
     return state && this.#outdated.has(state) ? { ...state, status: 'empty' } : state
   }
 
+  /** Lets the present producers continue at a slave that has joined. */
+  #renewPromises(): void {
+    const { confirmations, ids } = this.#parts
+    if (!this.#isActive || this.all.size === 0 || confirmations.connectedCount < confirmations.usualCopies)
+      return
+    const sinceMs = this.nowMs - RENEWED_IDLE_MS_MAX
+    const isDue = (state: TransactionState): boolean =>
+      (state.status === 'open' || state.changedMs > sinceMs) &&
+      !ids.isRetired(state) &&
+      this.promises.isOutdated(state)
+    const due = [...this.all.values()].filter(isDue).map(({ id }) => id)
+    for (const id of new Set([...due, ...this.promises.pending.keys()]))
+      this.#changeLater(id, async (state) => isDue(state) && this.change(state))
+  }
+
   #changeLater(id: string, change: (state: TransactionState) => Promise<unknown>): void {
     this.exclusive(id, async (state) => state && change(state)).catch((error) =>
       this.#parts.log.warn(
         { transactionalId: id, error: messageOf(error) },
-        'could not store the number of copies of a Kafka transaction',
+        'could not store which slaves have a Kafka transaction',
       ),
     )
   }
 
   /**
    * A producer would continue a transaction that has lost some of its messages, or even its beginning.
-   * @param slaveCount see `LogEnd.coveredSlaves`
+   * @param slaves see `LogEnd.coveredSlaves`
    */
-  #retireProducers(slaveCount: number): void {
+  #retireProducers(slaves: readonly string[]): void {
     const { addWork, ids, log } = this.#parts
     const spared = [...this.all.values()].filter(
-      (state) => isCoveredBy(slaveCount, state) && !ids.isRetired(state),
+      (state) => isCoveredBy(slaves, state) && !ids.isRetired(state),
     )
-    if (slaveCount > 0) this.promises.promoted()
     ids.retire(
       highestOf(
         [...this.all.values()].map(({ producerId }) => producerId),

@@ -1,6 +1,7 @@
 import { MqError } from '../../../base/errors.ts'
 import type { LoggedSpec } from '../../../broker/metadata/logged-table.ts'
 import type { Logged } from '../../../broker/metadata/state-log.ts'
+import type { SlaveQuorum } from '../../../broker/replication/confirmations.ts'
 import type { FastJsonObject } from '../../../protocol/json/fastjson.ts'
 import type { JsonFields } from '../../../protocol/json/json-fields.ts'
 import { PRODUCER_TRANSACTION_TOPIC } from '../../../protocol/model/names.ts'
@@ -30,12 +31,6 @@ export interface PendingOffset extends TopicQueue {
   readonly sentAt: number
 }
 
-/** See `CopyPromises`. Both numbers include the master. */
-export interface CopyPromise {
-  readonly copies: number
-  readonly replicas: number
-}
-
 /** All that is known of one transactional id. Times are those of `ProducerTransactions.nowMs`. */
 export interface TransactionState extends ProducerEpoch {
   readonly id: string
@@ -50,7 +45,8 @@ export interface TransactionState extends ProducerEpoch {
   readonly offsets: readonly PendingOffset[]
   /** See `minCopiesOf`. Default: 1. */
   readonly minCopies?: number
-  readonly promise?: CopyPromise | undefined
+  /** See `CopyPromises`. */
+  readonly promise?: SlaveQuorum | undefined
   readonly beganMs: number
   readonly changedMs: number
 }
@@ -124,7 +120,10 @@ function readState(fields: JsonFields): TransactionState {
       sentAt: each.integer('sentAt', 0),
     })),
     minCopies: fields.integer('minCopies', 1),
-    promise: promise && { copies: promise.integer('copies'), replicas: promise.integer('replicas') },
+    promise: promise && {
+      replicaIds: promise.texts('replicaIds'),
+      missingMax: promise.integer('missingMax', 0),
+    },
     beganMs: fields.integer('beganMs'),
     changedMs: fields.integer('changedMs'),
   }

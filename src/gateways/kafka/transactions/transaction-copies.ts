@@ -30,14 +30,12 @@ export function minCopiesOf(
   )
 }
 
-/** Whether only its promise holds up a producer: replicas are missing, and the settings no longer require them. */
+/** Whether only its promise holds up a producer: its slaves are missing, and the settings are met without them. */
 export function isOverpromised(parts: GatewayParts, state: TransactionState): boolean {
   const { confirmations } = parts.broker
   const { promises } = parts.state.producerTransactions
-  const copies = promises.copiesOf(state)
-  if (copies <= confirmations.usualCopies || promises.isReleased(state)) return false
-  const { connectedCount } = confirmations
-  return copies > connectedCount && confirmations.copiesFor(minCopiesOf(parts, state)) <= connectedCount
+  if (confirmations.reaches(promises.quorumOf(state))) return false
+  return confirmations.copiesFor(minCopiesOf(parts, state)) <= confirmations.connectedCount
 }
 
 /**
@@ -54,19 +52,22 @@ export async function whenCopied(
   const { all, promises } = parts.state.producerTransactions
   const state = all.get(id)
   if (!state) return
-  const promised = Math.max(
-    promises.copiesOf(state),
-    kind === 'setup' && before ? promises.copiesOf(before) : 1,
-  )
-  const copies = Math.max(
-    confirmations.copiesFor(kind === 'commit' ? minCopiesOf(parts, state) : 1),
-    kind === 'content' || promised <= confirmations.connectedCount ? promised : 1,
-  )
-  if (copies === 1) return
+  const promised =
+    promises.quorumOf(state) ?? (kind === 'setup' && before ? promises.quorumOf(before) : undefined)
+  const quorum = kind === 'content' || confirmations.reaches(promised) ? promised : undefined
+  const copies = confirmations.copiesFor(kind === 'commit' ? minCopiesOf(parts, state) : 1)
+  if (copies === 1 && !quorum) return
   const [end, dueMs] = [store.confirmedEnd, host.clock.monoMs() + WAIT_MS_MAX]
   const outcome = await new Promise<AppendOutcome>((ended) =>
-    confirmations.wait({ end, copies, needsSync: false, dueMs, isWanted: () => !connection.isClosed, ended }),
+    confirmations.wait({
+      end,
+      copies,
+      quorum,
+      needsSync: false,
+      dueMs,
+      isWanted: () => !connection.isClosed,
+      ended,
+    }),
   )
-  if (outcome !== 'stored')
-    throw new MqError(outcome, `fewer than ${copies} replicas have the state of the transaction`)
+  if (outcome !== 'stored') throw new MqError(outcome, 'too few replicas have the state of the transaction')
 }
