@@ -54,7 +54,10 @@ export class Routes {
   }
 
   async queryRoute(request: QueryRouteRequest, call: StreamCall): Promise<void> {
-    const routes = await this.require(topicOf(request.topic))
+    const routes = await this.require(topicOf(request.topic)).catch((error) => {
+      this.#release(call, [], request.endpoints)
+      throw error
+    })
     const messageQueues = routes.flatMap((route) => {
       const shared = {
         topic: request.topic,
