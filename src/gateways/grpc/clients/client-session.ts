@@ -55,6 +55,8 @@ export class ClientSession {
   readonly commands: ClientCommands
   /** The part of `bytes` that its connection counts. */
   countedBytes = 0
+  /** Monotonic time of its last Heartbeat call. */
+  heartbeatMs = Number.NEGATIVE_INFINITY
   readonly #parts: SessionParts
   readonly #channel: ClientChannel
   #language: string

@@ -80,6 +80,23 @@ describe('the settings of a client', () => {
     assert.deepEqual(responses.at(-1), responses[0])
   })
 
+  it('end the stream of a Java client that repeats them without heartbeats, so that it accepts its route', async (t) => {
+    const grpc = await TestGrpc.open(t)
+    const call = await grpc.telemetry('orders', 'g')
+    const repeat = async () => {
+      call.send({ settings: { clientType: ClientType.PUSH_CONSUMER, subscription: { group } } })
+      await grpc.pass(100)
+      return membersOf(grpc).length
+    }
+    assert.equal(await repeat(), 1)
+    await grpc.pass(30_000)
+    await grpc.ask('Heartbeat', heartbeat)
+    assert.equal(await repeat(), 1)
+    await grpc.pass(30_000)
+    assert.equal(await repeat(), 0)
+    assert.equal((await grpc.settled(call.ended)).grpcStatus, 0)
+  })
+
   it('are refused with a status and with an error of gRPC', async (t) => {
     const grpc = await TestGrpc.open(t)
     const call = await grpc.settled((await grpc.telemetry('ä %', 'g')).ended)

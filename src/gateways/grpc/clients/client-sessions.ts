@@ -15,6 +15,9 @@ import type { TelemetryStream } from './telemetry-stream.ts'
 /** Approximate memory of a session without its settings. */
 const SESSION_BYTES = 2048
 
+/** The Java client sends heartbeats every 10 s, and reads its routes every 30 s. */
+const HEARTBEAT_MS_MAX = 15_000
+
 const CONSUMER_TYPES: readonly number[] = [ClientType.PUSH_CONSUMER, ClientType.SIMPLE_CONSUMER]
 
 interface Parts extends SessionParts {
@@ -64,12 +67,15 @@ export class ClientSessions {
     this.#counted(session, () => session.take(settings))
     await this.#register(session, body)
     this.#counted(session, () => session.sendSettings(stream, settings))
+    stream.settingsMs ??= this.#parts.broker.host.clock.monoMs()
+    if (this.#rejectsRoute(session, stream.settingsMs)) stream.finish()
   }
 
   /** Heartbeat. */
   async heartbeat({ clientType, group }: HeartbeatRequest, call: StreamCall): Promise<void> {
     const name = group?.name ? groupOf(group) : undefined
     const session = this.#sessionOf(call.caller, call.connection)
+    session.heartbeatMs = this.#parts.broker.host.clock.monoMs()
     if (name !== undefined) session.consumes(name, clientType === ClientType.PUSH_CONSUMER)
     await this.#register(session, NO_BYTES)
     this.#counted(session, () => session.sendChangedSettings())
@@ -104,6 +110,15 @@ export class ClientSessions {
   connectionClosed(connection: Http2Connection): void {
     for (const stream of this.#streams.of(connection)) this.closed(stream)
     for (const session of this.#byConnection.of(connection)) this.#end(session)
+  }
+
+  /**
+   * If the first settings from new addresses are late, the Java client rejects each route with them until that stream
+   * ends (its ClientSessionImpl keeps a cancelled future). It then repeats its settings, but sends no heartbeats here.
+   */
+  #rejectsRoute({ caller, heartbeatMs }: ClientSession, settingsMs: number): boolean {
+    const silentMs = this.#parts.broker.host.clock.monoMs() - Math.max(heartbeatMs, settingsMs)
+    return caller.language === 'JAVA' && silentMs > HEARTBEAT_MS_MAX
   }
 
   /** @throws Refusal */

@@ -23,6 +23,8 @@ export interface TelemetryOwner {
 /** The call Telemetry: a client keeps it open, and both sides send commands on it. */
 export class TelemetryStream extends GrpcStream {
   readonly caller: GrpcCaller
+  /** Monotonic time of the first settings of the client. */
+  settingsMs: number | undefined
   readonly #owner: TelemetryOwner
   /** Commands are handled one at a time, because a parsed command takes many times its size. */
   readonly #waiting: Buffer[] = []
