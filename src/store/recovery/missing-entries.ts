@@ -56,9 +56,8 @@ export class MissingEntries {
   restoreStart(queue: ConsumeQueue, from: number, to: number): void {
     const { log, logger, queues, redispatch } = this.#parts
     const { files, queueId, topic } = queue
-    const end = Math.min(to, from + RECALL_BYTES_MAX)
-    const walk = new LogWalk(log.files, from, passAll(end))
-    while (walk.end < end && walk.next()) {
+    const walk = new LogWalk(log.files, from, passAll(to))
+    while (walk.end < to && walk.next()) {
       const { bytes, physicalOffset, queueOffset } = walk.record
       const position = queueOffset * CQ_ENTRY_BYTES
       const tagsCode = position < files.firstOffset ? redispatch.tagsCodeIn(queue, walk.record) : undefined
