@@ -1,6 +1,7 @@
 import { MqError } from '../../../base/errors.ts'
 import type { Host } from '../../../base/host.ts'
 import { waitUntil } from '../../../base/wait-until.ts'
+import { addressesOf } from '../../../base/written/address.ts'
 import { COMPARE_GROUPS } from '../../../protocol/body/replication-status.ts'
 import {
   type GroupLineage,
@@ -21,7 +22,7 @@ import type { GroupGate } from '../../registration/broker-registration.ts'
 import { LineageNote } from './lineage-note.ts'
 import { type Evidence, mayTake, type Rival, rivalOfFounder, rivalOfMember } from './name-rules.ts'
 import { NameWatch } from './name-watch.ts'
-import { addressesOf, surroundingGroup } from './peer-groups.ts'
+import { memberAddresses, surroundingGroup } from './peer-groups.ts'
 import { SuccessionProofs } from './succession-proofs.ts'
 
 /** Time that other members, and a minority of the NameServers, get to respond at a start. */
@@ -93,7 +94,8 @@ export class NameGuard implements GroupGate {
       own: () => (this.#isInGroup ? this.#own : { ...this.#own, id: '' }),
       onLook: () => this.review(),
     }
-    const weightOf = (namesrv: string): number => (config.namesrvAddr.includes(namesrv) ? 1 : 0.5)
+    const weightOf = (namesrv: string): number =>
+      addressesOf(config.namesrvAddr).includes(namesrv) ? 1 : 0.5
     this.#watches = namesrvAddrs.map(
       (namesrv) => new NameWatch(namesrv, { ...watchParts, weight: weightOf(namesrv) }),
     )
@@ -182,7 +184,7 @@ export class NameGuard implements GroupGate {
     const former = this.#note.lineage.id
     if (!this.#hasAsked) return 'it asks the NameServers for other groups of its name'
     // an embedded NameServer that is not in namesrvAddr does not know the former group
-    const shared = this.#watches.filter(({ namesrv }) => config.namesrvAddr.includes(namesrv))
+    const shared = this.#watches.filter(({ namesrv }) => addressesOf(config.namesrvAddr).includes(namesrv))
     const informed = shared.length > 0 ? shared : this.#watches
     if (former !== '' && informed.length > 0 && !informed.some(({ state }) => state === 'up'))
       return `its store was in group ${former}, which may still run. Start a NameServer of namesrvAddr, so that it can check that`
@@ -227,7 +229,7 @@ export class NameGuard implements GroupGate {
     const { seats, votersAwaited } = this.#roster
     const names =
       seats.length > 0 && votersAwaited === 0 ? seats.map(({ name }) => name) : [...configured.keys()]
-    const members = addressesOf(names, peers, this.groupId)
+    const members = memberAddresses(names, peers, this.groupId)
     if (names.includes(config.dLegerSelfId)) members[config.dLegerSelfId] = address()
     return Object.assign({}, this.#note.lineage, { members })
   }
