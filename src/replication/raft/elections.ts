@@ -1,4 +1,5 @@
 import type { Logger } from '../../base/host.ts'
+import { IF_MAJORITY_LOST } from '../../protocol/body/replication-status.ts'
 import type { LogPosition } from './engine/engine.ts'
 import { BARRED, type Fitness } from './fitness.ts'
 import type { Peer } from './links/peer.ts'
@@ -35,6 +36,8 @@ export class Elections {
   #hurryTicks = 0
   /** Ticks for which this member may stand, because the leader has handed over to it. */
   #invitedTicks = 0
+  /** Names of the voters that keep this member in doubt, although all members run. */
+  #lostVoters: readonly string[] = []
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -44,6 +47,12 @@ export class Elections {
   get weight(): number {
     const { fitness, log } = this.#parts
     return this.mayVoteFor(log.last) ? fitness.weight : BARRED
+  }
+
+  /** Why waiting for the other members does not end the doubt, and what to do; undefined if it does. */
+  get problem(): string | undefined {
+    if (this.#lostVoters.length === 0) return undefined
+    return `it may have lost messages that it had confirmed, and their other copy is missing: the previous store of ${this.#lostVoters.join(' and of ')}. Put that back if it exists. ${IF_MAJORITY_LOST}`
   }
 
   /** Whether this member may ask for votes. */
@@ -111,7 +120,18 @@ export class Elections {
       node === state.node ||
       reports.some((each) => each.node === node) ||
       rosters.some((each) => isReplaced(each, node))
-    if (leaders.length === 0 && !(votersOf(roster()).every(isKnown) && reachesAll())) return
+    const wasLogged = this.#lostVoters.length > 0
+    this.#lostVoters = []
+    if (leaders.length === 0) {
+      if (!reachesAll()) return
+      const { seats } = roster()
+      this.#lostVoters = seats
+        .filter(({ isVoter, node }) => isVoter && !isKnown(node))
+        .map(({ name }) => name)
+      const { problem } = this
+      if (problem && !wasLogged) logger.warn({}, `this member has a problem: ${problem}`)
+      if (problem) return
+    }
     const voters = rosters.flatMap(votersOf)
     const positionMin = (leaders.length > 0 ? leaders : reports.filter(({ node }) => voters.includes(node)))
       .map(({ last }) => last)

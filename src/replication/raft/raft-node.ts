@@ -162,9 +162,9 @@ export class RaftNode {
     return this.#log.state.isInDoubt
   }
 
-  /** See `Agreement.problem`. */
+  /** See `Agreement.problem` and `Elections.problem`. */
   get disagreement(): string | undefined {
-    return this.leadership ? undefined : this.#agreement.problem
+    return this.leadership ? undefined : (this.#agreement.problem ?? this.#elections.problem)
   }
 
   get report(): NodeReport {

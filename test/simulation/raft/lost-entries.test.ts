@@ -302,3 +302,14 @@ describe('a replica that has lost queues whose messages have expired', () => {
     await scene.until(() => endAt(master) === 1)
   })
 })
+
+it('a group that loses one disk and the page caches of the others stops, and names the missing store', async () => {
+  const scene = new Scene({ raftAckFrom: 'PAGE_CACHE' })
+  const [emptied, ...others] = await scene.begin()
+  emptied.loseDisk()
+  for (const machine of others) machine.crash('lost')
+  await scene.clock.advance(10_000)
+  assert.deepEqual(scene.group.leaders, [])
+  for (const { system } of others)
+    assert.match(system?.refusal ?? '', /the previous store of n0\..*ternmq broker recover/)
+})

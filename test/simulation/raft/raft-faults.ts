@@ -73,6 +73,9 @@ export class RaftFaults {
   readonly damage: StoreDamage
   /** Whether acknowledged messages may be lost. */
   hasLost = false
+  /** Whether all lost their page caches before a lost disk was replaced. Then the group cannot be sure. */
+  mayStop = false
+  #hasLostDisk = false
   #isLossAhead = false
   #skewed: ServerMachine | undefined
   readonly #syncMs = new Map<ServerMachine, number>()
@@ -92,6 +95,8 @@ export class RaftFaults {
     if (isLoss && (!group.isWhole || this.#isWeakened)) return false
     if (isLazy && fault === 'blackout' && !this.#parts.mayLose) return false
     this.hasLost ||= isLazy && fault === 'blackout'
+    this.#hasLostDisk ||= fault === 'lostDisk'
+    this.mayStop ||= isLazy && fault === 'blackout' && this.#hasLostDisk && !group.knowsAllStores
     return this.#begin(fault, machine)
   }
 

@@ -294,13 +294,27 @@ export class RaftSchedule {
         group.machines.map((machine) => machine.system?.refusal ?? group.brokerOf(machine)?.store.log.end),
       ) + JSON.stringify(group.status?.members.map(({ name, problem, role }) => `${name} ${role} ${problem}`))
     await this.#until(
-      () => group.isWhole,
+      () => group.isWhole || (this.#faults.mayStop && group.asksForRecovery),
       () => `the group is whole: ${statuses()}`,
       120_000,
     )
+    if (group.isWhole) await this.#checkEnd(statuses)
+    else await this.#stopClients()
+    this.#notes.tally.add('leaders', this.#ledger.leaderCount)
+    const stops = [...group.machines, this.#namesrv].map(({ system }) => system?.close())
+    await this.#clock.advanceUntilSettled(Promise.all(stops), 60_000)
+  }
+
+  #stopClients(): Promise<unknown> {
+    return this.#clock.advanceUntilSettled(Promise.all(this.#clients.map((client) => client.stop())), 60_000)
+  }
+
+  async #checkEnd(statuses: () => string): Promise<void> {
+    const group = this.#group
+    const stage = this.#stage
     stage.histories.networkSettled()
     const deliveries = this.#hasConsumers ? await this.#untilDelivered() : undefined
-    await this.#clock.advanceUntilSettled(Promise.all(this.#clients.map((client) => client.stop())), 60_000)
+    await this.#stopClients()
     await this.#until(
       () => group.isWhole && this.#difference() === undefined,
       () => `all members are the same: ${group.isWhole ? this.#difference() : statuses()}`,
@@ -312,9 +326,6 @@ export class RaftSchedule {
       deliveries?.checkStored()
       stage.histories.check()
     }
-    this.#notes.tally.add('leaders', this.#ledger.leaderCount)
-    const stops = [...group.machines, this.#namesrv].map(({ system }) => system?.close())
-    await this.#clock.advanceUntilSettled(Promise.all(stops), 60_000)
   }
 
   get #voters(): Broker[] {

@@ -88,6 +88,18 @@ export class SimulatedGroup {
     )
   }
 
+  /** Whether the leader knows the present store of each member. */
+  get knowsAllStores(): boolean {
+    return this.status?.members.every(({ role }) => ['LEADER', 'FOLLOWER', 'LEARNER'].includes(role)) === true
+  }
+
+  /** Whether it has stopped because a voter's store is gone, and tells the operator to recover. */
+  get asksForRecovery(): boolean {
+    const asks = ({ system }: ServerMachine): boolean =>
+      /the previous store of .*broker recover/.test(system?.refusal ?? '')
+    return this.leaders.length === 0 && this.machines.some(asks)
+  }
+
   /** Mostly the leader. */
   drawTarget(): ServerMachine {
     const { random } = this.#world
