@@ -849,8 +849,7 @@ export class MessageStore {
       notedEnd: ({ topic, queueId }) => store.#checkpointer.queueEnds.of(topic, queueId),
       dispatchAgain: (queue, from, end) => {
         store.#missing.complete(queue, from, end)
-        if (queue.files.hasLost(0))
-          store.#checkpointer.queueEnds.saveLost(queue, store.log.minOffset, store.#host.log)
+        if (queue.files.hasLost(0)) store.#checkpointer.queueEnds.saveLost(queue, store.#host.log)
       },
       restoreStart: (queue, to) => {
         const from = Math.max(store.log.minOffset, store.deletions.all.get(queue.topic) ?? 0)

@@ -3,6 +3,7 @@ import { describe, it } from 'node:test'
 import { readFile } from '../../base/atomic-file.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { RETAINED_TOPIC } from '../../protocol/model/names.ts'
+import { QUEUE_ENDS_FILE } from '../../store/consume-queue/queue-ends.ts'
 import { imageOf } from '../../store/test-kit/test-crash.ts'
 import { TestStore } from '../../store/test-kit/test-store.ts'
 import {
@@ -29,6 +30,14 @@ async function expired(): Promise<{ kept: TestRetention; sent: TestRecord[] }> {
   return { kept, sent }
 }
 
+/** Only the retained records show the end of a queue then. */
+function withoutEnds(damage: Damage): Damage {
+  return (disk) => {
+    damage(disk)
+    QUEUE_ENDS_FILE.deleteIn(disk, '/store')
+  }
+}
+
 async function checkContinues(kept: TestRetention, sent: readonly TestRecord[]): Promise<void> {
   const added = putSome(kept, 3)
   assert.equal(added[0]?.offset, sent.length)
@@ -48,7 +57,7 @@ describe('a compacted topic keeps its records and its offsets', () => {
     for (const stop of STOPS) {
       it(`without ${what} after a ${stop}, if its log files have expired`, async () => {
         const { kept, sent } = await expired()
-        await checkContinues(await restart(kept, stop, damage), sent)
+        await checkContinues(await restart(kept, stop, withoutEnds(damage)), sent)
       })
     }
 
@@ -73,7 +82,7 @@ describe('a compacted topic keeps its records and its offsets', () => {
       file.writeSync([older], 0)
       file.closeSync()
     }
-    await checkContinues(await restart(kept, 'kill', replace), sent)
+    await checkContinues(await restart(kept, 'kill', withoutEnds(replace)), sent)
   })
 
   for (const stop of STOPS)
@@ -95,15 +104,25 @@ describe('a compacted topic keeps its records and its offsets', () => {
 })
 
 describe('the saved end of a queue', () => {
-  it('does not count if its messages have expired and its files are lost, also after a second kill', async () => {
-    const first = new TestRetention()
-    first.topic('T', {})
-    putSome(first, 5)
-    const kept = await restart(first, 'stop')
-    await kept.expire()
-    const next = await restart(await restart(kept, 'kill', removal('')), 'kill')
-    assert.equal(next.broker.store.queues.reaches('T', 0, 5), false)
-  })
+  const shortened: Damage = (disk) => {
+    const file = disk.openSync(`${QUEUES}/T/0/${'0'.repeat(20)}`, 'write')
+    file.truncateSync(40)
+    file.closeSync()
+  }
+  for (const [what, damage] of Object.entries({ ...ALL, ...lossesOf('T'), 'the last entries': shortened }))
+    for (const stop of STOPS)
+      it(`outlives its messages, without ${what} after a ${stop}, and after a further kill`, async () => {
+        const kept = new TestRetention()
+        kept.topic('T', {})
+        putSome(kept, 5)
+        await kept.expire()
+        await kept.expire()
+        const next = await restart(await restart(kept, stop, damage), 'kill')
+        assert.equal(next.broker.store.queues.existing('T', 0)?.localStart, 5)
+        const added = putSome(next, 1)
+        assert.equal(added[0]?.offset, 5)
+        assert.deepEqual(await (await restart(next, 'kill')).read('T'), added)
+      })
 })
 
 describe('the blocks of retained records', () => {
@@ -115,7 +134,7 @@ describe('the blocks of retained records', () => {
     kept.broker.policies.set('T', new Map([['max.message.bytes', '1000']]))
     await kept.expire()
     kept.put(seals, undefined, encodeSeal(seal).toString())
-    const next = await restart(kept, 'kill', removal(''))
+    const next = await restart(kept, 'kill', withoutEnds(removal('')))
     assert.equal(queueOf(next.broker, RETAINED_TOPIC, RetainedQueue.BLOCKS).maxOffset, end)
   })
 })

@@ -4,6 +4,7 @@ import { keptBytes } from '../../base/own-memory.ts'
 import { isInSequence } from '../files/file-folders.ts'
 import { topicKeyHash } from '../index/index-keys.ts'
 import { type ArrivalSource, ConsumeQueue, type QueueLog } from './consume-queue.ts'
+import { EXPIRED_SIZE } from './queue-entry.ts'
 import { isFolderName, type QueueFolderParts, QueueFolders } from './queue-folders.ts'
 import { type QueueReadParts, QueueReads } from './queue-reads.ts'
 import { QueueRemoval } from './queue-removal.ts'
@@ -148,12 +149,22 @@ export class ConsumeQueueTable {
     return this.#hadMessages(topic, queueId) ? this.queue(this.topic(topic), queueId) : undefined
   }
 
-  /** Whether the log has messages of a queue, even if its folder is lost. */
+  /** Continues an open queue at its saved end, if it has lost the entries of its last messages after their expiry. */
+  restoreExpiredEnd(queue: ConsumeQueue): void {
+    const { minOffset } = this.#log
+    const noted = queue.lastRecordAt < minOffset ? this.#log.notedEnd(queue) : undefined
+    if (!noted || noted.lastRecordAt >= minOffset || noted.queueOffset <= queue.maxOffset) return
+    if (queue.localStart < queue.maxOffset) return
+    queue.appendAgain(noted.queueOffset - 1, noted.lastRecordAt, EXPIRED_SIZE, 0)
+    this.markDirty(queue)
+  }
+
+  /** Whether a queue has had messages, even if its folder is lost. */
   #hadMessages(topic: string, queueId: number): boolean {
     const recordAt = this.#log.isRecovering
       ? -1
       : (this.#log.notedEnd({ topic, queueId })?.lastRecordAt ?? -1)
-    return recordAt >= this.#log.minOffset && recordAt < this.#log.confirmedEnd
+    return recordAt >= 0 && recordAt < this.#log.confirmedEnd
   }
 
   /**

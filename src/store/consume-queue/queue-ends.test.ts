@@ -8,23 +8,22 @@ import { type QueueEnd, QueueEnds, type QueueLength } from './queue-ends.ts'
 const TOPICS = ['orders', 'payments', 'jobs']
 const QUEUE_IDS = [0, 1, 300]
 
-/** @param saves queues, each with the start of the log when it was saved */
+/** @param saves queues, each with an offset at which the log was cut before */
 function expectedEnd(
   saves: readonly (readonly [QueueLength, number])[],
   topic: string,
   id: number,
 ): QueueEnd | undefined {
   let end: QueueEnd | undefined
-  for (const [{ lastRecordAt, maxOffset, ...queue }, logMin] of saves) {
-    if (queue.topic === topic && queue.queueId === id && lastRecordAt >= logMin)
-      end = { queueOffset: maxOffset, lastRecordAt }
-    if (end && end.lastRecordAt < logMin) end = undefined
+  for (const [{ lastRecordAt, maxOffset, ...queue }, logEnd] of saves) {
+    if (end && end.lastRecordAt >= logEnd) end = undefined
+    if (queue.topic === topic && queue.queueId === id) end = { queueOffset: maxOffset, lastRecordAt }
   }
   return end
 }
 
 describe('QueueEnds', () => {
-  it('has the newest end of each queue whose last record is in the log', () => {
+  it('has the newest end of each queue whose last record was not cut off', () => {
     const queue = fc.record({
       topic: fc.constantFrom(...TOPICS),
       queueId: fc.constantFrom(...QUEUE_IDS),
@@ -32,10 +31,13 @@ describe('QueueEnds', () => {
       lastRecordAt: fc.nat(9),
     })
     fc.assert(
-      fc.property(fc.array(fc.tuple(queue, fc.nat(4))), (saves) => {
+      fc.property(fc.array(fc.tuple(queue, fc.nat(20))), (saves) => {
         const { disk } = testHost()
         const ends = new QueueEnds(disk, '/queue-ends')
-        for (const [each, logMin] of saves) ends.saveLost(each, logMin, silentLog)
+        for (const [each, logEnd] of saves) {
+          ends.forgetFrom(logEnd)
+          ends.saveLost(each, silentLog)
+        }
         const loaded = new QueueEnds(disk, '/queue-ends')
         loaded.load(silentLog, new Map())
         for (const topic of TOPICS)
@@ -48,7 +50,7 @@ describe('QueueEnds', () => {
     const ends = new QueueEnds(testHost().disk, '/queue-ends')
     const queue = { queueId: 0, maxOffset: 5, lastRecordAt: 10 }
     const queues = Array.from({ length: 600 }, (_, at) => ({ ...queue, topic: `t${at}` }))
-    const steps = ends.add(queues, 0)
+    const steps = ends.add(queues)
     assert.equal(steps.next().done, false)
     ends.forgetTopic('t0', 100)
     runToEnd(steps)
@@ -64,7 +66,7 @@ describe('QueueEnds', () => {
     }))
     for (const step of [2, 3]) {
       const some = queues.filter((_, at) => at % step === 0).map((each) => ({ ...each, maxOffset: step }))
-      runToEnd(ends.add(some, 0))
+      runToEnd(ends.add(some))
     }
     assert.deepEqual(
       queues.map(({ queueId, topic }) => ends.of(topic, queueId)?.queueOffset),
@@ -79,9 +81,9 @@ describe('QueueEnds', () => {
     )
     for (let count = 1; count <= 2 * TOPICS.length; count++) {
       const ends = new QueueEnds(testHost().disk, '/queue-ends')
-      const steps = ends.add(queues, 0)
+      const steps = ends.add(queues)
       for (let done = 0; done < count; done++) assert.equal(steps.next().done, false)
-      ends.saveLost(endOf('lost'), 0, silentLog)
+      ends.saveLost(endOf('lost'), silentLog)
       runToEnd(steps)
       assert.ok([...TOPICS, 'lost'].every((topic) => ends.of(topic, 0)))
     }

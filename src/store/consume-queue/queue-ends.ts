@@ -53,8 +53,8 @@ export const QUEUE_ENDS_FILE = new StateFile<Buffer>('ternmq/queue-ends', {
  *     topicCrc:int32  queueId:int32  (the key)  queueOffset:int64  lastRecordAt:int64
  *
  * A row stays valid after a kill: queues only grow, and if the log was cut, it has no such record.
- * Callers must check the record in the log. If several topics have the same CRC, only one of them
- * is protected.
+ * Callers must check the record in the log. After its expiry, the row keeps the queue from using an offset twice.
+ * If several topics have the same CRC, only one of them is protected, and the others can leave out offsets.
  */
 export class QueueEnds {
   readonly #file: SavedState<Buffer>
@@ -110,26 +110,23 @@ export class QueueEnds {
     if (at > from) this.#rows = Buffer.concat([...kept, this.#rows.subarray(at)])
   }
 
-  /**
-   * Adds the ends of these queues to the known ones.
-   * @param logMinOffset rows of earlier records are left out
-   */
-  *add(queues: Iterable<QueueLength>, logMinOffset: number): Steps {
+  /** Adds the ends of these queues to the known ones. */
+  *add(queues: Iterable<QueueLength>): Steps {
     const deleted = new Map<string, number>()
     this.#deletedSince.add(deleted)
     try {
-      yield* this.#merge(queues, logMinOffset)
+      yield* this.#merge(queues)
     } finally {
       this.#deletedSince.delete(deleted)
     }
     for (const [topic, logEnd] of deleted) this.forgetTopic(topic, logEnd)
   }
 
-  *#merge(queues: Iterable<QueueLength>, logMinOffset: number): Steps {
-    const parts = yield* sortedEnds(queues, logMinOffset)
+  *#merge(queues: Iterable<QueueLength>): Steps {
+    const parts = yield* sortedEnds(queues)
     for (;;) {
       const known = this.#rows
-      const rows = yield* merged(known, parts, logMinOffset)
+      const rows = yield* merged(known, parts)
       // a change between the steps must not be lost
       if (this.#rows !== known) continue
       this.#rows = rows
@@ -152,19 +149,8 @@ export class QueueEnds {
    * Like `add` and `save`, for a queue whose last entries were on a lost page. Only that page shows that they are
    * missing, and it becomes readable before they are written again. A crash in between would hide them.
    */
-  saveLost(queue: QueueLength, logMinOffset: number, log: Logger): void {
-    runToEnd(this.add([queue], logMinOffset))
-    this.#saveSync(log)
-  }
-
-  /** Durably removes the ends that the log cannot restore. Called when queues have lost their files. */
-  forgetExpired(logMinOffset: number, log: Logger): void {
-    const { length } = this.#rows
-    runToEnd(this.add([], logMinOffset))
-    if (this.#rows.length < length) this.#saveSync(log)
-  }
-
-  #saveSync(log: Logger): void {
+  saveLost(queue: QueueLength, log: Logger): void {
+    runToEnd(this.add([queue]))
     const newest = this.#rows
     try {
       this.#file.replaceSync(newest)
@@ -173,20 +159,26 @@ export class QueueEnds {
       log.warn({ error: messageOf(error) }, 'could not save the ends of queues')
     }
   }
+
+  /** Removes the ends of records that were cut off the log. Once their place has expired, nothing would contradict them. */
+  forgetFrom(logEnd: number): void {
+    const rows = Buffer.alloc(this.#rows.length)
+    let end = 0
+    for (let at = 0; at < rows.length; at += ROW_BYTES)
+      if (int64At(this.#rows, at + 16) < logEnd) end += this.#rows.copy(rows, end, at, at + ROW_BYTES)
+    this.#rows = rows.subarray(0, end)
+  }
 }
 
 /** Returns the known rows together with those of the parts. */
-function* merged(known: Buffer, parts: readonly KeyedQueue[][], logMinOffset: number): Steps<Buffer> {
+function* merged(known: Buffer, parts: readonly KeyedQueue[][]): Steps<Buffer> {
   const count = parts.reduce((sum, part) => sum + part.length, 0)
   const rows = Buffer.alloc(known.length + count * ROW_BYTES)
   let [knownAt, end] = [0, 0]
   const keepUpTo = (knownEnd: number): void => {
-    while (knownAt < knownEnd) {
-      const from = knownAt
-      while (knownAt < knownEnd && int64At(known, knownAt + 16) >= logMinOffset) knownAt += ROW_BYTES
-      end += known.copy(rows, end, from, knownAt)
-      if (knownAt < knownEnd) knownAt += ROW_BYTES
-    }
+    if (knownAt >= knownEnd) return
+    end += known.copy(rows, end, knownAt, knownEnd)
+    knownAt = knownEnd
   }
   for (const part of parts) {
     for (const { crc, queue } of part) {
@@ -227,14 +219,14 @@ function withCrc(rows: Buffer): Buffer {
   return Buffer.concat([rows, crc])
 }
 
-/** Returns the queues whose last record is in the log, in the order of their keys. No part is empty. */
-function* sortedEnds(queues: Iterable<QueueLength>, logMinOffset: number): Steps<KeyedQueue[][]> {
+/** Returns the queues whose last record is known, in the order of their keys. No part is empty. */
+function* sortedEnds(queues: Iterable<QueueLength>): Steps<KeyedQueue[][]> {
   const byHighBits: KeyedQueue[][] = []
   let last: KeyedQueue | undefined
   let count = 0
   for (const queue of queues) {
     if (++count % QUEUES_PER_STEP === 0) yield
-    if (queue.lastRecordAt < logMinOffset) continue
+    if (queue.lastRecordAt < 0) continue
     last = { crc: last?.queue.topic === queue.topic ? last.crc : crcOf(queue.topic), queue }
     const index = last.crc >>> (32 - PART_BITS)
     byHighBits[index] ??= []

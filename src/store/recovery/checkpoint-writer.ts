@@ -321,7 +321,7 @@ export class CheckpointWriter {
     await this.#syncLog(positions.dispatched)
     await this.#saveQueues()
     const changed = this.#isStopped ? this.#queues.open() : this.#queues.writes.recent
-    await new StepRunner(this.#host.clock).run(this.queueEnds.add(changed, this.#log.minOffset))
+    await new StepRunner(this.#host.clock).run(this.queueEnds.add(changed))
     const indexedEnd = this.#pipeline.confirmedEnd
     await this.#index?.flush(indexedEnd)
     // the index and the ends of queues may refer to records that were added since

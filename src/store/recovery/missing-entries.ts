@@ -75,11 +75,12 @@ export class MissingEntries {
 
   /** Restores the last entries of a queue, from the records between two log offsets. */
   complete(queue: ConsumeQueue, from: number, end: number): void {
-    const { log, logger, redispatch } = this.#parts
+    const { log, logger, queues, redispatch } = this.#parts
     const { topic, queueId, maxOffset } = queue
     const isWholeLog = from <= log.minOffset
     const range = { from: Math.max(from, log.minOffset), end, isWholeLog }
     const records = redispatch.complete(queue, log.files, range)
+    queues.restoreExpiredEnd(queue)
     logger.warn(
       { topic, queueId, maxOffset, records },
       'the last entries of a queue were missing; rebuilt them from the log',

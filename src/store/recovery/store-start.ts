@@ -92,6 +92,7 @@ export class StoreStart {
       },
       onQueuesLost: () => checkpointer.queuesLost(positions),
     })
+    for (const queue of queues.open()) queues.restoreExpiredEnd(queue)
     checkpointer.recovered(report.wereQueuesRebuilt ? checkpointer.readPositions() : positions)
     this.isRecovering = false
     this.#noteDamage(report)
@@ -151,7 +152,7 @@ export class StoreStart {
     const areQueuesMissing = yield* checkpointer.areQueuesMissing(
       (topic) => watched?.has(topic) ?? !wasCleanStop,
     )
-    if (areQueuesMissing) checkpointer.queueEnds.forgetExpired(this.#parts.log.minOffset, log)
+    if (settings.endsAt !== undefined) checkpointer.queueEnds.forgetFrom(settings.endsAt)
     this.isRecovering = !wasCleanStop || areQueuesMissing
     for (const [topic, offset] of inventory.deletedTopics) {
       queues.removal.deleteOlder(topic, offset)
