@@ -59,10 +59,12 @@ function readSpan(fields: JsonFields): Span {
   return { from: fields.integer('from'), end: fields.integer('end') }
 }
 
-function fieldsOf(content: Buffer): JsonFields {
+/** Reads the content of a call. */
+export function fieldsOf(content: Buffer): JsonFields {
   return JsonFields.ofBody(content, 'comparison of logs')
 }
 
-function jsonOf(value: object): Buffer {
+/** Writes the content of a call. */
+export function jsonOf(value: object): Buffer {
   return Buffer.from(JSON.stringify(value))
 }

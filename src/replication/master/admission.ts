@@ -1,7 +1,12 @@
+import { changedBytes } from '../../store/checksums/changed-byte.ts'
 import type { MessageStore } from '../../store/message-store.ts'
+import { takesCalls } from '../calls/replica-calls.ts'
 import { commonEnd, type Epoch, lastWritten } from '../epochs.ts'
 import type { Member, Refusal, SlaveHello } from '../stream/handshake.ts'
 import { crcOfRecord } from '../stream/record-mark.ts'
+
+/** In more bytes, another message would look like a flipped bit too often. */
+const FLIP_SEARCH_BYTES = 32 * 1024
 
 /** What the master compares a slave with. */
 export interface Own {
@@ -94,12 +99,17 @@ function delayOf(hello: SlaveHello, { epochs, store }: Own): Refusal | undefined
  * @param hasCommonEpoch decides if one of the two logs is damaged there
  */
 function hasRecord(
-  { end, epochs, lastRecord }: SlaveHello,
+  { end, epochs, lastRecord, release }: SlaveHello,
   store: MessageStore,
   hasCommonEpoch: boolean,
 ): boolean {
   if (!lastRecord) return hasCommonEpoch || epochs.length === 0
   if (lastRecord.at < store.log.minOffset) return true
   const crc = crcOfRecord(store, lastRecord.at, end)
-  return crc === lastRecord.crc || (hasCommonEpoch && store.damage.overlaps(lastRecord.at, end))
+  if (crc === lastRecord.crc) return true
+  if (!hasCommonEpoch) return false
+  if (store.damage.overlaps(lastRecord.at, end)) return true
+  // the comparison of the logs decides about a flipped bit
+  const bytes = crc >= 0 && takesCalls(release) ? Math.min(end - lastRecord.at, FLIP_SEARCH_BYTES) : 0
+  return changedBytes(crc ^ lastRecord.crc, bytes).some(({ isOneBit }) => isOneBit)
 }

@@ -59,12 +59,13 @@ class Stage extends Replicas {
   }
 
   /** @returns the growing list of what a new consumer gets */
-  consume(): number[] {
+  consume(filter = '*'): number[] {
     const got: number[] = []
     const consumer = (this.#client ?? assert.fail()).consumer({
       topic: 'orders',
       group: `g${this.#groupCount++}`,
       from: 'earliest',
+      filter,
     })
     void consumer.run(({ body }) => void got.push(Number.parseInt(body.toString().slice(1), 10)))
     return got
@@ -184,6 +185,47 @@ for (const shape of ['group', 'pair'] as const)
       await stage.expect([...NUMBERS, 160, 161, 162])
     })
   })
+
+describe('a flipped bit that is older than its checksum', () => {
+  function loseChecksums({ disk }: ServerMachine): void {
+    for (const path of pathsIn(disk, 'ternmq/checksums/').slice(-1))
+      inflict(disk, { path, fault: 'deleted', at: 0, content: undefined })
+  }
+
+  for (const [index, role] of ['master', 'slave'].entries())
+    for (const number of [160, 161])
+      it(`is repaired in the tag of message ${number} of 161 at the ${role}`, async () => {
+        const stage = await Stage.filled('pair')
+        const damaged = stage.machines[index] ?? assert.fail()
+        await stage.send([160, 161])
+        damaged.retire()
+        const log = logOf(damaged)
+        loseChecksums(damaged)
+        harm(damaged, `tag-${number}`)
+        damaged.start()
+        await stage.until(() =>
+          stage.machines.every((each) => logOf(each).equals(log)) ? stage.problem : 'not repaired',
+        )
+        await stage.handTo(damaged)
+        await stage.expect([number], stage.consume(`tag-${number}`))
+      })
+
+  it('stops the slave, and changes no log, if neither has an original checksum', async () => {
+    const stage = await Stage.filled('pair')
+    const [master, slave] = stage.machines as [ServerMachine, ServerMachine]
+    await stage.send([160, 161])
+    stage.killAll()
+    harm(master, 'tag-160')
+    const logs = stage.machines.map(logOf)
+    for (const machine of stage.machines) {
+      loseChecksums(machine)
+      machine.start()
+    }
+    await stage.clock.advance(15_000)
+    assert.match(slave.system?.broker?.replication?.status().self.problem ?? '', /here or at its master/)
+    assert(stage.machines.every((each, index) => logs[index]?.equals(logOf(each))))
+  })
+})
 
 describe('waitForAbsentReplicas=false', () => {
   it('lets consumers skip, and still repairs when the replica returns', async () => {
