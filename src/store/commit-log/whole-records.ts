@@ -77,9 +77,15 @@ export function lastWhole(
 
 /** Whether the file of an offset is one blank. It stands for a lost file, here or at the replica that it came from. */
 export function isBlankFile(files: LogBytes, offset: number): boolean {
+  return isBlankAt(files, files.startOf(offset))
+}
+
+/** Whether the unused rest of a file begins here. */
+export function isBlankAt(files: LogBytes, start: number): boolean {
   const head = Buffer.alloc(BLANK_BYTES)
-  files.readSync(head, files.startOf(offset))
-  return int32At(head, 0) === files.fileBytes && int32At(head, MAGIC_AT) === RecordMagic.BLANK
+  files.readSync(head, start)
+  const restBytes = files.startOf(start) + files.fileBytes - start
+  return int32At(head, 0) === restBytes && int32At(head, MAGIC_AT) === RecordMagic.BLANK
 }
 
 /** Size of the whole record that begins here; 0 if there is none. */

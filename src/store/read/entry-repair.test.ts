@@ -66,6 +66,22 @@ describe('EntryRepair', () => {
     }
   })
 
+  it('repairs an entry that points into the unused end of a log file', async () => {
+    const disk = new FaultyDisk({ clock: new VirtualClock(TEST_START_MS) })
+    const first = opened(disk)
+    const bodies = BODIES.slice(0, 3)
+    for (const body of bodies) await first.send({ topic: 'T', body })
+    for (const letter of 'ab') await first.send({ topic: 'others', body: letter.repeat(40_000) })
+    await first.store.close()
+    for (const index of bodies.keys()) {
+      const image = disk.afterProcessKill()
+      image.corrupt(QUEUE_FILE, index * CQ_ENTRY_BYTES + 6, 0xf0)
+      const test = opened(image)
+      assert.deepEqual(await test.bodies('T'), bodies, `entry ${index}`)
+      await test.store.close()
+    }
+  })
+
   it('repairs all entries of a lost sector, except those with damaged records', async () => {
     for (const rubbish of [0, 0x2f, 0xff]) {
       const { disk, places } = await stopped()

@@ -5,7 +5,7 @@ import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { LogDamage } from '../commit-log/log-damage.ts'
 import type { LogHoles } from '../commit-log/log-holes.ts'
 import type { LogReader } from '../commit-log/log-reader.ts'
-import { endOfWholeBefore, nextWhole } from '../commit-log/whole-records.ts'
+import { endOfWholeBefore, isBlankAt, nextWhole } from '../commit-log/whole-records.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { QueueEntry } from '../consume-queue/queue-entry.ts'
 import { WRONG_CHECKSUM } from '../files/read-check.ts'
@@ -195,13 +195,15 @@ export class RecordLookup {
 
   /**
    * Whether no whole record overlaps this range. Entries from before a cut of the log point into
-   * newer records instead.
+   * newer records instead. The unused end of a file is no gap: only a wrong entry points there.
    */
   #isGap(offset: number, bytes: number): boolean {
     const { files } = this.#log
     const end = offset + bytes
     if (this.#damage.overlaps(offset, end) && this.#damage.hasReplicas()) return true
-    return nextWhole(files, offset, end) === end && endOfWholeBefore(files, offset) <= offset
+    if (nextWhole(files, offset, end) < end) return false
+    const from = endOfWholeBefore(files, offset)
+    return from <= offset && (from === files.startOf(offset) || !isBlankAt(files, from))
   }
 }
 
