@@ -87,7 +87,7 @@ export class RaftLedger {
 
   /** I1: a member has all acknowledged messages, except those before `expiredEnd` in the log. */
   checkAcknowledged(broker: Broker, sent: Iterable<Sent>, expiredEnd: number): void {
-    const stored = new Set(TOPICS.flatMap((topic) => idsIn(broker, topic)))
+    const stored = new Set(TOPICS.flatMap((topic) => idsIn(broker, topic, expiredEnd)))
     const hasExpired = (id: string): boolean => (this.#places.get(id) ?? expiredEnd) < expiredEnd
     for (const { id, kind, outcome } of sent)
       if (outcome === 'ok' && kind !== 'transaction')
@@ -101,12 +101,12 @@ export class RaftLedger {
 }
 
 /** The ids of the messages in the queues of a topic. That of waiting timers is not in the table of topics. */
-function idsIn({ store }: Broker, topic: string): string[] {
+function idsIn({ store }: Broker, topic: string, from: number): string[] {
   const ids: string[] = []
   for (const queue of store.queues.allOf(topic))
     for (let offset = queue.localStart; offset < queue.maxOffset; offset++) {
       const entry = queue.entrySync(offset)
-      const record = entry && store.recordAt(entry.physicalOffset)
+      const record = entry && entry.physicalOffset >= from && store.recordAt(entry.physicalOffset)
       if (record) ids.push(String(decodeMessage(record, 0).body).split(' ')[0] ?? '')
     }
   return ids

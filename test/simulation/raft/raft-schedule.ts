@@ -4,6 +4,7 @@ import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net.ts'
 import type { Logger } from '#ternmq/base/host.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
+import { AwaitsRepair } from '#ternmq/store/commit-log/log-damage.ts'
 import { ClientMachine } from '../cluster/client-machine.ts'
 import { ClusterLedger } from '../cluster/cluster-ledger.ts'
 import { checkCommitted } from '../cluster/committed-offsets.ts'
@@ -341,10 +342,16 @@ export class RaftSchedule {
   #difference(): string | undefined {
     this.#faults.damage.scrub(this.#failed)
     const from = this.#expiredEnd
-    return (
-      logDifferenceOf(this.#group.voters, from) ??
-      differenceOf(this.#voters.map((broker) => stateOf(broker, from)))
-    )
+    try {
+      return (
+        logDifferenceOf(this.#group.voters, from) ??
+        differenceOf(this.#voters.map((broker) => stateOf(broker, from)))
+      )
+    } catch (error) {
+      // the logs are not compared before `from`, so this reader can be the first to meet damage there
+      if (error instanceof AwaitsRepair) return error.message
+      throw error
+    }
   }
 
   async #untilDelivered(): Promise<Deliveries> {
