@@ -1,5 +1,9 @@
-/** The tables and state files that a server has repaired since its start, also before its store was open. */
+/** What a server has repaired since its start. This outlasts its store, which opens again in each new role. */
 export class FileRepairs {
+  /** Bytes of the log that were replaced, and that other replicas have sent for it. */
+  logBytes = 0
+  fetchedBytes = 0
+  /** Tables and state files. */
   count = 0
   newest: { readonly path: string; readonly atMs: number } | undefined
   readonly #clock: { nowMs(): number }

@@ -299,7 +299,7 @@ export const brokerMetrics: readonly Metric<Scrape>[] = [
     'ternmq_log_repaired_bytes_total',
     'Bytes of the log that were replaced from other replicas',
     [],
-    ({ broker: { store } }) => one(store.damage.repairedBytes),
+    ({ broker: { host } }) => one(host.fileRepairs?.logBytes ?? 0),
   ),
   counter(
     'ternmq_repaired_files_total',
@@ -317,7 +317,7 @@ export const brokerMetrics: readonly Metric<Scrape>[] = [
     'ternmq_repair_fetched_bytes_total',
     'Bytes that other replicas have sent for repairs',
     [],
-    ({ broker: { store } }) => one(store.damage.fetchedBytes),
+    ({ broker: { host } }) => one(host.fileRepairs?.fetchedBytes ?? 0),
   ),
   counter(
     'ternmq_scrub_checked_bytes_total',

@@ -175,7 +175,7 @@ function repairs({ damage, mender, scrubber }: MessageStore, { fileRepairs }: Br
   const values = {
     logIncomplete: damage.problem,
     logLostBytes: mender.lostBytes,
-    logRepairedBytes: damage.repairedBytes,
+    logRepairedBytes: fileRepairs?.logBytes,
     repairedFiles: fileRepairs?.count,
     repairedFileNewest: fileRepairs?.newest?.path,
     scrubFailure: scrubber.status.failure,

@@ -150,7 +150,7 @@ export class LogRepairer {
       const content = await calls.call(peer, RANGE_CALL, encodeRangeRequest(patch.excerpt, damage.isWaiting))
       if (this.#isOver) return false
       const { excerpt, isFinal, logStart } = decodeRangeResponse(content, patch.excerpt)
-      damage.fetchedBytes += content.length
+      if (host.fileRepairs) host.fileRepairs.fetchedBytes += content.length
       damage.expiredEnd = Math.max(damage.expiredEnd, logStart)
       if (!patch.take(excerpt))
         host.log.warn({ peer, ...patch.core }, 'another replica has a different log here; not using it')

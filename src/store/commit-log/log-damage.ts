@@ -28,9 +28,8 @@ export class LogDamage {
   isEndOpen = false
   /** Why the repair does not advance, and what to do. Set by the repairer. */
   obstacle: string | undefined
-  /** Both since the store was opened. */
+  /** Since the store was opened. */
   repairedBytes = 0
-  fetchedBytes = 0
   readonly #host: Host
   readonly #log: CommitLog
   readonly #file: SavedState<DamageNote>
@@ -45,6 +44,11 @@ export class LogDamage {
     this.#log = log
     this.#file = DAMAGE_FILE.in(host.disk, rootDir)
     this.#saved = JSON.stringify(this.#note)
+  }
+
+  countRepaired(bytes: number): void {
+    this.repairedBytes += bytes
+    if (this.#host.fileRepairs) this.#host.fileRepairs.logBytes += bytes
   }
 
   get isNone(): boolean {

@@ -140,7 +140,7 @@ export class LogMender {
     for (const { from, end } of misjudged.ranges) checksums.forget(from, end)
     checksums.rewritten(core.from, core.end)
     cache.clear()
-    damage.repairedBytes += changed.size
+    damage.countRepaired(changed.size)
   }
 
   /** @returns the offset of the first record */
