@@ -304,12 +304,12 @@ export class ProducerTransactions {
     addWork(() => ids.sync())
     if (spared.length > 0)
       log.info(
-        { count: spared.length },
+        { producers: spared.length },
         'Kafka transactions continue: this broker has all their acknowledged records',
       )
     if (spared.length > 0 && spared.length === this.all.size) return
     log.warn(
-      { count: this.all.size - spared.length },
+      { producers: this.all.size - spared.length },
       'the end of the log may be lost: open Kafka transactions are aborted, and their producers must initialize again',
     )
   }
