@@ -67,12 +67,14 @@ export function checkBroker(
 /** Checks the store. Brokers report these values only if there is a problem. */
 function checkStore(brokerName: string, { clock, info, isMember }: BrokerState, report: Report): void {
   const refusal = info.get('messagesRefused')
-  if (refusal !== undefined)
+  if (refusal !== undefined) {
+    const { advice, reason } = partsOfProblem(refusal)
     report(
       `sends to ${brokerName}`,
-      `refused: ${refusal}`,
-      'check that disk. The broker accepts messages again when the disk works',
+      `refused: ${reason}`,
+      advice ?? 'check that disk. The broker accepts messages again when the disk works',
     )
+  }
   const failure = info.get('checkpointFailure')
   if (failure !== undefined) {
     const since = clock.localTime(clock.nowMs() - Number(info.get('checkpointFailingMs')))

@@ -123,8 +123,8 @@ export function missingCopies({ copiesNeeded, members }: ReplicationGroup): stri
   if (!members.some(({ role }) => role === 'SYNC_MASTER') || available >= copiesNeeded - 1) return ''
   return (
     `sends wait for ${counted(copiesNeeded - 1, 'slave')}, but ${available || 'none'} can confirm them: ` +
-    'each send ends with FLUSH_SLAVE_TIMEOUT after slaveTimeout (default: 2.5 s), ' +
-    'and one of a Kafka client with acks=all with NOT_ENOUGH_REPLICAS'
+    'each send ends with FLUSH_SLAVE_TIMEOUT after slaveTimeout (default: 2.5 s) or is refused (strictReplication), ' +
+    'and a Kafka client with acks=all gets NOT_ENOUGH_REPLICAS'
   )
 }
 

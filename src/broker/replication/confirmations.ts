@@ -73,6 +73,11 @@ export class Confirmations implements BrokerFeature {
     return this.#parts.store.copyRule?.caughtUpIds?.() ?? []
   }
 
+  /** See `CopyRule`. */
+  get refusal(): string | undefined {
+    return this.#parts.store.copyRule?.refusal
+  }
+
   /** Whether enough slaves of a quorum are connected, and have the log before `end`. One may be this broker by now. */
   reaches(quorum: SlaveQuorum | undefined, end = 0): boolean {
     if (!quorum) return true

@@ -81,14 +81,15 @@ export class RecordSender {
   }
 
   /**
-   * Must be called after each pause.
+   * Must be called after each pause. Missing copies refuse only the append, so a repeated batch is still recognized.
    * @throws MqError notWritable, topicNotExist
    */
   checkOpen(): void {
-    const { refusal } = this.#parts.store
+    const { copyRule, refusal } = this.#parts.store
     const { isDeleted, name } = this.#topic as Topic
     // a closed store must not be touched
-    if (refusal !== undefined) throw this.#counted(new MqError('notWritable', refusal))
+    if (refusal !== undefined && refusal !== copyRule?.refusal)
+      throw this.#counted(new MqError('notWritable', refusal))
     if (isDeleted) throw new MqError('topicNotExist', `topic ${name} was deleted`)
   }
 

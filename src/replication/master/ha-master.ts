@@ -141,6 +141,10 @@ export class HaMaster implements CopyRule {
     return missingCount > 0
   }
 
+  get refusal(): string | undefined {
+    return this.#held?.refusal
+  }
+
   get holdsReads(): boolean {
     return this.#held !== undefined && this.#held.recoveredEnd > 0
   }

@@ -21,6 +21,10 @@ export class HeldMessages {
     this.#log = log
   }
 
+  get refusal(): string | undefined {
+    return this.end > 0 ? REFUSAL : undefined
+  }
+
   /** Tells the producers of the messages before `end` that copies are missing. */
   hold(end: number): void {
     if (this.end === 0) this.#log.error({}, `refusing messages: ${REFUSAL}`)

@@ -300,6 +300,22 @@ describe('an open Kafka transaction at a promoted slave', () => {
   })
 })
 
+describe('a strict master whose slave hangs', () => {
+  it('reports missing replicas, and whether the batch is stored', async () => {
+    const scene = await Scene.withSlaves(1, { ...SYNC, strictReplication: 'true' })
+    const plain = new TestProducer(scene.producer.ask, '')
+    await plain.init()
+    scene.cutOffNext()
+    for (const what of ['a batch', 'its repetition'])
+      assert.equal(await plain.send('out', 0, ['b']), NOT_ENOUGH_REPLICAS_AFTER_APPEND, what)
+    assert.equal(await scene.send('refused'), NOT_ENOUGH_REPLICAS)
+    scene.world.network.healAll()
+    await scene.until(() => scene.broker?.refusal === undefined)
+    assert.deepEqual([await scene.producer.end(true), await plain.send('out', 0, ['b'])], [NONE, NONE])
+    assert.deepEqual(await scene.committed(), ['a', 'b'])
+  })
+})
+
 describe('min.insync.replicas', () => {
   const groups = {
     'an asynchronous slave': () => Scene.withSlaves(1, {}, 2),

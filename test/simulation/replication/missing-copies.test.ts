@@ -47,6 +47,7 @@ describe('a strict master whose slave hangs', () => {
     scene.world.network.partition(master.address, slave.address)
     assert.match(await send('late'), /FLUSH_SLAVE_TIMEOUT/)
     assert.match(await send('refused'), /too few slaves.*set-replicas/)
+    assert.match((await scene.run('doctor')).out, /refused: too few slaves[^.]*Start them/)
     assert.deepEqual(await read(), ['first'])
     scene.world.network.healAll()
     await scene.until(() => master.system?.refusal === undefined)

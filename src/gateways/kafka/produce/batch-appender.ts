@@ -140,6 +140,9 @@ export class BatchAppender {
       return true
     }
     if (verdict.kind !== 'duplicate') throw refusalOf(verdict.kind, this.#present)
+    const { refusal } = this.#broker.confirmations
+    if (refusal !== undefined && verdict.endOffset > queue.maxOffset)
+      throw new Refusal(ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND, refusal)
     sent.baseOffset = verdict.firstOffset
     this.#noteSync()
     producers.whenConfirmed(queue, verdict.endOffset).then(
@@ -155,7 +158,10 @@ export class BatchAppender {
    */
   open(isStaged: boolean): void {
     const { header, policy, sent } = this.#present
+    const { refusal } = this.#broker.confirmations
     // this code tells the client that nothing of the batch is stored
+    if (this.#storedCount === 0 && refusal !== undefined)
+      throw new Refusal(ErrorCode.NOT_ENOUGH_REPLICAS, refusal)
     if (this.#storedCount === 0 && this.#broker.confirmations.lacks(sent.copies))
       throw new Refusal(
         ErrorCode.NOT_ENOUGH_REPLICAS,
