@@ -146,13 +146,21 @@ class Scene {
     await this.until(() => this.broker !== undefined)
   }
 
-  async promoteNext(): Promise<void> {
-    const { leading, next } = this
-    const request = { code: RequestCode.TERN_PROMOTE_SLAVE, extFields: { isForced: 'true' } }
-    const asking = connect({ namesrv: COMMON.namesrvAddr, host: next.host }).then((client) =>
-      client.admin.ask(`${next.address}:10911`, request).finally(() => client.close()),
+  /** Sends a request of an operator from the broker's own machine. */
+  async command(
+    { address, host }: ServerMachine,
+    code: number,
+    extFields: Record<string, string>,
+  ): Promise<void> {
+    const asking = connect({ namesrv: COMMON.namesrvAddr, host }).then((client) =>
+      client.admin.ask(`${address}:10911`, { code, extFields }).finally(() => client.close()),
     )
     await this.clock.advanceUntilSettled(asking, 60_000)
+  }
+
+  async promoteNext(): Promise<void> {
+    const { leading, next } = this
+    await this.command(next, RequestCode.TERN_PROMOTE_SLAVE, { isForced: 'true' })
     this.machines.splice(0, 2, next, leading)
     await this.until(() => this.broker?.role.isSlave === false)
     await this.clock.advance(6000)
@@ -182,6 +190,19 @@ describe('an open Kafka transaction at a promoted slave', () => {
     assert.equal(await scene.send('b'), NONE)
     await scene.restartAsAsync()
     assert.equal(await scene.producer.end(true), NONE)
+    assert.deepEqual(await scene.committed(), ['a', 'b'])
+  })
+
+  it('waits at a strict one, and continues when the number of replicas is lowered', async () => {
+    const scene = await Scene.withSlaves(1, SYNC)
+    scene.next.configure({ inSyncReplicas: '2', strictReplication: 'true' })
+    scene.next.crash('kill')
+    await scene.clock.advance(6000)
+    scene.leading.retire()
+    await scene.promoteNext()
+    assert.equal(await scene.send('b'), NOT_ENOUGH_REPLICAS)
+    await scene.command(scene.leading, RequestCode.TERN_SET_REPLICAS, { count: '1' })
+    assert.deepEqual([await scene.send('b'), await scene.producer.end(true)], [NONE, NONE])
     assert.deepEqual(await scene.committed(), ['a', 'b'])
   })
 
