@@ -310,7 +310,14 @@ export class MessageStore {
     const onMark: MarkListener = (queue, queueOffset) => this.onMark(queue, queueOffset)
     this.#redispatch = new Redispatch({ queues, tagsCode: this.tagsCode, onCopiedMark: onMark })
     const redispatch = this.#redispatch
-    this.#missing = new MissingEntries({ log, logger, redispatch, queues })
+    this.#missing = new MissingEntries({
+      log,
+      damage,
+      queueLog: this.#queueLog(),
+      logger,
+      redispatch,
+      queues,
+    })
     const reads = { ...parts, clock, damaged, redispatch, lookup: this.#lookup }
     this.#records = new QueueRecords({
       ...{ ...reads, logger, holes, damage, confirmedEnd, reader: logReader, tagsCode: this.tagsCode },

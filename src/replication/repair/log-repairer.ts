@@ -12,7 +12,7 @@ const ROUND_MS = 250
 const ASK_AGAIN_MS = 3_600_000
 
 interface Parts {
-  readonly host: Pick<Host, 'clock' | 'log'>
+  readonly host: Pick<Host, 'clock' | 'fileRepairs' | 'log'>
   readonly store: MessageStore
   readonly calls: Pick<ReplicaCalls, 'call' | 'peers'>
   /** Names the replicas that may have a range, besides those that have answered. Undefined if there is none. */

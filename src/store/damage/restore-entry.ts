@@ -14,7 +14,8 @@ export function restoreEntry(
   entry: QueueEntry,
 ): boolean {
   const { bytes, physicalOffset, tagsCode } = entry
-  if (queue.entrySync(queueOffset)?.physicalOffset === physicalOffset) return false
+  const known = queue.entrySync(queueOffset)
+  if (known?.physicalOffset === physicalOffset && known.bytes === bytes) return false
   const { files, maxOffset, tail } = queue
   if (queueOffset >= maxOffset || (files.isEmpty && queueOffset < tail.from)) {
     // a queue that is only in memory begins again

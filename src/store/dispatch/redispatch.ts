@@ -11,6 +11,7 @@ import type { QueueEntry } from '../consume-queue/queue-entry.ts'
 import { isFolderName } from '../consume-queue/queue-folders.ts'
 import type { TagsCode } from '../consume-queue/tags-code.ts'
 import type { FileSequence } from '../files/file-sequence.ts'
+import type { Range } from '../files/range-set.ts'
 import { IndexKeys } from '../index/index-keys.ts'
 import { type Placed, Strays } from './strays.ts'
 
@@ -26,6 +27,8 @@ export interface RedispatchRules {
   readonly fileBytes: number
   /** Offsets of whole records that claim the place of another one. */
   readonly misplaced: ReadonlySet<number>
+  /** Called before a queue continues beyond its end. Returns whether damage explains the missing records. */
+  readonly onJump?: (queueOffset: number, physicalOffset: number, gaps: readonly LogGap[]) => boolean
 }
 
 /** See `MessageStore.onMark`. */
@@ -106,7 +109,7 @@ export class Redispatch {
     }
     const queue = this.#queues.queueAt(this.#queues.topic(name), queueId, queueOffset)
     if (this.#properties.find(PRODUCER_MARK) >= 0) this.#onMark?.(queue, queueOffset)
-    if (queueOffset > queue.maxOffset) queue.keepDamaged(rules.gaps)
+    if (queueOffset > queue.maxOffset && !rules.onJump) queue.keepDamaged(rules.gaps)
     const isNext = this.#strays.isNoneWaiting && queueOffset === queue.maxOffset
     if (isNext || this.#isTurnOf(queue, placed(queue, record, tagsCode), rules))
       this.#append(queue, record, tagsCode, rules)
@@ -131,11 +134,12 @@ export class Redispatch {
     queue: ConsumeQueue,
     { bytes, physicalOffset, queueOffset, storeTimestampMs }: Omit<Placed, 'queue' | 'tagsCode'>,
     tagsCode: number,
-    { gaps, isWholeLog }: RedispatchRules,
+    { gaps, isWholeLog, onJump }: RedispatchRules,
   ): void {
     const { lastRecordAt, maxOffset, queueId, topic } = queue
     if (queueOffset > maxOffset) {
-      if (!isWholeLog) throw new QueueGap(`${topic}/${queueId} ends at ${maxOffset}, before ${queueOffset}`)
+      if (!onJump?.(queueOffset, physicalOffset, gaps) && !isWholeLog)
+        throw new QueueGap(`${topic}/${queueId} ends at ${maxOffset}, before ${queueOffset}`)
       if (lastRecordAt >= 0)
         this.#strays.noteHole({
           queue,
@@ -234,12 +238,12 @@ export class Redispatch {
   complete(
     queue: ConsumeQueue,
     files: FileSequence,
-    { from, end, isWholeLog }: { from: number; end: number; isWholeLog: boolean },
+    { from, end, ...given }: Range & Pick<RedispatchRules, 'isWholeLog' | 'onJump'>,
   ): number {
     const before = queue.maxOffset
     const gaps: LogGap[] = []
     const { fileBytes } = files
-    const rules = { isWholeLog, deletedTopics: NONE_DELETED, gaps, fileBytes, misplaced: NONE_MISPLACED }
+    const rules = { ...given, deletedTopics: NONE_DELETED, gaps, fileBytes, misplaced: NONE_MISPLACED }
     this.#strays = new Strays()
     const walk = new LogWalk(
       files,

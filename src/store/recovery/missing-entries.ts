@@ -1,12 +1,15 @@
 import { MqError } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
+import { BLANK_BYTES, RECORD_BYTES_MIN } from '../../protocol/message/record-draft.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
+import type { LogDamage } from '../commit-log/log-damage.ts'
 import { passAll } from '../commit-log/log-gap.ts'
 import { LogWalk } from '../commit-log/log-walk.ts'
-import type { ConsumeQueue, EntryRange } from '../consume-queue/consume-queue.ts'
+import type { ConsumeQueue, EntryRange, QueueLog } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
-import { CQ_ENTRY_BYTES, fillerEntries } from '../consume-queue/queue-entry.ts'
+import { CQ_ENTRY_BYTES, fillerEntries, type QueueEntry } from '../consume-queue/queue-entry.ts'
 import type { Redispatch } from '../dispatch/redispatch.ts'
+import { type Range, RangeSet } from '../files/range-set.ts'
 
 /**
  * Maximum number of log bytes read at once to restore entries of a queue: all clients wait in the
@@ -16,12 +19,21 @@ const RECALL_BYTES_MAX = 1024 * 1024 * 1024
 
 interface Parts {
   readonly log: CommitLog
+  readonly damage: LogDamage
+  readonly queueLog: Pick<QueueLog, 'holds' | 'lostBetween' | 'notedEnd'>
   readonly logger: Logger
   readonly redispatch: Redispatch
   readonly queues: ConsumeQueueTable
 }
 
-/** Restores entries of queues from the log while the store is open. */
+interface NumberedEntry extends QueueEntry {
+  readonly queueOffset: number
+}
+
+/**
+ * Restores entries of queues from the log while the store is open. Records in damaged parts keep their offsets. Their
+ * entries are placeholders, at which readers wait until `EntryRepair` finds the records, or no replica has them.
+ */
 export class MissingEntries {
   readonly #parts: Parts
 
@@ -54,36 +66,102 @@ export class MissingEntries {
    * written. `EntryRepair` writes the others when they are read, without blocking clients.
    */
   restoreStart(queue: ConsumeQueue, from: number, to: number): void {
-    const { log, logger, queues, redispatch } = this.#parts
+    const { logger, queues } = this.#parts
     const { files, queueId, topic } = queue
-    const walk = new LogWalk(log.files, from, passAll(to))
-    while (walk.end < to && walk.next()) {
-      const { bytes, physicalOffset, queueOffset } = walk.record
-      const position = queueOffset * CQ_ENTRY_BYTES
-      const tagsCode = position < files.firstOffset ? redispatch.tagsCodeIn(queue, walk.record) : undefined
-      if (tagsCode === undefined) continue
-      files.extendBack(position)
-      files.writeSync(fillerEntries(position - files.firstOffset), files.firstOffset)
-      queues.writes.repair(queue, queueOffset, { physicalOffset, bytes, tagsCode })
-      logger.warn(
-        { topic, queueId, queueOffset },
-        'the first files of a queue were missing; rebuilding them from the log',
-      )
-      return
-    }
+    const gaps: Range[] = []
+    const found = this.#firstMissing(queue, { from, end: to }, gaps)
+    const missing = { from: 0, end: found?.queueOffset ?? files.firstOffset / CQ_ENTRY_BYTES }
+    const first = this.#firstAwaited(missing, { from, end: found?.physicalOffset ?? to }, gaps) ?? found
+    if (!first) return
+    const { queueOffset } = first
+    const position = queueOffset * CQ_ENTRY_BYTES
+    files.extendBack(position)
+    files.writeSync(fillerEntries(position - files.firstOffset), files.firstOffset)
+    if (first !== found) queue.doubt(queueOffset)
+    queues.writes.repair(queue, queueOffset, first)
+    logger.warn(
+      { topic, queueId, queueOffset },
+      'the first files of a queue were missing; rebuilding them from the log',
+    )
   }
 
   /** Restores the last entries of a queue, from the records between two log offsets. */
   complete(queue: ConsumeQueue, from: number, end: number): void {
     const { log, logger, queues, redispatch } = this.#parts
     const { topic, queueId, maxOffset } = queue
-    const isWholeLog = from <= log.minOffset
-    const range = { from: Math.max(from, log.minOffset), end, isWholeLog }
-    const records = redispatch.complete(queue, log.files, range)
+    const records = redispatch.complete(queue, log.files, {
+      from: Math.max(from, log.minOffset),
+      end,
+      isWholeLog: from <= log.minOffset,
+      onJump: (queueOffset, physicalOffset, gaps) =>
+        this.#prepareJump(queue, queueOffset, physicalOffset, gaps),
+    })
+    this.#keepNotedEnd(queue)
     queues.restoreExpiredEnd(queue)
     logger.warn(
       { topic, queueId, maxOffset, records },
       'the last entries of a queue were missing; rebuilt them from the log',
     )
   }
+
+  /** Finds the first whole record before the files of a queue, and collects the gaps before it. */
+  #firstMissing(queue: ConsumeQueue, { from, end }: Range, gaps: Range[]): NumberedEntry | undefined {
+    const { log, redispatch } = this.#parts
+    const walk = new LogWalk(log.files, from, { ...passAll(end, (gap) => gaps.push(gap)), knownEnd: end })
+    while (walk.end < end && walk.next()) {
+      const { bytes, physicalOffset, queueOffset } = walk.record
+      const isMissing = queueOffset * CQ_ENTRY_BYTES < queue.files.firstOffset
+      const tagsCode = isMissing ? redispatch.tagsCodeIn(queue, walk.record) : undefined
+      if (tagsCode !== undefined) return { queueOffset, physicalOffset, bytes, tagsCode }
+    }
+    return undefined
+  }
+
+  /** New messages must not get the offsets of damaged last records. */
+  #keepNotedEnd(queue: ConsumeQueue): void {
+    const { log, queueLog, queues } = this.#parts
+    const noted = queueLog.notedEnd(queue)
+    if (!noted || noted.queueOffset <= queue.maxOffset) return
+    const { lastRecordAt: from, queueOffset } = noted
+    if (from < log.minOffset || from <= queue.lastRecordAt) return
+    // a log that was cut has other records there, or none
+    if (!queueLog.holds(queue, placeholderAt(from), queueOffset - 1, false)) return
+    const end = from + BLANK_BYTES
+    this.#prepareJump(queue, queueOffset, end, [{ from, end }])
+    queue.keepUpTo(queueOffset)
+    queues.markDirty(queue)
+  }
+
+  /** See `RedispatchRules.onJump`. A queue without a record in the log would begin after the missing ones. */
+  #prepareJump(queue: ConsumeQueue, queueOffset: number, end: number, gaps: readonly Range[]): boolean {
+    const { log, queueLog } = this.#parts
+    const from = Math.max(queue.lastRecordAt, log.minOffset)
+    const first = this.#firstAwaited({ from: queue.maxOffset, end: queueOffset }, { from, end }, gaps)
+    if (first && queue.lastRecordAt < log.minOffset) {
+      queue.doubt(first.queueOffset)
+      queue.appendAgain(first.queueOffset, first.physicalOffset, first.bytes, first.tagsCode)
+    }
+    return gaps.some((gap) => gap.end > from) || queueLog.lostBetween(from, end) !== undefined
+  }
+
+  /**
+   * Asks the replicas for the gaps in a part of the log.
+   * @returns a placeholder for the lowest of the missing queue offsets whose record can wait there
+   */
+  #firstAwaited(missing: Range, part: Range, gaps: readonly Range[]): NumberedEntry | undefined {
+    const { damage } = this.#parts
+    if (!damage.hasReplicas() || missing.from >= missing.end) return undefined
+    for (const gap of new RangeSet(gaps).inside(part)) damage.add(gap)
+    const waiting = new RangeSet(damage.waiting.inside(part))
+    const [first] = waiting.ranges
+    // the repair of a needed part writes the entries itself
+    if (!first || damage.isNeeded) return undefined
+    const countMax = Math.ceil(waiting.size / RECORD_BYTES_MIN) + waiting.ranges.length
+    return { ...placeholderAt(first.from), queueOffset: Math.max(missing.from, missing.end - countMax) }
+  }
+}
+
+/** No record is this short. */
+function placeholderAt(physicalOffset: number): QueueEntry {
+  return { physicalOffset, bytes: BLANK_BYTES, tagsCode: 0 }
 }

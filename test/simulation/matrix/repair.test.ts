@@ -29,14 +29,16 @@ class Stage extends Replicas {
     stage.#client = await stage.finish('the login', stage.connect(ADMIN))
     await stage.finish('the topic', stage.#client.admin.createTopic({ topic: 'orders', queueCount: 1 }))
     await stage.send(NUMBERS)
-    await stage.until(() =>
-      stage.machines.every(
-        ({ system }) => system?.broker?.store.checkpointedEnd === stage.leader.store.log.end,
-      )
+    await stage.untilCheckpoint()
+    return stage
+  }
+
+  async untilCheckpoint(): Promise<void> {
+    await this.until(() =>
+      this.machines.every(({ system }) => system?.broker?.store.checkpointedEnd === this.leader.store.log.end)
         ? undefined
         : 'no checkpoint',
     )
-    return stage
   }
 
   async startAll(machines = this.machines): Promise<void> {
@@ -56,6 +58,14 @@ class Stage extends Replicas {
     }))
     const producer = (this.#client ?? assert.fail()).producer()
     while (messages.length > 0) await this.finish('a send', producer.sendBatch(messages.splice(0, 20)))
+  }
+
+  /** Fills more than a log file with another topic. */
+  async pad(): Promise<void> {
+    const client = this.#client ?? assert.fail()
+    await this.finish('the topic', client.admin.createTopic({ topic: 'other', queueCount: 1 }))
+    for (let count = 0; count < 20; count++)
+      await this.finish('a send', client.producer().send({ topic: 'other', body: '.'.repeat(4000) }))
   }
 
   /** @returns the growing list of what a new consumer gets */
@@ -183,6 +193,7 @@ for (const shape of ['group', 'pair'] as const)
       await stage.handTo(leader)
       await stage.send([162])
       await stage.expect([...NUMBERS, 160, 161, 162])
+      assert(stage.leader.host.fileRepairs?.logBytes, 'the count of the repair outlasts its store')
     })
   })
 
@@ -225,6 +236,43 @@ describe('a flipped bit that is older than its checksum', () => {
     assert.match(slave.system?.broker?.replication?.status().self.problem ?? '', /here or at its master/)
     assert(stage.machines.every((each, index) => logs[index]?.equals(logOf(each))))
   })
+})
+
+describe('a queue that has lost entries whose records wait for a replica', () => {
+  /** The number of a damaged message, and the range of the queue's eight files that is lost. */
+  const cases = {
+    'its end': [159, 2, 8],
+    'its middle': [80, 1, 8],
+    'all of it': [0, 0, 8],
+    'its first files': [0, 0, 5],
+  } as const
+  for (const [part, [number, from, end]] of Object.entries(cases))
+    for (const fault of ['deleted', 'zeroed'] as const)
+      it(`keeps the offsets of ${part}, with a ${fault} part of the log`, async () => {
+        const stage = await Stage.filled('pair')
+        const [master, slave] = stage.machines as [ServerMachine, ServerMachine]
+        await stage.pad()
+        await stage.untilCheckpoint()
+        stage.killAll()
+        const { disk } = master
+        const hasRecord = (path: string) => contentOf(disk, path)?.includes(textOf(number))
+        if (fault === 'zeroed') harm(master, textOf(number), fault)
+        else deleteLogFile(master, pathsIn(disk, 'commitlog/').findIndex(hasRecord))
+        for (const path of pathsIn(disk, 'consumequeue/orders/').slice(from, end))
+          if (end < 8) inflict(disk, { path, fault: 'deleted', at: 0, content: undefined })
+          else inflict(disk, { path, fault: 'zeroed', at: 0, content: Buffer.alloc(400) })
+        master.configure({ brokerRole: 'ASYNC_MASTER', inSyncReplicas: '1' })
+        await started(stage, master)
+        await stage.until(() => (stage.leading ? undefined : 'no master'))
+        const queue = stage.leader.store.queues.existing('orders', 0)
+        assert.deepEqual([queue?.localStart, queue?.maxOffset], [0, 160])
+        await stage.send([160])
+        const [all, tagged] = [stage.consume(), stage.consume(`tag-${number} || tag-160`)]
+        await stage.clock.advance(3000)
+        await stage.startAll([slave])
+        await stage.expect([...NUMBERS, 160], all)
+        await stage.expect([number, 160], tagged)
+      })
 })
 
 describe('waitForAbsentReplicas=false', () => {
