@@ -73,9 +73,9 @@ export class Confirmations implements BrokerFeature {
     return this.#parts.store.copyRule?.caughtUpIds?.() ?? []
   }
 
-  /** See `CopyRule`. */
+  /** See `CopyRule.uncopiedRefusal`. */
   get refusal(): string | undefined {
-    return this.#parts.store.copyRule?.refusal
+    return this.#parts.store.copyRule?.uncopiedRefusal
   }
 
   /** Whether enough slaves of a quorum are connected, and have the log before `end`. One may be this broker by now. */

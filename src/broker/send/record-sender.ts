@@ -88,7 +88,7 @@ export class RecordSender {
     const { copyRule, refusal } = this.#parts.store
     const { isDeleted, name } = this.#topic as Topic
     // a closed store must not be touched
-    if (refusal !== undefined && refusal !== copyRule?.refusal)
+    if (refusal !== undefined && refusal !== copyRule?.uncopiedRefusal)
       throw this.#counted(new MqError('notWritable', refusal))
     if (isDeleted) throw new MqError('topicNotExist', `topic ${name} was deleted`)
   }

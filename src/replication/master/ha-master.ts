@@ -141,7 +141,7 @@ export class HaMaster implements CopyRule {
     return missingCount > 0
   }
 
-  get refusal(): string | undefined {
+  get uncopiedRefusal(): string | undefined {
     return this.#held?.refusal
   }
 

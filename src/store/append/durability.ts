@@ -50,7 +50,7 @@ export interface CopyRule {
   /** Whether consumers must wait, because the queues may have messages that lack their copies. */
   readonly holdsReads?: boolean
   /** Why the store refuses messages, while earlier ones lack their copies. */
-  readonly refusal?: string | undefined
+  readonly uncopiedRefusal?: string | undefined
   /** Whether fewer slaves are connected than a message waits for. */
   readonly lacksSlaves?: boolean
   /** Called at the end of a turn whose messages are written in a later one. */
