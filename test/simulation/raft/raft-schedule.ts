@@ -316,6 +316,8 @@ export class RaftSchedule {
     stage.histories.networkSettled()
     const deliveries = this.#hasConsumers ? await this.#untilDelivered() : undefined
     await this.#stopClients()
+    // the ledger has not seen the delayed messages that were delivered meanwhile
+    await this.#advance(1)
     await this.#until(
       () => group.isWhole && this.#difference() === undefined,
       () => `all members are the same: ${group.isWhole ? this.#difference() : statuses()}`,
