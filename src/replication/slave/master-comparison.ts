@@ -3,7 +3,7 @@ import type { Host, Timer } from '../../base/host.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { MASTER, type ReplicaCalls } from '../calls/replica-calls.ts'
 import { localLog, remoteLog } from '../compare/compared-log.ts'
-import { dispute } from '../compare/disputes.ts'
+import { looksLikeDamage } from '../compare/disputes.ts'
 import { COMPARE_MS, LogComparison } from '../compare/log-comparison.ts'
 import type { Member, Refusal } from '../stream/handshake.ts'
 
@@ -18,12 +18,15 @@ interface Parts {
 /** Compares the log of a slave with that of its master, for one connection. The handshake compares only their ends. */
 export class MasterComparison {
   readonly #parts: Parts
-  #comparison: LogComparison
+  readonly #comparison: LogComparison
   #timer: Timer | undefined
 
   constructor(parts: Parts) {
     this.#parts = parts
-    this.#comparison = comparisonOf(parts)
+    this.#comparison = new LogComparison({
+      own: localLog(parts.store),
+      other: remoteLog(parts.calls, MASTER),
+    })
     this.#runAfter(0)
   }
 
@@ -37,12 +40,9 @@ export class MasterComparison {
   }
 
   async #run(): Promise<void> {
-    const { host, onDiverged } = this.#parts
-    let refusal: Refusal | undefined
+    const { host, onDiverged, store } = this.#parts
     try {
-      if (this.#comparison.isDue(this.#parts.store.confirmedEnd)) await this.#comparison.run()
-      const { divergedAt } = this.#comparison
-      if (divergedAt !== undefined && this.#timer) refusal = await this.#refusalAt(divergedAt)
+      if (this.#comparison.isDue(store.confirmedEnd)) await this.#comparison.run()
     } catch (error) {
       host.log.debug(
         { error: messageOf(error) },
@@ -50,27 +50,23 @@ export class MasterComparison {
       )
     }
     if (!this.#timer) return
-    if (refusal) onDiverged(refusal)
-    else this.#runAfter(COMPARE_MS)
+    const commonEnd = this.#comparison.divergedAt
+    if (commonEnd === undefined) return this.#runAfter(COMPARE_MS)
+    const reason = await this.#reasonAt(commonEnd)
+    if (this.#timer) onDiverged({ reason, isDiverged: true, commonEnd })
   }
 
-  /** @returns undefined if the difference is damage that gets repaired */
-  async #refusalAt(commonEnd: number): Promise<Refusal | undefined> {
+  /** Never fails, because the divergence is proven. */
+  async #reasonAt(offset: number): Promise<string> {
     const { calls, self, store } = this.#parts
-    this.#comparison = comparisonOf(this.#parts)
-    const outcome = await dispute(calls, store, commonEnd)
-    if (outcome === 'settled') return undefined
-    // the dispute of another slave may have changed the record of the master meanwhile
-    await this.#comparison.run()
-    if (this.#comparison.divergedAt !== commonEnd) return undefined
-    const reason =
-      outcome === 'diverged'
-        ? `it has messages after log offset ${commonEnd} that its master does not have. Run`
-        : `one byte of the message at log offset ${commonEnd} is damaged, here or at its master. Compare both with ternmq store dump. To keep the master's copy, run`
-    return { reason: `${reason}: ternmq broker rebuild ${self.address}`, isDiverged: true, commonEnd }
+    const rebuild = `ternmq broker rebuild ${self.address}`
+    const advice = `Compare both with ternmq store dump. To keep the master's copy, run: ${rebuild}`
+    try {
+      return (await looksLikeDamage(calls, store, offset))
+        ? `one byte of the message at log offset ${offset} is damaged, here or at its master. ${advice}`
+        : `it has messages after log offset ${offset} that its master does not have. Run: ${rebuild}`
+    } catch (error) {
+      return `its message at log offset ${offset} differs from that of its master, and the check for damage failed: ${messageOf(error)}. ${advice}`
+    }
   }
-}
-
-function comparisonOf({ calls, store }: Parts): LogComparison {
-  return new LogComparison({ own: localLog(store), other: remoteLog(calls, MASTER) })
 }

@@ -107,17 +107,12 @@ describe('LogChecksums', () => {
       (disk) => overwrite(disk, SUMS, 0, readFile(disk, `${SUMS_DIR}/${offsetName(LOG_FILE_BYTES)}`)),
       (disk) => deleteBelow(disk, SUMS_DIR),
     ]
-    // the same page, with each checksum marked as adopted
-    const adopted = readFile(original, SUMS) ?? assert.fail()
-    for (let at = 4; adopted.readUInt16BE(at) > 0; at += 6)
-      adopted.writeUInt8(adopted.readUInt8(at) | 0x80, at)
-    adopted.writeUInt32BE(crc32Of(adopted, 0, 508), 508)
     for (const damage of damages) {
       const test = openedAfter(damage)
       assert.deepEqual(await test.missing(COUNT), [])
       await test.scrub()
       assert.deepEqual([test.reported, await digestOf(test)], [[], digest])
-      assert.deepEqual(readFile(await test.stop(), SUMS), adopted)
+      assert.deepEqual(readFile(await test.stop(), SUMS), readFile(original, SUMS))
     }
   })
 

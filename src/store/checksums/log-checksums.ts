@@ -99,7 +99,7 @@ export class LogChecksums implements WrittenBytes {
       const crc = source
         ? bulkCrc(source, at - sourceOffset, partEnd - sourceOffset, before)
         : bulkCrc(ZEROS, 0, partEnd - at, before)
-      table.set(block, partEnd - block, crc, at > block && table.isAdopted)
+      table.set(block, partEnd - block, crc)
     }
   }
 
@@ -143,29 +143,6 @@ export class LogChecksums implements WrittenBytes {
     this.#replaced(this.#table.blockOf(from), end)
     const blocksEnd = Math.min(this.#table.after(this.#table.blockOf(end - 1)), this.#parts.log.durableEnd)
     for (const part of this.#partsOf(from, blocksEnd)) this.#fill(part)
-  }
-
-  /** Whether a byte has the checksum with which it was written. An adopted one can include damage. */
-  isOriginal(offset: number): boolean {
-    const block = this.#table.blockOf(offset)
-    return block + this.#table.find(block) > offset && !this.#table.isAdopted
-  }
-
-  /**
-   * Gives a block the checksum that it would have with these bits of a byte inverted, and so reports it as damaged.
-   * @returns false if the byte has no checksum, or the block has other damage
-   * @throws the disk's error
-   */
-  correct(offset: number, bits: number): boolean {
-    const from = this.#table.blockOf(offset)
-    const span = { from, end: from + this.#table.find(from) }
-    const bytes = this.#read(span)
-    if (offset >= span.end || this.judge(bytes, from) !== 'intact') return false
-    bytes.writeUInt8(bytes.readUInt8(offset - from) ^ bits, offset - from)
-    this.#table.set(from, bytes.length, bulkCrc(bytes, 0, bytes.length))
-    this.write()
-    this.#check.verify(this.#read(span), from)
-    return true
   }
 
   /** See `BlockCheck.judge`. */
@@ -287,7 +264,7 @@ export class LogChecksums implements WrittenBytes {
       const covered = this.#table.find(block)
       if (covered >= count || (covered > 0 && bulkCrc(bytes, at, at + covered) !== this.#table.crc)) continue
       const own = gaps.filter((gap) => overlaps(gap, block, block + count))
-      if (own.length === 0) this.#table.set(block, count, bulkCrc(bytes, at, at + count), true)
+      if (own.length === 0) this.#table.set(block, count, bulkCrc(bytes, at, at + count))
       for (const gap of own) found.add(gap)
     }
     return [...found]

@@ -19,7 +19,6 @@ const PAGE_BLOCKS = 80
 const ROW_BYTES = 6
 const OFFSET_AT = 500
 const CRC_AT = 508
-const ADOPTED_BIT = 0x8000
 
 /** Bytes of the log that one page covers. */
 const PAGE_SPAN = PAGE_BLOCKS * CHECKED_BYTES
@@ -39,13 +38,11 @@ const PASSING_ERRORS = ['EMFILE', 'ENFILE', 'ENOMEM']
  *     offset:int64                     of the first block
  *     crc:int32                        of the page
  *
- * The highest bit of `bytes` marks an adopted checksum: one that was computed from the file, and not at the write.
  * A page that is damaged, misplaced or unreadable counts as empty.
  */
 export class SumTable {
-  /** Results of `find`. */
+  /** Result of `find`. */
   crc = 0
-  isAdopted = false
   readonly #folder: SideFolder
   readonly #fileBytes: number
   readonly #logger: Logger
@@ -78,19 +75,17 @@ export class SumTable {
     return Math.min(block + CHECKED_BYTES, this.#startOf(block) + this.#fileBytes)
   }
 
-  /** Sets `crc` and `isAdopted`, and returns the number of covered bytes. */
+  /** Sets `crc`, and returns the number of bytes that it covers. */
   find(block: number): number {
     const at = this.#rowOf(block)
     this.crc = int32At(this.#page, at)
-    const bytes = uint16At(this.#page, at + 4)
-    this.isAdopted = bytes >= ADOPTED_BIT
-    return bytes & ~ADOPTED_BIT
+    return uint16At(this.#page, at + 4)
   }
 
-  set(block: number, bytes: number, crc: number, isAdopted = false): void {
+  set(block: number, bytes: number, crc: number): void {
     const at = this.#rowOf(block)
     putInt32(this.#page, at, crc)
-    this.#page.writeUInt16BE(isAdopted ? bytes | ADOPTED_BIT : bytes, at + 4)
+    this.#page.writeUInt16BE(bytes, at + 4)
     this.#unwritten.set(this.#pageFrom, this.#page)
   }
 
