@@ -10,7 +10,7 @@ export interface Replication {
   readonly isMasterUp: boolean
   /** The stored number of replicas, with this broker. Only an operator lowers it. Default: 1. */
   readonly replicaCount?: number
-  /** Identifies the store of a master or slave at its address. A replacement has another id. */
+  /** Identifies the store of a master or slave. A replacement has another id. */
   readonly replicaId?: string | undefined
   /** Whether this master accepts no messages until its slaves have repaired its log. They must find it. */
   readonly isHeld?: boolean

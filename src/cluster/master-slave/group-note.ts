@@ -7,9 +7,15 @@ import { JsonFields, readInteger } from '../../protocol/json/json-fields.ts'
 /** Slaves that a master remembers, the last ones. */
 const SLAVES_MAX = 100
 
+/** Where a broker runs in its group. */
+interface Place {
+  readonly address: string
+  readonly brokerId: number
+}
+
 interface Content {
-  /** See `GroupNote.replicaIdAt`. */
-  readonly createdMs: number | undefined
+  /** This broker when it last ran. See `GroupNote.replicaIdAt`. */
+  readonly self: (Place & { readonly replicaId: string }) | undefined
   /** `host:port` of the slaves that this broker had as their master. */
   readonly slaves: readonly string[]
   /** Their ids. */
@@ -62,7 +68,7 @@ export const GROUP_FILE = new StateFile<Content>('ternmq/group.json', {
 export class GroupNote {
   readonly #disk: Disk
   readonly #file: SavedState<Content>
-  readonly #createdMs: number
+  readonly #startMs: number
   #content: Content
   /** Slaves since the last start of the broker. */
   #present: readonly string[] = []
@@ -72,7 +78,7 @@ export class GroupNote {
     this.#disk = disk
     this.#file = GROUP_FILE.in(disk, rootDir)
     this.#content = this.#file.read() ?? {
-      createdMs: undefined,
+      self: undefined,
       slaves: [],
       slaveIds: [],
       registered: [],
@@ -85,12 +91,17 @@ export class GroupNote {
       joining: [],
       masterLogStart: undefined,
     }
-    this.#createdMs = this.#content.createdMs ?? nowMs
+    this.#startMs = nowMs
   }
 
-  /** Tells this replica from one that replaces it: a new store at its address, or a copy of its store at another one. */
-  replicaIdAt(address: string): string {
-    return `${address}/${this.#createdMs}`
+  /**
+   * Tells this replica from one that replaces it. A restart can change its address, and a promotion its `brokerId`.
+   * If both have changed, the store counts as a copy.
+   */
+  replicaIdAt({ address, brokerId }: Place): string {
+    const { self } = this.#content
+    const isSame = self && (self.address === address || self.brokerId === brokerId)
+    return isSame ? self.replicaId : `${address}/${this.#startMs}`
   }
 
   get slaves(): readonly string[] {
@@ -169,10 +180,12 @@ export class GroupNote {
   }
 
   /** Called when this broker begins as a master or a slave. */
-  began(isSlave: boolean): void {
-    const content = { ...this.#content, createdMs: this.#createdMs }
+  began(isSlave: boolean, place: Place): void {
+    const { self } = this.#content
+    const isOutdated = self ? self.address !== place.address || self.brokerId !== place.brokerId : isSlave
+    const content = { ...this.#content, self: { ...place, replicaId: this.replicaIdAt(place) } }
     if (this.wasSlave !== isSlave) this.#put({ ...content, wasSlave: isSlave, masterLogStart: undefined })
-    else if (isSlave && this.#content.createdMs === undefined) this.#put(content)
+    else if (isOutdated) this.#put(content)
   }
 
   /** Whether a broker has copied this one since its last start. */
@@ -180,7 +193,7 @@ export class GroupNote {
     return this.#present.includes(address)
   }
 
-  addSlave({ address, brokerId }: { readonly address: string; readonly brokerId: number }): void {
+  addSlave({ address, brokerId }: Place): void {
     if (!this.isSlaveNow(address)) this.#present = [...this.#present, address].slice(-SLAVES_MAX)
     const slaves = [...new Set([...this.slaves, address])].slice(-SLAVES_MAX)
     const slaveIds = [...new Set([...this.slaveIds, brokerId])].slice(-SLAVES_MAX)
@@ -220,8 +233,9 @@ function decode(content: Buffer): Content {
   const fields = JsonFields.ofBody(content, 'note about the group')
   // files of the first version have only the first two fields
   const decision = fields.optionalObject('decision')
+  const self = fields.optionalObject('self')
   return {
-    createdMs: fields.optionalInteger('createdMs'),
+    self: self && { address: self.text('address'), brokerId: self.integer('brokerId'), replicaId: self.text('replicaId') },
     slaves: fields.texts('slaves'),
     replacedBy: fields.text('replacedBy'),
     others: fields.texts('others'),

@@ -50,7 +50,7 @@ export function sharedParts({ broker, config, host, note, processId, store, user
       brokerId,
       processId,
       address: endpointText(advertised),
-      replicaId: note.replicaIdAt(endpointText(advertised)),
+      replicaId: note.replicaIdAt({ address: endpointText(advertised), brokerId }),
       release: store.features.release,
     },
     settings: {

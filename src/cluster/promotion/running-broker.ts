@@ -168,7 +168,8 @@ export class RunningBroker {
   #noteRole(note: GroupNote, { role, settings }: Broker, known: KnownMasters | undefined): void {
     const { isSlave } = role
     const isNewMaster = note.wasSlave && !isSlave
-    note.began(isSlave)
+    const address = endpointText(settings.advertised)
+    note.began(isSlave, { address, brokerId: role.brokerId })
     // a slave learns of that from its master
     if (role.brokerId === MASTER_ID)
       noteExclusion(
@@ -177,7 +178,6 @@ export class RunningBroker {
         isSlave ? 'it was refused as the master' : undefined,
       )
     if (!isNewMaster) return
-    const address = endpointText(settings.advertised)
     const { host, leaders } = this.#parts
     const before = known?.former ?? known?.followed
     leaders.add({ atMs: host.clock.nowMs(), leader: address, address, before })
