@@ -203,38 +203,60 @@ describe('a flipped bit that is older than its checksum', () => {
       inflict(disk, { path, fault: 'deleted', at: 0, content: undefined })
   }
 
-  for (const [index, role] of ['master', 'slave'].entries())
-    for (const number of [160, 161])
-      it(`is repaired in the tag of message ${number} of 161 at the ${role}`, async () => {
-        const stage = await Stage.filled('pair')
-        const damaged = stage.machines[index] ?? assert.fail()
-        await stage.send([160, 161])
-        damaged.retire()
-        const log = logOf(damaged)
-        loseChecksums(damaged)
-        harm(damaged, `tag-${number}`)
-        damaged.start()
-        await stage.until(() =>
-          stage.machines.every((each) => logOf(each).equals(log)) ? stage.problem : 'not repaired',
-        )
-        await stage.handTo(damaged)
-        await stage.expect([number], stage.consume(`tag-${number}`))
-      })
+  function untilRefused(stage: Stage, slave: ServerMachine, reason: RegExp): Promise<void> {
+    return stage.until(() => {
+      const problem = slave.system?.broker?.replication?.status().self.problem ?? ''
+      return reason.test(problem) && stage.leader.confirmations.connectedCount === 1
+        ? undefined
+        : `not refused: ${problem}`
+    })
+  }
 
-  it('stops the slave, and changes no log, if neither has an original checksum', async () => {
+  /** @returns a stopped pair */
+  async function damagedAt(index: number, number = 160): Promise<[Stage, ServerMachine, ServerMachine]> {
     const stage = await Stage.filled('pair')
-    const [master, slave] = stage.machines as [ServerMachine, ServerMachine]
+    const damaged = stage.machines[index] ?? assert.fail()
     await stage.send([160, 161])
     stage.killAll()
-    harm(master, 'tag-160')
-    const logs = stage.machines.map(logOf)
-    for (const machine of stage.machines) {
-      loseChecksums(machine)
-      machine.start()
-    }
-    await stage.clock.advance(15_000)
-    assert.match(slave.system?.broker?.replication?.status().self.problem ?? '', /here or at its master/)
-    assert(stage.machines.every((each, index) => logs[index]?.equals(logOf(each))))
+    loseChecksums(damaged)
+    harm(damaged, `tag-${number}`)
+    return [stage, ...(stage.machines as [ServerMachine, ServerMachine])]
+  }
+
+  for (const [index, role] of ['master', 'slave'].entries())
+    for (const number of [160, 161])
+      it(`stops the slave, and changes no log, in message ${number} of 161 at the ${role}`, async () => {
+        const [stage, master, slave] = await damagedAt(index, number)
+        const logs = stage.machines.map(logOf)
+        await started(stage, master)
+        slave.start()
+        await untilRefused(stage, slave, /here or at its master/)
+        assert(stage.machines.every((each, at) => logs[at]?.equals(logOf(each))))
+      })
+
+  it('leaves the last intact copy alone if the new master has copied the damage', async () => {
+    const [stage, master, slave] = await damagedAt(0)
+    const intact = logOf(slave).subarray(0, logOf(slave).indexOf('tag-161'))
+    loseChecksums(slave)
+    const { log } = await started(stage, master)
+    const newcomer = stage.newSlave()
+    const copy = await started(stage, newcomer)
+    await stage.until(() => (copy.checkpointedEnd >= log.end ? undefined : 'not copied'))
+    newcomer.retire()
+    master.retire()
+    master.replaceDisk(newcomer.disk)
+    await started(stage, master)
+    slave.start()
+    await untilRefused(stage, slave, /here or at its master/)
+    assert(logOf(slave).subarray(0, intact.length).equals(intact))
+  })
+
+  it('stops the slave if its master cannot send the record', async ({ mock }) => {
+    const [stage, master, slave] = await damagedAt(0)
+    const { mender } = await started(stage, master)
+    mock.method(mender.disputed, 'outlineAt', () => assert.fail('EIO'))
+    slave.start()
+    await untilRefused(stage, slave, /differs from that of its master.*EIO/)
   })
 })
 
