@@ -235,7 +235,11 @@ function decode(content: Buffer): Content {
   const decision = fields.optionalObject('decision')
   const self = fields.optionalObject('self')
   return {
-    self: self && { address: self.text('address'), brokerId: self.integer('brokerId'), replicaId: self.text('replicaId') },
+    self: self && {
+      address: self.text('address'),
+      brokerId: self.integer('brokerId'),
+      replicaId: self.text('replicaId'),
+    },
     slaves: fields.texts('slaves'),
     replacedBy: fields.text('replacedBy'),
     others: fields.texts('others'),

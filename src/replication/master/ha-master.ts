@@ -415,7 +415,8 @@ export class HaMaster implements CopyRule {
     this.#newcomers.delete(link)
     // a slave that connects again replaces its former connection, which no longer counts as a copy
     for (const other of this.#links) {
-      if (other === link || other.member?.address !== hello.address) continue
+      const hasSameId = hello.replicaId !== undefined && other.member?.replicaId === hello.replicaId
+      if (other === link || !(hasSameId || other.member?.address === hello.address)) continue
       other.end()
       this.#closed(other)
     }

@@ -90,13 +90,14 @@ class Scene {
     return this.leading.system?.broker
   }
 
-  startAt(address: string, role: Record<string, string>): ServerMachine {
+  startAt(address: string, role: Record<string, string>, disk?: ServerMachine['disk']): ServerMachine {
     const flags = { ...serverFlags, ...COMMON, haSecret: 'secret', ...role }
     const machine = new ServerMachine(this.world, address, {
       part: 'broker',
       flags,
       capacityBytes: CAPACITY_BYTES,
     })
+    if (disk) machine.replaceDisk(disk)
     machine.start()
     return machine
   }
@@ -268,6 +269,27 @@ describe('an open Kafka transaction at a promoted slave', () => {
       [NONE, NONE, ErrorCode.INVALID_PRODUCER_EPOCH],
     )
     assert.deepEqual(await scene.committed(), ['a'])
+  })
+
+  for (const connection of ['closed', 'still open'])
+    it(`continues if the slave has a new address, and its former connection is ${connection}`, async () => {
+      const scene = await Scene.withSlaves(1, SYNC)
+      if (connection !== 'closed') scene.cutOffNext()
+      scene.next.retire()
+      scene.machines[1] = scene.startAt('10.0.0.3', { brokerRole: 'SLAVE', brokerId: '1' }, scene.next.disk)
+      await scene.clock.advance(6000)
+      assert.deepEqual([await scene.send('b'), scene.broker?.confirmations.replicaCount], [NONE, 2])
+      await scene.failOver()
+      assert.equal(await scene.producer.end(true), NONE)
+      assert.deepEqual(await scene.committed(), ['a', 'b'])
+    })
+
+  it('does not count a copy of the store with another address and brokerId', async () => {
+    const scene = await Scene.withSlaves(1, SYNC)
+    scene.next.retire()
+    scene.startAt('10.0.0.3', { brokerRole: 'SLAVE', brokerId: '2' }, scene.next.disk)
+    await scene.clock.advance(6000)
+    assert.equal(await scene.send('b'), ErrorCode.INVALID_PRODUCER_EPOCH)
   })
 
   it('continues after a restart of the slave, a planned change and a failure', async () => {
