@@ -193,16 +193,18 @@ export class QueueRemoval {
 
 /**
  * Whether all entries in the first file of a queue point before the start of the log. The last file
- * never expires.
+ * never expires. A file also stays until the entry after it has expired: it shows that no files are lost, which
+ * otherwise takes a search of the log.
  */
 function hasExpiredFile(files: FileSequence, logMinOffset: number): boolean {
   if (files.fileCount <= 1) return false
   const entries = Buffer.alloc(2 * CQ_ENTRY_BYTES)
   files.readSync(entries, files.firstOffset + files.fileBytes - CQ_ENTRY_BYTES)
   const [last, next] = [entryAt(entries, 0), entryAt(entries, CQ_ENTRY_BYTES)]
-  if (last.bytes > 0) return last.physicalOffset + last.bytes <= logMinOffset
-  // the disk has damaged an entry of zeros: check the next one instead
-  return next.bytes > 0 && next.physicalOffset <= logMinOffset
+  // an entry of zeros is damaged, so the other one decides
+  if (last.bytes <= 0 && next.bytes <= 0) return false
+  const isLastExpired = last.bytes <= 0 || last.physicalOffset + last.bytes <= logMinOffset
+  return isLastExpired && (next.bytes <= 0 || next.physicalOffset <= logMinOffset)
 }
 
 /**
