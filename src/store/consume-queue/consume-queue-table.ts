@@ -4,6 +4,7 @@ import { keptBytes } from '../../base/own-memory.ts'
 import { isInSequence } from '../files/file-folders.ts'
 import { topicKeyHash } from '../index/index-keys.ts'
 import { type ArrivalSource, ConsumeQueue, type QueueLog } from './consume-queue.ts'
+import type { QueueEnd } from './queue-ends.ts'
 import { EXPIRED_SIZE } from './queue-entry.ts'
 import { isFolderName, type QueueFolderParts, QueueFolders } from './queue-folders.ts'
 import { type QueueReadParts, QueueReads } from './queue-reads.ts'
@@ -153,10 +154,19 @@ export class ConsumeQueueTable {
   restoreExpiredEnd(queue: ConsumeQueue): void {
     const { minOffset } = this.#log
     const noted = queue.lastRecordAt < minOffset ? this.#log.notedEnd(queue) : undefined
-    if (!noted || noted.lastRecordAt >= minOffset || noted.queueOffset <= queue.maxOffset) return
-    if (queue.localStart < queue.maxOffset) return
-    queue.appendAgain(noted.queueOffset - 1, noted.lastRecordAt, EXPIRED_SIZE, 0)
+    if (noted && noted.lastRecordAt < minOffset) this.continueAt(queue, noted)
+  }
+
+  /**
+   * Continues a queue after an expired message, unless it has messages in the log, confirmed or not.
+   * @returns whether its end has changed
+   */
+  continueAt(queue: ConsumeQueue, { lastRecordAt, queueOffset }: QueueEnd): boolean {
+    const { maxOffset, nextOffset } = queue
+    if (maxOffset >= queueOffset || queue.localStart < Math.max(maxOffset, nextOffset)) return false
+    queue.appendAgain(queueOffset - 1, lastRecordAt, EXPIRED_SIZE, 0)
     this.markDirty(queue)
+    return true
   }
 
   /** Whether a queue has had messages, even if its folder is lost. */
@@ -262,9 +272,16 @@ export class ConsumeQueueTable {
    * @throws UnreadableQueueError
    */
   allOf(topic: string): ConsumeQueue[] {
+    return this.idsOf(topic).flatMap((queueId) => this.existing(topic, queueId) ?? [])
+  }
+
+  /**
+   * Ids of the queues of a topic, in memory or on disk.
+   * @throws UnreadableQueueError
+   */
+  idsOf(topic: string): number[] {
     const inMemory = Object.keys(this.#topics.get(topic)?.queues ?? []).map(Number)
-    const ids = new Set([...this.folders.queueIdsOnDisk(topic), ...inMemory])
-    return [...ids].flatMap((queueId) => this.existing(topic, queueId) ?? [])
+    return [...new Set([...this.folders.queueIdsOnDisk(topic), ...inMemory])]
   }
 
   /** Frees the memory of a topic, unless it has queues or a request waits for them. */

@@ -2,10 +2,12 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { runToEnd } from '../../base/steps.ts'
+import { crc32Of } from '../../protocol/bytes/crc32.ts'
 import { silentLog, testHost } from '../test-kit/test-store.ts'
-import { type QueueEnd, QueueEnds, type QueueLength } from './queue-ends.ts'
+import { QUEUE_ENDS_FILE, type QueueEnd, QueueEnds, type QueueLength } from './queue-ends.ts'
 
 const TOPICS = ['orders', 'payments', 'jobs']
+const SAME_CRC = ['plumless', 'buckeroo']
 const QUEUE_IDS = [0, 1, 300]
 
 /** @param saves queues, each with an offset at which the log was cut before */
@@ -25,7 +27,7 @@ function expectedEnd(
 describe('QueueEnds', () => {
   it('has the newest end of each queue whose last record was not cut off', () => {
     const queue = fc.record({
-      topic: fc.constantFrom(...TOPICS),
+      topic: fc.constantFrom(...TOPICS, ...SAME_CRC),
       queueId: fc.constantFrom(...QUEUE_IDS),
       maxOffset: fc.nat(),
       lastRecordAt: fc.nat(9),
@@ -39,8 +41,8 @@ describe('QueueEnds', () => {
           ends.saveLost(each, silentLog)
         }
         const loaded = new QueueEnds(disk, '/queue-ends')
-        loaded.load(silentLog, new Map())
-        for (const topic of TOPICS)
+        loaded.load(silentLog, { topics: [], deletedTopics: new Map() })
+        for (const topic of [...TOPICS, ...SAME_CRC])
           for (const id of QUEUE_IDS) assert.deepEqual(loaded.of(topic, id), expectedEnd(saves, topic, id))
       }),
     )
@@ -55,6 +57,21 @@ describe('QueueEnds', () => {
     ends.forgetTopic('t0', 100)
     runToEnd(steps)
     assert.deepEqual([ends.of('t0', 0), ends.of('t1', 0)?.queueOffset], [undefined, 5])
+  })
+
+  it('reads the row of an older release if only one topic has its CRC', () => {
+    const { disk } = testHost()
+    const row = Buffer.alloc(24)
+    row.writeUInt32BE(crc32Of(Buffer.from('plumless')))
+    row.writeBigInt64BE(5n, 8)
+    QUEUE_ENDS_FILE.at(disk, '/queue-ends').replaceSync(row)
+    const endsWith = (topics: string[]): unknown[] => {
+      const ends = new QueueEnds(disk, '/queue-ends')
+      ends.load(silentLog, { topics, deletedTopics: new Map() })
+      return SAME_CRC.map((topic) => ends.of(topic, 0)?.queueOffset)
+    }
+    assert.deepEqual(endsWith(['plumless']), [5, undefined])
+    assert.deepEqual(endsWith(SAME_CRC), [undefined, undefined])
   })
 
   it('sorts many queues between the known ones', () => {

@@ -5,6 +5,7 @@ import { runToEnd, type Steps } from '../../base/steps.ts'
 import { StateFile } from '../../base/store-file.ts'
 import { int32At, int64At, putInt32, putInt64 } from '../../protocol/bytes/big-endian.ts'
 import { crc32Of } from '../../protocol/bytes/crc32.ts'
+import { murmur2 } from '../../protocol/bytes/murmur2.ts'
 
 /** End of a queue at some time. The queue may have grown since. */
 export interface QueueEnd {
@@ -23,12 +24,26 @@ export interface QueueLength {
   readonly lastRecordAt: number
 }
 
-interface KeyedQueue {
+/** See `QueueInventory`. */
+interface KnownTopics {
+  readonly topics: Iterable<string>
+  readonly deletedTopics: ReadonlyMap<string, number>
+}
+
+/** Two independent hashes of a topic's name. */
+interface TopicKey {
   readonly crc: number
+  readonly hash: number
+}
+
+interface KeyedQueue {
+  readonly key: TopicKey
   readonly queue: QueueLength
 }
 
-const ROW_BYTES = 24
+const HALF_BYTES = 24
+const ROW_BYTES = 2 * HALF_BYTES
+const HASH_AT = 36
 const CRC_BYTES = 4
 
 const QUEUES_PER_STEP = 256
@@ -50,11 +65,14 @@ export const QUEUE_ENDS_FILE = new StateFile<Buffer>('ternmq/queue-ends', {
  * seems to end earlier; this file shows that there were more, and where their records are in the
  * log. It has rows in the order of their keys, then the CRC-32 of all rows:
  *
- *     topicCrc:int32  queueId:int32  (the key)  queueOffset:int64  lastRecordAt:int64
+ *     topicCrc:int32  queueId:int32  queueOffset:int64            lastRecordAt:int64
+ *     topicCrc:int32  queueId:int32  0:int32  topicMurmur2:int32  -1:int64
+ *
+ * The key is topicCrc, queueId and topicMurmur2. Releases before 0.4.0 write only the first half. They read the
+ * second half as the row of an expired record, and drop it.
  *
  * A row stays valid after a kill: queues only grow, and if the log was cut, it has no such record.
  * Callers must check the record in the log. After its expiry, the row keeps the queue from using an offset twice.
- * If several topics have the same CRC, only one of them is protected, and the others can leave out offsets.
  */
 export class QueueEnds {
   readonly #file: SavedState<Buffer>
@@ -71,9 +89,8 @@ export class QueueEnds {
   /**
    * Reads the ends saved by the last process. If the file is missing or damaged, no ends are
    * known.
-   * @param deletedTopics see `QueueInventory.deletedTopics`
    */
-  load(log: Logger, deletedTopics: ReadonlyMap<string, number>): void {
+  load(log: Logger, { deletedTopics, topics }: KnownTopics): void {
     try {
       this.#savedRows = this.#file.read() ?? Buffer.alloc(0)
     } catch (error) {
@@ -82,15 +99,15 @@ export class QueueEnds {
         'the saved ends of queues are unreadable; continuing without them',
       )
     }
-    this.#rows = this.#savedRows
+    this.#rows = hasWholeRows(this.#savedRows) ? this.#savedRows : widened(this.#savedRows, topics)
     for (const [topic, logEnd] of deletedTopics) this.forgetTopic(topic, logEnd)
   }
 
   of(topic: string, queueId: number): QueueEnd | undefined {
     if (this.#rows.length === 0) return undefined
-    const crc = crcOf(topic)
-    const at = find(this.#rows, crc, queueId)
-    if (!hasKey(this.#rows, at, crc, queueId)) return undefined
+    const key = keyOf(topic)
+    const at = find(this.#rows, key, queueId)
+    if (!hasKey(this.#rows, at, key, queueId)) return undefined
     return { queueOffset: int64At(this.#rows, at + 8), lastRecordAt: int64At(this.#rows, at + 16) }
   }
 
@@ -100,12 +117,14 @@ export class QueueEnds {
    */
   forgetTopic(topic: string, logEnd: number): void {
     for (const deleted of this.#deletedSince) deleted.set(topic, logEnd)
-    const crc = crcOf(topic)
-    const from = find(this.#rows, crc, 0)
+    const key = keyOf(topic)
+    const from = find(this.#rows, key, 0)
     const kept = [this.#rows.subarray(0, from)]
     let at = from
-    for (; at < this.#rows.length && this.#rows.readUInt32BE(at) === crc; at += ROW_BYTES) {
-      if (int64At(this.#rows, at + 16) >= logEnd) kept.push(this.#rows.subarray(at, at + ROW_BYTES))
+    for (; at < this.#rows.length && this.#rows.readUInt32BE(at) === key.crc; at += ROW_BYTES) {
+      const isOfOther = int32At(this.#rows, at + HASH_AT) !== key.hash
+      if (isOfOther || int64At(this.#rows, at + 16) >= logEnd)
+        kept.push(this.#rows.subarray(at, at + ROW_BYTES))
     }
     if (at > from) this.#rows = Buffer.concat([...kept, this.#rows.subarray(at)])
   }
@@ -162,10 +181,19 @@ export class QueueEnds {
 
   /** Removes the ends of records that were cut off the log. Once their place has expired, nothing would contradict them. */
   forgetFrom(logEnd: number): void {
+    this.#keep((recordAt) => recordAt < logEnd)
+  }
+
+  /** Removes the ends of expired records. */
+  forgetBefore(logStart: number): void {
+    this.#keep((recordAt) => recordAt >= logStart)
+  }
+
+  #keep(isKept: (recordAt: number) => boolean): void {
     const rows = Buffer.alloc(this.#rows.length)
     let end = 0
     for (let at = 0; at < rows.length; at += ROW_BYTES)
-      if (int64At(this.#rows, at + 16) < logEnd) end += this.#rows.copy(rows, end, at, at + ROW_BYTES)
+      if (isKept(int64At(this.#rows, at + 16))) end += this.#rows.copy(rows, end, at, at + ROW_BYTES)
     this.#rows = rows.subarray(0, end)
   }
 }
@@ -181,14 +209,13 @@ function* merged(known: Buffer, parts: readonly KeyedQueue[][]): Steps<Buffer> {
     knownAt = knownEnd
   }
   for (const part of parts) {
-    for (const { crc, queue } of part) {
-      const at = find(known, crc, queue.queueId)
+    for (const { key, queue } of part) {
+      const at = find(known, key, queue.queueId)
       keepUpTo(at)
       // the current end replaces the saved one
-      if (hasKey(known, at, crc, queue.queueId)) knownAt = at + ROW_BYTES
-      if (hasKey(rows, end - ROW_BYTES, crc, queue.queueId)) continue
-      rows.writeUInt32BE(crc, end)
-      putInt32(rows, end + 4, queue.queueId)
+      if (hasKey(known, at, key, queue.queueId)) knownAt = at + ROW_BYTES
+      if (hasKey(rows, end - ROW_BYTES, key, queue.queueId)) continue
+      putKey(rows, end, key, queue.queueId)
       putInt64(rows, end + 8, queue.maxOffset)
       putInt64(rows, end + 16, queue.lastRecordAt)
       end += ROW_BYTES
@@ -200,13 +227,14 @@ function* merged(known: Buffer, parts: readonly KeyedQueue[][]): Steps<Buffer> {
 }
 
 /** Position of the first row with this key or a higher one. */
-function find(rows: Buffer, crc: number, queueId: number): number {
+function find(rows: Buffer, { crc, hash }: TopicKey, queueId: number): number {
   let low = 0
   let high = rows.length / ROW_BYTES
   while (low < high) {
     const middle = Math.floor((low + high) / 2)
     const at = middle * ROW_BYTES
-    const order = crc - rows.readUInt32BE(at) || queueId - int32At(rows, at + 4)
+    const order =
+      crc - rows.readUInt32BE(at) || queueId - int32At(rows, at + 4) || hash - int32At(rows, at + HASH_AT)
     if (order > 0) low = middle + 1
     else high = middle
   }
@@ -227,32 +255,75 @@ function* sortedEnds(queues: Iterable<QueueLength>): Steps<KeyedQueue[][]> {
   for (const queue of queues) {
     if (++count % QUEUES_PER_STEP === 0) yield
     if (queue.lastRecordAt < 0) continue
-    last = { crc: last?.queue.topic === queue.topic ? last.crc : crcOf(queue.topic), queue }
-    const index = last.crc >>> (32 - PART_BITS)
+    last = { key: last?.queue.topic === queue.topic ? last.key : keyOf(queue.topic), queue }
+    const index = last.key.crc >>> (32 - PART_BITS)
     byHighBits[index] ??= []
     byHighBits[index].push(last)
   }
   const parts = Object.values(byHighBits)
   for (const part of parts) {
-    part.sort((one, other) => one.crc - other.crc || one.queue.queueId - other.queue.queueId)
+    part.sort(
+      (one, other) =>
+        one.key.crc - other.key.crc ||
+        one.queue.queueId - other.queue.queueId ||
+        one.key.hash - other.key.hash,
+    )
     if (count > QUEUES_PER_STEP) yield
   }
   return parts
 }
 
 /** Whether a row begins at this position and has this key. */
-function hasKey(rows: Buffer, at: number, crc: number, queueId: number): boolean {
-  return at >= 0 && at < rows.length && rows.readUInt32BE(at) === crc && int32At(rows, at + 4) === queueId
+function hasKey(rows: Buffer, at: number, { crc, hash }: TopicKey, queueId: number): boolean {
+  return (
+    at >= 0 &&
+    at < rows.length &&
+    rows.readUInt32BE(at) === crc &&
+    int32At(rows, at + 4) === queueId &&
+    int32At(rows, at + HASH_AT) === hash
+  )
 }
 
-function crcOf(topic: string): number {
-  return crc32Of(Buffer.from(topic))
+/** Writes all fields of a row except the end of its queue. */
+function putKey(rows: Buffer, at: number, { crc, hash }: TopicKey, queueId: number): void {
+  for (let half = at; half < at + ROW_BYTES; half += HALF_BYTES) {
+    rows.writeUInt32BE(crc, half)
+    putInt32(rows, half + 4, queueId)
+  }
+  putInt32(rows, at + HASH_AT, hash)
+  putInt64(rows, at + HALF_BYTES + 16, -1)
+}
+
+function keyOf(topic: string): TopicKey {
+  const name = Buffer.from(topic)
+  return { crc: crc32Of(name), hash: murmur2(name) | 0 }
+}
+
+function hasWholeRows(rows: Buffer): boolean {
+  for (let at = HALF_BYTES; at < rows.length; at += ROW_BYTES) if (int64At(rows, at + 16) >= 0) return false
+  return rows.length % ROW_BYTES === 0
+}
+
+/** Completes the rows of an older release. Keeps those whose CRC belongs to exactly one of the topics. */
+function widened(halves: Buffer, topics: Iterable<string>): Buffer {
+  const keys = new Map<number, TopicKey | undefined>()
+  for (const key of Array.from(topics, keyOf)) keys.set(key.crc, keys.has(key.crc) ? undefined : key)
+  const rows = Buffer.alloc(2 * halves.length)
+  let end = 0
+  for (let at = 0; at < halves.length; at += HALF_BYTES) {
+    const key = keys.get(halves.readUInt32BE(at))
+    if (!key || int64At(halves, at + 16) < 0) continue
+    halves.copy(rows, end, at, at + HALF_BYTES)
+    putKey(rows, end, key, int32At(halves, at + 4))
+    end += ROW_BYTES
+  }
+  return rows.subarray(0, end)
 }
 
 /** @throws MqError storeUnreadable */
 function checked(content: Buffer): Buffer {
   const end = content.length - CRC_BYTES
-  if (end < 0 || end % ROW_BYTES !== 0 || crc32Of(content, 0, end) !== content.readUInt32BE(end)) {
+  if (end < 0 || end % HALF_BYTES !== 0 || crc32Of(content, 0, end) !== content.readUInt32BE(end)) {
     throw new MqError('storeUnreadable', 'the ends of queues have a wrong checksum')
   }
   return content.subarray(0, end)

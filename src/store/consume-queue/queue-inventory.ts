@@ -128,6 +128,16 @@ export class QueueInventory {
     return this.#missing.map(({ topic, queueId }) => `${topic} ${queueId}`)
   }
 
+  /** The queues that `missing` has found. Valid until `started`. */
+  get lost(): readonly { readonly topic: string; readonly queueId: number }[] {
+    return this.#missing
+  }
+
+  /** Topics that have queues. Valid until `started`. */
+  get topics(): Iterable<string> {
+    return this.#idsByTopic?.keys() ?? []
+  }
+
   /** Whether the file lists this queue. Valid until `started`. */
   has(queue: ConsumeQueue): boolean {
     return this.#idsByTopic?.get(queue.topic)?.has(queue.queueId) ?? false

@@ -4,7 +4,6 @@ import { WorkSlices } from '../../base/work-slices.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
-import { EXPIRED_SIZE } from '../consume-queue/queue-entry.ts'
 import type { TopicDeletions } from '../consume-queue/topic-deletions.ts'
 import { orIfUnreadable } from '../consume-queue/unreadable-queues.ts'
 
@@ -112,7 +111,8 @@ export class ExpiredQueues {
     const slices = new WorkSlices(clock, SLICE_QUEUES)
     const found = new Map<ConsumeQueue, number>()
     const names = await queues.folders.listNames(new WorkSlices(clock))
-    const topics = [...names].filter((topic) => topic > after).sort()
+    // a restored queue has no folder until the next checkpoint
+    const topics = [...new Set([...names, ...queues.namesInMemory()])].filter((topic) => topic > after).sort()
     let [count, last] = [0, after]
     for (const topic of topics) {
       if (count >= countMax) break
@@ -134,7 +134,7 @@ export class ExpiredQueues {
     found: Map<ConsumeQueue, number>,
   ): Promise<number> {
     const { queues } = this.#parts
-    const queueIds = queues.folders.hasFolder(topic) ? queues.folders.queueIdsOnDisk(topic) : []
+    const queueIds = queues.has(topic) ? queues.idsOf(topic) : []
     for (const queueId of queueIds) {
       if (slices.isDue()) await slices.pause()
       const queue = orIfUnreadable(undefined, () => queues.existing(topic, queueId))
@@ -175,10 +175,7 @@ export class ExpiredQueues {
   #continue({ end, queueId, topic }: ExpiredEnd): boolean {
     const { queues } = this.#parts
     const queue = queues.queue(queues.topic(topic), queueId)
-    if (queue.maxOffset >= end || queue.localStart < Math.max(queue.maxOffset, queue.nextOffset)) return false
-    queue.appendAgain(end - 1, 0, EXPIRED_SIZE, 0)
-    queues.markDirty(queue)
-    return true
+    return queues.continueAt(queue, { queueOffset: end, lastRecordAt: 0 })
   }
 }
 

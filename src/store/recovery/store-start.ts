@@ -9,6 +9,7 @@ import type { UnsavedCopy } from '../commit-log/unsaved-copy.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
 import { adoptQueueFileSize } from '../consume-queue/queue-file-size.ts'
 import type { TagsCode } from '../consume-queue/tags-code.ts'
+import { orIfUnreadable } from '../consume-queue/unreadable-queues.ts'
 import { type MarkListener, NONE_MISPLACED } from '../dispatch/redispatch.ts'
 import type { IndexService } from '../index/index-service.ts'
 import type { StoreSettings } from '../store-settings.ts'
@@ -92,12 +93,33 @@ export class StoreStart {
       },
       onQueuesLost: () => checkpointer.queuesLost(positions),
     })
-    for (const queue of queues.open()) queues.restoreExpiredEnd(queue)
+    yield* this.#restoreExpiredEnds()
     checkpointer.recovered(report.wereQueuesRebuilt ? checkpointer.readPositions() : positions)
     this.isRecovering = false
     this.#noteDamage(report)
     if (mayBeTorn && host.bootId !== undefined) abort.write(settings.processId, true)
     return report
+  }
+
+  *#restoreExpiredEnds(): Steps {
+    const { checkpointer, log, queues } = this.#parts
+    // the scan has opened only the queues that have records
+    for (const { topic, queueId } of checkpointer.inventory.lost) {
+      const end = checkpointer.queueEnds.of(topic, queueId)
+      if (!end || end.lastRecordAt >= log.minOffset) continue
+      orIfUnreadable(undefined, () => queues.queue(queues.topic(topic), queueId))
+      yield
+    }
+    for (const queue of queues.open()) queues.restoreExpiredEnd(queue)
+  }
+
+  #loadQueueEnds({ dispatched, logStart }: Positions): void {
+    const { checkpointer, host, log } = this.#parts
+    checkpointer.queueEnds.load(host.log, checkpointer.inventory)
+    // An older release saves the ends only at a clean stop. It may have deleted a topic, and forgotten that
+    // when its records expired.
+    const isOfOlderRelease = dispatched > 0 && logStart === undefined
+    if (isOfOlderRelease) checkpointer.queueEnds.forgetBefore(log.minOffset)
   }
 
   #lacksEnd(noted: Positions | undefined): boolean {
@@ -146,7 +168,7 @@ export class StoreStart {
     yield
     adoptQueueFileSize({ disk, log, rootDir: settings.rootDir }, queues, settings.consumeQueueFileBytes)
     if (settings.isRebuild) queues.removal.deleteUnreadable(log)
-    if (positions) checkpointer.queueEnds.load(log, inventory.deletedTopics)
+    if (positions) this.#loadQueueEnds(positions)
     const finding = wasCleanStop ? this.#parts.watchedTopics() : undefined
     const watched = finding && (yield* finding)
     const areQueuesMissing = yield* checkpointer.areQueuesMissing(
