@@ -46,10 +46,10 @@ describe('a queue whose messages have expired', () => {
   it('is listed for copies after each loss of its folder, before anybody asks for it', async () => {
     let test = await expired(5)
     const { disk } = test.host
-    for (let loss = 0; loss < 2; loss++) {
+    for (const dir of [DIR, DIR, `${DIR}/0`]) {
       test = await restart(test, () => {
-        deleteBelow(disk, DIR)
-        disk.rmdirSync(DIR)
+        deleteBelow(disk, dir)
+        disk.rmdirSync(dir)
       })
       const { ends } = JSON.parse(String(await test.store.expiredQueues.encode()))
       assert.deepEqual(ends, [{ topic: TOPIC, queueId: 0, end: 5 }])

@@ -114,13 +114,18 @@ export class QueueInventory {
    * Finds the queues that should have files and have none, as `topic queueId`.
    * @param isThorough whether to look into the folder of a topic too, which takes time with very
    *   many topics
+   * @param hasExpired such a queue is always checked, because copies of the store find it only by its folder
    */
-  *missing(queues: ConsumeQueueTable, isThorough: (topic: string) => boolean): Steps<string[]> {
+  *missing(
+    queues: ConsumeQueueTable,
+    isThorough: (topic: string) => boolean,
+    hasExpired: (topic: string, queueId: number) => boolean,
+  ): Steps<string[]> {
     const topics = new Set(queues.folders.namesOnDisk())
     for (const [topic, ids] of this.#idsByTopic ?? []) {
-      if (topics.has(topic) && !isThorough(topic)) continue
-      const there = new Set(queues.folders.queueIdsOnDisk(topic))
-      for (const queueId of ids) {
+      const isListed = !topics.has(topic) || isThorough(topic)
+      const there = isListed ? new Set(queues.folders.queueIdsOnDisk(topic)) : ids
+      for (const queueId of [...ids].filter((id) => isListed || hasExpired(topic, id))) {
         if (!there.has(queueId) || !queues.hasFiles(topic, queueId)) this.#missing.push({ topic, queueId })
         yield
       }

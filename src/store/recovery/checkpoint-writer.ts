@@ -157,9 +157,17 @@ export class CheckpointWriter {
     return undefined
   }
 
+  /** Whether the message at the saved end of a queue has expired. */
+  hasExpired(topic: string, queueId: number): boolean {
+    const { minOffset } = this.#log
+    return minOffset > 0 && (this.queueEnds.of(topic, queueId)?.lastRecordAt ?? minOffset) < minOffset
+  }
+
   /** Whether queues have lost their files. See `QueueInventory.missing`. */
   *areQueuesMissing(isThorough: (topic: string) => boolean): Steps<boolean> {
-    const missing = yield* this.inventory.missing(this.#queues, isThorough)
+    const missing = yield* this.inventory.missing(this.#queues, isThorough, (topic, id) =>
+      this.hasExpired(topic, id),
+    )
     const some = { missing: missing.slice(0, 10), count: missing.length }
     if (missing.length > 0) this.#host.log.warn(some, 'queues have lost their files; rebuilding them')
     return missing.length > 0

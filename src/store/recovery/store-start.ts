@@ -102,11 +102,10 @@ export class StoreStart {
   }
 
   *#restoreExpiredEnds(): Steps {
-    const { checkpointer, log, queues } = this.#parts
+    const { checkpointer, queues } = this.#parts
     // the scan has opened only the queues that have records
     for (const { topic, queueId } of checkpointer.inventory.lost) {
-      const end = checkpointer.queueEnds.of(topic, queueId)
-      if (!end || end.lastRecordAt >= log.minOffset) continue
+      if (!checkpointer.hasExpired(topic, queueId)) continue
       orIfUnreadable(undefined, () => queues.queue(queues.topic(topic), queueId))
       yield
     }
