@@ -298,6 +298,20 @@ describe('Deduplication', () => {
     await run.test.close()
   })
 
+  it('keeps all keys if a file is lost, and the next run stores nothing', async () => {
+    let run = DedupRun.open()
+    for (const key of ['a', 'b', 'c']) {
+      await run.send(key, key)
+      run = await run.restarted()
+    }
+    const dir = '/store/ternmq/dedup'
+    run.disk.unlinkSync(`${dir}/${run.disk.listSync(dir).sort().at(-2)}`)
+    run = await run.killed().restarted()
+    for (const key of ['a', 'b', 'c']) await run.send(key, 'again')
+    assert.deepEqual(await run.bodies(), ['a', 'b', 'c'])
+    await run.test.close()
+  })
+
   it('agrees with a simple model in random sequences of sends, pauses and restarts [sweep]', async () => {
     const step = fc.oneof(
       { weight: 6, arbitrary: fc.record({ key: fc.nat(4), inTurn: fc.boolean() }) },

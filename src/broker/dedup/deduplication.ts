@@ -217,7 +217,9 @@ export class Deduplication implements BrokerFeature {
   #restore(segments: ReturnType<DedupFiles['load']>, end: number): void {
     let from = this.#windowBegin()
     for (const segment of segments) {
-      if (segment.from > from) this.#read(from, segment.from)
+      // the open segment must not span this one: it could replace its file, without having its keys
+      if (segment.from > from && this.#read(from, segment.from) > 0)
+        this.#window.close(segment.from, this.#store.time.nowMs())
       this.#window.restore(segment)
       from = Math.max(from, segment.end)
     }
