@@ -237,6 +237,12 @@ export class ConsumeQueue implements ArrivalSource {
     if (!this.#log.isRecovering) this.#complete()
   }
 
+  /** Called after a recovery that has opened this queue. It has not dispatched the records before this log offset. */
+  completeBefore(scannedFrom: number): void {
+    const noted = this.#log.notedEnd(this)
+    if (noted && noted.queueOffset > this.maxOffset && noted.lastRecordAt < scannedFrom) this.#complete()
+  }
+
   /**
    * Log offset of the last entry's record; -1 if there is none, or if it is unknown without
    * reading.

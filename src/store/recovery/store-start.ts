@@ -97,6 +97,7 @@ export class StoreStart {
     checkpointer.recovered(report.wereQueuesRebuilt ? checkpointer.readPositions() : positions)
     this.isRecovering = false
     this.#noteDamage(report)
+    for (const queue of queues.open()) queue.completeBefore(report.scannedFrom)
     if (mayBeTorn && host.bootId !== undefined) abort.write(settings.processId, true)
     return report
   }
@@ -127,10 +128,15 @@ export class StoreStart {
     return log.files.has(end - 1) && damage.overlaps(end - 1, end)
   }
 
-  #noteDamage({ end, scannedFrom, wasCleanStop }: RecoveryReport): void {
+  #noteDamage({ cut, end, scannedFrom, wasCleanStop }: RecoveryReport): void {
     const { damage } = this.#parts
     damage.trim()
     if (!wasCleanStop && damage.waiting.overlaps(end - 1, end)) damage.isEndOpen = true
+    // a clean stop leaves no torn record, so the positions that knew the end are lost too
+    if (wasCleanStop && cut && this.isFetching) {
+      damage.isEndOpen = true
+      damage.tryToSave()
+    }
     if (damage.waiting.overlaps(scannedFrom - 1, end)) damage.need()
   }
 

@@ -297,6 +297,52 @@ describe('a queue that has lost entries whose records wait for a replica', () =>
       })
 })
 
+describe('a queue that has lost its last entries', () => {
+  it('keeps their offsets if the start also cuts a torn end of the log', async () => {
+    const stage = await Stage.filled('pair')
+    await stage.pad()
+    await stage.untilCheckpoint()
+    const at = stage.leader.store.log.end % 65_536
+    stage.killAll()
+    const { disk } = stage.machines[0] as ServerMachine
+    const path =
+      pathsIn(disk, 'commitlog/').findLast((each) => contentOf(disk, each)?.includes('other')) ??
+      assert.fail()
+    inflict(disk, { path, fault: 'flipped', at, content: contentOf(disk, path)?.fill(1, at, at + 50) })
+    const last = pathsIn(disk, 'consumequeue/orders/').at(-1) ?? assert.fail()
+    inflict(disk, {
+      path: last,
+      fault: 'truncated',
+      at: 100,
+      content: contentOf(disk, last)?.subarray(0, 100),
+    })
+    const store = await started(stage, stage.machines[0] as ServerMachine)
+    assert(store.recovery?.cut)
+    assert.equal(store.queues.existing('orders', 0)?.maxOffset, 160)
+    await stage.startAll(stage.machines.slice(1))
+    await stage.send([160])
+    await stage.expect([...NUMBERS, 160])
+  })
+})
+
+describe('a stopped slave that has lost its positions and the end of its log', () => {
+  it('refuses a promotion, and takes the end from its master', async () => {
+    const stage = await Stage.filled('pair')
+    const [master, slave] = stage.machines as [ServerMachine, ServerMachine]
+    await stage.finish('the stop', Promise.resolve(slave.system?.close()))
+    stage.killAll()
+    const { disk } = slave
+    for (const path of pathsIn(disk, 'ternmq/').filter((each) => each.includes('positions')))
+      inflict(disk, { path, fault: 'deleted', at: 0, content: undefined })
+    harm(slave, textOf(159))
+    await started(stage, slave)
+    assert.match((await stage.promote(slave, false)) ?? '', /the end of its log may be missing/)
+    await stage.startAll([master])
+    await stage.handTo(slave)
+    await stage.expect(NUMBERS)
+  })
+})
+
 describe('waitForAbsentReplicas=false', () => {
   it('lets consumers skip, and still repairs when the replica returns', async () => {
     const stage = await Stage.filled('pair')
