@@ -25,7 +25,8 @@ const help = `npm run test:faults -- simulation [options]
   --first        end a part after its first failure
   --keep-going   run a part to its end, and list all seeds that have failed
   --threads N    number of threads for schedules. Default: one per core
-  --cell REGEX   run only the cells of the matrix whose names match; one cell prints the log
+  --cell REGEX   run only the cells of the matrix whose names match; one cell prints the log.
+                 A REGEX that contains with-log selects from cells that also damage a log file
   --list         print the cells of the matrix instead of running them
   --bug TEXT     run only the planted bugs whose names contain this text
   --all          with --seed: also print each call that changes the disk

@@ -24,15 +24,15 @@ const COMPARE_MS = 2500
 const HEAD_START_MS = 500
 
 /**
- * Starts the replicas with one damaged file, lets the damaged one lead, and uses all data.
+ * Starts the replicas with the damage of a cell, lets the damaged one lead, and uses all data.
  * @throws an error if anything is lost, repeated or left unrepaired
  */
 export async function runCell(cell: Cell, log: Logger): Promise<void> {
-  const { damage, ending, images, name, role } = cell
+  const { damage, ending, images, logDamage, name, role } = cell
   const replicas = new Replicas(images.shape, { seed: name, log, disks: images[ending] })
   const { machines } = replicas
   const damaged = machines[ROLES[role].index] as ServerMachine
-  if (damage) inflict(damaged.disk, damage)
+  for (const each of [damage, logDamage]) if (each) inflict(damaged.disk, each)
   await replicas.startNamesrv()
   damaged.start()
   if (role === 'slave') await failOver(replicas, damaged)
@@ -89,7 +89,8 @@ function checkKept(cell: Cell, machine: ServerMachine): void {
   const { damage, ending, images, role } = cell
   const tables = new Set(tablesOf(machine))
   // members of Kafka groups must join again if a broker cannot rule out a loss
-  const mayRejoin = role === 'slave' || losesRole(cell) || damage?.path.startsWith(LOG_FOLDER)
+  const mayRejoin =
+    role === 'slave' || losesRole(cell) || (cell.logDamage ?? damage)?.path.startsWith(LOG_FOLDER)
   const kept = images.tables.filter((line) => !(mayRejoin && line.startsWith('kafkaGroups.json')))
   const lost = kept.find((line) => !tables.has(line) && !CHANGING.test(line))
   assert(lost === undefined, `a table has lost ${lost}`)

@@ -2,6 +2,7 @@ import type { FaultyDisk } from '#ternmq/base/host/simulated/faulty-disk.ts'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import type { StoreFile } from '#ternmq/base/store-file.ts'
+import { LOG_FOLDER } from '#ternmq/store/files/store-layout.ts'
 import { declared } from '../declared-files.ts'
 import { type Damage, FILE_FAULTS, pathsIn, planDamage } from '../machine/file-faults.ts'
 import { ENDINGS, type Ending, LEADER, type StoreImages } from './store-images.ts'
@@ -25,7 +26,12 @@ export interface Cell {
   /** Undefined in the cells which show that the checks pass without damage. */
   readonly file?: StoreFile
   readonly damage?: Damage
+  /** A second fault on the same replica. */
+  readonly logDamage?: Damage
 }
+
+/** Ends the names of cells with two faults. */
+export const WITH_LOG = 'with-log'
 
 /** All cells of a role. The seed chooses the damaged bytes, and the ending if the cell exists with both. */
 export function cellsOf(role: Role, images: StoreImages, seed: number): Cell[] {
@@ -34,6 +40,18 @@ export function cellsOf(role: Role, images: StoreImages, seed: number): Cell[] {
     if (!cells.has(cell.name) || (below(new SeededRandom(cell.name), 2) + seed) % 2 === 0)
       cells.set(cell.name, cell)
   return [...cells.values()]
+}
+
+/** Adds a fault of a log file, which the seed chooses, to the cells of all other files. */
+export function withLogFaults(cells: readonly Cell[], seed: number): Cell[] {
+  const ofLog = cells.filter(({ file }) => file === LOG_FOLDER)
+  return cells.flatMap((cell) => {
+    if (!cell.damage || cell.file === LOG_FOLDER) return []
+    const name = `${cell.name}:${WITH_LOG}`
+    const choices = ofLog.filter(({ ending, role }) => role === cell.role && ending === cell.ending)
+    const logDamage = choices[below(new SeededRandom(`${name} ${seed}`), choices.length)]?.damage
+    return logDamage ? [{ ...cell, name, logDamage }] : []
+  })
 }
 
 function cellsAfter(base: Pick<Cell, 'role' | 'images' | 'ending'>, seed: number): Cell[] {

@@ -6,7 +6,7 @@ import { silent } from '../schedules.ts'
 import { strictRun } from '../strict-run.ts'
 import { ABSENT, coverageProblems } from './absent-files.ts'
 import { runCell } from './cell-run.ts'
-import { type Cell, cellsOf, ROLES, type Role } from './cells.ts'
+import { type Cell, cellsOf, ROLES, type Role, WITH_LOG, withLogFaults } from './cells.ts'
 import type { Shape } from './replicas.ts'
 import { buildImages, type StoreImages } from './store-images.ts'
 
@@ -33,8 +33,9 @@ export async function runMatrix(print: (line: string) => void, options: MatrixOp
   // the name of a cell needs the images of one shape only
   const named = allRoles.find((role) => new RegExp(`^${role}:[^|]*$`).test(pattern.source))
   const all = await withDeclaredFiles(() => allCells(named ? [named] : allRoles, seed))
+  const offered = pattern.source.includes(WITH_LOG) ? withLogFaults(all, seed) : all
   const cells = sampleOf(
-    all.filter(({ name }) => pattern.test(name)),
+    offered.filter(({ name }) => pattern.test(name)),
     seed,
   ).slice(0, count)
   const problems = named ? [] : coverageProblems(all)
@@ -60,7 +61,7 @@ export async function runMatrix(print: (line: string) => void, options: MatrixOp
   const seconds = ((performance.now() - startMs) / 1000).toFixed(0)
   const absentCount = Object.values(ABSENT).flat().length
   print(
-    `matrix: ${runCount} of ${all.length} cells in ${seconds} s; ${absentCount} declared files have none (--list)`,
+    `matrix: ${runCount} of ${offered.length} cells in ${seconds} s; ${absentCount} declared files have none (--list)`,
   )
   return problems.length + failedCount
 }
@@ -96,6 +97,7 @@ function sampleOf(cells: readonly Cell[], seed: number): Cell[] {
   })
 }
 
-function describe({ damage, ending, name }: Cell): string {
-  return damage ? `${name} (${ending}, ${damage.path} at byte ${damage.at})` : name
+function describe({ damage, ending, logDamage, name }: Cell): string {
+  const second = logDamage ? `, ${logDamage.path} ${logDamage.fault} at byte ${logDamage.at}` : ''
+  return damage ? `${name} (${ending}, ${damage.path} at byte ${damage.at}${second})` : name
 }
