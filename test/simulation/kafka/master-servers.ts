@@ -23,6 +23,8 @@ interface Options {
   readonly failed: (error: unknown) => void
 }
 
+const STRESSED = { pair: { takeover: 30 }, single: { powerLoss: 100 } } as const
+
 /** One broker, or a master with a slave. */
 export class MasterServers implements Servers {
   readonly shape: 'single' | 'pair'
@@ -47,7 +49,7 @@ export class MasterServers implements Servers {
     this.shape = hasSlave ? 'pair' : 'single'
     this.#world = world
     this.#failed = failed
-    if (isStressed) this.#stressed = hasSlave ? { takeover: 30 } : { powerLoss: 100 }
+    if (isStressed) this.#stressed = STRESSED[this.shape]
     this.#isSyncFlush = !isStressed && below(random, 2) === 0
     // a master that has lost what its slave has waits for an operator
     this.#mayLose = !hasSlave && (isStressed || below(random, 3) > 0)
