@@ -109,7 +109,7 @@ describe('a file with a twin', () => {
   it('says how to keep an edit of one bit', () => {
     const disk = written()
     replaceAloneSync(disk, PATH, textOf(41))
-    assert.match(start(disk).log, /move \/state.json.rejected back, and delete \/state.json.twin/)
+    assert.match(start(disk).log, /correct \/state.json.rejected, move it back, and delete \/state.json.twin/)
     disk.renameSync(`${PATH}.rejected`, PATH)
     disk.unlinkSync(`${PATH}.twin`)
     assert.deepEqual(start(disk), { value: { offset: 41 }, log: '' })

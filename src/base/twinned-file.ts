@@ -152,7 +152,7 @@ export class TwinnedFile {
   #restore(content: Buffer, reason: string, log: Logger): void {
     const { path } = this
     const isThere = this.#disk.statSync(path) !== undefined
-    const step = isThere ? `move ${rejectedOf(path)} back` : 'delete the file and its .bak'
+    const step = isThere ? `correct ${rejectedOf(path)}, move it back` : 'delete the file and its .bak'
     log.error(
       { path },
       `${path} ${reason}; restoring it from its twin. If the change was intended, stop the server, ${step}, and delete ${this.twin.path}`,

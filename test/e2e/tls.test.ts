@@ -46,7 +46,7 @@ it('a broker registers with its own NameServer although its certificate has only
   t.after(() => broker.stop())
   await broker.start()
   assert.equal(broker.system?.registrationProblem, undefined)
-  assert.doesNotMatch(broker.log.join(), /cannot reach NameServer|handshake failed/)
+  assert.doesNotMatch(broker.log.join(), /cannot (reach|register with) NameServer|handshake failed/)
 })
 
 it('a broker registers with its own NameServer without tlsEnable, which refuses other plain clients', async (t) => {

@@ -464,9 +464,9 @@ export class BrokerRegistration {
       const { log } = this.#broker.host
       const reason = messageOf(error)
       const fields = { namesrv: address, error: reason }
-      if (this.#isStopped) log.debug(fields, 'cannot reach NameServer while stopping')
-      else if (this.#unreachable.has(address)) log.debug(fields, 'still cannot reach NameServer')
-      else log.warn(fields, 'cannot reach NameServer, so clients may not find this broker; retrying')
+      if (this.#isStopped) log.debug(fields, 'cannot register with NameServer while stopping')
+      else if (this.#unreachable.has(address)) log.debug(fields, 'still cannot register with NameServer')
+      else log.warn(fields, 'cannot register with NameServer, so clients may not find this broker; retrying')
       this.#unreachable.set(address, reason)
       this.#accepting.delete(address)
       return false
