@@ -37,6 +37,8 @@ export interface GapRule {
    * unknown.
    */
   readonly knownEnd?: number
+  /** Called before `end` is read, if the walk finds bytes that are neither a whole record nor zeros. */
+  onBad?(offset: number): void
   /** Whether the walk continues after the gap. */
   passes(gap: LogGap): boolean
 }

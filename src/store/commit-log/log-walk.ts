@@ -62,7 +62,9 @@ export class LogWalk {
         this.recordCount++
         return true
       }
-      if (reason !== undefined && !this.#passGap(reason)) return this.#stop(kind !== 'empty', reason)
+      if (reason === undefined) continue
+      if (kind !== 'empty') this.#gaps?.onBad?.(this.end)
+      if (!this.#passGap(reason)) return this.#stop(kind !== 'empty', reason)
     }
     return this.#stop(false, 'the end of the files')
   }

@@ -243,6 +243,12 @@ export class ConsumeQueue implements ArrivalSource {
     if (noted && noted.queueOffset > this.maxOffset && noted.lastRecordAt < scannedFrom) this.#complete()
   }
 
+  /** Like `completeBefore`, if the saved end was cut off the log. Records before `deletedEnd` belong to a deleted topic. */
+  completeBetween(deletedEnd: number, scannedFrom: number): void {
+    const from = Math.max(this.lastRecordAt, deletedEnd)
+    if (from < scannedFrom) this.#dispatchAgain(from, scannedFrom)
+  }
+
   /**
    * Log offset of the last entry's record; -1 if there is none, or if it is unknown without
    * reading.

@@ -79,6 +79,7 @@ export class QueueEnds {
   #rows: Buffer = Buffer.alloc(0)
   /** Rows in the file. */
   #savedRows = this.#rows
+  #rowsBeforeCut = this.#rows
   /** For each `add` under way: the topics that were deleted since it began. */
   readonly #deletedSince = new Set<Map<string, number>>()
 
@@ -104,11 +105,19 @@ export class QueueEnds {
   }
 
   of(topic: string, queueId: number): QueueEnd | undefined {
-    if (this.#rows.length === 0) return undefined
-    const key = keyOf(topic)
-    const at = find(this.#rows, key, queueId)
-    if (!hasKey(this.#rows, at, key, queueId)) return undefined
-    return { queueOffset: int64At(this.#rows, at + 8), lastRecordAt: int64At(this.#rows, at + 16) }
+    return endIn(this.#rows, topic, queueId)
+  }
+
+  /** The end that a queue had before `forgetFrom`. */
+  beforeCut(topic: string, queueId: number): QueueEnd | undefined {
+    return endIn(this.#rowsBeforeCut, topic, queueId)
+  }
+
+  /** Whether a queue had a record at this log offset, or after it. */
+  reaches(logOffset: number): boolean {
+    for (let at = 0; at < this.#rows.length; at += ROW_BYTES)
+      if (int64At(this.#rows, at + 16) >= logOffset) return true
+    return false
   }
 
   /**
@@ -181,6 +190,7 @@ export class QueueEnds {
 
   /** Removes the ends of records that were cut off the log. Once their place has expired, nothing would contradict them. */
   forgetFrom(logEnd: number): void {
+    this.#rowsBeforeCut = this.#rows
     this.#keep((recordAt) => recordAt < logEnd)
   }
 
@@ -196,6 +206,14 @@ export class QueueEnds {
       if (isKept(int64At(this.#rows, at + 16))) end += this.#rows.copy(rows, end, at, at + ROW_BYTES)
     this.#rows = rows.subarray(0, end)
   }
+}
+
+function endIn(rows: Buffer, topic: string, queueId: number): QueueEnd | undefined {
+  if (rows.length === 0) return undefined
+  const key = keyOf(topic)
+  const at = find(rows, key, queueId)
+  if (!hasKey(rows, at, key, queueId)) return undefined
+  return { queueOffset: int64At(rows, at + 8), lastRecordAt: int64At(rows, at + 16) }
 }
 
 /** Returns the known rows together with those of the parts. */

@@ -62,13 +62,21 @@ export function loadReplicaLog(
   for (let start = first; start < knownEnd; start += fileBytes)
     damage.add({ from: start + (sizes.get(start) ?? 0), end: Math.min(start + fileBytes, knownEnd) })
   damage.save()
-  for (let start = first; start < knownEnd; start += fileBytes)
-    if (!sizes.has(start) && start + fileBytes < knownEnd) holes.expect(start)
+  for (let start = first; start + fileBytes < knownEnd; start += fileBytes)
+    if (!sizes.has(start)) holes.expect(start)
+  if (isSized && noted && repairsFrom === undefined) expectLater(parts, sizes, Math.max(first, knownEnd))
   holes.load(repairsFrom, settings.acceptsHole, { from: first, end: knownEnd })
   for (const start of files.starts) if (holes.has(start)) damage.add({ from: start, end: start + fileBytes })
   for (const [start, bytes] of sizes) spoilRecordAround(parts, start + bytes)
   if (noted) checkLastRecord(parts, noted)
   damage.save()
+}
+
+/** A clean stop leaves no gap between files. So those missing after old positions are lost too. */
+function expectLater({ files, holes }: Parts, sizes: ReadonlyMap<number, number>, from: number): void {
+  const last = [...sizes.keys()].reduce((one, other) => Math.max(one, other), 0)
+  for (let start = files.startOf(from + files.fileBytes - 1); start < last; start += files.fileBytes)
+    if (!sizes.has(start)) holes.expect(start)
 }
 
 /**

@@ -9,6 +9,7 @@ import { type LogGap, passAll } from '../commit-log/log-gap.ts'
 import { LogWalk } from '../commit-log/log-walk.ts'
 import type { SyncFailureMark } from '../commit-log/sync-failure-mark.ts'
 import type { UnsavedCopy } from '../commit-log/unsaved-copy.ts'
+import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
 import type { TagsCode } from '../consume-queue/tags-code.ts'
 import { type MarkListener, QueueGap, Redispatch } from '../dispatch/redispatch.ts'
@@ -95,6 +96,8 @@ export interface RecoveryParts {
    * must not use saved data about them.
    */
   readonly onQueuesLost: () => void
+  /** Called before a queue loses its entries after the end of the log. */
+  readonly beforeCut: (queue: ConsumeQueue) => void
 }
 
 interface Scan {
@@ -271,6 +274,7 @@ function* endLog(parts: RecoveryParts, { isAtLimit, walk }: Scan): Steps<CutRepo
     // RocketMQ would accept entries that point beyond the end once the log has grown past it
     yield* openAll(queues)
     for (const queue of queues.open()) {
+      parts.beforeCut(queue)
       queue.cutAfter(end)
       queues.markDirty(queue)
       yield

@@ -26,12 +26,18 @@ export function startGapRule(
 ): GapRule {
   const { files, mayBeTorn, positions, wasCleanStop } = store
   const durableEnd = Math.max(positions?.dispatched ?? 0, store.knownEnd ?? 0)
+  let isEndKnown = wasCleanStop && positions !== undefined
   let dataEnd: number | undefined
   return {
     knownEnd: durableEnd,
     get end(): number {
-      dataEnd ??= wasCleanStop && positions ? durableEnd : Math.max(endOfData(files, from), durableEnd)
+      if (isEndKnown) return durableEnd
+      dataEnd ??= Math.max(endOfData(files, from), durableEnd)
       return dataEnd
+    },
+    onBad: (offset) => {
+      // a clean stop leaves only zeros after its positions, so these are older
+      if (offset >= durableEnd) isEndKnown = false
     },
     passes: (gap) => {
       if (mayBeTorn && gap.from >= durableEnd && isTorn(files, gap)) return false

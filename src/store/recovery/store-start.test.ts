@@ -3,7 +3,9 @@ import { describe, it } from 'node:test'
 import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { deleteBelow } from '../files/delete-below.ts'
+import { writeAll } from '../files/file-sequence.ts'
 import { TEST_START_MS, TestStore, testHost, testSettings } from '../test-kit/test-store.ts'
+import { POSITIONS_FILE } from './recovery-positions.ts'
 
 const BODIES = Array.from({ length: 200 }, (_, index) => `m${index}`)
 
@@ -55,5 +57,30 @@ describe('a start that is given up', () => {
         assert.equal(hits?.length, 1)
       }
       assert(count > 2, `${count} steps`)
+    })
+})
+
+describe('a start with old positions after a clean stop', () => {
+  for (const damaged of ['first', 'second'])
+    it(`keeps the whole records after the damaged ${damaged} one`, async () => {
+      const disk = await written(true)
+      const positions = POSITIONS_FILE.in(disk, '/store')
+      const old = positions.read() ?? assert.fail()
+      const test = new TestStore(testHost(disk))
+      test.store.open()
+      const later = ['first', 'second', 'third']
+      let bodyAt = 0
+      for (const body of later) {
+        if (body === damaged) bodyAt = test.store.log.end + 88
+        await test.send({ topic: 'T', body })
+      }
+      const { files } = test.store.log
+      writeAll(files.fileAt(bodyAt), Buffer.from('!'), bodyAt - files.startOf(bodyAt))
+      await test.store.close()
+      positions.replaceSync(old)
+      const next = new TestStore(testHost(disk))
+      next.store.open()
+      assert.equal(next.store.recovery?.cut, undefined)
+      assert.deepEqual(await next.bodies('T'), [...BODIES, ...later.filter((body) => body !== damaged)])
     })
 })

@@ -6,8 +6,11 @@ import { CUT_FOLDER } from '../commit-log/cut-tail.ts'
 import type { LogDamage } from '../commit-log/log-damage.ts'
 import type { LogHoles } from '../commit-log/log-holes.ts'
 import type { UnsavedCopy } from '../commit-log/unsaved-copy.ts'
+import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
+import { QUEUE_ENDS_FILE, QueueEnds } from '../consume-queue/queue-ends.ts'
 import { adoptQueueFileSize } from '../consume-queue/queue-file-size.ts'
+import { entryInFile } from '../consume-queue/queue-search.ts'
 import type { TagsCode } from '../consume-queue/tags-code.ts'
 import { orIfUnreadable } from '../consume-queue/unreadable-queues.ts'
 import { type MarkListener, NONE_MISPLACED } from '../dispatch/redispatch.ts'
@@ -70,6 +73,7 @@ export class StoreStart {
     yield
     const areQueuesMissing = yield* this.#loadQueues(wasCleanStop, positions)
     yield
+    const shortQueues: ConsumeQueue[] = []
     const report = yield* recover({
       ...{ disk, clock, logger, log, queues, index, tagsCode },
       ...{ wasCleanStop, mayBeTorn, positions, areQueuesMissing, endsAt },
@@ -92,11 +96,17 @@ export class StoreStart {
         pipeline.confirmedRecordAt = last.recordAt
       },
       onQueuesLost: () => checkpointer.queuesLost(positions),
+      beforeCut: (queue) => {
+        if (this.#lacksCutEntries(queue)) shortQueues.push(queue)
+      },
     })
     yield* this.#restoreExpiredEnds()
     checkpointer.recovered(report.wereQueuesRebuilt ? checkpointer.readPositions() : positions)
     this.isRecovering = false
-    this.#noteDamage(report)
+    this.#noteDamage(report, noted)
+    if (!report.wereQueuesRebuilt)
+      for (const queue of shortQueues)
+        queue.completeBetween(inventory.deletedTopics.get(queue.topic) ?? 0, report.scannedFrom)
     for (const queue of queues.open()) queue.completeBefore(report.scannedFrom)
     if (mayBeTorn && host.bootId !== undefined) abort.write(settings.processId, true)
     return report
@@ -128,12 +138,33 @@ export class StoreStart {
     return log.files.has(end - 1) && damage.overlaps(end - 1, end)
   }
 
-  #noteDamage({ cut, end, scannedFrom, wasCleanStop }: RecoveryReport): void {
+  /** A queue that lacks the entries of the records that are cut off may lack earlier ones too. */
+  #lacksCutEntries(queue: ConsumeQueue): boolean {
+    const { checkpointer, log } = this.#parts
+    const saved = checkpointer.queueEnds.beforeCut(queue.topic, queue.queueId)
+    if (!saved || saved.lastRecordAt < log.end || saved.queueOffset <= queue.maxOffset) return false
+    return (entryInFile(queue, queue.maxOffset)?.physicalOffset ?? 0) < log.end
+  }
+
+  /** Whether the positions are lost or old, and the saved ends of queues show that the log was longer. */
+  #wasLonger({ end, wasCleanStop }: RecoveryReport, noted: Positions | undefined): boolean {
+    const { checkpointer, damage, host, log, settings } = this.#parts
+    const isEndGiven = settings.endsAt !== undefined || settings.committedEnd !== undefined
+    if (isEndGiven || log.files.isEmpty || !damage.hasReplicas()) return false
+    if (noted) return wasCleanStop && noted.dispatched < end && checkpointer.queueEnds.reaches(end)
+    // without positions, the queues do not use these ends
+    const ends = new QueueEnds(host.disk, QUEUE_ENDS_FILE.pathIn(settings.rootDir))
+    ends.load(host.log, checkpointer.inventory)
+    return ends.reaches(end)
+  }
+
+  #noteDamage(report: RecoveryReport, noted: Positions | undefined): void {
+    const { cut, end, scannedFrom, wasCleanStop } = report
     const { damage } = this.#parts
     damage.trim()
     if (!wasCleanStop && damage.waiting.overlaps(end - 1, end)) damage.isEndOpen = true
     // a clean stop leaves no torn record, so the positions that knew the end are lost too
-    if (wasCleanStop && cut && this.isFetching) {
+    if (((wasCleanStop && cut) || this.#wasLonger(report, noted)) && this.isFetching) {
       damage.isEndOpen = true
       damage.tryToSave()
     }

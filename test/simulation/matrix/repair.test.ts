@@ -5,6 +5,7 @@ import { SILENT_LOG } from '#ternmq/base/silent-log.ts'
 import type { Client } from '#ternmq/client/index.ts'
 import { MasterReplication } from '#ternmq/cluster/master-slave/master-replication.ts'
 import { syncProblem } from '#ternmq/monitoring/sync-problem.ts'
+import { LogTruncation } from '#ternmq/store/copy/log-truncation.ts'
 import type { MessageStore } from '#ternmq/store/message-store.ts'
 import { POSITIONS_FILE } from '#ternmq/store/recovery/recovery-positions.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
@@ -298,6 +299,26 @@ describe('a queue that has lost entries whose records wait for a replica', () =>
 })
 
 describe('a queue that has lost its last entries', () => {
+  it('keeps their offsets if a truncation removes its last message', async () => {
+    const stage = await Stage.filled('pair')
+    const slave = stage.machines[1] ?? assert.fail()
+    await stage.pad()
+    const { log, settings } = stage.leader.store
+    const endsAt = log.end
+    await stage.send([160])
+    await stage.untilCheckpoint()
+    stage.killAll()
+    const { disk } = slave
+    for (const path of pathsIn(disk, 'consumequeue/orders/').slice(7))
+      inflict(disk, { path, fault: 'deleted', at: 0, content: undefined })
+    new LogTruncation(disk, settings.rootDir).plan({ endsAt, isKept: false, completeAt: 0 })
+    const store = await started(stage, slave)
+    assert.deepEqual([store.log.end, store.queues.existing('orders', 0)?.maxOffset], [endsAt, 160])
+    await stage.startAll(stage.machines.slice(0, 1))
+    await stage.handTo(slave)
+    await stage.expect([...NUMBERS, 160])
+  })
+
   it('keeps their offsets if the start also cuts a torn end of the log', async () => {
     const stage = await Stage.filled('pair')
     await stage.pad()
@@ -326,20 +347,44 @@ describe('a queue that has lost its last entries', () => {
 })
 
 describe('a stopped slave that has lost its positions and the end of its log', () => {
-  it('refuses a promotion, and takes the end from its master', async () => {
+  for (const fault of ['flipped', 'zeroed'])
+    it(`refuses a promotion, and takes the ${fault} end from its master`, async () => {
+      const stage = await Stage.filled('pair')
+      const [master, slave] = stage.machines as [ServerMachine, ServerMachine]
+      await stage.finish('the stop', Promise.resolve(slave.system?.close()))
+      stage.killAll()
+      const { disk } = slave
+      for (const path of pathsIn(disk, 'ternmq/').filter((each) => each.includes('positions')))
+        inflict(disk, { path, fault: 'deleted', at: 0, content: undefined })
+      if (fault === 'flipped') harm(slave, textOf(159))
+      else {
+        const path = pathsIn(disk, 'commitlog/')[3] ?? assert.fail()
+        const content = contentOf(disk, path) ?? assert.fail()
+        const at = content.indexOf(textOf(159)) - 88
+        inflict(disk, { path, fault: 'zeroed', at, content: content.fill(0, at) })
+      }
+      await started(stage, slave)
+      assert.match((await stage.promote(slave, false)) ?? '', /the end of its log may be missing/)
+      await stage.startAll([master])
+      await stage.handTo(slave)
+      await stage.expect(NUMBERS)
+    })
+})
+
+describe('a stopped master with old positions', () => {
+  it('fetches a deleted file after them', async () => {
     const stage = await Stage.filled('pair')
-    const [master, slave] = stage.machines as [ServerMachine, ServerMachine]
-    await stage.finish('the stop', Promise.resolve(slave.system?.close()))
+    const master = stage.machines[0] ?? assert.fail()
+    const { rootDir } = stage.leader.store.settings
+    const old = POSITIONS_FILE.in(master.disk, rootDir).read() ?? assert.fail()
+    const later = NUMBERS.map((number) => number + 160)
+    await stage.send(later)
+    await stage.finish('the stop', Promise.resolve(master.system?.close()))
     stage.killAll()
-    const { disk } = slave
-    for (const path of pathsIn(disk, 'ternmq/').filter((each) => each.includes('positions')))
-      inflict(disk, { path, fault: 'deleted', at: 0, content: undefined })
-    harm(slave, textOf(159))
-    await started(stage, slave)
-    assert.match((await stage.promote(slave, false)) ?? '', /the end of its log may be missing/)
-    await stage.startAll([master])
-    await stage.handTo(slave)
-    await stage.expect(NUMBERS)
+    POSITIONS_FILE.in(master.disk, rootDir).replaceSync(old)
+    deleteLogFile(master, 5)
+    await stage.startAll()
+    await stage.expect([...NUMBERS, ...later])
   })
 })
 
