@@ -314,6 +314,7 @@ export class MessageStore {
       log,
       damage,
       queueLog: this.#queueLog(),
+      checkpointedEnd: () => this.checkpointedEnd,
       logger,
       redispatch,
       queues,

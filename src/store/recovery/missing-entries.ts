@@ -21,6 +21,8 @@ interface Parts {
   readonly log: CommitLog
   readonly damage: LogDamage
   readonly queueLog: Pick<QueueLog, 'holds' | 'lostBetween' | 'notedEnd'>
+  /** See `MessageStore.checkpointedEnd`. */
+  readonly checkpointedEnd: () => number
   readonly logger: Logger
   readonly redispatch: Redispatch
   readonly queues: ConsumeQueueTable
@@ -119,11 +121,13 @@ export class MissingEntries {
 
   /** New messages must not get the offsets of damaged last records. */
   #keepNotedEnd(queue: ConsumeQueue): void {
-    const { log, queueLog, queues } = this.#parts
+    const { checkpointedEnd, log, queueLog, queues } = this.#parts
     const noted = queueLog.notedEnd(queue)
     if (!noted || noted.queueOffset <= queue.maxOffset) return
     const { lastRecordAt: from, queueOffset } = noted
     if (from < log.minOffset || from <= queue.lastRecordAt) return
+    // after the checkpoint, a torn record may be in the place of one that a power loss has taken
+    if (from >= checkpointedEnd()) return
     // a log that was cut has other records there, or none
     if (!queueLog.holds(queue, placeholderAt(from), queueOffset - 1, false)) return
     const end = from + BLANK_BYTES

@@ -70,6 +70,7 @@ export class StoreStart {
     abort.write(settings.processId, !mayBeTorn)
     const noted = this.#loadLog(wasCleanStop, lostLog)
     const positions = this.#lacksEnd(noted) ? noted : checkpointer.fitting(noted)
+    checkpointer.notedOffset = positions?.dispatched ?? 0
     yield
     const areQueuesMissing = yield* this.#loadQueues(wasCleanStop, positions)
     yield
