@@ -98,6 +98,7 @@ export class RunningBroker {
     const { broker, competitor, cut, note, replication, search } = await this.#open(known, isHeld)
     const obstacle = isHeld ? undefined : await beginWork(broker, search)
     broker.store.isUnused = isHeld || obstacle === 'held'
+    if (broker.store.isUnused) broker.store.deletions.expectLostEnd()
     if (obstacle) {
       await closeUnused(broker, replication)
       return obstacle === 'held' ? this.start(known, true) : this.start({ competitor: obstacle })

@@ -55,6 +55,8 @@ export function deletedTopicsIn(disk: Disk, rootDir: string): ReadonlyMap<string
 export class QueueInventory {
   /** Deleted topics whose records can still be in the log, with the end of the log at that time. */
   readonly deletedTopics = new Map<string, number>()
+  /** The deletions that `started` has found after the end of the log. */
+  beyondLog: readonly (readonly [topic: string, logEnd: number])[] = []
   readonly #disk: Disk
   readonly #file: SavedState<Buffer>
   /** Ids of each topic's queues, during the start. */
@@ -157,9 +159,9 @@ export class QueueInventory {
   started(log: { readonly minOffset: number; readonly end: number }, queues: ConsumeQueueTable): void {
     const gone = this.#missing.filter(({ topic, queueId }) => !queues.hasFiles(topic, queueId))
     for (const { topic, queueId } of gone) this.#idsOf(topic).delete(queueId)
-    const isBeyondLog = [...this.deletedTopics.values()].some((offset) => offset > log.end)
+    this.beyondLog = [...this.deletedTopics].filter(([, offset]) => offset > log.end)
     const isOutdated = this.#forgetDeletions(log) || gone.length > 0
-    if (isBeyondLog) this.#rewrite()
+    if (this.beyondLog.length > 0) this.#rewrite()
     // other outdated lines only cost time
     else if (isOutdated && !tryToWrite(() => this.#rewrite())) this.#writeInPlace()
     this.#missing = []

@@ -78,6 +78,16 @@ export class TopicDeletions {
     for (const [topic, end] of corrected) this.#ahead.set(topic, end)
   }
 
+  /**
+   * Restores the deletions that the start has moved to the end of the log. For a store that may fetch its lost end, and
+   * starts again before it accepts messages.
+   * @throws the disk's error
+   */
+  expectLostEnd(): void {
+    const { inventory } = this.#parts
+    if (inventory.beyondLog.length > 0) inventory.deleteTopics(inventory.beyondLog)
+  }
+
   /** Whether the master has deleted the topic of this record, which is copied now, since it stored it. */
   isDeleted(record: RecordScan): boolean {
     if (this.#ahead.size === 0) return false

@@ -5,6 +5,7 @@ import { SILENT_LOG } from '#ternmq/base/silent-log.ts'
 import type { Client } from '#ternmq/client/index.ts'
 import { MasterReplication } from '#ternmq/cluster/master-slave/master-replication.ts'
 import { syncProblem } from '#ternmq/monitoring/sync-problem.ts'
+import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { LogTruncation } from '#ternmq/store/copy/log-truncation.ts'
 import type { MessageStore } from '#ternmq/store/message-store.ts'
 import { POSITIONS_FILE } from '#ternmq/store/recovery/recovery-positions.ts'
@@ -67,6 +68,12 @@ class Stage extends Replicas {
     await this.finish('the topic', client.admin.createTopic({ topic: 'other', queueCount: 1 }))
     for (let count = 0; count < 20; count++)
       await this.finish('a send', client.producer().send({ topic: 'other', body: '.'.repeat(4000) }))
+  }
+
+  async deleteTopic(topic: string): Promise<void> {
+    const { admin } = this.#client ?? assert.fail()
+    const request = { code: RequestCode.DELETE_TOPIC_IN_BROKER, extFields: { topic } }
+    await this.finish('the deletion', admin.ask(`${this.leading?.address}:10911`, request))
   }
 
   /** @returns the growing list of what a new consumer gets */
@@ -369,6 +376,20 @@ describe('a stopped slave that has lost its positions and the end of its log', (
       await stage.handTo(slave)
       await stage.expect(NUMBERS)
     })
+})
+
+it('a master that fetches its lost end leaves out the messages of a topic that was deleted there', async () => {
+  const stage = await Stage.filled('pair')
+  const master = stage.machines[0] ?? assert.fail()
+  await stage.pad()
+  await stage.deleteTopic('other')
+  await stage.send([160])
+  stage.killAll()
+  while (pathsIn(master.disk, 'commitlog/').length > 3) deleteLogFile(master, 3)
+  await stage.startAll()
+  await stage.expect([...NUMBERS, 160])
+  assert.equal(stage.leading, master)
+  assert.equal(stage.leader.store.queues.existing('other', 0)?.maxOffset, undefined)
 })
 
 describe('a stopped master with old positions', () => {
