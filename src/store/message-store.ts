@@ -330,7 +330,7 @@ export class MessageStore {
     this.reader = this.#records.reader(settings.readLimits, true)
     this.#catchUp =
       index &&
-      new IndexCatchUp({ index, damage, files: log.files, redispatch, confirmedEnd, clock, log: logger })
+      new IndexCatchUp({ index, damage, commitLog: log, redispatch, confirmedEnd, clock, log: logger })
     checksums.onDamaged = (range) => holes.has(range.from) || damage.add(range)
     this.excerpts = new LogExcerpts({ log, checksums, damage, holes })
     this.mender = new LogMender({

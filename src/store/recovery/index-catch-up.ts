@@ -1,11 +1,10 @@
 import { messageOf } from '../../base/errors.ts'
 import type { Clock, Logger, Timer } from '../../base/host.ts'
 import { waitUntil } from '../../base/wait-until.ts'
+import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { LogDamage } from '../commit-log/log-damage.ts'
-import { passAll } from '../commit-log/log-gap.ts'
-import { LogWalk } from '../commit-log/log-walk.ts'
+import { neededWalk } from '../damage/needed-walk.ts'
 import type { Redispatch } from '../dispatch/redispatch.ts'
-import type { FileSequence } from '../files/file-sequence.ts'
 import type { IndexService } from '../index/index-service.ts'
 
 /** How often to check whether the index has stopped. */
@@ -22,7 +21,7 @@ const PAUSE_MS = 5
 export class IndexCatchUp {
   readonly #index: IndexService
   readonly #damage: LogDamage
-  readonly #files: FileSequence
+  readonly #commitLog: CommitLog
   readonly #redispatch: Redispatch
   readonly #confirmedEnd: () => number
   readonly #clock: Clock
@@ -36,7 +35,7 @@ export class IndexCatchUp {
   constructor(parts: {
     index: IndexService
     damage: LogDamage
-    files: FileSequence
+    commitLog: CommitLog
     redispatch: Redispatch
     confirmedEnd: () => number
     clock: Clock
@@ -44,7 +43,7 @@ export class IndexCatchUp {
   }) {
     this.#index = parts.index
     this.#damage = parts.damage
-    this.#files = parts.files
+    this.#commitLog = parts.commitLog
     this.#redispatch = parts.redispatch
     this.#confirmedEnd = parts.confirmedEnd
     this.#clock = parts.clock
@@ -81,7 +80,7 @@ export class IndexCatchUp {
 
   /** @returns whether to continue at once */
   #step(): boolean {
-    if (this.#index.failure === undefined || this.#damage.isNeeded) return false
+    if (this.#index.failure === undefined || this.#damage.isWaiting) return false
     try {
       this.#at ??= this.#begin()
       return this.#slice(this.#at)
@@ -95,13 +94,13 @@ export class IndexCatchUp {
   #begin(): number {
     this.#index.reopen()
     this.#indexedEnd = this.#index.nextOffset
-    return this.#files.startOf(this.#indexedEnd)
+    return this.#commitLog.files.startOf(this.#indexedEnd)
   }
 
   #slice(from: number): boolean {
     const end = this.#confirmedEnd()
     // a new walk each time: the previous one has buffered the end of the log as it was then
-    const walk = new LogWalk(this.#files, Math.max(from, this.#files.firstOffset), passAll(end))
+    const walk = neededWalk({ damage: this.#damage, log: this.#commitLog }, from, end)
     let count = 0
     while (walk.end < end && count < RECORDS_PER_SLICE && walk.next()) {
       const { record } = walk

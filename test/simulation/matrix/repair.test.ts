@@ -392,6 +392,20 @@ it('a master that fetches its lost end leaves out the messages of a topic that w
   assert.equal(stage.leader.store.queues.existing('other', 0)?.maxOffset, undefined)
 })
 
+it('a key index that is built again waits for the repair of the log', async () => {
+  const stage = await Stage.filled('pair')
+  const [master, slave] = stage.machines as [ServerMachine, ServerMachine]
+  const index = stage.leader.store.index ?? assert.fail()
+  slave.retire()
+  harm(master, textOf(5), 'zeroed')
+  index.goBackTo(0)
+  await stage.clock.advance(5000)
+  await stage.startAll([slave])
+  await stage.until(() => index.failure)
+  const query = { topic: 'orders', key: 'T#tag-5', beginMs: 0, endMs: 2 ** 50, countMax: 1 }
+  assert.equal((await stage.finish('the query', index.query(query))).length, 1)
+})
+
 describe('a stopped master with old positions', () => {
   it('fetches a deleted file after them', async () => {
     const stage = await Stage.filled('pair')
