@@ -7,6 +7,7 @@ import type { LogHoles } from '../commit-log/log-holes.ts'
 import { endOfWholeBefore, lastWhole, nextWhole } from '../commit-log/whole-records.ts'
 import { filesIn } from '../files/file-folders.ts'
 import { type FileSequence, writeAll } from '../files/file-sequence.ts'
+import type { Range } from '../files/range-set.ts'
 import { LOG_FOLDER } from '../files/store-layout.ts'
 import { logSpaceOf, usedRatioOf } from '../retention/retention-plan.ts'
 import { allLogDirs, type StoreSettings } from '../store-settings.ts'
@@ -48,7 +49,7 @@ export function loadReplicaLog(
 ): void {
   const { damage, disk, files, holes, settings } = parts
   const { fileBytes } = files
-  const knownEnd = Math.max(noted?.dispatched ?? 0, settings.committedEnd ?? 0)
+  const notedEnd = Math.max(noted?.dispatched ?? 0, settings.committedEnd ?? 0)
   const sizes = new Map(
     allLogDirs(settings).flatMap((dir) =>
       filesIn(disk, dir).map(
@@ -58,12 +59,15 @@ export function loadReplicaLog(
   )
   // files of another size show a wrong setting
   const isSized = [...sizes].every(([start, bytes]) => start % fileBytes === 0 && bytes <= fileBytes)
-  const first = isSized ? firstStart(parts, sizes, noted) : knownEnd
+  const found = [...sizes.keys()].sort((one, other) => one - other)[0]
+  const first = isSized ? firstStart(parts, found, noted) : notedEnd
+  // lost first files can end after the last checkpoint
+  const foundFrom = isSized && found !== undefined && first < found ? found : 0
+  const knownEnd = Math.max(notedEnd, foundFrom)
   for (let start = first; start < knownEnd; start += fileBytes)
     damage.add({ from: start + (sizes.get(start) ?? 0), end: Math.min(start + fileBytes, knownEnd) })
   damage.save()
-  for (let start = first; start + fileBytes < knownEnd; start += fileBytes)
-    if (!sizes.has(start)) holes.expect(start)
+  expectMissing(parts, sizes, { from: first, end: Math.max(notedEnd - fileBytes, foundFrom) })
   if (isSized && noted && repairsFrom === undefined) expectLater(parts, sizes, Math.max(first, knownEnd))
   holes.load(repairsFrom, settings.acceptsHole, { from: first, end: knownEnd })
   for (const start of files.starts) if (holes.has(start)) damage.add({ from: start, end: start + fileBytes })
@@ -73,9 +77,14 @@ export function loadReplicaLog(
 }
 
 /** A clean stop leaves no gap between files. So those missing after old positions are lost too. */
-function expectLater({ files, holes }: Parts, sizes: ReadonlyMap<number, number>, from: number): void {
+function expectLater(parts: Parts, sizes: ReadonlyMap<number, number>, from: number): void {
+  const { files } = parts
   const last = [...sizes.keys()].reduce((one, other) => Math.max(one, other), 0)
-  for (let start = files.startOf(from + files.fileBytes - 1); start < last; start += files.fileBytes)
+  expectMissing(parts, sizes, { from: files.startOf(from + files.fileBytes - 1), end: last })
+}
+
+function expectMissing({ files, holes }: Parts, sizes: ReadonlyMap<number, number>, starts: Range): void {
+  for (let start = starts.from; start < starts.end; start += files.fileBytes)
     if (!sizes.has(start)) holes.expect(start)
 }
 
@@ -83,10 +92,9 @@ function expectLater({ files, holes }: Parts, sizes: ReadonlyMap<number, number>
  * Checksums are deleted before their log file, so they show which files are missing before the first one. These count as
  * expired if an older program has used the store since, or if the disk has no space for them.
  */
-function firstStart(parts: Parts, sizes: ReadonlyMap<number, number>, noted: Positions | undefined): number {
+function firstStart(parts: Parts, found: number | undefined, noted: Positions | undefined): number {
   const { disk, files, settings } = parts
   const summed = filesIn(disk, CHECKSUMS_FOLDER.pathIn(settings.rootDir)).map(Number)
-  const found = [...sizes.keys()].sort((one, other) => one - other)[0]
   let first = found ?? summed.at(-1) ?? 0
   while (summed.includes(first - files.fileBytes)) first -= files.fileBytes
   if (found === undefined || first === found) return first

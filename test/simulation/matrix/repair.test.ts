@@ -8,6 +8,7 @@ import { syncProblem } from '#ternmq/monitoring/sync-problem.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { LogTruncation } from '#ternmq/store/copy/log-truncation.ts'
 import type { MessageStore } from '#ternmq/store/message-store.ts'
+import { NOTHING_DISPATCHED } from '#ternmq/store/recovery/checkpoint-writer.ts'
 import { POSITIONS_FILE } from '#ternmq/store/recovery/recovery-positions.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
 import { contentOf, inflict, pathsIn } from '../machine/file-faults.ts'
@@ -454,6 +455,17 @@ describe('waitForAbsentReplicas=false', () => {
 })
 
 describe('a first log file', () => {
+  it('is fetched although no checkpoint knows it', async () => {
+    const stage = await Stage.filled('pair')
+    const master = stage.machines[0] ?? assert.fail()
+    const { rootDir } = stage.leader.store.settings
+    stage.killAll()
+    POSITIONS_FILE.in(master.disk, rootDir).replaceSync(NOTHING_DISPATCHED)
+    deleteLogFile(master, 0)
+    await stage.startAll()
+    await stage.expect(NUMBERS)
+  })
+
   it('stays deleted after a kill during retention', async () => {
     const stage = await Stage.filled('pair')
     const master = stage.machines[0] ?? assert.fail()
