@@ -1,10 +1,11 @@
 // Fails if the broker's CPU time per message has grown by more than a quarter. The whole broker
 // runs in this process, with a disk in memory and connections within the process, so neither the
 // kernel nor other processes are measured. Loads of sends and pulls alternate with a reference load
-// of fixed work (JSON.parse and a copy of the same headers). The lowest CPU time of each counts,
-// and their ratio hardly depends on the machine or on other load. Takes about 20 s. `--write`
-// stores the ratios of this machine as the baseline for later runs.
+// of fixed work (JSON.parse and a copy of the same headers). A shared machine changes its speed
+// within seconds, so each run is divided by the faster of the two references around it. Takes about
+// 20 s. `--write` stores the ratios of this machine as the baseline for later runs.
 
+import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate as turn } from 'node:timers/promises'
@@ -21,10 +22,13 @@ const GROWTH_MAX = 1.25
 const ROUNDS_MIN = 40
 
 /**
- * Maximum number of rounds. A load that is above its limit is measured again. A shared machine can run at half its
- * speed for a minute, and the short reference meets an undisturbed moment sooner than the loads.
+ * Maximum number of rounds. A load that is above its limit is measured again, in case the machine
+ * was busy.
  */
-const ROUNDS_MAX = 640
+const ROUNDS_MAX = 320
+
+/** The run that counts, among those sorted by their ratio. Page faults and garbage collection disturb most others. */
+const QUANTILE = 0.05
 
 const baselinePath = join(benchDir, 'gate-baseline.json')
 const { values: options } = parseArgs({ options: { write: { type: 'boolean', default: false } } })
@@ -33,30 +37,40 @@ if (options.write) requireCommittedTree()
 type Baseline = Readonly<Record<string, number>>
 
 const load = await BrokerLoad.start()
-const least = new Map<string, number>()
+const runs = new Map<string, { us: number; ratio: number }[]>()
+let referenceUs = await cpuUs(() => load.reference())
 
-async function measure(name: string, run: () => void): Promise<void> {
+/** CPU time per message. */
+async function cpuUs(run: () => void): Promise<number> {
   const before = process.cpuUsage()
   run()
   while (load.isBusy) await turn()
   // the turn in which the broker writes and responds
   await turn()
   const { user, system } = process.cpuUsage(before)
-  least.set(name, Math.min(least.get(name) ?? Number.POSITIVE_INFINITY, (user + system) / load.messagesARun))
+  return (user + system) / load.messagesARun
+}
+
+async function measure(name: string, run: () => void): Promise<void> {
+  const beforeUs = referenceUs
+  const us = await cpuUs(run)
+  referenceUs = await cpuUs(() => load.reference())
+  runs.set(name, [...(runs.get(name) ?? []), { us, ratio: us / Math.min(beforeUs, referenceUs) }])
+}
+
+function counted(name: string): { us: number; ratio: number } {
+  const sorted = (runs.get(name) ?? []).toSorted((one, other) => one.ratio - other.ratio)
+  return sorted[Math.floor(sorted.length * QUANTILE)] ?? assert.fail(`${name} has not run`)
 }
 
 function ratios(): Map<string, number> {
-  const reference = least.get('reference') ?? Number.NaN
-  return new Map(
-    [...least].filter(([name]) => name !== 'reference').map(([name, us]) => [name, us / reference]),
-  )
+  return new Map([...runs.keys()].map((name) => [name, counted(name).ratio]))
 }
 
 const baseline: Baseline = options.write ? {} : JSON.parse(readFileSync(baselinePath, 'utf8'))
 const isAbove = ([name, ratio]: [string, number]): boolean =>
   ratio > (baseline[name] ?? Number.POSITIVE_INFINITY) * GROWTH_MAX
 for (let round = 0; round < ROUNDS_MIN || (round < ROUNDS_MAX && [...ratios()].some(isAbove)); round++) {
-  await measure('reference', () => load.reference())
   await measure('send, JSON header', () => load.sendJson())
   await measure('send, binary header', () => load.sendBinary())
   await measure('send, batches of 32', () => load.sendBatches())
@@ -69,7 +83,7 @@ const rows = [...ratios()].map(([name, ratio]) => {
   const bound = (baseline[name] ?? ratio) * GROWTH_MAX
   return [
     name,
-    (least.get(name) ?? 0).toFixed(2),
+    counted(name).us.toFixed(2),
     ratio.toFixed(2),
     (baseline[name] ?? ratio).toFixed(2),
     bound.toFixed(2),
