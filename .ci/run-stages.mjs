@@ -50,7 +50,7 @@ async function runStep(step, dir) {
   print(`--- ${step.name} begins: ${logPath}`)
   const log = openSync(logPath, 'a')
   // `timeout` also passes signals on to all processes of the step
-  const limit = ['--verbose', '--kill-after=10', step.isLong ? '6h' : '80m']
+  const limit = ['--verbose', '--kill-after=10', `${step.minutesMax ?? 15}m`]
   const command = ['nice', '-n', step.isBackground ? '19' : '0', 'bash', '-c', TIMED, step.command, timesPath]
   const child = spawn('timeout', [...limit, ...command], { stdio: ['ignore', log, log] })
   closeSync(log)

@@ -6,10 +6,12 @@
 //     isRequired      if the step fails, the later stages do not run
 //     isBackground    the step only computes, so it runs at the lowest priority, and the next stage does not wait for it
 //     isLong          only `--all` or its name chooses the step
+//     minutesMax      the step fails after this time (default 15), so that a hang ends the run with the step's log
 
 const npm = (name, words) => ({ name, command: `npm run --silent ${words}` })
-const background = (step) => ({ ...step, isBackground: true })
-const long = (step) => ({ ...step, isLong: true })
+const slow = (step) => ({ ...step, minutesMax: 30 })
+const background = (step) => ({ ...step, isBackground: true, minutesMax: 80 })
+const long = (step) => ({ ...step, isLong: true, minutesMax: 360 })
 
 /** Without npm, which would build dist/ again for this version while other steps use it. */
 const onNode24 = (name, words) => ({
@@ -35,11 +37,11 @@ export const stages = [
   // Clients have timeouts of 3 s, which starved processes miss. So a step that fills both cores with servers has a
   // stage of its own, and no stage has more than two lanes. The background steps use the time that is left.
   [
-    [npm('interop', 'test:interop -- --short')],
+    [slow(npm('interop', 'test:interop -- --short'))],
     [background(onNode24('simulation', `${SIMULATION} --short`))],
     [background(npm('engine', 'test:faults -- engine --cache "$CI_CACHE"'))],
   ],
-  [[{ name: 'test', command: 'npm test' }]],
+  [[slow({ name: 'test', command: 'npm test' })]],
   [
     [
       onNode24('node24-unit', 'scripts/test.mjs --tier unit'),
@@ -47,7 +49,7 @@ export const stages = [
         'node24-gateways',
         'scripts/test.mjs e2e/send-and-consume e2e/grpc-port e2e/grpc-cluster e2e/kafka-records',
       ),
-      npm('sweeps', 'test:sweeps'),
+      slow(npm('sweeps', 'test:sweeps')),
     ],
     [
       npm('replication', 'test:crash -- replication --cycles 1'),
@@ -60,9 +62,9 @@ export const stages = [
     ],
   ],
   [
-    [npm('packed', 'test:packed'), npm('soak', 'bench -- soak --short')],
+    [slow(npm('packed', 'test:packed')), npm('soak', 'bench -- soak --short')],
     [
-      npm('upgrade', 'test:upgrade'),
+      slow(npm('upgrade', 'test:upgrade')),
       npm('deploy', 'test:deploy -- --short'),
       npm('browser', 'test:browser -- --size small'),
     ],

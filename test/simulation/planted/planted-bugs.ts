@@ -60,7 +60,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a checkpoint is written before the log is durable',
     part: 'store',
-    seed: 223,
+    seed: 4165,
     file: 'store/recovery/checkpoint-writer.js',
     find: 'await this.#syncLog(positions.dispatched);',
     replace: '',
