@@ -47,7 +47,9 @@ export class CommandLine {
     this.#note(words)
     for (let attempt = 1; ; attempt++) {
       const result = await this.#runOnce(words)
-      if (attempt === ATTEMPTS_MAX || !result.error.includes('no response in time')) return result
+      // doctor has this text in its findings
+      const said = result.exitCode === 0 ? result.error : JSON.stringify(result)
+      if (attempt === ATTEMPTS_MAX || !said.includes('no response in time')) return result
     }
   }
 
