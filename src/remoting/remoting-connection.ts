@@ -151,13 +151,19 @@ export class RemotingConnection extends PeerConnection {
 
   /**
    * As `request`.
-   * @throws MqError timeout, connectionLost
+   * @throws MqError timeout, connectionLost, badHeader
    */
   invoke(command: Omit<CommandParts, 'opaque'>, timeoutMs: number): Promise<RemotingCommand> {
     return new Promise((resolve, failed) =>
       this.request(command, timeoutMs, {
-        responded: (header, bodyAt, bodyEnd) =>
-          resolve(commandOf(header, Buffer.from(header.buffer.subarray(bodyAt, bodyEnd)))),
+        responded: (header, bodyAt, bodyEnd) => {
+          try {
+            resolve(commandOf(header, Buffer.from(header.buffer.subarray(bodyAt, bodyEnd))))
+          } catch (error) {
+            // the fields are decoded only now, and the request has no timeout any more
+            failed(error)
+          }
+        },
         failed,
       }),
     )

@@ -66,6 +66,12 @@ export class Consumer {
     const { clock } = instance.host
     const { ordered = false } = options
     this.#deliveries = ordered ? new OrderedDeliveries(clock) : new ConcurrentDeliveries(clock)
+    const topics = typeof options.topic === 'string' ? [options.topic] : (options.topic ?? [])
+    const subscriptions = topics.map((topic) => subscriptionTo(topic, options.filter, instance.host))
+    // failed messages come back through the retry topic of the group
+    if (!this.#isBroadcast)
+      subscriptions.push(subscriptionTo(retryTopicOf(this.group), undefined, instance.host))
+    // this starts timers that only `close` ends, so nothing may throw after it
     this.#assigned = this.#makeAssignedQueues()
     this.#rebalancer = this.#makeRebalancer()
     const retriesMax = options.retriesMax ?? (ordered ? Number.MAX_SAFE_INTEGER : 16)
@@ -78,10 +84,7 @@ export class Consumer {
       retriesMax,
       suspendMs: options.suspendMs ?? CONSUMER_DEFAULTS.suspendMs,
     })
-    const topics = typeof options.topic === 'string' ? [options.topic] : (options.topic ?? [])
-    for (const topic of topics) this.#subscribe(topic, options.filter)
-    // failed messages come back through the retry topic of the group
-    if (!this.#isBroadcast) this.#subscribe(retryTopicOf(this.group), undefined)
+    for (const subscription of subscriptions) this.#rebalancer.subscribe(subscription)
   }
 
   /**
@@ -90,7 +93,7 @@ export class Consumer {
    */
   async subscribe(topic: string, filter?: Filter, options?: AbortOptions): Promise<void> {
     const signal = signalOf(options)
-    this.#subscribe(topic, filter)
+    this.#rebalancer.subscribe(subscriptionTo(topic, filter, this.#instance.host))
     if (this.#started)
       await abortable(
         this.#started.then(() => this.#rebalancer.changed()),
@@ -289,10 +292,6 @@ export class Consumer {
 
   get #isBroadcast(): boolean {
     return this.#options.mode === 'broadcast'
-  }
-
-  #subscribe(topic: string, filter: Filter | undefined): void {
-    this.#rebalancer.subscribe(subscriptionTo(topic, filter, this.#instance.host))
   }
 
   #openSession(): PullSession {

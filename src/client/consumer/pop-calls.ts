@@ -55,7 +55,9 @@ export class PopCalls {
     const { heartbeats, host } = this.#instance
     const { group, subscription, max, invisibleMs, pollMs, isFromEnd } = call
     const { topic, data } = subscription
-    const connection = await heartbeats.connection(address)
+    const connection = await heartbeats.connection(address).catch((error: unknown) => {
+      throw clientErrorOf(error)
+    })
     const onDamaged = (error: MqError): void => this.#damaged(error, { group, topic, brokerName })
     const extFields = {
       consumerGroup: group,

@@ -43,6 +43,24 @@ describe('PopConsumer', () => {
     await cluster.close()
   })
 
+  it('fails a pull if the route lists no broker', async () => {
+    const cluster = await TestCluster.of('a')
+    cluster.topic('orders', 2)
+    cluster.emptyRoutes.add('orders')
+    const consumer = (await cluster.client()).pop({ group: 'g', topic: 'orders' })
+    await assert.rejects(cluster.result(consumer.pull()), { code: 'connectionLost' })
+    await cluster.close()
+  })
+
+  it('fails with a ClientError if its heartbeat gets no response', async () => {
+    const cluster = await TestCluster.of('a')
+    cluster.topic('orders', 2)
+    cluster.broker('a').intercept.set(RequestCode.HEART_BEAT, () => new Promise(() => undefined))
+    const consumer = (await cluster.client()).pop({ group: 'g', topic: 'orders' })
+    await assert.rejects(cluster.result(consumer.pull()), { name: 'ClientError', retriable: true })
+    await cluster.close()
+  })
+
   it('unregisters when the last consumer of its group in this client is closed', async () => {
     const cluster = await TestCluster.of('a')
     cluster.topic('orders', 2)

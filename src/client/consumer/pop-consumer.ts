@@ -364,7 +364,7 @@ export class PopConsumer implements HeartbeatMember, GroupListener {
         routes.refreshAfterError(this.#subscription.topic)
       }
     }
-    if (restMs === 0 || brokerDatas.length === 0) {
+    if (restMs === 0) {
       if (failure) throw failure
       return []
     }

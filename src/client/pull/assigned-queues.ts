@@ -256,7 +256,9 @@ export class AssignedQueues {
       locked.map(async (queue) => {
         const offset = await this.#firstOffset(queue)
         if (offset === undefined || this.#isClosed) return false
-        this.#begin(subscription, queue, offset, held?.get(messageQueueKey(queue)))
+        const key = messageQueueKey(queue)
+        // a program, a strategy or a route can list a queue twice. Nothing would stop its first loop
+        if (!this.#active.has(key)) this.#begin(subscription, queue, offset, held?.get(key))
         return true
       }),
     )

@@ -56,6 +56,8 @@ export class TestCluster {
   readonly withoutMaster = new Set<string>()
   /** Topics that are missing in the routes for now. */
   readonly hiddenTopics = new Set<string>()
+  /** Topics whose routes list no broker. */
+  readonly emptyRoutes = new Set<string>()
   /** Heap of the clients that are created from now on. */
   heapBytesMax = 2 ** 32
   /** Topics of all requests for routes. */
@@ -156,7 +158,7 @@ export class TestCluster {
         if (withTopic.length === 0 || this.hiddenTopics.has(topic))
           return { code: ResponseCode.TOPIC_NOT_EXIST, remark: `there is no route for ${topic}` }
         const route = {
-          brokerDatas: withTopic.map((broker) => this.#dataOf(broker)),
+          brokerDatas: this.emptyRoutes.has(topic) ? [] : withTopic.map((broker) => this.#dataOf(broker)),
           queueDatas: withTopic.map((broker) => queueDataOf(broker, topic)),
           filterServerTable: new Map(),
         }
