@@ -1,4 +1,8 @@
 import { setTimeout as pause } from 'node:timers/promises'
+import { HangError, within } from './within.ts'
+
+/** An attempt may take this long, also if `withinMs` is shorter. */
+const ATTEMPT_MS = 300_000
 
 export interface PollOptions {
   /** What is awaited, for the message of a timeout. */
@@ -14,20 +18,24 @@ export interface PollOptions {
 /**
  * Repeats an attempt while it throws or returns `false`.
  * @returns the result of the successful attempt
- * @throws Error at the timeout, with the last error as its cause
+ * @throws Error at the timeout, with the last error as its cause; HangError if an attempt does not end
  */
 export async function eventually<Result>(
   attempt: () => Result | false | Promise<Result | false>,
   { what, withinMs = 60_000, everyMs, isFinal }: PollOptions = {},
 ): Promise<Result> {
   const beganMs = performance.now()
+  const named = (): string => `one attempt of ${what ?? attempt}`
+  const limited = (begun: ReturnType<typeof attempt>): ReturnType<typeof attempt> =>
+    begun instanceof Promise ? within(Math.max(withinMs, ATTEMPT_MS), begun, named) : begun
+  const isOver = (error: unknown): boolean => error instanceof HangError || isFinal?.(error) === true
   for (;;) {
     let cause: unknown
     try {
-      const result = await attempt()
+      const result = await limited(attempt())
       if (result !== false) return result
     } catch (error) {
-      if (isFinal?.(error)) throw error
+      if (isOver(error)) throw error
       cause = error
     }
     const waitedMs = performance.now() - beganMs

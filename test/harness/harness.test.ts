@@ -19,6 +19,14 @@ describe('eventually', () => {
     await assert.rejects(waiting, /waiting for no lag: .*lag is 3/)
   })
 
+  it('fails if an attempt never ends', async (t) => {
+    t.mock.timers.enable({ apis: ['setTimeout'] })
+    const waiting = eventually(() => new Promise(() => undefined), { what: 'no lag' })
+    t.mock.timers.runAll()
+    t.mock.timers.reset()
+    await assert.rejects(waiting, /waiting for one attempt of no lag/)
+  })
+
   it('does not repeat a condition that throws', async () => {
     await assert.rejects(
       until(() => assert.fail('broken')),

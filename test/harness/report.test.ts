@@ -4,7 +4,7 @@ import { describe, it } from 'node:test'
 
 /** Runs a suite with this body in a process of its own. */
 function run(body: string, after = ''): { status: number | null; last: string | undefined; stdout: string } {
-  const program = `import { exitAfterReport, runSuite } from '${new URL('report.js', import.meta.url)}'
+  const program = `import { exitAfterReport, expectExit, runSuite } from '${new URL('report.js', import.meta.url)}'
     await runSuite('suite', async (report) => { ${body} })
     ${after}`
   const { status, stdout } = spawnSync(
@@ -53,6 +53,13 @@ describe('the report of a suite', () => {
       'exitAfterReport()',
     )
     assert.deepEqual([status, last], [1, '0 passed, 1 failed, 0 skipped'])
+  })
+
+  it('fails if the process should exit but has open handles', () => {
+    const { status, stdout } = run(`setInterval(() => {}, 1000); report.pass('first', 1)`, 'expectExit(1)')
+    assert.equal(status, 1)
+    assert.match(stdout, /still runs.*Timeout/)
+    assert.equal(run(`report.pass('first', 1)`, 'expectExit()').status, 0)
   })
 
   it('ends the process after an uncaught error', () => {

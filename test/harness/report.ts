@@ -32,6 +32,17 @@ export function exitAfterReport(): void {
   setTimeout(() => process.exit(), 1000).unref()
 }
 
+/** Call it after the last work. Fails the program if a timer, a socket or a child process then keeps it running. */
+export function expectExit(withinMs = 60_000): void {
+  setTimeout(() => {
+    print(
+      `✖ the process still runs ${withinMs} ms after its work. Open: ${process.getActiveResourcesInfo().join(', ')}`,
+    )
+    process.exitCode = 1
+    exitAfterReport()
+  }, withinMs).unref()
+}
+
 /** The checks of a suite. Checks may run at the same time, and are printed in the order of their start. */
 export class Report {
   readonly #context: TestContext

@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url'
 import { messageOf } from '#ternmq/base/errors.ts'
 import { eventually } from './eventually.ts'
 import { type TestEnd, testFolder } from './test-end.ts'
+import { within } from './within.ts'
 
 export const FREE_PORTS = ['--namesrv-port', '0', '--listen-port', '0', '--http-port', '0']
 
@@ -12,6 +13,7 @@ export const FREE_PORTS = ['--namesrv-port', '0', '--listen-port', '0', '--http-
 export const MAIN = fileURLToPath(new URL('dist/program/main.js', import.meta.resolve('ternmq/package.json')))
 
 const OUTPUT_MS_MAX = 120_000
+const STOP_MS_MAX = 180_000
 
 /** Killed if this process exits before the end of their tests. */
 const running = new Set<ChildProcess>()
@@ -172,10 +174,14 @@ export class ServerProcess {
     this.#child.kill(signal)
   }
 
-  /** Sends the signal, and waits for the end. */
+  /**
+   * Sends the signal, and waits for the end.
+   * @throws HangError with the output
+   */
   stop(signal: 'SIGTERM' | 'SIGINT' | 'SIGKILL'): Promise<Ended> {
     this.#child.kill(signal)
-    return this.ended
+    const what = (): string => `the end of ${this.#child.spawnargs.join(' ')} after ${signal}: ${this.tail}`
+    return within(STOP_MS_MAX, this.ended, what)
   }
 
   #openLog(path: string): number {
