@@ -5,6 +5,7 @@
 
 import { tmpdir } from 'node:os'
 import { parseArgs } from 'node:util'
+import { expectExit } from '../test/harness/report.ts'
 import { type LimitCheck, reportLimits } from './measure/limits.ts'
 import { describeMachine, machineLine } from './measure/machine.ts'
 import { logProgress } from './measure/report.ts'
@@ -57,7 +58,10 @@ const PACED_CYCLE_MS = 2000
 const SETTLE_MS = 1300
 
 if (options.help) process.stdout.write(help)
-else await runProgram(main)
+else {
+  await runProgram(main)
+  expectExit()
+}
 
 function planOf(): Plan {
   if (options.short)
@@ -105,8 +109,14 @@ async function main(): Promise<void> {
     target.write(`${machine}\n\n${soakReport(series, verdicts, plan.warmRounds)}`)
     await reportLimits('soak', verdicts)
   } finally {
-    await Promise.all(setups.map((setup) => setup.stop()))
+    await Promise.all(setups.map((setup) => setup.stop().catch(failStop)))
   }
+}
+
+/** Does not throw, because that would hide the error of a round. */
+function failStop(error: unknown): void {
+  logProgress(`✖ ${error}`)
+  process.exitCode = 1
 }
 
 /** What the rounds share. */

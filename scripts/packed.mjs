@@ -9,7 +9,7 @@
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { runSuite } from '#ternmq/test/harness/report.ts'
+import { expectExit, runSuite } from '#ternmq/test/harness/report.ts'
 import { sendOnWindows } from '../test/windows/wine.mjs'
 import { checkBun } from './packed/bun.mjs'
 import { sendFirstMessage } from './packed/first-message.mjs'
@@ -58,6 +58,7 @@ await runSuite('packed', async (report) => {
     rmSync(dir, { recursive: true, force: true })
   }
 })
+expectExit()
 
 /** Installs the package in a new project and uses it. */
 async function tryOut({ packages = [], isFromGit, nodeMin = 0, use }, place) {

@@ -35,6 +35,7 @@ export class SoakCycle {
   /** A topic that its first message creates. */
   readonly #implicitTopic: string
   readonly #groups: Readonly<Record<'tags' | 'ordered' | 'pop', string>>
+  readonly #open = new Set<string>()
   #broker = ''
 
   constructor(parts: Parts) {
@@ -44,19 +45,40 @@ export class SoakCycle {
     this.#groups = { tags: this.#name('tags'), ordered: this.#name('ordered'), pop: this.#name('pop') }
   }
 
+  /** What the cycle waits for. A consumer without an open call is closing. */
+  get openSteps(): string {
+    return `cycle ${this.#parts.number} (${[...this.#open].join(', ') || 'visitor.close()'})`
+  }
+
   /** @throws the first error, after everything was deleted */
   async run(): Promise<void> {
     const { client, namesrv } = this.#parts
     try {
-      await client.admin.createTopic({ topic: this.#topic, queueCount: 4 })
-      await this.#findBroker()
-      await using visitor = await connect({ namesrv, instanceName: this.#name('client') })
-      await this.#send()
-      const steps = [this.#fail(visitor), this.#consumeInOrder(), this.#pop(), this.#askForNothing()]
+      await this.#step('createTopic()', client.admin.createTopic({ topic: this.#topic, queueCount: 4 }))
+      await this.#step('clusterInfo()', this.#findBroker())
+      await using visitor = await this.#step(
+        'connect()',
+        connect({ namesrv, instanceName: this.#name('client') }),
+      )
+      await this.#step('producers', this.#send())
+      const steps = [
+        this.#step('tag consumer', this.#fail(visitor)),
+        this.#step('ordered consumer', this.#consumeInOrder()),
+        this.#step('pop consumer', this.#pop()),
+        this.#step('questions', this.#askForNothing()),
+      ]
       for (const step of await Promise.allSettled(steps)) if (step.status === 'rejected') throw step.reason
     } finally {
-      await repeated(() => this.#delete())
+      await this.#step(
+        'deletion',
+        repeated(() => this.#delete()),
+      )
     }
+  }
+
+  #step<Result>(name: string, work: Promise<Result>): Promise<Result> {
+    this.#open.add(name)
+    return work.finally(() => this.#open.delete(name))
   }
 
   #name(kind: string): string {
@@ -95,8 +117,8 @@ export class SoakCycle {
   async #fail(visitor: Client): Promise<void> {
     const options = { group: this.#groups.tags, topic: this.#topic, filter: `fails || ${this.#name('tag')}` }
     await using consumer = visitor.consumer({ ...options, from: 'earliest', manualAck: true })
-    await consumer.retry(await next(consumer))
-    await consumer.reject(await next(consumer))
+    await this.#step('retry()', consumer.retry(await this.#step('tag pull()', next(consumer))))
+    await this.#step('reject()', consumer.reject(await this.#step('tag pull()', next(consumer))))
   }
 
   async #consumeInOrder(): Promise<void> {
@@ -112,18 +134,18 @@ export class SoakCycle {
       ordered: true,
       pullSuspendMs: 500,
     })
-    await next(consumer)
-    await next(consumer)
+    await this.#step('ordered pull()', next(consumer))
+    await this.#step('ordered pull()', next(consumer))
   }
 
   /** A message is not acknowledged in time, and comes again. */
   async #pop(): Promise<void> {
     const [group, topic] = [this.#groups.pop, this.#topic]
     const mode = { topic, consumerGroup: group, mode: 'POP', popShareQueueNum: 0 }
-    await this.#ask('SET_MESSAGE_REQUEST_MODE', {}, mode)
+    await this.#step('pop mode', this.#ask('SET_MESSAGE_REQUEST_MODE', {}, mode))
     await using consumer = this.#parts.client.pop({ group, topic, filter: 'pop', invisibleMs: 500 })
-    consumer.forget(await next(consumer))
-    await consumer.ack(await next(consumer))
+    consumer.forget(await this.#step('pop pull()', next(consumer)))
+    await this.#step('ack()', consumer.ack(await this.#step('pop pull()', next(consumer))))
   }
 
   async #askForNothing(): Promise<void> {
@@ -134,7 +156,7 @@ export class SoakCycle {
     const fields = { ...names, ...numbers, beginTimestamp: '0', endTimestamp: '1' }
     for (const name of QUESTIONS) await this.#ask(name, fields).catch(expectRefusal)
     await client.admin.route(topic).catch(expectRefusal)
-    for (const port of httpPorts) await (await fetch(`http://127.0.0.1:${port}/metrics`)).arrayBuffer()
+    for (const port of httpPorts) await this.#step(`metrics of port ${port}`, readMetrics(port))
   }
 
   /** Deletes what an admin must. The retry topics are left to the broker. */
@@ -163,6 +185,10 @@ async function next(consumer: {
   const [message] = await consumer.pull({ max: 1, waitMs: STEP_MS_MAX })
   if (!message) throw new Error(`no message within ${STEP_MS_MAX} ms`)
   return message
+}
+
+async function readMetrics(port: number): Promise<void> {
+  await (await fetch(`http://127.0.0.1:${port}/metrics`)).arrayBuffer()
 }
 
 async function repeated(step: () => Promise<unknown>): Promise<void> {

@@ -3,6 +3,7 @@ import { join, resolve } from 'node:path'
 import { realHost } from '#ternmq/base/host/real/real-host.ts'
 import { type Client, connect, type Host } from '#ternmq/client/index.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
+import { HangError, within } from '../../test/harness/within.ts'
 import { logProgress } from '../measure/report.ts'
 import { interrupted, pause } from '../peer/interruption.ts'
 import { MeasuredServer } from '../peer/measured-server.ts'
@@ -23,6 +24,10 @@ export interface SetupOptions {
 }
 
 const SAMPLE_MS_MAX = 120_000
+
+/** Each call of the client has a much shorter limit of its own. So reaching these is a fault, also on a busy machine. */
+const CALL_MS_MAX = 120_000
+const CYCLE_MS_MAX = 300_000
 
 /** Caches and files are small, so that they are full after the warm-up. Only the bench lets the log expire. */
 const BROKER_FLAGS = Object.entries({
@@ -55,6 +60,8 @@ export class SoakSetup {
   failedCount = 0
   readonly #server: MeasuredServer
   readonly #client: Client
+  readonly #running = new Set<SoakCycle>()
+  #hang: HangError | undefined
 
   private constructor(name: string, server: MeasuredServer, client: Client) {
     this.name = name
@@ -69,11 +76,8 @@ export class SoakSetup {
     const commands: ServerPlan['commands'] = [...all.slice(0, -1), all.at(-1) as ServerCommand]
     const server = await MeasuredServer.start({ ...plan, commands })
     for (const command of commands) await plan.processes.awaitPort(command, SAMPLE_MS_MAX)
-    return new SoakSetup(
-      name,
-      server,
-      await connect({ namesrv: server.namesrv, ...(options.isShort && { host: hastyHost() }) }),
-    )
+    const connecting = connect({ namesrv: server.namesrv, ...(options.isShort && { host: hastyHost() }) })
+    return new SoakSetup(name, server, await within(CALL_MS_MAX, connecting, () => `${name}: connect()`))
   }
 
   /** Runs cycles, reads the metrics while they run, and then lets the log expire. */
@@ -83,15 +87,18 @@ export class SoakSetup {
       if (index > 0) await pause(cycleMs)
       cycles.push(this.#runCycle(this.cycleCount++))
     }
-    await Promise.all(cycles)
+    const steps = (): string => Array.from(this.#running, (cycle) => cycle.openSteps).join('; ')
+    await within(CYCLE_MS_MAX, Promise.all(cycles), () => `${this.name}: ${steps()}`)
+    if (this.#hang) throw this.#hang
     interrupted.throwIfAborted()
     this.#server.plan.processes.check()
     for (const { port, name } of this.#server.plan.commands) {
       if (name === 'namesrv') continue
       const address = `127.0.0.1:${name === 'ternmq' ? await this.#server.brokerPort() : port}`
-      await this.#client.admin
+      const deleting = this.#client.admin
         .ask(address, { code: RequestCode.DELETE_EXPIRED_COMMITLOG })
         .catch((error) => logProgress(`${this.name}: ${name} has not deleted its expired files: ${error}`))
+      await within(CALL_MS_MAX, deleting, () => `${this.name}: the deletion of expired files at ${name}`)
     }
   }
 
@@ -110,19 +117,24 @@ export class SoakSetup {
 
   /** Kills the servers, because a Raft group takes long to stop, and deletes their stores. */
   async stop(): Promise<void> {
-    await this.#client.close()
+    await within(CALL_MS_MAX, this.#client.close(), () => `${this.name}: client.close()`)
     await this.#server.end('SIGKILL')
     await this.#server.stop()
   }
 
   async #runCycle(number: number): Promise<void> {
     const { namesrv, plan } = this.#server
+    const httpPorts = number % 8 === 0 ? plan.commands.map(httpPortOf) : []
+    const cycle = new SoakCycle({ client: this.#client, namesrv, httpPorts, number })
+    this.#running.add(cycle)
     try {
-      const httpPorts = number % 8 === 0 ? plan.commands.map(httpPortOf) : []
-      await new SoakCycle({ client: this.#client, namesrv, httpPorts, number }).run()
+      await cycle.run()
     } catch (error) {
+      if (error instanceof HangError) this.#hang ??= error
       this.failedCount++
       logProgress(`${this.name}: cycle ${number} has failed: ${error}`)
+    } finally {
+      this.#running.delete(cycle)
     }
   }
 

@@ -2,10 +2,13 @@ import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { BrokerProcess } from '#ternmq/test/harness/broker-process.ts'
+import { within } from '#ternmq/test/harness/within.ts'
 import { checkLinks } from './links.mjs'
 import { runIn } from './run.mjs'
 
 export const INSTALLED_MAIN = 'node_modules/ternmq/dist/program/main.js'
+
+const DASHBOARD_MS_MAX = 120_000
 
 /**
  * Does in a project what README describes: starts the server, sends a message from the command
@@ -17,7 +20,8 @@ export async function sendFirstMessage({ cwd, t }) {
   const variables = { NAMESRV_ADDR: server.namesrv }
   assert.match(await runIn(cwd, ['ternmq', 'message', 'send', 'demo', 'hello'], variables), /SEND_OK/)
   await runFirstProgram(cwd, 'node', server.namesrv)
-  await loadDashboard((await server.process.logged('ready')).dashboard)
+  const { dashboard } = await server.process.logged('ready')
+  await within(DASHBOARD_MS_MAX, loadDashboard(dashboard), () => `the dashboard at ${dashboard}`)
   await server.stop()
 }
 

@@ -8,7 +8,8 @@ import { pathToFileURL } from 'node:url'
  * `npm install`.
  */
 export function gitUrlOfCheckout(folder) {
-  const git = (cwd, ...args) => execFileSync('git', args, { cwd, encoding: 'utf8', maxBuffer: 2 ** 26 })
+  const options = { encoding: 'utf8', maxBuffer: 2 ** 26, timeout: 300_000, killSignal: 'SIGKILL' }
+  const git = (cwd, ...args) => execFileSync('git', args, { cwd, ...options })
   const files = git('.', 'ls-files', '-z', '--cached', '--others', '--exclude-standard').split('\0')
   for (const file of files.filter((each) => each !== '' && existsSync(each))) {
     mkdirSync(join(folder, dirname(file)), { recursive: true })

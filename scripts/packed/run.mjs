@@ -1,12 +1,14 @@
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
+import { processTree } from '#ternmq/bench/measure/process-stats.ts'
+import { HangError, within } from '#ternmq/test/harness/within.ts'
 
 const RUN_MS_MAX = 600_000
 
 /**
  * Runs a command in a project, with the programs that npm has installed there.
  * @returns standard output and standard error
- * @throws Error with both if the command fails
+ * @throws Error with both if the command fails or does not end
  */
 export async function runIn(cwd, [program, ...args], variables = {}) {
   const env = {
@@ -15,14 +17,37 @@ export async function runIn(cwd, [program, ...args], variables = {}) {
     PATH: `${cwd}/node_modules/.bin:${process.env.PATH}`,
     ...variables,
   }
+  // the option `timeout` signals only the first process, and reports nothing if its exit code is 0
+  const running = promisify(execFile)(program, args, { cwd, env })
   try {
-    const { stdout, stderr } = await promisify(execFile)(program, args, { cwd, env, timeout: RUN_MS_MAX })
+    const { stdout, stderr } = await within(RUN_MS_MAX, running, () => [program, ...args].join(' '))
     return stdout + stderr
   } catch (error) {
-    throw Object.assign(error, { message: `${error.message}${error.stdout ?? ''}` })
+    const output = error instanceof HangError ? await kill(running) : (error.stdout ?? '')
+    throw Object.assign(error, { message: `${error.message}${output}` })
   }
 }
 
 export function install(cwd, packages) {
   return runIn(cwd, ['npm', 'install', '--no-audit', '--no-fund', '--loglevel=error', ...packages])
+}
+
+/** Kills a command, on Linux with its child processes. Returns its output. */
+async function kill(running) {
+  const { child } = running
+  const isAlive = child.exitCode === null && child.signalCode === null
+  const descendants = isAlive && process.platform === 'linux' ? processTree(child.pid).slice(1) : []
+  child.kill('SIGKILL')
+  for (const pid of descendants) {
+    try {
+      process.kill(pid, 'SIGKILL')
+    } catch (error) {
+      if (error.code !== 'ESRCH') throw error
+    }
+  }
+  // a process that has outlived its parent keeps the pipes open
+  child.stdout.destroy()
+  child.stderr.destroy()
+  const { stdout, stderr } = await running.catch((error) => error)
+  return `\n${stdout}${stderr}`
 }
