@@ -1,6 +1,9 @@
 import { execFile } from 'node:child_process'
+import { rmSync } from 'node:fs'
+import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { processTree } from '#ternmq/bench/measure/process-stats.ts'
+import { print } from '#ternmq/test/harness/report.ts'
 import { HangError, within } from '#ternmq/test/harness/within.ts'
 
 const RUN_MS_MAX = 600_000
@@ -28,8 +31,17 @@ export async function runIn(cwd, [program, ...args], variables = {}) {
   }
 }
 
-export function install(cwd, packages) {
-  return runIn(cwd, ['npm', 'install', '--no-audit', '--no-fund', '--loglevel=error', ...packages])
+/** npm can wait for ever in the middle of a package. Then it gets a second attempt. */
+export async function install(cwd, packages) {
+  const command = ['npm', 'install', '--no-audit', '--no-fund', '--loglevel=error', ...packages]
+  try {
+    await runIn(cwd, command)
+  } catch (error) {
+    if (!(error instanceof HangError)) throw error
+    print(`${error.message}\nInstalling again.`)
+    rmSync(join(cwd, 'node_modules'), { recursive: true, force: true })
+    await runIn(cwd, command)
+  }
 }
 
 /** Kills a command, on Linux with its child processes. Returns its output. */
