@@ -7,7 +7,6 @@ import type { CopyRule } from '../../store/append/durability.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { ReplicaCalls } from '../calls/replica-calls.ts'
 import { localLog, serveLog } from '../compare/compared-log.ts'
-import { serveDisputes } from '../compare/disputes.ts'
 import { takeLostEnds } from '../compare/expired-ends.ts'
 import type { Epochs } from '../epochs.ts'
 import type { ReplicaTables } from '../replica-tables.ts'
@@ -106,7 +105,6 @@ export class HaMaster implements CopyRule {
     this.#parts = parts
     this.calls = new ReplicaCalls(parts.host, slaveTransport(this.#links))
     serveLog(this.calls, localLog(parts.store))
-    serveDisputes(this.calls, parts.store)
     const { copiesNeeded, slaveTimeoutMs } = parts.settings
     this.#wait = new CopyWait(copiesNeeded - 1, slaveTimeoutMs)
     if (parts.settings.isStrict) this.#held = new HeldMessages(parts.store, parts.host.log)

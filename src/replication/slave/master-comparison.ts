@@ -3,7 +3,6 @@ import type { Host, Timer } from '../../base/host.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { MASTER, type ReplicaCalls } from '../calls/replica-calls.ts'
 import { localLog, remoteLog } from '../compare/compared-log.ts'
-import { looksLikeDamage } from '../compare/disputes.ts'
 import { COMPARE_MS, LogComparison } from '../compare/log-comparison.ts'
 import type { Member, Refusal } from '../stream/handshake.ts'
 
@@ -40,7 +39,7 @@ export class MasterComparison {
   }
 
   async #run(): Promise<void> {
-    const { host, onDiverged, store } = this.#parts
+    const { host, onDiverged, self, store } = this.#parts
     try {
       if (this.#comparison.isDue(store.confirmedEnd)) await this.#comparison.run()
     } catch (error) {
@@ -52,21 +51,10 @@ export class MasterComparison {
     if (!this.#timer) return
     const commonEnd = this.#comparison.divergedAt
     if (commonEnd === undefined) return this.#runAfter(COMPARE_MS)
-    const reason = await this.#reasonAt(commonEnd)
-    if (this.#timer) onDiverged({ reason, isDiverged: true, commonEnd })
-  }
-
-  /** Never fails, because the divergence is proven. */
-  async #reasonAt(offset: number): Promise<string> {
-    const { calls, self, store } = this.#parts
-    const rebuild = `ternmq broker rebuild ${self.address}`
-    const advice = `Compare both with ternmq store dump. To keep the master's copy, run: ${rebuild}`
-    try {
-      return (await looksLikeDamage(calls, store, offset))
-        ? `one byte of the message at log offset ${offset} is damaged, here or at its master. ${advice}`
-        : `it has messages after log offset ${offset} that its master does not have. Run: ${rebuild}`
-    } catch (error) {
-      return `its message at log offset ${offset} differs from that of its master, and the check for damage failed: ${messageOf(error)}. ${advice}`
-    }
+    // a replica that has copied damage has a valid checksum for it, so only an operator can choose
+    const reason =
+      `its message at log offset ${commonEnd} differs from that of its master, and either may be damaged. ` +
+      `Compare both with ternmq store dump. To keep the master's copy, run: ternmq broker rebuild ${self.address}`
+    onDiverged({ reason, isDiverged: true, commonEnd })
   }
 }

@@ -13,7 +13,6 @@ import type { BlockCache } from '../files/block-cache.ts'
 import { type Range, RangeSet } from '../files/range-set.ts'
 import { CHECKED_BYTES } from '../files/read-check.ts'
 import type { DamagedRecords } from '../read/damaged-records.ts'
-import { DisputedRecords } from './disputed-records.ts'
 import { bytesIn, type LogExcerpts } from './log-excerpts.ts'
 import { LogPatch } from './log-patch.ts'
 import { restoreEntry } from './restore-entry.ts'
@@ -43,7 +42,6 @@ interface Parts {
  * repair. Its methods throw the disk's errors.
  */
 export class LogMender {
-  readonly disputed: DisputedRecords
   readonly #parts: Parts
   /** After a failed sync, the files can seem to have these. */
   readonly #unsynced = new RangeSet()
@@ -51,7 +49,6 @@ export class LogMender {
 
   constructor(parts: Parts) {
     this.#parts = parts
-    this.disputed = new DisputedRecords(parts)
   }
 
   /** Size of the lost parts, except those that have expired elsewhere or that `store rebuild` has settled. */

@@ -239,7 +239,7 @@ describe('a flipped bit that is older than its checksum', () => {
         const logs = stage.machines.map(logOf)
         await started(stage, master)
         slave.start()
-        await untilRefused(stage, slave, /here or at its master/)
+        await untilRefused(stage, slave, /either may be damaged/)
         assert(stage.machines.every((each, at) => logs[at]?.equals(logOf(each))))
       })
 
@@ -256,16 +256,8 @@ describe('a flipped bit that is older than its checksum', () => {
     master.replaceDisk(newcomer.disk)
     await started(stage, master)
     slave.start()
-    await untilRefused(stage, slave, /here or at its master/)
+    await untilRefused(stage, slave, /either may be damaged/)
     assert(logOf(slave).subarray(0, intact.length).equals(intact))
-  })
-
-  it('stops the slave if its master cannot send the record', async ({ mock }) => {
-    const [stage, master, slave] = await damagedAt(0)
-    const { mender } = await started(stage, master)
-    mock.method(mender.disputed, 'outlineAt', () => assert.fail('EIO'))
-    slave.start()
-    await untilRefused(stage, slave, /differs from that of its master.*EIO/)
   })
 })
 
