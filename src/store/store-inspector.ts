@@ -11,6 +11,7 @@ import { CUT_FOLDER, countRecords, endOfData } from './commit-log/cut-tail.ts'
 import { type LogGap, passAll } from './commit-log/log-gap.ts'
 import { LogWalk } from './commit-log/log-walk.ts'
 import { delaySecondsOf } from './consume-queue/delay-levels.ts'
+import { QUEUE_ENDS_FILE, QueueEnds } from './consume-queue/queue-ends.ts'
 import { CQ_ENTRY_BYTES, type QueueEntry } from './consume-queue/queue-entry.ts'
 import { deletedTopicsIn } from './consume-queue/queue-inventory.ts'
 import { QueueWindow } from './consume-queue/queue-window.ts'
@@ -291,10 +292,17 @@ export class StoreInspector {
     const from = files.firstOffset
     const place = { rootDir: this.#rootDir, ...this.#log }
     const positions = fittingPositions({ disk: this.#disk, place, files }, this.#noted)
+    const ends = new QueueEnds(this.#disk, QUEUE_ENDS_FILE.pathIn(this.#rootDir))
+    ends.load(SILENT, { deletedTopics: new Map(), topics: [] })
+    const arePositionsOld = positions !== undefined && ends.reaches(positions.dispatched)
     return new LogWalk(
       files,
       from,
-      startGapRule({ files, positions, wasCleanStop, mayBeTorn: this.#abort.mayBeTorn }, from, onGap),
+      startGapRule(
+        { files, positions, arePositionsOld, wasCleanStop, mayBeTorn: this.#abort.mayBeTorn },
+        from,
+        onGap,
+      ),
     )
   }
 

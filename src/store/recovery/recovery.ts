@@ -55,6 +55,8 @@ export interface RecoveryParts {
   readonly onMark: MarkListener
   /** The store's saved positions, if they are readable and fit the log. */
   readonly positions: Positions | undefined
+  /** Whether the saved ends of queues show records after them. */
+  readonly arePositionsOld: boolean
   /** End of the log at the deletion of each deleted topic. */
   readonly deletedTopics: ReadonlyMap<string, number>
   /** End of the log according to the last process, even if its positions do not fit the log. */
@@ -253,7 +255,7 @@ function* endLog(parts: RecoveryParts, { isAtLimit, walk }: Scan): Steps<CutRepo
   const { files } = log
   const { end } = walk
   // after a clean stop there are only zeros after the end, which need not be read
-  const isSure = parts.wasCleanStop && !walk.isBad
+  const isSure = parts.wasCleanStop && !parts.arePositionsOld && !walk.isBad
   const cut =
     isSure || isAtLimit ? undefined : copyTail({ ...parts, files, dir: parts.cutDir }, end, walk.reason)
   if (cut) {

@@ -14,6 +14,8 @@ export function startGapRule(
     readonly files: FileSequence
     readonly positions: Positions | undefined
     readonly wasCleanStop: boolean
+    /** Whether other files show records after the positions. */
+    readonly arePositionsOld: boolean
     /** The log was durable up to here, even if the positions are older. */
     readonly knownEnd?: number
     /**
@@ -26,7 +28,7 @@ export function startGapRule(
 ): GapRule {
   const { files, mayBeTorn, positions, wasCleanStop } = store
   const durableEnd = Math.max(positions?.dispatched ?? 0, store.knownEnd ?? 0)
-  let isEndKnown = wasCleanStop && positions !== undefined
+  let isEndKnown = wasCleanStop && positions !== undefined && !store.arePositionsOld
   let dataEnd: number | undefined
   return {
     knownEnd: durableEnd,

@@ -62,25 +62,29 @@ describe('a start that is given up', () => {
 
 describe('a start with old positions after a clean stop', () => {
   for (const damaged of ['first', 'second'])
-    it(`keeps the whole records after the damaged ${damaged} one`, async () => {
-      const disk = await written(true)
-      const positions = POSITIONS_FILE.in(disk, '/store')
-      const old = positions.read() ?? assert.fail()
-      const test = new TestStore(testHost(disk))
-      test.store.open()
-      const later = ['first', 'second', 'third']
-      let bodyAt = 0
-      for (const body of later) {
-        if (body === damaged) bodyAt = test.store.log.end + 88
-        await test.send({ topic: 'T', body })
-      }
-      const { files } = test.store.log
-      writeAll(files.fileAt(bodyAt), Buffer.from('!'), bodyAt - files.startOf(bodyAt))
-      await test.store.close()
-      positions.replaceSync(old)
-      const next = new TestStore(testHost(disk))
-      next.store.open()
-      assert.equal(next.store.recovery?.cut, undefined)
-      assert.deepEqual(await next.bodies('T'), [...BODIES, ...later.filter((body) => body !== damaged)])
-    })
+    for (const [fault, at, bytes] of [
+      ['a wrong body', 88, Buffer.from('!')],
+      ['a zeroed header', 0, Buffer.alloc(88)],
+    ] as const)
+      it(`keeps the whole records after the ${damaged} one with ${fault}`, async () => {
+        const disk = await written(true)
+        const positions = POSITIONS_FILE.in(disk, '/store')
+        const old = positions.read() ?? assert.fail()
+        const test = new TestStore(testHost(disk))
+        test.store.open()
+        const later = ['first', 'second', 'third']
+        let faultAt = 0
+        for (const body of later) {
+          if (body === damaged) faultAt = test.store.log.end + at
+          await test.send({ topic: 'T', body })
+        }
+        const { files } = test.store.log
+        writeAll(files.fileAt(faultAt), bytes, faultAt - files.startOf(faultAt))
+        await test.store.close()
+        positions.replaceSync(old)
+        const next = new TestStore(testHost(disk))
+        next.store.open()
+        assert.equal(next.store.recovery?.cut, undefined)
+        assert.deepEqual(await next.bodies('T'), [...BODIES, ...later.filter((body) => body !== damaged)])
+      })
 })

@@ -78,6 +78,7 @@ export class StoreStart {
     const report = yield* recover({
       ...{ disk, clock, logger, log, queues, index, tagsCode },
       ...{ wasCleanStop, mayBeTorn, positions, areQueuesMissing, endsAt },
+      arePositionsOld: positions !== undefined && checkpointer.queueEnds.reaches(positions.dispatched),
       notedEnd: noted?.dispatched ?? 0,
       damage: this.#parts.damage,
       deletedTopics: inventory.deletedTopics,
