@@ -1,7 +1,8 @@
 import type { Disk, Logger } from '../../base/host.ts'
 import type { LogBytes } from '../commit-log/whole-records.ts'
+import { filesIn } from '../files/file-folders.ts'
 import { BlockCheck, readingWith } from './block-check.ts'
-import { SumTable } from './sum-table.ts'
+import { CHECKSUMS_FOLDER, SumTable } from './sum-table.ts'
 
 /** Returns the check of a log for a tool that does not open its store. */
 export function savedChecksums(
@@ -10,4 +11,15 @@ export function savedChecksums(
 ): BlockCheck {
   const raw = readingWith(files, (target, offset) => files.readRawSync(target, offset))
   return new BlockCheck(raw, new SumTable({ ...store, fileBytes: files.fileBytes }), store.logger)
+}
+
+/** Returns the log offset up to which checksums were saved. They follow the log within a second. */
+export function checksummedEnd(store: {
+  disk: Disk
+  rootDir: string
+  fileBytes: number
+  logger: Logger
+}): number {
+  const last = filesIn(store.disk, CHECKSUMS_FOLDER.pathIn(store.rootDir)).at(-1)
+  return last === undefined ? 0 : new SumTable(store).savedEnd(Number(last))
 }

@@ -1,5 +1,6 @@
 import { messageOf } from '../../base/errors.ts'
 import type { Disk, Host } from '../../base/host.ts'
+import { checksummedEnd } from '../checksums/saved-checksums.ts'
 import type { LogHoles } from '../commit-log/log-holes.ts'
 import { hasFiles } from '../files/file-folders.ts'
 import type { FileSequence } from '../files/file-sequence.ts'
@@ -44,7 +45,7 @@ export class LogGuard {
    * Checks for signs that the log has more files than those in `storePathCommitLog`. Changes
    * nothing.
    * @param isFetching whether other replicas provide missing files
-   * @returns the lost part, if the operator has accepted the loss
+   * @returns the lost part, if the operator has accepted the loss, or if it must be fetched and no positions know it
    * @throws MqError badSetting when files are missing
    */
   check(isFetching = false): LostLog | undefined {
@@ -54,8 +55,16 @@ export class LogGuard {
     refuseForeignStore(worn, this.#settings, notedEnd !== undefined)
     if (isFetching && notedEnd !== undefined) return undefined
     const lostLog = findLostLog({ disk, worn }, this.#settings, notedEnd)
+    // a damaged queue entry can point anywhere
+    if (lostLog && isFetching && lostLog.end <= this.checksummedEnd() + this.#files.fileBytes) return lostLog
     if (lostLog && !this.#settings.acceptsLostLog) throw lostLogError(allLogDirs(this.#settings), lostLog)
     return lostLog
+  }
+
+  /** How far the last process has written the log at least. The recovery removes this evidence. */
+  checksummedEnd(): number {
+    const { disk, log: logger } = this.#host
+    return checksummedEnd({ disk, logger, rootDir: this.#settings.rootDir, fileBytes: this.#files.fileBytes })
   }
 
   /**

@@ -20,6 +20,8 @@ interface Parts {
   readonly files: FileSequence
   readonly holes: LogHoles
   readonly damage: LogDamage
+  /** End of missing files that only the queues know; otherwise 0. */
+  readonly missingEnd: number
 }
 
 /**
@@ -47,9 +49,10 @@ export function loadReplicaLog(
   noted: Positions | undefined,
   repairsFrom: number | undefined,
 ): void {
-  const { damage, disk, files, holes, settings } = parts
+  const { damage, disk, files, holes, missingEnd, settings } = parts
   const { fileBytes } = files
-  const notedEnd = Math.max(noted?.dispatched ?? 0, settings.committedEnd ?? 0)
+  const notedEnd = Math.max(noted?.dispatched ?? 0, settings.committedEnd ?? 0, missingEnd)
+  if (missingEnd > 0) damage.isEndOpen = true
   const sizes = new Map(
     allLogDirs(settings).flatMap((dir) =>
       filesIn(disk, dir).map(

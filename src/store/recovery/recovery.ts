@@ -61,6 +61,8 @@ export interface RecoveryParts {
   readonly deletedTopics: ReadonlyMap<string, number>
   /** End of the log according to the last process, even if its positions do not fit the log. */
   readonly notedEnd: number
+  /** End of missing files that only the queues know, and that other replicas may have; otherwise 0. */
+  readonly missingEnd: number
   /** Whether the last process stopped cleanly, that is without an `abort` file. */
   readonly wasCleanStop: boolean
   /** Whether a power loss may have torn the last writes. */
@@ -178,8 +180,8 @@ function limitOf({ committedEnd = Number.POSITIVE_INFINITY }: RecoveryParts, fro
 }
 
 /** A member keeps the place of all committed messages, because the others have them. */
-function knownEndOf({ committedEnd = 0, damage, log }: RecoveryParts): number {
-  return damage.hasReplicas() && log.files.has(committedEnd - 1) ? committedEnd : 0
+function knownEndOf({ committedEnd = 0, damage, log, missingEnd }: RecoveryParts): number {
+  return Math.max(damage.hasReplicas() && log.files.has(committedEnd - 1) ? committedEnd : 0, missingEnd)
 }
 
 /** Offset of the first record that may be missing in a queue or the index. */

@@ -68,7 +68,9 @@ export class StoreStart {
     const wasCleanStop = !abort.isThere && endsAt === undefined
     const { mayBeTorn } = abort
     abort.write(settings.processId, !mayBeTorn)
+    const missingEnd = this.#missingEnd(lostLog)
     const noted = this.#loadLog(wasCleanStop, lostLog)
+    const writtenEnd = this.#writtenEnd(noted, mayBeTorn)
     const positions = this.#lacksEnd(noted) ? noted : checkpointer.fitting(noted)
     checkpointer.notedOffset = positions?.dispatched ?? 0
     yield
@@ -77,8 +79,8 @@ export class StoreStart {
     const shortQueues: ConsumeQueue[] = []
     const report = yield* recover({
       ...{ disk, clock, logger, log, queues, index, tagsCode },
-      ...{ wasCleanStop, mayBeTorn, positions, areQueuesMissing, endsAt },
-      arePositionsOld: positions !== undefined && checkpointer.queueEnds.reaches(positions.dispatched),
+      ...{ wasCleanStop, mayBeTorn, positions, areQueuesMissing, endsAt, missingEnd },
+      arePositionsOld: checkpointer.queueEnds.reaches(checkpointer.notedOffset),
       notedEnd: noted?.dispatched ?? 0,
       damage: this.#parts.damage,
       deletedTopics: inventory.deletedTopics,
@@ -105,7 +107,7 @@ export class StoreStart {
     yield* this.#restoreExpiredEnds()
     checkpointer.recovered(report.wereQueuesRebuilt ? checkpointer.readPositions() : positions)
     this.isRecovering = false
-    this.#noteDamage(report, noted)
+    this.#noteDamage(report, report.end < writtenEnd || this.#wasLonger(report, noted))
     if (!report.wereQueuesRebuilt)
       for (const queue of shortQueues)
         queue.completeBetween(inventory.deletedTopics.get(queue.topic) ?? 0, report.scannedFrom)
@@ -125,13 +127,17 @@ export class StoreStart {
     for (const queue of queues.open()) queues.restoreExpiredEnd(queue)
   }
 
-  #loadQueueEnds({ dispatched, logStart }: Positions): void {
+  #loadQueueEnds(positions: Positions): void {
     const { checkpointer, host, log } = this.#parts
     checkpointer.queueEnds.load(host.log, checkpointer.inventory)
     // An older release saves the ends only at a clean stop. It may have deleted a topic, and forgotten that
     // when its records expired.
-    const isOfOlderRelease = dispatched > 0 && logStart === undefined
-    if (isOfOlderRelease) checkpointer.queueEnds.forgetBefore(log.minOffset)
+    if (isOfOlderRelease(positions)) checkpointer.queueEnds.forgetBefore(log.minOffset)
+  }
+
+  /** See `RecoveryParts.missingEnd`. */
+  #missingEnd(lostLog: LostLog | undefined): number {
+    return lostLog && !this.#parts.settings.acceptsLostLog ? lostLog.end : 0
   }
 
   #lacksEnd(noted: Positions | undefined): boolean {
@@ -148,11 +154,23 @@ export class StoreStart {
     return (entryInFile(queue, queue.maxOffset)?.physicalOffset ?? 0) < log.end
   }
 
+  /** Whether this is a master or slave that must find the end of its log in its own files. */
+  get #seeksEnd(): boolean {
+    const { damage, log, settings } = this.#parts
+    const isEndGiven = settings.endsAt !== undefined || settings.committedEnd !== undefined
+    return !isEndGiven && !log.files.isEmpty && damage.hasReplicas()
+  }
+
+  /** Only a power loss or damage ends the log before this. An older release cuts the log without its checksums. */
+  #writtenEnd(noted: Positions | undefined, mayBeTorn: boolean): number {
+    if (mayBeTorn || !this.#seeksEnd || (noted && isOfOlderRelease(noted))) return 0
+    return this.#parts.logGuard.checksummedEnd()
+  }
+
   /** Whether the positions are lost or old, and the saved ends of queues show that the log was longer. */
   #wasLonger({ end, wasCleanStop }: RecoveryReport, noted: Positions | undefined): boolean {
-    const { checkpointer, damage, host, log, settings } = this.#parts
-    const isEndGiven = settings.endsAt !== undefined || settings.committedEnd !== undefined
-    if (isEndGiven || log.files.isEmpty || !damage.hasReplicas()) return false
+    const { checkpointer, host, settings } = this.#parts
+    if (!this.#seeksEnd) return false
     if (noted) return wasCleanStop && noted.dispatched < end && checkpointer.queueEnds.reaches(end)
     // without positions, the queues do not use these ends
     const ends = new QueueEnds(host.disk, QUEUE_ENDS_FILE.pathIn(settings.rootDir))
@@ -160,13 +178,13 @@ export class StoreStart {
     return ends.reaches(end)
   }
 
-  #noteDamage(report: RecoveryReport, noted: Positions | undefined): void {
+  #noteDamage(report: RecoveryReport, wasLonger: boolean): void {
     const { cut, end, scannedFrom, wasCleanStop } = report
     const { damage } = this.#parts
     damage.trim()
     if (!wasCleanStop && damage.waiting.overlaps(end - 1, end)) damage.isEndOpen = true
     // a clean stop leaves no torn record, so the positions that knew the end are lost too
-    if (((wasCleanStop && cut) || this.#wasLonger(report, noted)) && this.isFetching) {
+    if (((wasCleanStop && cut) || wasLonger) && this.isFetching) {
       damage.isEndOpen = true
       damage.tryToSave()
     }
@@ -176,21 +194,26 @@ export class StoreStart {
   /** @returns the positions that the last process has saved */
   #loadLog(wasCleanStop: boolean, lostLog: LostLog | undefined): Positions | undefined {
     const { abort, checkpointer, damage, holes, host, log, logGuard, settings } = this.#parts
+    const missingEnd = this.#missingEnd(lostLog)
     let noted = checkpointer.readPositions()
     try {
       const repairsFrom = wasCleanStop ? undefined : noted?.dispatched
       damage.load()
       if (this.isFetching)
-        loadReplicaLog({ disk: host.disk, settings, files: log.files, holes, damage }, noted, repairsFrom)
+        loadReplicaLog(
+          { disk: host.disk, settings, files: log.files, holes, damage, missingEnd },
+          noted,
+          repairsFrom,
+        )
       else holes.load(repairsFrom, settings.acceptsHole || settings.acceptsLostLog)
-      if (!this.#lacksEnd(noted)) logGuard.checkQueues(noted)
+      if (!damage.isEndOpen && !this.#lacksEnd(noted)) logGuard.checkQueues(noted)
     } catch (error) {
       // the log is rejected unchanged, and the next start must still know that the last stop was
       // clean
       if (wasCleanStop) abort.remove()
       throw error
     }
-    if (lostLog) noted = logGuard.continueAfter(lostLog, noted)
+    if (lostLog && settings.acceptsLostLog) noted = logGuard.continueAfter(lostLog, noted)
     // if a recovery of RocketMQ's store is interrupted after deleting files at the end, the next
     // start sees by these positions that none is missing
     if (!noted && !log.files.isEmpty) checkpointer.replacePositions(NOTHING_DISPATCHED)
@@ -220,4 +243,8 @@ export class StoreStart {
     }
     return areQueuesMissing
   }
+}
+
+function isOfOlderRelease({ dispatched, logStart }: Positions): boolean {
+  return dispatched > 0 && logStart === undefined
 }

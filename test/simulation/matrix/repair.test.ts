@@ -191,6 +191,28 @@ for (const shape of ['group', 'pair'] as const)
       assert(stage.leader.store.mender.lostBytes > 0)
     })
 
+    for (const [what, keptCount] of [
+      ['its last log file', 3],
+      ['all log files', 0],
+    ] as const)
+      for (const ending of ['kill', 'stop'])
+        it(`fetches ${what} without positions after a ${ending}`, async () => {
+          const stage = await Stage.filled(shape)
+          const leader = stage.leading ?? assert.fail()
+          const { rootDir } = stage.leader.store.settings
+          await stage.send([160])
+          if (ending === 'stop') await stage.finish('the stop', Promise.resolve(leader.system?.close()))
+          stage.killAll()
+          POSITIONS_FILE.deleteIn(leader.disk, rootDir)
+          while (pathsIn(leader.disk, 'commitlog/').length > keptCount) deleteLogFile(leader, keptCount)
+          assert((await started(stage, leader)).damage.isNeeded)
+          leader.retire()
+          await stage.startAll()
+          await stage.handTo(leader)
+          await stage.send([161])
+          await stage.expect([...NUMBERS, 160, 161])
+        })
+
     it('fetches a deleted end that no checkpoint knows, and all other files', async () => {
       const stage = await Stage.filled(shape)
       const leader = stage.leading ?? assert.fail()
@@ -368,6 +390,25 @@ describe('a stopped slave that has lost its positions and the end of its log', (
       await stage.startAll([master])
       await stage.handTo(slave)
       await stage.expect(NUMBERS)
+    })
+})
+
+describe('a loss after the last checkpoint', () => {
+  for (const [index, role] of ['master', 'slave'].entries())
+    it(`is noticed by a killed ${role} that starts alone`, async () => {
+      const stage = await Stage.filled('pair')
+      const damaged = stage.machines[index] ?? assert.fail()
+      const path = pathsIn(damaged.disk, 'commitlog/')[3] ?? assert.fail()
+      const content = contentOf(damaged.disk, path)
+      await stage.send([160])
+      await stage.clock.advance(1500)
+      assert.notEqual(damaged.system?.broker?.store.checkpointedEnd, stage.leader.store.log.end)
+      stage.killAll()
+      inflict(damaged.disk, { path, fault: 'old', at: 0, content })
+      assert.match((await started(stage, damaged)).damage.problem ?? '', /the end of its log may be missing/)
+      await stage.startAll(stage.machines.filter((each) => each !== damaged))
+      await stage.handTo(damaged)
+      await stage.expect([...NUMBERS, 160])
     })
 })
 
