@@ -55,7 +55,7 @@ export class CaughtUp {
   /** Called at the start of a slave. */
   follow(): void {
     this.#note = this.#read()
-    if (!this.#note || this.#note.compared.length > 0) this.#delete()
+    if (!this.#note || this.#note.compared.length > 0) this.forget()
   }
 
   /** Called when the master sends a table change or a heartbeat. Both follow all messages before them. */
@@ -75,7 +75,7 @@ export class CaughtUp {
    */
   take(): readonly string[] | undefined {
     const note = this.#read()
-    this.#delete()
+    this.forget()
     return note?.compared
   }
 
@@ -110,7 +110,8 @@ export class CaughtUp {
     }
   }
 
-  #delete(): void {
+  /** Deletes the note durably. */
+  forget(): void {
     const { disk } = this.#host
     const { rootDir } = this.#store.settings
     const exists = CAUGHT_UP_FILE.existsIn(disk, rootDir)

@@ -2,7 +2,11 @@ import { MqError, messageOf } from '../../base/errors.ts'
 import { endpointOf, endpointText, isLoopback } from '../../base/written/address.ts'
 import type { Replication } from '../../broker/replication/replication.ts'
 import { decodeKvTable } from '../../protocol/body/kv-table.ts'
-import { NO_REPLICA, type ReplicationStatus } from '../../protocol/body/replication-status.ts'
+import {
+  decodeReplicationStatus,
+  NO_REPLICA,
+  type ReplicationStatus,
+} from '../../protocol/body/replication-status.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import type { OwnCommit } from '../../protocol/model/own-commit.ts'
@@ -34,6 +38,8 @@ interface Lines {
 
 /** Copies the log and the tables of the master. */
 export class SlaveReplication implements Replication {
+  /** End of the master's log when this slave connected. All that it has confirmed before its start lies below. */
+  catchUpEnd = Number.POSITIVE_INFINITY
   readonly #earlyDeletion: EarlyDeletion
   readonly replicaId: string | undefined
   readonly #parts: ReplicationParts
@@ -52,6 +58,8 @@ export class SlaveReplication implements Replication {
 
   readonly #openedMs: number
   #masterLogStart = 0
+  /** From the last response of a TernMQ master. */
+  #masterLogEnd = 0
 
   constructor(parts: ReplicationParts) {
     this.#parts = parts
@@ -78,15 +86,7 @@ export class SlaveReplication implements Replication {
       forcibleEnd: () => this.#earlyDeletion.forcibleEnd(),
       requests: this.#requests,
       findMaster: () => this.#findMaster(),
-      onBegun: () => {
-        this.#others?.forget()
-        parts.store.damage.isEndOpen = false
-        parts.broker.slaveReads.begin()
-        const address = this.#slave.master?.address
-        if (address !== undefined) parts.note.addOthers([address])
-        // an older master sends no number
-        parts.note.setReplicaCount(Math.max(parts.note.replicaCount, PAIR))
-      },
+      onBegun: () => this.#begun(),
       onCaughtUp: () => parts.broker.history.caughtUp.reached(),
       onReplicas: ({ count, replicas }) => {
         parts.note.addOthers(replicas)
@@ -106,6 +106,19 @@ export class SlaveReplication implements Replication {
       masterAddress: () => (this.isMasterUp ? this.#slave.master?.address : undefined),
       invoke: (address, command) => this.#invoke(address, command),
     })
+  }
+
+  /** Called when a master has accepted this slave. */
+  #begun(): void {
+    const { broker, note, store } = this.#parts
+    this.#others?.forget()
+    this.catchUpEnd = Math.min(this.catchUpEnd, this.#masterLogEnd)
+    store.damage.isEndOpen = false
+    broker.slaveReads.begin()
+    const address = this.#slave.master?.address
+    if (address !== undefined) note.addOthers([address])
+    // an older master sends no number
+    note.setReplicaCount(Math.max(note.replicaCount, PAIR))
   }
 
   /** Begins to copy. */
@@ -169,6 +182,11 @@ export class SlaveReplication implements Replication {
     return this.#slave.hasBegun
   }
 
+  /** Until then, this store may be an old copy, or may have lost its end without a trace. */
+  get hasCaughtUp(): boolean {
+    return this.#parts.store.log.end >= this.catchUpEnd
+  }
+
   get isRefused(): boolean {
     return this.refusal !== undefined
   }
@@ -195,6 +213,11 @@ export class SlaveReplication implements Replication {
   /** Called when this slave has all messages of its master, which accepts no more. */
   hasAllMessages(): void {
     this.#parts.broker.hasAllMessages()
+  }
+
+  /** Called before this slave replaces a failed master. */
+  takingOver(): void {
+    if (!this.hasCaughtUp) this.#parts.broker.history.caughtUp.forget()
   }
 
   /** See `CaughtUp.compared`. */
@@ -233,7 +256,7 @@ export class SlaveReplication implements Replication {
       masterWriteMs: wallMs(reportedMs),
       slaves: [],
       copiesNeeded: 1,
-      caughtUpId: broker.history.caughtUp.isNoted ? this.replicaId : undefined,
+      caughtUpId: this.hasCaughtUp && broker.history.caughtUp.isNoted ? this.replicaId : undefined,
       ...epochStatus(this.#epochs, store),
     }
   }
@@ -317,6 +340,7 @@ export class SlaveReplication implements Replication {
       const askedMs = this.#parts.host.clock.monoMs()
       const { body, code, remark } = await this.#invoke(address, { code: RequestCode.TERN_GET_REPLICATION })
       if (code === ResponseCode.SUCCESS) this.#time.take(body, askedMs)
+      this.#masterLogEnd = code === ResponseCode.SUCCESS ? decodeReplicationStatus(body).self.logEnd : 0
       const isRocketmq = code === ResponseCode.REQUEST_CODE_NOT_SUPPORTED
       if (isRocketmq || code === ResponseCode.SUCCESS) {
         this.#isMasterRocketmq = isRocketmq

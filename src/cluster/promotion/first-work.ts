@@ -13,6 +13,7 @@ export async function beginWork(
   search: MasterSearch | undefined,
 ): Promise<Competitor | 'held' | undefined> {
   const { damage, log } = broker.store
+  search?.doubtEnd(broker)
   const ahead = search?.ahead(log.end)
   if (ahead) {
     const isDamage = damage.isEndOpen || (damage.hasReplicas() && search?.wasKilled)

@@ -39,6 +39,8 @@ export class MasterSearch {
   readonly #epochs: readonly Epoch[]
   /** The running slaves, if there is no competitor. */
   #slaves: Found['slaves'] = []
+  /** Whether this master has crashed, and none of its slaves has responded since. */
+  #isAloneAfterCrash = false
   #timer: Timer | undefined
 
   constructor(parts: Parts) {
@@ -100,15 +102,27 @@ export class MasterSearch {
    * @param end end of the own log
    */
   ahead(end: number): Competitor | undefined {
-    const { config, note } = this.#parts
-    const { brokerRole, inSyncReplicas } = config
+    const { note } = this.#parts
     // an ASYNC_MASTER may lose its newest messages
-    const isPromised = note.wasSlave || (brokerRole === 'SYNC_MASTER' && inSyncReplicas > 1)
+    const isPromised = note.wasSlave || this.#isSync
     const epochs = this.#epochs
     const written = lastWritten(epochs, end) ?? epochs.at(-1)
     // an operator has decided against what others had then
     const since = note.decision?.logEnd === end ? note.decision.epoch : written?.id
     return slaveAhead(this.#slaves, { epochs: epochs.map(({ id }) => id), since, end, isPromised })
+  }
+
+  get #isSync(): boolean {
+    const { brokerRole, inSyncReplicas } = this.#parts.config
+    return brokerRole === 'SYNC_MASTER' && inSyncReplicas > 1
+  }
+
+  /** With strictReplication, a broker does not trust an end of its log that no other replica has confirmed. */
+  doubtEnd({ history, store: { damage } }: Broker): void {
+    const { config, note } = this.#parts
+    if (!config.strictReplication) return
+    if (note.wasSlave) history.caughtUp.forget()
+    else if (this.#isAloneAfterCrash && this.#isSync && damage.hasReplicas()) damage.isEndOpen = true
   }
 
   /** See `takeQueueEnds`. */
@@ -152,6 +166,7 @@ export class MasterSearch {
       })
       found = await search()
     }
+    this.#isAloneAfterCrash = found.isAlone && !found.competitor
     return found
   }
 }

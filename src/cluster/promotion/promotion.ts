@@ -252,6 +252,38 @@ export class Promotion {
     return [...new Set(members.map(([, address]) => address))].filter((address) => address !== ownAddress)
   }
 
+  /** @throws MqError refused if this slave lacks messages, or is strict and cannot rule that out */
+  #checkComplete(replication: SlaveReplication): void {
+    const { config, cut, store } = this.#parts
+    const { refusal } = replication
+    if (refusal)
+      throw new MqError(
+        'refused',
+        `the master had refused this slave: ${withoutAdvice(refusal.reason)}. Its later messages are missing here. Start the master or promote another slave. To lose these messages, add --force`,
+      )
+    if (store.log.files.isEmpty)
+      throw new MqError(
+        'refused',
+        'this slave has no messages yet. If its group has none either, add --force; otherwise promote another slave, or start the master',
+      )
+    if (store.log.end < cut.completeAt)
+      throw new MqError(
+        'refused',
+        `this slave is being rebuilt, and has its log only up to ${store.log.end} of ${cut.completeAt}. Start the master or promote another slave. To lose the rest, add --force`,
+      )
+    const problem = replication.lack
+    if (problem !== undefined)
+      throw new MqError(
+        'refused',
+        `this slave is incomplete: ${withoutAdvice(problem)}. Start the master or promote another slave. To promote it anyway, add --force`,
+      )
+    if (config.values.strictReplication && !replication.hasCaughtUp)
+      throw new MqError(
+        'refused',
+        'this slave has not caught up with a master since its start, so it may lack messages (strictReplication). Start the master or promote another slave. To promote it anyway, add --force',
+      )
+  }
+
   /** The master does not run any more. */
   #takeOver(
     replication: SlaveReplication,
@@ -261,27 +293,8 @@ export class Promotion {
     const { refusal } = replication
     const silentMs = replication.status().self.lagMs
     const notes: string[] = []
-    if (refusal && !isForced)
-      throw new MqError(
-        'refused',
-        `the master had refused this slave: ${withoutAdvice(refusal.reason)}. Its later messages are missing here. Start the master or promote another slave. To lose these messages, add --force`,
-      )
-    if (store.log.files.isEmpty && !isForced)
-      throw new MqError(
-        'refused',
-        'this slave has no messages yet. If its group has none either, add --force; otherwise promote another slave, or start the master',
-      )
-    if (store.log.end < cut.completeAt && !isForced)
-      throw new MqError(
-        'refused',
-        `this slave is being rebuilt, and has its log only up to ${store.log.end} of ${cut.completeAt}. Start the master or promote another slave. To lose the rest, add --force`,
-      )
-    const problem = replication.lack
-    if (problem !== undefined && !isForced)
-      throw new MqError(
-        'refused',
-        `this slave is incomplete: ${withoutAdvice(problem)}. Start the master or promote another slave. To promote it anyway, add --force`,
-      )
+    if (!isForced) this.#checkComplete(replication)
+    replication.takingOver()
     if (store.damage.problem !== undefined)
       notes.push('The log of this broker is incomplete. Run ternmq doctor to see what it waits for.')
     if (cut.completeAt > 0) cut.forget()

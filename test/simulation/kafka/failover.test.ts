@@ -318,6 +318,28 @@ describe('an open Kafka transaction at a promoted slave', () => {
       assert.equal(await scene.producer.end(true), code)
     })
 
+  for (const how of ['the command', 'strict settings'])
+    it(`is aborted if an old copy of the store is promoted by ${how}`, async () => {
+      const scene = await Scene.withSlaves(1, SYNC)
+      await scene.clock.advance(6000)
+      await scene.clock.advanceUntilSettled(scene.next.restart(), 60_000)
+      const old = scene.next.disk.copy()
+      await scene.clock.advance(6000)
+      assert.equal(await scene.send('b'), NONE)
+      for (const machine of scene.machines) machine.retire()
+      scene.next.replaceDisk(old)
+      if (how === 'the command') {
+        scene.next.start()
+        await scene.until(() => scene.next.system !== undefined)
+        await scene.promoteNext()
+      } else {
+        scene.next.configure({ strictReplication: 'true' })
+        await scene.failOver()
+      }
+      assert.equal(await scene.producer.end(true), UNKNOWN_PRODUCER_ID)
+      assert.deepEqual(await scene.committed(), [])
+    })
+
   it('is aborted if the slave has lost power', async () => {
     const scene = await Scene.withSlaves(1, SYNC)
     await scene.clock.advance(6000)

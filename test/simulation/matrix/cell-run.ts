@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import type { Logger } from '#ternmq/base/host.ts'
+import { SlaveReplication } from '#ternmq/cluster/master-slave/slave-replication.ts'
 import { ROLE_FILE } from '#ternmq/server/config/stored-role.ts'
 import { ENTRY_CHECKSUMS_FOLDER } from '#ternmq/store/files/entry-checksums.ts'
 import { differenceOf, LOG_FOLDER, logDifferenceOf } from '../cluster/replica-state.ts'
@@ -66,9 +67,16 @@ export async function runCell(cell: Cell, log: Logger): Promise<void> {
 /** The slave is promoted while its master is down. If it refuses, the master returns for a planned change. */
 async function failOver(replicas: Replicas, slave: ServerMachine): Promise<void> {
   await replicas.until(() => (slave.system ? undefined : 'the slave does not start'))
-  if ((await replicas.promote(slave, false)) !== undefined) return
+  if ((await promoteOnEvidence(replicas, slave)) !== undefined) return
   replicas.machines[LEADER]?.configure({ brokerRole: 'SLAVE', brokerId: '2' })
   await replicas.clock.advance(100)
+}
+
+/** A strict slave refuses after each start, which would hide whether it notices its damage. So that rule is off here. */
+function promoteOnEvidence(replicas: Replicas, slave: ServerMachine): Promise<string | undefined> {
+  const replication = slave.system?.broker?.replication
+  if (replication instanceof SlaveReplication) replication.catchUpEnd = 0
+  return replicas.promote(slave, false)
 }
 
 /** Operators delete the stored role to return to that of the settings. So both brokers must be slaves then. */
@@ -81,7 +89,7 @@ async function promoteSlave(replicas: Replicas): Promise<void> {
     replicas.machines.every(({ system }) => system?.broker?.role.isSlave) ? undefined : 'not all are slaves',
   )
   const slave = replicas.machines[ROLES.slave.index] as ServerMachine
-  assert.equal(await replicas.promote(slave, false), undefined)
+  assert.equal(await promoteOnEvidence(replicas, slave), undefined)
 }
 
 /** Equal replicas could all have taken over the damage. */

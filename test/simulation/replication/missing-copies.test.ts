@@ -71,6 +71,39 @@ describe('a strict master whose slave hangs', () => {
     })
 })
 
+describe('a strict broker that starts alone, and has lost its end without a trace', () => {
+  async function rolledBack(role: 'master' | 'slave') {
+    const pair = await startPair(true)
+    const old = pair[role].disk.copy()
+    await pair.scene.send('second')
+    for (const machine of [pair.master, pair.slave]) machine.retire()
+    pair[role].replaceDisk(old)
+    pair[role].start()
+    await pair.scene.until(() => pair[role].system !== undefined)
+    return pair
+  }
+
+  it('refuses a promotion until it has caught up', async () => {
+    const { master, runAt, scene, slave } = await rolledBack('slave')
+    assert.match((await runAt(slave, 'broker promote 10.0.0.2:10911')).error, /has not caught up.*--force/)
+    master.start()
+    await scene.until(() => master.system?.broker?.store.log.end === brokerOf(slave).store.log.end)
+    master.retire()
+    assert.equal((await runAt(slave, 'broker promote 10.0.0.2:10911')).error, '')
+  })
+
+  for (const isBack of [true, false])
+    it(`stores nothing as the master until its slave is ${isBack ? 'back' : 'given up'}`, async () => {
+      const { master, read, runAt, scene, send, slave } = await rolledBack('master')
+      await send('refused')
+      assert.match(master.system?.refusal ?? '', /the end of its log may be missing/)
+      if (isBack) slave.start()
+      else assert.equal((await runAt(master, 'broker set-replicas broker-a 1 --yes')).error, '')
+      await scene.untilInSync(isBack ? [master, slave] : [master])
+      assert.deepEqual(await read(), isBack ? ['first', 'second'] : ['first'])
+    })
+})
+
 describe('the number of replicas', () => {
   it('survives a promotion, falls only by the command, and rises with the next slave', async () => {
     const { master, read, runAt, scene, send, slave } = await startPair(true)
