@@ -105,6 +105,8 @@ export class RunningBroker {
     }
     if (!competitor) note.settled()
     if (!isHeld) this.#noteRole(note, broker, known)
+    // a kill can lose these, and NameServers refuse a new broker with one topic
+    else if (broker.topics.isFound) broker.topics.addSystemTopics()
     this.broker = broker
     this.#replication = replication
     setup.opened(broker)

@@ -35,6 +35,8 @@ export class SlaveGuard implements RoleGuard {
   }
 
   #text(): string {
+    if (this.#broker.replication?.isHeld)
+      return 'producers and consumers wait until the slaves have completed the log of this broker: see ternmq doctor'
     const { masterAddress: master, self } = this.#broker.replication?.status() ?? {}
     if (self?.brokerId === MASTER_ID)
       return `this broker was refused as the master, because of the broker at ${master}: see ternmq broker replication`
