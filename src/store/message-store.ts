@@ -339,6 +339,7 @@ export class MessageStore {
       indexAgain: (from) => this.#catchUp?.repeatFrom(from),
       saveQueues: () => checkpointer.saveQueues(),
       isOpen: () => this.isOpen,
+      spaceProblem: () => (this.#watch.isOnlyAboveLimit ? undefined : this.#watch.refusal),
     })
     this.#abort = new AbortFile(disk, rootDir, host.bootId)
     this.#start = new StoreStart({

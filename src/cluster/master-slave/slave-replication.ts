@@ -384,10 +384,11 @@ function repairerOfSlave(
   // a RocketMQ master has no epochs, and cannot be asked
   store.damage.hasReplicas = () => epochs.list.length > 0
   new RangeService({ store, calls })
+  const master = (): string =>
+    store.refusal === undefined ? 'its master' : `its master, but does not connect: ${store.refusal}`
   return new LogRepairer({
     ...{ host, store, calls },
-    othersThan: (answered) =>
-      answered.length === 0 && store.damage.hasReplicas() ? 'its master' : undefined,
+    othersThan: (answered) => (answered.length === 0 && store.damage.hasReplicas() ? master() : undefined),
     waitsForAbsent: () => config.waitForAbsentReplicas,
   })
 }

@@ -132,6 +132,11 @@ export function bytesIn(excerpt: Pick<Excerpt, 'bytes' | 'from'>, { from, end }:
   return excerpt.bytes.subarray(from - excerpt.from, end - excerpt.from)
 }
 
+/** Whether a damaged block has only zeros, so that the disk may not have allocated it. */
+export function hasEmptyBlock(excerpt: Excerpt): boolean {
+  return blocksOf(excerpt).some((block) => excerpt.bad.covers(block) && isZero(bytesIn(excerpt, block)))
+}
+
 function isZero(bytes: Buffer): boolean {
   return bytes[0] === 0 && bytes.subarray(1).equals(bytes.subarray(0, -1))
 }

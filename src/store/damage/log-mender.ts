@@ -1,3 +1,4 @@
+import { MqError } from '../../base/errors.ts'
 import type { AppendPipeline } from '../append/append-pipeline.ts'
 import type { LogChecksums } from '../checksums/log-checksums.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
@@ -13,7 +14,7 @@ import type { BlockCache } from '../files/block-cache.ts'
 import { type Range, RangeSet } from '../files/range-set.ts'
 import { CHECKED_BYTES } from '../files/read-check.ts'
 import type { DamagedRecords } from '../read/damaged-records.ts'
-import { bytesIn, type LogExcerpts } from './log-excerpts.ts'
+import { bytesIn, hasEmptyBlock, type LogExcerpts } from './log-excerpts.ts'
 import { LogPatch } from './log-patch.ts'
 import { restoreEntry } from './restore-entry.ts'
 
@@ -35,6 +36,8 @@ interface Parts {
   readonly indexAgain: (from: number) => Promise<void> | undefined
   readonly saveQueues: () => Promise<void>
   readonly isOpen: () => boolean
+  /** Why the log cannot take more space; undefined if it can. */
+  readonly spaceProblem: () => string | undefined
 }
 
 /**
@@ -76,15 +79,21 @@ export class LogMender {
     }
   }
 
-  /** @returns undefined if the store was closed meanwhile */
+  /**
+   * @returns undefined if the store was closed meanwhile
+   * @throws MqError busy if the repair would use up the space that is reserved for tables and the next start
+   */
   async begin(core: Range): Promise<LogPatch | undefined> {
-    const { checksums, excerpts, isOpen, log } = this.#parts
+    const { checksums, damage, excerpts, isOpen, log, spaceProblem } = this.#parts
     const from = Math.max(core.from - CHECKED_BYTES, log.files.startOf(core.from))
     const window = { from, end: Math.min(core.end + CHECKED_BYTES, this.#endAt(from)) }
     await excerpts.preload(window)
     if (!isOpen()) return undefined
     checksums.forgetBlank(from)
-    return new LogPatch(excerpts.examine(window), core, checksums)
+    const excerpt = excerpts.examine(window)
+    const problem = damage.waiting.overlaps(core.from, core.end) ? spaceProblem() : undefined
+    if (problem !== undefined && hasEmptyBlock(excerpt)) throw new MqError('busy', problem)
+    return new LogPatch(excerpt, core, checksums)
   }
 
   /** Stores what a patch has got. The blocks that it has completed wait no longer. */

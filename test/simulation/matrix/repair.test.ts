@@ -10,6 +10,7 @@ import { LogTruncation } from '#ternmq/store/copy/log-truncation.ts'
 import type { MessageStore } from '#ternmq/store/message-store.ts'
 import { NOTHING_DISPATCHED } from '#ternmq/store/recovery/checkpoint-writer.ts'
 import { POSITIONS_FILE } from '#ternmq/store/recovery/recovery-positions.ts'
+import { RESERVE_FILE } from '#ternmq/store/retention/reserve-file.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
 import { contentOf, inflict, pathsIn } from '../machine/file-faults.ts'
 import { ADMIN, Replicas, type Shape } from './replicas.ts'
@@ -212,6 +213,57 @@ for (const shape of ['group', 'pair'] as const)
           await stage.send([161])
           await stage.expect([...NUMBERS, 160, 161])
         })
+
+    for (const [role, index] of [
+      ['leading', 3],
+      ['copying', 1],
+    ] as const)
+      it(`fetches a file of a ${role} replica when its full disk has space again`, async () => {
+        const stage = await Stage.filled(shape)
+        const full =
+          stage.machines.find((each) => (each === stage.leading) === (role === 'leading')) ?? assert.fail()
+        const { rootDir } = stage.leader.store.settings
+        stage.killAll()
+        replaceFileSync(full.disk, '/ballast', Buffer.alloc(16 * 1024 * 1024, 1))
+        full.configure({ cleanFileForciblyEnable: 'false' })
+        deleteLogFile(full, index)
+        // these log files are so small that they would fit into the reserve for tables
+        RESERVE_FILE.deleteIn(full.disk, rootDir)
+        const { freeBytes, totalBytes } = full.disk.space(rootDir)
+        for (const machine of stage.machines) if (machine !== full) machine.start()
+        for (let count = 0; count < 3; count++) {
+          full.retire()
+          full.disk.capacityBytes = totalBytes - freeBytes
+          const { damage } = await started(stage, full)
+          await stage.clock.advance(3000)
+          assert.match(damage.problem ?? '', /the disk of .* full/)
+        }
+        full.disk.capacityBytes = totalBytes
+        await stage.handTo(full)
+        await stage.send([160])
+        await stage.expect([...NUMBERS, 160])
+      })
+
+    it('continues after a write has lacked space', async ({ mock }) => {
+      const stage = await Stage.filled(shape)
+      const damaged = stage.leading ?? assert.fail()
+      stage.killAll()
+      deleteLogFile(damaged, 1)
+      const { damage, log } = await started(stage, damaged)
+      const write = mock.method(
+        log,
+        'overwrite',
+        (bytes: Buffer, offset: number) => {
+          log.files.writeSync(bytes.subarray(0, 5000), offset)
+          assert.fail('ENOSPC')
+        },
+        { times: 2 },
+      )
+      await stage.startAll(stage.machines.filter((each) => each !== damaged))
+      assert.deepEqual([write.mock.callCount(), damage.isNone], [2, true])
+      await stage.handTo(damaged)
+      await stage.expect(NUMBERS)
+    })
 
     it('fetches a deleted end that no checkpoint knows, and all other files', async () => {
       const stage = await Stage.filled(shape)
