@@ -6,7 +6,7 @@ import { ENTRY_CHECKSUMS_FOLDER } from '#ternmq/store/files/entry-checksums.ts'
 import { differenceOf, LOG_FOLDER, logDifferenceOf } from '../cluster/replica-state.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
 import { contentOf, inflict, pathsIn, usedBytesOf } from '../machine/file-faults.ts'
-import { type Cell, ROLES } from './cells.ts'
+import { type Cell, ROLES, type Role } from './cells.ts'
 import { unlistedFile } from './entry-groups.ts'
 import { KafkaData } from './kafka-data.ts'
 import { Replicas } from './replicas.ts'
@@ -35,11 +35,13 @@ export async function runCell(cell: Cell, log: Logger): Promise<void> {
   const damaged = machines[ROLES[role].index] as ServerMachine
   for (const each of [damage, logDamage]) if (each) inflict(damaged.disk, each)
   await replicas.startNamesrv()
+  // its settings promote this slave, and a strict one would abort the open transactions
+  if (losesRole(cell, 'slave')) damaged.configure({ strictReplication: 'false' })
   damaged.start()
   if (role === 'slave') await failOver(replicas, damaged)
   else if (images.shape === 'group') await replicas.clock.advance(HEAD_START_MS)
   for (const machine of machines) if (machine !== damaged) machine.start()
-  if (losesRole(cell)) await promoteSlave(replicas)
+  if (losesRole(cell, 'master')) await promoteSlave(replicas)
   await replicas.handTo(damaged)
 
   const client = await replicas.finish('the login', replicas.connect(userOf(ROUNDS.length - 1)))
@@ -79,9 +81,9 @@ function promoteOnEvidence(replicas: Replicas, slave: ServerMachine): Promise<st
   return replicas.promote(slave, false)
 }
 
-/** Operators delete the stored role to return to that of the settings. So both brokers must be slaves then. */
-function losesRole({ damage, file, role }: Cell): boolean {
-  return role === 'master' && file === ROLE_FILE && damage?.fault === 'deleted'
+/** Operators delete the stored role to return to that of the settings. The brokers have exchanged theirs. */
+function losesRole({ damage, file, role }: Cell, lost: Role): boolean {
+  return role === lost && file === ROLE_FILE && damage?.fault === 'deleted'
 }
 
 async function promoteSlave(replicas: Replicas): Promise<void> {
@@ -98,7 +100,7 @@ function checkKept(cell: Cell, machine: ServerMachine): void {
   const tables = new Set(tablesOf(machine))
   // members of Kafka groups must join again if a broker cannot rule out a loss
   const mayRejoin =
-    role === 'slave' || losesRole(cell) || (cell.logDamage ?? damage)?.path.startsWith(LOG_FOLDER)
+    role === 'slave' || losesRole(cell, 'master') || (cell.logDamage ?? damage)?.path.startsWith(LOG_FOLDER)
   const kept = images.tables.filter((line) => !(mayRejoin && line.startsWith('kafkaGroups.json')))
   const lost = kept.find((line) => !tables.has(line) && !CHANGING.test(line))
   assert(lost === undefined, `a table has lost ${lost}`)
