@@ -143,8 +143,7 @@ export class PageImage {
     this.#lost.delete(index)
     const page = this.#pages.get(index)
     if (page?.owner === this) return page.bytes
-    const bytes = Buffer.alloc(PAGE_BYTES)
-    if (page) page.bytes.copy(bytes)
+    const bytes = Buffer.from((page ?? ZERO_PAGE).bytes)
     this.#pages.set(index, { bytes, owner: this })
     return bytes
   }
