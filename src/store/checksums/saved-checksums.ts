@@ -20,6 +20,10 @@ export function checksummedEnd(store: {
   fileBytes: number
   logger: Logger
 }): number {
-  const last = filesIn(store.disk, CHECKSUMS_FOLDER.pathIn(store.rootDir)).at(-1)
-  return last === undefined ? 0 : new SumTable(store).savedEnd(Number(last))
+  const table = new SumTable(store)
+  // a cut of the log leaves the later files empty
+  const last = filesIn(store.disk, CHECKSUMS_FOLDER.pathIn(store.rootDir))
+    .map(Number)
+    .findLast((start) => table.savedEnd(start) > start)
+  return last === undefined ? 0 : table.savedEnd(last)
 }
