@@ -69,9 +69,7 @@ export class LogRepairer {
     const { damage } = store
     const [repairedBytes, lostBytes] = [damage.repairedBytes, store.mender.lostBytes]
     if (this.#isOver) return
-    const obstacle = await this.#round().catch(
-      (error) => `the repair fails: ${messageOf(error)}. Check the disk`,
-    )
+    const obstacle = await this.#round()
     if (this.#isOver) return
     if (obstacle !== undefined && obstacle !== damage.obstacle)
       host.log.warn({}, `a part of the log is damaged, and ${obstacle}`)
@@ -100,15 +98,22 @@ export class LogRepairer {
     damage.tryToSave()
     this.#notePeers()
     let awaited: string | undefined
+    let failure: string | undefined
     for (const range of damage.ranges) {
       this.#resting.clear()
-      for (const core of mender.coresOf(range)) {
-        await this.#repair(core)
+      try {
+        for (const core of mender.coresOf(range)) {
+          await this.#repair(core)
+          if (this.#isOver) return undefined
+          awaited = this.#decide(core) ?? awaited
+        }
+      } catch (error) {
         if (this.#isOver) return undefined
-        awaited = this.#decide(core) ?? awaited
+        // a later range may need no space, or lie in another file
+        failure ??= `the repair fails: ${messageOf(error)}. Check the disk`
       }
     }
-    return awaited && awaiting(awaited)
+    return failure ?? (awaited && awaiting(awaited))
   }
 
   #notePeers(): void {

@@ -464,6 +464,45 @@ describe('a loss after the last checkpoint', () => {
     })
 })
 
+it('a slave whose log was cut into an earlier file trusts its end, also as the master', async () => {
+  const stage = await Stage.filled('pair')
+  const slave = stage.machines[1] ?? assert.fail()
+  const { log, settings } = stage.leader.store
+  const endsAt = log.end
+  await stage.pad()
+  await stage.untilCheckpoint()
+  stage.killAll()
+  new LogTruncation(slave.disk, settings.rootDir).plan({ endsAt, isKept: false, completeAt: 0 })
+  for (let count = 0; count < 2; count++) {
+    slave.retire()
+    assert.equal((await started(stage, slave)).damage.problem, undefined)
+  }
+  assert.equal(await stage.promote(slave, false), undefined)
+  await stage.expect(NUMBERS)
+})
+
+it('a zeroed page that waits for space does not delay a later repair in place', async () => {
+  const stage = await Stage.filled('pair')
+  const [master, slave] = stage.machines as [ServerMachine, ServerMachine]
+  const { rootDir } = stage.leader.store.settings
+  master.retire()
+  master.configure({ cleanFileForciblyEnable: 'false' })
+  const { disk } = master
+  const path = pathsIn(disk, 'commitlog/')[0] ?? assert.fail()
+  inflict(disk, { path, fault: 'zeroed', at: 8192, content: contentOf(disk, path)?.fill(0, 8192, 12_288) })
+  harm(master, textOf(100))
+  replaceFileSync(disk, '/ballast', Buffer.alloc(16 * 1024 * 1024, 1))
+  RESERVE_FILE.deleteIn(disk, rootDir)
+  const { freeBytes, totalBytes } = disk.space(rootDir)
+  disk.capacityBytes = totalBytes - freeBytes
+  const { damage, scrubber } = await started(stage, master)
+  await stage.finish('scrubbing', scrubber.runPass())
+  await stage.until(() => (logOf(master).includes(textOf(100)) ? undefined : 'not repaired'))
+  assert.match(damage.problem ?? '', /the disk of .* full/)
+  disk.capacityBytes = totalBytes
+  await stage.until(() => (logOf(master).equals(logOf(slave)) ? undefined : 'the logs differ'))
+})
+
 it('a master that fetches its lost end leaves out the messages of a topic that was deleted there', async () => {
   const stage = await Stage.filled('pair')
   const master = stage.machines[0] ?? assert.fail()
