@@ -280,6 +280,7 @@ export class MasterReplication implements Replication {
       formerReplicas: note.replicas,
       copiesNeeded: this.#count.copiesNeeded,
       replicaCount: this.replicaCount,
+      ...(store.damage.isEndOpen && { isEndOpen: true }),
       ...epochStatus(this.#epochs, store),
     }
   }

@@ -38,8 +38,6 @@ interface Lines {
 
 /** Copies the log and the tables of the master. */
 export class SlaveReplication implements Replication {
-  /** End of the master's log when this slave connected. All that it has confirmed before its start lies below. */
-  catchUpEnd = Number.POSITIVE_INFINITY
   readonly #earlyDeletion: EarlyDeletion
   readonly replicaId: string | undefined
   readonly #parts: ReplicationParts
@@ -58,8 +56,10 @@ export class SlaveReplication implements Replication {
 
   readonly #openedMs: number
   #masterLogStart = 0
-  /** From the last response of a TernMQ master. */
-  #masterLogEnd = 0
+  /** From the last response of a master. Undefined if that master does not know its end. */
+  #masterLogEnd: number | undefined
+  /** End of the master's log when this slave connected. All that it has confirmed before its start lies below. */
+  #catchUpEnd = Number.POSITIVE_INFINITY
 
   constructor(parts: ReplicationParts) {
     this.#parts = parts
@@ -87,7 +87,7 @@ export class SlaveReplication implements Replication {
       requests: this.#requests,
       findMaster: () => this.#findMaster(),
       onBegun: () => this.#begun(),
-      onCaughtUp: () => parts.broker.history.caughtUp.reached(),
+      onCaughtUp: () => this.#caughtUp(),
       onReplicas: ({ count, replicas }) => {
         parts.note.addOthers(replicas)
         if (count !== undefined) parts.note.setReplicaCount(Math.max(count, PAIR))
@@ -110,15 +110,26 @@ export class SlaveReplication implements Replication {
 
   /** Called when a master has accepted this slave. */
   #begun(): void {
-    const { broker, note, store } = this.#parts
+    const { broker, note } = this.#parts
     this.#others?.forget()
-    this.catchUpEnd = Math.min(this.catchUpEnd, this.#masterLogEnd)
-    store.damage.isEndOpen = false
+    this.#takeMasterEnd()
     broker.slaveReads.begin()
     const address = this.#slave.master?.address
     if (address !== undefined) note.addOthers([address])
     // an older master sends no number
     note.setReplicaCount(Math.max(note.replicaCount, PAIR))
+  }
+
+  #takeMasterEnd(): void {
+    if (this.#masterLogEnd === undefined) return
+    this.#catchUpEnd = Math.min(this.#catchUpEnd, this.#masterLogEnd)
+    this.#parts.store.damage.isEndOpen = false
+  }
+
+  /** A master with an open end also sends changes of tables. It may have learned its end since this slave connected. */
+  #caughtUp(): void {
+    this.#takeMasterEnd()
+    if (this.#masterLogEnd !== undefined) this.#parts.broker.history.caughtUp.reached()
   }
 
   /** Begins to copy. */
@@ -184,7 +195,7 @@ export class SlaveReplication implements Replication {
 
   /** Until then, this store may be an old copy, or may have lost its end without a trace. */
   get hasCaughtUp(): boolean {
-    return this.#parts.store.log.end >= this.catchUpEnd
+    return this.#parts.store.log.end >= this.#catchUpEnd
   }
 
   get isRefused(): boolean {
@@ -340,10 +351,10 @@ export class SlaveReplication implements Replication {
       const askedMs = this.#parts.host.clock.monoMs()
       const { body, code, remark } = await this.#invoke(address, { code: RequestCode.TERN_GET_REPLICATION })
       if (code === ResponseCode.SUCCESS) this.#time.take(body, askedMs)
-      this.#masterLogEnd = code === ResponseCode.SUCCESS ? decodeReplicationStatus(body).self.logEnd : 0
       const isRocketmq = code === ResponseCode.REQUEST_CODE_NOT_SUPPORTED
       if (isRocketmq || code === ResponseCode.SUCCESS) {
         this.#isMasterRocketmq = isRocketmq
+        this.#masterLogEnd = isRocketmq ? await this.#group.logEndAt(address) : knownEndOf(body)
         return !isRocketmq
       }
       // a guess would be dangerous: a RocketMQ master takes the handshake for an offset, and then
@@ -358,13 +369,13 @@ export class SlaveReplication implements Replication {
       // an empty log has -1
       return Math.max(Number(decodeKvTable(body).get('commitLogMinOffset') ?? 0), 0)
     },
-    logFileBytes: (address) => {
-      const { config, host } = this.#parts
-      const { client } = this.#cluster as Cluster
-      return new GroupRequests({ client, log: host.log, brokerName: config.brokerName }).logFileBytesAt(
-        address,
-      )
-    },
+    logFileBytes: (address) => this.#group.logFileBytesAt(address),
+  }
+
+  get #group(): GroupRequests {
+    const { config, host } = this.#parts
+    const { client } = this.#cluster as Cluster
+    return new GroupRequests({ client, log: host.log, brokerName: config.brokerName })
   }
 
   #invoke(
@@ -373,6 +384,11 @@ export class SlaveReplication implements Replication {
   ): ReturnType<RemotingClient['invoke']> {
     return (this.#cluster as Cluster).client.invoke(address, command, REQUEST_MS)
   }
+}
+
+function knownEndOf(status: Buffer): number | undefined {
+  const { isEndOpen, self } = decodeReplicationStatus(status)
+  return isEndOpen ? undefined : self.logEnd
 }
 
 /** A slave asks only its master, which asks the other slaves for what it lacks itself. */

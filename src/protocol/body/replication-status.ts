@@ -138,6 +138,8 @@ export interface ReplicationStatus {
   readonly copiesNeeded: number
   /** The stored number of replicas of a master or leader, with itself. Undefined before 0.4.0. */
   readonly replicaCount?: number
+  /** Whether this master may have lost the end of its log, and waits for its slaves. */
+  readonly isEndOpen?: boolean
   /** The replica id of a slave that has caught up with its master, and has lost nothing since. */
   readonly caughtUpId?: string | undefined
   /**
@@ -187,6 +189,7 @@ export function decodeReplicationStatus(body: JsonBody): ReplicationStatus {
     ...(fields.has('formerReplicas') && { formerReplicas: fields.texts('formerReplicas') }),
     copiesNeeded: fields.integer('copiesNeeded'),
     ...(fields.has('replicaCount') && { replicaCount: fields.integer('replicaCount') }),
+    ...(fields.flag('isEndOpen', false) && { isEndOpen: true }),
     ...(fields.has('caughtUpId') && { caughtUpId: fields.text('caughtUpId') }),
     epochs: fields.texts('epochs'),
     ...(lastWritten !== '' && { lastWritten }),

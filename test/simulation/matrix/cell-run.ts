@@ -77,7 +77,8 @@ async function failOver(replicas: Replicas, slave: ServerMachine): Promise<void>
 /** A strict slave refuses after each start, which would hide whether it notices its damage. So that rule is off here. */
 function promoteOnEvidence(replicas: Replicas, slave: ServerMachine): Promise<string | undefined> {
   const replication = slave.system?.broker?.replication
-  if (replication instanceof SlaveReplication) replication.catchUpEnd = 0
+  if (replication instanceof SlaveReplication)
+    Object.defineProperty(replication, 'hasCaughtUp' satisfies keyof SlaveReplication, { value: true })
   return replicas.promote(slave, false)
 }
 
