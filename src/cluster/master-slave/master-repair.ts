@@ -10,6 +10,9 @@ import type { ReplicationParts } from './replication-parts.ts'
 
 const LOOK_MS = 100
 
+/** A slave that runs connects within this time, so it does not count as absent before. */
+const CONNECT_MS_MAX = 6000
+
 /** Lets a master repair its log from its slaves, and theirs from its own. */
 export class MasterRepair {
   readonly service: RangeService
@@ -52,17 +55,19 @@ export class MasterRepair {
   }
 
   /** Calls back, until the stop, once this master has all that it needs to accept messages. */
-  whenComplete(callback: () => void): void {
-    const { config, store } = this.#parts
+  whenComplete(callback: (wasEndOpen: boolean) => void): void {
+    const { config, host, store } = this.#parts
     const { damage } = store
+    const wasEndOpen = damage.isEndOpen
+    const absentFromMs = host.clock.monoMs() + CONNECT_MS_MAX
     this.#scope.every(LOOK_MS, () => {
       if (damage.isNeeded) return
       const others =
-        damage.isEndOpen && config.waitForAbsentReplicas
+        damage.isEndOpen && (config.waitForAbsentReplicas || host.clock.monoMs() < absentFromMs)
           ? this.#othersThan(this.#master.calls.peers())
           : undefined
       damage.isEndOpen = others !== undefined
-      if (others === undefined) callback()
+      if (others === undefined) callback(wasEndOpen)
       else damage.obstacle = awaiting(others)
     })
   }

@@ -5,19 +5,25 @@ import type { MasterSearch } from './master-search.ts'
 
 /**
  * Lets a broker with an open store begin to work, unless it is a master that lacks messages.
+ * @param isEndSettled see `Restart.isEndSettled`
  * @returns undefined if it works. Otherwise it must be closed, and start again: `held` until its slaves have repaired
  *   its log, or as a standby for a slave
  */
 export async function beginWork(
   broker: Broker,
   search: MasterSearch | undefined,
+  isEndSettled: boolean,
 ): Promise<Competitor | 'held' | undefined> {
   const { damage, log } = broker.store
   search?.doubtEnd(broker)
+  if (isEndSettled && damage.isEndOpen) {
+    damage.isEndOpen = false
+    damage.tryToSave()
+  }
   const ahead = search?.ahead(log.end)
   if (ahead) {
     const isDamage = damage.isEndOpen || (damage.hasReplicas() && search?.wasKilled)
-    if (!isDamage || search?.ahead(Number.POSITIVE_INFINITY)) return ahead
+    if (isEndSettled || !isDamage || search?.ahead(Number.POSITIVE_INFINITY)) return ahead
     damage.isEndOpen = true
   }
   if (!broker.role.isSlave && (damage.isNeeded || damage.isEndOpen)) return 'held'

@@ -28,19 +28,21 @@ const REUNION_POLL_MS = 500
 interface Parts extends Pick<ProcessParts, 'direct' | 'host' | 'namesrvAddrs' | 'signer' | 'turn'> {
   readonly config: ClusterSettings
   readonly note: GroupNote
+  /** See `Restart.isEndSettled`. */
+  readonly isEndSettled: boolean
 }
 
 /** The search of a master for others of its name, before it opens its store and its ports. */
 export class MasterSearch {
   /** Whether only the process of this master has ended. That loses nothing, so a log that is too short is damaged. */
   readonly wasKilled: boolean
+  /** Whether this master has ended unexpectedly, and has not waited for its slaves since. */
+  readonly #hasCrashed: boolean
   readonly #parts: Parts
   readonly #client: RemotingClient
   readonly #epochs: readonly Epoch[]
   /** The running slaves, if there is no competitor. */
   #slaves: Found['slaves'] = []
-  /** Whether this master has crashed, and none of its slaves has responded since. */
-  #isAloneAfterCrash = false
   #timer: Timer | undefined
 
   constructor(parts: Parts) {
@@ -51,6 +53,7 @@ export class MasterSearch {
     this.#client = new RemotingClient({ clock, net, log, turn, dispatcher, signer, direct })
     const abort = new AbortFile(disk, config.storePathRootDir, host.bootId)
     this.wasKilled = abort.isThere && !abort.mayBeTorn && !parts.note.wasSlave
+    this.#hasCrashed = abort.isThere && !parts.isEndSettled
     this.#epochs = new Epochs(disk, config.storePathRootDir).list
   }
 
@@ -117,12 +120,28 @@ export class MasterSearch {
     return brokerRole === 'SYNC_MASTER' && inSyncReplicas > 1
   }
 
-  /** With strictReplication, a broker does not trust an end of its log that no other replica has confirmed. */
-  doubtEnd({ history, store: { damage } }: Broker): void {
+  /** With strictReplication, a broker does not trust an end of its log that too few other replicas have confirmed. */
+  doubtEnd({ history, role, store: { damage } }: Broker): void {
     const { config, note } = this.#parts
     if (!config.strictReplication) return
     if (note.wasSlave) history.caughtUp.forget()
-    else if (this.#isAloneAfterCrash && this.#isSync && damage.hasReplicas()) damage.isEndOpen = true
+    else if (!role.isSlave && config.waitForAbsentReplicas && this.#mayLackAcknowledged) {
+      damage.isEndOpen = true
+      // the next start would not know of a power loss
+      damage.tryToSave()
+    }
+  }
+
+  /** Whether an acknowledged message may be only at slaves that have not responded. */
+  get #mayLackAcknowledged(): boolean {
+    const { config, note } = this.#parts
+    if (!this.#hasCrashed || !this.#isSync || !note.hasCopies || note.slaves.length === 0) return false
+    const compared = this.#slaves.filter(
+      ({ address, status }) => status && !note.joining.some((each) => each.address === address),
+    )
+    if (compared.length === 0) return true
+    // a kill alone loses nothing, and must not stop a group that has enough slaves for its sends
+    return !this.wasKilled && compared.length + config.inSyncReplicas <= note.replicaCount
   }
 
   /** See `takeQueueEnds`. */
@@ -149,10 +168,8 @@ export class MasterSearch {
 
   /** Repeats a search until another broker of the group responds, if this one ended unexpectedly. */
   async #reunited(first: Found, search: () => Promise<Found>): Promise<Found> {
-    const { config, host } = this.#parts
-    const { clock, disk, log } = host
-    const abort = new AbortFile(disk, config.storePathRootDir, host.bootId)
-    if (!first.isAlone || first.competitor || !abort.isThere) return first
+    const { clock, log } = this.#parts.host
+    if (!first.isAlone || first.competitor || !this.#hasCrashed) return first
     log.warn(
       {},
       'this master ended unexpectedly, and none of its former slaves responds. One of them may have replaced it, ' +
@@ -166,7 +183,6 @@ export class MasterSearch {
       })
       found = await search()
     }
-    this.#isAloneAfterCrash = found.isAlone && !found.competitor
     return found
   }
 }

@@ -16,6 +16,8 @@ export interface Restart {
   readonly competitor?: Competitor
   /** Whether it must search for another master, as at the start of the process. */
   readonly searches?: boolean
+  /** Whether this master has just waited for its slaves to learn the end of its log. The same signs must not hold it again. */
+  readonly isEndSettled?: boolean
   /** Address of the master that this broker replaces. */
   readonly former?: string | undefined
 }

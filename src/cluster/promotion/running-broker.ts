@@ -33,6 +33,8 @@ interface Parts extends ProcessParts {
   readonly onCompetitor: (competitor: Competitor) => void
   /** Starts the broker again after the present requests. */
   readonly restart: (how: Restart) => void
+  /** See `Restart.isEndSettled`. */
+  readonly isEndSettled: boolean
 }
 
 /** A broker whose store is open. */
@@ -91,17 +93,20 @@ export class RunningBroker {
   /**
    * Opens the store and all ports. If that fails, `close` stops what runs already.
    * @param known undefined if this broker must search for another master
-   * @param isHeld see `Replication.isHeld`
+   * @param held see `Replication.isHeld`. A full disk may not have saved the reason
    */
-  async start(known?: KnownMasters, isHeld = false): Promise<void> {
-    const { host, setup } = this.#parts
+  async start(known?: KnownMasters, held?: { readonly isEndOpen: boolean }): Promise<void> {
+    const isHeld = held !== undefined
+    const { host, isEndSettled, setup } = this.#parts
     const { broker, competitor, cut, note, replication, search } = await this.#open(known, isHeld)
-    const obstacle = isHeld ? undefined : await beginWork(broker, search)
+    const { damage } = broker.store
+    if (held?.isEndOpen) damage.isEndOpen = true
+    const obstacle = isHeld ? undefined : await beginWork(broker, search, isEndSettled)
     broker.store.isUnused = isHeld || obstacle === 'held'
     if (broker.store.isUnused) broker.store.deletions.expectLostEnd()
     if (obstacle) {
       await closeUnused(broker, replication)
-      return obstacle === 'held' ? this.start(known, true) : this.start({ competitor: obstacle })
+      return obstacle === 'held' ? this.start(known, damage) : this.start({ competitor: obstacle })
     }
     if (!competitor) note.settled()
     if (!isHeld) this.#noteRole(note, broker, known)
@@ -165,7 +170,7 @@ export class RunningBroker {
       : { searches: true }
     host.log.warn({}, 'this master accepts no messages until it has repaired its log from its slaves')
     if (this.#replication instanceof MasterReplication)
-      this.#replication.repair.whenComplete(() => restart(how))
+      this.#replication.repair.whenComplete((isEndSettled) => restart({ ...how, isEndSettled }))
   }
 
   #noteRole(note: GroupNote, { role, settings }: Broker, known: KnownMasters | undefined): void {
@@ -213,8 +218,7 @@ export class RunningBroker {
   }
 
   #searchFor(note: GroupNote): MasterSearch {
-    const { config, direct, host, namesrvAddrs, signer, turn } = this.#parts
-    this.#search = new MasterSearch({ host, turn, config: config.values, signer, direct, namesrvAddrs, note })
+    this.#search = new MasterSearch({ ...this.#parts, config: this.#parts.config.values, note })
     return this.#search
   }
 

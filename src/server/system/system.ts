@@ -241,7 +241,7 @@ export class System {
   }
 
   /** Starts the broker again in this process. */
-  #restart(parts: ProcessParts, { former, handTo, competitor, role, searches }: Restart): void {
+  #restart(parts: ProcessParts, { former, handTo, competitor, isEndSettled, role, searches }: Restart): void {
     const { config, host } = this.#options
     const restart = async (): Promise<void> => {
       this.isReady = false
@@ -259,6 +259,7 @@ export class System {
         await this.#startBroker(
           parts,
           searches || !isCopied ? undefined : { competitor, former, followed, isDecided },
+          isEndSettled,
         )
         this.#started()
         host.log.info({ role: config.values.brokerRole }, 'the broker has started again')
@@ -346,9 +347,10 @@ export class System {
     return this.listeners
   }
 
-  async #startBroker(parts: ProcessParts, known?: KnownMasters): Promise<void> {
+  async #startBroker(parts: ProcessParts, known?: KnownMasters, isEndSettled = false): Promise<void> {
     const running = new RunningBroker({
       ...parts,
+      isEndSettled,
       onCompetitor: (competitor) => this.#standBy(parts, competitor),
       restart: (how) => this.#restart(parts, how),
     })

@@ -1,23 +1,25 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { LogDamage } from '#ternmq/store/commit-log/log-damage.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
 import { NamedGroups } from '../raft/named-groups.ts'
 
 const FILE_BYTES = 256 * 1024
 
-/** A sync master and its slave, which both have the message `first`. */
+/** A sync master and its slave, which both have the message `first`. The slave `third` does not run. */
 async function startPair(isStrict: boolean) {
   const scene = new NamedGroups()
-  const [master, slave] = scene.members([1, 2], {
+  const [master, slave, third] = scene.members([1, 2, 3], {
     ...{ enableDLegerCommitLog: 'false', dLegerPeers: '', dLegerSelfId: '' },
     ...{ brokerRole: 'SYNC_MASTER', inSyncReplicas: '2', strictReplication: String(isStrict) },
   })
   slave.configure({ brokerRole: 'SLAVE', brokerId: '1' })
+  third.configure({ brokerRole: 'SLAVE', brokerId: '2' })
   await scene.start([master, slave])
   await scene.send('first')
   let groupCount = 0
   return {
-    ...{ scene, master, slave },
+    ...{ scene, master, slave, third },
     /** Without users, roles change only on the broker's machine. */
     runAt: ({ host }: ServerMachine, words: string) => {
       scene.cli.host = host
@@ -101,6 +103,107 @@ describe('a strict broker that starts alone, and has lost its end without a trac
       else assert.equal((await runAt(master, 'broker set-replicas broker-a 1 --yes')).error, '')
       await scene.untilInSync(isBack ? [master, slave] : [master])
       assert.deepEqual(await read(), isBack ? ['first', 'second'] : ['first'])
+    })
+})
+
+describe('a strict master after a crash', () => {
+  const OPEN_END = /the end of its log may be missing/
+
+  /** Only `slave` has the message `second`, and is down. */
+  async function lostWithPower(isThirdEmpty: boolean) {
+    const group = await startPair(true)
+    const { master, scene, slave, third } = group
+    await scene.start([third])
+    third.retire()
+    const old = master.disk.copy()
+    await scene.send('second')
+    for (const machine of [master, slave]) machine.retire()
+    master.crashAs('lost')
+    master.replaceDisk(old)
+    if (isThirdEmpty) third.replaceDisk()
+    third.start()
+    await scene.until(() => third.system !== undefined)
+    master.start()
+    await scene.until(() => brokerOf(third).replication?.isMasterUp === true)
+    await scene.clock.advance(7000)
+    return group
+  }
+
+  for (const isEmpty of [false, true])
+    it(`does not take its end from a slave that is ${isEmpty ? 'empty' : 'behind'}`, async () => {
+      const { master, read, scene, slave, third } = await lostWithPower(isEmpty)
+      assert.match(master.system?.refusal ?? '', OPEN_END)
+      await scene.start([master, slave, third])
+      assert.deepEqual(await read(), ['first', 'second'])
+    })
+
+  it('does not let a slave catch up while its own end is open', async () => {
+    const { master, runAt, third } = await lostWithPower(false)
+    master.retire()
+    assert.match((await runAt(third, 'broker promote 10.0.0.3:10911')).error, /has not caught up/)
+  })
+
+  it('continues after a kill with one of two slaves', async () => {
+    const { master, scene, slave, third } = await startPair(true)
+    await scene.start([third])
+    slave.retire()
+    master.crash('kill')
+    await scene.untilInSync([master, third])
+    await scene.send('second')
+  })
+
+  it('continues with a slave that has lost its disk', async () => {
+    const { master, scene, slave } = await startPair(true)
+    master.crash('lost')
+    slave.loseDisk()
+    await scene.untilInSync([master, slave])
+    await scene.send('second')
+  })
+
+  it('continues when its diverged slave is rebuilt', async () => {
+    const { master, runAt, scene, send, slave } = await startPair(true)
+    scene.world.network.partition(master.address, slave.address)
+    await send('late')
+    master.retire()
+    await scene.clock.advance(25_000)
+    scene.world.network.healAll()
+    assert.equal((await runAt(slave, 'broker promote 10.0.0.2:10911')).error, '')
+    slave.crash('lost')
+    master.configure({ brokerRole: 'SLAVE', brokerId: '2' })
+    master.start()
+    await scene.untilRefusing([master], /broker rebuild/)
+    assert.equal((await runAt(master, 'broker rebuild 10.0.0.1:10911 --yes')).error, '')
+    await scene.untilInSync([master, slave])
+    await scene.send('second')
+  })
+
+  it('stays held if it cannot save that its end is open', async ({ mock }) => {
+    mock.method(LogDamage.prototype, 'tryToSave', () => undefined)
+    const { master } = await lostWithPower(false)
+    assert.match(master.system?.refusal ?? '', OPEN_END)
+  })
+
+  it('starts alone with waitForAbsentReplicas=false', async () => {
+    const { master, scene, slave } = await startPair(true)
+    slave.retire()
+    master.configure({ waitForAbsentReplicas: 'false' })
+    master.crash('kill')
+    await scene.until(() => master.system !== undefined)
+    assert.equal(master.system?.broker?.role.isSlave, false)
+  })
+
+  for (const isConnecting of [true, false])
+    it(`is held once with that setting, if a running slave with more ${isConnecting ? 'connects' : 'cannot connect'}`, async () => {
+      const { master, read, scene } = await startPair(true)
+      const old = master.disk.copy()
+      await scene.send('second')
+      master.retire()
+      master.replaceDisk(old)
+      master.configure({ waitForAbsentReplicas: 'false', ...(!isConnecting && { haSecret: 'other' }) })
+      master.start()
+      if (!isConnecting) return scene.untilRefusing([master], /broker promote/)
+      await scene.untilInSync([master])
+      assert.deepEqual(await read(), ['first', 'second'])
     })
 })
 
