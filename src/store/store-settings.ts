@@ -1,3 +1,4 @@
+import type { SummedRange } from './checksums/summed-range.ts'
 import type { IndexShape } from './index/index-file.ts'
 import type { ReadLimits } from './read/message-reader.ts'
 
@@ -70,6 +71,8 @@ export interface StoreSettings {
    * checkpoint has. What follows stays in the files, for `LogFollower.adopt`.
    */
   readonly committedEnd?: number | undefined
+  /** The last ranges before `committedEnd`. A start checks those whose checksums a crash has lost. */
+  readonly committedRanges?: readonly SummedRange[]
   /** Shape of the key index; undefined for none. */
   readonly index: IndexShape | undefined
   /** Setting messageDelayLevel. */

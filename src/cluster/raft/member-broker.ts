@@ -19,6 +19,7 @@ import type { Peer } from '../../replication/raft/links/peer.ts'
 import { encodeChanges, NO_POSITION } from '../../replication/raft/log/entry.ts'
 import type { Journaled } from '../../replication/raft/log/journal-format.ts'
 import {
+  committedRangesOf,
   type Divergence,
   type Found,
   type RaftFolder,
@@ -104,9 +105,10 @@ export class MemberBroker {
     await cut.finish(host, turn, settings, recovery, setup.files)
     const found = await recovery.run(folder.read(parts.bootId))
     const committedEnd = recoverableEnd(found)
+    const committedRanges = found.kind === 'journal' ? committedRangesOf(found.journaled) : []
     const opened = new MemberBroker(
       parts,
-      new MessageStore(host, turn, { ...settings, committedEnd }, parts.groupClock),
+      new MessageStore(host, turn, { ...settings, committedEnd, committedRanges }, parts.groupClock),
     )
     opened.#groupId = (found.kind === 'journal' ? found.journaled.state : found.seal)?.groupId ?? ''
     // a new broker has taken its share of this turn

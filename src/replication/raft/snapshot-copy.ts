@@ -9,6 +9,7 @@ import { FrameKind } from './links/frame-link.ts'
 import type { Peer } from './links/peer.ts'
 import type { Snapshot } from './log/snapshot.ts'
 import { type RaftTables, takeTables } from './raft-tables.ts'
+import { syncForSnapshot } from './snapshots.ts'
 import { ticksOf } from './timing.ts'
 
 /** A request without a response is repeated after this time. */
@@ -196,6 +197,6 @@ export class SnapshotCopy {
       this.#isSyncing = false
       if (offer === this.offer) complete(offer)
     }
-    store.log.datasync().then(synced).catch(failed)
+    syncForSnapshot(store, store.log.end).then(synced).catch(failed)
   }
 }

@@ -31,6 +31,15 @@ interface Parts {
   readonly failed: (error: unknown) => void
 }
 
+/**
+ * Makes the messages of a snapshot durable, with their checksums: these take the place of the CRCs in its entries.
+ * @throws the disk's error
+ */
+export async function syncForSnapshot(store: MessageStore, logEnd: number): Promise<void> {
+  if (store.log.durableEnd < logEnd) await store.log.datasync()
+  if (store.isOpen) await store.checksums.saveWithFolder()
+}
+
 /** Takes snapshots of this member, so that its Raft log stays short. */
 export class Snapshots {
   readonly #parts: Parts
@@ -95,8 +104,7 @@ export class Snapshots {
       this.#isWanted = false
       this.#bytes = 0
       this.#ticks = 0
-      const synced = store.log.durableEnd >= logEnd ? Promise.resolve() : store.log.datasync()
-      Promise.all([this.#prepare(head, contents), synced]).then(
+      Promise.all([this.#prepare(head, contents), syncForSnapshot(store, logEnd)]).then(
         ([snapshot]) => run(() => this.#save(snapshot)),
         failed,
       )

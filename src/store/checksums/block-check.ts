@@ -1,6 +1,7 @@
 import type { Logger } from '../../base/host.ts'
 import { type LogBytes, lastWhole, wholeBytesAt } from '../commit-log/whole-records.ts'
 import { bulkCrc } from '../files/bulk-crc.ts'
+import { RangeSet } from '../files/range-set.ts'
 import { CHECKED_BYTES, type ReadCheck, type Verdict } from '../files/read-check.ts'
 import { changedBytes } from './changed-byte.ts'
 import { overlaps, RecordSurvey, type Span } from './record-survey.ts'
@@ -28,6 +29,8 @@ export class BlockCheck implements ReadCheck {
   onDamaged: (range: Span) => void = () => undefined
   /** Called if the unused rest of a file should have zeros here. Readers get zeros. */
   onDirtyPadding: (range: Span) => void = () => undefined
+  /** Records that count as damaged because of a `SummedRange`. */
+  readonly suspects = new RangeSet()
   readonly #raw: LogBytes
   readonly #table: SumTable
   readonly #logger: Logger
@@ -75,12 +78,13 @@ export class BlockCheck implements ReadCheck {
   }
 
   isDamaged(from: number, end: number): boolean {
+    if (!this.suspects.isEmpty && this.suspects.overlaps(from, end)) return true
     return this.#findings.size > 0 && this.damagedRecords(from, end).length > 0
   }
 
   /** The records for which `isDamaged` is true. */
   damagedRecords(from: number, end: number): Span[] {
-    const records: Span[] = []
+    const records: Span[] = [...this.suspects.ranges]
     for (let block = this.#table.blockOf(from); block < end; block = this.#table.after(block))
       for (const record of this.#findings.get(block)?.records ?? []) records.push(record)
     return records.filter((record) => overlaps(record, from, end))

@@ -9,6 +9,7 @@ import { CHECKED_BYTES, type Verdict } from '../files/read-check.ts'
 import { BlockCheck, readingWith } from './block-check.ts'
 import { overlaps, RecordSurvey, type Span } from './record-survey.ts'
 import { SumTable } from './sum-table.ts'
+import { type SummedRange, suspectsIn } from './summed-range.ts'
 
 /** Bytes that a scan reads at once. */
 export const SCAN_BYTES = 512 * 1024
@@ -47,6 +48,7 @@ export class LogChecksums implements WrittenBytes {
   #hasFailed = false
   /** Whether damage was not reported, because its block extends beyond the end of the log. */
   #isWithheld = false
+  #saving: Promise<unknown> | undefined
   #spare: Buffer | undefined
 
   /** Attaches itself to the log. */
@@ -61,6 +63,28 @@ export class LogChecksums implements WrittenBytes {
     this.#survey = new RecordSurvey({ ...raw, isDamaged: (from, end) => this.#check.isDamaged(from, end) })
     files.check = this.#check
     log.observer = this
+  }
+
+  /**
+   * Called before the recovery. Checks the ranges whose checksums are lost, so that damage in them gets none.
+   * @throws the disk's error
+   */
+  *checkRanges(ranges: readonly SummedRange[] = []): Steps {
+    const survey = new RecordSurvey(this.#raw)
+    for (const range of ranges) {
+      const blocks = [...this.#partsOf(range.from, range.end)]
+      if (!blocks.some((part) => this.#lacksSums(part))) continue
+      const parts = blocks.map(({ from, end }) => ({ from: Math.max(from, range.from), end }))
+      const bytes = Buffer.concat(parts.map((part) => this.#read(part)))
+      const crc = bulkCrc(bytes, 0, bytes.length)
+      const isThere =
+        bytes.length === range.end - range.from && !parts.some(({ from }) => isBlankFile(this.#raw, from))
+      if (isThere && crc !== (range.crc | 0)) {
+        const surveys = parts.map((part) => survey.of(part))
+        for (const record of suspectsIn(range, crc, surveys)) this.#check.suspects.add(record)
+      }
+      yield
+    }
   }
 
   /**
@@ -81,7 +105,7 @@ export class LogChecksums implements WrittenBytes {
     this.#check.onDamaged = (range) => this.#report(range)
     this.#check.onDirtyPadding = ({ from, end }) =>
       this.#try(() => log.files.writeSync(ZEROS.subarray(0, end - from), from))
-    for (const span of this.#check.damaged) this.#report(span)
+    for (const span of [...this.#check.damaged, ...this.#check.suspects.ranges]) this.#report(span)
   }
 
   written(source: Buffer | undefined, sourceOffset: number, from: number, end: number): void {
@@ -105,6 +129,7 @@ export class LogChecksums implements WrittenBytes {
 
   cut(end: number): void {
     this.#check.validate(end, end + 1)
+    this.#check.suspects.delete({ from: end, end: Number.POSITIVE_INFINITY })
     this.#replaced(end, Number.POSITIVE_INFINITY)
     if (this.#table.cutAt(end)) this.write()
     // new bytes continue the checksum of the last block
@@ -137,9 +162,11 @@ export class LogChecksums implements WrittenBytes {
 
   /**
    * Called after a repair has written a range.
+   * @param intact its parts that lack nothing now
    * @throws the disk's error
    */
-  rewritten(from: number, end: number): void {
+  rewritten(from: number, end: number, intact: readonly Span[] = [{ from, end }]): void {
+    for (const part of intact) this.#check.suspects.delete(part)
     this.#replaced(this.#table.blockOf(from), end)
     const blocksEnd = Math.min(this.#table.after(this.#table.blockOf(end - 1)), this.#parts.log.durableEnd)
     for (const part of this.#partsOf(from, blocksEnd)) this.#fill(part)
@@ -206,7 +233,20 @@ export class LogChecksums implements WrittenBytes {
   /** Makes the checksums durable. A failure is only logged: the log does not depend on them. */
   async save(): Promise<void> {
     this.write()
-    await this.#table.sync().catch((error) => this.#failed(error))
+    const earlier = this.#saving
+    // an earlier call may still be syncing some of the files
+    this.#saving = this.#table
+      .sync()
+      .catch((error) => this.#failed(error))
+      .then(() => earlier)
+    await this.#saving
+  }
+
+  /** Like `save`, but no checkpoint must follow to make a new folder durable. */
+  async saveWithFolder(): Promise<void> {
+    const { disk, rootDir } = this.#parts
+    await this.save()
+    await disk.syncDir(`${rootDir}/ternmq`).catch((error) => this.#failed(error))
   }
 
   /** Deletes the checksums before an offset. They must go before their log files, or these would count as lost. */

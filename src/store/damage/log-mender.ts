@@ -144,7 +144,7 @@ export class LogMender {
     for (const range of changed.ranges) this.#unsynced.add(range)
     for (const range of this.#unsynced.inside(core)) log.overwrite(bytesIn(excerpt, range), range.from)
     for (const { from, end } of misjudged.ranges) checksums.forget(from, end)
-    checksums.rewritten(core.from, core.end)
+    checksums.rewritten(core.from, core.end, excerpt.bad.outside(core))
     cache.clear()
     damage.countRepaired(changed.size)
   }

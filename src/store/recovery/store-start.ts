@@ -1,6 +1,7 @@
 import type { Host } from '../../base/host.ts'
 import type { Steps } from '../../base/steps.ts'
 import type { AppendPipeline } from '../append/append-pipeline.ts'
+import type { LogChecksums } from '../checksums/log-checksums.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import { CUT_FOLDER } from '../commit-log/cut-tail.ts'
 import type { LogDamage } from '../commit-log/log-damage.ts'
@@ -29,6 +30,7 @@ interface Parts {
   readonly host: Host
   readonly settings: StoreSettings
   readonly log: CommitLog
+  readonly checksums: LogChecksums
   readonly holes: LogHoles
   readonly damage: LogDamage
   readonly logGuard: LogGuard
@@ -73,6 +75,7 @@ export class StoreStart {
     const writtenEnd = this.#writtenEnd(noted, mayBeTorn)
     const positions = this.#lacksEnd(noted) ? noted : checkpointer.fitting(noted)
     checkpointer.notedOffset = positions?.dispatched ?? 0
+    yield* this.#parts.checksums.checkRanges(settings.committedRanges)
     yield
     const areQueuesMissing = yield* this.#loadQueues(wasCleanStop, positions)
     yield

@@ -12,8 +12,10 @@ import { RemotingClient } from '#ternmq/remoting/remoting-client.ts'
 import { RequestDispatcher } from '#ternmq/remoting/request-dispatcher.ts'
 import { deleteBelow } from '#ternmq/store/files/delete-below.ts'
 import { storedMessages } from '#ternmq/testing/stored-messages.ts'
+import { LOG_FOLDER, logDifferenceOf } from '../cluster/replica-state.ts'
 import { flags } from '../cluster/server-flags.ts'
 import { ServerMachine } from '../cluster/server-machine.ts'
+import { contentOf } from '../machine/file-faults.ts'
 import { Machine, type World } from '../machine/machine.ts'
 import { SimulationClock } from '../machine/simulation-clock.ts'
 import { CAPACITY_BYTES, SimulatedGroup } from './simulated-group.ts'
@@ -169,6 +171,35 @@ describe('a Raft member that has lost the end of its journal', () => {
     await scene.assertAllHave(['first', 'late'])
     assert.ok(scene.lines.includes('the former store of n1 has left the group'))
   })
+})
+
+describe('a Raft member whose message is damaged outside of its body, just before a power loss', () => {
+  const path = `${LOG_FOLDER}${'0'.repeat(20)}`
+  /** Positions count from the body. */
+  const changes = {
+    'a bit of its queue offset': { at: -61, mask: 1 },
+    'its born time': { at: -44, mask: 0x01010101 },
+    'a bit of its topic': { at: 9, mask: 2 },
+    'a bit of its properties': { at: 18, mask: 2 },
+  }
+  for (const [what, { at, mask }] of Object.entries(changes))
+    for (const isInSnapshot of [false, true])
+      it(`repairs ${what}${isInSnapshot ? ', if a snapshot has replaced the entry' : ''}`, async () => {
+        const scene = new Scene({ mappedFileSizeCommitLog: '65536' })
+        const [leader, hit] = await scene.begin()
+        for (const body of ['damaged', 'next']) await scene.send(body)
+        // a new log file causes a snapshot
+        for (let left = isInSnapshot ? 3 : 0; left > 0; left--)
+          await scene.send(scene.world.random.bytes(24_000).toString('hex'), 'other')
+        hit.crash('lost')
+        const content = Buffer.from(contentOf(hit.disk, path) ?? assert.fail())
+        const position = content.indexOf('damaged') + at
+        content.writeInt32LE(content.readInt32LE(position) ^ mask, position)
+        replaceAloneSync(hit.disk, `/store/${path}`, content)
+        await scene.until(() => scene.group.isWhole && !logDifferenceOf([leader, hit]))
+        await scene.send('last')
+        await scene.assertAllHave(['first', 'damaged', 'next', 'last'])
+      })
 })
 
 describe('a Raft member on an old copy of its disk', () => {

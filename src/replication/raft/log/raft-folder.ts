@@ -2,8 +2,9 @@ import { readFile } from '../../../base/atomic-file.ts'
 import type { Disk } from '../../../base/host.ts'
 import { replaceAloneSync } from '../../../base/lone-file.ts'
 import { runToEnd, type Steps } from '../../../base/steps.ts'
+import type { SummedRange } from '../../../store/checksums/summed-range.ts'
 import { RAFT_FOLDER, SEAL_FILE } from '../../replica-folder.ts'
-import { withRange } from './entry.ts'
+import { crcOf, withRange } from './entry.ts'
 import {
   beginningRecords,
   decodeJournal,
@@ -204,6 +205,17 @@ export function recoverableEnd(found: Found): number | undefined {
   return found.kind === 'journal' ? found.committedEnd : (found.seal?.committedEnd ?? 0)
 }
 
+/** The ranges of the applied entries after the snapshot. */
+export function committedRangesOf({ applied, entries, snapshot }: Journaled): SummedRange[] {
+  const ranges: SummedRange[] = []
+  for (const each of entries.slice(0, applied - snapshot.index)) {
+    const entry = withRange(each, ranges.at(-1)?.end ?? snapshot.logEnd)
+    if (entry.logEnd > entry.logFrom)
+      ranges.push({ from: entry.logFrom, end: entry.logEnd, crc: crcOf(entry) })
+  }
+  return ranges
+}
+
 function divergenceIn(reason: string): Divergence | undefined {
   const [, digits, savedTo] = DIVERGED.exec(reason) ?? []
   return digits === undefined ? undefined : { logOffset: Number(digits), savedTo }
@@ -214,8 +226,6 @@ export function journalNumberOf(path: string | undefined): number {
   return Number(path?.slice(-NAME_DIGITS) ?? 0)
 }
 
-function committedEndOf({ applied, entries, snapshot }: Journaled): number {
-  return entries
-    .slice(0, applied - snapshot.index)
-    .reduce((end, entry) => withRange(entry, end).logEnd, snapshot.logEnd)
+function committedEndOf(journaled: Journaled): number {
+  return committedRangesOf(journaled).at(-1)?.end ?? journaled.snapshot.logEnd
 }
