@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
 import { TestStore, testHost, testSettings } from '../test-kit/test-store.ts'
 import { COPY_STEP_BYTES } from './copy-slices.ts'
 import type { LogFollower } from './log-follower.ts'
@@ -63,6 +64,20 @@ describe('the log of a member of a Raft group', () => {
     while (!follower.confirm(end, { isDue: () => true })) counts.push(test.store.copied.count)
     assert.ok(counts.every((count, index) => count - (counts[index - 1] ?? 0) <= COPY_STEP_BYTES / 200))
     assert.deepEqual([counts.at(-1), await test.bodies(topic)], [sent.length, sent])
+  })
+
+  it('keeps adopted files after a power loss, if a clean stop has left their names unsynced', async () => {
+    const { bytes } = await leaderLog()
+    const host = testHost()
+    const disk = new FaultyDisk({ clock: host.clock })
+    const before = memberOf({ ...host, disk })
+    before.follower.append(bytes)
+    before.test.store.log.writeSync()
+    before.follower.abandon()
+    await host.clock.advanceUntilSettled(before.test.store.close(), 10_000)
+    memberOf({ ...host, disk }).follower.adopt(bytes.length)
+    const { test } = memberOf({ ...host, disk: disk.afterPowerLoss('lost', host.random) }, bytes.length)
+    assert.deepEqual(await test.bodies(topic), bodies)
   })
 
   it('keeps its unconfirmed end at a start, as far as it is adopted, and does not show it', async () => {

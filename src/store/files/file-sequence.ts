@@ -114,6 +114,11 @@ export class FileSequence {
     if (repairsFrom !== Number.POSITIVE_INFINITY && !this.isEmpty) this.#hasNewNames = true
   }
 
+  /** Lets the next `syncNames` sync the folders if a file begins at or after this offset. */
+  doubtNamesFrom(offset: number): void {
+    if ((this.#starts.at(-1) ?? -1) >= offset) this.#hasNewNames = true
+  }
+
   #fillGap(start: number, repairsFrom: number, holes: HoleRule): void {
     while (start > this.endOffset) {
       const missing = this.endOffset

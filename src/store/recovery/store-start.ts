@@ -216,6 +216,8 @@ export class StoreStart {
       if (wasCleanStop) abort.remove()
       throw error
     }
+    // even a clean stop syncs only the files with confirmed messages
+    log.files.doubtNamesFrom(noted?.dispatched ?? 0)
     if (lostLog && settings.acceptsLostLog) noted = logGuard.continueAfter(lostLog, noted)
     // if a recovery of RocketMQ's store is interrupted after deleting files at the end, the next
     // start sees by these positions that none is missing
