@@ -3,6 +3,7 @@ import { before, describe, it } from 'node:test'
 import fc from 'fast-check'
 import { readFile } from '../../base/atomic-file.ts'
 import type { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
+import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
 import { crc32Of } from '../../protocol/bytes/crc32.ts'
 import { deleteBelow } from '../files/delete-below.ts'
 import { offsetName } from '../files/file-sequence.ts'
@@ -54,6 +55,16 @@ describe('LogChecksums', () => {
       assert.deepEqual(await test.missing(COUNT), [n], `byte ${at}`)
       assert.deepEqual(test.reported, [at < 4096 ? { from: 0, end: 4096 } : { from: 4096, end: 8192 }])
     }
+  })
+
+  it('become durable with a checkpoint, also if a killed process has written them', async () => {
+    const killed = new TaggedStore()
+    await killed.fill(COUNT)
+    await killed.finish(killed.store.log.datasync())
+    killed.store.checksums.write()
+    const next = new TaggedStore(killed.disk.afterProcessKill())
+    const disk = (await next.stop()).afterPowerLoss('lost', new SeededRandom('power'))
+    assert.deepEqual(readFile(disk, SUMS), readFile(original, SUMS))
   })
 
   it('survive a moment without file descriptors', async () => {

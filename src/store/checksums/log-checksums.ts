@@ -95,6 +95,7 @@ export class LogChecksums implements WrittenBytes {
   *open(scannedFrom: number, isEndKnown: boolean): Steps {
     const { log } = this.#parts
     this.expire(log.minOffset)
+    if (scannedFrom < log.end) this.#try(() => this.#table.doubtFrom(scannedFrom))
     this.#check.validate(log.end, log.end + 1)
     if (isEndKnown) this.cut(log.end)
     for (const part of this.#partsOf(Math.max(scannedFrom, log.end - FILL_BYTES_MAX), log.end)) {

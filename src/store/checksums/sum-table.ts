@@ -140,6 +140,14 @@ export class SumTable {
     for (const from of this.#unwritten.keys()) this.#writeRun(from)
   }
 
+  /**
+   * Lets the next `sync` include what an earlier process has written for the log from an offset on.
+   * @throws the disk's error
+   */
+  doubtFrom(offset: number): void {
+    this.#folder.doubtFrom(this.#startOf(offset))
+  }
+
   /** @throws the disk's error */
   sync(): Promise<void> {
     return this.#folder.sync()

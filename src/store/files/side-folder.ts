@@ -70,6 +70,14 @@ export class SideFolder {
     }
   }
 
+  /** Adds the files from this one on to the next `sync`. */
+  doubtFrom(first: number): void {
+    for (const start of this.list().filter((each) => each >= first)) {
+      this.#unsynced.add(start)
+      this.#hasNewNames = true
+    }
+  }
+
   /** Makes all writes durable, also those before a failure. */
   async sync(): Promise<void> {
     for (const start of this.#failed) {
