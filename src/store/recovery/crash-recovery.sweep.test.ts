@@ -198,6 +198,34 @@ describe('A twin', () => {
   })
 })
 
+/** Saves the first checksums of a store as a Raft snapshot does, unless the process dies at this point. */
+async function summed(crash?: { index: number; share: number }): Promise<FaultyDisk> {
+  const clock = new VirtualClock(0)
+  const disk = new FaultyDisk({ clock, record: true })
+  const test = new TestStore(testHost(disk, clock))
+  test.store.open()
+  test.append({ topic: 'T', body: 'kept' }, () => undefined)
+  await clock.advance(1)
+  await test.store.log.datasync()
+  if (crash && crash.index >= disk.opCount) disk.crashAt(crash.index, crash.share)
+  await test.store.checksums.saveWithFolder()
+  return disk
+}
+
+describe('Checksums that are saved without a checkpoint', () => {
+  it('withhold no message after a crash at any point', async () => {
+    for (const point of crashPoints((await summed()).ops)) {
+      const disk = await summed(point)
+      for (const outcome of ['kill', 'lost', `torn ${point.index}`] as const) {
+        const next = new TestStore(testHost(imageOf(disk, outcome)))
+        if (!disk.hasCrashed) assert.equal(next.host.disk.listSync('/store/ternmq/checksums').length, 1)
+        next.store.open()
+        assert.deepEqual(await next.bodies('T'), ['kept'])
+      }
+    }
+  })
+})
+
 describe('The crash points', () => {
   it('cover every call in the code that changes the disk', async (t) => {
     const cut = new Set<string>()
@@ -209,7 +237,7 @@ describe('The crash points', () => {
     }
     const disks = await damagedDisks()
     const more = [...(await replacedInPieces()).ops, ...listedOnFullDisk().ops, ...(await twinned()).ops]
-    for (const { site } of [...disks.flatMap(opsOfStart), ...more]) cut.add(site)
+    for (const { site } of [...disks.flatMap(opsOfStart), ...more, ...(await summed()).ops]) cut.add(site)
     // a tool that inspects a store takes its lock and changes nothing else; log-truncation.test.ts has its
     // own crash points
     const others = ['store-inspector.js', 'copy/log-truncation.js', 'files/delete-below.js']
