@@ -67,6 +67,22 @@ describe('LogChecksums', () => {
     assert.deepEqual(readFile(disk, SUMS), readFile(original, SUMS))
   })
 
+  it('are durable when the first of two overlapping saves returns', async ({ mock }) => {
+    const test = new TaggedStore()
+    const { disk, host, store } = test
+    await test.fill(10)
+    await test.finish(store.log.datasync())
+    mock.method(disk, 'syncDir', async (dir: string) => {
+      await new Promise<void>((resolve) => host.clock.after(5, resolve))
+      disk.syncDirSync(dir)
+    })
+    store.checksums.write()
+    disk.syncDirSync('/store/ternmq')
+    const saves = Promise.race([store.checksums.save(), store.checksums.save()])
+    const image = await test.finish(saves.then(() => disk.afterPowerLoss('lost', new SeededRandom('power'))))
+    assert(readFile(image, SUMS)?.length)
+  })
+
   it('survive a moment without file descriptors', async () => {
     const disk = stopped.afterProcessKill()
     const heal = disk.fail(({ kind, path }) => kind === 'read' && path === SUMS, 'EMFILE')

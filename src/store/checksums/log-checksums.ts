@@ -234,12 +234,9 @@ export class LogChecksums implements WrittenBytes {
   /** Makes the checksums durable. A failure is only logged: the log does not depend on them. */
   async save(): Promise<void> {
     this.write()
-    const earlier = this.#saving
-    // an earlier call may still be syncing some of the files
-    this.#saving = this.#table
-      .sync()
-      .catch((error) => this.#failed(error))
-      .then(() => earlier)
+    const sync = (): Promise<void> => this.#table.sync().catch((error) => this.#failed(error))
+    // a sync skips the files that another one is still syncing
+    this.#saving = this.#saving?.then(sync) ?? sync()
     await this.#saving
   }
 
