@@ -83,6 +83,20 @@ describe('LogChecksums', () => {
     assert(readFile(image, SUMS)?.length)
   })
 
+  it('clear the records that they cover in a changed Raft entry', async () => {
+    const killed = new TaggedStore()
+    await killed.fill(5)
+    await killed.finish(killed.store.log.datasync())
+    killed.store.checksums.write()
+    await killed.fill(2)
+    await killed.finish(killed.store.log.datasync())
+    const [disk, end] = [killed.disk.afterProcessKill(), placeOf(7)]
+    const crc = crc32Of(readFile(disk, LOG) ?? assert.fail(), 0, end)
+    for (const at of [44, 45, 46]) flip(disk, placeOf(6) + at)
+    const next = new TaggedStore(disk, { committedEnd: end, committedRanges: [{ from: 0, end, crc }] })
+    assert.deepEqual(next.reported, [{ from: placeOf(5), end }])
+  })
+
   it('survive a moment without file descriptors', async () => {
     const disk = stopped.afterProcessKill()
     const heal = disk.fail(({ kind, path }) => kind === 'read' && path === SUMS, 'EMFILE')

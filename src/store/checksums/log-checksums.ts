@@ -71,6 +71,7 @@ export class LogChecksums implements WrittenBytes {
    */
   *checkRanges(ranges: readonly SummedRange[] = []): Steps {
     const survey = new RecordSurvey(this.#raw)
+    const isUnproven = (record: Span): boolean => this.judge(this.#read(record), record.from) !== 'intact'
     for (const range of ranges) {
       const blocks = [...this.#partsOf(range.from, range.end)]
       if (!blocks.some((part) => this.#lacksSums(part))) continue
@@ -81,7 +82,7 @@ export class LogChecksums implements WrittenBytes {
         bytes.length === range.end - range.from && !parts.some(({ from }) => isBlankFile(this.#raw, from))
       if (isThere && crc !== (range.crc | 0)) {
         const surveys = parts.map((part) => survey.of(part))
-        for (const record of suspectsIn(range, crc, surveys)) this.#check.suspects.add(record)
+        for (const record of suspectsIn(range, crc, surveys, isUnproven)) this.#check.suspects.add(record)
       }
       yield
     }
