@@ -126,6 +126,15 @@ export class SlaveReplication implements Replication {
     this.#parts.store.damage.isEndOpen = false
   }
 
+  /** Asks a RocketMQ master again if it did not tell its end when this slave connected. */
+  async #askForEnd(address: string): Promise<void> {
+    if (this.#masterLogEnd !== undefined) return
+    const end = await this.#group.logEndAt(address)
+    if (!this.isMasterUp || this.#plainMaster !== address) return
+    this.#masterLogEnd ??= end
+    this.#takeMasterEnd()
+  }
+
   /** A master with an open end also sends changes of tables. It may have learned its end since this slave connected. */
   #caughtUp(): void {
     this.#takeMasterEnd()
@@ -147,8 +156,9 @@ export class SlaveReplication implements Replication {
     this.#earlyDeletion.start()
     this.#forwarder.start()
     this.#time.start(() => {
-      const address = this.isMasterUp && !this.#isMasterRocketmq ? this.#slave.master?.address : undefined
-      return address === undefined ? undefined : this.#requests.isTernmq(address)
+      const address = this.isMasterUp ? this.#slave.master?.address : undefined
+      if (address === undefined) return undefined
+      return this.#isMasterRocketmq ? this.#askForEnd(address) : this.#requests.isTernmq(address)
     })
     this.#tableRequests.start()
   }

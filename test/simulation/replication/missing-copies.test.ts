@@ -1,5 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { SlaveReplication } from '#ternmq/cluster/master-slave/slave-replication.ts'
+import { GroupRequests } from '#ternmq/cluster/registration/group-requests.ts'
+import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
+import { RemotingClient } from '#ternmq/remoting/remoting-client.ts'
 import { LogDamage } from '#ternmq/store/commit-log/log-damage.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
 import { NamedGroups } from '../raft/named-groups.ts'
@@ -205,6 +209,27 @@ describe('a strict master after a crash', () => {
       await scene.untilInSync([master])
       assert.deepEqual(await read(), ['first', 'second'])
     })
+})
+
+describe('a slave of a RocketMQ master', () => {
+  it('asks again for the end of the log', async ({ mock }) => {
+    const { scene, third } = await startPair(false)
+    const { invoke } = RemotingClient.prototype
+    const asRocketmq: typeof invoke = function (this: RemotingClient, address, command, ...rest) {
+      const isUnknown = command.code === RequestCode.TERN_GET_REPLICATION
+      return invoke.call(this, address, isUnknown ? { code: 29_999 } : command, ...rest)
+    }
+    mock.method(RemotingClient.prototype, 'invoke', asRocketmq)
+    const silence = mock.method(GroupRequests.prototype, 'logEndAt', async () => undefined)
+    third.start()
+    await scene.until(() => third.system?.broker?.replication?.isMasterUp === true)
+    const { replication } = brokerOf(third)
+    assert(replication instanceof SlaveReplication)
+    await scene.clock.advance(1000)
+    assert.equal(replication.hasCaughtUp, false)
+    silence.mock.restore()
+    await scene.until(() => replication.hasCaughtUp)
+  })
 })
 
 describe('the number of replicas', () => {
