@@ -15,7 +15,7 @@ export async function beginWork(
   isEndSettled: boolean,
 ): Promise<Competitor | 'held' | undefined> {
   const { damage, log } = broker.store
-  search?.doubtEnd(broker)
+  search?.doubtCatchUp(broker)
   if (isEndSettled && damage.isEndOpen) {
     damage.isEndOpen = false
     damage.tryToSave()

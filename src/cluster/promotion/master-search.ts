@@ -120,16 +120,20 @@ export class MasterSearch {
     return brokerRole === 'SYNC_MASTER' && inSyncReplicas > 1
   }
 
-  /** With strictReplication, a broker does not trust an end of its log that too few other replicas have confirmed. */
-  doubtEnd({ history, role, store: { damage } }: Broker): void {
+  /**
+   * With strictReplication, a broker does not trust an end of its log that too few other replicas have confirmed.
+   * Called before the recovery, which removes the sign of a power loss.
+   */
+  doubtEnd({ role, store: { damage } }: Broker): void {
     const { config, note } = this.#parts
-    if (!config.strictReplication) return
-    if (note.wasSlave) history.caughtUp.forget()
-    else if (!role.isSlave && config.waitForAbsentReplicas && this.#mayLackAcknowledged) {
-      damage.isEndOpen = true
-      // the next start would not know of a power loss
-      damage.tryToSave()
-    }
+    if (!config.strictReplication || note.wasSlave || role.isSlave) return
+    damage.startsWithOpenEnd = config.waitForAbsentReplicas && this.#mayLackAcknowledged
+  }
+
+  /** With strictReplication, a former slave has not caught up since its start. */
+  doubtCatchUp({ history }: Broker): void {
+    const { config, note } = this.#parts
+    if (config.strictReplication && note.wasSlave) history.caughtUp.forget()
   }
 
   /** Whether an acknowledged message may be only at slaves that have not responded. */

@@ -157,6 +157,7 @@ export class RunningBroker {
     )
     broker.replication = replication
     store.scrubber.add(fileScrub(host, storeSettings.rootDir, setup.files))
+    search?.doubtEnd(broker)
     await this.recovery.run(broker.openingStore())
     if (values.brokerRole !== 'SLAVE') await refuseIncomplete(broker, cut)
     return { broker, competitor, cut, note, replication, search }

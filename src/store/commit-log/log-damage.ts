@@ -26,6 +26,8 @@ export class LogDamage {
   expiredEnd = 0
   /** Whether the log may have been longer than this store knows. */
   isEndOpen = false
+  /** Whether the recovery must set `isEndOpen`, whatever the files show. Set before the store opens. */
+  startsWithOpenEnd = false
   /** Why the repair does not advance, and what to do. Set by the repairer. */
   obstacle: string | undefined
   /** Since the store was opened. */

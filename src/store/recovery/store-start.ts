@@ -187,7 +187,8 @@ export class StoreStart {
     damage.trim()
     if (!wasCleanStop && damage.waiting.overlaps(end - 1, end)) damage.isEndOpen = true
     // a clean stop leaves no torn record, so the positions that knew the end are lost too
-    if (((wasCleanStop && cut) || wasLonger) && this.isFetching) {
+    const isShort = (wasCleanStop && cut) || wasLonger
+    if (damage.startsWithOpenEnd || (isShort && this.isFetching)) {
       damage.isEndOpen = true
       damage.tryToSave()
     }

@@ -5,6 +5,7 @@ import { GroupRequests } from '#ternmq/cluster/registration/group-requests.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { RemotingClient } from '#ternmq/remoting/remoting-client.ts'
 import { LogDamage } from '#ternmq/store/commit-log/log-damage.ts'
+import { AbortFile } from '#ternmq/store/recovery/abort-file.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
 import { NamedGroups } from '../raft/named-groups.ts'
 
@@ -114,7 +115,7 @@ describe('a strict master after a crash', () => {
   const OPEN_END = /the end of its log may be missing/
 
   /** Only `slave` has the message `second`, and is down. */
-  async function lostWithPower(isThirdEmpty: boolean) {
+  async function lostWithPower(isThirdEmpty: boolean, beforeStart?: (master: ServerMachine) => void) {
     const group = await startPair(true)
     const { master, scene, slave, third } = group
     await scene.start([third])
@@ -127,6 +128,7 @@ describe('a strict master after a crash', () => {
     if (isThirdEmpty) third.replaceDisk()
     third.start()
     await scene.until(() => third.system !== undefined)
+    beforeStart?.(master)
     master.start()
     await scene.until(() => brokerOf(third).replication?.isMasterUp === true)
     await scene.clock.advance(7000)
@@ -145,6 +147,23 @@ describe('a strict master after a crash', () => {
     const { master, runAt, third } = await lostWithPower(false)
     master.retire()
     assert.match((await runAt(third, 'broker promote 10.0.0.3:10911')).error, /has not caught up/)
+  })
+
+  it('remembers a power loss if it is killed at the end of its recovery', async ({ mock }) => {
+    const { write } = AbortFile.prototype
+    const { master } = await lostWithPower(false, (machine) => {
+      const killing = mock.method(
+        AbortFile.prototype,
+        'write',
+        function (this: AbortFile, id: string, isIntact: boolean): void {
+          write.call(this, id, isIntact)
+          if (!isIntact) return
+          killing.mock.restore()
+          machine.crash('kill')
+        },
+      )
+    })
+    assert.match(master.system?.refusal ?? '', OPEN_END)
   })
 
   it('continues after a kill with one of two slaves', async () => {
