@@ -3,7 +3,7 @@ import type { Host } from './host.ts'
 /** A boot moves the boot time by the whole uptime before it. A smaller difference comes from the clocks. */
 const SAME_BOOT_MS = 5000
 
-type BootHost = Pick<Host, 'bootId' | 'bootTime'>
+export type BootHost = Pick<Host, 'bootId' | 'bootTime'>
 
 /** Returns a text by which `isPresentBoot` recognizes this boot of the machine. */
 export function bootMarkOf({ bootId, bootTime }: BootHost): string {

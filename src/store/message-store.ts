@@ -341,7 +341,7 @@ export class MessageStore {
       isOpen: () => this.isOpen,
       spaceProblem: () => (this.#watch.isOnlyAboveLimit ? undefined : this.#watch.refusal),
     })
-    this.#abort = new AbortFile(disk, rootDir, host.bootId)
+    this.#abort = new AbortFile(disk, rootDir, host)
     this.#start = new StoreStart({
       ...{ ...parts, holes, damage, checkpointer, tagsCode: this.tagsCode, logGuard: this.logGuard },
       ...{ abort: this.#abort, unsaved: this.#unsaved, pipeline: this.#pipeline, onMark },

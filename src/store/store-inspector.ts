@@ -132,12 +132,12 @@ export class StoreInspector {
   #copies: readonly string[] = []
 
   constructor(
-    { bootId, disk }: Pick<Host, 'bootId' | 'disk'>,
+    { disk, ...boot }: Pick<Host, 'bootId' | 'bootTime' | 'disk'>,
     rootDir: string,
     log: LogPlace = { commitLogDir: LOG_FOLDER.pathIn(rootDir) },
   ) {
     this.#disk = disk
-    this.#abort = new AbortFile(disk, rootDir, bootId)
+    this.#abort = new AbortFile(disk, rootDir, boot)
     this.#rootDir = rootDir
     this.#log = log
     this.#worn = new WornDisk(disk, SILENT)

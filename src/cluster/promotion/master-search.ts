@@ -51,7 +51,7 @@ export class MasterSearch {
     const { clock, disk, log, net } = host
     const dispatcher = new RequestDispatcher(log)
     this.#client = new RemotingClient({ clock, net, log, turn, dispatcher, signer, direct })
-    const abort = new AbortFile(disk, config.storePathRootDir, host.bootId)
+    const abort = new AbortFile(disk, config.storePathRootDir, host)
     this.wasKilled = abort.isThere && !abort.mayBeTorn && !parts.note.wasSlave
     this.#hasCrashed = abort.isThere && !parts.isEndSettled
     this.#epochs = new Epochs(disk, config.storePathRootDir).list

@@ -1,4 +1,5 @@
 import { readFile } from '../../base/atomic-file.ts'
+import { type BootHost, bootMarkOf, isPresentBoot } from '../../base/boot-mark.ts'
 import type { Disk } from '../../base/host.ts'
 import { StoreFile } from '../../base/store-file.ts'
 
@@ -11,19 +12,18 @@ export const ABORT_FILE = new StoreFile('abort', {
 
 /**
  * RocketMQ's `abort` file. If it exists at a start, the previous process did not stop cleanly.
- * TernMQ also writes the boot id to it: if the machine was not rebooted since, no written data is
+ * TernMQ also writes a mark of the boot to it: if the machine was not rebooted since, no written data is
  * torn.
  */
 export class AbortFile {
   readonly #disk: Disk
   readonly #rootDir: string
-  readonly #bootId: string | undefined
+  readonly #host: BootHost
 
-  /** @param bootId see `Host.bootId` */
-  constructor(disk: Disk, rootDir: string, bootId: string | undefined) {
+  constructor(disk: Disk, rootDir: string, host: BootHost) {
     this.#disk = disk
     this.#rootDir = rootDir
-    this.#bootId = bootId
+    this.#host = host
   }
 
   get isThere(): boolean {
@@ -33,8 +33,8 @@ export class AbortFile {
   /** Whether a power loss may have torn the end of the log. */
   get mayBeTorn(): boolean {
     if (!this.isThere) return false
-    const [, bootId] = readFile(this.#disk, this.#path)?.toString('latin1').split(' ') ?? []
-    return bootId === undefined || bootId !== this.#bootId
+    const [, ...mark] = readFile(this.#disk, this.#path)?.toString().split(' ') ?? []
+    return mark.length === 0 || !isPresentBoot(this.#host, mark.join(' '))
   }
 
   /**
@@ -46,7 +46,8 @@ export class AbortFile {
     const file = this.#disk.openSync(this.#path, 'create')
     try {
       file.truncateSync(0)
-      const text = isIntact && this.#bootId !== undefined ? `${processId} ${this.#bootId}` : processId
+      const mark = bootMarkOf(this.#host)
+      const text = isIntact && mark !== '' ? `${processId} ${mark}` : processId
       file.writeSync([Buffer.from(text)], 0)
     } finally {
       file.closeSync()

@@ -1,3 +1,4 @@
+import { bootMarkOf } from '../../base/boot-mark.ts'
 import type { Host } from '../../base/host.ts'
 import type { Steps } from '../../base/steps.ts'
 import type { AppendPipeline } from '../append/append-pipeline.ts'
@@ -115,7 +116,7 @@ export class StoreStart {
       for (const queue of shortQueues)
         queue.completeBetween(inventory.deletedTopics.get(queue.topic) ?? 0, report.scannedFrom)
     for (const queue of queues.open()) queue.completeBefore(report.scannedFrom)
-    if (mayBeTorn && host.bootId !== undefined) abort.write(settings.processId, true)
+    if (mayBeTorn && bootMarkOf(host) !== '') abort.write(settings.processId, true)
     return report
   }
 

@@ -175,6 +175,23 @@ describe('a strict master after a crash', () => {
     await scene.send('second')
   })
 
+  for (const isRebooted of [false, true])
+    it(`recognizes a ${isRebooted ? 'reboot' : 'kill'} without a boot id`, async () => {
+      const { master, scene, slave, third } = await startPair(true)
+      const restart = (atMs: number): void => {
+        master.crash('kill')
+        master.host = { ...master.host, bootId: undefined, bootTime: () => ({ atMs, machine: 'büro 1' }) }
+      }
+      await scene.start([third])
+      restart(1000)
+      await scene.untilInSync([master, slave, third])
+      slave.retire()
+      restart(isRebooted ? 90_000 : 1200)
+      if (isRebooted) return scene.untilRefusing([master], OPEN_END)
+      await scene.untilInSync([master, third])
+      await scene.send('second')
+    })
+
   it('continues with a slave that has lost its disk', async () => {
     const { master, scene, slave } = await startPair(true)
     master.crash('lost')
