@@ -208,7 +208,7 @@ export class MessageStore {
     this.entryChecksums = new EntryChecksums({ disk: worn, logger, rootDir, files: log.files })
     const { checksums, entryChecksums } = this
     const quickReads = new QuickReads(clock, disk, () => settings.readLimits.hotDistanceBytes)
-    const damage = new LogDamage(host, rootDir, log)
+    const damage = new LogDamage(host, rootDir, log, this.checksums.suspects)
     this.damage = damage
     const holes = new LogHoles({ disk, rootDir, log: logger, files: log.files, damage })
     this.#holes = holes

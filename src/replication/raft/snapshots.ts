@@ -38,6 +38,7 @@ interface Parts {
 export async function syncForSnapshot(store: MessageStore, logEnd: number): Promise<void> {
   if (store.log.durableEnd < logEnd) await store.log.datasync()
   if (store.isOpen) await store.checksums.saveWithFolder()
+  if (store.isOpen && !store.checksums.suspects.isEmpty) store.damage.save()
 }
 
 /** Takes snapshots of this member, so that its Raft log stays short. */

@@ -102,6 +102,7 @@ export class BlockCheck implements ReadCheck {
   /** Frees the memory for expired files. */
   expire(minOffset: number): void {
     this.clear(0, minOffset)
+    this.suspects.delete({ from: 0, end: minOffset })
     for (const start of this.#validated) if (start < minOffset) this.#validated.delete(start)
   }
 

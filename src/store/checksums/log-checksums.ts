@@ -5,6 +5,7 @@ import { WorkSlices } from '../../base/work-slices.ts'
 import type { CommitLog, WrittenBytes } from '../commit-log/commit-log.ts'
 import { isBlankFile, type LogBytes } from '../commit-log/whole-records.ts'
 import { bulkCrc } from '../files/bulk-crc.ts'
+import type { RangeSet } from '../files/range-set.ts'
 import { CHECKED_BYTES, type Verdict } from '../files/read-check.ts'
 import { BlockCheck, readingWith } from './block-check.ts'
 import { overlaps, RecordSurvey, type Span } from './record-survey.ts'
@@ -63,6 +64,11 @@ export class LogChecksums implements WrittenBytes {
     this.#survey = new RecordSurvey({ ...raw, isDamaged: (from, end) => this.#check.isDamaged(from, end) })
     files.check = this.#check
     log.observer = this
+  }
+
+  /** Damaged records that pass their own checks and have no checksums. `LogDamage` saves them. */
+  get suspects(): RangeSet {
+    return this.#check.suspects
   }
 
   /**

@@ -8,6 +8,7 @@ export interface DamageNote {
   readonly waiting: readonly Range[]
   readonly lost: readonly Range[]
   readonly rewritten: readonly Range[]
+  readonly suspects: readonly Range[]
   readonly expiredEnd: number
   readonly isNeeded: boolean
   readonly isEndOpen: boolean
@@ -28,6 +29,7 @@ function decode(content: Buffer): DamageNote {
     waiting: fields.objects('waiting', readRange),
     lost: fields.objects('lost', readRange),
     rewritten: fields.objects('rewritten', readRange),
+    suspects: fields.objects('suspects', readRange),
     expiredEnd: fields.integer('expiredEnd'),
     isNeeded: fields.flag('isNeeded'),
     isEndOpen: fields.flag('isEndOpen'),

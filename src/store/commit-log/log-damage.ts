@@ -37,11 +37,14 @@ export class LogDamage {
   readonly #file: SavedState<DamageNote>
   /** Files whose time of modification may be that of a repair. */
   readonly #rewritten = new RangeSet()
+  readonly #suspects: RangeSet
   #isNeeded = false
   #sinceMs = 0
   #saved: string
 
-  constructor(host: Host, rootDir: string, log: CommitLog) {
+  /** @param suspects see `LogChecksums.suspects` */
+  constructor(host: Host, rootDir: string, log: CommitLog, suspects: RangeSet) {
+    this.#suspects = suspects
     this.#host = host
     this.#log = log
     this.#file = DAMAGE_FILE.in(host.disk, rootDir)
@@ -148,6 +151,7 @@ export class LogDamage {
     const note = this.#file.read()
     if (!note) return
     for (const range of note.rewritten) this.#rewritten.add(range)
+    for (const range of note.suspects) this.#suspects.add(range)
     if (!this.hasReplicas()) return
     for (const range of note.lost) this.lost.add(range)
     for (const range of note.waiting) this.add(range)
@@ -181,6 +185,7 @@ export class LogDamage {
       waiting: waiting.ranges,
       lost: lost.ranges,
       rewritten: this.#rewritten.ranges,
+      suspects: this.#suspects.ranges,
       expiredEnd,
       isNeeded,
       isEndOpen,

@@ -200,6 +200,23 @@ describe('a Raft member whose message is damaged outside of its body, just befor
         await scene.send('last')
         await scene.assertAllHave(['first', 'damaged', 'next', 'last'])
       })
+
+  it('remembers the damage through a snapshot and a restart while it is alone', async () => {
+    const scene = new Scene({ mappedFileSizeCommitLog: '65536' })
+    const [leader, hit, other] = await scene.begin()
+    for (const body of ['damaged', 'next']) await scene.send(body)
+    for (const machine of [leader, other]) machine.retire()
+    hit.crash('lost')
+    hit.disk.corrupt(`/store/${path}`, (contentOf(hit.disk, path) ?? assert.fail()).indexOf('damaged') + 9, 2)
+    await scene.clock.advance(70_000)
+    hit.crash('kill')
+    await scene.clock.advance(10_000)
+    assert(scene.brokerOf(hit).store.damage.isWaiting)
+    await scene.start(leader, other)
+    await scene.until(() => !logDifferenceOf([leader, hit]))
+    await scene.send('last')
+    await scene.assertAllHave(['first', 'damaged', 'next', 'last'])
+  })
 })
 
 describe('a Raft member on an old copy of its disk', () => {
