@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { RocketmqCopies } from '#ternmq/cluster/master-slave/rocketmq-copies.ts'
 import { SlaveReplication } from '#ternmq/cluster/master-slave/slave-replication.ts'
 import { GroupRequests } from '#ternmq/cluster/registration/group-requests.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
@@ -12,11 +13,12 @@ import { NamedGroups } from '../raft/named-groups.ts'
 const FILE_BYTES = 256 * 1024
 
 /** A sync master and its slave, which both have the message `first`. The slave `third` does not run. */
-async function startPair(isStrict: boolean) {
+async function startPair(isStrict: boolean, flags: Readonly<Record<string, string>> = {}) {
   const scene = new NamedGroups()
   const [master, slave, third] = scene.members([1, 2, 3], {
     ...{ enableDLegerCommitLog: 'false', dLegerPeers: '', dLegerSelfId: '' },
     ...{ brokerRole: 'SYNC_MASTER', inSyncReplicas: '2', strictReplication: String(isStrict) },
+    ...flags,
   })
   slave.configure({ brokerRole: 'SLAVE', brokerId: '1' })
   third.configure({ brokerRole: 'SLAVE', brokerId: '2' })
@@ -249,13 +251,14 @@ describe('a strict master after a crash', () => {
 
 describe('a slave of a RocketMQ master', () => {
   it('asks again for the end of the log', async ({ mock }) => {
-    const { scene, third } = await startPair(false)
+    const { scene, third } = await startPair(false, { haRocketmqPeers: '10.0.0.1,10.0.0.3' })
     const { invoke } = RemotingClient.prototype
     const asRocketmq: typeof invoke = function (this: RemotingClient, address, command, ...rest) {
       const isUnknown = command.code === RequestCode.TERN_GET_REPLICATION
       return invoke.call(this, address, isUnknown ? { code: 29_999 } : command, ...rest)
     }
     mock.method(RemotingClient.prototype, 'invoke', asRocketmq)
+    mock.method(RocketmqCopies.prototype, 'check', async () => undefined)
     const silence = mock.method(GroupRequests.prototype, 'logEndAt', async () => undefined)
     third.start()
     await scene.until(() => third.system?.broker?.replication?.isMasterUp === true)
