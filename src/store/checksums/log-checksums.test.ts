@@ -89,12 +89,21 @@ describe('LogChecksums', () => {
     await killed.finish(killed.store.log.datasync())
     killed.store.checksums.write()
     await killed.fill(2)
-    await killed.finish(killed.store.log.datasync())
+    await killed.store.log.datasync()
     const [disk, end] = [killed.disk.afterProcessKill(), placeOf(7)]
     const crc = crc32Of(readFile(disk, LOG) ?? assert.fail(), 0, end)
     for (const at of [44, 45, 46]) flip(disk, placeOf(6) + at)
     const next = new TaggedStore(disk, { committedEnd: end, committedRanges: [{ from: 0, end, crc }] })
-    assert.deepEqual(next.reported, [{ from: placeOf(5), end }])
+    assert.deepEqual(next.store.checksums.suspects.ranges, [{ from: placeOf(5), end }])
+  })
+
+  it('clear a saved suspect that was replaced since', async () => {
+    const test = openedAfter(() => undefined)
+    const { checksums, damage } = test.store
+    damage.hasReplicas = () => true
+    checksums.suspects.add({ from: placeOf(5), end: placeOf(6) })
+    damage.save()
+    assert.deepEqual(await new TaggedStore(test.disk).missing(COUNT), [])
   })
 
   it('survive a moment without file descriptors', async () => {

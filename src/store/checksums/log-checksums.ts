@@ -78,6 +78,9 @@ export class LogChecksums implements WrittenBytes {
   *checkRanges(ranges: readonly SummedRange[] = []): Steps {
     const survey = new RecordSurvey(this.#raw)
     const isUnproven = (record: Span): boolean => this.judge(this.#read(record), record.from) !== 'intact'
+    // the saved list can be older than a repair or a cut
+    for (const saved of [...this.suspects.ranges])
+      if (this.#raw.has(saved.from) && !isUnproven(saved)) this.suspects.delete(saved)
     for (const range of ranges) {
       const blocks = [...this.#partsOf(range.from, range.end)]
       if (!blocks.some((part) => this.#lacksSums(part))) continue
