@@ -3,6 +3,7 @@ import { describe, it } from 'node:test'
 import { TestStore } from '../../store/test-kit/test-store.ts'
 import type { EngineMessage } from './engine/engine.ts'
 import { decodeEnvelope } from './links/envelope.ts'
+import type { RaftEntry } from './log/entry.ts'
 import { NO_SNAPSHOT } from './log/snapshot.ts'
 import { Outbox } from './outbox.ts'
 
@@ -70,6 +71,25 @@ describe('the outbox of a leader', () => {
     leader.send(0, 'append', 9)
     leader.outbox.sendWaiting()
     assert.deepEqual(leader.read(0), ['append 9'])
+  })
+
+  it('sends no entry of a deleted file, although memory has its records', ({ mock }) => {
+    const { store } = new TestStore()
+    mock.method(store.log.tail, 'find', () => ({}))
+    mock.getter(store.log, 'minOffset', () => 4096)
+    const entry = { index: 1, term: 1, logFrom: 4000, logEnd: 4200 } as RaftEntry
+    const reports: boolean[] = []
+    const outbox = new Outbox({
+      engine: { unreachable: () => undefined, snapshotFailed: () => assert.fail() },
+      log: { state: { term: 1 }, snapshot: NO_SNAPSHOT, entryAt: () => entry, hasRange: () => true },
+      store,
+      follower: { read: () => [] },
+      peerOf: () => ({ unsentBytes: 0, send: () => assert.fail() }),
+      unreadable: (_, isDamaged) => void reports.push(isDamaged),
+    })
+    const position = { index: 0, term: 1 }
+    outbox.send({ to: 0, kind: 'append', term: 1, position, entryCount: 1, bytes: Buffer.alloc(0) })
+    assert.deepEqual(reports, [false])
   })
 
   it('tells the engine if too many wait', () => {

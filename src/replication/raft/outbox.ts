@@ -132,8 +132,9 @@ export class Outbox {
     for (let index = first.index; index <= last.index; index++) {
       const entry = log.entryAt(index) as RaftEntry
       if (entry.logEnd === entry.logFrom) continue
-      if (store.log.tail.find(entry.logFrom)) return true
       const isExpired = entry.logFrom < store.log.minOffset
+      // memory can have the records of a deleted file, but not its unused rest
+      if (!isExpired && store.log.tail.find(entry.logFrom)) return true
       if (isExpired || !log.hasRange(entry)) {
         unreadable(entry, !isExpired)
         return false
