@@ -81,6 +81,8 @@ export class Twin {
     let file: File | undefined
     try {
       file = this.#open(pieces.reduce((sum, { length }) => sum + length, 0))
+      // before the head is written, so that a twin with a head has a durable name
+      if (!before) await this.#disk.syncDir(dirname(this.path))
       let [bytes, sum] = [0, 0]
       for (const piece of pieces) {
         if (bytes === 0) writeWhole(file, piece, HEAD_BYTES)
@@ -108,6 +110,7 @@ export class Twin {
     let file: File | undefined
     try {
       file = this.#open(kept.bytes + content.length)
+      if (!before) this.#disk.syncDirSync(dirname(this.path))
       writeWhole(file, content, HEAD_BYTES + kept.bytes)
       finish(
         file,
@@ -139,9 +142,13 @@ export class Twin {
   }
 
   #open(bytes: number): File {
-    if (!this.#disk.statSync(dirname(this.path))) this.#disk.mkdirSync(dirname(this.path))
+    const dir = dirname(this.path)
+    if (!this.#disk.statSync(dir)) {
+      this.#disk.mkdirSync(dir)
+      this.#disk.syncDirSync(dirname(dir))
+    }
     const growth = HEAD_BYTES + bytes - (this.#disk.statSync(this.path)?.sizeBytes ?? 0)
-    if (growth > 0 && freeBytesIn(this.#disk, dirname(this.path)) < growth + SPARE_BYTES)
+    if (growth > 0 && freeBytesIn(this.#disk, dir) < growth + SPARE_BYTES)
       throw errnoError('ENOSPC', 'write', this.path)
     return this.#disk.openSync(this.path, 'create')
   }

@@ -7,6 +7,7 @@ import { VirtualClock } from './host/simulated/virtual-clock.ts'
 import { replaceAloneSync } from './lone-file.ts'
 import { INDENTED_JSON, SavedState } from './saved-state.ts'
 import { SILENT_LOG } from './silent-log.ts'
+import { TwinnedFile } from './twinned-file.ts'
 
 const PATH = '/state.json'
 const LAST = { offset: 40 }
@@ -39,6 +40,19 @@ describe('a file with a twin', () => {
       replaceAloneSync(disk, PATH, textOf(40).subarray(0, bit >> 3))
       assert.match(start(disk).log, /is incomplete/)
       assert.deepEqual(readFile(disk, PATH), textOf(40))
+    }
+  })
+
+  it('keeps its first twin in a power loss', async () => {
+    for (const isBlocking of [true, false]) {
+      const clock = new VirtualClock(0)
+      const disk = new FaultyDisk({ clock })
+      const options = { twinPath: '/twins/state.json' }
+      const file = new TwinnedFile(disk, PATH, options)
+      if (isBlocking) file.replaceSync(textOf(10))
+      else await clock.advanceUntilSettled(file.replace([textOf(10)]), 1000)
+      const rebooted = disk.afterPowerLoss('lost', new SeededRandom('twin'))
+      assert.deepEqual(new TwinnedFile(rebooted, PATH, options).twin.read()?.content, textOf(10))
     }
   })
 
