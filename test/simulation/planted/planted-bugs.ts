@@ -43,7 +43,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'recovery skips queue entries',
     part: 'store',
-    seed: 1,
+    seed: 3,
     file: 'store/recovery/recovery.js',
     find: 'redo.queue(record, rules);',
     replace: 'if (walk.recordCount % 5 !== 4) redo.queue(record, rules);',
@@ -269,7 +269,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a leader acknowledges messages before their commit',
     part: 'raft',
-    seed: 2,
+    seed: 3,
     file: 'replication/raft/raft-node.js',
     find: 'if (this.#inbox.copy)\n            this.#parts.store.confirm(position);',
     replace: 'this.#parts.store.confirm(position);\n        if (this.#inbox.copy) return;',
@@ -301,7 +301,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a former leader keeps the tables that it has changed',
     part: 'raft',
-    seed: 28,
+    seed: 20,
     file: 'replication/raft/raft-tables.js',
     find: 'const changes = decodeChanges(snapshot.tables);',
     replace: 'const changes = [];',
@@ -325,7 +325,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a member that may have lost entries votes',
     part: 'raft',
-    seed: 86,
+    seed: 112,
     file: 'replication/raft/elections.js',
     find: 'return !isInDoubt && !isBefore(last, positionMin);',
     replace: 'return true;',
