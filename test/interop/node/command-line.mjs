@@ -47,9 +47,8 @@ export class CommandLine {
     this.#note(words)
     for (let attempt = 1; ; attempt++) {
       const result = await this.#runOnce(words)
-      // doctor has this text in its findings
-      const said = result.exitCode === 0 ? result.error : JSON.stringify(result)
-      if (attempt === ATTEMPTS_MAX || !said.includes('no response in time')) return result
+      // doctor and the summaries have this text in their rows
+      if (attempt === ATTEMPTS_MAX || !JSON.stringify(result).includes('no response in time')) return result
     }
   }
 

@@ -11,7 +11,7 @@ const EXAMPLE_MS_MAX = 180_000
 
 /**
  * Maximum number of starts of an example that fails before it has printed anything. Its client
- * waits only 3 s for the first response, and on a busy machine several JVMs start at once.
+ * waits only 3 s for the first response, which a busy machine can miss.
  */
 const STARTS_MAX = 3
 const PACKAGE = 'org.apache.rocketmq.example'
@@ -19,64 +19,54 @@ const SENT = /sendStatus=SEND_OK/g
 const RECEIVED = /\bqueueOffset=\d+/g
 
 /**
- * Stages run one after the other, the examples of a stage in parallel. An example passes if
+ * One runs at a time, because several starting JVMs starve all suites. An example passes if
  * `pattern` was printed `count` times. Those with `ends` must also exit with code 0, the others are
  * stopped.
  */
-const pullStages = [
-  [{ main: 'quickstart.Producer', pattern: SENT, count: 1000, ends: true }],
-  [
-    // TopicTest now contains the 1000 messages of the quick start, with TagA
-    { main: 'quickstart.Consumer', pattern: RECEIVED, count: 1000 },
-    { main: 'broadcast.PushConsumer', pattern: RECEIVED, count: 1000 },
-    // suspends a queue for 3 s from time to time, so part of the messages is enough
-    { main: 'ordermessage.Consumer', pattern: RECEIVED, count: 50, more: true },
-  ],
-  [
-    { main: 'simple.LitePullConsumerSubscribe', pattern: RECEIVED, count: 1000 },
-    // reads two of the four queues, one of them from offset 10
-    { main: 'simple.LitePullConsumerAssign', pattern: RECEIVED, count: 100, more: true },
-    { main: 'simple.PushConsumer', pattern: RECEIVED, count: 1000 },
-  ],
-  [
-    { main: 'ordermessage.Producer', pattern: SENT, count: 100, ends: true },
-    { main: 'simple.AsyncProducer', pattern: /^\d+ +OK [0-9A-F]+/gm, count: 100, ends: true },
-    { main: 'filter.TagFilterProducer', pattern: SENT, count: 60, ends: true },
-  ],
-  [
-    { main: 'simple.Producer', pattern: SENT, count: 128, ends: true },
-    { main: 'batch.SimpleBatchProducer', pattern: SENT, count: 1 },
-    { main: 'filter.TagFilterConsumer', pattern: RECEIVED, count: 40 },
-  ],
+const pulling = [
+  { main: 'quickstart.Producer', pattern: SENT, count: 1000, ends: true },
+  // TopicTest now contains the 1000 messages of the quick start, with TagA
+  { main: 'quickstart.Consumer', pattern: RECEIVED, count: 1000 },
+  { main: 'broadcast.PushConsumer', pattern: RECEIVED, count: 1000 },
+  // suspends a queue for 3 s from time to time, so part of the messages is enough
+  { main: 'ordermessage.Consumer', pattern: RECEIVED, count: 50, more: true },
+  { main: 'simple.LitePullConsumerSubscribe', pattern: RECEIVED, count: 1000 },
+  // reads two of the four queues, one of them from offset 10
+  { main: 'simple.LitePullConsumerAssign', pattern: RECEIVED, count: 100, more: true },
+  { main: 'simple.PushConsumer', pattern: RECEIVED, count: 1000 },
+  { main: 'ordermessage.Producer', pattern: SENT, count: 100, ends: true },
+  { main: 'simple.AsyncProducer', pattern: /^\d+ +OK [0-9A-F]+/gm, count: 100, ends: true },
+  { main: 'filter.TagFilterProducer', pattern: SENT, count: 60, ends: true },
+  { main: 'simple.Producer', pattern: SENT, count: 128, ends: true },
+  { main: 'batch.SimpleBatchProducer', pattern: SENT, count: 1 },
+  { main: 'filter.TagFilterConsumer', pattern: RECEIVED, count: 40 },
 ]
 
 /** These need a target of their own: the group of PopConsumer must not exist, and simple.PushConsumer uses it too. */
-const popStages = [
+const popping = [
   // of its 128 sends, the first may take more than 3 s on a busy machine, and fail
-  [{ main: 'simple.Producer', pattern: SENT, count: 125, more: true, ends: true }],
-  [{ main: 'simple.PopConsumer', pattern: RECEIVED, count: 125, more: true }],
+  { main: 'simple.Producer', pattern: SENT, count: 125, more: true, ends: true },
+  { main: 'simple.PopConsumer', pattern: RECEIVED, count: 125, more: true },
 ]
 
 /** Names for `--check`, and the function of the suite. */
-export const examples = suiteOf(pullStages)
-export const popExamples = suiteOf(popStages)
+export const examples = suiteOf(pulling)
+export const popExamples = suiteOf(popping)
 
-function suiteOf(stages) {
+function suiteOf(all) {
   return {
-    names: () => stages.flat().map(({ main }) => main),
-    run: (options) => runExamples(stages, options),
+    names: () => all.map(({ main }) => main),
+    run: (options) => runExamples(all, options),
   }
 }
 
 /** Time to wait for unexpected additional messages. */
 const SILENCE_MS = 500
 
-async function runExamples(stages, { name, dir, kind, lie, checks, report }) {
+async function runExamples(all, { name, dir, kind, lie, checks, report }) {
   await withTarget({ kind, dir: join(dir, 'target'), lie }, async (target) => {
-    for (const stage of stages) {
-      const chosen = stage.filter(({ main }) => checks.length === 0 || checks.includes(main))
-      await Promise.all(chosen.map((example) => runExample({ example, suite: name, dir, target, report })))
-    }
+    const chosen = all.filter(({ main }) => checks.length === 0 || checks.includes(main))
+    for (const example of chosen) await runExample({ example, suite: name, dir, target, report })
   })
 }
 
