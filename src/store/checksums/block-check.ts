@@ -77,6 +77,19 @@ export class BlockCheck implements ReadCheck {
     return verdict
   }
 
+  /** Whether checksums show that a range is intact. */
+  isProven({ from, end }: Span): boolean {
+    const bytes = Buffer.alloc(end - from)
+    this.#raw.readSync(bytes, from)
+    return this.judge(bytes, from) === 'intact'
+  }
+
+  /** Saved suspects can be older than a repair or a cut. */
+  clearProvenSuspects(): void {
+    for (const saved of [...this.suspects.ranges])
+      if (this.#raw.has(saved.from) && this.isProven(saved)) this.suspects.delete(saved)
+  }
+
   isDamaged(from: number, end: number): boolean {
     if (!this.suspects.isEmpty && this.suspects.overlaps(from, end)) return true
     return this.#findings.size > 0 && this.damagedRecords(from, end).length > 0

@@ -106,6 +106,29 @@ describe('LogChecksums', () => {
     assert.deepEqual(await new TaggedStore(test.disk).missing(COUNT), [])
   })
 
+  it('leave a suspect to tools and later starts, until it matches its Raft entry', async () => {
+    const killed = new TaggedStore()
+    await killed.fill(7)
+    await killed.store.log.datasync()
+    const [disk, end] = [killed.disk.afterProcessKill(), placeOf(7)]
+    const crc = crc32Of(readFile(disk, LOG) ?? assert.fail(), 0, end)
+    const withEntry = { committedEnd: end, committedRanges: [{ from: 0, end, crc }] }
+    const suspects = [{ from: placeOf(3), end: placeOf(4) }]
+    deleteBelow(disk, SUMS_DIR)
+    flip(disk, tagOf(3))
+    const alone = new TaggedStore(disk, withEntry)
+    alone.store.damage.save()
+    const saved = await alone.stop()
+    const { gaps } = new StoreInspector({ disk: saved }, '/store').inspect()
+    assert.deepEqual(
+      gaps.map(({ from, end }) => ({ from, end })),
+      suspects,
+    )
+    assert.deepEqual(new TaggedStore(saved.copy()).store.checksums.suspects.ranges, suspects)
+    flip(saved, tagOf(3))
+    assert.deepEqual(new TaggedStore(saved, withEntry).store.checksums.suspects.ranges, [])
+  })
+
   it('survive a moment without file descriptors', async () => {
     const disk = stopped.afterProcessKill()
     const heal = disk.fail(({ kind, path }) => kind === 'read' && path === SUMS, 'EMFILE')

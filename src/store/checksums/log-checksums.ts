@@ -77,10 +77,8 @@ export class LogChecksums implements WrittenBytes {
    */
   *checkRanges(ranges: readonly SummedRange[] = []): Steps {
     const survey = new RecordSurvey(this.#raw)
-    const isUnproven = (record: Span): boolean => this.judge(this.#read(record), record.from) !== 'intact'
-    // the saved list can be older than a repair or a cut
-    for (const saved of [...this.suspects.ranges])
-      if (this.#raw.has(saved.from) && !isUnproven(saved)) this.suspects.delete(saved)
+    const isUnproven = (record: Span): boolean => !this.#check.isProven(record)
+    this.#check.clearProvenSuspects()
     for (const range of ranges) {
       const blocks = [...this.#partsOf(range.from, range.end)]
       if (!blocks.some((part) => this.#lacksSums(part))) continue
@@ -89,7 +87,8 @@ export class LogChecksums implements WrittenBytes {
       const crc = bulkCrc(bytes, 0, bytes.length)
       const isThere =
         bytes.length === range.end - range.from && !parts.some(({ from }) => isBlankFile(this.#raw, from))
-      if (isThere && crc !== (range.crc | 0)) {
+      if (isThere && crc === (range.crc | 0)) this.suspects.delete(range)
+      else if (isThere) {
         const surveys = parts.map((part) => survey.of(part))
         for (const record of suspectsIn(range, crc, surveys, isUnproven)) this.#check.suspects.add(record)
       }

@@ -1,4 +1,6 @@
+import { messageOf } from '../../base/errors.ts'
 import type { Disk, Logger } from '../../base/host.ts'
+import { DAMAGE_FILE } from '../commit-log/damage-file.ts'
 import type { LogBytes } from '../commit-log/whole-records.ts'
 import { filesIn } from '../files/file-folders.ts'
 import { BlockCheck, readingWith } from './block-check.ts'
@@ -10,7 +12,15 @@ export function savedChecksums(
   store: { disk: Disk; rootDir: string; logger: Logger },
 ): BlockCheck {
   const raw = readingWith(files, (target, offset) => files.readRawSync(target, offset))
-  return new BlockCheck(raw, new SumTable({ ...store, fileBytes: files.fileBytes }), store.logger)
+  const check = new BlockCheck(raw, new SumTable({ ...store, fileBytes: files.fileBytes }), store.logger)
+  try {
+    for (const range of DAMAGE_FILE.in(store.disk, store.rootDir).read()?.suspects ?? [])
+      check.suspects.add(range)
+  } catch (error) {
+    store.logger.warn({ error: messageOf(error) }, 'could not read the list of damaged parts of the log')
+  }
+  check.clearProvenSuspects()
+  return check
 }
 
 /** Returns the log offset up to which checksums were saved. They follow the log within a second. */

@@ -15,7 +15,8 @@ export interface DamageNote {
 }
 
 export const DAMAGE_FILE = new StateFile<DamageNote>('ternmq/damage.json', {
-  about: 'parts of the log that wait for a repair, and those that no replica has',
+  about:
+    'parts of the log that wait for a repair, that no replica has, or that do not match their Raft entry',
   detectedBy: 'twin',
   repairedFrom: 'twin',
   backup: 'leftOut',

@@ -165,7 +165,8 @@ export class LogDamage {
   save(): void {
     const note = this.#note
     const text = JSON.stringify(note)
-    if (text === this.#saved || (this.#rewritten.isEmpty && !this.hasReplicas())) return
+    const isWanted = this.hasReplicas() || !this.#rewritten.isEmpty || !this.#suspects.isEmpty
+    if (text === this.#saved || !isWanted) return
     this.#file.replaceSync(note)
     this.#saved = text
   }
