@@ -1,4 +1,4 @@
-import { errnoOf } from '../../errors.ts'
+import { errnoOf, isOutOfFiles } from '../../errors.ts'
 import type { Clock, Disk, DiskLock, DiskSpace, File, FileStat, OpenMode, Random } from '../../host.ts'
 import { errnoError } from '../errno-error.ts'
 import { CrashError, type DiskCall, DiskFaults, type DiskOp, type FaultFilter } from './disk-faults.ts'
@@ -383,8 +383,8 @@ export class FaultyDisk implements Disk {
   }
 
   #dirSyncFailed(directory: DirectoryNode, error: unknown): never {
-    // these errors occur when the directory is opened, so nothing was synced and nothing is lost
-    const isSynced = !(error instanceof CrashError) && !['EMFILE', 'ENFILE'].includes(errnoOf(error) ?? '')
+    // these errors occur when the directory or the store's lock is opened, so nothing is lost
+    const isSynced = !(error instanceof CrashError) && !isOutOfFiles(error)
     if (isSynced) this.#unsynced.directorySyncFailed(directory)
     throw error
   }
