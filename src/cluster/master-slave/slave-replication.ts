@@ -60,6 +60,7 @@ export class SlaveReplication implements Replication {
   #masterLogEnd: number | undefined
   /** End of the master's log when this slave connected. All that it has confirmed before its start lies below. */
   #catchUpEnd = Number.POSITIVE_INFINITY
+  #hadOpenEnd = false
 
   constructor(parts: ReplicationParts) {
     this.#parts = parts
@@ -123,6 +124,7 @@ export class SlaveReplication implements Replication {
   #takeMasterEnd(): void {
     if (this.#masterLogEnd === undefined) return
     this.#catchUpEnd = Math.min(this.#catchUpEnd, this.#masterLogEnd)
+    this.#hadOpenEnd ||= this.#parts.store.damage.isEndOpen
     this.#parts.store.damage.isEndOpen = false
   }
 
@@ -138,7 +140,11 @@ export class SlaveReplication implements Replication {
   /** A master with an open end also sends changes of tables. It may have learned its end since this slave connected. */
   #caughtUp(): void {
     this.#takeMasterEnd()
-    if (this.#masterLogEnd !== undefined) this.#parts.broker.history.caughtUp.reached()
+    if (this.#masterLogEnd === undefined) return
+    this.#parts.broker.history.caughtUp.reached()
+    // otherwise the next start would find an open end again, and hold this broker after a promotion
+    if (this.#hadOpenEnd) this.#parts.store.damage.tryToSave()
+    this.#hadOpenEnd = false
   }
 
   /** Begins to copy. */
