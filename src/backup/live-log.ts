@@ -8,6 +8,7 @@ import { savedChecksums } from '../store/checksums/saved-checksums.ts'
 import { LogWalk } from '../store/commit-log/log-walk.ts'
 import { type LogBytes, lastWhole } from '../store/commit-log/whole-records.ts'
 import { filesIn } from '../store/files/file-folders.ts'
+import { summedPositions } from '../store/recovery/recovery-positions.ts'
 import { CHUNK_BYTES } from './job.ts'
 import type { LogMark, SavedLog } from './manifest.ts'
 
@@ -94,7 +95,11 @@ export class LiveLog implements LogBytes {
   readSync(target: Buffer, offset: number): number {
     const bytes = this.readRawSync(target, offset)
     if (bytes === 0) return 0
-    this.#check ??= savedChecksums(this, { disk: this.#disk, ...this.#store })
+    this.#check ??= savedChecksums(this, {
+      disk: this.#disk,
+      ...this.#store,
+      summedEnd: () => summedPositions(this.#disk, this.#store.rootDir, this.#store.logger),
+    })
     this.#check.verify(target.subarray(0, bytes), offset)
     return bytes
   }

@@ -61,7 +61,7 @@ import { IndexCatchUp } from './recovery/index-catch-up.ts'
 import { LogGuard } from './recovery/log-guard.ts'
 import { MissingEntries } from './recovery/missing-entries.ts'
 import type { RecoveryReport } from './recovery/recovery.ts'
-import { POSITIONS_FILE } from './recovery/recovery-positions.ts'
+import { POSITIONS_FILE, summedPositions } from './recovery/recovery-positions.ts'
 import { SETTLED_DAMAGE_FILE } from './recovery/settled-damage.ts'
 import { StoreStart } from './recovery/store-start.ts'
 import { DiskWatch } from './retention/disk-watch.ts'
@@ -204,7 +204,8 @@ export class MessageStore {
     const cache = new BlockCache(settings.cacheBytesMax)
     this.log = new CommitLog(this.#logFiles(worn), settings.tailBytesMax, host.largeBuffers?.())
     const log = this.log
-    this.checksums = new LogChecksums({ clock, disk: worn, logger, rootDir, log })
+    const summedEnd = () => summedPositions(disk, rootDir, logger)
+    this.checksums = new LogChecksums({ clock, disk: worn, logger, rootDir, log, summedEnd })
     this.entryChecksums = new EntryChecksums({ disk: worn, logger, rootDir, files: log.files })
     const { checksums, entryChecksums } = this
     const quickReads = new QuickReads(clock, disk, () => settings.readLimits.hotDistanceBytes)

@@ -25,7 +25,12 @@ import { LOG_FOLDER, QUEUES_FOLDER } from './files/store-layout.ts'
 import { AbortFile } from './recovery/abort-file.ts'
 import { fittingPositions } from './recovery/foreign-log.ts'
 import { findLostLog } from './recovery/lost-log.ts'
-import { POSITIONS_FILE, type Positions, usablePositions } from './recovery/recovery-positions.ts'
+import {
+  POSITIONS_FILE,
+  type Positions,
+  summedPositions,
+  usablePositions,
+} from './recovery/recovery-positions.ts'
 import { startGapRule } from './recovery/start-gap-rule.ts'
 import { checkStoreFormat } from './store-format.ts'
 import { allLogDirs, type LogPlace } from './store-settings.ts'
@@ -329,7 +334,12 @@ export class StoreInspector {
       folders: commitLogDirs && new FileFolders(commitLogDirs, () => false),
     })
     files.load()
-    files.check = savedChecksums(files, { disk: this.#worn, rootDir: this.#rootDir, logger: SILENT })
+    files.check = savedChecksums(files, {
+      disk: this.#worn,
+      rootDir: this.#rootDir,
+      logger: SILENT,
+      summedEnd: () => summedPositions(this.#worn, this.#rootDir, SILENT),
+    })
     return files
   }
 

@@ -1,4 +1,5 @@
 import type { Logger } from '../../base/host.ts'
+import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { type LogBytes, lastWhole, wholeBytesAt } from '../commit-log/whole-records.ts'
 import { bulkCrc } from '../files/bulk-crc.ts'
 import { RangeSet } from '../files/range-set.ts'
@@ -12,6 +13,20 @@ const HEAD_BYTES = 80
 
 /** Number of damaged blocks at the end of a file after which its checksums count as outdated. */
 const PROBES_MAX = 8
+
+/** The end of the log at a checkpoint that has also saved the checksums. */
+export interface SummedEnd {
+  readonly dispatched: number
+  readonly lastRecordAt: number
+  readonly lastStoreTimestampMs: number
+}
+
+/** What the check needs from a store. */
+export interface CheckedStore {
+  readonly logger: Logger
+  /** Called only after a mismatch. */
+  readonly summedEnd: () => SummedEnd | undefined
+}
 
 /** A block that does not match its checksum. */
 interface Finding extends Span {
@@ -33,7 +48,7 @@ export class BlockCheck implements ReadCheck {
   readonly suspects = new RangeSet()
   readonly #raw: LogBytes
   readonly #table: SumTable
-  readonly #logger: Logger
+  readonly #store: CheckedStore
   readonly #survey: RecordSurvey
   readonly #findings = new Map<number, Finding>()
   /** Starts of the files that `validate` has seen. */
@@ -41,10 +56,10 @@ export class BlockCheck implements ReadCheck {
   readonly #block = Buffer.alloc(CHECKED_BYTES)
 
   /** @param raw reads without this check */
-  constructor(raw: LogBytes, table: SumTable, logger: Logger) {
+  constructor(raw: LogBytes, table: SumTable, store: CheckedStore) {
     this.#raw = raw
     this.#table = table
-    this.#logger = logger
+    this.#store = store
     this.#survey = new RecordSurvey(raw)
   }
 
@@ -125,13 +140,21 @@ export class BlockCheck implements ReadCheck {
    */
   validate(from: number, end: number): void {
     for (let start = this.#raw.startOf(from); start < end; start += this.#raw.fileBytes) {
-      if (this.#validated.has(start) || !this.#raw.has(start)) continue
-      if (this.#isOutdated(start)) {
-        this.#table.dropFile(start)
-        this.#logger.info({ start }, 'a log file was written again without its checksums; ignoring them')
-      }
-      this.#validated.add(start)
+      // the cut can be in an earlier file, which the new checksums of this one must not prove unchanged
+      let file = start
+      while (this.#dropIfOutdated(file)) file -= this.#raw.fileBytes
     }
+  }
+
+  #dropIfOutdated(start: number): boolean {
+    if (this.#validated.has(start) || !this.#raw.has(start)) return false
+    const isOutdated = this.#isOutdated(start)
+    if (isOutdated) {
+      this.#table.dropFile(start)
+      this.#store.logger.info({ start }, 'a log file was written again without its checksums; ignoring them')
+    }
+    this.#validated.add(start)
+    return isOutdated
   }
 
   /**
@@ -148,7 +171,8 @@ export class BlockCheck implements ReadCheck {
       const headEnd = last.at + HEAD_BYTES
       const blocks = [...new Set([table.blockOf(last.at), table.blockOf(headEnd - 1)])]
       const findings = blocks.flatMap((block) => this.#inspect(block) ?? [])
-      if (findings.some(({ isLocated }) => !isLocated)) return true
+      const looksRewritten = findings.some(({ isLocated }) => !isLocated)
+      if (looksRewritten && (probe > 0 || !this.#isUncutBefore(end, last))) return true
       const isCovered = blocks.every(
         (block) => block + table.find(block) >= Math.min(headEnd, table.after(block)),
       )
@@ -156,6 +180,26 @@ export class BlockCheck implements ReadCheck {
       end = table.blockOf(last.at)
     }
     return true
+  }
+
+  /**
+   * Whether the next file or the last checkpoint shows that no other program has replaced the last record of a file.
+   * @param end of the file's checksums
+   */
+  #isUncutBefore(end: number, last: { readonly at: number; readonly bytes: number }): boolean {
+    const nextBytes = end === this.#raw.startOf(end) && this.#raw.has(end) ? this.#table.find(end) : 0
+    if (
+      nextBytes >= HEAD_BYTES &&
+      bulkCrc(this.#read(end, end + nextBytes), 0, nextBytes) === this.#table.crc
+    )
+      return true
+    const saved = this.#store.summedEnd()
+    if (saved?.dispatched !== end || saved.lastRecordAt !== last.at) return false
+    // RocketMQ leaves our checkpoint as it is, and its record can have the same place and size
+    const [bytes, record] = [Buffer.alloc(last.bytes), new RecordScan()]
+    this.#raw.readSync(bytes, last.at)
+    const isWhole = record.read(bytes, 0, bytes.length, last.at) === 'message'
+    return isWhole && record.storeTimestampMs === saved.lastStoreTimestampMs
   }
 
   /** Like `judge`, but reads wrong blocks again, and keeps the findings up to date. */

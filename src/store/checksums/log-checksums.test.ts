@@ -7,6 +7,7 @@ import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
 import { crc32Of } from '../../protocol/bytes/crc32.ts'
 import { deleteBelow } from '../files/delete-below.ts'
 import { offsetName } from '../files/file-sequence.ts'
+import { POSITIONS_FILE } from '../recovery/recovery-positions.ts'
 import { StoreInspector } from '../store-inspector.ts'
 import { TEST_START_MS } from '../test-kit/test-store.ts'
 import { LOG_FILE_BYTES, overwrite, TaggedStore } from '../test-kit/test-tagged.ts'
@@ -37,6 +38,21 @@ function openedAfter(damage: (disk: FaultyDisk) => void, from = stopped): Tagged
   const disk = from.afterProcessKill()
   damage(disk)
   return new TaggedStore(disk)
+}
+
+/** The store after a program without checksums has cut the log and written it again. */
+async function rewrittenBy(program: string, kept: number, added: number): Promise<FaultyDisk> {
+  const other = new TaggedStore(stopped, { endsAt: placeOf(kept) }, TEST_START_MS + 5000)
+  await other.fill(added)
+  const disk = await other.stop()
+  deleteBelow(disk, SUMS_DIR)
+  for (const name of original.listSync(SUMS_DIR))
+    overwrite(disk, `${SUMS_DIR}/${name}`, 0, readFile(original, `${SUMS_DIR}/${name}`))
+  const positions = POSITIONS_FILE.in(disk, '/store')
+  const { logStart: _, ...older } = positions.read() ?? assert.fail()
+  const untouched = POSITIONS_FILE.in(original, '/store').read() ?? assert.fail()
+  positions.replaceSync(program === 'RocketMQ' ? untouched : older)
+  return disk
 }
 
 describe('LogChecksums', () => {
@@ -166,6 +182,21 @@ describe('LogChecksums', () => {
     assert.deepEqual(await garbled(3), [...places.filter((place) => place < 4096).keys()])
   })
 
+  for (const file of ['a full file', 'the last file'])
+    it(`show several changed bytes in the last block of ${file}`, async () => {
+      const last = file === 'a full file' ? places.indexOf(LOG_FILE_BYTES) - 1 : COUNT - 1
+      for (const n of [last - 1, last]) {
+        const disk = stopped.afterProcessKill()
+        for (const at of [44, 45, 46]) flip(disk, placeOf(n) + at)
+        assert.notDeepEqual(new StoreInspector({ disk }, '/store').inspect().gaps, [])
+        const test = new TaggedStore(disk)
+        assert((await test.missing(COUNT)).includes(n))
+        assert(test.reported.some(({ from, end }) => from <= placeOf(n) && placeOf(n) < end))
+        assert.deepEqual([test.store.log.end, await digestOf(test)], [placeOf(COUNT), digest])
+        assert((await new TaggedStore(await test.stop()).missing(COUNT)).includes(n))
+      }
+    })
+
   it('cover what was written a second before a kill', async () => {
     const test = new TaggedStore()
     await test.fill(COUNT)
@@ -201,25 +232,19 @@ describe('LogChecksums', () => {
     )
   })
 
-  it('are ignored after another program has cut the log and written it again', async () => {
-    const cuts = [1, 100, 270, 380, COUNT - 1].flatMap((kept) =>
-      [0, 1, 60, 400].map((added) => ({ kept, added })),
-    )
-    for (const { added, kept } of cuts) {
-      const other = new TaggedStore(stopped, { endsAt: placeOf(kept) }, TEST_START_MS + 5000)
-      await other.fill(added)
-      const restore = (disk: FaultyDisk): void => {
-        deleteBelow(disk, SUMS_DIR)
-        for (const name of original.listSync(SUMS_DIR))
-          overwrite(disk, `${SUMS_DIR}/${name}`, 0, readFile(original, `${SUMS_DIR}/${name}`))
+  for (const program of ['an older release', 'RocketMQ'])
+    it(`are ignored after ${program} has cut the log and written it again`, async () => {
+      const cuts = [1, 100, 270, places.indexOf(LOG_FILE_BYTES) - 1, 380, COUNT - 1].flatMap((kept) =>
+        [0, 1, 60, 400].map((added) => ({ kept, added })),
+      )
+      for (const { added, kept } of cuts) {
+        const back = new TaggedStore(await rewrittenBy(program, kept, added))
+        await back.fill(40)
+        const test = new TaggedStore(await back.stop())
+        const missing = await test.missing(kept + added + 40)
+        assert.deepEqual([missing, back.reported, test.reported], [[], [], []], `${kept} and ${added}`)
       }
-      const back = openedAfter(restore, await other.stop())
-      await back.fill(40)
-      const test = new TaggedStore(await back.stop())
-      const missing = await test.missing(kept + added + 40)
-      assert.deepEqual([missing, back.reported, test.reported], [[], [], []], `${kept} and ${added}`)
-    }
-  })
+    })
 
   it('are equal on a copy that was cut, and differ for other messages', async () => {
     const bytes = Buffer.alloc(placeOf(COUNT))

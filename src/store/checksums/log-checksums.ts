@@ -1,5 +1,5 @@
 import { messageOf } from '../../base/errors.ts'
-import type { Clock, Disk, Logger } from '../../base/host.ts'
+import type { Clock, Disk } from '../../base/host.ts'
 import type { Steps } from '../../base/steps.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import type { CommitLog, WrittenBytes } from '../commit-log/commit-log.ts'
@@ -7,7 +7,7 @@ import { isBlankFile, type LogBytes } from '../commit-log/whole-records.ts'
 import { bulkCrc } from '../files/bulk-crc.ts'
 import type { RangeSet } from '../files/range-set.ts'
 import { CHECKED_BYTES, type Verdict } from '../files/read-check.ts'
-import { BlockCheck, readingWith } from './block-check.ts'
+import { BlockCheck, type CheckedStore, readingWith } from './block-check.ts'
 import { overlaps, RecordSurvey, type Span } from './record-survey.ts'
 import { SumTable } from './sum-table.ts'
 import { type SummedRange, suspectsIn } from './summed-range.ts'
@@ -22,10 +22,9 @@ const BLOCKS_PER_SLICE = 16_384
 
 const ZEROS = Buffer.alloc(CHECKED_BYTES)
 
-interface Parts {
+interface Parts extends CheckedStore {
   readonly clock: Clock
   readonly disk: Disk
-  readonly logger: Logger
   readonly rootDir: string
   readonly log: CommitLog
 }
@@ -54,13 +53,13 @@ export class LogChecksums implements WrittenBytes {
 
   /** Attaches itself to the log. */
   constructor(parts: Parts) {
-    const { log, logger } = parts
+    const { log } = parts
     const { files } = log
     this.#parts = parts
     this.#table = new SumTable({ ...parts, fileBytes: files.fileBytes })
     const raw = readingWith(files, (target, offset) => this.#readRaw(target, offset))
     this.#raw = raw
-    this.#check = new BlockCheck(raw, this.#table, logger)
+    this.#check = new BlockCheck(raw, this.#table, parts)
     this.#survey = new RecordSurvey({ ...raw, isDamaged: (from, end) => this.#check.isDamaged(from, end) })
     files.check = this.#check
     log.observer = this

@@ -3,16 +3,16 @@ import type { Disk, Logger } from '../../base/host.ts'
 import { DAMAGE_FILE } from '../commit-log/damage-file.ts'
 import type { LogBytes } from '../commit-log/whole-records.ts'
 import { filesIn } from '../files/file-folders.ts'
-import { BlockCheck, readingWith } from './block-check.ts'
+import { BlockCheck, type CheckedStore, readingWith } from './block-check.ts'
 import { CHECKSUMS_FOLDER, SumTable } from './sum-table.ts'
 
 /** Returns the check of a log for a tool that does not open its store. */
 export function savedChecksums(
   files: LogBytes & { readRawSync: LogBytes['readSync'] },
-  store: { disk: Disk; rootDir: string; logger: Logger },
+  store: CheckedStore & { disk: Disk; rootDir: string },
 ): BlockCheck {
   const raw = readingWith(files, (target, offset) => files.readRawSync(target, offset))
-  const check = new BlockCheck(raw, new SumTable({ ...store, fileBytes: files.fileBytes }), store.logger)
+  const check = new BlockCheck(raw, new SumTable({ ...store, fileBytes: files.fileBytes }), store)
   try {
     for (const range of DAMAGE_FILE.in(store.disk, store.rootDir).read()?.suspects ?? [])
       check.suspects.add(range)

@@ -1,5 +1,5 @@
 import { MqError, messageOf } from '../../base/errors.ts'
-import type { Logger } from '../../base/host.ts'
+import type { Disk, Logger } from '../../base/host.ts'
 import type { SavedState } from '../../base/saved-state.ts'
 import { StateFile } from '../../base/store-file.ts'
 import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
@@ -48,6 +48,12 @@ export function usablePositions(file: SavedState<Positions>, log: Logger): Posit
     )
     return undefined
   }
+}
+
+/** Returns the saved positions, unless they are from a program that keeps no checksums. */
+export function summedPositions(disk: Disk, rootDir: string, log: Logger): Positions | undefined {
+  const positions = usablePositions(POSITIONS_FILE.in(disk, rootDir), log)
+  return positions?.logStart === undefined ? undefined : positions
 }
 
 /**
