@@ -10,8 +10,8 @@ export const DIGEST_BYTES_MAX = 1024 * 1024 * 1024
 /** The confirmed part of a commit log, here or at another replica. Calls reject with errors of disk and network. */
 export interface ComparedLog {
   span(): Promise<Span>
-  /** Undefined if the log cannot tell now. */
-  digest(span: Span): Promise<number | undefined>
+  /** If the log cannot tell now: the first gap in its checksums, or undefined. */
+  digest(span: Span): Promise<number | Span | undefined>
   marks(span: Span): Promise<readonly Mark[]>
 }
 
@@ -36,7 +36,8 @@ export function remoteLog(calls: Pick<ReplicaCalls, 'call'>, peer: string): Comp
     span: async () => readSpan(await ask('logSpan', {})),
     digest: async (span) => {
       const fields = await ask('logDigest', span)
-      return fields.has('digest') ? fields.integer('digest') : undefined
+      if (fields.has('digest')) return fields.integer('digest')
+      return fields.has('from') ? readSpan(fields) : undefined
     },
     marks: async (span) =>
       (await ask('logMarks', span)).objects('marks', (each) => ({
@@ -49,9 +50,10 @@ export function remoteLog(calls: Pick<ReplicaCalls, 'call'>, peer: string): Comp
 /** Responds to the calls of `remoteLog`. */
 export function serveLog(calls: Pick<ReplicaCalls, 'serve'>, log: ComparedLog): void {
   calls.serve('logSpan', async () => jsonOf(await log.span()))
-  calls.serve('logDigest', async (request) =>
-    jsonOf({ digest: await log.digest(readSpan(fieldsOf(request))) }),
-  )
+  calls.serve('logDigest', async (request) => {
+    const digest = await log.digest(readSpan(fieldsOf(request)))
+    return jsonOf(typeof digest === 'object' ? digest : { digest })
+  })
   calls.serve('logMarks', async (request) => jsonOf({ marks: await log.marks(readSpan(fieldsOf(request))) }))
 }
 

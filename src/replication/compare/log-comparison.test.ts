@@ -3,8 +3,9 @@ import { describe, it } from 'node:test'
 import { MemoryDisk } from '../../base/host/simulated/memory-disk.ts'
 import { writeAll } from '../../store/files/file-sequence.ts'
 import type { TestStore } from '../../store/test-kit/test-store.ts'
+import type { ReplicaCalls } from '../calls/replica-calls.ts'
 import { TestGroup } from '../test-kit/test-group.ts'
-import { type ComparedLog, localLog } from './compared-log.ts'
+import { type ComparedLog, localLog, remoteLog, serveLog } from './compared-log.ts'
 import { LogComparison } from './log-comparison.ts'
 
 const FILE_BYTES = 16 * 1024
@@ -29,6 +30,15 @@ async function divergenceOf(own: TestStore, other: ComparedLog): Promise<number 
   return comparison.divergedAt
 }
 
+function servedLog({ store }: TestStore): ComparedLog {
+  const handlers = new Map<string, Parameters<ReplicaCalls['serve']>[1]>()
+  serveLog({ serve: (name, handler) => void handlers.set(name, handler) }, localLog(store))
+  return remoteLog(
+    { call: async (peer, name, request) => (handlers.get(name) ?? assert.fail())(request, peer) },
+    'peer',
+  )
+}
+
 describe('the comparison of two logs', () => {
   it('finds the first record that differs, also if all later ones are the same', async () => {
     const { ends, test } = await logOf(usual)
@@ -48,6 +58,22 @@ describe('the comparison of two logs', () => {
     )
   })
 
+  it('compares the records around damaged blocks without checksums', async () => {
+    const { ends, test } = await logOf(usual)
+    for (const odd of [3, 21, 50, 90, 100]) {
+      const other = await logOf((index) => (index === odd ? 'y'.repeat(1000) : usual()))
+      const { checksums, log } = other.test.store
+      await other.group.clock.advance(11_000)
+      for (const index of [20, 70]) {
+        const at = (ends[index] ?? 0) + 500
+        checksums.forget(at, at + 1)
+        writeAll(log.files.fileAt(at), Buffer.from('?'), at % FILE_BYTES)
+      }
+      assert.equal(await divergenceOf(test, servedLog(other.test)), ends[odd])
+      assert.equal(await divergenceOf(other.test, servedLog(test)), ends[odd])
+    }
+  })
+
   it('does not take damage for a divergence, even if the digests differ', async () => {
     const [{ ends, test }, other] = [await logOf(usual), await logOf(usual)]
     const { files } = other.test.store.log
@@ -60,15 +86,16 @@ describe('the comparison of two logs', () => {
     )
   })
 
-  for (const fault of ['is torn', 'is in a damaged range'])
+  for (const fault of ['is torn', 'ends with garbage', 'is in a damaged range'])
     it(`ignores a record without a checksum that ${fault}`, async () => {
       const [{ ends, test }, other] = [await logOf(usual), await logOf(usual)]
       const { checksums, damage, log } = other.test.store
       const [from, end] = [ends[99] ?? 0, log.end]
       await other.group.clock.advance(11_000)
       checksums.forget(from, end)
-      writeAll(log.files.fileAt(from), Buffer.from(fault === 'is torn' ? '\0' : '?'), (end - 1) % FILE_BYTES)
-      if (fault !== 'is torn') damage.add({ from, end })
+      const last = { 'is torn': 0, 'ends with garbage': 0xee }[fault] ?? 0x3f
+      writeAll(log.files.fileAt(from), Buffer.of(last), (end - 1) % FILE_BYTES)
+      if (fault === 'is in a damaged range') damage.add({ from, end })
       assert.equal(
         await divergenceOf(test, { ...localLog(other.test.store), digest: async () => 1 }),
         undefined,

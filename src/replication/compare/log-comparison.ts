@@ -57,15 +57,31 @@ export class LogComparison {
   /** @returns the offset of the first conflict */
   async #search(span: Span, unknown: Span[]): Promise<number | undefined> {
     const { end, from } = span
+    if (from >= end) return undefined
     const [own, other] = await Promise.all([this.#own.digest(span), this.#other.digest(span)])
-    const isKnown = own !== undefined && other !== undefined
-    if (isKnown && own === other) return undefined
+    if (typeof own === 'number' && own === other) return undefined
+    const gap = [own, other].find((digest) => typeof digest === 'object')
+    if (gap && from <= gap.from && gap.from < gap.end && gap.end <= end)
+      return (
+        (await this.#search({ from, end: gap.from }, unknown)) ??
+        (await this.#searchGap(gap, unknown)) ??
+        this.#search({ from: gap.end, end }, unknown)
+      )
     if (end - from <= MARKS_BYTES_MAX) return this.#conflictIn(span)
-    // without digests, the last records still show a divergence that has lasted
-    if (!isKnown && (await this.#conflictIn({ from: end - TAIL_BYTES, end })) === undefined) {
-      unknown.push(span)
-      return undefined
-    }
+    const isKnown = typeof own === 'number' && typeof other === 'number'
+    return isKnown ? this.#searchHalves(span, unknown) : this.#searchGap(span, unknown)
+  }
+
+  /** Without digests, the last records of a long span still show a divergence that has lasted. */
+  async #searchGap(span: Span, unknown: Span[]): Promise<number | undefined> {
+    const { end, from } = span
+    const isShort = end - from <= MARKS_BYTES_MAX
+    const conflict = await this.#conflictIn(isShort ? span : { from: end - TAIL_BYTES, end })
+    if (conflict === undefined) unknown.push(span)
+    return isShort || conflict === undefined ? conflict : this.#searchHalves(span, unknown)
+  }
+
+  async #searchHalves({ end, from }: Span, unknown: Span[]): Promise<number | undefined> {
     const middle = Math.floor((from + end) / 2)
     return (
       (await this.#search({ from, end: middle }, unknown)) ?? this.#search({ from: middle, end }, unknown)

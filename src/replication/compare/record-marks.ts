@@ -2,6 +2,7 @@ import { int32At } from '../../protocol/bytes/big-endian.ts'
 import { crc32Of } from '../../protocol/bytes/crc32.ts'
 import { BLANK_BYTES } from '../../protocol/message/record-draft.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
+import { endsWithText } from '../../store/checksums/record-survey.ts'
 import { lastWhole, nextWhole, wholeBytesAt } from '../../store/commit-log/whole-records.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 
@@ -57,11 +58,11 @@ function markAt(store: MessageStore, from: number): Mark | undefined {
   return isBlank ? { from, end, crc: 0 } : undefined
 }
 
-/** A record's own check passes old bytes, and zeros at the end of its properties. Only a checksum rules these out. */
+/** A record's own check passes old bytes, and damage at the end of its properties. Only a checksum rules these out. */
 function isDoubted({ checksums, damage }: MessageStore, bytes: Buffer, from: number): boolean {
   const record = new RecordScan()
   record.readChecked(bytes, 0)
-  const mayBeTorn = record.propertiesAt < record.propertiesEnd && bytes.at(-1) === 0
+  const mayBeTorn = !endsWithText(record)
   return (
     (mayBeTorn || damage.overlaps(from, from + bytes.length)) && checksums.judge(bytes, from) !== 'intact'
   )

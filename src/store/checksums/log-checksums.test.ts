@@ -22,11 +22,11 @@ let stopped: FaultyDisk
 /** A readable copy of it. */
 let original: FaultyDisk
 let places: number[]
-let digest: number | undefined
+let digest: unknown
 
 const placeOf = (n: number): number => places[n] ?? assert.fail()
 const tagOf = (n: number): number => placeOf(n + 1) - 3
-const digestOf = (test: TaggedStore): Promise<number | undefined> =>
+const digestOf = (test: TaggedStore): Promise<unknown> =>
   test.finish(test.store.checksums.digest(7, placeOf(COUNT)))
 
 function flip(disk: FaultyDisk, offset: number, xor = 1): void {
@@ -59,7 +59,8 @@ describe('LogChecksums', () => {
   before(async () => {
     const test = new TaggedStore()
     places = [...(await test.fill(COUNT)), test.store.log.end]
-    digest = (await digestOf(test)) ?? assert.fail()
+    digest = await digestOf(test)
+    assert.equal(typeof digest, 'number')
     stopped = await test.stop()
     original = stopped.afterProcessKill()
   })
@@ -228,7 +229,7 @@ describe('LogChecksums', () => {
     await test.scrub()
     assert.deepEqual(
       [test.reported, await digestOf(test)],
-      [[{ from: placeOf(50), end: placeOf(51) }], undefined],
+      [[{ from: placeOf(50), end: placeOf(51) }], { from: 4096, end: 8192 }],
     )
   })
 
@@ -238,6 +239,8 @@ describe('LogChecksums', () => {
         [0, 1, 60, 400].map((added) => ({ kept, added })),
       )
       for (const { added, kept } of cuts) {
+        // with unchanged positions, a shorter log has lost its end
+        if (program === 'RocketMQ' && kept + added < COUNT) continue
         const back = new TaggedStore(await rewrittenBy(program, kept, added))
         await back.fill(40)
         const test = new TaggedStore(await back.stop())
@@ -254,7 +257,8 @@ describe('LogChecksums', () => {
     const follower = copy.store.followLog()
     follower.append(Buffer.from(bytes).fill(7, placeOf(100)))
     log.writeSync()
-    assert.notEqual((await digestOf(copy)) ?? digest, digest)
+    const other = await digestOf(copy)
+    assert(typeof other === 'number' && other !== digest)
     checksums.write()
     log.cutAt(placeOf(100))
     follower.append(bytes.subarray(placeOf(100)))

@@ -209,10 +209,10 @@ export class LogChecksums implements WrittenBytes {
   /**
    * Returns a number that is equal for equal ranges of two logs. It is made of the checksums, so that damage does
    * not change it.
-   * @returns undefined if checksums are missing, or a block at an edge is damaged
+   * @returns instead the first gap: blocks without checksums, or a damaged one at an edge. Undefined outside of the log
    * @throws the disk's error
    */
-  async digest(from: number, end: number): Promise<number | undefined> {
+  async digest(from: number, end: number): Promise<number | Span | undefined> {
     const { clock, log } = this.#parts
     const slices = new WorkSlices(clock, BLOCKS_PER_SLICE)
     log.showWritten()
@@ -225,7 +225,8 @@ export class LogChecksums implements WrittenBytes {
           from: Math.max(from, block),
           end: Math.min(part.end, block + CHECKED_BYTES),
         })
-        if (crc === undefined) return undefined
+        if (crc === undefined)
+          return { from: Math.max(from, block), end: await this.#gapEnd(block, end, slices) }
         // each step can be reversed, so that one different block always changes the result
         digest = Math.imul(((digest << 13) | (digest >>> 19)) ^ crc, 0x9e3779b1)
       }
@@ -259,6 +260,15 @@ export class LogChecksums implements WrittenBytes {
   expire(minOffset: number): void {
     this.#check.expire(minOffset)
     this.#try(() => this.#table.deleteBefore(minOffset))
+  }
+
+  /** Offset of the next block with a checksum; at most `end`. */
+  async #gapEnd(block: number, end: number, slices: WorkSlices): Promise<number> {
+    for (let next = this.#table.after(block); next < end; next = this.#table.after(next)) {
+      if (this.#table.find(next) > 0) return next
+      if (slices.isDue(1)) await slices.pause()
+    }
+    return end
   }
 
   /** CRC of a part of a block, as it was written. */

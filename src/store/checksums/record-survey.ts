@@ -70,7 +70,7 @@ export function overlaps(span: Span, from: number, end: number): boolean {
 }
 
 /** Properties end with the separator 2, or with the text of the last value. */
-function endsWithText({ buffer, propertiesAt, propertiesEnd }: RecordScan): boolean {
+export function endsWithText({ buffer, propertiesAt, propertiesEnd }: RecordScan): boolean {
   const last = buffer[propertiesEnd - 1] ?? 0
   if (propertiesAt === propertiesEnd || last === 2) return true
   return (last === 1 || last >= 32) && isUtf8(buffer.subarray(propertiesAt, propertiesEnd))
