@@ -68,7 +68,7 @@ export class MasterRepair {
           : undefined
       damage.isEndOpen = others !== undefined
       if (others === undefined) callback(wasEndOpen)
-      else damage.obstacle = awaiting(others)
+      else damage.obstacle = `${awaiting(others)}. If a replica is gone, run ternmq broker set-replicas`
     })
   }
 

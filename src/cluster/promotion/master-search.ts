@@ -15,6 +15,7 @@ import {
 import type { GroupNote } from '../master-slave/group-note.ts'
 import type { ProcessParts } from '../process-parts.ts'
 import { GroupRequests } from '../registration/group-requests.ts'
+import { isEndInDoubt } from './end-doubt.ts'
 import { commitsAtSlaves } from './slave-commits.ts'
 import { takeQueueEnds } from './slave-queue-ends.ts'
 
@@ -81,7 +82,9 @@ export class MasterSearch {
     let { competitor } = found
     if (!competitor && note.wasSlave)
       await Promise.all(
-        found.slaves.map(async ({ address }) => {
+        found.slaves.map(async ({ address, status }) => {
+          // it has followed this broker while that was held
+          if (status?.masterAddress === own.ownAddress) return
           if ((await leaveMaster(requests, address, how)) === 'master') competitor = { address, has: 'name' }
         }),
       )
@@ -120,32 +123,29 @@ export class MasterSearch {
     return brokerRole === 'SYNC_MASTER' && inSyncReplicas > 1
   }
 
-  /**
-   * With strictReplication, a broker does not trust an end of its log that too few other replicas have confirmed.
-   * Called before the recovery, which removes the sign of a power loss.
-   */
-  doubtEnd({ role, store: { damage } }: Broker): void {
-    const { config, note } = this.#parts
-    if (!config.strictReplication || note.wasSlave || role.isSlave) return
-    damage.startsWithOpenEnd = config.waitForAbsentReplicas && this.#mayLackAcknowledged
+  /** With strictReplication, a broker does not trust an end of its log that too few other replicas have confirmed. */
+  get doubtsEnd(): boolean {
+    const { config, isEndSettled, note } = this.#parts
+    if (!config.strictReplication || !config.waitForAbsentReplicas || isEndSettled) return false
+    const mayHaveLost = note.wasSlave || (this.#hasCrashed && this.#isSync && note.slaves.length > 0)
+    if (!mayHaveLost || !note.hasCopies) return false
+    const answered = this.#slaves.filter(
+      ({ address, status }) => status && !note.joining.some((each) => each.address === address),
+    )
+    const crash = this.wasKilled ? 'kill' : 'powerLoss'
+    return isEndInDoubt({
+      after: note.wasSlave ? 'promotion' : crash,
+      replicaCount: note.replicaCount,
+      inSyncReplicas: config.inSyncReplicas,
+      answeredCount: answered.length,
+      sureCount: answered.filter(({ status }) => status?.caughtUpId !== undefined).length,
+    })
   }
 
   /** With strictReplication, a former slave has not caught up since its start. */
   doubtCatchUp({ history }: Broker): void {
     const { config, note } = this.#parts
     if (config.strictReplication && note.wasSlave) history.caughtUp.forget()
-  }
-
-  /** Whether an acknowledged message may be only at slaves that have not responded. */
-  get #mayLackAcknowledged(): boolean {
-    const { config, note } = this.#parts
-    if (!this.#hasCrashed || !this.#isSync || !note.hasCopies || note.slaves.length === 0) return false
-    const compared = this.#slaves.filter(
-      ({ address, status }) => status && !note.joining.some((each) => each.address === address),
-    )
-    if (compared.length === 0) return true
-    // a kill alone loses nothing, and must not stop a group that has enough slaves for its sends
-    return !this.wasKilled && compared.length + config.inSyncReplicas <= note.replicaCount
   }
 
   /** See `takeQueueEnds`. */

@@ -46,6 +46,11 @@ interface Opened {
   readonly former: string | undefined
 }
 
+/** See `Replication.isHeld`. A full disk may not have saved the reason. */
+interface Held {
+  readonly isEndOpen: boolean
+}
+
 /** What is known about other masters with the name of this broker when it starts again. */
 export interface KnownMasters {
   /** Another broker because of which this one must not accept messages. */
@@ -93,14 +98,12 @@ export class RunningBroker {
   /**
    * Opens the store and all ports. If that fails, `close` stops what runs already.
    * @param known undefined if this broker must search for another master
-   * @param held see `Replication.isHeld`. A full disk may not have saved the reason
    */
-  async start(known?: KnownMasters, held?: { readonly isEndOpen: boolean }): Promise<void> {
+  async start(known?: KnownMasters, held?: Held): Promise<void> {
     const isHeld = held !== undefined
     const { host, isEndSettled, setup } = this.#parts
-    const { broker, competitor, cut, note, replication, search } = await this.#open(known, isHeld)
+    const { broker, competitor, cut, note, replication, search } = await this.#open(known, held)
     const { damage } = broker.store
-    if (held?.isEndOpen) damage.isEndOpen = true
     const obstacle = isHeld ? undefined : await beginWork(broker, search, isEndSettled)
     broker.store.isUnused = isHeld || obstacle === 'held'
     if (broker.store.isUnused) broker.store.deletions.expectLostEnd()
@@ -127,7 +130,7 @@ export class RunningBroker {
 
   async #open(
     known: KnownMasters | undefined,
-    isHeld: boolean,
+    held: Held | undefined,
   ): Promise<
     Omit<Opened, 'former'> & { competitor: Competitor | undefined; search: MasterSearch | undefined }
   > {
@@ -140,11 +143,11 @@ export class RunningBroker {
     const isEmpty =
       allLogDirs(storeSettings).every((dir) => host.disk.listSync(dir).length === 0) &&
       !(note.hasCopies && mayFetchFiles(host.disk, storeSettings))
-    const search = known || isHeld || values.brokerRole === 'SLAVE' ? undefined : this.#searchFor(note)
+    const search = known || held || values.brokerRole === 'SLAVE' ? undefined : this.#searchFor(note)
     const other = (await search?.run({ ownAddress: endpointText(advertised), isEmpty })) ?? known?.competitor
     const competitor = other && this.#followsSettings(other, note) ? undefined : other
     if (known && !competitor) REFUSAL_FILE.deleteIn(host.disk, values.storePathRootDir)
-    const isSlave = values.brokerRole === 'SLAVE' || competitor !== undefined || isHeld
+    const isSlave = values.brokerRole === 'SLAVE' || competitor !== undefined || held !== undefined
     const settings = setup.brokerSettings(advertised)
     const role = { isSlave, brokerId: values.brokerId }
     const cut = new LogTruncation(host.disk, values.storePathRootDir)
@@ -157,7 +160,7 @@ export class RunningBroker {
     )
     broker.replication = replication
     store.scrubber.add(fileScrub(host, storeSettings.rootDir, setup.files))
-    search?.doubtEnd(broker)
+    store.damage.startsWithOpenEnd = held?.isEndOpen ?? (!isSlave && search?.doubtsEnd === true)
     await this.recovery.run(broker.openingStore())
     if (values.brokerRole !== 'SLAVE') await refuseIncomplete(broker, cut)
     return { broker, competitor, cut, note, replication, search }

@@ -161,6 +161,11 @@ export class LogDamage {
     this.#saved = JSON.stringify(note)
   }
 
+  /** Whether the next start would find the present state. */
+  get isSaved(): boolean {
+    return JSON.stringify(this.#note) === this.#saved
+  }
+
   /** @throws the disk's error */
   save(): void {
     const note = this.#note

@@ -116,8 +116,15 @@ export class StoreStart {
       for (const queue of shortQueues)
         queue.completeBetween(inventory.deletedTopics.get(queue.topic) ?? 0, report.scannedFrom)
     for (const queue of queues.open()) queue.completeBefore(report.scannedFrom)
-    if (mayBeTorn && bootMarkOf(host) !== '') abort.write(settings.processId, true)
+    if (mayBeTorn) this.#renewBootMark()
     return report
+  }
+
+  /** Removes the sign of a power loss, unless the next start needs it to find the open end again. */
+  #renewBootMark(): void {
+    const { abort, damage, host, settings } = this.#parts
+    if (damage.startsWithOpenEnd && !damage.isSaved) return
+    if (bootMarkOf(host) !== '') abort.write(settings.processId, true)
   }
 
   *#restoreExpiredEnds(): Steps {

@@ -335,6 +335,8 @@ describe('an open Kafka transaction at a promoted slave', () => {
       } else {
         scene.next.configure({ strictReplication: 'true' })
         await scene.failOver()
+        await scene.command(scene.leading, RequestCode.TERN_SET_REPLICAS, { count: '1' })
+        await scene.until(() => scene.broker?.role.isSlave === false)
       }
       assert.equal(await scene.producer.end(true), UNKNOWN_PRODUCER_ID)
       assert.deepEqual(await scene.committed(), [])

@@ -5,12 +5,14 @@ import { SlaveReplication } from '#ternmq/cluster/master-slave/slave-replication
 import { GroupRequests } from '#ternmq/cluster/registration/group-requests.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { RemotingClient } from '#ternmq/remoting/remoting-client.ts'
+import { HaSlave } from '#ternmq/replication/slave/ha-slave.ts'
 import { LogDamage } from '#ternmq/store/commit-log/log-damage.ts'
 import { AbortFile } from '#ternmq/store/recovery/abort-file.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
 import { NamedGroups } from '../raft/named-groups.ts'
 
 const FILE_BYTES = 256 * 1024
+const OPEN_END = /the end of its log may be missing/
 
 /** A sync master and its slave, which both have the message `first`. The slave `third` does not run. */
 async function startPair(isStrict: boolean, flags: Readonly<Record<string, string>> = {}) {
@@ -114,8 +116,6 @@ describe('a strict broker that starts alone, and has lost its end without a trac
 })
 
 describe('a strict master after a crash', () => {
-  const OPEN_END = /the end of its log may be missing/
-
   /** Only `slave` has the message `second`, and is down. */
   async function lostWithPower(isThirdEmpty: boolean, beforeStart?: (master: ServerMachine) => void) {
     const group = await startPair(true)
@@ -219,11 +219,52 @@ describe('a strict master after a crash', () => {
     await scene.send('second')
   })
 
-  it('stays held if it cannot save that its end is open', async ({ mock }) => {
-    mock.method(LogDamage.prototype, 'tryToSave', () => undefined)
-    const { master } = await lostWithPower(false)
-    assert.match(master.system?.refusal ?? '', OPEN_END)
-  })
+  for (const isKilled of [true, false])
+    it(`stays held if it cannot save that its end is open, also after a ${isKilled ? 'kill' : 'stop'}`, async ({
+      mock,
+    }) => {
+      const { save } = LogDamage.prototype
+      mock.method(LogDamage.prototype, 'save', function (this: LogDamage): void {
+        if (this.isEndOpen) throw new Error('no space left on device')
+        save.call(this)
+      })
+      const { master, read, scene, slave, third } = await lostWithPower(false)
+      assert.match(master.system?.refusal ?? '', OPEN_END)
+      if (isKilled) master.crash('kill')
+      else void master.restart()
+      await scene.until(() => master.system !== undefined)
+      assert.match(master.system?.refusal ?? '', OPEN_END)
+      mock.restoreAll()
+      await scene.start([master, slave, third])
+      assert.deepEqual(await read(), ['first', 'second'])
+    })
+
+  for (const isSure of [false, true])
+    it(`${isSure ? 'counts a slave that kept running' : 'does not count a slave that has lost power too'}`, async () => {
+      const { master, read, scene, slave, third } = await startPair(true)
+      await scene.start([third])
+      master.configure({ inSyncReplicas: '3' })
+      master.crash('kill')
+      await scene.untilInSync([master, slave, third])
+      await scene.clock.advance(6000)
+      const [ofMaster, ofThird] = [master.disk.copy(), third.disk.copy()]
+      await scene.send('second')
+      slave.retire()
+      master.crash('lost')
+      if (!isSure) {
+        master.replaceDisk(ofMaster)
+        third.crash('lost')
+        third.replaceDisk(ofThird)
+        third.start()
+        await scene.until(() => third.system !== undefined)
+        master.start()
+      }
+      await scene.until(() => master.system !== undefined)
+      assert.equal(brokerOf(master).store.damage.isEndOpen, !isSure)
+      if (isSure) return
+      await scene.start([master, slave, third])
+      assert.deepEqual(await read(), ['first', 'second'])
+    })
 
   it('starts alone with waitForAbsentReplicas=false', async () => {
     const { master, scene, slave } = await startPair(true)
@@ -247,6 +288,80 @@ describe('a strict master after a crash', () => {
       await scene.untilInSync([master])
       assert.deepEqual(await read(), ['first', 'second'])
     })
+})
+
+describe('a strict slave that is promoted by its brokerRole', () => {
+  /** Only the former master has the message `second`, and is down. */
+  async function promoted(brokerRole: string) {
+    const pair = await startPair(true)
+    const { master, scene, slave } = pair
+    const old = slave.disk.copy()
+    await scene.send('second')
+    for (const machine of [master, slave]) machine.retire()
+    slave.replaceDisk(old)
+    slave.configure({ brokerRole, brokerId: '0' })
+    slave.start()
+    await scene.untilRefusing([slave], /the end of its log may be missing.*set-replicas/)
+    return pair
+  }
+
+  for (const role of ['SYNC_MASTER', 'ASYNC_MASTER']) {
+    it(`gets its end from the former master, as ${role}`, async ({ mock }) => {
+      const { master, read, scene, slave } = await promoted(role)
+      const leave = mock.method(HaSlave.prototype, 'leave')
+      master.configure({ brokerRole: 'SLAVE', brokerId: '2' })
+      await scene.start([master, slave])
+      assert.equal(leave.mock.callCount(), 0)
+      await scene.send('third')
+      assert.deepEqual(await read(), ['first', 'second', 'third'])
+    })
+
+    it(`continues alone after set-replicas, as ${role}`, async () => {
+      const { read, runAt, scene, slave } = await promoted(role)
+      assert.equal((await runAt(slave, 'broker set-replicas broker-a 1 --yes')).error, '')
+      await scene.untilInSync([slave])
+      await scene.send('alone')
+      assert.deepEqual(await read(), ['first', 'alone'])
+    })
+  }
+
+  it('keeps the name if the former master returns unchanged', async () => {
+    const { master, read, scene, slave } = await promoted('SYNC_MASTER')
+    master.start()
+    await scene.untilRefusing([master], /set brokerRole=SLAVE/)
+    master.configure({ brokerRole: 'SLAVE', brokerId: '2' })
+    void master.restart()
+    await scene.untilInSync([master, slave])
+    assert.deepEqual(await read(), ['first', 'second'])
+  })
+
+  it('does not wait if a slave that must have all messages has kept running', async () => {
+    const { master, scene, slave, third } = await startPair(true)
+    await scene.start([third])
+    await scene.clock.advance(6000)
+    master.retire()
+    slave.configure({ brokerRole: 'SYNC_MASTER', brokerId: '0', inSyncReplicas: '3' })
+    slave.crash('kill')
+    await scene.untilInSync([slave, third])
+  })
+})
+
+describe('a slave that has got its lost end back', () => {
+  it('is not held after a kill and a promotion', async () => {
+    const { master, runAt, scene, slave } = await startPair(false)
+    const { damage } = brokerOf(slave).store
+    damage.isEndOpen = true
+    damage.save()
+    slave.crash('kill')
+    await scene.untilInSync([slave])
+    await scene.clock.advance(6000)
+    master.retire()
+    slave.crash('kill')
+    await scene.until(() => slave.system !== undefined)
+    assert.equal((await runAt(slave, 'broker promote 10.0.0.2:10911')).error, '')
+    await scene.untilInSync([slave])
+    await scene.send('second')
+  })
 })
 
 describe('a slave of a RocketMQ master', () => {
