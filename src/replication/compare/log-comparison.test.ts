@@ -74,6 +74,28 @@ describe('the comparison of two logs', () => {
     }
   })
 
+  it('spreads many gaps over several runs, and reaches a divergence behind them', async () => {
+    const [step, oddAt] = [1_000_000, 40_500_000]
+    let longDigests = 0
+    const logWith = (crc: number, gapsEnd: number): ComparedLog => ({
+      span: async () => ({ from: 0, end: 50 * step }),
+      digest: async ({ end, from }) => {
+        const gap = Math.ceil(from / step) * step
+        if (gapsEnd === 0 && end - from > step) longDigests++
+        if (gap < Math.min(end, gapsEnd)) return { from: gap, end: gap + 4096 }
+        return from <= oddAt && oddAt < end ? crc : 0
+      },
+      marks: async ({ end, from }) =>
+        from <= oddAt && oddAt < end ? [{ from: oddAt, end: oddAt + 1, crc }] : [],
+    })
+    const comparison = new LogComparison({ own: logWith(1, 0), other: logWith(2, 40 * step) })
+    await comparison.run()
+    assert.equal(longDigests, 17)
+    await comparison.run()
+    await comparison.run()
+    assert.equal(comparison.divergedAt, oddAt)
+  })
+
   it('does not take damage for a divergence, even if the digests differ', async () => {
     const [{ ends, test }, other] = [await logOf(usual), await logOf(usual)]
     const { files } = other.test.store.log

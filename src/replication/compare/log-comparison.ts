@@ -7,6 +7,9 @@ export const COMPARE_MS = 10_000
 /** The last records within this size are compared first. */
 const TAIL_BYTES = 1024
 
+/** Each split at a gap costs another digest of the rest. After so many, the rest waits for the next run. */
+const SPLITS_PER_RUN = 16
+
 /**
  * Compares the confirmed part of this log with that of one other replica, as long as both stay open. Digests lead
  * to the place of a difference. Only two intact records there prove a divergence: anything else is damage.
@@ -22,6 +25,7 @@ export class LogComparison {
   readonly #other: ComparedLog
   /** Spans for which a log had no digest. Each run tries them again. */
   #unknown: readonly Span[] = []
+  #splitsLeft = 0
 
   constructor({ other, own }: { readonly own: ComparedLog; readonly other: ComparedLog }) {
     this.#own = own
@@ -43,6 +47,7 @@ export class LogComparison {
     const inTail = await this.#conflictIn({ from: Math.max(from, this.comparedEnd, end - TAIL_BYTES), end })
     this.isTailSame = inTail === undefined
     const unknown: Span[] = []
+    this.#splitsLeft = SPLITS_PER_RUN
     for (const span of [...this.#unknown, { from: this.comparedEnd, end }])
       for (let at = Math.max(span.from, from); at < span.end; at += DIGEST_BYTES_MAX)
         this.divergedAt ??= await this.#search(
@@ -61,12 +66,14 @@ export class LogComparison {
     const [own, other] = await Promise.all([this.#own.digest(span), this.#other.digest(span)])
     if (typeof own === 'number' && own === other) return undefined
     const gap = [own, other].find((digest) => typeof digest === 'object')
-    if (gap && from <= gap.from && gap.from < gap.end && gap.end <= end)
+    if (gap && from <= gap.from && gap.from < gap.end && gap.end <= end) {
+      if (end - gap.end > MARKS_BYTES_MAX && this.#splitsLeft-- <= 0) return this.#searchGap(span, unknown)
       return (
         (await this.#search({ from, end: gap.from }, unknown)) ??
         (await this.#searchGap(gap, unknown)) ??
         this.#search({ from: gap.end, end }, unknown)
       )
+    }
     if (end - from <= MARKS_BYTES_MAX) return this.#conflictIn(span)
     const isKnown = typeof own === 'number' && typeof other === 'number'
     return isKnown ? this.#searchHalves(span, unknown) : this.#searchGap(span, unknown)

@@ -6,6 +6,9 @@ import { endsWithText } from '../../store/checksums/record-survey.ts'
 import { lastWhole, nextWhole, wholeBytesAt } from '../../store/commit-log/whole-records.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 
+/** More than the largest record. It limits the search for a record's start in a long damaged range. */
+const SEARCH_BYTES_MAX = 16 * 1024 * 1024
+
 export interface Span {
   readonly from: number
   readonly end: number
@@ -24,7 +27,8 @@ export function marksIn(store: MessageStore, { end, from }: Span): Mark[] {
   const { files } = store.log
   const marks: Mark[] = []
   if (from >= end) return marks
-  let at = (files.has(from) ? lastWhole(files, from, Number.POSITIVE_INFINITY)?.at : undefined) ?? from
+  const before = files.has(from) && lastWhole(files, from, Number.POSITIVE_INFINITY, from - SEARCH_BYTES_MAX)
+  let at = before ? before.at : from
   while (at < end) {
     const mark = markAt(store, at)
     if (mark && mark.end > from && !files.isDamaged(at, mark.end)) marks.push(mark)

@@ -51,17 +51,18 @@ export function endOfWholeBefore(files: LogBytes, offset: number): number {
 
 /**
  * Finds the last whole record that begins before `offset` and ends at `end` or before it, in the
- * file of `offset`.
+ * file of `offset`, and not before `fromMin`.
  */
 export function lastWhole(
   files: LogBytes,
   offset: number,
   endMax: number,
+  fromMin = 0,
 ): { readonly at: number; readonly bytes: number } | undefined {
-  const fileStart = files.startOf(offset)
+  const first = Math.max(files.startOf(offset), fromMin)
   let end = offset
-  for (let step = STEP_BYTES; end > fileStart; step = Math.min(step * 2, READ_BYTES)) {
-    const from = Math.max(end - step, fileStart)
+  for (let step = STEP_BYTES; end > first; step = Math.min(step * 2, READ_BYTES)) {
+    const from = Math.max(end - step, first)
     const part = Buffer.alloc(end - from + MAGIC_AT + MAGIC_BEGIN.length - 1)
     files.readSync(part, from)
     let found = part.lastIndexOf(MAGIC_BEGIN)
