@@ -16,7 +16,7 @@ export interface Release {
 }
 
 /** This program. A test compares the version with package.json. */
-export const RELEASE: Release = { version: '0.4.0', level: 3, features: [] }
+export const RELEASE: Release = { version: '0.4.1', level: 3, features: [] }
 
 /** A TernMQ replica that states no release. */
 export const RELEASE_0_2: Release = { version: '0.2.0', level: 1, features: [] }
