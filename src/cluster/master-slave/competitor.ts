@@ -4,10 +4,11 @@ import type { ReplicationStatus } from '../../protocol/body/replication-status.t
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import type { RemotingClient } from '../../remoting/remoting-client.ts'
-import { isReplaced } from '../../replication/epochs.ts'
+import { type Epoch, isReplaced, lastWritten } from '../../replication/epochs.ts'
 import { proofOf } from '../../replication/stream/handshake.ts'
 import { GroupRequests } from '../registration/group-requests.ts'
 import { registeredMembers } from '../registration/registered-members.ts'
+import type { GroupNote } from './group-note.ts'
 
 /**
  * What another broker has that a master needs before it may accept messages. `name`: it is the
@@ -97,12 +98,30 @@ export interface Found {
   readonly isAlone: boolean
 }
 
-/** The log of this broker. */
-interface OwnLog {
+/** The history of this broker's log. */
+interface OwnHistory {
   /** Ids of its periods. */
   readonly epochs: readonly string[]
   /** The period that another log must have to continue this one. */
   readonly since: string | undefined
+}
+
+export function ownHistory(epochs: readonly Epoch[], end: number, { decision }: GroupNote): OwnHistory {
+  const written = lastWritten(epochs, end) ?? epochs.at(-1)
+  // an operator has decided against what others had then
+  return {
+    epochs: epochs.map(({ id }) => id),
+    since: decision?.logEnd === end ? decision.epoch : written?.id,
+  }
+}
+
+/** Whether another log continues this one with messages of a later master. */
+export function isLater(other: Pick<ReplicationStatus, 'epochs' | 'lastWritten'>, own: OwnHistory): boolean {
+  if (own.since === undefined || !other.epochs?.includes(own.since)) return false
+  return other.lastWritten !== undefined && !own.epochs.includes(other.lastWritten)
+}
+
+interface OwnLog extends OwnHistory {
   readonly end: number
   /** Whether no message of the last master may be missing. */
   readonly isPromised: boolean
@@ -118,8 +137,7 @@ export function slaveAhead(slaves: readonly Other[], own: OwnLog): Competitor | 
   if (since === undefined) return undefined
   const ahead = slaves.find(({ logEnd, status }) => {
     if (!status?.epochs?.includes(since)) return false
-    const isLater = status.lastWritten !== undefined && !own.epochs.includes(status.lastWritten)
-    return isLater || (own.isPromised && logEnd > own.end)
+    return isLater(status, own) || (own.isPromised && logEnd > own.end)
   })
   return ahead && { address: ahead.address, has: 'moreMessages' }
 }

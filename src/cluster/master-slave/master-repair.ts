@@ -49,27 +49,55 @@ export class MasterRepair {
   /** Called before a slave is compared with this log. If the log has lost its end, the slave may know how long it was. */
   learnEnd(slave: SlaveHello, { list }: Epochs): void {
     const { store } = this.#parts
-    if (!store.damage.isEndOpen || slave.end <= store.log.end || !takesCalls(slave.release)) return
+    if (!store.damage.isEndInDoubt || slave.end <= store.log.end || !takesCalls(slave.release)) return
     const written = lastWritten(slave.epochs, slave.end)
-    if (written && written.id === lastWritten(list, slave.end)?.id) store.extendTo(slave.end)
+    if (!written || written.id !== lastWritten(list, slave.end)?.id) return
+    store.damage.isEndOpen = true
+    store.extendTo(slave.end)
+  }
+
+  /** Called when a slave is accepted. One that is empty or new cannot confirm the end, so all others must. */
+  connected(slave: SlaveHello): void {
+    const { note, store } = this.#parts
+    const { damage, log } = store
+    this.joining.connected(slave)
+    const isNew =
+      (slave.end === 0 && log.end > 0) || note.joining.some(({ address }) => address === slave.address)
+    if (!damage.isEndUnchecked || !isNew) return
+    damage.isEndOpen = true
+    damage.tryToSave()
   }
 
   /** Calls back, until the stop, once this master has all that it needs to accept messages. */
-  whenComplete(callback: (wasEndOpen: boolean) => void): void {
+  whenComplete(callback: (wasEndInDoubt: boolean) => void): void {
     const { config, host, store } = this.#parts
     const { damage } = store
-    const wasEndOpen = damage.isEndOpen
+    const wasEndInDoubt = damage.isEndInDoubt
     const absentFromMs = host.clock.monoMs() + CONNECT_MS_MAX
     this.#scope.every(LOOK_MS, () => {
+      if (this.#master.slaves.length > 0) damage.isEndUnchecked = false
       if (damage.isNeeded) return
       const others =
-        damage.isEndOpen && (config.waitForAbsentReplicas || host.clock.monoMs() < absentFromMs)
+        damage.isEndInDoubt && (config.waitForAbsentReplicas || host.clock.monoMs() < absentFromMs)
           ? this.#othersThan(this.#master.calls.peers())
           : undefined
-      damage.isEndOpen = others !== undefined
-      if (others === undefined) callback(wasEndOpen)
-      else damage.obstacle = `${awaiting(others)}. If a replica is gone, run ternmq broker set-replicas`
+      if (others !== undefined) {
+        damage.obstacle = this.#obstacle(others)
+        return
+      }
+      damage.isEndOpen = false
+      damage.isEndUnchecked = false
+      callback(wasEndInDoubt)
     })
+  }
+
+  #obstacle(others: string): string {
+    const { config, note, store } = this.#parts
+    const wait = store.damage.isEndOpen
+      ? awaiting(others)
+      : 'no slave has been compared with it yet. Start a slave'
+    const count = Math.min(1 + this.#master.slaves.length, note.replicaCount)
+    return `${wait}. Only if the stores of the missing replicas are lost, run: ternmq broker set-replicas ${config.brokerName} ${count}`
   }
 
   /** Nobody waits for RocketMQ and older slaves that are connected, because they cannot be asked. */

@@ -10,12 +10,12 @@ import {
   type ReplicationStatus,
 } from '../../protocol/body/replication-status.ts'
 import type { RemotingClient } from '../../remoting/remoting-client.ts'
-import type { Epochs } from '../../replication/epochs.ts'
+import { type Epochs, lastWritten } from '../../replication/epochs.ts'
 import { HaMaster, type SlaveState } from '../../replication/master/ha-master.ts'
 import type { Member, SlaveHello } from '../../replication/stream/handshake.ts'
 import type { BrokerSetup } from '../process-parts.ts'
 import { LagReader } from '../replicas/lag-reader.ts'
-import type { Competitor } from './competitor.ts'
+import { type Competitor, isLater, ownHistory } from './competitor.ts'
 import { MasterRepair } from './master-repair.ts'
 import { missingSinceMs } from './missing-since.ts'
 import { MissingSlaves } from './missing-slaves.ts'
@@ -93,7 +93,7 @@ export class MasterReplication implements Replication {
       ...common,
       onProven: (slave) => this.repair.learnEnd(slave, this.#epochs),
       onSlave: (slave) => {
-        this.repair.joining.connected(slave)
+        this.repair.connected(slave)
         this.#noteSlave(slave)
       },
       replicas: () => parts.note.replicas,
@@ -103,6 +103,7 @@ export class MasterReplication implements Replication {
         parts.broker.confirmations.check()
       },
       onCaughtUp: () => parts.broker.confirmations.onSlaveCaughtUp?.(),
+      yieldsTo: (slave) => this.#yieldsTo(slave),
       onDiverged: (slave) => this.#refused(slave),
       onRocketmqSlave: () => void this.#rocketmqCopies.learn().then(() => this.#master.sendReplicas()),
       checkRocketmq: (remoteHost, end) => this.#rocketmqCopies.check(remoteHost, end),
@@ -189,6 +190,16 @@ export class MasterReplication implements Replication {
   connected(lines: Parameters<RocketmqCopies['connected']>[0]): void {
     this.#client = lines.client
     this.#rocketmqCopies.connected(lines)
+  }
+
+  /** Steps back for a slave with messages of a later master, as the search does if that slave runs at the start. */
+  #yieldsTo({ address, end, epochs }: SlaveHello): boolean {
+    const { config, note, store } = this.#parts
+    if (this.#start.isDecided || !(this.isHeld || config.strictReplication)) return false
+    const other = { epochs: epochs.map(({ id }) => id), lastWritten: lastWritten(epochs, end)?.id }
+    if (!isLater(other, ownHistory(this.#epochs.list, store.log.end, note))) return false
+    this.#start.onCompetitor({ address, has: 'moreMessages' })
+    return true
   }
 
   /**
@@ -280,7 +291,7 @@ export class MasterReplication implements Replication {
       formerReplicas: note.replicas,
       copiesNeeded: this.#count.copiesNeeded,
       replicaCount: this.replicaCount,
-      ...(store.damage.isEndOpen && { isEndOpen: true }),
+      ...(store.damage.isEndInDoubt && { isEndOpen: true }),
       ...epochStatus(this.#epochs, store),
     }
   }

@@ -214,6 +214,11 @@ export class SlaveReplication implements Replication {
     return this.#parts.store.log.end >= this.#catchUpEnd
   }
 
+  /** See `ReplicationStatus.mayLackMessages`. */
+  get mayLackMessages(): boolean {
+    return this.#parts.config.strictReplication && !this.hasCaughtUp
+  }
+
   get isRefused(): boolean {
     return this.refusal !== undefined
   }
@@ -284,6 +289,7 @@ export class SlaveReplication implements Replication {
       slaves: [],
       copiesNeeded: 1,
       caughtUpId: this.hasCaughtUp && broker.history.caughtUp.isNoted ? this.replicaId : undefined,
+      ...(this.mayLackMessages && { mayLackMessages: true }),
       ...epochStatus(this.#epochs, store),
     }
   }

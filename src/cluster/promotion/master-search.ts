@@ -1,8 +1,9 @@
 import type { Timer } from '../../base/host.ts'
 import type { Broker } from '../../broker/broker.ts'
+import type { ReplicationStatus } from '../../protocol/body/replication-status.ts'
 import { RemotingClient } from '../../remoting/remoting-client.ts'
 import { RequestDispatcher } from '../../remoting/request-dispatcher.ts'
-import { type Epoch, Epochs, lastWritten } from '../../replication/epochs.ts'
+import { type Epoch, Epochs } from '../../replication/epochs.ts'
 import { AbortFile } from '../../store/recovery/abort-file.ts'
 import type { ClusterSettings } from '../cluster-config.ts'
 import {
@@ -10,12 +11,12 @@ import {
   type Found,
   findCompetitor,
   leaveMaster,
+  ownHistory,
   slaveAhead,
 } from '../master-slave/competitor.ts'
 import type { GroupNote } from '../master-slave/group-note.ts'
 import type { ProcessParts } from '../process-parts.ts'
 import { GroupRequests } from '../registration/group-requests.ts'
-import { isEndInDoubt } from './end-doubt.ts'
 import { commitsAtSlaves } from './slave-commits.ts'
 import { takeQueueEnds } from './slave-queue-ends.ts'
 
@@ -111,11 +112,7 @@ export class MasterSearch {
     const { note } = this.#parts
     // an ASYNC_MASTER may lose its newest messages
     const isPromised = note.wasSlave || this.#isSync
-    const epochs = this.#epochs
-    const written = lastWritten(epochs, end) ?? epochs.at(-1)
-    // an operator has decided against what others had then
-    const since = note.decision?.logEnd === end ? note.decision.epoch : written?.id
-    return slaveAhead(this.#slaves, { epochs: epochs.map(({ id }) => id), since, end, isPromised })
+    return slaveAhead(this.#slaves, { ...ownHistory(this.#epochs, end, note), end, isPromised })
   }
 
   get #isSync(): boolean {
@@ -123,22 +120,26 @@ export class MasterSearch {
     return brokerRole === 'SYNC_MASTER' && inSyncReplicas > 1
   }
 
-  /** With strictReplication, a broker does not trust an end of its log that too few other replicas have confirmed. */
-  get doubtsEnd(): boolean {
+  /** With strictReplication, the slaves that must connect before this master trusts the end of its log. */
+  get awaitedSlaves(): 'one' | 'all' | undefined {
     const { config, isEndSettled, note } = this.#parts
-    if (!config.strictReplication || !config.waitForAbsentReplicas || isEndSettled) return false
-    const mayHaveLost = note.wasSlave || (this.#hasCrashed && this.#isSync && note.slaves.length > 0)
-    if (!mayHaveLost || !note.hasCopies) return false
-    const answered = this.#slaves.filter(
-      ({ address, status }) => status && !note.joining.some((each) => each.address === address),
-    )
-    const crash = this.wasKilled ? 'kill' : 'powerLoss'
-    return isEndInDoubt({
-      after: note.wasSlave ? 'promotion' : crash,
-      replicaCount: note.replicaCount,
-      inSyncReplicas: config.inSyncReplicas,
-      answeredCount: answered.length,
-      sureCount: answered.filter(({ status }) => status?.caughtUpId !== undefined).length,
+    if (!config.strictReplication || !config.waitForAbsentReplicas || isEndSettled) return undefined
+    const isPromised = note.wasSlave || (this.#isSync && note.slaves.length > 0)
+    if (!isPromised || !note.hasCopies) return undefined
+    const compared = this.#compared
+    if (compared.length >= note.replicaCount - 1) return undefined
+    if (!note.wasSlave && !this.#hasCrashed) return compared.length > 0 ? undefined : 'one'
+    // a kill of the master alone loses nothing, and must not stop a group that has enough slaves for its sends
+    return this.wasKilled && compared.some(({ masterReadMs }) => masterReadMs > 0) ? undefined : 'all'
+  }
+
+  /** Reports of the slaves whose last messages have a place in this log. A refused master reports no epochs. */
+  get #compared(): readonly ReplicationStatus[] {
+    const { joining } = this.#parts.note
+    return this.#slaves.flatMap(({ address, status }) => {
+      if (!status || joining.some((each) => each.address === address)) return []
+      const last = status.lastWritten ?? status.epochs?.at(-1)
+      return this.#epochs.some(({ id }) => id === last) ? status : []
     })
   }
 

@@ -254,12 +254,12 @@ export class Promotion {
 
   /** @throws MqError refused if this slave lacks messages, or is strict and cannot rule that out */
   #checkComplete(replication: SlaveReplication): void {
-    const { config, cut, store } = this.#parts
+    const { cut, store } = this.#parts
     const { refusal } = replication
     if (refusal)
       throw new MqError(
         'refused',
-        `the master had refused this slave: ${withoutAdvice(refusal.reason)}. Its later messages are missing here. Start the master or promote another slave. To lose these messages, add --force`,
+        `the master had refused this slave: ${withoutAdvice(refusal.reason)}. Messages that only the master has are missing here. Start the master or promote another slave. To lose these messages, add --force`,
       )
     if (store.log.files.isEmpty)
       throw new MqError(
@@ -277,7 +277,7 @@ export class Promotion {
         'refused',
         `this slave is incomplete: ${withoutAdvice(problem)}. Start the master or promote another slave. To promote it anyway, add --force`,
       )
-    if (config.values.strictReplication && !replication.hasCaughtUp)
+    if (replication.mayLackMessages)
       throw new MqError(
         'refused',
         'this slave has not caught up with a master since its start, so it may lack messages (strictReplication). Start the master or promote another slave. To promote it anyway, add --force',
@@ -300,7 +300,7 @@ export class Promotion {
     if (cut.completeAt > 0) cut.forget()
     if (refusal)
       notes.push(
-        `Its master had refused this slave: ${withoutAdvice(refusal.reason)}. Later messages of the master are missing here.`,
+        `Its master had refused this slave: ${withoutAdvice(refusal.reason)}. Messages that only the master has are missing here.`,
       )
     else if (!replication.hasReachedMaster)
       notes.push(

@@ -49,6 +49,7 @@ interface Opened {
 /** See `Replication.isHeld`. A full disk may not have saved the reason. */
 interface Held {
   readonly isEndOpen: boolean
+  readonly isEndUnchecked: boolean
 }
 
 /** What is known about other masters with the name of this broker when it starts again. */
@@ -160,7 +161,9 @@ export class RunningBroker {
     )
     broker.replication = replication
     store.scrubber.add(fileScrub(host, storeSettings.rootDir, setup.files))
-    store.damage.startsWithOpenEnd = held?.isEndOpen ?? (!isSlave && search?.doubtsEnd === true)
+    const awaited = isSlave ? undefined : search?.awaitedSlaves
+    store.damage.startsWithOpenEnd = held?.isEndOpen ?? awaited === 'all'
+    store.damage.isEndUnchecked = held?.isEndUnchecked ?? awaited === 'one'
     await this.recovery.run(broker.openingStore())
     if (values.brokerRole !== 'SLAVE') await refuseIncomplete(broker, cut)
     return { broker, competitor, cut, note, replication, search }
@@ -172,7 +175,7 @@ export class RunningBroker {
     const how = known?.isDecided
       ? { role: { brokerId, brokerRole }, former: known.former }
       : { searches: true }
-    host.log.warn({}, 'this master accepts no messages until it has repaired its log from its slaves')
+    host.log.warn({}, 'this master accepts no messages until its slaves have confirmed or repaired its log')
     if (this.#replication instanceof MasterReplication)
       this.#replication.repair.whenComplete((isEndSettled) => restart({ ...how, isEndSettled }))
   }

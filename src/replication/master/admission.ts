@@ -72,10 +72,10 @@ export function adviceForOnlyCopy(slave: string): string {
   )
 }
 
-/** What to do about a slave with messages of another master. */
+/** What to do about a slave with messages of another master. The newest message may be one that was never confirmed. */
 function adviceForOther(slave: string): string {
   return (
-    `If these are newer than those of the present master, stop that one and run: ternmq broker promote ${slave}. ` +
+    `If the present master was started on an old copy of its store, or after another broker had replaced it, stop it and run: ternmq broker promote ${slave} --force. ` +
     `Otherwise run: ternmq broker rebuild ${slave}`
   )
 }

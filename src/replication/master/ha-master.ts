@@ -67,6 +67,8 @@ interface Parts {
   readonly count?: { readonly value: number; seen(count: number): void }
   /** Called when a TernMQ slave has messages that this master does not have. */
   readonly onDiverged?: (slave: SlaveHello) => void
+  /** Called before that. If this master steps back, the slave has the better log, and must not count as diverged. */
+  readonly yieldsTo?: (slave: SlaveHello) => boolean
   /** Called when a RocketMQ slave begins to copy. */
   readonly onRocketmqSlave?: () => void
   /** Compares a RocketMQ slave at this host, whose log has this end, with this master. */
@@ -397,7 +399,13 @@ export class HaMaster implements CopyRule {
       return
     }
     const { hello, refusal } = result
-    if (hello && refusal.isDiverged) this.#parts.onDiverged?.(hello)
+    if (hello && refusal.isDiverged) {
+      if (this.#parts.yieldsTo?.(hello)) {
+        link.end()
+        return
+      }
+      this.#parts.onDiverged?.(hello)
+    }
     // a stranger can send the address of any slave
     const key = hello?.address ?? link.connection.remote.host
     this.#refused(key, { ...refusal, address: key })

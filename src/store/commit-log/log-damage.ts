@@ -26,6 +26,8 @@ export class LogDamage {
   expiredEnd = 0
   /** Whether the log may have been longer than this store knows. */
   isEndOpen = false
+  /** Whether a master without a sign of a loss waits for one slave, because its store may be an old copy. Not saved. */
+  isEndUnchecked = false
   /** Whether the recovery must set `isEndOpen`, whatever the files show. Set before the store opens. */
   startsWithOpenEnd = false
   /** Why the repair does not advance, and what to do. Set by the repairer. */
@@ -56,6 +58,10 @@ export class LogDamage {
     if (this.#host.fileRepairs) this.#host.fileRepairs.logBytes += bytes
   }
 
+  get isEndInDoubt(): boolean {
+    return this.isEndOpen || this.isEndUnchecked
+  }
+
   get isNone(): boolean {
     return this.waiting.isEmpty && this.lost.isEmpty
   }
@@ -81,7 +87,7 @@ export class LogDamage {
   /** What this replica lacks, and what to do; undefined if nothing waits. */
   get problem(): string | undefined {
     const [first] = this.waiting.ranges
-    if (!first && !this.isEndOpen) return undefined
+    if (!first && !this.isEndInDoubt) return undefined
     const what = first
       ? `${this.waiting.size} bytes of its log are damaged or missing, from offset ${first.from} on`
       : 'the end of its log may be missing'

@@ -97,6 +97,7 @@ describe('a strict broker that starts alone, and has lost its end without a trac
   it('refuses a promotion until it has caught up', async () => {
     const { master, runAt, scene, slave } = await rolledBack('slave')
     assert.match((await runAt(slave, 'broker promote 10.0.0.2:10911')).error, /has not caught up.*--force/)
+    assert.match((await scene.run('doctor --json')).out, /may lack messages.*10911 --force/)
     master.start()
     await scene.until(() => master.system?.broker?.store.log.end === brokerOf(slave).store.log.end)
     master.retire()
@@ -239,32 +240,45 @@ describe('a strict master after a crash', () => {
       assert.deepEqual(await read(), ['first', 'second'])
     })
 
-  for (const isSure of [false, true])
-    it(`${isSure ? 'counts a slave that kept running' : 'does not count a slave that has lost power too'}`, async () => {
+  for (const crash of ['kill', 'lost'] as const)
+    it(`does not trust a lagging slave that has ${crash === 'kill' ? 'started again' : 'kept running, with a raised inSyncReplicas'}`, async () => {
       const { master, read, scene, slave, third } = await startPair(true)
       await scene.start([third])
-      master.configure({ inSyncReplicas: '3' })
-      master.crash('kill')
-      await scene.untilInSync([master, slave, third])
       await scene.clock.advance(6000)
-      const [ofMaster, ofThird] = [master.disk.copy(), third.disk.copy()]
+      scene.world.network.partition(master.address, third.address)
+      const old = master.disk.copy()
       await scene.send('second')
-      slave.retire()
-      master.crash('lost')
-      if (!isSure) {
-        master.replaceDisk(ofMaster)
-        third.crash('lost')
-        third.replaceDisk(ofThird)
-        third.start()
-        await scene.until(() => third.system !== undefined)
-        master.start()
+      for (const machine of [master, slave]) machine.retire()
+      if (crash === 'kill') third.crash('kill')
+      else {
+        master.crashAs('lost')
+        master.configure({ inSyncReplicas: '3' })
       }
-      await scene.until(() => master.system !== undefined)
-      assert.equal(brokerOf(master).store.damage.isEndOpen, !isSure)
-      if (isSure) return
+      await scene.clock.advance(25_000)
+      scene.world.network.healAll()
+      master.replaceDisk(old)
+      master.start()
+      await scene.untilRefusing([master], OPEN_END)
       await scene.start([master, slave, third])
       assert.deepEqual(await read(), ['first', 'second'])
     })
+
+  it('does not count a refused master as compared', async () => {
+    const { master, read, scene, slave } = await startPair(true)
+    const old = master.disk.copy()
+    await scene.send('second')
+    slave.configure({ brokerRole: 'SYNC_MASTER', brokerId: '0' })
+    slave.crash('kill')
+    await scene.untilRefusing([slave], /set brokerRole=SLAVE/)
+    master.retire()
+    master.replaceDisk(old)
+    master.start()
+    await scene.untilRefusing([master], OPEN_END)
+    slave.configure({ brokerRole: 'SLAVE', brokerId: '1' })
+    void slave.restart()
+    await scene.untilInSync([master, slave])
+    assert.deepEqual(await read(), ['first', 'second'])
+  })
 
   it('starts alone with waitForAbsentReplicas=false', async () => {
     const { master, scene, slave } = await startPair(true)
@@ -335,15 +349,118 @@ describe('a strict slave that is promoted by its brokerRole', () => {
     assert.deepEqual(await read(), ['first', 'second'])
   })
 
-  it('does not wait if a slave that must have all messages has kept running', async () => {
-    const { master, scene, slave, third } = await startPair(true)
-    await scene.start([third])
-    await scene.clock.advance(6000)
-    master.retire()
-    slave.configure({ brokerRole: 'SYNC_MASTER', brokerId: '0', inSyncReplicas: '3' })
-    slave.crash('kill')
+  it('prints the command with which it continues beside a new slave', async () => {
+    const { runAt, scene, slave, third } = await promoted('SYNC_MASTER')
+    third.start()
+    await scene.untilRefusing([slave], /ternmq broker set-replicas broker-a 2$/)
+    assert.equal((await runAt(slave, 'broker set-replicas broker-a 2 --yes')).error, '')
     await scene.untilInSync([slave, third])
+    await scene.send('next')
   })
+})
+
+describe('a strict master on a store that was stopped cleanly', () => {
+  async function stop(scene: NamedGroups, machine: ServerMachine): Promise<void> {
+    let isStopped = false
+    void machine.system?.close().then(() => {
+      isStopped = true
+    })
+    await scene.until(() => isStopped)
+    machine.retire()
+  }
+
+  for (const role of ['master', 'slave'] as const)
+    it(`steps back for a slave with a later epoch, on an old store of the ${role}`, async () => {
+      const { master, read, runAt, scene, send, slave } = await startPair(true)
+      const [stale, good] = role === 'master' ? [master, slave] : [slave, master]
+      for (const machine of [master, slave]) await stop(scene, machine)
+      const old = stale.disk.copy()
+      await scene.start([master, slave])
+      await scene.send('second')
+      for (const machine of [master, slave]) machine.retire()
+      stale.replaceDisk(old)
+      stale.configure({ brokerRole: 'SYNC_MASTER', brokerId: '0' })
+      stale.start()
+      await scene.untilRefusing([stale], OPEN_END)
+      await send('refused')
+      good.configure({ brokerRole: 'SLAVE', brokerId: '1' })
+      good.start()
+      await scene.untilRefusing([stale], /missing here/)
+      const { out } = await scene.run('doctor --json')
+      const promote = `broker promote ${good.address}:10911 --force`
+      assert.ok(out.includes(promote), out)
+      assert.doesNotMatch(out, /diverged|rebuild|set-replicas/)
+      assert.equal((await runAt(good, promote)).error, '')
+      stale.configure({ brokerRole: 'SLAVE', brokerId: '2' })
+      void stale.restart()
+      await scene.untilInSync([master, slave])
+      assert.deepEqual(await read(), ['first', 'second'])
+    })
+
+  it('continues with one of two slaves, also if it is restarted while it waits', async () => {
+    const { master, read, scene, slave, third } = await startPair(true)
+    await scene.start([third])
+    for (const machine of [slave, third]) machine.retire()
+    for (let count = 0; count < 2; count++) {
+      await stop(scene, master)
+      master.start()
+      await scene.untilRefusing([master], OPEN_END)
+    }
+    await scene.start([master, third])
+    await scene.send('second')
+    assert.deepEqual(await read(), ['first', 'second'])
+  })
+
+  it('keeps the offsets that were committed at its slave', async () => {
+    const { master, scene, slave } = await startPair(true, { slaveReadEnable: 'true' })
+    const queue = { consumerGroup: 'billing', topic: 'orders', queueId: '0' }
+    const ask = ({ address }: ServerMachine, code: number, extFields: Record<string, string>) =>
+      scene.asClient((client) => client.admin.ask(`${address}:10911`, { code, extFields }))
+    const commit = (at: ServerMachine, commitOffset: string) =>
+      ask(at, RequestCode.UPDATE_CONSUMER_OFFSET, { ...queue, commitOffset })
+    await scene.run('group create billing')
+    await commit(master, '0')
+    await stop(scene, master)
+    await commit(slave, '1')
+    await stop(scene, slave)
+    master.start()
+    await scene.untilRefusing([master], OPEN_END)
+    await scene.start([master, slave])
+    assert.equal((await ask(master, RequestCode.QUERY_CONSUMER_OFFSET, queue)).extFields.offset, '1')
+  })
+
+  it('continues alone after set-replicas', async () => {
+    const { master, runAt, scene, slave } = await startPair(true)
+    slave.retire()
+    void master.restart()
+    await scene.untilRefusing([master], /set-replicas broker-a 1$/)
+    assert.equal((await runAt(master, 'broker set-replicas broker-a 1 --yes')).error, '')
+    await scene.untilInSync([master])
+    await scene.send('alone')
+  })
+
+  for (const first of ['empty', 'lagging', 'lagging and used'])
+    it(`gives advice for a later epoch, if its first slave is ${first}`, async () => {
+      const { master, scene, slave, third } = await startPair(true)
+      await scene.start([third])
+      third.retire()
+      await stop(scene, master)
+      const old = master.disk.copy()
+      await scene.start([master, slave])
+      await scene.send('second')
+      for (const machine of [master, slave]) machine.retire()
+      master.replaceDisk(old)
+      if (first === 'empty') third.replaceDisk()
+      master.start()
+      third.start()
+      await scene.clock.advance(15_000)
+      assert.equal(brokerOf(master).replication?.isHeld, first === 'empty')
+      const isUsed = first === 'lagging and used'
+      if (isUsed) await scene.send('other')
+      slave.start()
+      if (isUsed) await scene.untilRefusing([slave], /on an old copy.*promote 10.0.0.2:10911 --force/)
+      else await scene.untilRefusing([master], /promote 10.0.0.2:10911 --force/)
+    })
 })
 
 describe('a slave that has got its lost end back', () => {
