@@ -178,10 +178,7 @@ export class HaSlave implements CopyRule {
   async #connect(): Promise<void> {
     const { findMaster, host, plainNet = host.net, requests, store } = this.#parts
     // a full disk, for example: each connection would end with the first message
-    if (store.refusal !== undefined) {
-      this.#failed(store.refusal)
-      return
-    }
+    if (store.refusal !== undefined) return this.#waitForStore(store.refusal)
     // only confirmed messages are compared with the master's log
     if (store.confirmedEnd < store.log.end) {
       this.#again(RETRY_MS)
@@ -212,6 +209,17 @@ export class HaSlave implements CopyRule {
     } catch (error) {
       this.#failed(messageOf(error))
     }
+  }
+
+  /** Clients learn the master from this slave, also while it cannot copy. */
+  async #waitForStore(refusal: string): Promise<void> {
+    const { findMaster, host } = this.#parts
+    try {
+      this.master = (await findMaster()) ?? this.master
+    } catch (error) {
+      host.log.debug({ error: messageOf(error) }, 'could not find the master')
+    }
+    this.#failed(refusal)
   }
 
   /** A master that starts a little later is normal. */

@@ -538,6 +538,15 @@ describe('a slave whose disk is nearly full', () => {
     return pair
   }
 
+  it('names its master to clients after a start without space', async () => {
+    const { scene, slave } = await startPair(true)
+    slave.retire()
+    slave.disk.space = () => ({ totalBytes: 1e9, freeBytes: 5e7 })
+    slave.start()
+    await scene.until(() => slave.system?.broker?.replication?.status().masterAddress === '10.0.0.1:10911')
+    assert.match(brokerOf(slave).replication?.status().self.problem ?? '', /full/)
+  })
+
   it('deletes only what its master has deleted, if it is strict', async () => {
     const { master, scene, slave } = await fill(true)
     assert.equal(brokerOf(slave).store.log.minOffset, 0)
