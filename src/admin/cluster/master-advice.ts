@@ -46,10 +46,8 @@ export async function adviceForMaster(
   if (status?.self.logEnd === 0)
     return `start the master: ${address} has no messages. If its master is running, correct brokerName in the settings of ${address}, and restart it`
   const promote = `ternmq broker promote ${address}`
-  if (status?.self.isDiverged)
-    return `start the master, which has messages that are missing at ${address}. Only if they are lost: ${promote} --force`
-  return status?.mayLackMessages
-    ? `start the master: ${address} has not caught up since its start, and may lack messages. If the master cannot return, start all slaves, and run: ${promote} --force`
+  return status?.self.isDiverged
+    ? `start the master, which has messages that are missing at ${address}. Only if they are lost: ${promote} --force`
     : `start the master, or make its slave the master: ${promote}`
 }
 

@@ -214,11 +214,6 @@ export class SlaveReplication implements Replication {
     return this.#parts.store.log.end >= this.#catchUpEnd
   }
 
-  /** See `ReplicationStatus.mayLackMessages`. */
-  get mayLackMessages(): boolean {
-    return this.#parts.config.strictReplication && !this.hasCaughtUp
-  }
-
   get isRefused(): boolean {
     return this.refusal !== undefined
   }
@@ -288,8 +283,8 @@ export class SlaveReplication implements Replication {
       masterWriteMs: wallMs(reportedMs),
       slaves: [],
       copiesNeeded: 1,
+      ...(this.hasCaughtUp && { hasCaughtUp: true }),
       caughtUpId: this.hasCaughtUp && broker.history.caughtUp.isNoted ? this.replicaId : undefined,
-      ...(this.mayLackMessages && { mayLackMessages: true }),
       ...epochStatus(this.#epochs, store),
     }
   }

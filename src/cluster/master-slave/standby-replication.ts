@@ -38,23 +38,19 @@ export class StandbyReplication implements Replication {
   /** Why this broker accepts no messages, and what to do. */
   get problem(): string {
     if (this.#competitorHas === 'name') return this.problemWithMaster
-    const { brokerName, storePathRootDir, strictReplication } = this.#parts.config
+    const { brokerName, storePathRootDir } = this.#parts.config
     const own = this.#ownAddress
-    // a strict slave that has started again has no master to catch up with
-    const promote = strictReplication
-      ? `start all slaves, and run: ternmq broker promote ${this.competitor} --force`
-      : `run: ternmq broker promote ${this.competitor}`
     if (this.#competitorHas === 'moreMessages')
       return (
         `the slave at ${this.competitor} has messages of ${brokerName} that are missing here, so this broker accepts none. ` +
-        `To continue with them, ${promote}. ` +
+        `To continue with them, run: ternmq broker promote ${this.competitor}. ` +
         `Then set brokerRole=SLAVE and a brokerId from 1 for ${own}, and restart it.${noteForShards(storePathRootDir)} ` +
         `To continue without these messages, run: ternmq broker promote ${own} --force`
       )
     return (
       `this broker has no messages, but the slave at ${this.competitor} has those of ${brokerName}, so this one accepts none. ` +
       `If the disk of ${own} is not mounted, mount it and restart. ` +
-      `If the disk is lost, ${promote}. Then set brokerRole=SLAVE and a brokerId from 1 for ${own}, and restart it.${noteForShards(storePathRootDir)} ` +
+      `If the disk is lost, run: ternmq broker promote ${this.competitor}. Then set brokerRole=SLAVE and a brokerId from 1 for ${own}, and restart it.${noteForShards(storePathRootDir)} ` +
       `To begin without messages, run: ternmq broker promote ${own} --force`
     )
   }

@@ -129,8 +129,9 @@ export class MasterSearch {
     const compared = this.#compared
     if (compared.length >= note.replicaCount - 1) return undefined
     if (!note.wasSlave && !this.#hasCrashed) return compared.length > 0 ? undefined : 'one'
+    const hasCurrentSlave = compared.some(({ hasCaughtUp, self }) => hasCaughtUp && !self.isDiverged)
     // a kill of the master alone loses nothing, and must not stop a group that has enough slaves for its sends
-    return this.wasKilled && compared.some(({ masterReadMs }) => masterReadMs > 0) ? undefined : 'all'
+    return this.wasKilled && hasCurrentSlave ? undefined : 'all'
   }
 
   /** Reports of the slaves whose last messages have a place in this log. A refused master reports no epochs. */

@@ -3,7 +3,6 @@ import type { ChangeProgress } from '../../broker/replication/role-changes.ts'
 import type { ReplicationStatus } from '../../protocol/body/replication-status.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
-import type { Role } from '../cluster-config.ts'
 import { isFirst, leaveMaster, type Successor } from '../master-slave/competitor.ts'
 import type { OtherLog } from '../master-slave/last-record.ts'
 import { MasterReplication } from '../master-slave/master-replication.ts'
@@ -14,7 +13,7 @@ import type { GroupRequests } from '../registration/group-requests.ts'
 import { registeredMembers } from '../registration/registered-members.ts'
 import { noteForShards } from '../shard-folder.ts'
 import { roleAfterFailure } from './role-after-failure.ts'
-import type { RoleParts } from './role-parts.ts'
+import type { Restart, RoleParts } from './role-parts.ts'
 import { commitsAtSlaves } from './slave-commits.ts'
 import { takeQueueEnds } from './slave-queue-ends.ts'
 
@@ -157,7 +156,7 @@ export class Promotion {
           ? replication.problem
           : `the broker at ${replication.competitor} has messages that are not here. It does not respond now: start it, or add --force to continue without them`,
       )
-    return this.#become({ brokerRole: config.values.brokerRole, brokerId: 0 }, [
+    return this.#become({ role: { brokerRole: config.values.brokerRole, brokerId: 0 }, isEndSettled: true }, [
       `If the broker at ${replication.competitor} has accepted messages, they are missing here. To bring them back, run there: ternmq broker rebuild ${replication.competitor}. Then run the command that it prints. If it is a RocketMQ broker, first start TernMQ on its store as a slave.`,
     ])
   }
@@ -254,7 +253,7 @@ export class Promotion {
 
   /** @throws MqError refused if this slave lacks messages, or is strict and cannot rule that out */
   #checkComplete(replication: SlaveReplication): void {
-    const { cut, store } = this.#parts
+    const { config, cut, store } = this.#parts
     const { refusal } = replication
     if (refusal)
       throw new MqError(
@@ -277,7 +276,7 @@ export class Promotion {
         'refused',
         `this slave is incomplete: ${withoutAdvice(problem)}. Start the master or promote another slave. To promote it anyway, add --force`,
       )
-    if (replication.mayLackMessages)
+    if (config.values.strictReplication && !replication.hasCaughtUp)
       throw new MqError(
         'refused',
         'this slave has not caught up with a master since its start, so it may lack messages (strictReplication). Start the master or promote another slave. To promote it anyway, add --force',
@@ -321,7 +320,7 @@ export class Promotion {
         'Topics, groups and offsets that changed in the last 5 s before the old master stopped can be missing here.',
       )
     const { brokerRole, note } = roleAfterFailure(config)
-    return this.#become({ brokerRole, brokerId: 0 }, [...notes, note], former)
+    return this.#become({ role: { brokerRole, brokerId: 0 }, former }, [...notes, note])
   }
 
   /** The master runs, and becomes a slave when this one has all of its messages. */
@@ -354,7 +353,9 @@ export class Promotion {
         `the old master ${master} is a slave now, but this one lacks ${end - log.end} of its bytes. To make the old master the master again, run: ternmq broker promote ${master}`,
       )
     replication.hasAllMessages()
-    return this.#become({ brokerRole: role, brokerId: 0 }, [`The old master ${master} is a slave now.`])
+    return this.#become({ role: { brokerRole: role, brokerId: 0 } }, [
+      `The old master ${master} is a slave now.`,
+    ])
   }
 
   async #askToHandOver(master: string): Promise<void> {
@@ -385,9 +386,9 @@ export class Promotion {
     )
   }
 
-  #become(role: Role, notes: readonly string[], former?: string): ChangeProgress {
+  #become(how: Restart, notes: readonly string[]): ChangeProgress {
     this.#isDecided = true
-    this.#parts.restart({ role, former })
+    this.#parts.restart(how)
     return { isDone: true, notes }
   }
 

@@ -16,7 +16,7 @@ export interface Restart {
   readonly competitor?: Competitor
   /** Whether it must search for another master, as at the start of the process. */
   readonly searches?: boolean
-  /** Whether this master has just waited for its slaves to learn the end of its log. The same signs must not hold it again. */
+  /** Whether its slaves or an operator have just settled the end of this master's log. The same signs must not hold it again. */
   readonly isEndSettled?: boolean
   /** Address of the master that this broker replaces. */
   readonly former?: string | undefined

@@ -75,7 +75,8 @@ export function adviceForOnlyCopy(slave: string): string {
 /** What to do about a slave with messages of another master. The newest message may be one that was never confirmed. */
 function adviceForOther(slave: string): string {
   return (
-    `If the present master was started on an old copy of its store, or after another broker had replaced it, stop it and run: ternmq broker promote ${slave} --force. ` +
+    `If the present master was started on an old copy of its store, or after another broker had replaced it, stop the master and its other slaves, and run: ternmq broker promote ${slave} --force. ` +
+    'Then rebuild the stopped brokers as slaves, and send their saved messages with ternmq store restore. ' +
     `Otherwise run: ternmq broker rebuild ${slave}`
   )
 }

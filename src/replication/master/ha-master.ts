@@ -327,7 +327,8 @@ export class HaMaster implements CopyRule {
       return
     }
     const rocketmqSlaves = this.#rocketmqSlaves
-    rocketmqSlaves.sent(epochs.list.at(-1)?.start ?? 0)
+    // a held master has begun no epoch, and its whole log is from before its start
+    rocketmqSlaves.sent(store.isUnused ? store.storedEnd : (epochs.list.at(-1)?.start ?? 0))
     // the slave's former connection may still be open
     for (const { isRocketmq, sentEnd } of this.#links) if (isRocketmq) rocketmqSlaves.sent(sentEnd)
     const start = rocketmqSlaves.startOf(reported, store.log.minOffset)

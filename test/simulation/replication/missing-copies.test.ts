@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { describe, it } from 'node:test'
+import { describe, it, type TestContext } from 'node:test'
 import { RocketmqCopies } from '#ternmq/cluster/master-slave/rocketmq-copies.ts'
 import { SlaveReplication } from '#ternmq/cluster/master-slave/slave-replication.ts'
 import { GroupRequests } from '#ternmq/cluster/registration/group-requests.ts'
@@ -52,6 +52,18 @@ function brokerOf({ system }: ServerMachine) {
   return system?.broker ?? assert.fail('the broker is down')
 }
 
+/** Makes brokers look like RocketMQ to each other, so that slaves connect with its protocol. */
+function mockRocketmq(mock: TestContext['mock']): void {
+  const { invoke } = RemotingClient.prototype
+  const asRocketmq: typeof invoke = function (this: RemotingClient, address, command, ...rest) {
+    const isUnknown = command.code === RequestCode.TERN_GET_REPLICATION
+    return invoke.call(this, address, isUnknown ? { code: 29_999 } : command, ...rest)
+  }
+  mock.method(RemotingClient.prototype, 'invoke', asRocketmq)
+  // TernMQ reports the start of its last record, not the end
+  mock.method(RocketmqCopies.prototype, 'check', async () => undefined)
+}
+
 describe('a strict master whose slave hangs', () => {
   it('keeps the uncopied message from consumers, and refuses more until the slave has it', async () => {
     const { master, read, scene, send, slave } = await startPair(true)
@@ -97,7 +109,7 @@ describe('a strict broker that starts alone, and has lost its end without a trac
   it('refuses a promotion until it has caught up', async () => {
     const { master, runAt, scene, slave } = await rolledBack('slave')
     assert.match((await runAt(slave, 'broker promote 10.0.0.2:10911')).error, /has not caught up.*--force/)
-    assert.match((await scene.run('doctor --json')).out, /may lack messages.*10911 --force/)
+    assert.match((await scene.run('doctor --json')).out, /broker promote 10.0.0.2:10911(?! --force)/)
     master.start()
     await scene.until(() => master.system?.broker?.store.log.end === brokerOf(slave).store.log.end)
     master.retire()
@@ -263,6 +275,31 @@ describe('a strict master after a crash', () => {
       assert.deepEqual(await read(), ['first', 'second'])
     })
 
+  it('does not trust a slave that it has refused since the start of that slave', async () => {
+    const { master, scene, slave, third } = await startPair(true)
+    await scene.start([third])
+    third.configure({ haSecret: 'other' })
+    third.crash('kill')
+    await scene.untilRefusing([third], /haSecret/)
+    slave.retire()
+    master.crash('kill')
+    await scene.untilRefusing([master], OPEN_END)
+  })
+
+  it('continues by force beside a slave with a later epoch', async () => {
+    const { master, runAt, scene, slave } = await startPair(true)
+    const old = master.disk.copy()
+    master.crash('kill')
+    await scene.untilInSync([master, slave])
+    await scene.send('second')
+    master.retire()
+    master.replaceDisk(old)
+    master.start()
+    await scene.untilRefusing([master], /promote 10.0.0.1:10911 --force/)
+    assert.equal((await runAt(master, 'broker promote 10.0.0.1:10911 --force')).error, '')
+    assert.equal(brokerOf(master).replication?.isHeld, false)
+  })
+
   it('does not count a refused master as compared', async () => {
     const { master, read, scene, slave } = await startPair(true)
     const old = master.disk.copy()
@@ -387,10 +424,12 @@ describe('a strict master on a store that was stopped cleanly', () => {
       good.start()
       await scene.untilRefusing([stale], /missing here/)
       const { out } = await scene.run('doctor --json')
-      const promote = `broker promote ${good.address}:10911 --force`
+      const promote = `broker promote ${good.address}:10911`
       assert.ok(out.includes(promote), out)
       assert.doesNotMatch(out, /diverged|rebuild|set-replicas/)
-      assert.equal((await runAt(good, promote)).error, '')
+      assert.ok(!out.includes(`${promote} --force`), out)
+      assert.match((await runAt(good, promote)).error, /has not caught up.*add --force/)
+      assert.equal((await runAt(good, `${promote} --force`)).error, '')
       stale.configure({ brokerRole: 'SLAVE', brokerId: '2' })
       void stale.restart()
       await scene.untilInSync([master, slave])
@@ -409,6 +448,19 @@ describe('a strict master on a store that was stopped cleanly', () => {
     await scene.start([master, third])
     await scene.send('second')
     assert.deepEqual(await read(), ['first', 'second'])
+  })
+
+  it('continues with a RocketMQ slave', async ({ mock }) => {
+    const { master, scene, slave, third } = await startPair(true, { haRocketmqPeers: '10.0.0.1,10.0.0.3' })
+    mockRocketmq(mock)
+    await scene.start([third])
+    slave.retire()
+    await scene.send('second')
+    await stop(scene, master)
+    master.start()
+    await scene.untilRefusing([master], OPEN_END)
+    await scene.untilInSync([master, third])
+    await scene.send('third')
   })
 
   it('keeps the offsets that were committed at its slave', async () => {
@@ -459,7 +511,7 @@ describe('a strict master on a store that was stopped cleanly', () => {
       if (isUsed) await scene.send('other')
       slave.start()
       if (isUsed) await scene.untilRefusing([slave], /on an old copy.*promote 10.0.0.2:10911 --force/)
-      else await scene.untilRefusing([master], /promote 10.0.0.2:10911 --force/)
+      else await scene.untilRefusing([master], /promote 10.0.0.2:10911\. /)
     })
 })
 
@@ -484,13 +536,7 @@ describe('a slave that has got its lost end back', () => {
 describe('a slave of a RocketMQ master', () => {
   it('asks again for the end of the log', async ({ mock }) => {
     const { scene, third } = await startPair(false, { haRocketmqPeers: '10.0.0.1,10.0.0.3' })
-    const { invoke } = RemotingClient.prototype
-    const asRocketmq: typeof invoke = function (this: RemotingClient, address, command, ...rest) {
-      const isUnknown = command.code === RequestCode.TERN_GET_REPLICATION
-      return invoke.call(this, address, isUnknown ? { code: 29_999 } : command, ...rest)
-    }
-    mock.method(RemotingClient.prototype, 'invoke', asRocketmq)
-    mock.method(RocketmqCopies.prototype, 'check', async () => undefined)
+    mockRocketmq(mock)
     const silence = mock.method(GroupRequests.prototype, 'logEndAt', async () => undefined)
     third.start()
     await scene.until(() => third.system?.broker?.replication?.isMasterUp === true)
