@@ -25,7 +25,7 @@ final class GrpcSendChecks {
                 Check.together("recall", GrpcSendChecks::recall),
                 Check.together("delay", GrpcSendChecks::delay),
                 Check.together("normal", GrpcSendChecks::normal),
-                Check.together("many", GrpcSendChecks::many),
+                Check.alone("many", GrpcSendChecks::many),
                 Check.together("large-body", GrpcSendChecks::largeBody),
                 Check.together("type-check", GrpcSendChecks::typeCheck),
                 Check.alone("new-topic", GrpcSendChecks::newTopic));
@@ -58,7 +58,7 @@ final class GrpcSendChecks {
         consumer.ack(message);
     }
 
-    /** Sends that are under way at the same time. */
+    /** Simultaneous sends. Beside other checks they can time out, and the client repeats them. */
     private static void many(Context context) throws Exception {
         var clients = GrpcClients.of(context, "NORMAL");
         var producer = clients.producer();
