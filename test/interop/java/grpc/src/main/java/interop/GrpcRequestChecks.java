@@ -37,7 +37,7 @@ final class GrpcRequestChecks {
         return List.of(
                 Check.together("several-at-once", GrpcRequestChecks::severalAtOnce),
                 Check.together("gzip", GrpcRequestChecks::gzip),
-                Check.together("refused-sends", GrpcRequestChecks::refusedSends),
+                Check.alone("refused-sends", GrpcRequestChecks::refusedSends),
                 Check.together("refused-delays", GrpcRequestChecks::refusedDelays),
                 Check.together("refused-receives", GrpcRequestChecks::refusedReceives),
                 Check.together("refused-receipts", GrpcRequestChecks::refusedReceipts),

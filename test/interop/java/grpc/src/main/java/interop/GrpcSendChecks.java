@@ -26,7 +26,7 @@ final class GrpcSendChecks {
                 Check.together("delay", GrpcSendChecks::delay),
                 Check.together("normal", GrpcSendChecks::normal),
                 Check.alone("many", GrpcSendChecks::many),
-                Check.together("large-body", GrpcSendChecks::largeBody),
+                Check.alone("large-body", GrpcSendChecks::largeBody),
                 Check.together("type-check", GrpcSendChecks::typeCheck),
                 Check.alone("new-topic", GrpcSendChecks::newTopic));
     }
