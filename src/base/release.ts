@@ -16,7 +16,18 @@ export interface Release {
 }
 
 /** This program. A test compares the version with package.json. */
-export const RELEASE: Release = { version: '0.4.1', level: 3, features: [] }
+export const RELEASE: Release = {
+  version: '0.5.0',
+  level: 4,
+  features: [
+    'client-pull-quotas',
+    'early-times',
+    'hashed-users',
+    'long-names',
+    'separate-retries',
+    'time-type-ranges',
+  ],
+}
 
 /** A TernMQ replica that states no release. */
 export const RELEASE_0_2: Release = { version: '0.2.0', level: 1, features: [] }
@@ -26,7 +37,12 @@ export const RELEASE_0_1: Release = { version: '0.1.0', level: 1, features: [] }
 export const ROCKETMQ: Release = { version: 'RocketMQ', level: 1, features: [] }
 
 /** The first version that supports each level. */
-export const FIRST_VERSIONS: Readonly<Record<number, string>> = { 1: '0.1.0', 2: '0.3.0', 3: '0.4.0' }
+export const FIRST_VERSIONS: Readonly<Record<number, string>> = {
+  1: '0.1.0',
+  2: '0.3.0',
+  3: '0.4.0',
+  4: '0.5.0',
+}
 
 /** Returns `TernMQ 0.2.0` or `RocketMQ`. */
 export function programOf({ version }: Release): string {
