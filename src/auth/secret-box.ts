@@ -54,6 +54,11 @@ export class SecretBox {
     return new SecretBox(key, random)
   }
 
+  /** Returns a secret that cannot be guessed. */
+  newSecret(): string {
+    return this.#random.bytes(KEY_BYTES).toString('base64')
+  }
+
   seal(secret: string): string {
     const nonce = this.#random.bytes(NONCE_BYTES)
     const cipher = createCipheriv(CIPHER, this.#key, nonce)

@@ -4,12 +4,15 @@ import { writeFastJson } from '../protocol/json/fastjson-writer.ts'
 import { JsonFields } from '../protocol/json/json-fields.ts'
 import { type AclTable, usernameOf } from './acl-table.ts'
 import { aclJson, decodeAcl } from './policy.ts'
+import { credentialsText, parseCredentials } from './scram-credentials.ts'
 import { SecretBox } from './secret-box.ts'
-import { USER_STATUSES, USER_TYPES, type User } from './user.ts'
+import { USER_STATUSES, USER_TYPES, type UserChange } from './user.ts'
 import type { UserTable } from './user-table.ts'
 
 /** Changes that follow each other, as of a script, are sent together. */
 const COLLECT_MS = 100
+
+type CopiedUser = UserChange & { readonly username: string }
 
 interface Parts {
   readonly users: UserTable
@@ -67,9 +70,19 @@ export class UserCopies {
     }
   }
 
+  /** Equal at brokers with the same secret, users and policies. It reveals nothing without the secret. */
+  digest(): string {
+    const { acls, secret, users } = this.#parts
+    const lines = [...users.list().map(copyText), ...acls.list().map((acl) => writeFastJson(aclJson(acl)))]
+    return createHmac('sha256', secret)
+      .update('digest of users\n')
+      .update(lines.sort().join('\n'))
+      .digest('hex')
+  }
+
   encode(): Buffer {
     const { acls, users } = this.#parts
-    const text = JSON.stringify({ users: users.list(), acls: writeFastJson(acls.content()) })
+    const text = JSON.stringify({ users: users.list().map(copyJson), acls: writeFastJson(acls.content()) })
     return Buffer.from(this.#box.seal(text))
   }
 
@@ -86,7 +99,7 @@ export class UserCopies {
     this.#takeAcls(acls.list('acls', (item) => decodeAcl(item, '')))
   }
 
-  #takeUsers(given: readonly User[]): void {
+  #takeUsers(given: readonly CopiedUser[]): void {
     const { acls, users } = this.#parts
     const names = new Set(given.map(({ username }) => username))
     for (const { username } of users.list()) {
@@ -97,7 +110,7 @@ export class UserCopies {
     for (const user of given) {
       const own = users.get(user.username)
       if (!own) users.create(user.username, user)
-      else if (!isSameUser(own, user)) users.update(user.username, user)
+      else if (copyText(own) !== copyText(user)) users.update(user.username, user)
     }
   }
 
@@ -115,17 +128,20 @@ export class UserCopies {
   }
 }
 
-function readUser(fields: JsonFields): User {
+function readUser(fields: JsonFields): CopiedUser {
+  const hashes = fields.optionalText('hashes')
   return {
     username: fields.text('username'),
-    password: fields.text('password'),
+    ...(hashes === undefined ? { password: fields.text('password') } : { hashes: parseCredentials(hashes) }),
     userType: fields.word('userType', USER_TYPES),
     userStatus: fields.word('userStatus', USER_STATUSES),
   }
 }
 
-function isSameUser(one: User, other: User): boolean {
-  return (
-    one.password === other.password && one.userType === other.userType && one.userStatus === other.userStatus
-  )
+function copyJson({ hashes, password, username, userStatus, userType }: CopiedUser): object {
+  return { username, ...(hashes ? { hashes: credentialsText(hashes) } : { password }), userType, userStatus }
+}
+
+function copyText(user: CopiedUser): string {
+  return JSON.stringify(copyJson(user))
 }

@@ -3,11 +3,14 @@ import type { FastJson, FastJsonObject } from '../protocol/json/fastjson.ts'
 import { writeFastJson } from '../protocol/json/fastjson-writer.ts'
 import { type JsonBody, JsonFields } from '../protocol/json/json-fields.ts'
 import { LazyList, mapped } from '../protocol/json/lazy-json.ts'
+import { credentialsText, parseCredentials, type ScramCredentials } from './scram-credentials.ts'
 import type { SecretBox } from './secret-box.ts'
 import { checkUsername, USER_STATUSES, USER_TYPES, type User, type UserChange } from './user.ts'
 
 /** Limits what requests can add (R20). */
 const USERS_MAX = 10_000
+
+type Secrets = Pick<User, 'password' | 'hashes'>
 
 /**
  * All users, like RocketMQ's AuthenticationMetadataManager. Stored as a metadata table with
@@ -37,15 +40,16 @@ export class UserTable {
   /** @throws MqError noPermission if the user already exists, invalidParameter */
   create(username: string, given: UserChange): void {
     checkUsername(username)
-    if (given.password === undefined)
+    const secrets = this.#secretsOf(given)
+    if (!secrets)
       throw new MqError(
         'noPermission',
         'password can not be blank. To copy users from TernMQ, set superUsersReadSecrets=true on the source, and name them: copyUser -u',
       )
     if (this.#users.has(username)) throw new MqError('noPermission', 'the user is existed')
     if (this.#users.size >= USERS_MAX) throw new MqError('busy', `there are already ${USERS_MAX} users`)
-    const { password, userType = 'Normal', userStatus = 'enable' } = given
-    this.#put({ username, password, userType, userStatus })
+    const { userType = 'Normal', userStatus = 'enable' } = given
+    this.#put({ username, ...secrets, userType, userStatus })
   }
 
   /** @throws MqError noPermission if the user does not exist */
@@ -54,7 +58,7 @@ export class UserTable {
     if (!user) throw new MqError('noPermission', 'the user is not exist')
     this.#put({
       username,
-      password: given.password ?? user.password,
+      ...(this.#secretsOf(given, user) ?? user),
       userType: given.userType ?? user.userType,
       userStatus: given.userStatus ?? user.userStatus,
     })
@@ -87,19 +91,35 @@ export class UserTable {
     return { users: new LazyList(mapped([...this.#users.values()], (user) => this.#json(user))) }
   }
 
+  /** Undefined if they stay. A new random password ends the logins of a user, so equal hashes keep theirs. */
+  #secretsOf({ hashes, password }: UserChange, before?: User): Secrets | undefined {
+    if (!hashes) return password === undefined ? undefined : { password }
+    const isSame = before?.hashes && credentialsText(before.hashes) === credentialsText(hashes)
+    return isSame ? undefined : this.#hashed(hashes)
+  }
+
+  #hashed(hashes: ScramCredentials): Secrets {
+    return { hashes, password: this.#box.newSecret() }
+  }
+
   #put(user: User): void {
     this.#users.set(user.username, user)
     this.onChange(`+${writeFastJson(this.#json(user))}`)
   }
 
-  #json({ username, password, userType, userStatus }: User): FastJson {
+  #json({ hashes, username, password, userType, userStatus }: User): FastJson {
+    if (hashes)
+      return { username, userType, userStatus, sealedHashes: this.#box.seal(credentialsText(hashes)) }
     return { username, userType, userStatus, sealedPassword: this.#box.seal(password) }
   }
 
   #read(fields: JsonFields): User {
+    const hashes = fields.optionalText('sealedHashes')
     return {
       username: fields.text('username'),
-      password: this.#box.open(fields.text('sealedPassword')),
+      ...(hashes === undefined
+        ? { password: this.#box.open(fields.text('sealedPassword')) }
+        : this.#hashed(parseCredentials(this.#box.open(hashes)))),
       userType: fields.word('userType', USER_TYPES),
       userStatus: fields.word('userStatus', USER_STATUSES),
     }

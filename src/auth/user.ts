@@ -1,6 +1,7 @@
 import { MqError } from '../base/errors.ts'
 import type { FastJsonObject } from '../protocol/json/fastjson.ts'
 import { JsonFields } from '../protocol/json/json-fields.ts'
+import type { ScramCredentials } from './scram-credentials.ts'
 
 export const USER_TYPES = ['Super', 'Normal'] as const
 export const USER_STATUSES = ['enable', 'disable'] as const
@@ -8,7 +9,10 @@ export const USER_STATUSES = ['enable', 'disable'] as const
 /** A user that can sign requests (RocketMQ User). The name is the access key. */
 export interface User {
   readonly username: string
+  /** With `hashes`: a random text that never leaves this process, so that no signature is right. */
   readonly password: string
+  /** Set if the server does not know the password. Such a user can log in only with SASL. */
+  readonly hashes?: ScramCredentials
   /** Super users may do everything. */
   readonly userType: (typeof USER_TYPES)[number]
   readonly userStatus: (typeof USER_STATUSES)[number]
@@ -16,7 +20,7 @@ export interface User {
 
 /**
  * Changes of a user in a request (UserInfo). Omitted fields keep their value, or get the default
- * for a new user.
+ * for a new user. A password replaces hashes, and hashes replace a password.
  */
 export type UserChange = { readonly [Name in Exclude<keyof User, 'username'>]?: User[Name] | undefined }
 
@@ -44,8 +48,8 @@ export function decodeUserChange(body: Buffer): UserChange {
 }
 
 /** Returns a UserInfo body without the password (R25). */
-export function userInfoJson({ username, userType, userStatus }: User): FastJsonObject {
-  return { userStatus, userType, username }
+export function userInfoJson({ hashes, username, userType, userStatus }: User): FastJsonObject {
+  return { ...(hashes && { isHashed: true }), userStatus, userType, username }
 }
 
 function wordOf<Word extends string>(words: readonly Word[], text: string | undefined): Word | undefined {

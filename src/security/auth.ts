@@ -110,6 +110,7 @@ export class Auth {
       secretReads: new SecretReads(host, config.superUsersReadSecrets),
       ...{ users, acls, initialUser, authority: this.authority },
       isCopy: () => copies?.isCopy === true,
+      digest: () => copies?.digest(),
     })
   }
 

@@ -24,6 +24,8 @@ export interface AuthAdminPort {
   readonly initialUser?: string | undefined
   /** Whether they are copied from a master: changes here would be lost. */
   readonly isCopy: () => boolean
+  /** See `UserCopies.digest`. Undefined without `haSecret`. */
+  readonly digest: () => string | undefined
 }
 
 export const authAdminRequests = {
@@ -90,10 +92,14 @@ function userHandlers(port: AuthAdminPort): HandlerFamily {
     },
     [RequestCode.AUTH_LIST_USER]: (request) => {
       const found = users.list(request.optionalText('filter'))
-      if (found.length === 0) return {}
       const initial = found.find(({ username }) => username === port.initialUser)
-      const body = fastJsonBytes(found.map(userInfoJson))
-      return { body, ...(initial && { extFields: { [INITIAL_USER]: initial.username } }) }
+      const usersDigest = port.digest()
+      const extFields = {
+        isCopy: String(port.isCopy()),
+        ...(usersDigest && { usersDigest }),
+        ...(initial && { [INITIAL_USER]: initial.username }),
+      }
+      return { extFields, ...(found.length > 0 && { body: fastJsonBytes(found.map(userInfoJson)) }) }
     },
   }
 }

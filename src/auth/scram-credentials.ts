@@ -1,0 +1,44 @@
+import { JsonFields } from '../protocol/json/json-fields.ts'
+
+export const SCRAM_HASHES = ['sha256', 'sha512'] as const
+export type ScramHash = (typeof SCRAM_HASHES)[number]
+
+/** What a server keeps instead of a password (RFC 5802, section 3). */
+export interface ScramCredential {
+  readonly salt: Buffer
+  readonly iterations: number
+  readonly storedKey: Buffer
+  readonly serverKey: Buffer
+}
+
+/** Each hash function can have another password. Without any, the user cannot log in. */
+export type ScramCredentials = { readonly [Hash in ScramHash]?: ScramCredential | undefined }
+
+/** Equal credentials have equal texts. The text allows guessing of passwords, so it must be sealed. */
+export function credentialsText(credentials: ScramCredentials): string {
+  const hashes = SCRAM_HASHES.flatMap((hash) => {
+    const one = credentials[hash]
+    if (!one) return []
+    const [salt, storedKey, serverKey] = [one.salt, one.storedKey, one.serverKey].map((bytes) =>
+      bytes.toString('base64'),
+    )
+    return [{ hash, iterations: one.iterations, salt, storedKey, serverKey }]
+  })
+  return JSON.stringify({ hashes })
+}
+
+/** @throws MqError badBody */
+export function parseCredentials(text: string): ScramCredentials {
+  return Object.fromEntries(
+    JsonFields.ofBody(Buffer.from(text), 'password hashes').objects('hashes', readEntry),
+  )
+}
+
+function readEntry(fields: JsonFields): [ScramHash, ScramCredential] {
+  const bytes = (name: string): Buffer => Buffer.from(fields.text(name), 'base64')
+  const keys = { storedKey: bytes('storedKey'), serverKey: bytes('serverKey') }
+  return [
+    fields.word('hash', SCRAM_HASHES),
+    { salt: bytes('salt'), iterations: fields.integer('iterations'), ...keys },
+  ]
+}
