@@ -6,9 +6,10 @@ export class Topics {
   #kafka
   #clients = []
 
-  constructor(address) {
+  constructor(address, sasl) {
     this.#kafka = new kafkajs.Kafka({
       brokers: [address],
+      sasl,
       logLevel: kafkajs.logLevel.NOTHING,
       retry: { retries: 10 },
     })

@@ -4,7 +4,7 @@ import { mkdir, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { javaNeeds, jvmOptions } from '../../connectors/runner/java.mjs'
 import { requireTools } from '../../connectors/runner/tools.mjs'
-import { downloadJars, installPackages, installVenv } from '../../interop/runner/build.mjs'
+import { buildGo, downloadJars, installPackages, installVenv } from '../../interop/runner/build.mjs'
 import { interopDir, projectDir } from '../../interop/runner/places.mjs'
 import { runToEnd } from '../../interop/runner/processes.mjs'
 
@@ -24,6 +24,7 @@ export function inSuite(...names) {
 const preparations = {
   java4: (logDir) => buildJava('kafka4', ['clients', 'pairs', 'streams', 'faults'], logDir),
   java3: (logDir) => buildJava('kafka3', ['clients'], logDir),
+  go: (logDir) => buildGo(logDir, inSuite('go'), inSuite('go/target/checks')),
   node: (logDir) => installPackages(logDir, inSuite('node')),
   python: (logDir) => installVenv(logDir, inSuite('python')),
   'python/earlier': (logDir) => installVenv(logDir, inSuite('python/earlier')),

@@ -31,7 +31,7 @@ export async function withCluster({ kind, ...options }, use) {
       ...{ KAFKA_SASL: cluster.sasl, KAFKA_SASL_TLS: cluster.saslTls },
       ...{ NAMESRV_ADDR: cluster.target?.namesrv, GRPC_ENDPOINTS: cluster.grpc },
     }
-    await use({ ...cluster, env })
+    await use({ ...cluster, env, kind })
   } finally {
     await Promise.all(stops.map((stop) => stop()))
   }

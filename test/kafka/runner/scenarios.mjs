@@ -13,14 +13,14 @@ const TOOL_MS_MAX = 180_000
  * @param short names of those that run with `--short`
  * @param settings further lines of TernMQ's broker.conf
  */
-export function scenarioSuite({ checks, short, settings, ...suite }) {
+export function scenarioSuite({ checks, short, settings, hasUsers, ...suite }) {
   const run = ({ name: suiteName, dir, kind, checks: wanted, isShort, report }) =>
-    withCluster({ kind, dir, settings }, async (cluster) => {
+    withCluster({ kind, dir, settings, hasUsers }, async (cluster) => {
       const { Topics } = await import('../node/topics.mjs')
       const isChosen = (name) =>
         wanted.length > 0 ? wanted.includes(name) : !isShort || short.includes(name)
       for (const name of Object.keys(checks).filter(isChosen)) {
-        const scenario = new Scenario(name, join(dir, name), cluster, new Topics(cluster.plain))
+        const scenario = new Scenario(name, join(dir, name), cluster, Topics)
         await mkdir(scenario.dir)
         await report.check(`${suiteName} ${name}`, () => checks[name](scenario))
         await scenario.close()
@@ -32,9 +32,18 @@ export function scenarioSuite({ checks, short, settings, ...suite }) {
 /** The folder, the programs and the client of one check. */
 class Scenario {
   #children = []
+  #clients = []
+  #Topics
 
-  constructor(name, dir, cluster, topics) {
-    Object.assign(this, { name, dir, cluster, topics })
+  constructor(name, dir, cluster, Topics) {
+    this.#Topics = Topics
+    Object.assign(this, { name, dir, cluster, topics: this.topicsAt(cluster.plain) })
+  }
+
+  /** @param sasl kafkajs's option */
+  topicsAt(address, sasl) {
+    this.#clients.push(new this.#Topics(address, sasl))
+    return this.#clients.at(-1)
   }
 
   /** Runs a Java class to its end. @returns the lines that it prints, without empty ones */
@@ -58,7 +67,7 @@ class Scenario {
 
   async close() {
     await Promise.all(this.#children.map((child) => child.stop('SIGKILL')))
-    await this.topics.close()
+    await Promise.all(this.#clients.map((client) => client.close()))
   }
 
   #program(main, args) {

@@ -14,6 +14,7 @@ import { connectSuite } from '../suites/connect.mjs'
 import { failoverSuite } from '../suites/failover.mjs'
 import { faultsSuite } from '../suites/faults.mjs'
 import { groupsSuite } from '../suites/groups.mjs'
+import { mirrorSuite } from '../suites/mirror.mjs'
 import { pausedSlaveSuite } from '../suites/paused-slave.mjs'
 import { schemasSuite } from '../suites/schemas.mjs'
 import { retentionSuite, streamsSuite, takeoverSuite } from '../suites/streams.mjs'
@@ -39,11 +40,18 @@ export const suites = [
   { ...pythonSuite('librdkafka-earlier', 'python/earlier'), isLong: true },
   nodeSuite('kafkajs'),
   nodeSuite('platformatic'),
+  programSuite({
+    name: 'go',
+    needs: ['go'],
+    names: () => namesIn([inSuite('go/main.go')], /^\t"([a-z-]+)": /gm),
+    program: (_, args) => ({ command: inSuite('go/target/checks'), args }),
+  }),
   toolsSuite,
   groupsSuite,
   streamsSuite,
   takeoverSuite,
   connectSuite,
+  mirrorSuite,
   schemasSuite,
   faultsSuite,
   failoverSuite,
