@@ -56,7 +56,7 @@ describe('Caller', () => {
   it('needs a permission from a claimed address too', () => {
     const { caller } = setUp('10.0.0.2')
     caller.logIn(ALICE)
-    assert.throws(() => caller.require([ORDERS]), /Topic:orders from 10.0.0.2$/)
+    assert.throws(() => caller.require([ORDERS]), /Topic:orders from 10.0.0.2: it needs Pub$/)
   })
 
   it('ends each wait for a quota once: when it gives up, is released or is allowed', async () => {

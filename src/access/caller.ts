@@ -120,9 +120,19 @@ export class Caller {
     const user = this.#currentUser()
     const denial = typeof user === 'string' ? user : this.#denialOf(user, access)
     if (denial === undefined) return true
-    const needed = `${access.anyOf.length > 1 ? 'one of ' : ''}${access.anyOf.join(', ')}`
-    if (!isQuiet) this.logRefusal(typeof user === 'string' ? denial : `${denial}: it needs ${needed}`)
+    if (!isQuiet) this.logRefusal(denial)
     return false
+  }
+
+  /** Whether a policy denies one of the actions explicitly. */
+  isDenied(access: Access): boolean {
+    if (!this.#control.authority) return false
+    const user = this.#currentUser()
+    if (typeof user === 'string') return true
+    const { claimed, ip } = this.#source
+    return (
+      user.denies?.(access, ip) === true || (claimed !== undefined && user.denies?.(access, claimed) === true)
+    )
   }
 
   /** Logs a refusal, and returns its error. */
@@ -242,7 +252,8 @@ export class Caller {
     const isAllowedHere = user.mayDo(access, ip)
     if (isAllowedHere && (claimed === undefined || user.mayDo(access, claimed))) return undefined
     const { name, type } = access.resource
-    return `User:${user.name} has no permission to access ${type}:${name} from ${isAllowedHere ? claimed : ip}`
+    const needed = `${access.anyOf.length > 1 ? 'one of ' : ''}${access.anyOf.join(', ')}`
+    return `User:${user.name} has no permission to access ${type}:${name} from ${isAllowedHere ? claimed : ip}: it needs ${needed}`
   }
 
   /** Only sends have quotas by client. */

@@ -1,5 +1,14 @@
 import type { AclTable } from './acl-table.ts'
-import { type Access, decidingEntry, isAllowed, policyText } from './policy.ts'
+import {
+  type Access,
+  type Action,
+  decidingEntry,
+  hasTopicDeny,
+  isAllowed,
+  isDenied,
+  type Policies,
+  policyText,
+} from './policy.ts'
 import type { User } from './user.ts'
 import type { UserTable } from './user-table.ts'
 
@@ -23,6 +32,10 @@ export interface Principal {
   readonly dependsOnAddress?: boolean
   /** Whether the access is allowed from this address. */
   mayDo(access: Access, sourceIp: string): boolean
+  /** Whether one of the actions is denied explicitly, and not just without an Allow. Default: false. */
+  denies?(access: Access, sourceIp: string): boolean
+  /** Whether `denies` can be true for some topic. Default: false. */
+  deniesSomeTopic?(anyOf: readonly Action[], sourceIp: string): boolean
   /** Returns the result of `mayDo` with its reason. */
   verdict(access: Access, sourceIp: string): Verdict
   /** Reason why no request from this address is accepted; undefined if they are. */
@@ -82,9 +95,13 @@ class UserPrincipal implements Principal {
     return this.#user.userType === 'Super'
   }
 
+  /** Undefined if none apply. */
+  get #policies(): Policies | undefined {
+    return this.isSuper ? undefined : this.#acls?.get(this.name)
+  }
+
   get dependsOnAddress(): boolean {
-    const policies = this.isSuper ? undefined : this.#acls?.get(this.name)
-    return [...(policies?.values() ?? [])].some((entries) =>
+    return [...(this.#policies?.values() ?? [])].some((entries) =>
       entries.some(({ sourceIps }) => sourceIps.length > 0),
     )
   }
@@ -93,6 +110,16 @@ class UserPrincipal implements Principal {
     if (this.isSuper || !this.#acls) return true
     const policies = this.#acls.get(this.name)
     return policies !== undefined && isAllowed(policies, access, sourceIp)
+  }
+
+  denies(access: Access, sourceIp: string): boolean {
+    const policies = this.#policies
+    return policies !== undefined && isDenied(policies, access, sourceIp)
+  }
+
+  deniesSomeTopic(anyOf: readonly Action[], sourceIp: string): boolean {
+    const policies = this.#policies
+    return policies !== undefined && hasTopicDeny(policies, anyOf, sourceIp)
   }
 
   verdict(access: Access, sourceIp: string): Verdict {

@@ -129,6 +129,19 @@ class PlainPrincipal implements Principal {
     )
   }
 
+  /** A default of DENY is only the lack of a permission. */
+  denies({ resource: { type, name } }: Access): boolean {
+    return (
+      !this.isSuper && (type === 'Topic' || type === 'Group') && this.#perms[type].get(name)?.length === 0
+    )
+  }
+
+  deniesSomeTopic(): boolean {
+    if (this.isSuper) return false
+    for (const perm of this.#perms.Topic.values()) if (perm.length === 0) return true
+    return false
+  }
+
   verdict(access: Access): Verdict {
     const isAllowed = this.mayDo(access)
     const { name, type } = access.resource

@@ -1,12 +1,14 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { isAddressRange, isInRange } from './address-range.ts'
+import { overriddenDenies } from './overridden-denies.ts'
 import {
   type Access,
   type Action,
   aclJson,
   decodeAcl,
   isAllowed,
+  isDenied,
   type Policies,
   withEntries,
   withoutEntry,
@@ -113,6 +115,35 @@ describe('policies', () => {
     const some = policies([{ resource: 'Topic:t', actions: ['sub', 'get'] }])
     assert.equal(isAllowed(some, pub('t', 'Pub', 'Get'), SOMEWHERE), true)
     assert.equal(isAllowed(policies([{ resource: '*', actions: ['All'] }]), pub('t'), SOMEWHERE), true)
+  })
+
+  it('deny only the actions that a Deny names', () => {
+    const given = policies([
+      { resource: 'Topic:*', actions: ['Pub', 'Sub'] },
+      { resource: 'Topic:t', decision: 'Deny' },
+    ])
+    assert.equal(isAllowed(given, pub('t', 'Pub', 'Sub', 'Get'), SOMEWHERE), true)
+    assert.equal(isAllowed(given, pub('t', 'Pub', 'Get'), SOMEWHERE), false)
+    assert.equal(isDenied(given, pub('t', 'Sub', 'Pub'), SOMEWHERE), true)
+    assert.equal(isDenied(given, pub('t', 'Sub', 'Get'), SOMEWHERE), false)
+  })
+
+  it('show which Allow overrides a Deny', () => {
+    const deny = { resource: 'Topic:a.*', decision: 'Deny', sourceIps: ['10.0.0.0/8'] }
+    const allows = [
+      { resource: '*' },
+      { resource: 'Topic:a%1', actions: ['All'] },
+      { resource: 'Topic:a.2*', sourceIps: ['10.1.0.0/16'] },
+      { resource: 'Topic:a.3', sourceIps: ['11.0.0.1'] },
+      { resource: 'Topic:a.4', actions: ['Sub'] },
+      { resource: 'Topic:b' },
+      { resource: 'Group:a.5' },
+    ]
+    const found = (given: Policies) =>
+      overriddenDenies(given).map(({ allow }) => resourcePatternText(allow.entry.resource))
+    assert.deepEqual(found(policies([deny, ...allows])), ['Topic:a%1', 'Topic:a.2*'])
+    assert.deepEqual(found(policies(allows, [deny])), ['*', 'Topic:a%1', 'Topic:a.2*'])
+    assert.deepEqual(found(policies([deny], allows)), [])
   })
 
   it('use the most specific entry, in any order', () => {

@@ -45,25 +45,57 @@ export interface Acl {
   readonly policies: Policies
 }
 
-/**
- * Whether policies allow an access from an address. Custom entries take precedence over Default
- * ones, then more specific resources over less specific ones, then Deny over Allow. Without a
- * matching entry, the access is denied (AclAuthorizationHandler).
- */
+/** An entry with the type of its policy. */
+export interface TypedEntry {
+  readonly type: PolicyType
+  readonly entry: PolicyEntry
+}
+
+/** Whether policies allow one of the actions from an address. A Deny of another one does not matter. */
 export function isAllowed(policies: Policies, access: Access, sourceIp: string): boolean {
   return decidingEntry(policies, access, sourceIp)?.entry.decision === 'Allow'
 }
 
-/** Returns the entry that `isAllowed` follows. Undefined if none matches. */
-export function decidingEntry(
+/** Whether a Deny decides one of the actions. A missing Allow is no Deny. */
+export function isDenied(policies: Policies, { anyOf, resource }: Access, sourceIp: string): boolean {
+  return anyOf.some((action) => entryFor(policies, resource, action, sourceIp)?.entry.decision === 'Deny')
+}
+
+/** Whether there is a Deny of one of the actions for any topic. */
+export function hasTopicDeny(policies: Policies, anyOf: readonly Action[], sourceIp: string): boolean {
+  const isSuch = (entry: PolicyEntry): boolean =>
+    entry.decision === 'Deny' &&
+    (entry.resource.type === 'Topic' || entry.resource.type === 'Any') &&
+    anyOf.some((action) => applies(entry, action, sourceIp))
+  return POLICY_TYPES.some((type) => policies.get(type)?.some(isSuch))
+}
+
+/** Returns the entry that allows one of the actions, or else one that denies. Undefined if none matches. */
+export function decidingEntry(policies: Policies, access: Access, sourceIp: string): TypedEntry | undefined {
+  let deny: TypedEntry | undefined
+  for (const action of access.anyOf) {
+    const found = entryFor(policies, access.resource, action, sourceIp)
+    if (found?.entry.decision === 'Allow') return found
+    deny ??= found
+  }
+  return deny
+}
+
+/**
+ * Custom entries take precedence over Default ones, then more specific resources over less specific ones, then Deny
+ * over Allow (AclAuthorizationHandler).
+ */
+function entryFor(
   policies: Policies,
-  access: Access,
+  resource: Resource,
+  action: Action,
   sourceIp: string,
-): { readonly type: PolicyType; readonly entry: PolicyEntry } | undefined {
+): TypedEntry | undefined {
   for (const type of POLICY_TYPES) {
     let first: PolicyEntry | undefined
     for (const entry of policies.get(type) ?? []) {
-      if (matches(entry, access, sourceIp) && (!first || isBefore(entry, first))) first = entry
+      if (!matchesResource(entry.resource, resource) || !applies(entry, action, sourceIp)) continue
+      if (!first || isBefore(entry, first)) first = entry
     }
     if (first) return { type, entry: first }
   }
@@ -80,9 +112,8 @@ export function policyText(
   return type === 'Default' ? `${text} (Default)` : text
 }
 
-function matches({ resource, actions, sourceIps }: PolicyEntry, access: Access, sourceIp: string): boolean {
-  if (!matchesResource(resource, access.resource)) return false
-  if (!actions.includes('All') && !access.anyOf.some((action) => actions.includes(action))) return false
+function applies({ actions, sourceIps }: PolicyEntry, action: Action, sourceIp: string): boolean {
+  if (!actions.includes('All') && !actions.includes(action)) return false
   return sourceIps.length === 0 || sourceIps.some((range) => isInRange(sourceIp, range))
 }
 

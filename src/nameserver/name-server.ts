@@ -16,7 +16,7 @@ import { brokerHandlers, type SendToPeer } from './routes/broker-handlers.ts'
 import { DirectRoutes } from './routes/direct-routes.ts'
 import { routeHandlers } from './routes/route-handlers.ts'
 import { type BrokerAddress, RouteTable } from './routes/route-table.ts'
-import { topicHandlers } from './routes/topic-handlers.ts'
+import { type TopicPort, topicHandlers } from './routes/topic-handlers.ts'
 
 /** Options of a `NameServer`. */
 export interface NameServerOptions {
@@ -91,8 +91,12 @@ export class NameServer {
    * Returns the handlers for all requests to a NameServer, by code.
    * @param sendToPeer sends a request to a broker over its own connection. Without it, the broker
    *   that registered last gets a disputed name
+   * @param listedFor Default: lists have all topics
    */
-  handlers(sendToPeer: SendToPeer = unreachable): HandlerFamily {
+  handlers(
+    sendToPeer: SendToPeer = unreachable,
+    listedFor: TopicPort['listedFor'] = () => undefined,
+  ): HandlerFamily {
     const [routes, kv, config] = [this.#routes, this.#kv, this.#config]
     const { directPort = 0, host, mayChangeConfig } = this.#options
     const direct = new DirectRoutes({ membersOf: (name) => routes.membersOf(name), directPort })
@@ -119,7 +123,7 @@ export class NameServer {
         refusalLog: new SparseLog(log, host.clock),
         sendToPeer,
       }),
-      ...topicHandlers({ routes, settings, clock: host.clock, log }),
+      ...topicHandlers({ routes, settings, clock: host.clock, log, listedFor }),
       ...kvHandlers(kv),
       ...configHandlers({
         config,

@@ -133,7 +133,7 @@ describe('broker audit (TERN_GET_AUDIT_LOG)', () => {
       // the command asks the NameServer at which address this machine reaches the broker
       '- | GET_BROKER_CLUSTER_INFO |  | refused | (check signature failed)',
       '- | UPDATE_BROKER_CONFIG |  | refused | (check signature failed) fileReservedTime=1',
-      'shop | UPDATE_BROKER_CONFIG |  | refused | (User:shop has no permission to access Cluster:DefaultCluster from 127.0.0.1) fileReservedTime=1',
+      'shop | UPDATE_BROKER_CONFIG |  | refused | (User:shop has no permission to access Cluster:DefaultCluster from 127.0.0.1: it needs Update) fileReservedTime=1',
     ])
   })
 })

@@ -12,6 +12,7 @@ import { topicHandlers } from '#ternmq/gateways/rocketmq/admin/topics.ts'
 import { type ClientCalls, connectionHandlers } from '#ternmq/gateways/rocketmq/clients/connections.ts'
 import { retryHandlers } from '#ternmq/gateways/rocketmq/consume/retry.ts'
 import { recallHandlers } from '#ternmq/gateways/rocketmq/send/recall.ts'
+import { anySenders } from '#ternmq/gateways/rocketmq/test-kit/test-request.ts'
 import type { ConsumerConnection } from '#ternmq/protocol/body/consumer-connection.ts'
 import { languageNumber } from '#ternmq/protocol/frame/language.ts'
 import type { RemotingCommand } from '#ternmq/protocol/frame/remoting-command.ts'
@@ -229,10 +230,10 @@ export class AdminReplay {
     const { broker } = this
     const calls = this.#calls()
     return {
-      ...topicHandlers(broker),
-      ...groupHandlers(broker),
+      ...topicHandlers(broker, anySenders(broker)),
+      ...groupHandlers(broker, anySenders(broker)),
       ...connectionHandlers(broker, calls),
-      ...consumeProgressHandlers(broker, calls),
+      ...consumeProgressHandlers(broker, calls, anySenders(broker)),
       ...brokerInfoHandlers(broker, { conflict: undefined, waitsFor: undefined }),
       ...messageHandlers(broker),
       ...retryHandlers(broker),

@@ -3,6 +3,7 @@
 
 import { pushAll } from '../../base/lists.ts'
 import type { Steps } from '../../base/steps.ts'
+import { VISIBLE_ONLY } from '../../protocol/frame/request-code.ts'
 import { isRetryTopic, SystemTopic } from '../../protocol/model/names.ts'
 import { consumingAccess, groupAccess, topicAccess } from '../accesses.ts'
 import type { Access, Action } from '../policy.ts'
@@ -30,6 +31,13 @@ export interface BodyRight {
 
 /** For requests from brokers to clients, which clients must not send. */
 export const forbidden: Right = () => undefined
+
+export const anyUser: Right = () => []
+
+/** For lists that their handler filters. Slaves and exports need all entries, so a request must ask for a part. */
+export function unlessVisibleOnly(toAll: Right): Right {
+  return (request) => (request.field(VISIBLE_ONLY) === 'true' ? [] : toAll(request))
+}
 
 export function onCluster(...anyOf: Action[]): Right {
   return ({ clusterName }) => [{ resource: { type: 'Cluster', name: clusterName }, anyOf }]
@@ -87,8 +95,7 @@ export function ifPresent(field: string, right: Right): Right {
 }
 
 /** For reports on the one topic or group in a field, or on all if the field is absent. */
-export function oneOrAll(field: string, right: Right): Right {
-  const toAll = onCluster('Get')
+export function oneOrAll(field: string, right: Right, toAll = onCluster('Get')): Right {
   return (request) => (request.field(field) ? right : toAll)(request)
 }
 

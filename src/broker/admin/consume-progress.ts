@@ -4,9 +4,11 @@ import type { BrokerConsumeStats, ConsumeStats, OffsetWrapper } from '../../prot
 import type { QueueTimeSpan } from '../../protocol/body/consume-time-span.ts'
 import type { QueueMove } from '../../protocol/body/offset-moves.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
+import { poppedTopicOf } from '../../protocol/model/names.ts'
 import type { Broker } from '../broker.ts'
 import { sortedInSlices } from '../metadata/metadata-page.ts'
 import type { Topic } from '../metadata/topic-table.ts'
+import type { VisibleNames } from '../metadata/visible-names.ts'
 import type { GroupTopicState } from '../offsets/consumer-offsets.ts'
 import { storedMsAt } from '../offsets/stored-time.ts'
 import { isSubscribed } from '../offsets/unread.ts'
@@ -38,6 +40,8 @@ export interface ProgressRequest {
   readonly from: GroupTopic
   /** The page ends as soon as its JSON is sure to be longer. */
   readonly bytesMax: number
+  /** Default: all names. */
+  readonly visible?: VisibleNames | undefined
 }
 
 interface GrowingPage extends ProgressRequest {
@@ -113,6 +117,7 @@ export class ConsumeProgress {
     const names = groups.configs().map(({ groupName }) => groupName)
     for (const group of await this.#sortedFrom(request.from.group, names)) {
       if (slices.isDue()) await slices.pause()
+      if (page.visible && !page.visible.hasGroup(group)) continue
       const topic = page.bytes > page.bytesMax ? '' : await this.#addGroup(page, group, slices)
       if (topic !== undefined) return { stats, next: { group, topic } }
     }
@@ -131,6 +136,7 @@ export class ConsumeProgress {
       offsets.topicsOf(group),
     )) {
       if (slices.isDue()) await slices.pause()
+      if (page.visible && !page.visible.hasTopic(poppedTopicOf(group, topic))) continue
       if (page.bytes > page.bytesMax) return topic
       const ofTopic = await this.#ofTopic({ group, topic }, page.isOrderOnly, slices)
       if (!ofTopic) continue

@@ -50,9 +50,12 @@ export class TablePages<Entry> {
   /**
    * Returns a page. If the table has changed since the previous page, returns the first page again;
    * the client notices the new version.
+   * @param wanted undefined: all entries
    * @throws MqError badBody if the version is invalid
    */
-  async page({ seq, countMax, dataVersion }: PageRequest): Promise<Page<Entry>> {
+  async page(wanted: PageRequest | undefined): Promise<Page<Entry>> {
+    if (!wanted) return this.#all()
+    const { seq, countMax, dataVersion } = wanted
     const known = dataVersion === '' ? undefined : decodeDataVersion(Buffer.from(dataVersion))
     const all = await this.#all()
     const begin = known && isSameVersion(known, all.dataVersion) ? Math.max(seq, 0) : 0

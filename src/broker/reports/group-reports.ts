@@ -18,6 +18,7 @@ import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { Broker } from '../broker.ts'
 import type { Client, ConsumerGroup } from '../clients/consumer-group.ts'
 import type { Topic } from '../metadata/topic-table.ts'
+import type { VisibleNames } from '../metadata/visible-names.ts'
 import type { GroupTopicState } from '../offsets/consumer-offsets.ts'
 import { hasLag, isSubscribed, lagIn } from '../offsets/unread.ts'
 import { popRetryTopicsOf } from '../pop/check-points/redelivery-copy.ts'
@@ -35,6 +36,8 @@ interface GroupsRequest {
   readonly detail: ReportDetail
   /** Index of the first group. */
   readonly seq: number
+  /** Default: all names. */
+  readonly visible?: VisibleNames | undefined
 }
 
 /** What all readings of one request share. */
@@ -66,10 +69,10 @@ export class GroupReports {
     const { broker } = this.#parts
     const parts = { ...this.#parts, request }
     const items = request.group === undefined ? broker.groups.configs() : [broker.groups.get(request.group)]
-    return reportPage(
-      broker,
-      { items, seq: request.seq },
-      async (config, slices) => config && new GroupReading(parts, config, slices).read(),
+    return reportPage(broker, { items, seq: request.seq }, async (config, slices) =>
+      config && request.visible?.hasGroup(config.groupName) !== false
+        ? new GroupReading(parts, config, slices).read()
+        : undefined,
     )
   }
 
@@ -139,8 +142,13 @@ class GroupReading {
       unsubscribed: online && this.#withAges ? await this.#unsubscribed(names) : undefined,
       queues: this.#queues,
       members: this.#members,
-      contradictions: online?.contradictions(broker.host.clock.nowMs()) ?? [],
+      // their texts name topics
+      contradictions: online && !request.visible ? online.contradictions(broker.host.clock.nowMs()) : [],
     }
+  }
+
+  #isVisible(topic: string): boolean {
+    return this.#parts.request.visible?.hasTopic(poppedTopicOf(this.#config.groupName, topic)) ?? true
   }
 
   /** The topics that the group consumes. */
@@ -149,6 +157,7 @@ class GroupReading {
     const group = this.#config.groupName
     const names = new Set<string>()
     const add = (name: string): void => {
+      if (!this.#isVisible(name)) return
       if (request.topic === undefined || poppedTopicOf(group, name) === request.topic) names.add(name)
     }
     for (const name of broker.offsets.topicsOf(group)) {
@@ -190,7 +199,7 @@ class GroupReading {
     const backlogs: TopicBacklog[] = []
     for (const name of broker.offsets.topicsOf(group)) {
       if (this.#slices.isDue()) await this.#slices.pause()
-      const topic = subscribed.has(name) ? undefined : broker.topics.get(name)
+      const topic = subscribed.has(name) || !this.#isVisible(name) ? undefined : broker.topics.get(name)
       if (!topic || topic.isRetry || broker.offsets.groupsOf(name).length > 1) continue
       const backlog = await this.#plainLagIn(topic)
       if (backlog.lag && backlogs.push(backlog) === UNSUBSCRIBED_MAX) break
@@ -244,7 +253,9 @@ class GroupReading {
       queues: isPopping || online.isBroadcasting ? undefined : 0,
       isPopping,
       ...(isPopping && this.#withAges && { inFlight: 0, inFlightMs: 0 }),
-      filters: this.#withQueues ? Object.fromEntries(filters) : undefined,
+      filters: this.#withQueues
+        ? Object.fromEntries([...filters].filter(([topic]) => this.#isVisible(topic)))
+        : undefined,
       ...noBacklog(),
     }
   }

@@ -3,6 +3,7 @@ import { groupOfTopic } from '../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { Broker } from '../broker.ts'
 import type { Topic } from '../metadata/topic-table.ts'
+import type { VisibleNames } from '../metadata/visible-names.ts'
 import { type ReportPage, type ReportSlices, rateOf, reportPage } from './report-page.ts'
 import { StoredTimes } from './stored-times.ts'
 
@@ -13,6 +14,8 @@ interface TopicsRequest {
   readonly withSystem: boolean
   /** Index of the first topic. */
   readonly seq: number
+  /** Default: all names. */
+  readonly visible?: VisibleNames | undefined
 }
 
 /** Reports on the topics of a broker (docs/protocol/requests.md#administration). */
@@ -25,13 +28,15 @@ export class TopicReports {
     this.#times = new StoredTimes(broker)
   }
 
-  page({ seq, topic, withSystem }: TopicsRequest): Promise<ReportPage> {
+  page({ seq, topic, visible, withSystem }: TopicsRequest): Promise<ReportPage> {
     const { topics } = this.#broker
     const items = topic === undefined ? topics.all() : [topics.get(topic)]
     const isWanted = ({ isSystem, name }: Topic): boolean =>
       withSystem || topic !== undefined || (!isSystem && groupOfTopic(name) === undefined)
     return reportPage(this.#broker, { items, seq }, async (each, slices) =>
-      each && !each.isDeleted && isWanted(each) ? this.#reportOf(each, slices) : undefined,
+      each && !each.isDeleted && isWanted(each) && (!visible || visible.hasTopic(each.name))
+        ? this.#reportOf(each, slices)
+        : undefined,
     )
   }
 

@@ -2,11 +2,13 @@ import { MqError } from '../../base/errors.ts'
 import { SparseLog } from '../../base/sparse-log.ts'
 import { CLIENT_BODY_BYTES_MAX } from '../../protocol/json/json-fields.ts'
 import { RequestDispatcher } from '../../remoting/request-dispatcher.ts'
+import { permissionTestHandlers } from './admin/permission-test.ts'
 import { auditLogHandlers } from './audit/history-requests.ts'
 import { RequestAudit, type RequestAuditParts } from './audit/request-audit.ts'
 import { QuotaThrottle } from './guard/quota-throttle.ts'
 import { readableTopics } from './guard/readable-topics.ts'
 import { RequestGuard } from './guard/request-guard.ts'
+import { Senders } from './guard/senders.ts'
 import { declarationOf, isSupported } from './requests.ts'
 
 /** What a server gives its gateway for the checks and the audit log. */
@@ -14,6 +16,8 @@ export type GuardParts = Pick<RequestAuditParts, 'access' | 'showsSetting' | 'so
 
 /** The dispatcher of a broker or NameServer. It applies the declaration of each request before its handler. */
 export class GuardedDispatcher extends RequestDispatcher {
+  readonly senders: Senders
+
   constructor(given: Omit<RequestAuditParts, 'declarationOf'>) {
     const { access, sources } = given
     const { auditLog, authority, host, quotas } = access
@@ -28,6 +32,8 @@ export class GuardedDispatcher extends RequestDispatcher {
     }
     quotas?.onChange(quotasChanged)
     quotasChanged()
+    this.senders = new Senders(given)
+    this.add(permissionTestHandlers(authority, sources))
     this.add(auditLogHandlers(auditLog, readableTopics(access, sources)))
   }
 

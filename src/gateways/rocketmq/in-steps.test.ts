@@ -22,7 +22,7 @@ import { clientHandlers } from './clients/clients.ts'
 import { GroupStarts } from './consume/group-starts.ts'
 import { lockHandlers } from './consume/locks.ts'
 import { StartEnds } from './consume/start-ends.ts'
-import { bodyOf } from './test-kit/test-request.ts'
+import { anySenders, bodyOf } from './test-kit/test-request.ts'
 
 const names = (length: number): string[] => Array.from({ length }, (_, index) => `n${index}`)
 
@@ -38,10 +38,10 @@ class Asker {
     const { broker } = this
     const channels = new ClientChannels(new Map())
     this.#handlers = {
-      ...topicHandlers(broker),
-      ...groupHandlers(broker),
+      ...topicHandlers(broker, anySenders(broker)),
+      ...groupHandlers(broker, anySenders(broker)),
       ...lockHandlers(broker),
-      ...consumeProgressHandlers(broker, channels),
+      ...consumeProgressHandlers(broker, channels, anySenders(broker)),
       ...clientHandlers(broker, channels, new GroupStarts(broker, new StartEnds(broker.host.clock))),
     }
   }

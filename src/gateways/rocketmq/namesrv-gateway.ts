@@ -28,11 +28,14 @@ export class NamesrvGateway {
     const dispatcher = new GuardedDispatcher({ ...guard, clusterName, topicOfRecord })
     this.#dispatcher = dispatcher
     dispatcher.add(
-      nameServer.handlers(async (peerId, question, timeoutMs) => {
-        const connection = this.#server.connections.get(peerId)
-        if (!connection) throw new MqError('connectionLost', `connection ${peerId} is closed`)
-        return connection.invoke(question, timeoutMs)
-      }),
+      nameServer.handlers(
+        async (peerId, question, timeoutMs) => {
+          const connection = this.#server.connections.get(peerId)
+          if (!connection) throw new MqError('connectionLost', `connection ${peerId} is closed`)
+          return connection.invoke(question, timeoutMs)
+        },
+        (request) => dispatcher.senders.listed(request)?.hasTopic,
+      ),
     )
     this.#server = new RemotingServer({
       clock,

@@ -86,6 +86,7 @@ export class RocketmqGateway implements Gateway {
       ...parts.guard,
       clusterName: broker.settings.brokerClusterName,
       topicOfRecord: (physicalOffset) => broker.messages.topicAt(physicalOffset),
+      exists: ({ name, type }) => (type === 'Topic' ? broker.topics : broker.groups).get(name) !== undefined,
     })
     if (broker.role.isSlave && !parts.memberPort)
       this.#dispatcher.role = new SlaveGuard(broker, declarationOf)
@@ -152,6 +153,7 @@ export class RocketmqGateway implements Gateway {
 
   #addHandlers({ config, extendedFacts, guard }: RocketmqGatewayParts): void {
     const dispatcher = this.#dispatcher
+    const { senders } = dispatcher
     const broker = this.#broker
     const { calls, placements, registration } = this.#cluster
     const fields = sendErrorFields(broker)
@@ -177,11 +179,11 @@ export class RocketmqGateway implements Gateway {
       popQueryHandlers(broker),
       assignmentHandlers(broker, { queuesOf: (topic) => readableQueuesOf(broker, placements, topic) }),
       peerHandlers(calls),
-      topicHandlers(broker),
-      groupHandlers(broker),
+      topicHandlers(broker, senders),
+      groupHandlers(broker, senders),
       connectionHandlers(broker, this.channels),
-      consumeProgressHandlers(broker, this.channels),
-      reportHandlers(broker),
+      consumeProgressHandlers(broker, this.channels, senders),
+      reportHandlers(broker, senders),
       brokerInfoHandlers(broker, registration.claim, () => registration.groupBefore, extendedFacts),
       registration.claim.handlers(),
       brokerConfigHandlers(config),

@@ -4,7 +4,6 @@ import type { Request } from '../../protocol/frame/request.ts'
 import type { GatewayContext, GatewayFactory } from '../contract/gateway.ts'
 import type { LeaderWait, Router, Service, ServiceContext } from '../contract/service.ts'
 import { alertHandlers } from './admin/alert-requests.ts'
-import { permissionTestHandlers } from './admin/permission-test.ts'
 import { protocolHandlers } from './admin/protocol-requests.ts'
 import { roleCheck, roleHandlers } from './admin/role-requests.ts'
 import { upgradeHandlers } from './admin/upgrade-request.ts'
@@ -48,7 +47,6 @@ export class RocketmqService implements Service {
     })
     const mayChange = ({ peer }: Request): boolean => config.mayChange(peer)
     for (const family of management.accountHandlers(broker)) gateway.add(family)
-    gateway.add(permissionTestHandlers(access.authority, sources))
     gateway.add(protocolHandlers(management.protocols))
     gateway.add(leaderHistoryHandlers(leaders))
     gateway.add(upgradeHandlers(broker, roleCheck(mayChange, 'the feature level')))

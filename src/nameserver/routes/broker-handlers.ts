@@ -1,5 +1,5 @@
 import { asQuery, asTraffic, type Declarations } from '../../auth/requests/declaration.ts'
-import { onCluster } from '../../auth/requests/rights.ts'
+import { anyUser, onCluster } from '../../auth/requests/rights.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Clock, Logger } from '../../base/host.ts'
 import { encodeBrokerMemberGroup, encodeClusterInfo } from '../../protocol/body/cluster-info.ts'
@@ -62,7 +62,8 @@ export const registrationRequests = {
   UNREGISTER_BROKER: asTraffic(onCluster('Update'), { atSlave: 'own' }),
   BROKER_HEARTBEAT: asQuery(onCluster('Update')),
   QUERY_DATA_VERSION: asQuery(onCluster('Update')),
-  GET_BROKER_CLUSTER_INFO: asQuery(onCluster('Get'), { audit: 'lookups' }),
+  // tools need the addresses of brokers before any other request
+  GET_BROKER_CLUSTER_INFO: asQuery(anyUser, { audit: 'lookups' }),
   GET_BROKER_MEMBER_GROUP: asQuery(onCluster('Get'), { atMember: 'own' }),
 } satisfies Declarations
 

@@ -1,5 +1,5 @@
 import { asLocalChange, asQuery, asTraffic, type Declarations } from '../../auth/requests/declaration.ts'
-import { onCluster } from '../../auth/requests/rights.ts'
+import { anyUser, onCluster, unlessVisibleOnly } from '../../auth/requests/rights.ts'
 import type { Clock, Logger } from '../../base/host.ts'
 import { SparseLog } from '../../base/sparse-log.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
@@ -18,15 +18,17 @@ export interface TopicPort {
   readonly settings: Pick<NamesrvSettings, 'enableAllTopicList' | 'enableTopicList'>
   readonly clock: Clock
   readonly log: Logger
+  /** Returns the test for the topics that the sender of a request may see. Undefined: all. */
+  readonly listedFor: (request: Request) => ((topic: string) => boolean) | undefined
 }
 
 export const namesrvTopicRequests = {
-  GET_ALL_TOPIC_LIST_FROM_NAMESERVER: asQuery(onCluster('Get', 'List')),
-  GET_TOPICS_BY_CLUSTER: asQuery(onCluster('Get', 'List')),
-  GET_UNIT_TOPIC_LIST: asQuery(onCluster('Get', 'List')),
-  GET_HAS_UNIT_SUB_TOPIC_LIST: asQuery(onCluster('Get', 'List')),
-  GET_HAS_UNIT_SUB_UNUNIT_TOPIC_LIST: asQuery(onCluster('Get', 'List')),
-  GET_SYSTEM_TOPIC_LIST_FROM_NS: asQuery(onCluster('Get', 'List')),
+  GET_ALL_TOPIC_LIST_FROM_NAMESERVER: asQuery(anyUser),
+  GET_TOPICS_BY_CLUSTER: asQuery(anyUser),
+  GET_UNIT_TOPIC_LIST: asQuery(anyUser),
+  GET_HAS_UNIT_SUB_TOPIC_LIST: asQuery(anyUser),
+  GET_HAS_UNIT_SUB_UNUNIT_TOPIC_LIST: asQuery(anyUser),
+  GET_SYSTEM_TOPIC_LIST_FROM_NS: asQuery(unlessVisibleOnly(onCluster('Get', 'List'))),
   WIPE_WRITE_PERM_OF_BROKER: asLocalChange(onCluster('Update')),
   ADD_WRITE_PERM_OF_BROKER: asLocalChange(onCluster('Update')),
   DELETE_TOPIC_IN_NAMESRV: asLocalChange(onCluster('Update')),
@@ -34,14 +36,14 @@ export const namesrvTopicRequests = {
 } satisfies Declarations
 
 /** Handlers that list topics and change their routes. */
-export function topicHandlers({ routes, settings, clock, log }: TopicPort): HandlerFamily {
+export function topicHandlers({ routes, settings, clock, log, listedFor }: TopicPort): HandlerFamily {
   const refusals = new SparseLog(log, clock)
   const listing = (
     setting: keyof TopicPort['settings'],
     topicsFor: (request: Request) => TopicNames,
   ): Handler => {
     return (request) => {
-      if (settings[setting]) return listOf(topicsFor(request), clock)
+      if (settings[setting]) return listOf(topicsFor(request), clock, listedFor(request))
       return { code: ResponseCode.SYSTEM_ERROR, remark: `topic lists are disabled by the setting ${setting}` }
     }
   }
@@ -88,14 +90,18 @@ export function topicHandlers({ routes, settings, clock, log }: TopicPort): Hand
   }
 }
 
-async function listOf(names: TopicNames, clock: Clock): Promise<Response> {
+async function listOf(
+  names: TopicNames,
+  clock: Clock,
+  isListed?: (topic: string) => boolean,
+): Promise<Response> {
   const slices = new WorkSlices(clock)
   const writer = new TopicListWriter()
   let isFirst = true
   for (const some of names) {
     if (!isFirst) await slices.pause()
     isFirst = false
-    writer.add(some)
+    writer.add(isListed ? some.filter(isListed) : some)
   }
   return { body: writer.body() }
 }

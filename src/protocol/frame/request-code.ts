@@ -252,6 +252,9 @@ export const ONLY_GROUP = 'onlyGroup'
 /** Header field that limits the pages of GET_ALL_TOPIC_CONFIG to static topics. A TernMQ extension. */
 export const ONLY_STATIC = 'onlyStatic'
 
+/** Header field with which a user without rights to the cluster gets its part of a list. A TernMQ extension. */
+export const VISIBLE_ONLY = 'visibleOnly'
+
 /** Header field that asks for `TopicConfig.kafka` in GET_ALL_TOPIC_CONFIG and GET_TOPIC_CONFIG. A TernMQ extension. */
 export const WITH_KAFKA = 'withKafka'
 

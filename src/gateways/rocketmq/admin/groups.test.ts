@@ -12,7 +12,7 @@ import {
   type SubscriptionGroupConfig,
   subscriptionGroupConfig,
 } from '../../../protocol/model/subscription-group-config.ts'
-import { ask, bodyOf } from '../test-kit/test-request.ts'
+import { anySenders, ask, bodyOf } from '../test-kit/test-request.ts'
 import { groupHandlers } from './groups.ts'
 
 function setUp(
@@ -21,7 +21,7 @@ function setUp(
 ): { test: BrokerFixture; family: HandlerFamily } {
   const test = BrokerFixture.open({ settings })
   t.after(() => test.close())
-  return { test, family: groupHandlers(test.broker) }
+  return { test, family: groupHandlers(test.broker, anySenders(test.broker)) }
 }
 
 function put(family: HandlerFamily, config: SubscriptionGroupConfig): Promise<unknown> {

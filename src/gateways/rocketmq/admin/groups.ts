@@ -1,9 +1,10 @@
 import { groupConfigAccesses, groupListAccesses } from '../../../auth/requests/body-rights.ts'
 import { asChange, asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
-import { both, onCluster, onGroup, onTopic } from '../../../auth/requests/rights.ts'
+import { both, onCluster, onGroup, onTopic, unlessVisibleOnly } from '../../../auth/requests/rights.ts'
 import { GroupAdmin } from '../../../broker/admin/group-admin.ts'
 import type { Broker } from '../../../broker/broker.ts'
-import { TablePages } from '../../../broker/metadata/metadata-page.ts'
+import { type PagedTable, TablePages } from '../../../broker/metadata/metadata-page.ts'
+import { visiblePart } from '../../../broker/metadata/visible-names.ts'
 import { encodeGroupForbidden } from '../../../protocol/body/group-subscription.ts'
 import type { HandlerFamily } from '../../../protocol/frame/request.ts'
 import { ONLY_GROUP, RequestCode } from '../../../protocol/frame/request-code.ts'
@@ -16,6 +17,7 @@ import {
   type SubscriptionGroupConfig,
   subscriptionGroupTableJson,
 } from '../../../protocol/model/subscription-group-config.ts'
+import type { Senders } from '../guard/senders.ts'
 import { inSteps } from '../in-steps.ts'
 import { tableBody, WholeTable } from '../reply/whole-tables.ts'
 import { pageRequestOf } from './page-request.ts'
@@ -27,11 +29,11 @@ export const groupRequests = {
   GET_SUBSCRIPTIONGROUP_CONFIG: asQuery(onGroup('group', 'Get')),
   DELETE_SUBSCRIPTIONGROUP: asChange(onGroup('groupName', 'Delete')),
   UPDATE_AND_GET_GROUP_FORBIDDEN: asChange(both(onTopic('topic', 'Update'), onGroup('group', 'Update'))),
-  GET_ALL_SUBSCRIPTIONGROUP_CONFIG: asQuery(onCluster('Get', 'List')),
+  GET_ALL_SUBSCRIPTIONGROUP_CONFIG: asQuery(unlessVisibleOnly(onCluster('Get', 'List'))),
 } satisfies Declarations
 
 /** Consumer group requests of admin tools (docs/protocol/requests.md#administration). */
-export function groupHandlers(broker: Broker): HandlerFamily {
+export function groupHandlers(broker: Broker, senders: Senders): HandlerFamily {
   const admin = new GroupAdmin(broker)
   return {
     [RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP]: inSteps(broker, function* ({ body }) {
@@ -47,7 +49,7 @@ export function groupHandlers(broker: Broker): HandlerFamily {
       yield* admin.checking(yield* readingSubscriptionGroupList(body))
       return {}
     }),
-    ...tableHandler(broker, admin),
+    ...tableHandler(broker, admin, senders),
     [RequestCode.GET_SUBSCRIPTIONGROUP_CONFIG]: (request) => ({
       body: encodeSubscriptionGroupConfig(admin.config(request.text('group'))),
     }),
@@ -65,20 +67,41 @@ export function groupHandlers(broker: Broker): HandlerFamily {
 }
 
 /** Returns all groups, a page of them, or one. */
-function tableHandler({ groups, host }: Broker, admin: GroupAdmin): HandlerFamily {
+function tableHandler({ groups, host }: Broker, admin: GroupAdmin, senders: Senders): HandlerFamily {
   const words = { entries: 'groups', advice: 'request them in pages, as tools since RocketMQ 5.3.4 do' }
   const whole = new WholeTable(host.clock, words, () => groups.content())
-  const pages = new TablePages(groups, ({ groupName }: SubscriptionGroupConfig) => groupName, host.clock)
+  const pagesOf = (table: PagedTable<SubscriptionGroupConfig>): TablePages<SubscriptionGroupConfig> =>
+    new TablePages(table, ({ groupName }) => groupName, host.clock)
+  const allPages = pagesOf(groups)
   return {
     [RequestCode.GET_ALL_SUBSCRIPTIONGROUP_CONFIG]: async (request) => {
       const only = request.optionalText(ONLY_GROUP)
-      if (only !== undefined) return { body: encodeSubscriptionGroupTable(admin.tableOf(only)) }
+      const visible = senders.listed(request)
+      if (only !== undefined) {
+        const table = admin.tableOf(only)
+        const isShown = !visible || visible.hasGroup(only)
+        return {
+          body: encodeSubscriptionGroupTable(
+            isShown ? table : { ...table, subscriptionGroupTable: new Map() },
+          ),
+        }
+      }
       const wanted = pageRequestOf(request, 'groupSeq', 'maxGroupNum')
-      if (!wanted) return { body: await whole.body() }
+      if (!wanted && !visible) return { body: await whole.body() }
+      const pages = visible
+        ? pagesOf(
+            await visiblePart<SubscriptionGroupConfig>(
+              groups,
+              ({ groupName }) => visible.hasGroup(groupName),
+              host.clock,
+            ),
+          )
+        : allPages
       const { count, dataVersion, entries } = await pages.page(wanted)
       const json = subscriptionGroupTableJson(entries, {
         dataVersion,
-        forbiddenTable: groups.forbiddenOf(entries),
+        // the table names topics
+        forbiddenTable: groups.forbiddenOf(visible ? [] : entries),
       })
       return { body: await tableBody(json, host.clock, words), extFields: { totalGroupNum: String(count) } }
     },

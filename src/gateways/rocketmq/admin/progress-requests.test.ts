@@ -11,7 +11,7 @@ import { decodeConsumerOffsets, decodeDelayOffsets } from '../../../protocol/bod
 import type { HandlerFamily } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { topicConfig } from '../../../protocol/model/topic-config.ts'
-import { ask, bodyOf } from '../test-kit/test-request.ts'
+import { anySenders, ask, bodyOf } from '../test-kit/test-request.ts'
 import { consumeProgressHandlers } from './progress-requests.ts'
 
 const NO_CALLS = {
@@ -38,7 +38,7 @@ async function setUp(
   const offsets = test.broker.offsets.of('billing', 'orders')
   offsets.notePull(0, 6)
   offsets.commit(0, 4)
-  return { test, startMs, family: consumeProgressHandlers(test.broker, NO_CALLS) }
+  return { test, startMs, family: consumeProgressHandlers(test.broker, NO_CALLS, anySenders(test.broker)) }
 }
 
 async function statsOf(

@@ -1,5 +1,13 @@
 import { asChange, asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
-import { both, ifPresent, onCluster, onGroup, onTopic, onTopics } from '../../../auth/requests/rights.ts'
+import {
+  both,
+  ifPresent,
+  onCluster,
+  onGroup,
+  onTopic,
+  onTopics,
+  unlessVisibleOnly,
+} from '../../../auth/requests/rights.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { Steps } from '../../../base/steps.ts'
 import { ConsumeProgress, type ProgressRequest } from '../../../broker/admin/consume-progress.ts'
@@ -23,6 +31,7 @@ import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { PROGRESS_PAGES } from '../../../protocol/frame/table-pages.ts'
 import { writeInSteps } from '../../../protocol/json/sliced-json.ts'
 import type { ClientCalls } from '../clients/connections.ts'
+import type { Senders } from '../guard/senders.ts'
 import { inSteps } from '../in-steps.ts'
 import { queuesResponse, tableBody, tooLarge, WholeTable } from '../reply/whole-tables.ts'
 
@@ -37,7 +46,7 @@ export const progressRequests = {
       onTopics('topicList', 'Get'),
     ),
   ),
-  GET_BROKER_CONSUME_STATS: asQuery(onCluster('Get')),
+  GET_BROKER_CONSUME_STATS: asQuery(unlessVisibleOnly(onCluster('Get'))),
   QUERY_CONSUME_TIME_SPAN: asQuery(both(onTopic('topic', 'Get'), onGroup('group', 'Get'))),
   QUERY_CORRECTION_OFFSET: asQuery(both(onTopic('topic', 'Get'), onGroup('compareGroup', 'Get'))),
   CLONE_GROUP_OFFSET: asChange(
@@ -59,7 +68,7 @@ export const progressRequests = {
 /**
  * Requests that read and change the offsets of groups (docs/protocol/requests.md#administration).
  */
-export function consumeProgressHandlers(broker: Broker, calls: ClientCalls): HandlerFamily {
+export function consumeProgressHandlers(broker: Broker, calls: ClientCalls, senders: Senders): HandlerFamily {
   const progress = new ConsumeProgress(broker)
   const words = { entries: 'offsets', advice: 'request them group by group (ternmq group progress)' }
   const allOffsets = new WholeTable(broker.host.clock, words, () =>
@@ -75,7 +84,7 @@ export function consumeProgressHandlers(broker: Broker, calls: ClientCalls): Han
       return { body: await tableBody(consumeStatsJson(stats), broker.host.clock, ofGroup) }
     },
     [RequestCode.GET_BROKER_CONSUME_STATS]: async (request) => {
-      const wanted = progressRequestOf(request)
+      const wanted = { ...progressRequestOf(request), visible: senders.reported(request) }
       const { next, stats } = await progress.ofBroker(wanted)
       if (next && !request.boolean(PROGRESS_PAGES.isPaged)) throw tooLarge(words)
       return {

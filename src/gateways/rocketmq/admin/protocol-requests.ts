@@ -1,5 +1,12 @@
 import { asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
-import { oneOrAll, onGroup, onTopic, type Right } from '../../../auth/requests/rights.ts'
+import {
+  onCluster,
+  oneOrAll,
+  onGroup,
+  onTopic,
+  type Right,
+  unlessVisibleOnly,
+} from '../../../auth/requests/rights.ts'
 import type { HandlerFamily } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 
@@ -7,7 +14,8 @@ const ANY = ['Get', 'Pub', 'Sub', 'Create', 'Update', 'Delete'] as const
 
 /** Any right to the subject of the command. A user who may only send must be able to choose the queue for a key. */
 const toAsk: Right = (request) =>
-  onTopic('topic', ...ANY)(request) ?? oneOrAll('group', onGroup('group', ...ANY))(request)
+  onTopic('topic', ...ANY)(request) ??
+  oneOrAll('group', onGroup('group', ...ANY), unlessVisibleOnly(onCluster('Get')))(request)
 
 export const protocolRequests = {
   TERN_GET_PROTOCOLS: asQuery(toAsk, { atMember: 'own' }),

@@ -1,5 +1,13 @@
 import { asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
-import { both, ifPresent, onCluster, oneOrAll, onGroup, onTopic } from '../../../auth/requests/rights.ts'
+import {
+  both,
+  ifPresent,
+  onCluster,
+  oneOrAll,
+  onGroup,
+  onTopic,
+  unlessVisibleOnly,
+} from '../../../auth/requests/rights.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { GroupReports } from '../../../broker/reports/group-reports.ts'
@@ -9,18 +17,21 @@ import { TopicReports } from '../../../broker/reports/topic-reports.ts'
 import { type ReportDetail, reportDetails } from '../../../protocol/body/reports.ts'
 import type { HandlerFamily, Request, Response } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
+import type { Senders } from '../guard/senders.ts'
 import { BODY_BYTES_MAX, tooLarge } from '../reply/whole-tables.ts'
 
+const toAll = unlessVisibleOnly(onCluster('Get'))
+
 export const reportRequests = {
-  TERN_REPORT_TOPICS: asQuery(oneOrAll('topic', onTopic('topic', 'Get'))),
+  TERN_REPORT_TOPICS: asQuery(oneOrAll('topic', onTopic('topic', 'Get'), toAll)),
   TERN_REPORT_GROUPS: asQuery(
-    oneOrAll('group', both(onGroup('group', 'Get'), ifPresent('topic', onTopic('topic', 'Get')))),
+    oneOrAll('group', both(onGroup('group', 'Get'), ifPresent('topic', onTopic('topic', 'Get'))), toAll),
   ),
   TERN_COUNT_PARKED: asQuery(onCluster('Get')),
 } satisfies Declarations
 
 /** Requests for summaries of all topics and groups (docs/protocol/requests.md#administration). */
-export function reportHandlers(broker: Broker): HandlerFamily {
+export function reportHandlers(broker: Broker, senders: Senders): HandlerFamily {
   const [topics, groups, parked] = [
     new TopicReports(broker),
     GroupReports.of(broker),
@@ -28,10 +39,18 @@ export function reportHandlers(broker: Broker): HandlerFamily {
   ]
   return {
     [RequestCode.TERN_REPORT_TOPICS]: async (request) =>
-      responseOf(await topics.page({ ...pageOf(request), withSystem: request.boolean('withSystem') })),
+      responseOf(
+        await topics.page({
+          ...pageOf(request),
+          withSystem: request.boolean('withSystem'),
+          visible: senders.reported(request),
+        }),
+      ),
     [RequestCode.TERN_REPORT_GROUPS]: async (request) => {
       const group = request.optionalText('group') || undefined
-      return responseOf(await groups.page({ ...pageOf(request), group, detail: detailOf(request) }))
+      // `Get` on a group includes the names of its topics
+      const visible = group === undefined ? senders.reported(request) : undefined
+      return responseOf(await groups.page({ ...pageOf(request), group, detail: detailOf(request), visible }))
     },
     [RequestCode.TERN_COUNT_PARKED]: async () => ({ extFields: { count: String(await parked.read()) } }),
   }

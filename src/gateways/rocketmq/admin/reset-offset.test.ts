@@ -7,7 +7,7 @@ import { Language } from '../../../protocol/frame/language.ts'
 import type { HandlerFamily } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import type { ClientCalls } from '../clients/connections.ts'
-import { ask, bodyOf } from '../test-kit/test-request.ts'
+import { anySenders, ask, bodyOf } from '../test-kit/test-request.ts'
 import { consumeProgressHandlers } from './progress-requests.ts'
 
 type Command = Parameters<ClientCalls['sendOneway']>[1]
@@ -39,7 +39,7 @@ async function setUp(t: TestContext, useServerSideResetOffset = true): Promise<S
     sendOneway: (connectionId, command) => sent.push([connectionId, command]),
     invoke: () => assert.fail('no request expected'),
   }
-  return { test, startMs, sent, family: consumeProgressHandlers(test.broker, calls) }
+  return { test, startMs, sent, family: consumeProgressHandlers(test.broker, calls, anySenders(test.broker)) }
 }
 
 async function reset(family: HandlerFamily, fields: Readonly<Record<string, string>>): Promise<number[]> {

@@ -14,7 +14,7 @@ import {
   type TopicConfig,
   topicConfig,
 } from '../../../protocol/model/topic-config.ts'
-import { ask, bodyOf } from '../test-kit/test-request.ts'
+import { anySenders, ask, bodyOf } from '../test-kit/test-request.ts'
 import { topicHandlers } from './topics.ts'
 
 const CREATE = {
@@ -33,7 +33,7 @@ const CREATE = {
 function setUp(t: TestContext): { test: BrokerFixture; family: HandlerFamily } {
   const test = BrokerFixture.open()
   t.after(() => test.close())
-  return { test, family: topicHandlers(test.broker) }
+  return { test, family: topicHandlers(test.broker, anySenders(test.broker)) }
 }
 
 function create(family: HandlerFamily, fields: Readonly<Record<string, string>> = {}): Promise<unknown> {
@@ -69,7 +69,7 @@ describe('topicHandlers', () => {
     const strict = BrokerFixture.open({ settings: { enableMixedMessageType: false } })
     t.after(() => strict.close())
     await assert.rejects(
-      create(topicHandlers(strict.broker), { attributes: '+message.type=MIXED' }),
+      create(topicHandlers(strict.broker, anySenders(strict.broker)), { attributes: '+message.type=MIXED' }),
       /enableMixedMessageType/,
     )
   })

@@ -1,11 +1,12 @@
 import { topicListAccesses } from '../../../auth/requests/body-rights.ts'
 import { asChange, asLocalChange, asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
-import { onCluster, onTopic } from '../../../auth/requests/rights.ts'
+import { onCluster, onTopic, unlessVisibleOnly } from '../../../auth/requests/rights.ts'
 import { MqError } from '../../../base/errors.ts'
 import { mapInSteps, type Steps } from '../../../base/steps.ts'
 import { TopicAdmin, type TopicChange } from '../../../broker/admin/topic-admin.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { type PagedTable, TablePages } from '../../../broker/metadata/metadata-page.ts'
+import { visiblePart } from '../../../broker/metadata/visible-names.ts'
 import { TopicEndsWriter } from '../../../protocol/body/topic-ends.ts'
 import { encodeGroupList, encodeTopicList } from '../../../protocol/body/topic-list.ts'
 import { topicStatsJson } from '../../../protocol/body/topic-stats.ts'
@@ -24,6 +25,7 @@ import {
   type TopicFilterType,
   topicTableJson,
 } from '../../../protocol/model/topic-config.ts'
+import type { Senders } from '../guard/senders.ts'
 import { inSteps } from '../in-steps.ts'
 import { tableBody, WholeTable } from '../reply/whole-tables.ts'
 import { pageRequestOf } from './page-request.ts'
@@ -36,15 +38,15 @@ export const topicRequests = {
   DELETE_TOPIC_IN_BROKER: asLocalChange(onTopic('topic', 'Delete')),
   GET_TOPIC_CONFIG: asQuery(onTopic('topic', 'Get'), { audit: 'lookups' }),
   GET_TOPIC_STATS_INFO: asQuery(onTopic('topic', 'Get'), { audit: 'lookups' }),
-  TERN_GET_TOPIC_ENDS: asQuery(onCluster('Get')),
-  GET_SYSTEM_TOPIC_LIST_FROM_BROKER: asQuery(onCluster('Get', 'List')),
+  TERN_GET_TOPIC_ENDS: asQuery(unlessVisibleOnly(onCluster('Get'))),
+  GET_SYSTEM_TOPIC_LIST_FROM_BROKER: asQuery(unlessVisibleOnly(onCluster('Get', 'List'))),
   QUERY_TOPIC_CONSUME_BY_WHO: asQuery(onTopic('topic', 'Get')),
   CLEAN_UNUSED_TOPIC: asLocalChange(onCluster('Update')),
-  GET_ALL_TOPIC_CONFIG: asQuery(onCluster('Get', 'List')),
+  GET_ALL_TOPIC_CONFIG: asQuery(unlessVisibleOnly(onCluster('Get', 'List'))),
 } satisfies Declarations
 
 /** Topic requests of admin tools (docs/protocol/requests.md#administration). */
-export function topicHandlers(broker: Broker): HandlerFamily {
+export function topicHandlers(broker: Broker, senders: Senders): HandlerFamily {
   const admin = new TopicAdmin(broker)
   return {
     [RequestCode.UPDATE_AND_CREATE_TOPIC]: inSteps(broker, function* (request) {
@@ -70,7 +72,7 @@ export function topicHandlers(broker: Broker): HandlerFamily {
       if (broker.role.isSlave) return ignoredChange('topics')
       return admin.delete(request.text('topic'))?.then(() => ({})) ?? {}
     },
-    ...tableHandler(broker),
+    ...tableHandler(broker, senders),
     [RequestCode.GET_TOPIC_CONFIG]: (request) => {
       const { config, name } = broker.topics.require(request.text('topic'))
       const mapping = request.boolean('lo') ? broker.mappings.get(name)?.mapping : undefined
@@ -85,7 +87,10 @@ export function topicHandlers(broker: Broker): HandlerFamily {
     [RequestCode.TERN_GET_TOPIC_ENDS]: async (request) => {
       const ends = new TopicEndsWriter()
       const page = { seq: Math.max(request.integer('seq'), 0), emptyMax: request.integer('emptyMax') }
-      const next = await admin.forEachEnd(page, (topic, end) => ends.add(topic, end))
+      const visible = senders.reported(request)
+      const next = await admin.forEachEnd(page, (topic, end) => {
+        if (!visible || visible.hasTopic(topic)) ends.add(topic, end)
+      })
       return { body: ends.body, extFields: next === undefined ? {} : { nextSeq: String(next) } }
     },
     [RequestCode.GET_SYSTEM_TOPIC_LIST_FROM_BROKER]: () => ({
@@ -103,7 +108,7 @@ export function topicHandlers(broker: Broker): HandlerFamily {
 }
 
 /** Returns all topics, or a page of them. */
-function tableHandler(broker: Broker): HandlerFamily {
+function tableHandler(broker: Broker, senders: Senders): HandlerFamily {
   const { host, mappings, topics } = broker
   const words = { entries: 'topics', advice: 'request them in pages, as tools since RocketMQ 5.3.4 do' }
   const jsonOf = (
@@ -129,9 +134,16 @@ function tableHandler(broker: Broker): HandlerFamily {
     [RequestCode.GET_ALL_TOPIC_CONFIG]: async (request) => {
       const wanted = pageRequestOf(request, 'topicSeq', 'maxTopicNum')
       const hasKafka = request.boolean(WITH_KAFKA)
-      if (!wanted) return { body: await (hasKafka ? wholeWithKafka : whole).body(), extFields: {} }
-      const pages = request.boolean(ONLY_STATIC) ? pagesOf(staticTopicsOf(broker)) : allPages
-      const { count, dataVersion, entries } = await pages.page(wanted)
+      const visible = senders.listed(request)
+      if (!wanted && !visible)
+        return { body: await (hasKafka ? wholeWithKafka : whole).body(), extFields: {} }
+      const all = request.boolean(ONLY_STATIC) ? staticTopicsOf(broker) : topics
+      const table = visible
+        ? await visiblePart<TopicConfig>(all, ({ topicName }) => visible.hasTopic(topicName), host.clock)
+        : all
+      const { count, dataVersion, entries } = await (table === topics ? allPages : pagesOf(table)).page(
+        wanted,
+      )
       const json = jsonOf(
         shown(entries, hasKafka),
         dataVersion,

@@ -267,9 +267,19 @@ describe('the rights to requests', () => {
       nobody: [],
       root: [],
     }
+    // addresses of brokers, and lists that their handlers filter
+    const forAll = [
+      'GET_ALL_TOPIC_LIST_FROM_NAMESERVER',
+      'GET_BROKER_CLUSTER_INFO',
+      'GET_HAS_UNIT_SUB_TOPIC_LIST',
+      'GET_HAS_UNIT_SUB_UNUNIT_TOPIC_LIST',
+      'GET_TOPICS_BY_CLUSTER',
+      'GET_UNIT_TOPIC_LIST',
+    ]
     for (const [name, code] of Object.entries(RequestCode)) {
       for (const [user, names] of Object.entries(allowed))
-        if (bench.mayDo(user, aboutMine(code))) names.push(name as RequestCodeName)
+        if (user !== 'root' && forAll.includes(name)) assert.ok(bench.mayDo(user, aboutMine(code)), name)
+        else if (bench.mayDo(user, aboutMine(code))) names.push(name as RequestCodeName)
     }
     assert.deepEqual(allowed.reader?.sort(), [
       'ACK_MESSAGE',

@@ -3,6 +3,7 @@ import { Caller, type CallerSource } from '../../../access/caller.ts'
 import type { Principal } from '../../../auth/authority.ts'
 import type { Access } from '../../../auth/policy.ts'
 import type { DeclarationOf } from '../../../auth/requests/declaration.ts'
+import type { Resource } from '../../../auth/resource.ts'
 import { SMALL_BODY_BYTES } from '../../../base/long-requests.ts'
 import { forEachInSteps, runToEnd, type Steps } from '../../../base/steps.ts'
 import type { HeaderScan } from '../../../protocol/frame/header-scan.ts'
@@ -35,6 +36,8 @@ export interface RequestGuardParts {
    * or no log.
    */
   readonly topicOfRecord: (physicalOffset: number) => string | undefined
+  /** Whether a topic or group exists. Default: none does, as at a NameServer. */
+  readonly exists?: (resource: Resource) => boolean
 }
 
 /**
@@ -68,7 +71,7 @@ export class RequestGuard implements Guard {
     caller.logIn(this.#signerOf(caller, header, bodyAt, bodyEnd))
     const right = declarationOf(code)?.right
     if (typeof right === 'object') {
-      const check: BodyCheck = (body) => requiring(caller, right.ofBody(body))
+      const check: BodyCheck = (body) => this.#requiring(caller, right.ofBody(body))
       if (bodyEnd - bodyAt > SMALL_BODY_BYTES) {
         // later requests must not change the user of this check
         this.#callers.delete(connection)
@@ -79,8 +82,22 @@ export class RequestGuard implements Guard {
     }
     const accesses = right?.({ field: (name) => header.optionalText(name), topicOfRecord, clusterName })
     if (!accesses) throw caller.deny(`${caller.user} has no right to request ${code}`)
-    caller.require(accesses)
+    this.#require(caller, accesses)
     return undefined
+  }
+
+  *#requiring(caller: Caller, reading: Steps<readonly Access[]>): Steps {
+    yield* forEachInSteps(yield* reading, (access) => this.#require(caller, [access]))
+  }
+
+  /** RocketMQ's requests that create a topic or group also update it. `Create` must not defeat a Deny of that. */
+  #require(caller: Caller, accesses: readonly Access[]): void {
+    caller.require(accesses)
+    for (const { anyOf, resource } of accesses) {
+      if (anyOf[0] !== 'Create' || resource.type === 'Cluster' || !this.#parts.exists?.(resource)) continue
+      const update: Access = { resource, anyOf: ['Update'] }
+      if (caller.isDenied(update)) caller.require([update])
+    }
   }
 
   #callerOf(connection: GuardedConnection): KnownCaller {
@@ -107,8 +124,4 @@ export class RequestGuard implements Guard {
       throw caller.deny('the inner credentials cannot log in')
     return principal
   }
-}
-
-function* requiring(caller: Caller, reading: Steps<readonly Access[]>): Steps {
-  yield* forEachInSteps(yield* reading, (access) => caller.require([access]))
 }

@@ -1,5 +1,9 @@
+import { testAccess } from '../../../access/test-kit/test-access.ts'
 import type { Peer } from '../../../base/peer.ts'
+import type { Broker } from '../../../broker/broker.ts'
 import { type HandlerFamily, Request, type Response } from '../../../protocol/frame/request.ts'
+import { Senders } from '../guard/senders.ts'
+import { Sources } from '../guard/sources.ts'
 
 /**
  * Calls a handler of a family as the dispatcher does.
@@ -26,4 +30,13 @@ export async function ask(
 export function bodyOf(reply: Response): Buffer {
   if (!reply.body) throw new Error(`the response with code ${reply.code} has no body`)
   return reply.body
+}
+
+/** The senders of a broker without users. */
+export function anySenders(broker: Broker): Senders {
+  return new Senders({
+    access: testAccess(broker),
+    sources: new Sources(undefined),
+    clusterName: broker.settings.brokerClusterName,
+  })
 }

@@ -1,0 +1,57 @@
+import type { AccessControl } from '../../../access/access-control.ts'
+import { Caller } from '../../../access/caller.ts'
+import { groupAccess, topicAccess } from '../../../auth/accesses.ts'
+import { ACTIONS, type Action } from '../../../auth/policy.ts'
+import { READS } from '../../../auth/requests/rights.ts'
+import type { VisibleNames } from '../../../broker/metadata/visible-names.ts'
+import type { Request } from '../../../protocol/frame/request.ts'
+import { ACCESS_KEY } from '../../../protocol/frame/signature.ts'
+import type { Sources } from './sources.ts'
+
+const ANY_ACTION = ACTIONS.filter((action) => action !== 'All')
+
+/** What the sender of a request may see in its response. The guard has checked the signature. */
+export class Senders {
+  readonly #access: AccessControl
+  readonly #sources: Sources
+  readonly #clusterName: string
+
+  constructor({
+    access,
+    clusterName,
+    sources,
+  }: { access: AccessControl; sources: Sources; clusterName: string }) {
+    this.#access = access
+    this.#sources = sources
+    this.#clusterName = clusterName
+  }
+
+  /** The names in lists of topics and groups. Undefined: all. */
+  listed(request: Request): VisibleNames | undefined {
+    return this.#visible(request, ['Get', 'List'], ANY_ACTION)
+  }
+
+  /** The names in reports, which have offsets and rates. Undefined: all. */
+  reported(request: Request): VisibleNames | undefined {
+    return this.#visible(request, ['Get'], READS)
+  }
+
+  #visible(
+    request: Request,
+    onCluster: readonly Action[],
+    onName: readonly Action[],
+  ): VisibleNames | undefined {
+    const caller = this.#callerOf(request)
+    if (caller.mayDo({ resource: { type: 'Cluster', name: this.#clusterName }, anyOf: onCluster }, true))
+      return undefined
+    return {
+      hasTopic: (name) => caller.mayDo(topicAccess(name, onName), true),
+      hasGroup: (name) => caller.mayDo(groupAccess(name, onName), true),
+    }
+  }
+
+  #callerOf(request: Request): Caller {
+    const source = { address: request.peer.address, ...this.#sources.ofRequest(request) }
+    return new Caller(this.#access, source, this.#access.authority?.principal(request.text(ACCESS_KEY)))
+  }
+}
