@@ -387,7 +387,7 @@ export abstract class PeerConnection implements WaitingPeer {
     if (!this.handleNext()) return this.#account?.request.isWaiting ? 'full' : 'done'
     // the rest of this chunk has just arrived: a peer that always has an incomplete request is
     // not slow
-    this.#requestBeganMs = this.lastActiveMs
+    this.#requestBeganMs = Math.max(this.#requestBeganMs, this.lastActiveMs)
     return undefined
   }
 
@@ -449,7 +449,10 @@ export abstract class PeerConnection implements WaitingPeer {
     this.#isInLine = false
     if (this.#isOver()) return
     const wasPaused = this.#isPaused
-    this.#work(allowedMs, this.#parts.clock.monoMs())
+    const nowMs = this.#parts.clock.monoMs()
+    // a pause between two requests does not count against the peer
+    if (this.restBytes === 0) this.#requestBeganMs = nowMs
+    this.#work(allowedMs, nowMs)
     if (wasPaused && !this.#isPaused) this.#connection.resume()
   }
 

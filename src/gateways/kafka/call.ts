@@ -3,7 +3,7 @@ import type { Access, Action } from '../../auth/policy.ts'
 import type { AuditItem } from './audit/audit-items.ts'
 import type { Api } from './codec/api.ts'
 import type { Draft } from './codec/schema.ts'
-import type { KafkaConnection } from './kafka-connection.ts'
+import type { KafkaConnection, PartSink } from './kafka-connection.ts'
 import type { ErrorFields, Role } from './refusal.ts'
 
 /** The client of one request. Its checks use the `Caller` of its connection. */
@@ -51,6 +51,8 @@ export interface Handler<Request, Response> extends Operation<Request> {
    * @returns the response; undefined if the handler ends the call itself, now or later
    */
   handle(request: Request, call: Call<Response>): Draft<Response> | Promise<Draft<Response>> | undefined
+  /** Replaces `handle`, and the checks of role and caller, for a request whose items follow in parts. */
+  handleParts?(request: Request, call: Call<Response>): PartSink
   /**
    * Returns the response that gives one error to all parts of a request.
    * @returns undefined if the connection must be closed instead

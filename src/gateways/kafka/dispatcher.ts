@@ -4,10 +4,11 @@ import { apiVersionsHandler } from './api-versions.ts'
 import type { AnyHandler } from './call.ts'
 import { API_VERSIONS_KEY, readRequest } from './codec/api.ts'
 import { ErrorCode } from './codec/error-code.ts'
+import { PRODUCE_FORMAT, type ProduceHead } from './codec/produce-parts.ts'
 import { WireReader } from './codec/wire-reader.ts'
 import { WireWriter } from './codec/wire-writer.ts'
 import { serveAtFollower } from './forwarding/to-leader.ts'
-import type { KafkaConnection, RequestSink } from './kafka-connection.ts'
+import type { KafkaConnection, PartSink, RequestSink } from './kafka-connection.ts'
 import type { GatewayParts } from './kafka-parts.ts'
 import { type CallParts, RunningCall } from './running-call.ts'
 
@@ -60,6 +61,14 @@ export class Dispatcher implements RequestSink {
     })
     if (this.#parts.cluster.isLeader) call.run()
     else serveAtFollower(this.#parts, call, { handler, request, bytes: buffer.subarray(at, end) })
+  }
+
+  dispatchHead(connection: KafkaConnection, head: ProduceHead): PartSink | undefined {
+    const handler = this.#handlers.get(PRODUCE_FORMAT.key)
+    if (handler?.handleParts && connection.caller.mayAsk(handler))
+      return handler.handleParts(head.request, new RunningCall(this.#parts, connection, handler, head))
+    connection.destroy()
+    return undefined
   }
 
   /** A client that is newer than the broker learns the versions from a response in the oldest layout. */

@@ -4,6 +4,7 @@ import type { Principal } from '../../auth/authority.ts'
 import { keptBytes } from '../../base/own-memory.ts'
 import { PeerConnection } from '../../transport/peer-connection.ts'
 import type { PeerLink } from '../../transport/peer-link.ts'
+import type { BodyPart, ProduceHead, ProducePart } from './codec/produce-parts.ts'
 import { RequestSplitter } from './codec/request-splitter.ts'
 import type { WireWriter } from './codec/wire-writer.ts'
 
@@ -11,14 +12,23 @@ import type { WireWriter } from './codec/wire-writer.ts'
 const POSTPONED_COUNT_MAX = 64
 const POSTPONED_BYTES_MAX = 1024 * 1024
 
-/** Handles the requests of all connections. Both methods get a request without its size. */
+/** Handles the requests of all connections. A buffer has a request without its size. */
 export interface RequestSink {
   readonly access: AccessControl
   /** Whether it may be handled while earlier requests of this kind have no response. */
   isPipelined(buffer: Buffer, at: number): boolean
   /** @throws MqError if the connection must be closed */
   dispatch(connection: KafkaConnection, buffer: Buffer, at: number, end: number): void
+  /** Begins the call of a request that arrives in parts. @returns undefined if it has closed the connection */
+  dispatchHead(connection: KafkaConnection, head: ProduceHead): PartSink | undefined
 }
+
+/** Handles the rest of such a request. It responds only after the last part. */
+export interface PartSink {
+  take(part: BodyPart): void
+}
+
+type Postponed = Buffer | ProducePart
 
 /** The place of a response in the order of its connection. */
 export class Place {
@@ -42,8 +52,9 @@ export class KafkaConnection extends PeerConnection {
   readonly #places: Place[] = []
   #arePipelined = false
   /** Copies of the requests that wait for these. */
-  readonly #postponed: Buffer[] = []
+  readonly #postponed: Postponed[] = []
   #postponedBytes = 0
+  #partSink: PartSink | undefined
   #resume: (() => void) | undefined
 
   /**
@@ -128,22 +139,50 @@ export class KafkaConnection extends PeerConnection {
 
   protected override handleNext(): boolean {
     const first = this.#postponed[0]
-    if (first && this.#admits(first, 0)) {
+    if (first && ('kind' in first ? this.#admitsParts : this.#admits(first, 0))) {
       this.#postponed.shift()
-      this.#postponedBytes -= first.length
-      this.countMemory(-first.length)
-      this.#handle(first, 0, first.length)
+      this.#postponedBytes -= bytesOf(first)
+      this.countMemory(-bytesOf(first))
+      if ('kind' in first) this.#handlePart(first)
+      else this.#handle(first, 0, first.length)
       return true
     }
     if (!this.requests.next()) return false
-    const { buffer, at, end } = this.requests
-    if (!first && this.#admits(buffer, at)) this.#handle(buffer, at, end)
+    const { buffer, at, end, part } = this.requests
+    if (part && !first && this.#admitsParts) this.#handlePart(part)
+    else if (part)
+      this.#postpone(part.kind === 'batch' ? { ...part, records: keptBytes(part.records) } : part)
+    else if (!first && this.#admits(buffer, at)) this.#handle(buffer, at, end)
     else this.#postpone(keptBytes(buffer.subarray(at, end)))
     return true
   }
 
   #admits(buffer: Buffer, at: number): boolean {
     return this.#places.length === 0 || (this.#arePipelined && this.#sink.isPipelined(buffer, at))
+  }
+
+  get #admitsParts(): boolean {
+    return this.#places.length === 0 || this.#arePipelined
+  }
+
+  /**
+   * Reading pauses after some bytes until nothing is in flight. So while a request arrives, only its batches count
+   * as in flight, and not its call.
+   */
+  #handlePart(part: ProducePart): void {
+    const sink = this.#partSink
+    if (part.kind === 'head') {
+      this.#arePipelined = true
+      this.#partSink = this.#sink.dispatchHead(this, part)
+      if (this.#partSink) this.ended()
+      return
+    }
+    if (part.kind === 'end') {
+      this.#partSink = undefined
+      this.began()
+    }
+    sink?.take(part)
+    this.countRequest(bytesOf(part))
   }
 
   #handle(buffer: Buffer, at: number, end: number): void {
@@ -155,10 +194,10 @@ export class KafkaConnection extends PeerConnection {
   }
 
   /** Reading continues for a while, because only that shows when the client has gone. */
-  #postpone(request: Buffer): void {
+  #postpone(request: Postponed): void {
     this.#postponed.push(request)
-    this.#postponedBytes += request.length
-    this.countMemory(request.length)
+    this.#postponedBytes += bytesOf(request)
+    this.countMemory(bytesOf(request))
     if (this.#postponed.length < POSTPONED_COUNT_MAX && this.#postponedBytes < POSTPONED_BYTES_MAX) return
     void this.exclusive(
       new Promise<void>((resolve) => {
@@ -173,4 +212,10 @@ export class KafkaConnection extends PeerConnection {
     if (resume) resume()
     else this.handleMore()
   }
+}
+
+function bytesOf(request: Postponed): number {
+  if (!('kind' in request)) return request.length
+  if (request.kind === 'topic') return request.name.length
+  return request.kind === 'batch' ? request.records.length : 0
 }

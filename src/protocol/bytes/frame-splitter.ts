@@ -83,6 +83,25 @@ export abstract class FrameSplitter {
     return this.#fill(PREFIX_BYTES)
   }
 
+  /** Like `next`, for a frame whose size the subclass knows. Until it is complete, calls must have the same size. */
+  protected nextOfSize(frameBytes: number): boolean {
+    if (this.#restBytes > 0) return this.#complete(frameBytes)
+    if (this.#rest !== EMPTY) this.#dropRest()
+    if (this.#chunk.length - this.#chunkAt < frameBytes) return this.#fill(frameBytes)
+    this.emit(this.#chunk, this.#chunkAt, frameBytes)
+    this.#chunkAt += frameBytes
+    return true
+  }
+
+  /** Drops bytes between two frames. @returns how many of them have not arrived yet */
+  protected skip(bytes: number): number {
+    if (this.#rest !== EMPTY) this.#dropRest()
+    const missing = Math.max(bytes - (this.#chunk.length - this.#chunkAt), 0)
+    if (missing > 0) this.#dropChunk()
+    else this.#chunkAt += bytes
+    return missing
+  }
+
   /** Copies the unread part of the chunk, whose owner will overwrite it. */
   hold(): void {
     if (this.#restBytes === 0 && this.#rest !== EMPTY) this.#dropRest()
@@ -104,8 +123,10 @@ export abstract class FrameSplitter {
   }
 
   #nextFromRest(): boolean {
-    if (!this.#fill(PREFIX_BYTES)) return false
-    const frameBytes = this.frameBytesAt(this.#rest, 0)
+    return this.#fill(PREFIX_BYTES) && this.#complete(this.frameBytesAt(this.#rest, 0))
+  }
+
+  #complete(frameBytes: number): boolean {
     if (!this.#fill(frameBytes)) return false
     this.emit(this.#rest, 0, frameBytes)
     this.#restBytes = 0

@@ -1,8 +1,15 @@
 import { MqError } from '../../../base/errors.ts'
 import { int32At } from '../../../protocol/bytes/big-endian.ts'
 import { FrameSplitter } from '../../../protocol/bytes/frame-splitter.ts'
+import {
+  beginsProduce,
+  type PartReading,
+  type ProducePart,
+  produceParts,
+  START_BYTES,
+} from './produce-parts.ts'
 
-/** The same limit as for RocketMQ's frames. */
+/** The same limit as for RocketMQ's frames. A larger Produce is read in parts. */
 export const REQUEST_BYTES_MAX = 16 * 1024 * 1024
 
 /** Key, version, correlation id, and the length of the client id. */
@@ -15,22 +22,64 @@ const BARE_BYTES_MIN = 4
 export class RequestSplitter extends FrameSplitter {
   at = 0
   end = 0
-  /** Limit of the next request. */
+  /** Set instead of them for a part of a large request. */
+  part: ProducePart | undefined
+  /** Limit of the next request. If it is lowered, it applies to Produce too. */
   bytesMax: number = REQUEST_BYTES_MAX
   /** Set while the frames are messages of SASL, which have no header. It gets them instead of the dispatcher. */
   onBareFrame: ((message: Buffer) => void) | undefined
+  #reading: PartReading | undefined
+  /** What `#reading` has asked for, and not got yet. */
+  #wanted: number | undefined
+
+  /** A large request that waits for its client is incomplete, even if nothing of it is stored. */
+  override get restBytes(): number {
+    return Math.max(super.restBytes, this.#wanted === undefined ? 0 : 1)
+  }
+
+  override next(): boolean {
+    this.part = undefined
+    if (!this.#reading && !super.next()) return false
+    return !this.#reading || this.#nextPart(this.#reading)
+  }
 
   protected override frameBytesAt(source: Buffer, at: number): number {
     const size = int32At(source, at)
     if (size >= (this.onBareFrame ? BARE_BYTES_MIN : HEADER_BYTES_MIN) && size <= this.bytesMax)
       return 4 + size
-    throw new MqError('badFrame', this.#problemOf(source.toString('latin1', at, at + 4), size))
+    const mayBeLarge = this.bytesMax === REQUEST_BYTES_MAX && !this.onBareFrame
+    if (size <= this.bytesMax || !mayBeLarge || !beginsProduce(source, at))
+      throw new MqError('badFrame', this.#problemOf(source.toString('latin1', at, at + 4), size))
+    this.#reading = produceParts(size, source.readInt16BE(at + 6), REQUEST_BYTES_MAX)
+    return START_BYTES
   }
 
   protected override emit(buffer: Buffer, at: number, frameBytes: number): void {
     this.buffer = buffer
-    this.at = at + 4
+    this.at = this.#reading ? at : at + 4
     this.end = at + frameBytes
+  }
+
+  #nextPart(reading: PartReading): boolean {
+    while (this.#hasWanted()) {
+      const step = reading.next(this.buffer.subarray(this.at, this.end))
+      if (step.done) break
+      if (typeof step.value === 'number') this.#wanted = step.value
+      else {
+        this.#wanted = undefined
+        this.part = step.value
+        if (step.value.kind === 'end') this.#reading = undefined
+        return true
+      }
+    }
+    return false
+  }
+
+  #hasWanted(): boolean {
+    if (this.#wanted === undefined) return true
+    if (this.#wanted >= 0) return this.nextOfSize(this.#wanted)
+    this.#wanted = -this.skip(-this.#wanted)
+    return this.#wanted === 0
   }
 
   #problemOf(start: string, size: number): string {

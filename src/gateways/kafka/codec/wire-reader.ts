@@ -1,7 +1,7 @@
 import { MqError } from '../../../base/errors.ts'
 
 /** Each item of an array becomes an object, so a request must not have millions of them. */
-const ITEMS_MAX = 200_000
+export const ITEMS_MAX = 200_000
 
 const NONE = Buffer.alloc(0)
 

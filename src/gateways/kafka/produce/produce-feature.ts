@@ -1,14 +1,16 @@
+import { MqError } from '../../../base/errors.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
-import { defineHandler, type Feature } from '../call.ts'
+import { type AnyHandler, defineHandler, type Feature, type KafkaCaller } from '../call.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
 import { BatchStore } from './batch-store.ts'
 import { FirstBatches } from './first-batches.ts'
-import { PRODUCE } from './produce-api.ts'
+import { PRODUCE, type ProduceRequest } from './produce-api.ts'
 import { RunningProduce } from './running-produce.ts'
 import { SendQuota } from './send-quota.ts'
 import { SequenceGaps } from './sequence-gaps.ts'
+import { StreamedProduce } from './streamed-produce.ts'
 
 /** Produce. */
 export function produceFeature(given: GatewayParts): Feature {
@@ -24,7 +26,7 @@ export function produceFeature(given: GatewayParts): Feature {
     isStopped: () => isStopped,
     slices: new WorkSlices(broker.host.clock),
   }
-  const handler = defineHandler({
+  const handler: AnyHandler = defineHandler({
     api: PRODUCE,
     role: 'leader',
     permissions: 'perItem',
@@ -32,13 +34,14 @@ export function produceFeature(given: GatewayParts): Feature {
     // the store confirms a message only when the group has committed it
     skipsBarrier: true,
     isPipelined: true,
+    handleParts: (request, call) =>
+      new StreamedProduce(parts, request, call, () => {
+        if (!given.cluster.isLeader) throw new MqError('notLeader', 'this broker is not the leader')
+        call.connection.caller.admit(handler, request)
+        admit(request, call)
+      }),
     handle: (request, call) => {
-      call.connection.producesAs ??= call.clientId
-      if (Math.abs(request.acks) > 1)
-        throw new Refusal(
-          ErrorCode.INVALID_REQUIRED_ACKS,
-          `acks must be 0, 1 or -1 (all), got ${request.acks}`,
-        )
+      admit(request, call)
       new RunningProduce(parts, request, call).start()
       return undefined
     },
@@ -64,4 +67,11 @@ export function produceFeature(given: GatewayParts): Feature {
     broker.confirmations.check()
   }
   return { handlers: [handler], stop }
+}
+
+/** @throws Refusal INVALID_REQUIRED_ACKS */
+function admit({ acks }: ProduceRequest, { clientId, connection }: KafkaCaller): void {
+  connection.producesAs ??= clientId
+  if (Math.abs(acks) > 1)
+    throw new Refusal(ErrorCode.INVALID_REQUIRED_ACKS, `acks must be 0, 1 or -1 (all), got ${acks}`)
 }

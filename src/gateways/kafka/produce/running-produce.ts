@@ -36,12 +36,19 @@ export interface ProduceParts extends GatewayParts {
   readonly slices: WorkSlices
 }
 
+/** What the batches of a topic share if their request arrives in parts. */
+export interface Arrival {
+  readonly arrivedMs: number
+  /** Whether the quotas have let one pass. If each waited for those before it, the client would give up. */
+  isAllowed: boolean
+}
+
 /** A Produce request, until each of its batches has a result. Most are appended before `start` returns. */
 export class RunningProduce implements BatchOwner {
   readonly call: Call<ProduceResponse>
   readonly request: ProduceRequest
   readonly #parts: ProduceParts
-  readonly #arrivedMs: number
+  readonly #arrival: Arrival
   readonly #batches: SentBatch[] = []
   readonly #topics: readonly { readonly name: string; readonly partitions: readonly SentBatch[] }[]
   /** Index of the first batch that is neither appended nor refused. */
@@ -51,9 +58,9 @@ export class RunningProduce implements BatchOwner {
   /** Number of batches without a result, and one more until all are appended. */
   #openCount = 1
 
-  constructor(parts: ProduceParts, request: ProduceRequest, call: Call<ProduceResponse>) {
+  constructor(parts: ProduceParts, request: ProduceRequest, call: Call<ProduceResponse>, arrival?: Arrival) {
     this.#parts = parts
-    this.#arrivedMs = parts.broker.host.clock.monoMs()
+    this.#arrival = arrival ?? { arrivedMs: parts.broker.host.clock.monoMs(), isAllowed: false }
     this.request = request
     this.call = call
     this.#topics = request.topics.map(({ name, partitions }) => ({
@@ -68,9 +75,16 @@ export class RunningProduce implements BatchOwner {
   }
 
   start(): void {
-    if (this.#parts.quota.waitMs(this) === 0 && this.#storeSmall()) this.batchEnded()
+    this.#arrival.isAllowed ||= this.#parts.quota.waitMs(this) === 0
+    if (this.#arrival.isAllowed && this.#storeSmall()) this.batchEnded()
     // later requests of the connection must not overtake this one
     else this.call.connection.exclusive(this.#storeLater()).catch((error) => this.call.fail(error))
+  }
+
+  /** Instead of `start`. */
+  refuse(error: unknown): void {
+    this.#refuseAll(error)
+    this.batchEnded()
   }
 
   batchEnded(): void {
@@ -99,7 +113,7 @@ export class RunningProduce implements BatchOwner {
         copies,
         quorum,
         needsSync,
-        dueMs: this.#arrivedMs + Math.max(this.request.timeoutMs, WAIT_MS_MIN),
+        dueMs: this.#arrival.arrivedMs + Math.max(this.request.timeoutMs, WAIT_MS_MIN),
         isWanted: () => !this.#parts.isStopped() && !this.call.connection.isClosed,
         ended: (outcome) => sent.end(outcome),
       })
@@ -142,17 +156,26 @@ export class RunningProduce implements BatchOwner {
 
   async #storeLater(): Promise<void> {
     const { connection } = this.call
-    const { quota, slices } = this.#parts
+    const { slices } = this.#parts
     const bytes = this.#keepBatches()
     connection.countKept(bytes)
     try {
-      if (this.#next === 0 && !this.#large) await quota.allowed(this).catch((error) => this.#refuseAll(error))
+      if (!this.#arrival.isAllowed) await this.#awaitQuota()
       do await (this.#large ? this.#storeLarge(this.#large) : slices.pause())
       while (!this.#storeSmall())
     } finally {
       connection.countKept(-bytes)
     }
     this.batchEnded()
+  }
+
+  async #awaitQuota(): Promise<void> {
+    try {
+      await this.#parts.quota.allowed(this, this.#arrival.arrivedMs)
+      this.#arrival.isAllowed = true
+    } catch (error) {
+      this.#refuseAll(error)
+    }
   }
 
   async #storeLarge(batch: AdmittedBatch): Promise<void> {

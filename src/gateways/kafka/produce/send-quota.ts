@@ -35,10 +35,9 @@ export class SendQuota {
    * send it again.
    * @throws MqError busy
    */
-  async allowed(owner: BatchOwner): Promise<void> {
-    const { clock } = this.#broker.host
+  async allowed(owner: BatchOwner, arrivedMs: number): Promise<void> {
     const { acks, timeoutMs } = owner.request
-    const endMs = acks === 0 ? Number.POSITIVE_INFINITY : clock.monoMs() + Math.min(timeoutMs, WAIT_MS_MAX)
+    const endMs = acks === 0 ? Number.POSITIVE_INFINITY : arrivedMs + Math.min(timeoutMs, WAIT_MS_MAX)
     if (this.#isStopped || this.waitMs(owner) === 0) return
     await new Promise<void>((resolve, reject) => {
       const release = owner.call.connection.caller.awaitQuota({

@@ -1,0 +1,134 @@
+import type { Call } from '../call.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import type { BatchPart, BodyPart } from '../codec/produce-parts.ts'
+import type { Draft } from '../codec/schema.ts'
+import type { PartSink } from '../kafka-connection.ts'
+import { errorFieldsOf, Refusal } from '../refusal.ts'
+import type { ProduceRequest, ProduceResponse } from './produce-api.ts'
+import { type Arrival, type ProduceParts, RunningProduce } from './running-produce.ts'
+
+/** Estimated memory of a topic or partition of the response. */
+const ITEM_BYTES = 128
+
+/** Later errors have only their codes. */
+const ERROR_TEXTS_MAX = 64
+
+/** A topic waits for its quotas again after so many bytes, which is Kafka's limit of a request. */
+const ALLOWED_BYTES_MAX = 100 * 1024 * 1024
+
+type Result = Draft<ProduceResponse['topics'][number]['partitions'][number]>
+
+interface SentTopic extends Arrival {
+  readonly name: string
+  readonly partitions: Result[]
+  bytes: number
+}
+
+/**
+ * A Produce request that arrives in parts. Each batch runs as a request of its own, so memory does not depend on the
+ * size of the whole. If the request is cut off, its first batches stay stored, as they do if a response is lost.
+ */
+export class StreamedProduce implements PartSink {
+  readonly #parts: ProduceParts
+  readonly #request: ProduceRequest
+  readonly #call: Call<ProduceResponse>
+  readonly #admit: () => void
+  readonly #arrivedMs: number
+  readonly #topics: SentTopic[] = []
+  /** Number of batches without a result, and one more until the last part. */
+  #openCount = 1
+  #heldBytes = 0
+  #throttleTimeMs = 0
+  #errorCount = 0
+  #firstError: Refusal | undefined
+
+  /** @param admit called before each batch. It throws to refuse it */
+  constructor(parts: ProduceParts, request: ProduceRequest, call: Call<ProduceResponse>, admit: () => void) {
+    this.#parts = parts
+    this.#request = request
+    this.#call = call
+    this.#admit = admit
+    this.#arrivedMs = parts.broker.host.clock.monoMs()
+  }
+
+  take(part: BodyPart): void {
+    if (part.kind === 'batch') this.#store(this.#topics.at(-1) as SentTopic, part)
+    else if (part.kind === 'end') this.#ended()
+    else if (part.kind === 'topic') {
+      const { name } = part
+      this.#topics.push({ name, partitions: [], arrivedMs: this.#arrivedMs, isAllowed: false, bytes: 0 })
+      this.#hold(ITEM_BYTES + name.length)
+    }
+  }
+
+  #store(topic: SentTopic, { index, records, sentBytes }: BatchPart): void {
+    topic.bytes += records.length
+    if (topic.bytes > ALLOWED_BYTES_MAX) topic.isAllowed = false
+    const request = { ...this.#request, topics: [{ name: topic.name, partitions: [{ index, records }] }] }
+    const produce = new RunningProduce(this.#parts, request, this.#callFor(topic, index), topic)
+    try {
+      this.#admit()
+      if (sentBytes > records.length)
+        throw new Refusal(
+          ErrorCode.MESSAGE_TOO_LARGE,
+          `the batch has ${sentBytes} bytes, more than any max.message.bytes`,
+        )
+    } catch (error) {
+      produce.refuse(error)
+      return
+    }
+    produce.start()
+  }
+
+  /** Returns a call whose response becomes the next result of a topic. */
+  #callFor({ partitions }: SentTopic, index: number): Call<ProduceResponse> {
+    const whole = this.#call
+    const { clientId, connection, version } = whole
+    const pending = { index }
+    const at = partitions.push(pending) - 1
+    const end = (result: Result = {}): void => {
+      if (partitions[at] !== pending) return
+      partitions[at] = this.#kept(index, result)
+      this.#ended()
+      connection.ended()
+    }
+    this.#openCount++
+    this.#hold(ITEM_BYTES)
+    connection.began()
+    return {
+      ...{ clientId, connection, version },
+      mayDo: (...given) => whole.mayDo(...given),
+      mayUseTopic: (...given) => whole.mayUseTopic(...given),
+      respond: ({ throttleTimeMs = 0, topics }) => {
+        this.#throttleTimeMs = Math.max(this.#throttleTimeMs, throttleTimeMs)
+        end(topics?.[0]?.partitions?.[0])
+      },
+      fail: (error) => end(errorFieldsOf(error, 'leader')),
+      endSilently: end,
+    }
+  }
+
+  /** Copies a result, which refers to the bytes of its batch. */
+  #kept(
+    index: number,
+    { baseOffset, errorCode, errorMessage, logAppendTimeMs, logStartOffset }: Result,
+  ): Result {
+    if (!errorCode) return { index, baseOffset, logAppendTimeMs, logStartOffset }
+    this.#firstError ??= new Refusal(errorCode, errorMessage ?? '')
+    return { index, errorCode, errorMessage: ++this.#errorCount > ERROR_TEXTS_MAX ? null : errorMessage }
+  }
+
+  #hold(bytes: number): void {
+    this.#heldBytes += bytes
+    this.#call.connection.countMemory(bytes)
+  }
+
+  #ended(): void {
+    if (--this.#openCount > 0) return
+    const call = this.#call
+    this.#hold(-this.#heldBytes)
+    if (this.#request.acks !== 0) call.respond({ topics: this.#topics, throttleTimeMs: this.#throttleTimeMs })
+    else if (this.#firstError) call.fail(this.#firstError)
+    else call.endSilently()
+  }
+}
