@@ -56,6 +56,7 @@ import { TableCopies } from './replication/table-copies.ts'
 import { Compactor } from './retention/compactor.ts'
 import { RetainedRecords } from './retention/retained-records.ts'
 import { StartMover } from './retention/start-mover.ts'
+import { timeSwitches } from './retention/time-switches.ts'
 import { TopicPolicies } from './retention/topic-policies.ts'
 import { MessageRetry } from './retry/message-retry.ts'
 import { BatchSender } from './send/batch-sender.ts'
@@ -232,7 +233,7 @@ export class Broker extends Lifecycle {
     this.register({ tables: [topics, policies.table, retained.starts.table, mappings, groups, offsets] })
     this.register({ tables: [this.offsetChanges] }, new Leftovers({ ...core, pops: this.pops }))
     this.register(this.tableCopies.feature, new StartMover(core), compactor, offsetsAhead(core))
-    this.register(systemNames(core), this.closingQueues, this.stats)
+    this.register(timeSwitches(core), systemNames(core), this.closingQueues, this.stats)
     this.register(this.delays, this.timers, this.transactions, this.dedup, consumerFilters)
     this.register(this.pulls, this.pops, this.popRequests, this.popNotifications, this.requestModes)
     this.register(new ClientUpkeep({ ...core, pulls: this.pulls }), this.lateReaders, this.confirmations)

@@ -1,6 +1,7 @@
 import { MqError } from '../../base/errors.ts'
 import type { Clock, Random } from '../../base/host.ts'
 import { javaHashCodeOfUtf8 } from '../../protocol/bytes/java-hash.ts'
+import { STORED_BODY_BYTES_MAX } from '../../protocol/message/body-limits.ts'
 import { hostBytes } from '../../protocol/message/message-codec.ts'
 import { COPIED_FROM } from '../../protocol/message/message-copy.ts'
 import { UniqueKeyMaker } from '../../protocol/message/message-id.ts'
@@ -228,17 +229,9 @@ export class MessageSender {
    */
   send(message: IncomingMessage, waiter: AppendWaiter | undefined, token: number): number {
     if (this.#first) return this.#first.repeat(waiter, token)
-    const { bodyAt, bodyEnd } = message
-    const bodyBytes = bodyEnd - bodyAt
-    if (bodyBytes > this.#settings.maxMessageSize) {
-      throw new MqError(
-        'messageIllegal',
-        `the message body has ${bodyBytes} bytes, more than maxMessageSize ${this.#settings.maxMessageSize}`,
-      )
-    }
-    // a record of a Kafka producer may have none, and must not get stuck in a retry or as a dead letter
-    if (bodyBytes === 0 && !this.#isCopy && !isForFailed(message))
-      throw new MqError('badBody', 'the message body is empty')
+    const bodyBytes = message.bodyEnd - message.bodyAt
+    if (bodyBytes === 0 || bodyBytes > this.#settings.maxMessageSize)
+      this.#checkUnusualSize(message, bodyBytes)
     const draft = this.#drafted(message)
     const first = this.dedup?.begin(message.queueId, this)
     if (first && waiter) first.repeat(waiter, token)
@@ -254,6 +247,16 @@ export class MessageSender {
       if (first) this.dedup?.refused(first)
       throw error
     }
+  }
+
+  /** A Kafka record can be empty or exceed `maxMessageSize`, and must not get stuck in a retry or as a dead letter. */
+  #checkUnusualSize(message: IncomingMessage, bodyBytes: number): void {
+    if ((this.#isCopy || isForFailed(message)) && bodyBytes <= STORED_BODY_BYTES_MAX) return
+    if (bodyBytes === 0) throw new MqError('badBody', 'the message body is empty')
+    throw new MqError(
+      'messageIllegal',
+      `the message body has ${bodyBytes} bytes, more than maxMessageSize ${this.#settings.maxMessageSize}`,
+    )
   }
 
   /**

@@ -1,6 +1,7 @@
 import { hash } from 'node:crypto'
 import { MqError } from '../../base/errors.ts'
 import { hostAddressText } from '../../protocol/bytes/host-address.ts'
+import { PLAIN_BODY_BYTES_MAX } from '../../protocol/message/body-limits.ts'
 import { decompressBody } from '../../protocol/message/message-body.ts'
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { offsetMessageIdText } from '../../protocol/message/message-id.ts'
@@ -23,8 +24,6 @@ export interface Delivery {
   /** 1 for the first time. */
   readonly attempt: number
   readonly receiptHandle?: string
-  /** A body is not decompressed to more than this. */
-  readonly bodyBytesMax: number
 }
 
 /** Converts a message of the log to one of the protocol. */
@@ -32,7 +31,7 @@ export function deliveredMessageOf(message: MessageExt, delivery: Delivery): Dra
   const { properties } = message
   const userProperties = new Map<string, string>()
   for (const [name, value] of properties) if (!SYSTEM_PROPERTIES.has(name)) userProperties.set(name, value)
-  const plain = plainBodyOf(message, delivery.bodyBytesMax)
+  const plain = plainBodyOf(message)
   const body = plain ?? message.body
   const deliverMs = properties.get(PropertyName.TIMER_DELIVER_MS) ?? properties.get(PropertyName.TIMER_OUT_MS)
   const priority = properties.get(PRIORITY_PROPERTY)
@@ -67,9 +66,9 @@ export function deliveredMessageOf(message: MessageExt, delivery: Delivery): Dra
  * Decompresses what a remoting client has compressed, because most gRPC clients cannot.
  * @returns undefined if that fails. The clients for Java and Go then try it themselves
  */
-function plainBodyOf({ body, sysFlag }: MessageExt, bytesMax: number): Buffer | undefined {
+function plainBodyOf({ body, sysFlag }: MessageExt): Buffer | undefined {
   try {
-    return decompressBody(body, sysFlag, bytesMax)
+    return decompressBody(body, sysFlag, PLAIN_BODY_BYTES_MAX)
   } catch (error) {
     if (error instanceof MqError) return undefined
     throw error

@@ -98,8 +98,7 @@ export class ClientCommands implements PoppingClient {
   }
 
   #messageOf(message: MessageExt): Draft<Message> {
-    const bodyBytesMax = this.#broker.settings.maxMessageSize
-    return deliveredMessageOf(message, { topic: message.topic, attempt: 1, bodyBytesMax })
+    return deliveredMessageOf(message, { topic: message.topic, attempt: 1 })
   }
 }
 

@@ -210,7 +210,7 @@ export class ReceiveResponse implements PopWaiter, WaitingPeer {
   }
 
   #writePart(popped: readonly Popped[], from: number): void {
-    const { brokerName, maxMessageSize: bodyBytesMax } = this.#parts.broker.settings
+    const { brokerName } = this.#parts.broker.settings
     const { invisibleMs, topic } = this.request
     let index = from
     for (; index < popped.length && writer.length < PART_BYTES; index++) {
@@ -228,7 +228,7 @@ export class ReceiveResponse implements PopWaiter, WaitingPeer {
         queueId,
         queueOffset,
       }
-      const delivery = { topic, attempt, receiptHandle: popHandleText(handle), bodyBytesMax }
+      const delivery = { topic, attempt, receiptHandle: popHandleText(handle) }
       writer.framed(ReceiveMessageResponse.write, { message: deliveredMessageOf(message, delivery) })
     }
     if (index < popped.length) this.call.write(writer.take(), () => this.#write(popped, index))

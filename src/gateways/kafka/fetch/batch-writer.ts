@@ -1,3 +1,4 @@
+import { hasAppendTimeAt, type TopicPolicy } from '../../../broker/retention/topic-policies.ts'
 import { ByteView, setInt64, viewOf } from '../../../protocol/bytes/byte-view.ts'
 import { putVarint, varintBytes } from '../../../protocol/bytes/varint.ts'
 import { ProducerMark } from '../../../protocol/message/producer-mark.ts'
@@ -5,6 +6,7 @@ import { RecordScan } from '../../../protocol/message/record-scan.ts'
 import { BATCH_MAGIC, BatchAt, BatchFlag } from '../records/batch-layout.ts'
 import { crc32c } from '../records/crc32c.ts'
 import { RecordContent } from '../records/record-content.ts'
+import { timeOf } from '../records/record-time.ts'
 import type { BatchMemory } from './batch-memory.ts'
 
 /** A record that is further from the first one of its batch begins another. So all deltas have 32 bits. */
@@ -20,8 +22,7 @@ const COMMIT_CONTENT = Buffer.from([8, 0, 0, 0, 1, 12, 0, 0, 0, 0, 0, 0, 0])
 
 /** The batches of one partition in a response. */
 export interface BatchTarget {
-  /** Whether the times of its records are those of the broker. */
-  readonly hasAppendTime: boolean
+  readonly policy: TopicPolicy
   readonly pieces: Buffer[]
   /** Size of all pieces. */
   bytes: number
@@ -93,7 +94,7 @@ export class BatchWriter {
   takenBytes = 0
   readonly #scan = new RecordScan()
   readonly #mark = new ProducerMark()
-  readonly #content: RecordContent
+  readonly #content = new RecordContent()
   readonly #view = new ByteView()
   /** Of the batch that is being written. Its `count` is 0 if there is none. */
   readonly #header = new BatchHeader()
@@ -104,10 +105,6 @@ export class BatchWriter {
   #batchAt = 0
   #pieceAt = 0
 
-  constructor(settings: { readonly maxMessageSize: number }) {
-    this.#content = new RecordContent(settings)
-  }
-
   /** Adds messages to `target`, until one does not fit into the limits, or cannot follow its records. */
   write(
     messages: { readonly buffer: Buffer; readonly bytes: number },
@@ -116,6 +113,7 @@ export class BatchWriter {
     limits: BatchLimits,
   ): void {
     const scan = this.#scan
+    const { policy } = target
     let writtenBytes = 0
     this.count = 0
     this.#header.count = 0
@@ -123,7 +121,7 @@ export class BatchWriter {
     for (this.takenBytes = 0; this.takenBytes < messages.bytes; this.takenBytes += scan.bytes) {
       scan.readChecked(messages.buffer, this.takenBytes)
       if (!target.canContinueAt(scan.queueOffset)) break
-      const contentBytes = this.#read(target.hasAppendTime)
+      const contentBytes = this.#read(policy)
       this.#own.leaderEpoch = target.leaderEpochOf(scan.queueOffset, scan.physicalOffset)
       const joinedBytes = this.#joinedBytes(contentBytes)
       const isJoining = joinedBytes > 0 && memory.has(joinedBytes)
@@ -142,14 +140,14 @@ export class BatchWriter {
   }
 
   /** Reads the present message. @returns the size of its key, value and headers */
-  #read(hasAppendTime: boolean): number {
+  #read(policy: TopicPolicy): number {
     const own = this.#own
     const scan = this.#scan
     const mark = this.#mark
     const contentBytes = this.#content.read(scan)
     own.baseOffset = scan.queueOffset
-    own.baseMs = timeOf(scan, hasAppendTime)
-    own.attributes = hasAppendTime ? BatchFlag.APPEND_TIME : 0
+    own.baseMs = timeOf(scan, policy)
+    own.attributes = hasAppendTimeAt(policy, scan.queueId, scan.queueOffset) ? BatchFlag.APPEND_TIME : 0
     const isMarked = mark.read(this.#content.properties)
     own.producerId = isMarked ? mark.producerId : -1
     own.producerEpoch = isMarked ? mark.epoch : -1
@@ -233,12 +231,6 @@ export class BatchWriter {
     target.pieces.push(buffer.subarray(this.#pieceAt, at))
     target.bytes += at - this.#pieceAt
   }
-}
-
-/** Returns the time that Kafka's clients see for a message. */
-export function timeOf({ bornTimestampMs, storeTimestampMs }: RecordScan, hasAppendTime: boolean): number {
-  // Java refuses other negative times, which a RocketMQ producer can send
-  return hasAppendTime ? storeTimestampMs : Math.max(bornTimestampMs, -1)
 }
 
 /** The field `length` of a record. */

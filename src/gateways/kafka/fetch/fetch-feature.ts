@@ -20,7 +20,7 @@ export function fetchFeature(given: GatewayParts, coordinator: GroupCoordinator)
   const parts: FetchParts = {
     ...given,
     watches: new QueueWatches({ clock: host.clock, arrivals, topics, addWork }),
-    writer: new BatchWriter(given.broker.settings),
+    writer: new BatchWriter(),
     groups: new FetchingGroups(given.broker, coordinator),
     pool: new BufferPool(),
     random: host.random.fork('kafka-fetch'),

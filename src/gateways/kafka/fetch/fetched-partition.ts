@@ -1,6 +1,7 @@
 import type { Broker } from '../../../broker/broker.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
 import type { GroupTopicState } from '../../../broker/offsets/consumer-offsets.ts'
+import type { TopicPolicy } from '../../../broker/retention/topic-policies.ts'
 import type { ConsumeQueue, QueueView } from '../../../broker/view/queue-view.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { Draft } from '../codec/schema.ts'
@@ -14,7 +15,6 @@ type Aborted = NonNullable<PartitionResponse['abortedTransactions']>[number]
 /** A topic of a fetch. */
 export interface FetchedTopic {
   readonly topic: Topic
-  readonly hasAppendTime: boolean
   /** Of the client's group, if that is known. */
   readonly offsets: GroupTopicState | undefined
 }
@@ -57,8 +57,9 @@ export class FetchedPartition implements BatchTarget {
     this.bytesMax = wanted.partitionMaxBytes
   }
 
-  get hasAppendTime(): boolean {
-    return this.of.hasAppendTime
+  /** It can change while the fetch waits. */
+  get policy(): TopicPolicy {
+    return this.#broker.policies.of(this.of.topic.name)
   }
 
   /** A gap may have been an abort marker. Without it, clients would drop the producer's later records. */

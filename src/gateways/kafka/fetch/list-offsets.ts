@@ -105,10 +105,10 @@ export class OffsetLister {
 
   #indexOf(topic: Topic, queue: ConsumeQueue): TimeIndex {
     const { policies, views } = this.#parts.broker
-    const { hasAppendTime } = policies.of(topic.name)
+    const policy = policies.of(topic.name)
     const known = this.#indexes.get(queue)
-    if (known?.hasAppendTime === hasAppendTime) return known
-    const index = new TimeIndex(views.ranges, views.of(queue, 'topic', 'uncommitted'), hasAppendTime)
+    if (known?.policy === policy) return known
+    const index = new TimeIndex(views.ranges, views.of(queue, 'topic', 'uncommitted'), policy)
     this.#indexes.set(queue, index)
     return index
   }

@@ -105,12 +105,11 @@ export class RunningFetch {
 
   /** @returns the topic, or the code of an error */
   #findTopic(name: string, first: WantedPartition | undefined): FetchedTopic | number {
-    const { broker, groups } = this.#parts
+    const { groups } = this.#parts
     const topic = permittedTopic(this.#parts, this.#call, name, ['Sub'])
     if (typeof topic === 'number') return topic
     if (!this.#isReadable(topic)) return ErrorCode.TOPIC_AUTHORIZATION_FAILED
-    const { hasAppendTime } = broker.policies.of(topic.name)
-    return { topic, hasAppendTime, offsets: first && groups.find(this.#call, topic, first) }
+    return { topic, offsets: first && groups.find(this.#call, topic, first) }
   }
 
   /** Kafka's response has no place for the reason, so the log has it. */

@@ -1,10 +1,11 @@
 import { STEPS_PER_READING, type WorkSlices } from '../../../base/work-slices.ts'
+import type { TopicPolicy } from '../../../broker/retention/topic-policies.ts'
 import type { QueueView } from '../../../broker/view/queue-view.ts'
 import type { RangeReader } from '../../../broker/view/range-reader.ts'
 import { ProducerMark } from '../../../protocol/message/producer-mark.ts'
 import { PropertyScan } from '../../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../../protocol/message/record-scan.ts'
-import { timeOf } from './batch-writer.ts'
+import { timeOf } from '../records/record-time.ts'
 
 /** A block is complete when its messages have this size. A search reads about so much. */
 const BLOCK_BYTES = 2 * 1024 * 1024
@@ -37,17 +38,17 @@ interface Block {
  * client gives up. It is only in memory.
  */
 export class TimeIndex {
-  readonly hasAppendTime: boolean
+  readonly policy: TopicPolicy
   readonly #ranges: RangeReader
   readonly #view: QueueView
   #blocks: Block[] = []
   /** Offsets before this one are in the blocks, or deleted. */
   #end = 0
 
-  constructor(ranges: RangeReader, view: QueueView, hasAppendTime: boolean) {
+  constructor(ranges: RangeReader, view: QueueView, policy: TopicPolicy) {
     this.#ranges = ranges
     this.#view = view
-    this.hasAppendTime = hasAppendTime
+    this.policy = policy
   }
 
   /**
@@ -159,7 +160,7 @@ export class TimeIndex {
     let [offset, timestamp] = [-1, afterMs]
     for (let at = 0; at < bytes && timestamp < enoughMs; at += scan.bytes) {
       scan.readChecked(buffer, at)
-      const timeMs = timeOf(scan, this.hasAppendTime)
+      const timeMs = timeOf(scan, this.policy)
       // the marker of a transaction has the broker's time, and no consumer sees it
       if (timeMs <= timestamp || isMarker(scan)) continue
       offset = scan.queueOffset

@@ -1,10 +1,12 @@
 import { MqError } from '../../../base/errors.ts'
+import type { TopicPolicy } from '../../../broker/retention/topic-policies.ts'
 import { isWritable } from '../../../protocol/model/permission.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { findTopic, hasPartition, isTopic } from '../partitions.ts'
 import { readBatch } from '../records/record-batch.ts'
 import { Refusal } from '../refusal.ts'
+import { sizeCeilingOf } from '../size-ceiling.ts'
 import type { AdmittedBatch, SentBatch } from './sent-batch.ts'
 
 const PUB = ['Pub'] as const
@@ -31,14 +33,7 @@ export function admitted(parts: GatewayParts, sent: SentBatch): AdmittedBatch {
       `topic ${topicName} is not writable: see its perm, and brokerPermission`,
     )
   const policy = policies.of(topic.name)
-  const bytesMax = Math.min(policy.batchBytesMax ?? settings.maxMessageSize, settings.maxMessageSize)
-  if (bytes.length > bytesMax) {
-    const limit = bytesMax === settings.maxMessageSize ? 'maxMessageSize' : 'max.message.bytes'
-    throw new Refusal(
-      ErrorCode.MESSAGE_TOO_LARGE,
-      `the batch has ${bytes.length} bytes, more than ${limit} ${bytesMax}`,
-    )
-  }
+  checkBatchBytes(parts, policy, bytes.length)
   const header = readBatch(bytes)
   if (header.compression === 'zstd' && owner.call.version < ZSTD_VERSION_MIN)
     throw new Refusal(
@@ -46,4 +41,25 @@ export function admitted(parts: GatewayParts, sent: SentBatch): AdmittedBatch {
       `zstd requires version ${ZSTD_VERSION_MIN} of Produce. Update the client`,
     )
   return { sent, header, topic, policy }
+}
+
+/** As in Kafka, the limits apply to the compressed batch. @throws Refusal */
+function checkBatchBytes(
+  { broker }: GatewayParts,
+  { batchBytesMax, segmentBytes }: TopicPolicy,
+  bytes: number,
+): void {
+  const bytesMax = Math.min(batchBytesMax ?? broker.settings.maxMessageSize, sizeCeilingOf(broker))
+  if (bytes > bytesMax) {
+    const limit = batchBytesMax === undefined ? 'maxMessageSize' : 'max.message.bytes'
+    throw new Refusal(
+      ErrorCode.MESSAGE_TOO_LARGE,
+      `the batch has ${bytes} bytes, more than ${limit} ${bytesMax}`,
+    )
+  }
+  if (bytes > segmentBytes)
+    throw new Refusal(
+      ErrorCode.RECORD_LIST_TOO_LARGE,
+      `the batch has ${bytes} bytes, more than segment.bytes ${segmentBytes}`,
+    )
 }

@@ -1,25 +1,25 @@
 import { MqError } from '../../../base/errors.ts'
 import { remoteOf } from '../../../base/peer.ts'
+import type { Feature } from '../../../base/release.ts'
 import type { Broker } from '../../../broker/broker.ts'
-import type { TopicPolicy } from '../../../broker/retention/topic-policies.ts'
+import { hasAppendTimeAt, type TopicPolicy } from '../../../broker/retention/topic-policies.ts'
 import { RecordSender } from '../../../broker/send/record-sender.ts'
+import { STORED_BODY_BYTES_MAX } from '../../../protocol/message/body-limits.ts'
 import { hostBytes } from '../../../protocol/message/message-codec.ts'
 import { PRODUCER_MARK_BYTES_MAX, ProducerMarkWriter } from '../../../protocol/message/producer-mark.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { KafkaConnection } from '../kafka-connection.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { minInsyncOf } from '../min-insync.ts'
+import { NO_TIME, TIME_MS_MAX, TIME_MS_MIN } from '../records/record-time.ts'
 import { RecordWalk } from '../records/record-walk.ts'
 import { StoredForm, storedBytesMax } from '../records/stored-form.ts'
 import { Refusal } from '../refusal.ts'
 import type { AdmittedBatch } from './sent-batch.ts'
 import { verifyTransactional } from './verification.ts'
 
-/** Kafka's value for a record without a time. */
-const NO_TIME = -1
-
-/** The end of the year 9999. RocketMQ's gRPC clients cannot get later times. */
-const TIME_MS_MAX = 253_402_300_799_999
+/** Times before 1970. Older programs return them as `NO_TIME`. */
+const EARLY_TIMES: Feature = { name: 'early-times', level: 4 }
 
 /** Limit of a batch in the log, where each record has more than 100 bytes of its own. */
 const STORED_BYTES_MAX = 64 * 1024 * 1024
@@ -55,6 +55,7 @@ export class BatchAppender {
   /** Offset in the queue of the first record that is written. */
   #offset = 0
   #isStaged = false
+  #hasEarlyTime = false
 
   constructor(parts: GatewayParts) {
     const { broker } = parts
@@ -83,7 +84,10 @@ export class BatchAppender {
     this.#sender.begin(topic, sent.index, bornHost)
     if (sent.owner.request.acks === -1)
       sent.copies = this.#broker.confirmations.copiesFor(minInsyncOf(this.#parts, topic.name))
-    this.#batch = batch
+    // the settings may have changed while the batch has waited
+    const policy = this.#broker.policies.of(topic.name)
+    this.#batch = policy === batch.policy ? batch : { ...batch, policy }
+    this.#hasEarlyTime = false
     this.#records = records
     this.#walk.begin(records, 0, records.length, header.count)
     this.#bytesMax = header.count * (this.#sender.overheadBytes + PRODUCER_MARK_BYTES_MAX)
@@ -107,15 +111,16 @@ export class BatchAppender {
     for (let steps = 0; steps < stepsMax; steps += stepsOf(1, walk.bytes)) {
       if (!walk.next()) return this.#checkSize()
       const { bytes, index } = walk
-      if (!policy.hasAppendTime) checkTime(index, header.baseTimeMs + walk.timeDelta, policy, nowMs)
+      if (!policy.hasAppendTime) this.#checkTime(index, header.baseTimeMs + walk.timeDelta, nowMs)
       if (walk.keyBytes < 0 && policy.isCompacted)
         throw new Refusal(ErrorCode.INVALID_RECORD, `record ${index} has no key, but the topic is compacted`)
-      if (bytes > maxMessageSize)
+      const storedBytes = storedBytesMax(walk)
+      if (storedBytes > STORED_BODY_BYTES_MAX && bytes > maxMessageSize)
         throw new Refusal(
           ErrorCode.MESSAGE_TOO_LARGE,
-          `record ${index} has ${bytes} bytes, more than maxMessageSize ${maxMessageSize}`,
+          `record ${index} may take ${storedBytes} bytes of the log, more than ${STORED_BODY_BYTES_MAX}`,
         )
-      this.#bytesMax += storedBytesMax(walk)
+      this.#bytesMax += storedBytes
     }
     return false
   }
@@ -145,7 +150,8 @@ export class BatchAppender {
       throw new Refusal(ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND, refusal)
     sent.baseOffset = verdict.firstOffset
     this.#noteSync()
-    producers.whenConfirmed(queue, verdict.endOffset).then(
+    sent.logStartOffset = this.#broker.views.of(queue, 'topic').start
+    this.#withOriginalTime(producers.whenConfirmed(queue, verdict.endOffset)).then(
       (outcome) => sent.appended(outcome),
       (error) => sent.owner.call.fail(error),
     )
@@ -172,6 +178,7 @@ export class BatchAppender {
         ErrorCode.NOT_ENOUGH_REPLICAS,
         'the batch is not stored, because a slave that its transaction needs is away',
       )
+    if (this.#hasEarlyTime) this.#broker.store.features.use(EARLY_TIMES)
     const count = header.count - this.#storedCount
     this.#isStaged = isStaged
     if (isStaged) this.#sender.stage(count, this.#bytesMax, sent)
@@ -203,13 +210,16 @@ export class BatchAppender {
    * @throws for a staged batch: as `judge` and `open`
    */
   commit(): void {
-    const { header, sent } = this.#present
+    const { header, policy, sent, topic } = this.#present
     const { queue } = this.#sender
     const storedCount = this.#storedCount
     if (this.#isStaged) {
       // another connection of the producer may have sent it meanwhile
       if (!this.judge()) return
       if (this.#storedCount !== storedCount) throw new MqError('busy', 'the queue has changed. Try again')
+      if (this.#broker.policies.of(topic.name).hasAppendTime !== policy.hasAppendTime)
+        throw new MqError('busy', 'message.timestamp.type has changed. Try again')
+      if (policy.hasAppendTime) sent.logAppendTimeMs = this.#broker.store.nextStoreTimestampMs
       this.#offset = queue.nextOffset
     }
     this.#sender.commit()
@@ -228,6 +238,32 @@ export class BatchAppender {
 
   get #present(): AdmittedBatch {
     return this.#batch as AdmittedBatch
+  }
+
+  /** Gives a repeated batch the append time of its original, which is readable when it is confirmed. */
+  #withOriginalTime<Outcome>(confirmed: Promise<Outcome>): Promise<Outcome> {
+    const { sent, topic } = this.#present
+    const { policies, store } = this.#broker
+    const { queue } = this.#sender
+    sent.logAppendTimeMs = NO_TIME
+    if (!hasAppendTimeAt(policies.of(topic.name), queue.queueId, sent.baseOffset)) return confirmed
+    return confirmed.then(async (outcome) => {
+      if (store.isOpen && !queue.isDeleted)
+        sent.logAppendTimeMs = (await store.search.storedMsAt(queue, sent.baseOffset)) ?? NO_TIME
+      return outcome
+    })
+  }
+
+  /** @throws Refusal INVALID_TIMESTAMP */
+  #checkTime(index: number, timeMs: number, nowMs: number): void {
+    checkTimeLimits(index, timeMs, this.#present.policy, nowMs)
+    if (timeMs >= NO_TIME) return
+    if (!this.#broker.store.features.allows(EARLY_TIMES))
+      throw new Refusal(
+        ErrorCode.INVALID_TIMESTAMP,
+        `record ${index} has a time before 1970, which needs feature level ${EARLY_TIMES.level}. Run: ternmq cluster upgrade`,
+      )
+    this.#hasEarlyTime = true
   }
 
   /** `flush.messages` counts by offsets. A `flush.ms` that the broker's own interval does not meet syncs each batch. */
@@ -251,8 +287,8 @@ export class BatchAppender {
 }
 
 /** @throws Refusal INVALID_TIMESTAMP */
-function checkTime(index: number, timeMs: number, policy: TopicPolicy, nowMs: number): void {
-  if (timeMs < NO_TIME || timeMs > TIME_MS_MAX)
+function checkTimeLimits(index: number, timeMs: number, policy: TopicPolicy, nowMs: number): void {
+  if (timeMs < TIME_MS_MIN || timeMs > TIME_MS_MAX)
     throw new Refusal(
       ErrorCode.INVALID_TIMESTAMP,
       `record ${index} has the time ${timeMs}. Give it milliseconds since 1970`,

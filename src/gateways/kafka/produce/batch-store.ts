@@ -14,7 +14,7 @@ const SMALL_BYTES_MAX = 1024 * 1024
 /** All records of a batch enter their queue in one turn. No batch of 1 MiB has more, unless it is compressed. */
 const COUNT_MAX = 131_072
 
-/** Limit of the records of a batch without their compression, unless `maxMessageSize` is higher. */
+/** Limit of the records of a batch without their compression. */
 const INFLATED_BYTES_MAX = 16 * 1024 * 1024
 
 /** Steps of a large batch between two readings of the clock, and in one slice. */
@@ -87,9 +87,8 @@ export class BatchStore {
   }
 
   async #store(batch: AdmittedBatch): Promise<number> {
-    const bytesMax = Math.max(INFLATED_BYTES_MAX, this.#parts.broker.settings.maxMessageSize)
     await this.#slices.pause()
-    const records = await inflatedLater(batch.header.compression, sentRecordsOf(batch), bytesMax)
+    const records = await inflatedLater(batch.header.compression, sentRecordsOf(batch), INFLATED_BYTES_MAX)
     this.#large ??= new BatchAppender(this.#parts)
     const appender = this.#large
     try {

@@ -9,6 +9,7 @@ import { ErrorCode } from '../codec/error-code.ts'
 import type { Draft } from '../codec/schema.ts'
 import { Fetch } from '../fetch/fetch-api.ts'
 import { BatchAt, BatchFlag, COMPRESSIONS } from '../records/batch-layout.ts'
+import { TIME_MS_MIN } from '../records/record-time.ts'
 import { SaslAuthenticate, SaslHandshake } from '../sasl/sasl-api.ts'
 import {
   batchAround,
@@ -135,12 +136,20 @@ describe('Produce', () => {
       [batchAround(recordBytesOf(['a']), 2000), 'INVALID_RECORD', /but has 1/],
       [batchAround(recordBytesOf(['a']), 200_000), 'MESSAGE_TOO_LARGE', /more than 131072/],
       [batchAround(recordBytesOf(['a']), 1, { compression: 'gzip' }), 'INVALID_RECORD', /not valid gzip/],
-      [batchOf(['a', { value: 'b', timeDelta: -9 }], { baseTimeMs: 0 }), 'INVALID_TIMESTAMP', /record 1/],
+      [
+        batchOf(['a', { value: 'b', timeDelta: -9 }], { baseTimeMs: TIME_MS_MIN }),
+        'INVALID_TIMESTAMP',
+        /record 1/,
+      ],
       [batchOf(['a'], { baseTimeMs: 1000 * TEST_TIME_MS }), 'INVALID_TIMESTAMP', /milliseconds/],
       [batchOf(['a'], { isTransactional: true }), 'INVALID_RECORD', /producer id/],
       [batchOf(['a'], { producerId: 1, sequence: -1 }), 'INVALID_RECORD', /sequence -1/],
       [batchOf(['x'.repeat(10_000)]), 'MESSAGE_TOO_LARGE', /batch has .* maxMessageSize/],
-      [batchOf(['a', 'x'.repeat(10_000)], { compression: 'lz4' }), 'MESSAGE_TOO_LARGE', /record 1 has/],
+      [
+        batchOf(['a', { key: Buffer.alloc(8 * MIB), value: '' }], { compression: 'gzip' }),
+        'MESSAGE_TOO_LARGE',
+        /record 1 may take/,
+      ],
       [
         batchAround(compressBody(Buffer.alloc(2 * MIB), 'lz4'), 1, { compression: 'lz4' }),
         'INVALID_RECORD',

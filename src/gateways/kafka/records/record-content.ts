@@ -3,6 +3,7 @@ import { loadZstd, mayLoadZstd } from '../../../base/host/real/optional-codecs.t
 import { int32At } from '../../../protocol/bytes/big-endian.ts'
 import { ByteView, copyBytes } from '../../../protocol/bytes/byte-view.ts'
 import { putVarint, VarintReader, varintBytes } from '../../../protocol/bytes/varint.ts'
+import { PLAIN_BODY_BYTES_MAX } from '../../../protocol/message/body-limits.ts'
 import { decompressBody } from '../../../protocol/message/message-body.ts'
 import { PROPERTIES_MAX, PropertyScan } from '../../../protocol/message/property-scan.ts'
 import { RecordExtras } from '../../../protocol/message/record-extras.ts'
@@ -40,7 +41,6 @@ export function codecsFor({
 export class RecordContent {
   /** The properties of the message. */
   readonly properties = new PropertyScan()
-  readonly #settings: { readonly maxMessageSize: number }
   readonly #extras = new RecordExtras()
   readonly #reader = new VarintReader()
   readonly #target = new ByteView()
@@ -54,11 +54,6 @@ export class RecordContent {
   #plainCount = 0
   #plainBytes = 0
   #layout = -1
-
-  /** @param settings `maxMessageSize`: a body is not decompressed to more than this */
-  constructor(settings: { readonly maxMessageSize: number }) {
-    this.#settings = settings
-  }
 
   /**
    * Reads a message. Its buffer must not change before `put`.
@@ -157,7 +152,7 @@ export class RecordContent {
   /** Undefined if the body cannot be decompressed. It is delivered as it is, so that the partition stays readable. */
   #inflated({ bodyAt, bodyEnd, buffer, sysFlag }: RecordScan): Buffer | undefined {
     try {
-      return decompressBody(buffer.subarray(bodyAt, bodyEnd), sysFlag, this.#settings.maxMessageSize)
+      return decompressBody(buffer.subarray(bodyAt, bodyEnd), sysFlag, PLAIN_BODY_BYTES_MAX)
     } catch (error) {
       if (error instanceof MqError) return undefined
       throw error

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { isUtf8 } from 'node:buffer'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
+import { PLAIN_BODY_BYTES_MAX } from '../../../protocol/message/body-limits.ts'
 import { COMPRESSION_FLAGS, compressBody } from '../../../protocol/message/message-body.ts'
 import {
   PropertyName,
@@ -23,7 +24,7 @@ interface Message {
 }
 
 const form = new StoredForm()
-const content = new RecordContent({ maxMessageSize: 100_000 })
+const content = new RecordContent()
 
 /** The message as a RocketMQ client sees it. */
 function messageOf(record: TestRecord): Message {
@@ -158,7 +159,7 @@ describe('the record of a message', () => {
   })
 
   it('has the stored bytes of a body that cannot be decompressed within the limit', () => {
-    for (const body of [Buffer.from('no zlib'), compressBody(Buffer.alloc(100_001), 'zlib')])
+    for (const body of [Buffer.from('no zlib'), compressBody(Buffer.alloc(PLAIN_BODY_BYTES_MAX + 1), 'zlib')])
       assert.deepEqual(
         fetched({ body, properties: new Map(), sysFlag: COMPRESSION_FLAGS.zlib }),
         contentOf({ value: body }),

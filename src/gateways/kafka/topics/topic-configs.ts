@@ -3,6 +3,7 @@ import { checkedKafkaSetting, KAFKA_SETTINGS, kafkaRuleOf } from '../../../proto
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
+import { sizeCeilingOf } from '../size-ceiling.ts'
 
 /** Kafka's numbers for the origins of values. */
 export const ConfigSource = { TOPIC: 1, BROKER: 4, DEFAULT: 5 } as const
@@ -60,12 +61,12 @@ export function checkFulfilled(
   next: ReadonlyMap<string, string>,
   before?: ReadonlyMap<string, string>,
 ): void {
-  const { maxMessageSize } = broker.settings
+  const bytesMax = sizeCeilingOf(broker)
   const value = next.get('max.message.bytes')
-  if (Number(value) > maxMessageSize && value !== before?.get('max.message.bytes'))
+  if (Number(value) > bytesMax && value !== before?.get('max.message.bytes'))
     throw new Refusal(
       ErrorCode.INVALID_CONFIG,
-      `max.message.bytes must be at most ${maxMessageSize}, got ${value}. Raise maxMessageSize of the broker first`,
+      `max.message.bytes must be at most ${bytesMax}, got ${value}. A record must fit into one RocketMQ frame and one log file`,
     )
 }
 
