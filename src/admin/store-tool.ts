@@ -111,6 +111,18 @@ export interface StoreTool {
    * @returns the access keys of those that it did not have
    */
   copyAccounts(dir: string, path: string): Promise<string[]>
+  /** Writes a self-signed certificate for loopback and these hosts. Replaces no file. */
+  createCertificate(dir: string, hosts: readonly string[]): Promise<TrialCertificate>
   /** Reports what a start would do with a RocketMQ settings file and its store. Changes and locks nothing. */
   examine(file: string, report: Report, notify: (text: string) => void): Promise<void>
+}
+
+/** The paths of a new certificate's files, and what it states. */
+export interface TrialCertificate {
+  readonly certificate: string
+  readonly key: string
+  /** The copy for clients. */
+  readonly trusted: string
+  readonly names: readonly string[]
+  readonly untilMs: number
 }

@@ -15,6 +15,7 @@ export const nouns: Readonly<Record<string, string>> = {
   dlq: 'list the dead letters of groups and send them again',
   store: 'check, repair and restore stores',
   acl: 'manage users and permissions (ACL 2.0)',
+  tls: 'create a certificate for a trial',
   trace: 'show message traces of clients',
   check: 'check a cluster from a monitoring system (Nagios plugins)',
   'cold-read': 'limit pulls of old messages',
@@ -123,6 +124,10 @@ const files: readonly VerbFile[] = [
   {
     words: ['acl'],
     load: async () => (await import('./verbs/acl-verbs.ts')).aclVerbs,
+  },
+  {
+    words: ['tls'],
+    load: async () => (await import('./verbs/tls-verbs.ts')).tlsVerbs,
   },
   {
     words: ['check'],

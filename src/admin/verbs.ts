@@ -30,6 +30,7 @@ import { rescueVerbs } from './verbs/rescue-verbs.ts'
 import { roleVerbs } from './verbs/role-verbs.ts'
 import { staticTopicVerbs } from './verbs/static-topic-verbs.ts'
 import { storeVerbs } from './verbs/store-verbs.ts'
+import { tlsVerbs } from './verbs/tls-verbs.ts'
 import { topicVerbs } from './verbs/topic-verbs.ts'
 import { traceVerbs } from './verbs/trace-verbs.ts'
 import { transactionVerbs } from './verbs/transaction-verbs.ts'
@@ -58,6 +59,7 @@ export const verbs: readonly Verb[] = [
   ...namesrvVerbs,
   ...traceVerbs,
   ...aclVerbs,
+  ...tlsVerbs,
   ...checkVerbs,
   ...doctorVerbs,
   ...dlqVerbs,

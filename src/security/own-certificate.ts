@@ -5,7 +5,7 @@ import { messageOf } from '../base/errors.ts'
 import { isIP } from '../base/host/ip-version.ts'
 import type { Host, TlsCredentials } from '../base/host.ts'
 import { CERTIFICATE_FILE } from './security-files.ts'
-import { selfSigned } from './self-signed.ts'
+import { LOOPBACK_NAMES, selfSigned } from './self-signed.ts'
 
 const DAY_MS = 86_400_000
 
@@ -14,8 +14,6 @@ const VALID_MS = 730 * DAY_MS
 
 /** A certificate is replaced this long before it expires. */
 const RENEWAL_MS = 30 * DAY_MS
-
-const OWN_NAMES = ['localhost', '127.0.0.1', '::1']
 
 /** A certificate with its key. */
 interface Kept {
@@ -40,7 +38,7 @@ export class OwnCertificate {
     this.#host = host
     this.path = CERTIFICATE_FILE.pathIn(storeDir)
     // a certificate has no place for the zone of an IPv6 address
-    this.#names = [...new Set([...OWN_NAMES, advertised.replace(/%.*/, '')])]
+    this.#names = [...new Set([...LOOPBACK_NAMES, advertised.replace(/%.*/, '')])]
   }
 
   /** Reads, creates or renews the certificate if necessary. */

@@ -12,6 +12,9 @@ const SERVER_AUTHENTICATION = '1.3.6.1.5.5.7.3.1'
 /** Tags that only have a meaning at their place in a certificate. */
 const [VERSION, EXTENSIONS, DNS_NAME, IP_ADDRESS] = [0xa0, 0xa3, 0x82, 0x87]
 
+/** The names under which a machine reaches itself. */
+export const LOOPBACK_NAMES = ['localhost', '127.0.0.1', '::1']
+
 /** What a certificate states. */
 export interface CertificateFacts {
   /** Host names and IP addresses. */

@@ -32,6 +32,8 @@ const ends: Readonly<Record<string, string>> = {
   offset: '0',
   perm: '6',
   method: 'get',
+  // invalid, so that `tls create` writes no files
+  host: 'a:1',
 }
 
 /** Value for a form. */

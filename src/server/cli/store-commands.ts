@@ -1,7 +1,8 @@
-import { dirname } from 'node:path'
+import { dirname, resolve } from 'node:path'
 import type { Conversion, ConversionReport, StoreTool } from '../../admin/store-tool.ts'
 import { refuseUnfinishedRestore } from '../../backup/restore-mark.ts'
 import { errnoOf, MqError } from '../../base/errors.ts'
+import { withSlashes } from '../../base/host/real/slashes.ts'
 import type { Disk, Host, Logger } from '../../base/host.ts'
 import { LockedDisk } from '../../base/locked-disk.ts'
 import { Turn } from '../../base/turn.ts'
@@ -10,6 +11,7 @@ import { LedgerConversion, ledgerLogOf } from '../../replication/dledger/ledger-
 import { ledgerFolders } from '../../replication/dledger/ledger-store.ts'
 import { isMemberStore, RAFT_FOLDER } from '../../replication/replica-folder.ts'
 import { copyAccounts } from '../../security/foreign-accounts.ts'
+import { createTrialCertificate } from '../../security/trial-certificate.ts'
 import { DELAY_LEVELS_DEFAULT, DelayLevels, withDelays } from '../../store/consume-queue/delay-levels.ts'
 import { UnreadableQueueError } from '../../store/consume-queue/unreadable-queues.ts'
 import { deleteBelow } from '../../store/files/delete-below.ts'
@@ -51,11 +53,9 @@ export function storeTool(host: Host): StoreTool {
         taken.release()
       }
     },
-    copyAccounts: (dir, path) => {
-      // other users of this machine may not read the secrets
-      process.umask(0o077)
-      return copyAccounts(host, dir, path)
-    },
+    copyAccounts: (dir, path) => privately(() => copyAccounts(host, dir, path)),
+    createCertificate: (dir, hosts) =>
+      privately(() => createTrialCertificate(host, withSlashes(resolve(dir)), hosts)),
     check: (dir) => inspectorOf(dir).inspect(),
     dump: (dir, from, visit) =>
       inspectorOf(dir).visit(from, ({ buffer, at }) => visit(decodeMessage(buffer, at))),
@@ -229,5 +229,15 @@ async function takeDir(
   } catch (error) {
     if (errnoOf(error) !== 'EROFS') throw error
     return LockedDisk.unlocked(disk, dir)
+  }
+}
+
+/** Writes secrets, which other users of this machine may not read. */
+async function privately<Result>(write: () => Promise<Result>): Promise<Result> {
+  const mask = process.umask(0o077)
+  try {
+    return await write()
+  } finally {
+    process.umask(mask)
   }
 }

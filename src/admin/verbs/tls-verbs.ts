@@ -1,0 +1,34 @@
+import { joined, partsOf, required } from '../option.ts'
+import { shellWord } from '../output/shell-words.ts'
+import { done, JsonOnly, type Verb, verb } from '../verb.ts'
+
+const create = verb('tls', 'create', {
+  about: 'create a self-signed certificate and its key for a trial, and print the settings that use them',
+  options: {
+    dir: required('folder', 'folder for server.pem, server.key and ca.pem'),
+    host: joined(',', 'hosts', 'names and IP addresses of the servers besides loopback, joined by commas'),
+  },
+  positional: ['dir'],
+  isLocal: true,
+  async run({ store }, { dir, host = '' }) {
+    const created = await store.createCertificate(dir, partsOf(host))
+    const { certificate, key, names, trusted, untilMs } = created
+    const lines = [
+      `Created a certificate for ${names.join(', ')}. It expires on ${new Date(untilMs).toISOString().slice(0, 10)}.`,
+      '',
+      'In broker.conf:',
+      '  tlsServerMode=enforcing',
+      `  tlsServerCertPath=${certificate}`,
+      `  tlsServerKeyPath=${key}`,
+      '  tlsEnable=true',
+      `  tlsClientTrustCertPath=${trusted}`,
+      '',
+      'Clients must trust ca.pem. For commands:',
+      `  export TERNMQ_TLS=${shellWord(trusted)}`,
+    ]
+    return done(lines, { ...created, names: new JsonOnly(names) })
+  },
+})
+
+/** Verbs for certificates. */
+export const tlsVerbs: readonly Verb[] = [create]
