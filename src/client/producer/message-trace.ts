@@ -3,7 +3,7 @@ import type { Timer } from '../../base/host.ts'
 import { encodeTraceRecord, type TraceRecord } from '../../protocol/message/trace-record.ts'
 import { SystemGroup, SystemTopic } from '../../protocol/model/names.ts'
 import { isThenable } from '../async/thenable.ts'
-import { clientErrorOf } from '../client-error.ts'
+import { type ClientError, clientErrorOf } from '../client-error.ts'
 import type { ClientInstance } from '../cluster/client-instance.ts'
 import type {
   HandleInfo,
@@ -44,6 +44,7 @@ export class MessageTrace implements Instrumentation {
   #records: TraceRecord[] = []
   /** Number of records in flight. */
   #sendingCount = 0
+  #hasWarned = false
   #timer: Timer | undefined
 
   constructor(instance: ClientInstance, topic: string = SystemTopic.TRACE) {
@@ -128,6 +129,20 @@ export class MessageTrace implements Instrumentation {
     }
   }
 
+  /** A refusal lasts until an operator acts, so the first one is a warning. */
+  #lost(records: number, error: ClientError): void {
+    const isWarning = !this.#hasWarned && (error.code === 'noPermission' || error.code === 'topicNotExist')
+    const fields = { topic: this.#topic, records, error: messageOf(error) }
+    const { log } = this.#instance.host
+    this.#hasWarned ||= isWarning
+    if (isWarning)
+      log.warn(
+        fields,
+        'trace records are refused and lost: the trace topic must exist, and the user needs Pub on it',
+      )
+    else log.debug(fields, 'could not send trace records; they are lost')
+  }
+
   async #send(records: readonly TraceRecord[]): Promise<void> {
     const keys = new Set(records.flatMap(({ messageId, ...rest }) => [messageId, ...wordsOf(rest)]))
     const body = records.map(encodeTraceRecord).join('')
@@ -137,8 +152,7 @@ export class MessageTrace implements Instrumentation {
       const message = { topic: this.#topic, body, keys: [...keys].filter((key) => key !== '') }
       await this.#sender.send(this.#preparer.one(message), request)
     } catch (error) {
-      const fields = { records: records.length, error: messageOf(clientErrorOf(error)) }
-      this.#instance.host.log.debug(fields, 'could not send trace records; they are lost')
+      this.#lost(records.length, clientErrorOf(error))
     } finally {
       this.#sendingCount -= records.length
     }
