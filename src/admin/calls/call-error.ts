@@ -1,6 +1,6 @@
 import { type ErrorKind, MqError } from '../../base/errors.ts'
 import { reasonText } from '../cli/error-text.ts'
-import { HAS_USER, LACKS_USER } from '../users/namesrv-users.ts'
+import { HAS_USER, LACKS_USER } from '../users/change-users.ts'
 import type { Call } from './call.ts'
 
 /** Why a call has failed. */

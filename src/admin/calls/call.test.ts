@@ -72,7 +72,7 @@ describe('commandOf', () => {
   it('has no secret, and keeps values from being read as flags', () => {
     assert.equal(
       commandOf(call('acl create-user', { username: 'a b', password: 'secret' })),
-      "ternmq acl create-user 'a b' --password-file - --with-namesrv",
+      "ternmq acl create-user 'a b' --password-file -",
     )
     assert.equal(
       commandOf(call('message send', { topic: 't', body: '--help', tag: '-x' })),

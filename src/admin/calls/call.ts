@@ -31,7 +31,6 @@ export function callOf(offer: Offer, options: Readonly<Record<string, unknown>>)
   const { ownPreview, changesWith, verb } = offer
   const isAsked = preview !== undefined && offer.options.preview?.parse('preview', preview) === true
   const given = {
-    ...offer.defaults,
     ...texts,
     ...offer.fixed,
     ...(isAsked && ownPreview && { [ownPreview]: 'true' }),
@@ -73,11 +72,12 @@ function unknownOption({ words, options }: Pick<Offer, 'words' | 'options'>, nam
 
 /** Returns a call as a shell command. The command asks for a password, and a secret setting's value is `***`. */
 export function commandOf({ offer: { verb, words }, given, input }: Call): string {
-  const flags = Object.entries(verb.options).flatMap(([name, { form }]) => {
+  const flags = Object.entries(verb.options).flatMap(([name, { fallback, form }]) => {
     const text = given[name]
     if (text === undefined || verb.positional.includes(name)) return []
     if (SECRETS.has(name)) return [`--${flagOf(name)}-file -`]
-    if (form === '') return input[name] === true ? [`--${flagOf(name)}`] : []
+    if (form === '')
+      return input[name] === Boolean(fallback) ? [] : [`--${fallback ? 'no-' : ''}${flagOf(name)}`]
     return [`--${flagOf(name)}${text.startsWith('-') ? '=' : ' '}${shellWord(text)}`]
   })
   const shown =

@@ -15,17 +15,12 @@ interface Terms {
   readonly does?: string
   /** Options that always have this value. */
   readonly fixed?: Readonly<Record<string, string>>
-  /** Defaults that differ from those of the command line. */
-  readonly defaults?: Readonly<Record<string, string>>
   /** Whether it follows new messages until it is aborted, unless `max` ends it. */
   readonly isEndless?: boolean
 }
 
 const READS: Terms = { changes: false }
 const CHANGES: Terms = { changes: true }
-
-/** A user whom the NameServer does not know could not log in at its dashboard. */
-const CHANGES_USERS: Terms = { changes: true, defaults: { withNamesrv: 'true' } }
 
 /** The verbs that other programs may call. A verb that is not listed here is for the command line only. */
 export const offeredTerms: Readonly<Record<string, Terms>> = {
@@ -91,16 +86,16 @@ export const offeredTerms: Readonly<Record<string, Terms>> = {
   'namesrv config': READS,
   'trace show': READS,
   'acl create-user': {
-    ...CHANGES_USERS,
+    ...CHANGES,
     without: ['passwordFile'],
     required: { password: 'secret key of the user' },
   },
-  'acl update-user': { ...CHANGES_USERS, without: ['passwordFile'], does: 'change a user' },
-  'acl delete-user': CHANGES_USERS,
+  'acl update-user': { ...CHANGES, without: ['passwordFile'], does: 'change a user' },
+  'acl delete-user': CHANGES,
   'acl users': READS,
-  'acl grant': CHANGES_USERS,
-  'acl change': CHANGES_USERS,
-  'acl revoke': CHANGES_USERS,
+  'acl grant': CHANGES,
+  'acl change': CHANGES,
+  'acl revoke': CHANGES,
   'acl list': READS,
   'acl test': READS,
   doctor: { changes: false, without: ['from'], fixed: { readOnly: 'true' } },
@@ -153,12 +148,7 @@ function offerOf(verb: Verb, words: string, { without = [], ...terms }: Terms): 
   return { ...terms, words, verb, options, ownPreview }
 }
 
-function offeredOption(
-  name: string,
-  option: Option<unknown>,
-  { defaults, required }: Terms,
-): Option<unknown> {
-  const [about, text] = [required?.[name], defaults?.[name]]
-  if (about !== undefined) return { ...option, about, isRequired: true }
-  return text === undefined ? option : { ...option, fallback: option.parse('', text) }
+function offeredOption(name: string, option: Option<unknown>, { required }: Terms): Option<unknown> {
+  const about = required?.[name]
+  return about === undefined ? option : { ...option, about, isRequired: true }
 }

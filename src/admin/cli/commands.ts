@@ -155,8 +155,10 @@ function addVerb(
     const shown = flagOf(name)
     command.argument(option.isRequired ? `<${shown}>` : `[${shown}]`, option.about)
   }
-  for (const [name, option] of Object.entries(verb.options))
+  for (const [name, option] of Object.entries(verb.options)) {
     if (!verb.positional.includes(name)) command.addOption(commandOption(name, option))
+    if (option.fallback === true) command.option(`--no-${flagOf(name)}`, `turn --${flagOf(name)} off`)
+  }
   for (const option of sharedOptions()) command.addOption(option)
   command.showHelpAfterError(`(${usageOf(parent, command)}. See --help.)`)
   // a verb that only prints alternatives accepts the arguments of mqadmin
@@ -223,8 +225,7 @@ function givenOf(
   }
   for (const name of Object.keys(verb.options)) {
     const value = flags[name]
-    if (typeof value === 'string') given[name] = value
-    else if (value === true) given[name] = 'true'
+    if (typeof value === 'string' || typeof value === 'boolean') given[name] = String(value)
   }
   return given
 }

@@ -8,7 +8,7 @@ import { INITIAL_USER, RequestCode } from '../../protocol/frame/request-code.ts'
 import { type FastJsonObject, readFastJson } from '../../protocol/json/fastjson.ts'
 import { fastJsonBytes } from '../../protocol/json/fastjson-writer.ts'
 import { JsonFields, readText } from '../../protocol/json/json-fields.ts'
-import type { Cluster } from '../cluster/cluster.ts'
+import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import type { YamlValue } from '../yaml/yaml-value.ts'
 import { entryOf, type Named, sortedTable } from './file-entries.ts'
 
@@ -238,4 +238,18 @@ export function objectsOf(body: Buffer, what: string): JsonFields[] {
 /** The user that a broker creates at each start. Undefined if it has none, or runs RocketMQ. */
 export async function initialUserAt(cluster: Cluster, address: string): Promise<string | undefined> {
   return (await cluster.broker(address, RequestCode.AUTH_LIST_USER)).extFields[INITIAL_USER]
+}
+
+/** Names of the users that have only password hashes. Brokers that do not return their list are left out. */
+export async function hashedUsersAt(
+  cluster: Cluster,
+  brokers: readonly BrokerAddress[],
+): Promise<Set<string>> {
+  const lists = await Promise.allSettled(
+    brokers.map(({ address }) => cluster.broker(address, RequestCode.AUTH_LIST_USER)),
+  )
+  const users = lists.flatMap((list) =>
+    list.status === 'fulfilled' ? objectsOf(list.value.body, 'users') : [],
+  )
+  return new Set(users.filter((user) => user.flag('isHashed', false)).map((user) => user.text('username')))
 }

@@ -39,6 +39,10 @@ interface PlanParts {
   readonly rules: ApplyRules
   /** The user who runs the command. */
   readonly caller: string | undefined
+  /** Users that have only hashes. They stay within their broker name, so other servers need not have them. */
+  readonly hashed: ReadonlySet<string>
+  /** True for a slave or a NameServer. */
+  readonly isUsersOnly?: boolean
 }
 
 /** The changes that a file means for one broker. */
@@ -67,9 +71,16 @@ export class BrokerPlan {
     this.#parts = parts
     this.#held = held
     this.#acl = acl
-    this.#wanted = parts.file.of(held, acl, parts.rules.prune)
+    const foreign = [...parts.hashed].filter((name) => !entryOf(acl?.users, name))
+    const assumed = foreign.map((name) => [name, { type: 'Normal', status: 'enable' }] as const)
+    const known = acl && { ...acl, users: { ...acl.users, ...Object.fromEntries(assumed) } }
+    const applies = ({ what, name }: Change): boolean =>
+      what === 'topic' || what === 'group'
+        ? !parts.isUsersOnly
+        : !foreign.some((user) => (what === 'user' ? name === user : partsOf(name)[0] === subjectOf(user)))
+    this.#wanted = parts.file.of(held, known, parts.rules.prune)
     this.broker = parts.broker
-    const all = changesOf({ held, acl, wanted: this.#wanted }, parts.rules)
+    const all = changesOf({ held, acl, wanted: this.#wanted }, parts.rules).filter(applies)
     const harmless = all.filter((change) => !this.#locksOut(change))
     const kept = harmless.find(
       ({ change, what, name }) => change === 'delete' && what === 'user' && name === initialUser,
@@ -85,6 +96,10 @@ export class BrokerPlan {
     if (what === 'user') return name === caller
     // super users need no permissions
     return partsOf(name)[0] === subjectOf(caller) && entryOf(this.#acl?.users, caller)?.type !== 'Super'
+  }
+
+  get isUsersOnly(): boolean {
+    return this.#parts.isUsersOnly === true
   }
 
   /** The changes that `apply` has made so far. */
@@ -113,7 +128,7 @@ export class BrokerPlan {
    * Compares a broker with the file. Changes nothing.
    * @throws MqError invalidParameter with the place of a mistake; ClientError
    */
-  static async of(parts: PlanParts): Promise<BrokerPlan> {
+  static async of(parts: PlanParts, held?: Held): Promise<BrokerPlan> {
     const { cluster, broker, file } = parts
     const acl = file.hasAcl ? await heldAcl(cluster, broker.address) : undefined
     if (file.hasAcl && !acl)
@@ -122,7 +137,12 @@ export class BrokerPlan {
         `${broker.brokerName} has no users and permissions: set authenticationEnabled and authorizationEnabled on it`,
       )
     const initialUser = acl && parts.rules.prune ? await initialUserAt(cluster, broker.address) : undefined
-    return new BrokerPlan(parts, await heldAt(cluster, broker.address), acl, initialUser)
+    return new BrokerPlan(parts, held ?? (await heldAt(cluster, broker.address)), acl, initialUser)
+  }
+
+  /** Like `of`, for only the users and permissions of a slave or a NameServer. */
+  forUsersOf(broker: BrokerAddress, rules: ApplyRules): Promise<BrokerPlan> {
+    return BrokerPlan.of({ ...this.#parts, broker, rules, isUsersOnly: true }, this.#held)
   }
 
   /** Users whose password in the file has no effect: brokers do not return theirs for a comparison. */

@@ -1,28 +1,39 @@
 import { ClientError } from '../../client/client-error.ts'
 import type { BrokerAddress, BrokerChoice } from '../cluster/cluster.ts'
-import { type FileAcl, type FileUser, heldAcl } from '../cluster-file/acl-file.ts'
+import { type FileAcl, type FileUser, hashedUsersAt, heldAcl } from '../cluster-file/acl-file.ts'
 import { entryOf } from '../cluster-file/file-entries.ts'
 import { namesOf } from '../output/rows.ts'
 import { ternmq } from '../output/shell-words.ts'
+import { namesrvsWithUsers } from '../users/namesrv-users.ts'
 import type { Problem } from './problem.ts'
 import type { Survey } from './survey.ts'
 
-const ADVICE = 'Repeat the change that a broker has missed.'
+const ADVICE = 'Repeat the change that a server has missed.'
 
-/** A master with its users and policies. */
+/** A master or a NameServer with its users and policies. */
 interface Holder extends FileAcl {
   readonly broker: BrokerAddress
 }
 
-/** Users that differ between the masters of a cluster, as they do after a change that one of them has missed. */
+/** Users that differ between the masters of a cluster and its NameServers, as after a change that one has missed. */
 export async function userProblems(survey: Survey, choice: BrokerChoice): Promise<Problem[]> {
   const masters = (await survey.chosen(choice)).filter(({ brokerId }) => brokerId === 0)
+  if (choice.broker !== undefined) return []
+  const holdersOf = async (servers: readonly BrokerAddress[]): Promise<Holder[]> =>
+    (await Promise.all(servers.map((server) => holderOf(survey, server)))).flat()
+  // a silent NameServer is a problem of its own
+  const namesrvs = await holdersOf(await namesrvsWithUsers(survey, () => undefined))
+  const isShared = new Set((await survey.brokers()).map(({ cluster }) => cluster)).size > 1
   const clusters = [...new Set(masters.map(({ cluster }) => cluster))]
     .map((name) => masters.filter(({ cluster }) => cluster === name))
-    .filter((brokers) => brokers.length > 1)
+    .filter((brokers) => brokers.length + namesrvs.length > 1)
   const found = clusters.map(async (brokers) => {
-    const holders = await Promise.all(brokers.map((broker) => holderOf(survey, broker)))
-    return differences(holders.flat())
+    const own = await holdersOf(brokers)
+    const all = [...own, ...namesrvs]
+    const problems = differences(all, isShared ? own : all)
+    // users with only hashes stay within their broker name
+    const hashed = await hashedUsersAt(survey, problems.length > 0 ? brokers : [])
+    return problems.filter(({ user = '' }) => !hashed.has(user))
   })
   return (await Promise.all(found)).flat()
 }
@@ -56,10 +67,11 @@ function policiesText({ defaultRights, rights }: FileAcl, subject: string): stri
   return JSON.stringify([rights, defaultRights].map(linesOf))
 }
 
-function differences(holders: readonly Holder[]): Problem[] {
-  const names = new Set(holders.flatMap(({ users }) => Object.keys(users)))
+/** @param exclusive the holders that serve no other cluster, and so have no further users and policies */
+function differences(holders: readonly Holder[], exclusive: readonly Holder[]): Problem[] {
+  const names = new Set(exclusive.flatMap(({ users }) => Object.keys(users)))
   return [...names].sort().flatMap((user): Problem[] => {
-    const found = stateDifference(holders, user) ?? policyDifference(holders, user)
+    const found = stateDifference(holders, user) ?? policyDifference(exclusive, user)
     return found ? [{ severity: 'warning', kind: 'userDiffers', user, ...found }] : []
   })
 }

@@ -1,12 +1,14 @@
+import { pushAll } from '../../base/lists.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { fastJsonBytes } from '../../protocol/json/fastjson-writer.ts'
 import type { JsonFields } from '../../protocol/json/json-fields.ts'
-import type { Cluster } from '../cluster/cluster.ts'
-import { objectsOf } from '../cluster-file/acl-file.ts'
+import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
+import { hashedUsersAt, objectsOf } from '../cluster-file/acl-file.ts'
 import { partsOf, required, text } from '../option.ts'
+import { changeUsers } from '../users/change-users.ts'
 import { type Copied, withSecret } from '../users/user-secret.ts'
-import { done, type Output, type Row, table, type Verb, verb } from '../verb.ts'
+import { done, type Output, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 
 const usersOf = text('names', 'only these users, joined by commas')
 const copied = {
@@ -23,7 +25,7 @@ const copyUsers = verb('acl', 'copy-users', {
     name: 'copyUser',
     flags: { 'f,fromBroker': 'from', 't,toBroker': 'to', 'u,usernames': 'users' },
   },
-  run: ({ cluster }, { users: names, ...way }) => copy(cluster, { ...way, names }, userCopy),
+  run: (context, { users: names, ...way }) => copy(context, { ...way, names }, userCopy),
 })
 
 const copyRights = verb('acl', 'copy-rights', {
@@ -38,7 +40,7 @@ const copyRights = verb('acl', 'copy-rights', {
     name: 'copyAcl',
     flags: { 'f,fromBroker': 'from', 't,toBroker': 'to', 's,subjects': 'subjects' },
   },
-  run: ({ cluster }, { subjects: names, ...way }) => copy(cluster, { ...way, names }, rightsCopy),
+  run: (context, { subjects: names, ...way }) => copy(context, { ...way, names }, rightsCopy),
 })
 
 const copyAccounts = verb('acl', 'copy-accounts', {
@@ -95,19 +97,51 @@ const rightsCopy: CopyCodes = {
 }
 
 async function copy(
-  cluster: Cluster,
+  context: VerbContext,
   { from, to, names }: { from: string; to: string; names: string | undefined },
-  { what, key, list: listing, get, create, update, complete }: CopyCodes,
+  codes: CopyCodes,
 ): Promise<Output> {
-  const source = (await cluster.firstMaster({ broker: from })).address
-  const target = (await cluster.firstMaster({ broker: to })).address
-  const there = objectsOf((await cluster.broker(source, listing)).body, what)
+  const { cluster, warn } = context
+  const { key, list, what } = codes
+  const master = await cluster.firstMaster({ broker: from })
+  const source = master.address
+  const hashed = await hashedUsersAt(cluster, [master])
   const wanted = names === undefined ? undefined : partsOf(names)
+  const entries = objectsOf((await cluster.broker(source, list)).body, what).filter((listed) => {
+    const name = listed.text(key, '')
+    if (wanted && !wanted.includes(name)) return false
+    // the permissions of such a user are copied if it is named: the target may have a user with this name
+    const isOmitted =
+      key === 'username' ? hashed.has(name) : !wanted && hashed.has(name.replace(/^User:/, ''))
+    if (isOmitted) warn(`${name} is left out: it has only password hashes, which stay on ${from}`)
+    return !isOmitted
+  })
+  const rows: Row[] = []
+  const make = async ({ address: target, brokerName }: BrokerAddress): Promise<boolean> => {
+    pushAll(rows, await copyTo(cluster, entries, { from, source, to: brokerName, target }, codes))
+    return true
+  }
+  await changeUsers(context, { broker: to, withNamesrv: false }, { make })
+  return table(rows, [
+    key,
+    'from',
+    'to',
+    'change',
+    ...(rows.some((row) => 'secret' in row) ? ['secret'] : []),
+  ])
+}
+
+/** @param way names and addresses of both brokers */
+async function copyTo(
+  cluster: Cluster,
+  entries: readonly JsonFields[],
+  { from, source, to, target }: Readonly<Record<'from' | 'source' | 'to' | 'target', string>>,
+  { key, get, create, update, complete }: CopyCodes,
+): Promise<Row[]> {
   // all are checked before the first one is changed
   const copies: (Copied & { readonly name: string; readonly isThere: boolean })[] = []
-  for (const listed of there) {
+  for (const listed of entries) {
     const name = listed.text(key, '')
-    if (wanted && !wanted.includes(name)) continue
     const isThere = (await cluster.broker(target, get, { [key]: name })).body.length > 0
     const { fields, lacksSecret } = await complete(cluster, source, listed)
     if (lacksSecret && !isThere)
@@ -129,13 +163,7 @@ async function copy(
       ...(lacksSecret && { secret: NOT_COPIED }),
     })
   }
-  return table(rows, [
-    key,
-    'from',
-    'to',
-    'change',
-    ...(rows.some((row) => 'secret' in row) ? ['secret'] : []),
-  ])
+  return rows
 }
 
 const NOT_COPIED = 'not copied: the source needs superUsersReadSecrets=true'

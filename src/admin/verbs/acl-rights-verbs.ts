@@ -1,21 +1,15 @@
 import { isSameResource } from '../../auth/resource.ts'
-import { messageOf } from '../../base/errors.ts'
-import { pushAll } from '../../base/lists.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
+import { fastJsonBytes } from '../../protocol/json/fastjson-writer.ts'
 import { type JsonFields, readText } from '../../protocol/json/json-fields.ts'
 import { listOfAll } from '../cluster/ask-all.ts'
 import { type BrokerAddress, type Cluster, isForbidden } from '../cluster/cluster.ts'
 import { objectsOf } from '../cluster-file/acl-file.ts'
 import { deletion } from '../deletion.ts'
 import { joined, oneOf, partsOf, required, text } from '../option.ts'
-import {
-  askAboutUser,
-  changeUsers,
-  LACKS_USER,
-  namesrvsWithUsers,
-  type UserPlaces,
-} from '../users/namesrv-users.ts'
+import { changeUsers, LACKS_USER } from '../users/change-users.ts'
+import { weakDenials } from '../users/weak-denials.ts'
 import {
   done,
   NothingDeletedError,
@@ -26,7 +20,7 @@ import {
   type VerbContext,
   verb,
 } from '../verb.ts'
-import { brokerFlags, onAll, places } from './acl-common.ts'
+import { brokerFlags, places } from './acl-common.ts'
 import { type Rights, replacementWarnings } from './replaced-policies.ts'
 import { choice } from './topic-verbs.ts'
 
@@ -36,7 +30,11 @@ const rights = {
   subject,
   resources: required('resources', 'resources such as Topic:orders,Group:billing,Topic:* joined by commas'),
   actions: required('actions', 'Pub, Sub, All, Create, Update, Delete, Get, List joined by commas'),
-  decision: oneOf('Allow', ['Allow', 'Deny'], 'Deny has precedence over Allow'),
+  decision: oneOf(
+    'Allow',
+    ['Allow', 'Deny'],
+    'of the policies that name an action, that of the most specific resource decides',
+  ),
   sourceIps: joined(',', 'addresses', 'only for these addresses or CIDR ranges, joined by commas'),
   ...places,
 }
@@ -57,46 +55,52 @@ function rightsVerb(name: string, about: string, { code, mqadmin }: { code: numb
     options: rights,
     positional: ['subject', 'resources', 'actions'],
     mqadmin: { name: mqadmin, flags: aclFlags },
-    async run(context, input) {
-      const resources = partsOf(input.resources)
-      const masters = await context.cluster.masters(input)
-      const held = await heldOnAll(context.cluster, masters, input.subject)
-      const isNew = (resource: string): boolean => held?.every((right) => !isAbout(right, resource)) ?? false
-      const isChange = code === RequestCode.AUTH_UPDATE_ACL
-      const added = isChange ? resources.filter(isNew) : []
-      const addition = `new permissions for ${added.join(', ')}`
-      const changed = `Changed the permissions of ${input.subject}`
-      const isAllNew = added.length === resources.length
-      const both = isAllNew
-        ? `Found nothing to change, and gave ${input.subject} ${addition}`
-        : `${changed}, and added ${addition}`
-      const output = await onAll(context, input, code, {
-        fields: { subject: input.subject },
-        body: aclOf(input),
-        text: added.length === 0 ? changed : both,
-      })
-      if (isChange) return output
-      const replaced = held?.filter((right) => resources.some((each) => isAbout(right, each)))
-      for (const text of replacementWarnings(replaced, input, masters.length)) context.warn(text)
-      return output
-    },
+    run: (context, input) => putRights(context, input, code),
   })
 }
 
-/** The permissions of the subject on the chosen brokers. Undefined if the caller may change them, but not read them. */
-async function heldOnAll(
-  cluster: Cluster,
-  masters: readonly BrokerAddress[],
-  subject: string,
-): Promise<Row[] | undefined> {
-  const held: Row[] = []
-  try {
-    await askAboutUser(masters, async (master) => pushAll(held, await heldRights(cluster, master, subject)))
-  } catch (error) {
-    if (!isForbidden(error)) throw error
-    return undefined
+async function putRights(context: VerbContext, input: Rights, code: number): Promise<Output> {
+  const { cluster, warn } = context
+  const { subject } = input
+  const resources = partsOf(input.resources)
+  const isChange = code === RequestCode.AUTH_UPDATE_ACL
+  /** The former permissions of each changed master. */
+  const before: (Row[] | undefined)[] = []
+  const held = (): Row[] | undefined =>
+    before.includes(undefined) ? undefined : before.flatMap((rows) => rows ?? [])
+  const weak = new Set<string>()
+  const make = async (server: BrokerAddress, isMaster: boolean): Promise<boolean> => {
+    const former = isMaster ? await heldRights(cluster, server, subject).catch(unlessForbidden) : undefined
+    await cluster.broker(server.address, code, { subject }, fastJsonBytes(aclOf(input)))
+    if (!isMaster) return true
+    before.push(former)
+    for (const { finding, resources: involved, todo } of await weakDenials(cluster, server.address, subject))
+      if (involved.some((one) => resources.some((other) => isSameResource(one, other))))
+        weak.add(`${finding}. If that is not intended, ${todo}`)
+    return true
   }
-  return held
+  const username = subject.replace(/^User:/i, '')
+  // also if a server was missed: a second run would not find the former policies
+  const { brokers, names } = await changeUsers(context, input, { username, make }).finally(() => {
+    const replaced = isChange ? [] : held()?.filter((right) => resources.some((each) => isAbout(right, each)))
+    for (const text of [...replacementWarnings(replaced, input, before.length), ...weak]) warn(text)
+  })
+  const added = resources.filter((each) => isChange && held()?.every((right) => !isAbout(right, each)))
+  return done(`${changeText(input, added)} on ${names}.`, { brokers })
+}
+
+function changeText({ resources, subject }: Rights, added: readonly string[]): string {
+  const changed = `Changed the permissions of ${subject}`
+  if (added.length === 0) return changed
+  const addition = `new permissions for ${added.join(', ')}`
+  return added.length === partsOf(resources).length
+    ? `Found nothing to change, and gave ${subject} ${addition}`
+    : `${changed}, and added ${addition}`
+}
+
+/** A caller may be allowed to change permissions, but not to read them. */
+function unlessForbidden(error: unknown): undefined {
+  if (!isForbidden(error)) throw error
 }
 
 async function heldRights(
@@ -135,40 +139,22 @@ const revoke = deletion('acl', 'revoke', {
     flags: { ...brokerFlags, 's,subject': 'subject', 'r,resources': 'resource' },
   },
   async run(context, input) {
-    try {
-      return await revokeAt(context, await context.cluster.masters(input), input)
-    } catch (error) {
-      // an earlier command may have reached the brokers only
-      const isGone = error instanceof NothingDeletedError || LACKS_USER.test(messageOf(error))
-      const namesrvs = isGone ? await namesrvsWithUsers(context.cluster, input) : []
-      if (!namesrvs[0]) throw error
-      return revokeAt(context, namesrvs, { ...input, broker: namesrvs[0].address })
-    }
+    const { cluster } = context
+    const { resource, subject } = input
+    const { brokers, names } = await changeUsers(context, input, {
+      isRemoval: true,
+      async make(server) {
+        const isHeld = (await heldRights(cluster, server, subject)).some((right) => isAbout(right, resource))
+        if (isHeld) await cluster.broker(server.address, RequestCode.AUTH_DELETE_ACL, { subject, resource })
+        return isHeld
+      },
+    })
+    const which = resource === undefined ? '' : ` for ${resource}`
+    if (names === '')
+      throw new NothingDeletedError('notFound', `${subject} has no permissions${which} to remove.`)
+    return done(`Removed permissions of ${subject} on ${names}.`, { brokers })
   },
 })
-
-/** @throws NothingDeletedError if none of the servers has such a permission */
-async function revokeAt(
-  context: VerbContext,
-  servers: readonly BrokerAddress[],
-  input: UserPlaces & { readonly subject: string; readonly resource: string | undefined },
-): Promise<Output> {
-  const { cluster } = context
-  const fields = { subject: input.subject, resource: input.resource }
-  const masters: BrokerAddress[] = []
-  await askAboutUser(servers, async (master) => {
-    const held = await heldRights(cluster, master, input.subject)
-    if (held.some((right) => isAbout(right, input.resource))) masters.push(master)
-  })
-  const which = input.resource === undefined ? '' : ` for ${input.resource}`
-  if (masters.length === 0)
-    throw new NothingDeletedError('notFound', `${input.subject} has no permissions${which} to remove.`)
-  const { brokers, names } = await changeUsers(context, { masters, places: input }, [
-    RequestCode.AUTH_DELETE_ACL,
-    fields,
-  ])
-  return done(`Removed permissions of ${input.subject} on ${names}.`, { brokers })
-}
 
 const list = verb('acl', 'list', {
   about: 'list the permissions on each broker',

@@ -1,8 +1,9 @@
 import { parseResourcePattern, storedPatternText } from '../../auth/resource.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
-import { askAll } from '../cluster/ask-all.ts'
+import { askAll, type Server } from '../cluster/ask-all.ts'
 import { oneOf, required, text } from '../option.ts'
+import { namesrvsWithUsers } from '../users/namesrv-users.ts'
 import { table, type Verb, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
 
@@ -10,7 +11,7 @@ const actions = ['Pub', 'Sub', 'Create', 'Update', 'Delete', 'Get', 'List'] as c
 
 /** `ternmq acl test` */
 export const aclTestVerb: Verb = verb('acl', 'test', {
-  about: 'ask the brokers whether a user may do something, and which policy decides',
+  about: 'ask brokers and NameServers whether a user may do something, and which policy decides',
   needs: 'Only TernMQ brokers have this. With RocketMQ, read the policies: ternmq acl list',
   options: {
     user: required('name', 'name of a user, or access key of an account of plain_acl.yml'),
@@ -25,10 +26,15 @@ export const aclTestVerb: Verb = verb('acl', 'test', {
     // as the gateway for Kafka does
     const stored = storedPatternText(parseResourcePattern(resource))
     const fields = { username: user.replace(/^User:/, ''), resource: stored, action, sourceIp }
-    const found = await askAll(context, await cluster.readable(chosen), async ({ address }) => {
+    const ask = async ({ address }: Server): Promise<JsonFields[]> => {
       const { body } = await cluster.broker(address, RequestCode.TERN_TEST_PERMISSION, fields)
       return [JsonFields.ofBody(body, 'result of the test')]
-    })
+    }
+    const brokers = await cluster.readable(chosen)
+    const leaveOut = (name: string, { message }: Error): void =>
+      context.warn(`${name} is left out: ${message}`)
+    const namesrvs = chosen.broker === undefined ? await namesrvsWithUsers(cluster, leaveOut) : []
+    const found = await askAll(context, brokers, ask, namesrvs)
     const rows = found.map(({ item, server }) => ({
       broker: server.brokerName,
       isAllowed: item.flag('isAllowed'),

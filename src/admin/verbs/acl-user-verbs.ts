@@ -1,13 +1,18 @@
+import { firstFew } from '../../base/written/first-few.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { fastJsonBytes } from '../../protocol/json/fastjson-writer.ts'
 import { listOfAll } from '../cluster/ask-all.ts'
+import type { BrokerAddress } from '../cluster/cluster.ts'
 import { objectsOf } from '../cluster-file/acl-file.ts'
 import { deletion } from '../deletion.ts'
 import { oneOf, optionalOneOf, required, text } from '../option.ts'
 import { namesOf } from '../output/rows.ts'
 import { givenPassword, typedPassword } from '../password.ts'
-import { NothingDeletedError, table, type Verb, type VerbContext, verb } from '../verb.ts'
-import { brokerFlags, onAll, places } from './acl-common.ts'
+import { changeUsers } from '../users/change-users.ts'
+import type { UserPlaces } from '../users/user-servers.ts'
+import { done, NothingDeletedError, type Output, table, type Verb, type VerbContext, verb } from '../verb.ts'
+import { brokerFlags, places } from './acl-common.ts'
 import { choice } from './topic-verbs.ts'
 
 const userTypes = ['Normal', 'Super'] as const
@@ -35,11 +40,7 @@ const createUser = verb('acl', 'create-user', {
     if (password === undefined)
       throw new ClientError('invalidParameter', 'Missing password: give --password-file or --password.')
     const user = { password, userType: input.type, username: input.username }
-    return onAll(context, input, RequestCode.AUTH_CREATE_USER, {
-      fields: { username: input.username },
-      body: user,
-      text: `Created user ${input.username}`,
-    })
+    return putOnAll(context, input, RequestCode.AUTH_CREATE_USER, fastJsonBytes(user))
   },
 })
 
@@ -74,11 +75,7 @@ const updateUser = verb('acl', 'update-user', {
       ...(input.type !== undefined && { userType: input.type }),
       ...(input.status !== undefined && { userStatus: input.status }),
     }
-    const output = await onAll(context, input, RequestCode.AUTH_UPDATE_USER, {
-      fields: { username: input.username },
-      body: user,
-      text: `Changed user ${input.username}`,
-    })
+    const output = await putOnAll(context, input, RequestCode.AUTH_UPDATE_USER, fastJsonBytes(user))
     if (input.type === 'Normal' || input.status === 'disable') warnIfOwn(context, input.username)
     return output
   },
@@ -94,22 +91,25 @@ const deleteUser = deletion('acl', 'delete-user', {
   async run(context, input) {
     const { cluster } = context
     const fields = { username: input.username }
-    const masters = await cluster.masters(input)
-    const found = await Promise.all(
-      masters.map(({ address }) => cluster.broker(address, RequestCode.AUTH_GET_USER, fields)),
-    )
-    const holders = masters.filter((_, index) => found[index]?.body.length)
-    const text = `Deleted user ${input.username}`
-    // without the user, brokers may still have its permissions
-    const output = await onAll(context, input, RequestCode.AUTH_DELETE_USER, { fields, text })
-    if (holders.length === 0)
+    const lacking: BrokerAddress[] = []
+    const { brokers, names } = await changeUsers(context, input, {
+      isRemoval: true,
+      async make(server) {
+        const { body } = await cluster.broker(server.address, RequestCode.AUTH_GET_USER, fields)
+        // without the user, a server may still have its permissions
+        await cluster.broker(server.address, RequestCode.AUTH_DELETE_USER, fields)
+        if (body.length === 0) lacking.push(server)
+        return body.length > 0
+      },
+    })
+    if (names === '')
       throw new NothingDeletedError(
         'notFound',
-        `User ${input.username} does not exist on ${namesOf(masters)}.`,
+        `User ${input.username} does not exist on ${namesOf(lacking)}.`,
       )
-    if (holders.length < masters.length) context.warn(`only ${namesOf(holders)} had this user`)
+    if (lacking.length > 0) context.warn(`only ${names} had this user`)
     warnIfOwn(context, input.username)
-    return output
+    return done(`Deleted user ${input.username} on ${names}.`, { brokers })
   },
 })
 
@@ -139,13 +139,45 @@ const users = verb('acl', 'users', {
           const [name, type, status] = ['username', 'userType', 'userStatus'].map((each) =>
             fields.text(each, ''),
           )
-          return { broker: brokerName, user: name, type, status }
+          return {
+            broker: brokerName,
+            user: name,
+            type,
+            status,
+            ...(fields.flag('isHashed', false) && { isHashed: true }),
+          }
         })
       },
     )
-    return { ...table(items, ['broker', 'user', 'type', 'status']), failure }
+    const hashed = firstFew(items.flatMap(({ isHashed, user }) => (isHashed && user ? [user] : []))).join(
+      ', ',
+    )
+    const note = hashed
+      ? `These users have only password hashes, so only Kafka clients can use them: ${hashed}.`
+      : undefined
+    return { ...table(items, ['broker', 'user', 'type', 'status'], note), failure }
   },
 })
+
+async function putOnAll(
+  context: VerbContext,
+  input: UserPlaces & { readonly username: string },
+  code: number,
+  body: Buffer,
+): Promise<Output> {
+  const { username } = input
+  const { brokers, names } = await changeUsers(context, input, {
+    username,
+    async make({ address }) {
+      await context.cluster.broker(address, code, { username }, body)
+      return true
+    },
+  })
+  return done(
+    `${code === RequestCode.AUTH_CREATE_USER ? 'Created' : 'Changed'} user ${username} on ${names}.`,
+    { brokers },
+  )
+}
 
 function warnIfOwn({ user, warn }: VerbContext, username: string): void {
   if (user === username)

@@ -1,18 +1,15 @@
-import { MqError } from '../../base/errors.ts'
-import { pushAll } from '../../base/lists.ts'
 import { firstFew } from '../../base/written/first-few.ts'
 import { terminalLines } from '../../base/written/terminal-text.ts'
-import { ClientError } from '../../client/client-error.ts'
-import type { BrokerAddress, BrokerChoice } from '../cluster/cluster.ts'
-import { BrokerPlan } from '../cluster-file/broker-plan.ts'
-import { WantedCluster } from '../cluster-file/cluster-file.ts'
+import type { BrokerAddress } from '../cluster/cluster.ts'
+import type { BrokerPlan } from '../cluster-file/broker-plan.ts'
 import { differenceOf, exportedParts } from '../cluster-file/exported-parts.ts'
-import { type ApplyRules, type Change, jsonRowOf, shownRowsOf } from '../cluster-file/file-changes.ts'
+import { type Change, jsonRowOf, shownRowsOf } from '../cluster-file/file-changes.ts'
 import { flag, required, text } from '../option.ts'
 import { counted } from '../output/rows.ts'
-import { keepQueueLists } from '../topics/queue-lists.ts'
+import { userOptions } from '../users/user-servers.ts'
 import { done, JsonOnly, type Output, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { yamlLines } from '../yaml/yaml-text.ts'
+import { ClusterPlan } from './cluster-plan.ts'
 import { choice } from './topic-verbs.ts'
 
 const file = required('file', 'YAML file with topics, groups, users and permissions')
@@ -70,10 +67,11 @@ const diff = verb('', 'diff', {
     prune: flag('also show what --prune would delete'),
     setPasswords: flag('also show which passwords --set-passwords would set'),
     ...choice,
+    withNamesrv: userOptions.withNamesrv,
   },
   positional: ['file'],
   async run(context, input) {
-    return changeTable(await plansOf(context, input), [], context)
+    return changeTable((await ClusterPlan.of(context, input)).preview(), [], context)
   },
 })
 
@@ -86,62 +84,49 @@ const apply = verb('', 'apply', {
     setPasswords: flag('give existing users the passwords of the file'),
     dryRun: flag('only show the changes'),
     ...choice,
+    ...userOptions,
   },
   positional: ['file'],
   destroys: (input) => (input.prune && !input.dryRun ? input.file : undefined),
   effect: (input) => `This deletes all topics, groups, users and permissions that are not in ${input.file}.`,
   async run(context, input) {
-    const plans = await plansOf(context, input)
-    const notes: string[] = []
+    const plan = await ClusterPlan.of(context, input)
+    const { plans } = plan
     const count = plans.reduce((sum, { changes }) => sum + changes.length, 0)
-    try {
-      for (const plan of input.dryRun ? [] : plans) pushAll(notes, firstFew(await plan.apply()))
-    } catch (error) {
-      const made = plans.map(({ broker, made: changes }) => ({ broker, changes }))
-      const madeCount = made.flatMap(({ changes }) => changes).length
-      if (madeCount === 0 || !(error instanceof MqError)) throw error
-      notes.push(`Applied only these ${madeCount} of ${counted(count, 'change')}.`)
-      return { ...changeTable(made, notes, context), failure: error.message }
-    }
-    const ordered = input.dryRun ? [] : plans.flatMap(({ orderedTopics }) => orderedTopics)
-    pushAll(notes, firstFew(await keepQueueLists(context.cluster, ordered)))
-    if (count > 0) notes.push(input.dryRun ? 'Nothing was changed.' : `Applied ${counted(count, 'change')}.`)
-    return changeTable(plans, notes, context)
+    if (input.dryRun) return changeTable(plan.preview(), count > 0 ? ['Nothing was changed.'] : [], context)
+    const { failure, notes } = await plan.apply()
+    if (failure === undefined)
+      return changeTable(
+        plans,
+        count > 0 ? [...notes, `Applied ${counted(count, 'change')}.`] : notes,
+        context,
+      )
+    const made = plans.map(({ broker, made: changes }) => ({ broker, changes }))
+    const madeCount = made.flatMap(({ changes }) => changes).length
+    if (madeCount < count) notes.push(`Applied only these ${madeCount} of ${counted(count, 'change')}.`)
+    return { ...changeTable(made, notes, context), empty: 'Nothing was changed.', failure }
   },
 })
 
 export const clusterFileVerbs: readonly Verb[] = [exporting, diff, apply]
 
-/** Reads the file for all brokers first, so that a mistake in it changes none of them. */
-async function plansOf(
-  { cluster, dialects, readFile, spelling, user }: VerbContext,
-  input: { readonly file: string } & ApplyRules & BrokerChoice,
-): Promise<BrokerPlan[]> {
-  const wanted = new WantedCluster(readFile(input.file), spelling, dialects.all)
-  // a failed export leaves such a file
-  if (input.prune && wanted.isEmpty)
-    throw new ClientError(
-      'invalidParameter',
-      `${input.file} is empty. To delete everything, write topics: {} in it.`,
-    )
-  await spelling.load()
-  const plans: BrokerPlan[] = []
-  for (const broker of await cluster.masters(input))
-    plans.push(await BrokerPlan.of({ cluster, broker, file: wanted, rules: input, caller: user }))
-  return plans
-}
-
 type ShownPlan = Pick<BrokerPlan, 'broker' | 'changes'> &
-  Partial<Pick<BrokerPlan, 'keptPasswords' | 'keepsCaller' | 'keptInitialUser' | 'kafkaTopics'>>
+  Partial<
+    Pick<BrokerPlan, 'keptPasswords' | 'keepsCaller' | 'keptInitialUser' | 'kafkaTopics' | 'isUsersOnly'>
+  >
 
 /** See docs/kafka/clusters.md#several-broker-names. */
 function spreadNote(plans: readonly ShownPlan[]): string {
   const topics = new Set(plans.flatMap(({ kafkaTopics }) => kafkaTopics ?? []))
-  if (plans.length < 2 || topics.size === 0) return ''
+  if (plans.filter(({ isUsersOnly }) => !isUsersOnly).length < 2 || topics.size === 0) return ''
   return `Kafka clients cannot use topics that are on several brokers: ${firstFew([...topics]).join(', ')}. Apply these with --broker, and delete them on the others.`
 }
 
-function changeTable(plans: readonly ShownPlan[], notes: readonly string[], { user }: VerbContext): Output {
+function changeTable(
+  plans: readonly ShownPlan[],
+  notes: readonly string[],
+  { user }: VerbContext,
+): Output & { kind: 'table' } {
   const rowsBy = (rowsOf: (change: Change) => Row | Row[]): Row[] =>
     plans.flatMap(({ broker, changes }) =>
       changes.flatMap(rowsOf).map((row) => ({ broker: broker.brokerName, ...row })),

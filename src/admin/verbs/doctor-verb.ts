@@ -21,6 +21,7 @@ import { checkReplication } from '../doctor/replication-checks.ts'
 import { OUTSIDE_ONLY, type Report, SKIPPED } from '../doctor/report.ts'
 import { checkRoundTrips, DOCTOR_TOPIC } from '../doctor/round-trip.ts'
 import { checkStaticTopics } from '../doctor/static-checks.ts'
+import { checkUsers } from '../doctor/user-checks.ts'
 import { flag, text } from '../option.ts'
 import { reportOf } from '../replication/replication-report.ts'
 import { type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
@@ -101,6 +102,7 @@ async function checkCluster(
     if (!isReadOnly) await checkRoundTrips(context, masters, report)
     await checkStaticTopics(context, masters, report)
     await checkGroups(context, masters, report)
+    await checkUsers(context, masters, report)
   } catch (error) {
     // the rows so far name the broker that refuses
     if (!isForbidden(error)) throw error

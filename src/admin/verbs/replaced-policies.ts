@@ -1,6 +1,6 @@
 import { partsOf } from '../option.ts'
 import { ternmq } from '../output/shell-words.ts'
-import type { UserPlaces } from '../users/namesrv-users.ts'
+import type { UserPlaces } from '../users/user-servers.ts'
 import type { Row } from '../verb.ts'
 
 const REASON = 'as a user has one policy per resource'
@@ -56,7 +56,7 @@ function warningOf(
     ...(from ? ['--source-ips', String(from)] : []),
     ...(cluster === undefined ? [] : ['--cluster', cluster]),
     ...(broker === undefined ? [] : ['--broker', broker]),
-    ...(withNamesrv && broker === undefined ? ['--with-namesrv'] : []),
+    ...(!withNamesrv && broker === undefined ? ['--no-with-namesrv'] : []),
   ]
   const command = ternmq('acl', 'change', subject, String(resource), String(actions), ...flags)
   const place = broker === undefined ? '' : ` on ${broker}`

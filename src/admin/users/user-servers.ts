@@ -1,0 +1,149 @@
+import { ClientError } from '../../client/client-error.ts'
+import { type BrokerAddress, type BrokerChoice, isMaster, slavesWithoutMaster } from '../cluster/cluster.ts'
+import { expectOption, missingBrokers } from '../cluster/expected-brokers.ts'
+import { flag } from '../option.ts'
+import { namesOf } from '../output/rows.ts'
+import { reportOf } from '../replication/replication-report.ts'
+import { pause, type VerbContext } from '../verb.ts'
+import { namesrvsWithUsers } from './namesrv-users.ts'
+import { copiesUsers, hasCopiedUsers } from './slave-users.ts'
+
+/** How long slaves may take to copy a change. */
+const COPY_MS_MAX = 5000
+const POLL_MS = 100
+
+/** Options of all commands that change users or policies. */
+export const userOptions = {
+  withNamesrv: {
+    ...flag(
+      'also on NameServers that have their own users, unless --broker or --no-with-namesrv is given (default)',
+    ),
+    fallback: true,
+  },
+  expect: expectOption('fail after a change of users or policies'),
+}
+
+/** Selects the servers on which users or policies are changed. */
+export interface UserPlaces extends BrokerChoice {
+  readonly withNamesrv: boolean
+  readonly expect?: string | undefined
+}
+
+/** The servers that a change of users or policies must reach, and those that it has missed. */
+export class UserServers {
+  readonly masters: readonly BrokerAddress[]
+  readonly #context: VerbContext
+  /** Each slave with the address of its master. */
+  readonly #slaves = new Map<BrokerAddress, string>()
+  readonly #copying = new Set<BrokerAddress>()
+  readonly #misses: string[] = []
+  #namesrvs: readonly BrokerAddress[] = []
+
+  private constructor(context: VerbContext, masters: readonly BrokerAddress[]) {
+    this.#context = context
+    this.masters = masters
+  }
+
+  /**
+   * Must be called before the change, which may replace the caller's own secret.
+   * @throws ClientError notFound if no selected broker has a master
+   */
+  static async of(context: VerbContext, places: UserPlaces): Promise<UserServers> {
+    const { cluster } = context
+    const chosen = await cluster.chosen(places)
+    const servers = new UserServers(
+      context,
+      chosen.some(isMaster) ? chosen.filter(isMaster) : await cluster.masters(places),
+    )
+    for (const { brokerName } of slavesWithoutMaster(chosen))
+      servers.miss(brokerName, 'it has no running master')
+    for (const text of missingBrokers(chosen, places.expect ?? '')) servers.miss('an expected broker', text)
+    for (const master of servers.masters) await servers.#findSlaves(master, chosen)
+    if (places.withNamesrv && places.broker === undefined) await servers.#findNamesrvs()
+    return servers
+  }
+
+  /** The slaves and NameServers that have users of their own. */
+  get others(): BrokerAddress[] {
+    return [...this.#slaves.keys(), ...this.#namesrvs].filter((server) => !this.#copying.has(server))
+  }
+
+  get hasMissed(): boolean {
+    return this.#misses.length > 0
+  }
+
+  miss(name: string, reason: string): void {
+    this.#misses.push(`${name} (${reason})`)
+  }
+
+  /** Notes the error of a change. It is no miss if a slave has ignored the change because it copies its users. */
+  fail(server: BrokerAddress, error: Error): void {
+    if (this.#slaves.has(server) && error instanceof ClientError && error.code === 'notMaster')
+      this.#copying.add(server)
+    else this.miss(server.brokerName, error.message)
+  }
+
+  /** Waits until the slaves have copied the change. Those that have not are missed. */
+  async awaitSlaves(): Promise<void> {
+    const { clock, cluster, signal } = this.#context
+    const untilMs = clock.monoMs() + COPY_MS_MAX
+    for (const [slave, master] of this.#slaves)
+      if (this.#copying.has(slave))
+        await this.#ask(slave, async () => {
+          while (!(await hasCopiedUsers(cluster, master, slave.address))) {
+            if (signal.aborted || clock.monoMs() > untilMs)
+              throw new ClientError('timeout', 'it has not copied the users of its master')
+            await pause(this.#context, POLL_MS)
+          }
+        })
+  }
+
+  /** The missed servers, each with its reason. */
+  get missedText(): string {
+    return this.#misses.join(', ')
+  }
+
+  /** The text of the error. Undefined if no server was missed. */
+  failure(changed: readonly BrokerAddress[]): string | undefined {
+    if (!this.hasMissed) return undefined
+    const made = changed.length > 0 ? `It was made on ${namesOf(changed)}.` : 'No server has confirmed it.'
+    return `The change has missed ${this.missedText}. ${made} Remove the cause, and repeat the change.`
+  }
+
+  async #findSlaves(master: BrokerAddress, chosen: readonly BrokerAddress[]): Promise<void> {
+    const { clock, cluster } = this.#context
+    const replicas = chosen.filter(
+      (each) => !isMaster(each) && each.brokerName === master.brokerName && each.cluster === master.cluster,
+    )
+    // a leader responds after its group has committed the change
+    if (replicas.length === 0 || (await reportOf(cluster, clock, master)).status?.raft) return
+    for (const replica of replicas) {
+      const slave = { ...replica, brokerName: `${replica.brokerName} at ${replica.address}` }
+      await this.#ask(slave, async () => {
+        if (await copiesUsers(cluster, slave.address)) this.#copying.add(slave)
+        this.#slaves.set(slave, master.address)
+      })
+    }
+  }
+
+  async #findNamesrvs(): Promise<void> {
+    const { cluster, warn } = this.#context
+    const failures = new Map<string, string>()
+    this.#namesrvs = await namesrvsWithUsers(cluster, (name, { message }) => failures.set(name, message))
+    // otherwise each change would fail while one machine of a group is down, together with its NameServer
+    const othersHaveNone =
+      this.#namesrvs.length === 0 && failures.size < cluster.client.admin.namesrvAddresses.length
+    for (const [name, reason] of failures)
+      if (othersHaveNone) warn(`${name} was left out: ${reason}`)
+      else this.miss(name, reason)
+  }
+
+  async #ask({ brokerName }: BrokerAddress, ask: () => Promise<void>): Promise<void> {
+    try {
+      await ask()
+    } catch (error) {
+      if (!(error instanceof ClientError)) throw error
+      this.miss(brokerName, error.message)
+    }
+  }
+}
