@@ -335,7 +335,7 @@ describe('ternmq import (TERN_GET_IMPORT_PROGRESS, TERN_IMPORT_DELAYS, TERN_IMPO
     for (const [index, body] of ['deleted', 'next', 'waiting'].entries())
       await source.client.producer().send({ topic: 'orders', body, delayMs: (index + 1) * HOUR_MS })
     assert.equal((await target.import(source)).delays, 3)
-    const pass = async (hours: number, atTarget: number): Promise<void> => {
+    const pass = async (hours: number, atTarget?: number): Promise<void> => {
       clock.aheadMs = (hours + 0.1) * HOUR_MS
       const queue = { topic: 'orders', queueId: 0 }
       await until(() => source.system.broker?.queries.max(queue) === hours)
@@ -343,11 +343,12 @@ describe('ternmq import (TERN_GET_IMPORT_PROGRESS, TERN_IMPORT_DELAYS, TERN_IMPO
     }
     await pass(1, 1)
     await target.cli.json('topic', 'delete', 'orders', '--yes')
-    await pass(2, 1)
-    assert.equal((await target.import(source)).messages, 1)
+    await pass(2)
+    const again = await target.import(source)
+    assert.deepEqual([again.messages, again.delays], [2, 1])
     await pass(3, 3)
     assert.equal((await target.import(source)).messages, 0)
-    assert.deepEqual(await target.texts(), [['next', 'deleted', 'waiting']])
+    assert.deepEqual(await target.texts(), [['deleted', 'next', 'waiting']])
 
     await target.cli.json('topic', 'delete', 'orders', '--yes')
     assert.equal((await target.import(source)).messages, 3)

@@ -19,7 +19,7 @@ export class TakenDelays {
   /** Hashes of messages, of their places at the source, and of the keys that recall them. */
   readonly #hashes = new Set<string>()
 
-  /** Reads them from the timers of the broker. Those that were delivered to a topic before its deletion are gone. */
+  /** Reads them from the timers of the broker. Those that were deleted with their topic do not count. */
   static async of(target: TargetBroker, signal: AbortSignal): Promise<TakenDelays> {
     const { cluster, broker } = target
     const deletions = new Map<string, Awaited<ReturnType<TargetBroker['deletionOf']>>>()

@@ -4,6 +4,7 @@ import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { isSystemTopic } from '../../protocol/model/names.ts'
 import type { MessageStore } from '../../store/message-store.ts'
+import { DeletionMarks } from '../metadata/deletion-marks.ts'
 import type { Producers } from '../producers/producers.ts'
 
 /**
@@ -39,6 +40,7 @@ interface KeyQuery {
 /** Finds single messages by log offset or by key. Of Kafka's transactions it finds the committed records only. */
 export class MessageQuery {
   readonly #store: MessageStore
+  readonly #marks: DeletionMarks
   readonly #producers: Producers
   readonly #record = new RecordScan()
   readonly #properties = new PropertyScan()
@@ -46,13 +48,26 @@ export class MessageQuery {
   constructor(store: MessageStore, producers: Producers) {
     this.#producers = producers
     this.#store = store
+    this.#marks = new DeletionMarks(store)
   }
 
   /** Returns a copy of the record at an offset of the log. Undefined if no record begins there. */
   at(physicalOffset: number): Buffer | undefined {
     const record = this.#store.recordAt(physicalOffset)
     const copy = record && Buffer.from(record)
-    return copy && !this.#producers.isHidden(copy) ? copy : undefined
+    return copy && !this.#producers.isHidden(copy) && !this.#isDeleted(copy, physicalOffset)
+      ? copy
+      : undefined
+  }
+
+  /** Whether a record was deleted with its topic, or with the topic that it waited for. */
+  #isDeleted(bytes: Buffer, physicalOffset: number): boolean {
+    if (this.#marks.isEmpty) return false
+    const record = this.#record
+    record.readChecked(bytes, 0)
+    if (!isSystemTopic(record.topic)) return physicalOffset < this.#marks.ofTopic(record.topic)
+    this.#properties.read(bytes, record.propertiesAt, record.propertiesEnd)
+    return this.#marks.isWaitingObsolete(physicalOffset, this.#properties)
   }
 
   /**
@@ -99,6 +114,7 @@ export class MessageQuery {
       const record = await search.recordAt(physicalOffset)
       if (!record || !this.#isMeant(record, physicalOffset, query) || this.#producers.isHidden(record))
         continue
+      if (this.#isDeleted(record, physicalOffset)) continue
       bytes += record.length
       if (found.length > 0 && bytes > RESPONSE_BYTES_MAX) break
       found.push(record)

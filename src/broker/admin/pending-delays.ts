@@ -4,7 +4,8 @@ import { SystemTopic } from '../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { Broker } from '../broker.ts'
 import { TimerKind } from '../timer/index/timer-entry.ts'
-import { timerDeleteKey, timerEntryOf } from '../timer/timer-message.ts'
+import { recallKeyOf, recallKeysFor } from '../timer/recall-key.ts'
+import { timerEntryOf } from '../timer/timer-message.ts'
 import { PendingRecords } from './pending-records.ts'
 
 /** Records that a request reads at most, of levels and of timers each. */
@@ -97,7 +98,7 @@ async function firstOfLevels(
 }
 
 /** The levels that have pending messages. */
-async function levelsOf(broker: Broker): Promise<Level[]> {
+export async function levelsOf(broker: Broker): Promise<Level[]> {
   const { delays, store } = broker
   const progress = delays.progress()
   const levels: Level[] = []
@@ -130,9 +131,7 @@ async function firstTimers(
   const found: { readonly timer: PendingDelay; readonly outMs: number }[] = []
   const recalled = new Set<string>()
   const isPending = ({ timer: { topic, id }, outMs }: (typeof found)[number]): boolean =>
-    ![id, timerDeleteKey(topic, id)].some(
-      (key) => recalled.has(`${outMs} ${key}`) || timers.isDeleted(outMs, key),
-    )
+    !recallKeysFor(topic, id).some((key) => recalled.has(`${outMs} ${key}`) || timers.isDeleted(outMs, key))
   for await (const entry of timers.upcoming()) {
     if (records.isSpent) break
     const message = await records.read(entry.physicalOffset)
@@ -140,7 +139,7 @@ async function firstTimers(
     const outMs = Number(properties.optionalText(PropertyName.TIMER_OUT_MS))
     const recalls = properties.optionalText(PropertyName.TIMER_DEL_UNIQKEY)
     if (recalls !== undefined) {
-      recalled.add(`${outMs} ${recalls}`)
+      recalled.add(`${outMs} ${recallKeyOf(recalls, message.topic)}`)
       continue
     }
     // for a distant timer, the index has the time at which it is stored again

@@ -4,6 +4,7 @@ import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { Broker } from '../broker.ts'
+import { DeletionMarks } from '../metadata/deletion-marks.ts'
 
 /** Maximum size of the records that a search reads. */
 const READ_BYTES_MAX = 64 * 1024 * 1024
@@ -17,12 +18,14 @@ export class PendingRecords {
   readonly record = new RecordScan()
   readonly properties = new PropertyScan()
   readonly #broker: Broker
+  readonly #marks: DeletionMarks
   readonly #slices: WorkSlices
   #restCount: number
   #restBytes = READ_BYTES_MAX
 
   constructor(broker: Broker, countMax: number) {
     this.#broker = broker
+    this.#marks = new DeletionMarks(broker.store)
     this.#slices = new WorkSlices(broker.host.clock)
     this.#restCount = countMax
   }
@@ -31,7 +34,7 @@ export class PendingRecords {
     return this.#restCount <= 0 || this.#restBytes <= 0
   }
 
-  /** @returns undefined if the record has expired or is damaged */
+  /** @returns undefined if the record has expired, is damaged or is obsolete */
   async read(physicalOffset: number): Promise<PendingMessage | undefined> {
     const { store } = this.#broker
     const { record, properties } = this
@@ -41,6 +44,7 @@ export class PendingRecords {
     this.#restBytes -= bytes?.length ?? 0
     if (!bytes || record.read(bytes, 0, bytes.length, physicalOffset) !== 'message') return undefined
     properties.read(bytes, record.propertiesAt, record.propertiesEnd)
+    if (this.#marks.isWaitingObsolete(physicalOffset, properties)) return undefined
     const textOf = (name: string): string => (properties.optionalText(name) ?? '').slice(0, TEXT_LENGTH_MAX)
     return {
       topic: textOf(PropertyName.REAL_TOPIC),

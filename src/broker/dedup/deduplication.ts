@@ -12,6 +12,7 @@ import type { BrokerSettings } from '../broker-settings.ts'
 import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
 import type { IncomingMessage } from '../message/incoming-message.ts'
 import type { StoredProperties } from '../message/stored-properties.ts'
+import { DeletionMarks } from '../metadata/deletion-marks.ts'
 import { DEDUP_FOLDER, DedupFiles } from './dedup-files.ts'
 import { dedupHash, dedupScope, dedupScopeOf } from './dedup-scope.ts'
 import { DedupWindow } from './dedup-window.ts'
@@ -40,6 +41,7 @@ export class Deduplication implements BrokerFeature {
   repeatedCount = 0
   readonly #settings: BrokerSettings
   readonly #store: MessageStore
+  readonly #marks: DeletionMarks
   readonly #clock: Clock
   readonly #scope: Scope
   readonly #turn: Turn
@@ -70,6 +72,7 @@ export class Deduplication implements BrokerFeature {
   }) {
     this.#settings = parts.settings
     this.#store = parts.store
+    this.#marks = new DeletionMarks(parts.store)
     this.#clock = parts.clock
     this.#scope = parts.scope
     this.#turn = parts.turn
@@ -135,7 +138,10 @@ export class Deduplication implements BrokerFeature {
     const scope = dedupScope(message.topicName, properties.scan)
     if (scope === undefined) return undefined
     this.#dropReadable()
-    const first = this.#pending.get(scope) ?? this.#stored(scope)
+    const deletedEnd = this.#marks.ofTopic(message.topicName)
+    const pending = this.#pending.get(scope)
+    const isObsolete = pending && pending.physicalOffset >= 0 && pending.physicalOffset < deletedEnd
+    const first = isObsolete ? undefined : (pending ?? this.#stored(scope, deletedEnd))
     if (first) this.repeatedCount++
     else this.#newScope = scope
     return first
@@ -174,11 +180,16 @@ export class Deduplication implements BrokerFeature {
 
   readonly #ended = (first: PendingFirst, isStored: boolean): void => {
     if (!isStored) {
-      this.#pending.delete(first.scope)
+      this.#forget(first)
       return
     }
     this.#window.add(dedupHash(first.scope), first.physicalOffset, this.#store.time.nowMs())
     this.#unreadable.push(first)
+  }
+
+  /** A message for a new topic of the same name can have replaced it. */
+  #forget(first: PendingFirst): void {
+    if (this.#pending.get(first.scope) === first) this.#pending.delete(first.scope)
   }
 
   #dropReadable(): void {
@@ -186,15 +197,15 @@ export class Deduplication implements BrokerFeature {
     for (let first = this.#unreadable[0]; first; first = this.#unreadable[0]) {
       if (first.physicalOffset >= confirmedEnd) return
       this.#unreadable.shift()
-      this.#pending.delete(first.scope)
+      this.#forget(first)
     }
   }
 
   /** Finds the first message with this scope in the log, if it is still within the window. */
-  #stored(scope: string): StoredFirst | undefined {
+  #stored(scope: string, deletedEnd: number): StoredFirst | undefined {
     const offset = this.#window.find(dedupHash(scope))
     const bytes = offset === undefined ? undefined : this.#store.recordAt(offset)
-    if (!bytes || offset === undefined) return undefined
+    if (!bytes || offset === undefined || offset < deletedEnd) return undefined
     const record = this.#record
     if (record.read(bytes, 0, bytes.length, offset) !== 'message' || dedupScopeOf(record) !== scope)
       return undefined

@@ -9,6 +9,7 @@ import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { FoundRecords } from '../../store/read/found-records.ts'
 import type { MessageReader } from '../../store/read/message-reader.ts'
+import { DeletionMarks } from '../metadata/deletion-marks.ts'
 import type { MessageCopier } from '../send/message-copier.ts'
 import type { BrokerCounters } from '../stats/broker-counters.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
@@ -45,6 +46,7 @@ const SLEEP_MS_MAX = 1000
 export class DelayLevelQueue implements AppendWaiter {
   readonly level: number
   readonly #store: MessageStore
+  readonly #marks: DeletionMarks
   readonly #clock: Clock
   readonly #scope: Scope
   readonly #log: Logger
@@ -94,6 +96,7 @@ export class DelayLevelQueue implements AppendWaiter {
   }) {
     this.level = parts.level
     this.#store = parts.store
+    this.#marks = new DeletionMarks(parts.store)
     this.#clock = parts.clock
     this.#scope = parts.scope
     this.#log = parts.log
@@ -271,6 +274,10 @@ export class DelayLevelQueue implements AppendWaiter {
     const queueId = Number(this.#properties.optionalText(PropertyName.REAL_QID) ?? Number.NaN)
     if (topic === undefined || !Number.isInteger(queueId) || queueId < 0) {
       this.#skipUndeliverable(record, 'the message has no destination')
+      return
+    }
+    if (this.#marks.isWaitingObsolete(record.physicalOffset, this.#properties)) {
+      if (this.#progress.skip(record.queueOffset)) this.#onDelivered(this.#progress.delivered)
       return
     }
     const changes = {

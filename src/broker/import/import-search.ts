@@ -13,11 +13,12 @@ import {
   NO_OWN,
   parseImportMark,
 } from '../../protocol/message/import-mark.ts'
-import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { ownOffsetOf, RecordScan } from '../../protocol/message/record-scan.ts'
+import { groupOfTopic, isRetryTopic } from '../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { Broker } from '../broker.ts'
+import { DeletionMarks } from '../metadata/deletion-marks.ts'
 
 /** After this time a request ends with what it has, well within the timeout of the command. */
 const REQUEST_MS_MAX = 1000
@@ -62,23 +63,15 @@ export class ImportSearch {
   /** Searches a queue backwards for its last imported message. */
   async progress(query: ProgressQuery): Promise<QueueProgress> {
     const found = await this.#lastImported(query)
-    const deletedEnd = this.#broker.store.deletions.all.get(query.topic)
-    if (deletedEnd === undefined) return found
-    return { ...found, deletedEnd, deletedMs: await this.#deletedMs(query.topic, deletedEnd) }
+    const deletedEnd = this.#deletedEnd(query.topic)
+    if (deletedEnd === 0) return found
+    // a deletion drops all timers, whenever they are due
+    return { ...found, deletedEnd, deletedMs: Number.MAX_SAFE_INTEGER }
   }
 
-  /** The store does not keep the time of a deletion. No timer was delivered between it and the next record. */
-  async #deletedMs(topic: string, deletedEnd: number): Promise<number> {
-    const { host, store } = this.#broker
-    const nowMs = host.clock.nowMs()
-    const origin =
-      deletedEnd < store.log.end ? this.#originOf(await store.search.recordAt(deletedEnd)) : undefined
-    if (!origin) return nowMs
-    const isDelivery = origin.isImportedDelay && !origin.mark && this.#record.topic === topic
-    const dueMs = Number(this.#properties.optionalText(PropertyName.TIMER_DELIVER_MS))
-    return isDelivery && Number.isSafeInteger(dueMs)
-      ? dueMs - 1
-      : Math.round(store.time.wallMs(this.#record.storeTimestampMs))
+  #deletedEnd(topic: string): number {
+    const marks = new DeletionMarks(this.#broker.store)
+    return Math.max(marks.ofTopic(topic), isRetryTopic(topic) ? marks.ofGroup(groupOfTopic(topic) ?? '') : 0)
   }
 
   async #lastImported({ before, queueId, topic }: ProgressQuery): Promise<QueueProgress> {

@@ -147,7 +147,8 @@ describe('a broker', () => {
   it('deletes the queue of a delayed message without a topic when it has expired, and tells its slaves', async (t) => {
     const { broker, clock, test } = open(t)
     await test.send({ topic: test.topic('gone').name, properties: { DELAY: '1' } })
-    broker.deletions.deleteTopic('gone')
+    // as if the table had lost the topic: that is no deletion
+    broker.topics.replay('-gone')
     await clock.advance(3000)
     assert.equal((await test.bodies('gone')).length, 1)
     const lines: string[] = []

@@ -51,6 +51,14 @@ export class DeletionMarks {
     return this.#marks.get(topic) ?? 0
   }
 
+  /**
+   * Like `ofTopic`, for messages on their way there. A retry topic has none: it can have been deleted for another owner
+   * of its name, or only because it was empty.
+   */
+  ofDestination(topic: string): number {
+    return this.isEmpty || isRetryTopic(topic) ? 0 : this.ofTopic(topic)
+  }
+
   /** The mark of a group's pull retries, or that of a pair without the mark of its topic. */
   ofGroup(group: string, topic?: string): number {
     return this.#marks.get(markNameOf(group, topic)) ?? 0
@@ -60,7 +68,6 @@ export class DeletionMarks {
   isWaitingObsolete(physicalOffset: number, properties: PropertyScan): boolean {
     if (this.isEmpty) return false
     const topic = properties.optionalText(PropertyName.REAL_TOPIC) ?? ''
-    // a retry topic can have been deleted for another owner of its name, or only because it was empty
     return isRetryTopic(topic)
       ? this.isPullRetryObsolete(topic.slice(RETRY_TOPIC_PREFIX.length), physicalOffset, properties)
       : physicalOffset < this.ofTopic(topic)

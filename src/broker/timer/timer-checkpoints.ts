@@ -38,7 +38,7 @@ export class TimerCheckpoints {
   restore(queue: ConsumeQueue, isDamaged: boolean): number {
     const { copies, dir, disk, index, store } = this.#state
     disk.mkdirSync(dir)
-    const snapshot = isDamaged ? undefined : this.#usableSnapshot(queue.maxOffset)
+    const snapshot = isDamaged ? undefined : this.#usableSnapshot(queue)
     if (!snapshot) index.open([], TIMER_BEGIN)
     const from = snapshot?.logOffset ?? copies.readForeign(queue.maxOffset)
     const firstCopyAt = queue.entrySync(queue.localStart)?.physicalOffset ?? store.confirmedEnd
@@ -84,7 +84,8 @@ export class TimerCheckpoints {
    * Reads the snapshot and opens its index.
    * @returns undefined if there is none that matches the log
    */
-  #usableSnapshot(queueEnd: number): TimerSnapshot | undefined {
+  #usableSnapshot(queue: ConsumeQueue): TimerSnapshot | undefined {
+    const queueEnd = queue.maxOffset
     const { dir, disk, index, log, store } = this.#state
     let snapshot: TimerSnapshot | undefined
     try {
@@ -97,7 +98,9 @@ export class TimerCheckpoints {
     const isAhead = indexed > queueEnd || logOffset > store.confirmedEnd
     if (!isAhead && index.open(runs, done)) {
       this.#delivery.restoreDeleted(deleted)
-      this.#state.counts.restore(counts)
+      this.#state.counts.restore(counts, () =>
+        indexed > queue.localStart ? (queue.entrySync(indexed - 1)?.physicalOffset ?? 0) : 0,
+      )
       return snapshot
     }
     log.warn({ indexed, queueEnd, logOffset, runs: runs.length }, 'the timer snapshot does not match the log')

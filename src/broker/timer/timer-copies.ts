@@ -68,7 +68,7 @@ export class TimerCopies {
   /** Finds the copies in the log from an offset on. */
   search(from: number): void {
     const visit = ({ physicalOffset }: RecordScan, copied: PropertyScan): void =>
-      void this.#copied.set(physicalOffset, timerWeightOf(copied))
+      void this.#copied.set(physicalOffset, timerWeightOf(copied, physicalOffset))
     forEachCopied(this.#parts.store, SystemTopic.TIMER, from, visit, this.#unmarked)
     this.#unmarkedEndMs =
       this.#parts.store.time.wallMs(this.#parts.store.lastStoreTimestampMs) + 2 * TIMER_PRECISION_MS
@@ -117,7 +117,7 @@ export class TimerCopies {
     if (!bytes || record.read(bytes, 0, bytes.length, physicalOffset) !== 'message') return false
     if (!this.#unmarked.take(record, kind === TimerKind.ROLL)) return false
     this.#properties.read(record.buffer, record.propertiesAt, record.propertiesEnd)
-    const weight = timerWeightOf(this.#properties)
+    const weight = timerWeightOf(this.#properties, physicalOffset)
     if (weight) this.#parts.counts.remove(weight, this.#parts.clock.nowMs())
     return true
   }

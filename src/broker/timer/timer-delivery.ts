@@ -6,12 +6,14 @@ import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
 import type { AppendWaiter } from '../../store/append/pending-appends.ts'
 import type { MessageStore } from '../../store/message-store.ts'
+import { DeletionMarks } from '../metadata/deletion-marks.ts'
 import type { CopyChanges, MessageCopier } from '../send/message-copier.ts'
 import type { BrokerCounters } from '../stats/broker-counters.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import { type TimerEntry, TimerKind } from './index/timer-entry.ts'
+import { recallKeyOf, recallKeysFor } from './recall-key.ts'
 import type { TimerWeight } from './timer-counts.ts'
-import { TIMER_PRECISION_MS, timerDeleteKey, timerOutMsNow, timerWeightOf } from './timer-message.ts'
+import { TIMER_PRECISION_MS, timerOutMsNow, timerWeightOf } from './timer-message.ts'
 
 /** Minimum time for which keys of deleted messages are kept. */
 const DELETED_MS_MIN = 60_000
@@ -25,6 +27,7 @@ const DELETES = PropertyName.TIMER_DEL_UNIQKEY
  */
 export class TimerDelivery {
   readonly #store: MessageStore
+  readonly #marks: DeletionMarks
   readonly #clock: Clock
   readonly #log: Logger
   readonly #copier: MessageCopier
@@ -61,6 +64,7 @@ export class TimerDelivery {
     waiter: AppendWaiter
   }) {
     this.#store = parts.store
+    this.#marks = new DeletionMarks(parts.store)
     this.#clock = parts.clock
     this.#log = parts.log
     this.#copier = parts.copier
@@ -125,6 +129,11 @@ export class TimerDelivery {
     if (!isThere && physicalOffset < this.#store.log.minOffset) return undefined
     if (!isThere) return this.#skipUndeliverable(entry, this.#reportMissing(entry))
     this.#properties.read(record.buffer, record.propertiesAt, record.propertiesEnd)
+    if (this.#marks.isWaitingObsolete(physicalOffset, this.#properties)) {
+      this.weight = timerWeightOf(this.#properties, physicalOffset)
+      this.#loaded.delete(physicalOffset)
+      return undefined
+    }
     const outMs = Number(this.#properties.optionalText(PropertyName.TIMER_OUT_MS))
     if (this.#noteDeletion(entry.kind, outMs)) {
       this.#loaded.delete(physicalOffset)
@@ -135,7 +144,7 @@ export class TimerDelivery {
       this.#loaded.delete(physicalOffset)
       return undefined
     }
-    this.weight = timerWeightOf(this.#properties)
+    this.weight = timerWeightOf(this.#properties, physicalOffset)
     if (!changes) return this.#skipUndeliverable(entry, 'the message has no destination')
     try {
       const copyAt = this.#copier.copy(record, changes, this.#waiter, token)
@@ -160,7 +169,13 @@ export class TimerDelivery {
     const isDeletion = kind === TimerKind.DELETE || (isLate && this.#properties.find(DELETES) >= 0)
     if (!isDeletion) return false
     if (!isLate) this.#dropPastDeletions(outMs)
-    this.#addDeleted(outMs, this.#properties.optionalText(DELETES) ?? '')
+    this.#addDeleted(
+      outMs,
+      recallKeyOf(
+        this.#properties.optionalText(DELETES) ?? '',
+        this.#properties.optionalText(PropertyName.REAL_TOPIC),
+      ),
+    )
     return true
   }
 
@@ -191,8 +206,7 @@ export class TimerDelivery {
     if (topic === undefined || !Number.isInteger(queueId) || queueId < 0) return undefined
     const uniqueKey = this.#properties.optionalText(PropertyName.UNIQ_KEY) ?? ''
     const deleted = this.#deleted.get(outMs)
-    // RocketMQ writes the key with or without the topic (appendTopicForTimerDeleteKey)
-    if (deleted?.has(timerDeleteKey(topic, uniqueKey)) || deleted?.has(uniqueKey)) return 'deleted'
+    if (deleted && isRecalled(deleted, topic, uniqueKey)) return 'deleted'
     return this.#changes(topic, queueId, [])
   }
 
@@ -246,4 +260,8 @@ export class TimerDelivery {
     this.#counters.skipped++
     this.#log.error({ queueOffset, physicalOffset, reason }, 'cannot deliver a timer message; skipping it')
   }
+}
+
+function isRecalled(keys: ReadonlySet<string>, topic: string, uniqueKey: string): boolean {
+  return recallKeysFor(topic, uniqueKey).some((key) => keys.has(key))
 }

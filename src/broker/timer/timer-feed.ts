@@ -116,7 +116,7 @@ export class TimerFeed {
     for (; kind === 'message'; kind = found.next()) {
       this.#properties.read(record.buffer, record.propertiesAt, record.propertiesEnd)
       const entry = timerEntryOf(record, this.#properties, this.#time, this.#rollWindowMs())
-      if (entry) take(entry, timerWeightOf(this.#properties))
+      if (entry) take(entry, timerWeightOf(this.#properties, record.physicalOffset))
       else this.#skipUndeliverable({ queueOffset: record.queueOffset, reason: 'the message has no due time' })
       this.#next = record.queueOffset + 1
       this.#readUntilMs = record.storeTimestampMs

@@ -135,16 +135,11 @@ export function timerEntryOf(
  * Returns how a timer message with these properties changes the counts: one more pending message,
  * or one less for a recall.
  */
-export function timerWeightOf(properties: PropertyScan): TimerWeight | undefined {
+export function timerWeightOf(properties: PropertyScan, physicalOffset: number): TimerWeight | undefined {
   const topic = properties.optionalText(PropertyName.REAL_TOPIC)
   return topic === undefined
     ? undefined
-    : { topic, weight: properties.find(PropertyName.TIMER_DEL_UNIQKEY) >= 0 ? -1 : 1 }
-}
-
-/** Returns the key that identifies a message to delete (TimerMessageStore.buildDeleteKey). */
-export function timerDeleteKey(topic: string, uniqueKey: string): string {
-  return `${topic}_${uniqueKey}`
+    : { topic, physicalOffset, weight: properties.find(PropertyName.TIMER_DEL_UNIQKEY) >= 0 ? -1 : 1 }
 }
 
 /** Returns the requested delivery time; undefined if there is none, NaN if it is invalid. */

@@ -8,6 +8,7 @@ import { readWorn, sumOf } from '../../base/twin.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import { sumsOfFile, type TimerRunName } from './index/run-sums.ts'
 import type { TimerPosition } from './index/timer-entry.ts'
+import { partsOfRecallKey, recallKeyOf } from './recall-key.ts'
 import type { TimerCount } from './timer-counts.ts'
 
 /** State of the timers. Together with the log, it is all that a start needs. */
@@ -39,6 +40,7 @@ export const SNAPSHOT_CODEC: Codec<TimerSnapshot> = { encode, decode }
 
 function encode(snapshot: TimerSnapshot): Buffer {
   const { runs, indexed, done, logOffset, deleted, counts } = snapshot
+  const recalls = deleted.flatMap(([outMs, keys]) => keys.map((key) => ({ outMs, ...partsOfRecallKey(key) })))
   const text = JSON.stringify({
     runs: runs.map(({ name, count }) => `${name}:${count}`),
     sums: runs.map(({ sums = [] }) => sums.join(' ')),
@@ -46,7 +48,9 @@ function encode(snapshot: TimerSnapshot): Buffer {
     logOffset,
     dueMs: done.dueMs,
     queueOffset: done.queueOffset,
-    deleted: deleted.flatMap(([outMs, keys]) => keys.map((key) => `${outMs}:${key}`)),
+    deleted: recalls.map(({ outMs, deletes }) => `${outMs}:${deletes}`),
+    // a separate field, which earlier releases ignore
+    deletedIn: recalls.length > 0 ? recalls.map(({ topic }) => topic) : undefined,
     counts: counts.map(({ topic, count, changedMs }) => `${count}:${changedMs}:${topic}`),
   })
   const rest = Buffer.from(text.slice(1))
@@ -62,7 +66,9 @@ function decode(content: Buffer): TimerSnapshot {
   }
   const sums = fields.texts('sums').map((text) => (text === '' ? [] : text.split(' ').map(Number)))
   const deleted = new Map<number, string[]>()
-  for (const [outMs, key] of fields.texts('deleted').map(cut)) {
+  const topics = fields.texts('deletedIn')
+  for (const [index, [outMs, deletes]] of fields.texts('deleted').map(cut).entries()) {
+    const key = recallKeyOf(deletes, topics[index])
     const keys = deleted.get(Number(outMs))
     if (keys) keys.push(key)
     else deleted.set(Number(outMs), [key])

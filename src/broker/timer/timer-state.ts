@@ -4,6 +4,7 @@ import type { Scope } from '../../base/scope.ts'
 import type { Arrivals } from '../../store/consume-queue/arrivals.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
+import { DeletionMarks } from '../metadata/deletion-marks.ts'
 import type { MessageCopier } from '../send/message-copier.ts'
 import type { BrokerCounters } from '../stats/broker-counters.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
@@ -43,7 +44,7 @@ export class TimerState {
   readonly dir: string
   readonly index: TimerIndex
   readonly flights = new TimerFlights()
-  readonly counts = new TimerCounts()
+  readonly counts: TimerCounts
   readonly copies: TimerCopies
   /** Undefined before the start. */
   feed: TimerFeed | undefined
@@ -60,6 +61,7 @@ export class TimerState {
     this.log = parts.log
     this.dir = TIMERS_FOLDER.pathIn(parts.store.settings.rootDir)
     this.index = new TimerIndex(parts.disk, this.dir)
+    this.counts = new TimerCounts(new DeletionMarks(parts.store))
     this.copies = new TimerCopies({ ...parts, counts: this.counts })
   }
 

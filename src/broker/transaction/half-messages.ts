@@ -7,6 +7,7 @@ import type { AppendWaiter } from '../../store/append/pending-appends.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { IncomingMessage } from '../message/incoming-message.ts'
+import { DeletionMarks } from '../metadata/deletion-marks.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
 import type { MessageSender } from '../send/message-sender.ts'
 import { type HalfMessage, halfMessageOf } from './half-message.ts'
@@ -29,6 +30,7 @@ export interface EndRequest {
 /** Finds half messages in the log, and sends them to their topic when they are committed. */
 export class HalfMessages {
   readonly #store: MessageStore
+  readonly #marks: DeletionMarks
   readonly #sender: MessageSender
   readonly #topics: TopicTable
   readonly #record = new RecordScan()
@@ -39,6 +41,7 @@ export class HalfMessages {
 
   constructor(parts: { store: MessageStore; sender: MessageSender; topics: TopicTable }) {
     this.#store = parts.store
+    this.#marks = new DeletionMarks(parts.store)
     this.#sender = parts.sender
     this.#topics = parts.topics
     this.#message.isCommitted = true
@@ -76,6 +79,17 @@ export class HalfMessages {
     if (!bytes) return undefined
     const kind = this.#record.read(bytes, 0, bytes.length, ownOffsetOf(bytes))
     return kind === 'message' ? this.#record : undefined
+  }
+
+  /** Whether the topic of a half message was deleted since. */
+  isObsolete({ physicalOffset, topic }: Pick<HalfMessage, 'physicalOffset' | 'topic'>): boolean {
+    return physicalOffset < this.#marks.ofDestination(topic)
+  }
+
+  /** The topic for which a half message or a parked one was sent. */
+  destinationOf({ buffer, propertiesAt, propertiesEnd }: RecordScan): string {
+    this.#properties.read(buffer, propertiesAt, propertiesEnd)
+    return this.#properties.optionalText(PropertyName.REAL_TOPIC) ?? ''
   }
 
   /** Returns the half message at a log offset. */
@@ -132,6 +146,8 @@ export class HalfMessages {
     this.#properties.read(buffer, propertiesAt, propertiesEnd)
     const message = this.#message
     message.topic = this.#topics.require(this.#properties.optionalText(PropertyName.REAL_TOPIC) ?? '')
+    if (physicalOffset < this.#marks.ofDestination(message.topicName))
+      throw topicWasDeleted(message.topicName)
     message.queueId = Number(this.#properties.optionalText(PropertyName.REAL_QID) ?? 0)
     message.sysFlag = sysFlag | MessageSysFlag.TRANSACTION_COMMIT
     message.flag = record.flag
@@ -153,4 +169,11 @@ export class HalfMessages {
     sender.prepare(message, true)
     sender.send(message, waiter, token)
   }
+}
+
+export function topicWasDeleted(topic: string): MqError {
+  return new MqError(
+    'transactionRefused',
+    `the transaction is rolled back: topic ${topic} was deleted after it began`,
+  )
 }

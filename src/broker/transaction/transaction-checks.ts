@@ -14,7 +14,7 @@ import type { Client } from '../clients/consumer-group.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
 import type { MessageCopier } from '../send/message-copier.ts'
 import { type HalfMessage, originMark } from './half-message.ts'
-import type { HalfMessages } from './half-messages.ts'
+import { type HalfMessages, topicWasDeleted } from './half-messages.ts'
 import type { ResumedMessages } from './resumed-messages.ts'
 import type { CheckDecision, TransactionTable } from './transaction-table.ts'
 
@@ -44,6 +44,7 @@ export class TransactionChecks {
   readonly #halves: HalfMessages
   readonly #resumed: ResumedMessages
   readonly #onParked: (origin: number, physicalOffset: number) => void
+  readonly #onObsolete: (origin: number) => void
   /** Monotonic time of the start. */
   readonly #startedMs: number
   /** Number of checks, used to distribute them among the clients of a group. */
@@ -63,6 +64,8 @@ export class TransactionChecks {
     halves: HalfMessages
     resumed: ResumedMessages
     onParked: (origin: number, physicalOffset: number) => void
+    /** Called for an open transaction whose topic was deleted. */
+    onObsolete: (origin: number) => void
   }) {
     this.#settings = parts.settings
     this.#store = parts.store
@@ -76,6 +79,7 @@ export class TransactionChecks {
     this.#halves = parts.halves
     this.#resumed = parts.resumed
     this.#onParked = parts.onParked
+    this.#onObsolete = parts.onObsolete
     this.#startedMs = parts.clock.monoMs()
   }
 
@@ -133,6 +137,12 @@ export class TransactionChecks {
     const record = this.#halves.recordAt(physicalOffset)
     if (record?.topic !== SystemTopic.TRANS_CHECK_MAX_TIME || this.#resumed.isMark(record))
       throw new MqError('transactionRefused', `there is no parked message at log offset ${physicalOffset}`)
+    const topic = this.#halves.destinationOf(record)
+    if (this.#halves.isObsolete({ physicalOffset, topic })) {
+      // removes it from the list of parked messages
+      this.#resumed.add(physicalOffset)
+      throw topicWasDeleted(topic)
+    }
     const waiter = {
       appended: (outcome: AppendOutcome): void => {
         if (outcome === 'notWritable') this.#resumed.forget(physicalOffset)
@@ -174,6 +184,10 @@ export class TransactionChecks {
     try {
       const decision = this.#decide(origin)
       const half = this.#table.find(origin)
+      if (half && this.#halves.isObsolete(half)) {
+        this.#onObsolete(origin)
+        return 'leave'
+      }
       if (decision === 'leave' || !half || (only ?? decision) !== decision) return 'leave'
       if (decision === 'park') this.#park(half)
       else this.#copyAgain(half, decision === 'ask')

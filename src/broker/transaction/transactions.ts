@@ -96,6 +96,11 @@ export class Transactions implements MetadataTable, BrokerFeature {
       halves: this.#halves,
       resumed: this.resumed,
       onParked: (origin, physicalOffset) => this.#ended(origin, 'PARKED', physicalOffset),
+      onObsolete: (origin) => {
+        if (this.#table.end(origin, 'ROLLED_BACK') !== 'end') return
+        this.#waiting.set(origin, [])
+        this.#rollBack(origin)
+      },
     })
   }
 
