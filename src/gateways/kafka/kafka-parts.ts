@@ -16,6 +16,12 @@ export interface KafkaSettings {
   readonly kafkaMinInsyncReplicas: number
   /** Longest timeout that a producer may give its transactions. */
   readonly kafkaTransactionTimeoutMsMax: number
+  readonly kafkaTransactionalIdExpirationMs: number
+  readonly kafkaTransactionalIdsMax: number
+  /** How long an unused group is kept; -1 for no limit. */
+  readonly kafkaGroupRetentionMs: number
+  /** Whether groups without `expires` expire too. */
+  readonly kafkaExpireExistingGroups: boolean
   /** How long an empty group waits for more members after each new one. */
   readonly kafkaInitialRebalanceDelayMs: number
 }

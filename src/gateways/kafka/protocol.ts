@@ -1,8 +1,9 @@
-import { dialedAddress, dynamic, integer } from '../../base/setting.ts'
+import { dialedAddress, dynamic, flag, integer } from '../../base/setting.ts'
 import type { Protocol } from '../contract/protocol.ts'
 import { kafkaDialect } from './dialect.ts'
 import { KafkaService } from './service.ts'
 import { kafkaState } from './state/kafka-state.ts'
+import { ID_EXPIRATION_MS } from './state/producer-transactions.ts'
 
 const settings = {
   advertisedKafkaAddress: dialedAddress(
@@ -13,6 +14,19 @@ const settings = {
     -1,
     { min: -1, max: 65_535 },
     'port of the broker for Kafka clients, usually 9092. 0: any free port. -1: none',
+  ),
+  kafkaExpireExistingGroups: dynamic(
+    flag(
+      false,
+      'whether kafkaGroupRetentionMs also applies to Kafka groups from before TernMQ 0.5, and to those that no Kafka client has created',
+    ),
+  ),
+  kafkaGroupRetentionMs: dynamic(
+    integer(
+      7 * 86_400_000,
+      { min: -1, max: Number.MAX_SAFE_INTEGER, unit: 'ms' },
+      'how long a group that a Kafka client has created is kept without members and commits. -1: no limit',
+    ),
   ),
   kafkaInitialRebalanceDelayMs: dynamic(
     integer(
@@ -30,6 +44,20 @@ const settings = {
   ),
   kafkaNumPartitions: dynamic(
     integer(1, { min: 1, max: 65_536 }, 'partitions of a topic that a Kafka client creates without a number'),
+  ),
+  kafkaTransactionalIdExpirationMs: dynamic(
+    integer(
+      ID_EXPIRATION_MS,
+      { min: 60_000, max: Number.MAX_SAFE_INTEGER, unit: 'ms' },
+      'how long the transactional id of a Kafka producer is kept without a transaction',
+    ),
+  ),
+  kafkaTransactionalIdsMax: dynamic(
+    integer(
+      100_000,
+      { min: 1, max: 1_000_000 },
+      'number of transactional ids at which the oldest unused ones are deleted',
+    ),
   ),
   kafkaTransactionTimeoutMsMax: dynamic(
     integer(

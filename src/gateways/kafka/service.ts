@@ -15,6 +15,7 @@ import type { CallNotes } from './call-notes.ts'
 import type { KafkaSettings } from './kafka-parts.ts'
 import { kafkaMetrics } from './metrics.ts'
 import { cappedText } from './min-insync.ts'
+import { kafkaState } from './state/kafka-state.ts'
 
 /** Kafka in one process. */
 export class KafkaService implements Service {
@@ -44,6 +45,7 @@ export class KafkaService implements Service {
   /** Other brokers can forward calls before the first gateway exists. */
   opened(broker: Broker, cluster: Cluster): void {
     this.#broker = broker
+    broker.feature(kafkaState).producerTransactions.settings = this.#context.settings
     if (this.#context.port.isServed) cluster.calls.serve(KAFKA_CALL, refuseAsFollower)
   }
 

@@ -231,7 +231,7 @@ export class GroupCoordinator {
   #create(name: string, protocolType: string | undefined): Denial | undefined {
     const { groups, retry } = this.#parts.broker
     const { kafkaGroups } = this.#parts.state
-    const isAutoCreated = !groups.get(name)
+    const isNew = !groups.get(name)
     try {
       // mqadmin finds a group and its broker by this topic
       retry.retryTopic(groups.forUse(name))
@@ -239,10 +239,15 @@ export class GroupCoordinator {
       if (!(error instanceof MqError)) throw error
       return { error: 'GROUP_ID_NOT_FOUND', reason: error.message }
     }
-    if (protocolType !== undefined && !kafkaGroups.table.get(name)) {
-      kafkaGroups.table.set(name, { ...NEW_KAFKA_GROUP, protocolType, isAutoCreated })
-      this.#unused.watch()
-    }
+    const isJoining = protocolType !== undefined
+    if ((isNew || isJoining) && !kafkaGroups.knows(name))
+      kafkaGroups.table.set(name, {
+        ...NEW_KAFKA_GROUP,
+        protocolType: protocolType ?? '',
+        isAutoCreated: isNew && isJoining,
+        expires: isNew || undefined,
+      })
+    this.#unused.used(name)
     return undefined
   }
 

@@ -61,7 +61,8 @@ export class LiveGroup implements GroupOwner {
     const { log } = this.#parts
     const { table } = this.#parts.state.kafkaGroups
     const { generation, members, protocol, protocolType, state } = this.group
-    table.set(this.name, storedFormOf(settled, table.get(this.name)?.isAutoCreated ?? false))
+    const { expires, isAutoCreated = false } = table.get(this.name) ?? {}
+    table.set(this.name, { ...storedFormOf(settled, isAutoCreated), expires })
     if (state === 'CompletingRebalance') return
     if (members.size === 0) this.listed.clear()
     else this.listed.assigned(protocolType)

@@ -15,6 +15,11 @@ export interface StoredKafkaGroup {
   readonly sessionMs: number
   /** Its members and their assignments, in base64. Only the gateway reads them. */
   readonly members: string
+  /** Set if a Kafka client has created it. Programs before 0.5.0 drop this and the next fields, and the group then stays. */
+  readonly expires?: true | undefined
+  /** When it was first found unused, and a digest of its offsets at that time. */
+  readonly idleSinceMs?: number | undefined
+  readonly idleDigest?: string | undefined
 }
 
 export const NEW_KAFKA_GROUP: StoredKafkaGroup = {
@@ -44,6 +49,11 @@ export class KafkaGroups implements GroupHolder {
         isAutoCreated: fields.flag('isAutoCreated'),
         sessionMs: fields.integer('sessionMs'),
         members: fields.text('members'),
+        ...(fields.flag('expires', false) && { expires: true as const }),
+        ...(fields.has('idleSinceMs') && {
+          idleSinceMs: fields.integer('idleSinceMs'),
+          idleDigest: fields.text('idleDigest'),
+        }),
       }),
       write: (group) => ({ ...group }),
     }),
@@ -73,6 +83,18 @@ export class KafkaGroups implements GroupHolder {
   whenStarted(callback: () => void): void {
     if (this.#startedMs === undefined) this.#onStart = callback
     else callback()
+  }
+
+  clockSet(byMs: number): void {
+    for (const [group, stored] of this.table.all)
+      if (stored.idleSinceMs !== undefined)
+        this.table.set(group, { ...stored, idleSinceMs: Math.round(stored.idleSinceMs + byMs) })
+  }
+
+  endIdle(group: string): void {
+    const stored = this.table.get(group)
+    if (stored?.idleSinceMs !== undefined)
+      this.table.set(group, { ...stored, idleSinceMs: undefined, idleDigest: undefined })
   }
 
   /** Forgets the stored members of a group. It keeps its generation. */

@@ -50,6 +50,7 @@ export class KafkaState implements BrokerFeature {
   }
 
   clockSet(byMs: number): void {
+    this.kafkaGroups.clockSet(byMs)
     this.producerTransactions.clockSet(byMs)
   }
 

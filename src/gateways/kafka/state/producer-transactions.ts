@@ -23,12 +23,11 @@ import {
   type TransactionState,
 } from './transaction-state.ts'
 
-/** Kafka's transactional.id.expiration.ms. */
-const IDLE_MS_MAX = 7 * 24 * 3_600_000
+/** Kafka's default of transactional.id.expiration.ms. */
+export const ID_EXPIRATION_MS = 7 * 24 * 3_600_000
 
-/** Above half of this number, ids expire after an hour: some programs take a new one for each transaction. */
-const IDS_MAX = 100_000
-const CROWDED_IDLE_MS_MAX = 3_600_000
+/** A producer may repeat its commit, and recovery needs the decision until the markers are synced and copied. */
+const COMMIT_KEPT_MS = 60_000
 
 /** Limit of the queues and offsets of all open transactions. */
 const OPEN_BYTES_MAX = 64 * 1024 * 1024
@@ -60,6 +59,10 @@ interface Parts extends MarkerParts, StateLogParts, CommittedOffsetsParts {
 export class ProducerTransactions {
   readonly pendingOffsets: PendingOffsets = new PendingOffsets(() => this.#offsetCancelled())
   readonly promises: CopyPromises
+  /** Read at each use. */
+  settings: { readonly kafkaTransactionalIdExpirationMs: number } = {
+    kafkaTransactionalIdExpirationMs: ID_EXPIRATION_MS,
+  }
   readonly #parts: Parts
   readonly #table: LoggedTable<TransactionState>
   readonly #committed: CommittedOffsets
@@ -160,7 +163,7 @@ export class ProducerTransactions {
     const { epoch, id, offsets, producerId, status } = state
     const known = this.all.get(id)
     if (status === 'open' && known?.status === 'committed') this.#outdated.add(known)
-    this.#checkRoom(state, known)
+    this.#checkRoom(state)
     const isCommit = status === 'committed'
     const ended = status === 'open' ? [] : (known?.queues ?? [])
     const markers = ended.map((queue) => ({ ...queue, producerId, epoch, isCommit }))
@@ -225,6 +228,20 @@ export class ProducerTransactions {
     if (!this.#isActive) return
     this.pendingOffsets.cancelGroup(group)
     this.#committed.noteDeleted((run) => run.group === group)
+  }
+
+  /** Whether no transaction or request needs an id. */
+  isFinished({ changedMs, id, producerId, status }: TransactionState): boolean {
+    if (status === 'open' || this.#starting || this.#work.has(id) || this.#markers.isOwed(producerId))
+      return false
+    return status !== 'committed' || this.nowMs - changedMs >= COMMIT_KEPT_MS
+  }
+
+  /** Deletes an id if it is finished and still has this state. A crash can bring it back. @returns whether it did */
+  forget(state: TransactionState): boolean {
+    if (!this.#isActive || this.all.get(state.id) !== state || !this.isFinished(state)) return false
+    this.#table.forget(state.id)
+    return true
   }
 
   /** Completes or aborts what the last master has left. */
@@ -377,12 +394,7 @@ export class ProducerTransactions {
     if (this.all.size > 0) this.#sweeper ??= this.#parts.scope.after(SWEEP_MS, () => this.#sweep())
   }
 
-  #checkRoom({ status }: TransactionState, known: TransactionState | undefined): void {
-    if (!known && this.all.size + this.#work.size >= IDS_MAX)
-      throw new MqError(
-        'busy',
-        `the broker has ${IDS_MAX} transactional ids. Those unused for an hour expire`,
-      )
+  #checkRoom({ status }: TransactionState): void {
     if (status === 'open' && this.#open.weight > OPEN_BYTES_MAX)
       throw new MqError('busy', 'the open transactions have too many partitions and offsets. Try again')
   }
@@ -419,14 +431,10 @@ export class ProducerTransactions {
 
   #sweep(): void {
     const { nowMs } = this
-    const idleMsMax = this.all.size > IDS_MAX / 2 ? CROWDED_IDLE_MS_MAX : IDLE_MS_MAX
+    const idleMsMax = this.settings.kafkaTransactionalIdExpirationMs
     let count = 0
-    for (const { changedMs, id, producerId, status } of this.all.values()) {
-      if (nowMs - changedMs <= idleMsMax || status === 'open') continue
-      if (this.#work.has(id) || this.#markers.isOwed(producerId)) continue
-      this.#table.forget(id)
-      if (++count === SWEPT_MAX) break
-    }
+    for (const state of this.all.values())
+      if (nowMs - state.changedMs > idleMsMax && this.forget(state) && ++count === SWEPT_MAX) break
     this.#committed.expire(nowMs)
     this.#sweeper = undefined
     this.#armSweep()

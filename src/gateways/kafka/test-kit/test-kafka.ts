@@ -34,6 +34,10 @@ export class TestKafka {
     kafkaMinInsyncReplicas: 1,
     kafkaNumPartitions: 1,
     kafkaTransactionTimeoutMsMax: 900_000,
+    kafkaTransactionalIdExpirationMs: 7 * 86_400_000,
+    kafkaTransactionalIdsMax: 100_000,
+    kafkaGroupRetentionMs: 7 * 86_400_000,
+    kafkaExpireExistingGroups: false,
     kafkaInitialRebalanceDelayMs: 0,
   }
   readonly cluster: Changeable<KafkaCluster> = {
@@ -55,6 +59,7 @@ export class TestKafka {
       ...(memoryBytesMax && { memoryBytesMax }),
     })
     const { budget, cluster, settings } = this
+    broker.feature(kafkaState).producerTransactions.settings = settings
     this.gateway = new KafkaGateway(broker, {
       turn,
       budget,

@@ -10,6 +10,7 @@ import type { GatewayParts } from '../kafka-parts.ts'
 import { storedGroupOf } from '../names.ts'
 import { Refusal } from '../refusal.ts'
 import { EPOCH_MAX, type ProducerEpoch, type TransactionState } from '../state/transaction-state.ts'
+import { IdLimit } from './id-limit.ts'
 import { type CallKind, isOverpromised, whenCopied } from './transaction-copies.ts'
 
 /** Producers whose last connections are remembered. */
@@ -65,12 +66,14 @@ export function mayUseId(
 
 /** What all calls of transactional producers have in common. */
 export class Coordinator {
+  readonly limit: IdLimit
   readonly #parts: GatewayParts
   /** The newest connection over which a producer has sent a kind of request. The oldest entry comes first. */
   readonly #connections = new Map<string, number>()
 
   constructor(parts: GatewayParts) {
     this.#parts = parts
+    this.limit = new IdLimit(parts)
   }
 
   /**
@@ -90,6 +93,7 @@ export class Coordinator {
       let before: TransactionState | undefined
       const result = await this.#parts.state.producerTransactions.exclusive(id, (state) => {
         if (caller.connection.isClosed) throw new MqError('closed', 'the client has given up')
+        this.limit.used(id, caller.connection)
         before = state
         return work(state)
       })

@@ -87,8 +87,11 @@ async function nextEpoch(
     const state = await producerTransactions.fence({ ...known, timeoutMs }, heir)
     if (!isOld && state.epoch < EPOCH_MAX) return state
   }
-  const first = { id, producerId: producerIds.take(), epoch: 0, heir, timeoutMs, beganMs: 0 }
-  return producerTransactions.change({ ...first, ...NOTHING_OPEN, status: 'empty' })
+  const begin = (): Promise<TransactionState> => {
+    const first = { id, producerId: producerIds.take(), epoch: 0, heir, timeoutMs, beganMs: 0 }
+    return producerTransactions.change({ ...first, ...NOTHING_OPEN, status: 'empty' })
+  }
+  return known ? begin() : coordinator.limit.withRoom(begin)
 }
 
 /** @throws Refusal */

@@ -28,6 +28,10 @@ export function transactionFeature(
       describeTransactions(parts),
       listTransactions(parts),
     ],
-    connectionClosed: (connection) => stuck.forget(connection),
+    connectionClosed: (connection) => {
+      stuck.forget(connection)
+      coordinator.limit.connectionClosed(connection)
+    },
+    stop: () => coordinator.limit.stop(),
   }
 }
