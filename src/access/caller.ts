@@ -1,12 +1,17 @@
+import { consumingAccess, groupAccess, topicAccess } from '../auth/accesses.ts'
 import type { Principal } from '../auth/authority.ts'
 import type { Access } from '../auth/policy.ts'
+import { READS } from '../auth/requests/rights.ts'
 import { MqError } from '../base/errors.ts'
 import type { Timer } from '../base/host.ts'
 import type { QuotaDirection } from '../broker/quotas/quota-rules.ts'
 import { type QuotaSubject, quotaExceeded } from '../broker/quotas/quotas.ts'
+import type { CopyRights, ReadPermit, ReadUse } from '../broker/view/read-permit.ts'
 import type { AuditEvent } from '../protocol/body/audit-entries.ts'
 import type { AccessControl } from './access-control.ts'
 import type { Operation } from './operation.ts'
+
+const CONSUMES = ['Sub'] as const
 
 /** Where the requests of a caller come from. */
 export interface CallerSource {
@@ -54,7 +59,7 @@ export class AccessDenied extends MqError {
  * A client of any protocol, with its permissions, quotas, audit entries and commit barrier. Each check looks the
  * user up again, so a change of users applies to open connections.
  */
-export class Caller {
+export class Caller implements ReadPermit {
   readonly #control: AccessControl
   readonly #source: CallerSource
   /** The user as it was at the login. */
@@ -105,12 +110,31 @@ export class Caller {
 
   /** @throws AccessDenied unless the client has a valid login and all these permissions */
   require(accesses: readonly Access[]): void {
-    if (!this.#control.authority) return
+    const error = this.#errorOf(accesses)
+    if (error) throw error
+  }
+
+  consumeRefusal({
+    group,
+    topic,
+  }: {
+    readonly topic: string
+    readonly group: string
+  }): AccessDenied | undefined {
+    return this.#control.authority && this.#errorOf(consumingAccess(topic, group, CONSUMES))
+  }
+
+  copyRights(use: ReadUse): CopyRights | undefined {
+    if (!this.#control.authority) return undefined
     const user = this.#currentUser()
-    if (typeof user === 'string') throw this.deny(user)
-    for (const access of accesses) {
-      const denial = this.#denialOf(user, access)
-      if (denial !== undefined) throw this.deny(denial)
+    if (typeof user !== 'string' && user.isSuper) return undefined
+    const { ip, claimed = ip } = this.#source
+    const anyOf = use === 'consume' ? CONSUMES : READS
+    return {
+      hasDeny: typeof user === 'string' || [ip, claimed].some((each) => user.deniesSomeTopic?.(READS, each)),
+      isDenied: (topic) =>
+        this.isDenied(topicAccess(topic, READS)) && !this.mayDo(topicAccess(topic, anyOf), true),
+      hasGroup: (group) => this.mayDo(groupAccess(group, anyOf), true),
     }
   }
 
@@ -157,10 +181,7 @@ export class Caller {
     const { host, quotas } = this.#control
     if (!quotas?.has(direction)) return 0
     const nowMs = host.clock.monoMs()
-    return uses.reduce(
-      (ms, use) => Math.max(ms, quotas.waitMs(direction, this.#subjectOf(direction, use), nowMs)),
-      0,
-    )
+    return uses.reduce((ms, use) => Math.max(ms, quotas.waitMs(direction, this.#subjectOf(use), nowMs)), 0)
   }
 
   /** @returns a function that ends the wait at once, without an error */
@@ -172,7 +193,7 @@ export class Caller {
       const nextMs = waitMs === 0 ? undefined : pauseMs(waitMs, clock.monoMs())
       timer = nextMs === undefined ? undefined : clock.after(nextMs, check)
       if (waitMs === 0) ended()
-      else if (!timer) ended(new MqError('busy', quotaExceeded(this.#subjectOf(direction, shown))))
+      else if (!timer) ended(new MqError('busy', quotaExceeded(this.#subjectOf(shown))))
     }
     check()
     return () => {
@@ -189,15 +210,20 @@ export class Caller {
    */
   admitSend(use: QuotaUse, messages: number, bytes: number): void {
     const waitMs = this.quotaWaitMs('send', [use])
-    if (waitMs > 0)
-      throw new MqError('busy', `${quotaExceeded(this.#subjectOf('send', use))}; retry in ${waitMs} ms`)
+    if (waitMs > 0) throw new MqError('busy', `${quotaExceeded(this.#subjectOf(use))}; retry in ${waitMs} ms`)
     this.chargeSend(use, messages, bytes)
   }
 
   /** Charges a send that has waited for its quotas. */
   chargeSend(use: QuotaUse, messages: number, bytes: number): void {
     const { host, quotas } = this.#control
-    quotas?.charge('send', this.#subjectOf('send', use), { messages, bytes, nowMs: host.clock.monoMs() })
+    quotas?.charge('send', this.#subjectOf(use), { messages, bytes, nowMs: host.clock.monoMs() })
+  }
+
+  chargeRead(messages: number, bytes: number): void {
+    const { host, quotas } = this.#control
+    if (quotas?.has('pull'))
+      quotas.charge('pull', this.#subjectOf({}), { messages, bytes, nowMs: host.clock.monoMs() })
   }
 
   /**
@@ -232,6 +258,17 @@ export class Caller {
     else respond()
   }
 
+  #errorOf(accesses: readonly Access[]): AccessDenied | undefined {
+    if (!this.#control.authority) return undefined
+    const user = this.#currentUser()
+    if (typeof user === 'string') return this.deny(user)
+    for (const access of accesses) {
+      const denial = this.#denialOf(user, access)
+      if (denial !== undefined) return this.deny(denial)
+    }
+    return undefined
+  }
+
   /** Returns the user as it is now, or why the client may do nothing. */
   #currentUser(): Principal | string {
     const known = this.#principal
@@ -256,8 +293,7 @@ export class Caller {
     return `User:${user.name} has no permission to access ${type}:${name} from ${isAllowedHere ? claimed : ip}: it needs ${needed}`
   }
 
-  /** Only sends have quotas by client. */
-  #subjectOf(direction: QuotaDirection, { group, topic }: QuotaUse): QuotaSubject {
-    return { client: direction === 'send' ? (this.user ?? this.#source.ip) : undefined, group, topic }
+  #subjectOf({ group, topic }: QuotaUse): QuotaSubject {
+    return { client: this.user ?? this.#source.ip, group, topic }
   }
 }

@@ -1,4 +1,5 @@
 import { MqError } from '../../base/errors.ts'
+import type { Feature } from '../../base/release.ts'
 import { sizeBytesOf } from '../../base/written/amounts.ts'
 
 /** Direction that a quota limits: messages from producers, or messages to consumers. */
@@ -23,6 +24,9 @@ export interface QuotaRule extends QuotaRate {
   /** As it was written. With `*` at its end: each name that begins so. */
   readonly name: string
 }
+
+/** Older releases do not start with such a rule in their stored settings. */
+const CLIENT_PULL_QUOTAS: Feature = { name: 'client-pull-quotas', level: 4 }
 
 const RULES_MAX = 1000
 
@@ -53,6 +57,12 @@ export function parseQuotaRules(text: string): QuotaRule[] {
   return rules
 }
 
+/** Returns the feature that valid rules need before they are stored. */
+export function featureOfQuotas(text: string): Feature | undefined {
+  const isNew = parseQuotaRules(text).some(({ direction, kind }) => direction === 'pull' && kind === 'client')
+  return isNew ? CLIENT_PULL_QUOTAS : undefined
+}
+
 function parseRule(text: string): QuotaRule {
   const [, direction, kind, name = '', ratesText = ''] = RULE.exec(text) ?? []
   const rate = ratesOf(ratesText.trim().split(' '))
@@ -60,12 +70,6 @@ function parseRule(text: string): QuotaRule {
     throw new MqError(
       'badSetting',
       `quotas: "${text.slice(0, 100)}" is not a quota. Use send|pull client|group|topic:name 100/s 1MiB/s`,
-    )
-  }
-  if (direction === 'pull' && kind === 'client') {
-    throw new MqError(
-      'badSetting',
-      `quotas: a pull quota must be for a group or topic, not for a client: "${text}"`,
     )
   }
   return { direction: direction as QuotaDirection, kind: kind as QuotaKind, name, ...rate }

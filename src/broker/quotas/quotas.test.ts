@@ -97,7 +97,6 @@ describe('Quotas', () => {
       'send topic:a 1.5/s',
       'send topic:a -1/s',
       'send queue:a 5/s',
-      'pull client:a 5/s',
       'send topic:a 5/s; send topic:a 6/s',
       'send topic:a 5/s, send topic:b 6/s',
     ])

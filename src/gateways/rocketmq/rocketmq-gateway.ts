@@ -5,7 +5,6 @@ import type { Cluster } from '../../cluster/cluster.ts'
 import type { HandlerFamily } from '../../protocol/frame/request.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { RemotingServer } from '../../remoting/remoting-server.ts'
-import type { RequestDispatcher } from '../../remoting/request-dispatcher.ts'
 import type { ConnectionBudget } from '../../transport/connection-budget.ts'
 import type { Gateway } from '../contract/gateway.ts'
 import type { BrokerConfigPort } from '../contract/management.ts'
@@ -71,7 +70,7 @@ export interface RocketmqGatewayParts {
 export class RocketmqGateway implements Gateway {
   readonly channels: ClientChannels
   readonly #broker: Broker
-  readonly #dispatcher: RequestDispatcher
+  readonly #dispatcher: GuardedDispatcher
   readonly #server: RemotingServer
   readonly #cluster: Cluster
   readonly #statics: StaticTopics

@@ -1,6 +1,7 @@
 import { MqError } from '../../base/errors.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { BrokerSettings } from '../../broker/broker-settings.ts'
+import { featureOfQuotas } from '../../broker/quotas/quota-rules.ts'
 import type { Advertised } from '../../cluster/process-parts.ts'
 import { LOG_FOLDER } from '../../store/files/store-layout.ts'
 import type { LogPlace, StoreSettings } from '../../store/store-settings.ts'
@@ -120,6 +121,10 @@ export function brokerSettingsOf(config: Config, { direct, host, ip, port }: Adv
 
 /** Passes a broker the settings that it does not read by itself, now and after each change. */
 export function followConfig(config: LiveConfig, broker: Broker): void {
+  config.onAccepted = ({ quotas = '' }) => {
+    const feature = featureOfQuotas(quotas)
+    if (feature) broker.store.features.use(feature)
+  }
   config.onChange = (name) => {
     if (name === 'brokerPermission') broker.topics.notifyPermissionChanged()
     if (name === 'quotas') broker.setQuotas(config.values.quotas)

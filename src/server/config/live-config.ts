@@ -35,6 +35,8 @@ export class LiveConfig {
   readonly sources: ReadonlyMap<string, SettingSource>
   /** Called with the new values before a requested change. It can refuse the change by an error. */
   onRequest: (values: Partial<Config>) => void = () => undefined
+  /** Called after `onRequest` has accepted a change, before it is stored. It can still refuse. */
+  onAccepted: (values: Partial<Config>) => void = () => undefined
   /** Called for each setting that has changed. */
   onChange: (name: SettingName) => void = () => undefined
   /** Called when `stored` has changed. */
@@ -166,7 +168,9 @@ export class LiveConfig {
     // these keys are refused, because users would rely on their effect
     refuseForeign(Object.fromEntries(unknown), () => 'in the request')
     refuseMisspelt([...unknown.keys()], () => 'in the request')
-    this.onRequest(Object.fromEntries(parsed))
+    const values = Object.fromEntries(parsed)
+    this.onRequest(values)
+    this.onAccepted(values)
     this.#store(changed, unused, parsed)
     return [...unknown.keys()]
   }
