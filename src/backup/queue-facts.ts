@@ -5,6 +5,7 @@ import { SystemTopic } from '../protocol/model/names.ts'
 import { LogWalk } from '../store/commit-log/log-walk.ts'
 import { delaySecondsOf, withDelays } from '../store/consume-queue/delay-levels.ts'
 import { CQ_ENTRY_BYTES, entryAt, type QueueEntry } from '../store/consume-queue/queue-entry.ts'
+import { loadFolders } from '../store/consume-queue/queue-inventory.ts'
 import { TopicFolders } from '../store/consume-queue/topic-folders.ts'
 import { filesIn } from '../store/files/file-folders.ts'
 import { QUEUES_FOLDER } from '../store/files/store-layout.ts'
@@ -17,10 +18,12 @@ export class QueueFacts {
   /** Queues that could not be read, with the reason. */
   readonly unreadable: string[] = []
   readonly #disk: Disk
+  readonly #rootDir: string
   readonly #dir: string
 
   constructor(disk: Disk, rootDir: string) {
     this.#disk = disk
+    this.#rootDir = rootDir
     this.#dir = QUEUES_FOLDER.pathIn(rootDir)
   }
 
@@ -34,10 +37,10 @@ export class QueueFacts {
     const starts: QueueStart[] = []
     if (logFrom === 0) return starts
     const folders = new TopicFolders(this.#disk, this.#dir)
-    folders.load()
+    loadFolders(folders, this.#disk, this.#rootDir)
     for (const name of this.#disk.listSync(this.#dir)) {
       const topic = folders.topicOf(name)
-      if ((deletedTopics.get(topic) ?? -1) >= logFrom) continue
+      if (topic === undefined || (deletedTopics.get(topic) ?? -1) >= logFrom) continue
       for (const queueId of this.#idsIn(`${this.#dir}/${name}`)) {
         const dir = `${this.#dir}/${name}/${queueId}`
         const offset = this.#tried(dir, () => this.#lastBefore(dir, logFrom))?.end ?? 0

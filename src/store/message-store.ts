@@ -33,6 +33,7 @@ import { DelayLevels } from './consume-queue/delay-levels.ts'
 import type { QueueEntry } from './consume-queue/queue-entry.ts'
 import { TagsCode } from './consume-queue/tags-code.ts'
 import { TopicDeletions } from './consume-queue/topic-deletions.ts'
+import { LONG_NAMES } from './consume-queue/topic-folders.ts'
 import { ExpiredQueues } from './copy/expired-queues.ts'
 import { LogCopier } from './copy/log-copier.ts'
 import { LogFollower } from './copy/log-follower.ts'
@@ -229,6 +230,10 @@ export class MessageStore {
       quick: quickReads,
       logger,
       onAccessFailed: (error) => this.#watch.accessFailed(error),
+      beforeShortened: () => {
+        // a start only finds what has been stored before
+        if (this.isOpen) this.features.use(LONG_NAMES)
+      },
     })
     const queues = this.queues
     this.index =

@@ -13,7 +13,7 @@ import { LogWalk } from './commit-log/log-walk.ts'
 import { delaySecondsOf } from './consume-queue/delay-levels.ts'
 import { QUEUE_ENDS_FILE, QueueEnds } from './consume-queue/queue-ends.ts'
 import { CQ_ENTRY_BYTES, type QueueEntry } from './consume-queue/queue-entry.ts'
-import { deletedTopicsIn } from './consume-queue/queue-inventory.ts'
+import { deletedTopicsIn, loadFolders } from './consume-queue/queue-inventory.ts'
 import { QueueWindow } from './consume-queue/queue-window.ts'
 import { tagsHashOf } from './consume-queue/tags-code.ts'
 import { TopicFolders } from './consume-queue/topic-folders.ts'
@@ -416,12 +416,13 @@ export class StoreInspector {
 
   #queueDirs(): { topic: string; queueId: number }[] {
     const root = QUEUES_FOLDER.pathIn(this.#rootDir)
-    this.#folders.load()
+    loadFolders(this.#folders, this.#disk, this.#rootDir)
     const folders = this.#disk
       .listSync(root)
       .filter((name) => this.#disk.statSync(`${root}/${name}`)?.isDirectory)
     return folders.flatMap((folder) => {
       const topic = this.#folders.topicOf(folder)
+      if (topic === undefined) return []
       const dir = `${root}/${folder}`
       const names = this.#access({ topic, dir }, () => this.#disk.listSync(dir)) ?? []
       return names.filter((name) => /^\d+$/.test(name)).map((name) => ({ topic, queueId: Number(name) }))

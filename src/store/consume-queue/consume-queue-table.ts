@@ -313,7 +313,7 @@ export class ConsumeQueueTable {
   }
 
   #make(topic: TopicQueues, queueId: number): ConsumeQueue {
-    this.folders.claim(topic.topic)
+    this.folders.claim(topic.topic, queueId)
     const files = this.folders.filesOf(topic.topic, queueId)
     const queue = new ConsumeQueue({
       topic: topic.topic,

@@ -1,3 +1,4 @@
+import { MqError } from '../../base/errors.ts'
 import type { Disk, Logger } from '../../base/host.ts'
 import type { WorkSlices } from '../../base/work-slices.ts'
 import { isInSequence } from '../files/file-folders.ts'
@@ -18,6 +19,8 @@ export interface QueueFolderParts {
   readonly logger: Logger
   /** Called when the folder or a file of a queue cannot be opened. */
   readonly onAccessFailed?: (error: unknown) => void
+  /** Called before a queue with a shortened folder is used. It may refuse that with an error. */
+  readonly beforeShortened?: () => void
 }
 
 /** Finds and lists the folders and files of queues. It opens no queue. */
@@ -32,6 +35,7 @@ export class QueueFolders {
   /** Size of new files. */
   #fileBytes: number
   readonly #onAccessFailed: ((error: unknown) => void) | undefined
+  readonly #beforeShortened: (() => void) | undefined
 
   constructor(parts: QueueFolderParts) {
     this.dir = parts.dir
@@ -41,11 +45,32 @@ export class QueueFolders {
     this.#names = new TopicFolders(parts.disk, parts.dir)
     this.#fileBytes = parts.fileBytes
     this.#onAccessFailed = parts.onAccessFailed
+    this.#beforeShortened = parts.beforeShortened
   }
 
-  /** See `TopicFolders.claim`. */
-  claim(topic: string): void {
+  /** See `TopicFolders.unrecognized`. Lists of topics leave them out. */
+  get unrecognized(): string[] {
+    return this.#names.unrecognized
+  }
+
+  /**
+   * See `TopicFolders.claim`.
+   * @throws UnreadableQueueError if the folder must be shortened, and that is refused
+   */
+  claim(topic: string, queueId: number): void {
+    if (this.#names.isShortened(topic)) this.#admitShortened(this.placeOf(topic, queueId))
     this.#names.claim(topic)
+  }
+
+  /** A refused queue counts as unreadable, so that requests and scans go on with the others. */
+  #admitShortened(place: QueueFolder): void {
+    try {
+      this.#beforeShortened?.()
+    } catch (cause) {
+      if (!(cause instanceof MqError)) throw cause
+      const message = `${place.dir} cannot be created: ${cause.message}`
+      throw this.unreadable.noted(place, new MqError('storeUnreadable', message, { cause }))
+    }
   }
 
   /** Called after the folder of a topic was deleted. */
@@ -55,6 +80,7 @@ export class QueueFolders {
 
   /** Like `hasFolder`, for any name. The folder must not be that of another topic. */
   hasOwnFolder(topic: string): boolean {
+    if (this.#names.isShortened(topic)) return isFolderName(topic) && this.hasFolder(topic)
     const isOwn = isFolderName(topic) && this.#names.topicOf(this.#names.folderOf(topic)) === topic
     return isOwn && this.hasFolder(topic)
   }
@@ -102,14 +128,15 @@ export class QueueFolders {
 
   /** Lists the folder of all queues: the names of topics, and of any other files there. */
   namesOnDisk(): string[] {
-    return this.#disk.listSync(this.dir).map((name) => this.#names.topicOf(name))
+    return this.#disk.listSync(this.dir).flatMap((name) => this.#names.topicOf(name) ?? [])
   }
 
   /** Like `namesOnDisk`, but lets other work run. */
   async listNames(slices: WorkSlices): Promise<string[]> {
     const names: string[] = []
     for (const name of await this.#disk.list(this.dir)) {
-      names.push(this.#names.topicOf(name))
+      const topic = this.#names.topicOf(name)
+      if (topic !== undefined) names.push(topic)
       if (slices.isDue()) await slices.pause()
     }
     return names

@@ -10,6 +10,7 @@ import type { WorkSlices } from '../../base/work-slices.ts'
 import { writeAll } from '../files/file-sequence.ts'
 import type { ConsumeQueue } from './consume-queue.ts'
 import type { ConsumeQueueTable } from './consume-queue-table.ts'
+import type { TopicFolders } from './topic-folders.ts'
 
 /**
  * Minimum number of lines from which on a start rewrites the file, if most of them are outdated.
@@ -44,6 +45,14 @@ export function deletedTopicsIn(disk: Disk, rootDir: string): ReadonlyMap<string
   return deleted
 }
 
+/** Loads the folders of a store that is not open here. Only its inventory has the topics of shortened ones. */
+export function loadFolders(folders: TopicFolders, disk: Disk, rootDir: string): void {
+  folders.load()
+  if (folders.unrecognized.length === 0) return
+  for (const line of INVENTORY_FILE.in(disk, rootDir).read()?.toString().split('\n') ?? [])
+    folders.recognize(line.split(' ', 1)[0] ?? '')
+}
+
 /**
  * Lists which queues have files, and which topics were deleted and when. The log alone does not
  * show this. The file has one line per event, in order: `topic queueId` or `- topic logOffset`.
@@ -63,6 +72,8 @@ export class QueueInventory {
   #idsByTopic: Map<string, Set<number>> | undefined
   /** Queues found to have no files. */
   #missing: { readonly topic: string; readonly queueId: number }[] = []
+  /** Shortened folders that were found without this file. Only the log has their topics. */
+  #nameless: string[] = []
   /** End of the last complete line. */
   #end = 0
   /** Whether the file may have lines of a failed append. */
@@ -88,6 +99,7 @@ export class QueueInventory {
     const newest = this.#file.newest()
     if (!newest) {
       queues.folders.load([])
+      this.#nameless = queues.folders.unrecognized
       for (const topic of queues.folders.topicsOnDisk()) {
         this.#idsByTopic.set(topic, new Set(queues.folders.queueIdsOnDisk(topic)))
         yield
@@ -132,7 +144,7 @@ export class QueueInventory {
         yield
       }
     }
-    return this.#missing.map(({ topic, queueId }) => `${topic} ${queueId}`)
+    return [...this.#missing.map(({ topic, queueId }) => `${topic} ${queueId}`), ...this.#nameless]
   }
 
   /** The queues that `missing` has found. Valid until `started`. */
@@ -165,6 +177,7 @@ export class QueueInventory {
     // other outdated lines only cost time
     else if (isOutdated && !tryToWrite(() => this.#rewrite())) this.#writeInPlace()
     this.#missing = []
+    this.#nameless = []
     this.#idsByTopic = undefined
   }
 
