@@ -59,6 +59,7 @@ import { StartMover } from './retention/start-mover.ts'
 import { timeSwitches } from './retention/time-switches.ts'
 import { TopicPolicies } from './retention/topic-policies.ts'
 import { MessageRetry } from './retry/message-retry.ts'
+import { RetryOwners } from './retry/retry-owners.ts'
 import { BatchSender } from './send/batch-sender.ts'
 import { MessageCopier } from './send/message-copier.ts'
 import { MessageSender } from './send/message-sender.ts'
@@ -121,6 +122,7 @@ export class Broker extends Lifecycle {
   readonly timers: TimerSchedule
   readonly recalls: MessageRecall
   readonly retry: MessageRetry
+  readonly retryOwners: RetryOwners
   readonly transactions: Transactions
   readonly batches: BatchSender
   readonly sends: Sends
@@ -177,7 +179,9 @@ export class Broker extends Lifecycle {
       sources: [retained],
       scopeOf: (group) => claims.scopeOf(group),
     })
-    const core = { ...base, retained, producers, stats, views: this.views }
+    this.messages = new MessageQuery(store, this.producers)
+    this.retryOwners = new RetryOwners({ ...base, messages: this.messages, log: new SparseLog(log, clock) })
+    const core = { ...base, retained, producers, stats, views: this.views, retryOwners: this.retryOwners }
 
     this.sender = new MessageSender({ ...core, random: random.fork('sender'), processId: parts.processId })
     this.dedup = new Deduplication(core)
@@ -218,7 +222,6 @@ export class Broker extends Lifecycle {
     this.pulls = new Pulls({ ...requests, puller: this.puller })
     this.members = new GroupMembers(requests)
     this.closingQueues = new ClosingQueues(core)
-    this.messages = new MessageQuery(store, this.producers)
     this.files = new StoreAdmin(core)
     this.pops = new PopService({ ...reading, random: random.fork('pop') })
     this.popRequests = new PopRequests({ ...requests, pops: this.pops })

@@ -1,3 +1,4 @@
+import { DLQ_CAUSE, DLQ_REASON } from '../../protocol/message/dead-letter-reason.ts'
 import { COPIED_FROM, COPIED_TIMES } from '../../protocol/message/message-copy.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 
@@ -19,8 +20,17 @@ export const OF_EARLIER_DELIVERY: readonly string[] = [
   PropertyName.TRANSACTION_CHECK_TIMES,
 ]
 
+/** Properties that a retry or dead letter never inherits from the message that has failed. */
+export const OF_EARLIER_FAILURE: ReadonlySet<string> = new Set([
+  PropertyName.TERN_RETRY_GROUP,
+  PropertyName.TERN_RETRY_DETACHED,
+  DLQ_CAUSE,
+  DLQ_REASON,
+])
+
 /** Properties that a message in a retry topic can do without, the least useful first. */
 export const SPARE_IN_RETRY: readonly string[] = [
+  DLQ_REASON,
   ...OF_EARLIER_DELIVERY,
   PropertyName.DLQ_ORIGIN_MESSAGE_ID,
   PropertyName.DLQ_ORIGIN_TOPIC,
@@ -29,7 +39,10 @@ export const SPARE_IN_RETRY: readonly string[] = [
   PropertyName.MSG_REGION,
   PropertyName.TRACE_ON,
   PropertyName.CLUSTER,
+  DLQ_CAUSE,
+  PropertyName.TERN_RETRY_DETACHED,
   PropertyName.ORIGIN_MESSAGE_ID,
+  PropertyName.TERN_RETRY_GROUP,
 ]
 
 /**

@@ -2,14 +2,17 @@ import { MqError } from '../../base/errors.ts'
 import type { Clock, Random } from '../../base/host.ts'
 import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
+import { aliasOf } from '../../protocol/message/pop-alias.ts'
 import { ORDER_REVIVE_QUEUE_ID, popHandleText, popOriginOf } from '../../protocol/message/pop-handle.ts'
 import { PROPERTIES_BYTES_MAX, RECORD_BYTES_MIN } from '../../protocol/message/record-draft.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { rewriteRecord } from '../../protocol/message/rewrite-record.ts'
+import { isRetryTopic, popRetryTopicOf, popRetryTopicV2Of } from '../../protocol/model/names.ts'
 import { isReadable } from '../../protocol/model/permission.ts'
+import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import type { ArrivalSource } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import type { ReadStatus } from '../../store/read/message-reader.ts'
+import type { ReadRequest, ReadStatus } from '../../store/read/message-reader.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
 import type { GroupClaims } from '../clients/group-claims.ts'
 import type { FilterBudget } from '../filter/filter-budget.ts'
@@ -19,13 +22,14 @@ import type { Topic, TopicTable } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
 import type { OffsetQueries } from '../offsets/offset-queries.ts'
 import { rememberSubscription } from '../pull/implicit-subscription.ts'
+import type { RetryOwners } from '../retry/retry-owners.ts'
+import { readRetries } from '../retry/retry-reader.ts'
 import type { Role } from '../role.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import type { QueueView } from '../view/queue-view.ts'
 import type { QueueViews } from '../view/queue-views.ts'
 import type { InFlight } from './check-points/in-flight.ts'
 import type { PopQueue } from './check-points/pop-queue.ts'
-import { popRetryTopicsOf } from './check-points/redelivery-copy.ts'
 import type { PopOrder } from './pop-order.ts'
 import { PopPlaces, type PopQuery } from './pop-places.ts'
 import { type Place, type Pop, type PopRequest, PopResult } from './pop-request.ts'
@@ -46,6 +50,7 @@ interface Parts {
   readonly views: QueueViews
   readonly stats: BrokerStats
   readonly topics: TopicTable
+  readonly retryOwners: RetryOwners
   readonly groups: SubscriptionGroupTable
   readonly claims: GroupClaims
   readonly offsets: ConsumerOffsets
@@ -117,10 +122,11 @@ export class MessagePopper {
     request,
     topic,
   }: Pick<Pop, 'topic'> & { request: Pick<PopRequest, 'group' | 'queueId'> }): ArrivalSource[] {
-    const { settings, store } = this.#parts
-    const { queueId } = request
+    const { store } = this.#parts
+    const { group, queueId } = request
     const own = queueId < 0 ? topic.queues : store.queues.queue(topic.queues, queueId)
-    const retryTopics = popRetryTopicsOf(request.group, topic.name, settings.pop)
+    // the pair may move to the second name while the pop waits
+    const retryTopics = [popRetryTopicOf(group, topic.name), popRetryTopicV2Of(group, topic.name)]
     return [own, ...retryTopics.map((name) => store.topic(name))]
   }
 
@@ -206,7 +212,7 @@ export class MessagePopper {
       if (countMax <= 0 || result.bytes >= RESPONSE_BYTES_MAX) continue
       const queueOffset = view.next(position)
       const wanted = { queueOffset, countMax, bytesMax: Number.MAX_SAFE_INTEGER, filter: undefined }
-      const status = view.read(wanted, store.reader)
+      const status = this.#readFor(request.group, view, wanted)
       if (status === 'loading' && result.count === 0) {
         result.isLoading = true
         result.leaveRest()
@@ -259,7 +265,7 @@ export class MessagePopper {
     for (;;) {
       const queueOffset = popQueue.position ?? 0
       const wanted = { queueOffset, countMax, bytesMax: Number.MAX_SAFE_INTEGER, filter: pop.filter, budget }
-      const status = view.read(wanted, reader)
+      const status = this.#readFor(popQueue.group, view, wanted)
       const isMoved = reader.nextBeginOffset !== queueOffset
       const isElsewhere =
         status === 'OFFSET_TOO_SMALL' || status === 'OFFSET_OVERFLOW_BADLY' || status === 'NO_MATCHED_MESSAGE'
@@ -269,6 +275,12 @@ export class MessagePopper {
       budget.skipped(reader.nextBeginOffset - queueOffset)
       if (budget.isSpent(pop.filter)) return status
     }
+  }
+
+  #readFor(group: string, view: QueueView, wanted: ReadRequest): ReadStatus {
+    const { retryOwners, store } = this.#parts
+    if (!isRetryTopic(view.queue.topic)) return view.read(wanted, store.reader)
+    return readRetries(retryOwners, group, view, wanted, store.reader)
   }
 
   /**
@@ -315,10 +327,12 @@ export class MessagePopper {
     const { popTimeMs } = result
     const { queueOffsets } = found
     const taken = { popTimeMs, invisibleMs, queueOffsets }
+    const { enableRetryTopicV2, popResponseReturnActualRetryTopic } = this.#parts.settings.pop
+    const isRetry = topic !== pop.topic.name
+    const shown = isRetry && !enableRetryTopicV2 ? aliasOf(popQueue) : popQueue
     // before the messages are registered, because rewriting them may fail
-    if (topic !== pop.topic.name && !this.#parts.settings.pop.popResponseReturnActualRetryTopic) {
-      this.#rewrite(pop, { topic, startOffset, startIndex: found.startIndex }, result)
-    }
+    if (isRetry && (!popResponseReturnActualRetryTopic || shown.topic !== topic))
+      this.#rewrite(pop, { shown, startOffset, startIndex: found.startIndex }, result)
     const consumedCounts = isOrdered
       ? order.take({ group, topic, queueId }, { ...taken, attemptId }, popTimeMs)
       : undefined
@@ -329,7 +343,13 @@ export class MessagePopper {
       point.connectionId = connectionId
       result.checkPoints.push(point)
     }
-    result.queues.push({ topic, queueId, startOffset, queueOffsets, consumedCounts })
+    result.queues.push({
+      topic: shown.topic,
+      queueId: shown.queueId,
+      startOffset,
+      queueOffsets,
+      consumedCounts,
+    })
   }
 
   /**
@@ -364,12 +384,13 @@ export class MessagePopper {
    */
   #rewrite(
     pop: Pop,
-    place: { topic: string; startOffset: number; startIndex: number },
+    place: { shown: TopicQueue; startOffset: number; startIndex: number },
     result: PopResult,
   ): void {
     const bytes = result.bodies[place.startIndex] ?? Buffer.alloc(0)
     const { popTimeMs } = result
-    const { brokerName } = this.#parts.settings
+    const { brokerName, pop: settings } = this.#parts.settings
+    const { queueId, topic } = place.shown
     const record = this.#record
     const rewritten: Buffer[] = []
     for (let at = 0; at < bytes.length; at += record.bytes) {
@@ -377,13 +398,13 @@ export class MessagePopper {
       if (record.read(bytes, at, bytes.length, offset) !== 'message') {
         throw new MqError('badRecord', `invalid record in the log at ${offset}: ${record.reason}`)
       }
-      const { queueId, queueOffset } = record
+      const { queueOffset } = record
       const handle = popHandleText({
         startOffset: place.startOffset,
         popTimeMs,
         invisibleMs: pop.request.invisibleMs,
         reviveQueueId: pop.request.isOrdered ? ORDER_REVIVE_QUEUE_ID : 0,
-        origin: popOriginOf(place.topic),
+        origin: popOriginOf(topic),
         brokerName,
         queueId,
         queueOffset,
@@ -393,9 +414,9 @@ export class MessagePopper {
       const hasRoom =
         record.propertiesEnd - record.propertiesAt + Buffer.byteLength(property) < PROPERTIES_BYTES_MAX
       rewritten.push(
-        hasRoom
-          ? rewriteRecord(record, pop.topic.queues.topicBytes, property)
-          : bytes.subarray(at, at + record.bytes),
+        hasRoom && !settings.popResponseReturnActualRetryTopic
+          ? rewriteRecord(record, pop.topic.queues.topicBytes, property, queueId)
+          : rewriteRecord(record, Buffer.from(topic), '', queueId),
       )
     }
     result.bodies.splice(place.startIndex, 1, ...rewritten)

@@ -2,6 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import type { Clock } from '../../base/host.ts'
 import { forPartsInSteps, mapInSteps, type Steps } from '../../base/steps.ts'
 import type { BatchAck } from '../../protocol/body/batch-ack.ts'
+import { withoutAlias } from '../../protocol/message/pop-alias.ts'
 import { ORDER_REVIVE_QUEUE_ID, popTopicOf } from '../../protocol/message/pop-handle.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
@@ -64,7 +65,8 @@ export class PopAcks {
    * Acknowledges a message.
    * @throws MqError topicNotExist, messageIllegal, noMessage
    */
-  ack(message: HeldMessage, done: AckDone): void {
+  ack(given: HeldMessage, done: AckDone): void {
+    const message = withoutAlias(given)
     const { min, max } = this.#check(message)
     const { queueId, queueOffset, topic } = message
     if (queueOffset < min || queueOffset > max) {
@@ -111,10 +113,11 @@ export class PopAcks {
    * @throws MqError topicNotExist, messageIllegal, noMessage, notWritable, busy
    */
   changeInvisible(
-    message: HeldMessage,
+    given: HeldMessage,
     invisibleMs: number,
     done: (handle: ChangedHandle | undefined) => void,
   ): void {
+    const message = withoutAlias(given)
     const { min, max } = this.#check(message)
     const { queueOffset, reviveQueueId } = message
     if (queueOffset < min || queueOffset >= max) {
@@ -136,7 +139,8 @@ export class PopAcks {
   }
 
   /** Wall clock time at which a message is delivered again. Undefined if its handle is outdated. */
-  visibleMs(message: HeldMessage): number | undefined {
+  visibleMs(given: HeldMessage): number | undefined {
+    const message = withoutAlias(given)
     const { popTimeMs, queueOffset, reviveQueueId } = message
     if (reviveQueueId !== ORDER_REVIVE_QUEUE_ID) return this.#holder(message)?.dueMs
     return this.#parts.order.visibleMs(message, queueOffset, popTimeMs)
@@ -147,7 +151,8 @@ export class PopAcks {
    * restart.
    * @throws MqError notWritable, busy
    */
-  renew(message: HeldMessage, visibleMs: number): void {
+  renew(given: HeldMessage, visibleMs: number): void {
+    const message = withoutAlias(given)
     const { popTimeMs, queueOffset, reviveQueueId } = message
     if (reviveQueueId === ORDER_REVIVE_QUEUE_ID) {
       this.#changeOrdered(message, visibleMs)
@@ -258,8 +263,9 @@ export class PopAcks {
     return point?.popTimeMs === popTimeMs ? point : undefined
   }
 
-  #messagesOf(ack: BatchAck, topic: string, offsetDiffs: readonly number[]): HeldMessage[] {
-    const { consumerGroup: group, popTimeMs, queueId, reviveQueueId, startOffset } = ack
+  #messagesOf(ack: BatchAck, shown: string, offsetDiffs: readonly number[]): HeldMessage[] {
+    const { consumerGroup: group, popTimeMs, reviveQueueId, startOffset } = ack
+    const { queueId, topic } = withoutAlias({ group, topic: shown, queueId: ack.queueId })
     const { queries, topics } = this.#parts
     if (queueId < 0 || queueId >= (topics.get(topic)?.readQueueNums ?? 0)) return []
     const [min, max] = [queries.min({ topic, queueId }), queries.max({ topic, queueId })]

@@ -1,4 +1,6 @@
 import { MqError } from '../../base/errors.ts'
+import { withoutAlias } from '../../protocol/message/pop-alias.ts'
+import { ORDER_REVIVE_QUEUE_ID } from '../../protocol/message/pop-handle.ts'
 import { ownOffsetOf, RecordScan } from '../../protocol/message/record-scan.ts'
 import { poppedTopicOf } from '../../protocol/model/names.ts'
 import type { MessageStore } from '../../store/message-store.ts'
@@ -33,7 +35,8 @@ export class PopDeadLetters {
    * Stores the dead letter, and then acknowledges the message. Does nothing if its handle is outdated.
    * @throws MqError noMessage, notWritable, busy
    */
-  async move(message: HeldMessage): Promise<void> {
+  async move(given: HeldMessage): Promise<void> {
+    const message = withoutAlias(given)
     const { acks, offsets, retry, settings, stats, store, views } = this.#parts
     if (acks.visibleMs(message) === undefined) return
     const { group, queueOffset, topic } = message
@@ -46,8 +49,8 @@ export class PopDeadLetters {
     if (acks.visibleMs(message) === undefined) return
     const record = this.#recordOf(message, bytes)
     const { host: ip, port } = settings.storeHost
-    const rules = { retryMaxTimes: Number.NEGATIVE_INFINITY, isRetryTopicV2: false, storeHost: { ip, port } }
-    const { changes } = redeliveryCopyOf(record, message, rules)
+    const cause = message.reviveQueueId === ORDER_REVIVE_QUEUE_ID ? 'ordered' : 'rejected'
+    const changes = redeliveryCopyOf(record, message, { cause, storeHost: { ip, port } })
     await retry.storeCopy(record, { ...changes, topic: retry.deadLetterTopic(group).queues })
     stats.deadLettered(offsets.of(group, poppedTopicOf(group, topic)))
     if (!(await new Promise<boolean>((resolve) => acks.ack(message, resolve))))

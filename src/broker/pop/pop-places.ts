@@ -3,8 +3,8 @@ import { WorkSlices } from '../../base/work-slices.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
 import type { SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
 import type { Topic, TopicTable } from '../metadata/topic-table.ts'
+import type { RetryOwners } from '../retry/retry-owners.ts'
 import type { Role } from '../role.ts'
-import { popRetryTopicsOf } from './check-points/redelivery-copy.ts'
 import type { Place, Pop, PopRequest, PopResult } from './pop-request.ts'
 import { FEW_QUEUES, type UnreadQueues } from './unread-queues.ts'
 
@@ -23,6 +23,7 @@ interface Parts {
   readonly clock: Clock
   readonly random: Random
   readonly topics: TopicTable
+  readonly retryOwners: RetryOwners
   readonly groups: SubscriptionGroupTable
   readonly unread: UnreadQueues
 }
@@ -87,8 +88,8 @@ export class PopPlaces {
   }
 
   #retryPlaces({ request, topic }: PopQuery, isPop: boolean): Place[] {
-    const { settings, topics } = this.#parts
-    return popRetryTopicsOf(request.group, topic.name, settings.pop).flatMap((name) => {
+    const { retryOwners, topics } = this.#parts
+    return retryOwners.namesOf(request.group, topic.name).flatMap((name) => {
       const retryTopic = topics.get(name)
       if (!retryTopic) return []
       return this.#placesIn({ request: { ...request, queueId: -1 }, topic: retryTopic }, 0, isPop)

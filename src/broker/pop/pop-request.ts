@@ -92,7 +92,7 @@ export class PopResult {
   }
 }
 
-/** Messages that a pop took from one queue. */
+/** Messages that a pop took from one queue, as clients know it (see `aliasOf`). */
 export interface PoppedQueue {
   readonly topic: string
   readonly queueId: number

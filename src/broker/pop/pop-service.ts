@@ -4,6 +4,7 @@ import type { Clock, Logger, Random, Timer } from '../../base/host.ts'
 import type { Scope } from '../../base/scope.ts'
 import type { StepRunner } from '../../base/steps.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
+import { withoutAlias } from '../../protocol/message/pop-alias.ts'
 import { SystemGroup } from '../../protocol/model/names.ts'
 import type { Arrivals } from '../../store/consume-queue/arrivals.ts'
 import type { MessageStore } from '../../store/message-store.ts'
@@ -17,6 +18,7 @@ import type { TopicTable } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets, GroupTopicState } from '../offsets/consumer-offsets.ts'
 import type { OffsetQueries } from '../offsets/offset-queries.ts'
 import type { MessageRetry } from '../retry/message-retry.ts'
+import type { RetryOwners } from '../retry/retry-owners.ts'
 import type { Role } from '../role.ts'
 import type { MessageCopier } from '../send/message-copier.ts'
 import type { BrokerCounters } from '../stats/broker-counters.ts'
@@ -29,6 +31,7 @@ import { PopRecovery } from './check-points/pop-recovery.ts'
 import { Redelivery } from './check-points/redelivery.ts'
 import { ReviveLog } from './check-points/revive-log.ts'
 import { MessagePopper } from './message-popper.ts'
+import { PendingRetries } from './pending-retries.ts'
 import { PopAcks } from './pop-acks.ts'
 import { PopDeadLetters } from './pop-dead-letters.ts'
 import { type GroupQueue, PopOrder } from './pop-order.ts'
@@ -60,6 +63,7 @@ interface Parts {
   readonly views: QueueViews
   readonly stats: BrokerStats
   readonly topics: TopicTable
+  readonly retryOwners: RetryOwners
   readonly groups: SubscriptionGroupTable
   readonly claims: GroupClaims
   readonly offsets: ConsumerOffsets
@@ -86,6 +90,7 @@ export class PopService implements BrokerFeature {
   readonly popper: MessagePopper
   readonly acks: PopAcks
   readonly deadLetters: PopDeadLetters
+  readonly retries: PendingRetries
   readonly #parts: Parts
   readonly #freeListeners: ((queue: GroupQueue) => void)[] = []
   readonly #inFlight = new InFlight()
@@ -115,6 +120,7 @@ export class PopService implements BrokerFeature {
       onChanged: (queue) => this.#changed(queue),
     })
     this.deadLetters = new PopDeadLetters({ ...parts, acks: this.acks })
+    this.retries = new PendingRetries({ ...parts, ...shared, onFree: (queue) => this.#free(queue) })
     this.#foreign = new ForeignCheckPoints({ ...parts, ...shared, onImported: () => this.#arm() })
     this.#redelivery = new Redelivery({ ...parts, ...shared, onPostponed: () => this.#arm() })
   }
@@ -173,7 +179,7 @@ export class PopService implements BrokerFeature {
     if (result.count === 0 || result.isUnfinished) return result
     if (pop.request.isOrdered) {
       for (const { queueId, topic } of result.queues)
-        this.#changed({ group: pop.request.group, topic, queueId })
+        this.#changed(withoutAlias({ group: pop.request.group, topic, queueId }))
       this.#parts.addWork(() => done(result, true))
     } else this.#record(result.checkPoints, (isStored) => done(result, isStored))
     this.#arm()

@@ -1,24 +1,24 @@
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { groupOfTopic } from '../../protocol/model/names.ts'
-import type { BrokerSettings } from '../broker-settings.ts'
 import type { ClientRegistry } from '../clients/client-registry.ts'
 import type { Divert } from '../message/diversion.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
 import { isRedriven } from '../retry/redriven-letters.ts'
-import { ONE_QUEUE, popRetryTopicsOf } from './check-points/redelivery-copy.ts'
+import type { RetryOwners } from '../retry/retry-owners.ts'
+import { ONE_QUEUE } from './check-points/redelivery-copy.ts'
 
 interface Parts {
-  readonly settings: BrokerSettings
   readonly clients: ClientRegistry
   readonly offsets: ConsumerOffsets
   readonly topics: TopicTable
+  readonly retryOwners: RetryOwners
   /** See `PopService.hasPopped`. */
   readonly hasPopped: (group: string, topic: string) => boolean
 }
 
 /** Stores a redriven dead letter where its group reads it: pops do not read `%RETRY%<group>`. */
-export function redriveDiversion({ clients, hasPopped, offsets, settings, topics }: Parts): Divert {
+export function redriveDiversion({ clients, hasPopped, offsets, retryOwners, topics }: Parts): Divert {
   return (message, properties) => {
     if (!isRedriven(message, properties)) return undefined
     const { scan } = properties
@@ -29,7 +29,7 @@ export function redriveDiversion({ clients, hasPopped, offsets, settings, topics
     // the sender needs only the right to the group, and the new name may be the retry topic of another one
     if (!offsets.find(group, origin)) return undefined
     if (!hasPopped(group, origin) && scan.find(PropertyName.FIRST_POP_TIME) < 0) return undefined
-    const [name] = popRetryTopicsOf(group, origin, settings.pop) as [string]
+    const name = retryOwners.targetOf(group, origin)
     return { topic: topics.ensure(name, ONE_QUEUE).queues, queueId: 0 }
   }
 }

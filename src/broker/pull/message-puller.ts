@@ -19,6 +19,8 @@ import type { ConsumerOffsets, GroupTopicState } from '../offsets/consumer-offse
 import type { LateReaders } from '../offsets/late-readers.ts'
 import type { ReadersAhead } from '../offsets/readers-ahead.ts'
 import type { SlaveReads } from '../offsets/slave-reads.ts'
+import type { RetryOwners } from '../retry/retry-owners.ts'
+import { readRetries } from '../retry/retry-reader.ts'
 import type { Role } from '../role.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import type { QueueView } from '../view/queue-view.ts'
@@ -98,6 +100,7 @@ export class MessagePuller {
   readonly #views: QueueViews
   readonly #stats: BrokerStats
   readonly #topics: TopicTable
+  readonly #retryOwners: RetryOwners
   readonly #groups: SubscriptionGroupTable
   readonly #claims: GroupClaims
   readonly #clients: ClientRegistry
@@ -119,6 +122,7 @@ export class MessagePuller {
     views: QueueViews
     stats: BrokerStats
     topics: TopicTable
+    retryOwners: RetryOwners
     groups: SubscriptionGroupTable
     claims: GroupClaims
     clients: ClientRegistry
@@ -140,6 +144,7 @@ export class MessagePuller {
     this.#views = parts.views
     this.#stats = parts.stats
     this.#topics = parts.topics
+    this.#retryOwners = parts.retryOwners
     this.#groups = parts.groups
     this.#claims = parts.claims
     this.#clients = parts.clients
@@ -256,7 +261,9 @@ export class MessagePuller {
       filter: pull.filter,
       budget: this.#filterBudget,
     }
-    const status = view.read(wanted, reader)
+    const status = pull.topic.isRetry
+      ? readRetries(this.#retryOwners, request.group, view, wanted, reader)
+      : view.read(wanted, reader)
     if (status !== 'FOUND') {
       const isOutside = status === 'OFFSET_TOO_SMALL' || status === 'OFFSET_OVERFLOW_BADLY'
       if (isOutside && !this.#role.isSlave) this.#outOfRange(pull)

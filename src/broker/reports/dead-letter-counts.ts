@@ -8,7 +8,6 @@ import { ownOffsetOf, RecordScan } from '../../protocol/message/record-scan.ts'
 import { dlqTopicOf, retryTopicOf } from '../../protocol/model/names.ts'
 import type { Broker } from '../broker.ts'
 import type { Topic } from '../metadata/topic-table.ts'
-import { popRetryTopicsOf } from '../pop/check-points/redelivery-copy.ts'
 import type { QueueView } from '../view/queue-view.ts'
 import { ReportSlices } from './report-page.ts'
 
@@ -148,7 +147,7 @@ export class DeadLetterCounts {
   }
 
   async #check(group: string, letters: Letters, physicalOffset: number): Promise<void> {
-    const { messages, settings, store, topics } = this.#broker
+    const { messages, retryOwners, store, topics } = this.#broker
     // the dead letter counts as open now, so that a copy that arrives during the search closes it
     if (!this.#open.has(physicalOffset)) letters.open++
     this.#open.set(physicalOffset, letters)
@@ -165,7 +164,7 @@ export class DeadLetterCounts {
       beginMs: formerIds.length > 0 ? 0 : this.#record.storeTimestampMs,
       endMs: Number.MAX_SAFE_INTEGER,
     }
-    const others = origin === undefined ? [] : [origin, ...popRetryTopicsOf(group, origin, settings.pop)]
+    const others = origin === undefined ? [] : [origin, ...retryOwners.namesOf(group, origin)]
     for (const topic of [retryTopicOf(group), ...others.filter((name) => topics.get(name))]) {
       const found = await messages.byKey({ topic, key, isUniqueKey: true, countMax: 0, ...times })
       const originals = found.map((each) => this.#propertiesOf(each)?.optionalText(COPIED_FROM) ?? '')

@@ -21,7 +21,6 @@ import type { Topic } from '../metadata/topic-table.ts'
 import type { VisibleNames } from '../metadata/visible-names.ts'
 import type { GroupTopicState } from '../offsets/consumer-offsets.ts'
 import { hasLag, isSubscribed, lagIn } from '../offsets/unread.ts'
-import { popRetryTopicsOf } from '../pop/check-points/redelivery-copy.ts'
 import { DeadLetterCounts } from './dead-letter-counts.ts'
 import { type ReportPage, ReportSlices, rateOf, reportPage } from './report-page.ts'
 import { StoredTimes } from './stored-times.ts'
@@ -175,7 +174,7 @@ class GroupReading {
 
   /** Adds the backlog in each topic, and in the retry topics that belong to it. */
   async #backlogsIn(names: Set<string>): Promise<TopicBacklog[]> {
-    const { groups, settings, topics } = this.#parts.broker
+    const { groups, retryOwners, topics } = this.#parts.broker
     const group = this.#config.groupName
     const backlogs: TopicBacklog[] = []
     // the loop also reaches the names that it adds
@@ -185,7 +184,7 @@ class GroupReading {
       backlogs.push(await this.#backlogIn(topic))
       if (topic.isRetry) continue
       // the name of the first version can also be that of the retry topic of another group
-      for (const retry of popRetryTopicsOf(group, name, settings.pop))
+      for (const retry of retryOwners.namesOf(group, name))
         if (topics.get(retry) && !groups.get(groupOfTopic(retry) ?? '')) names.add(retry)
     }
     return backlogs

@@ -1,17 +1,31 @@
 import { MqError } from '../../base/errors.ts'
 import type { Clock, Random } from '../../base/host.ts'
+import {
+  type DeadLetterCause,
+  DLQ_CAUSE,
+  DLQ_REASON,
+  reasonProperties,
+} from '../../protocol/message/dead-letter-reason.ts'
 import { decodeMessage, type MessageExt } from '../../protocol/message/message-codec.ts'
 import { offsetMessageIdText } from '../../protocol/message/message-id.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { TopicSysFlag } from '../../protocol/message/sys-flag.ts'
-import { dlqTopicOf, groupOfTopic, isForbiddenToSend, retryTopicOf } from '../../protocol/model/names.ts'
+import {
+  dlqTopicOf,
+  groupOfTopic,
+  isDlqTopic,
+  isForbiddenToSend,
+  isRetryTopic,
+  retryTopicOf,
+} from '../../protocol/model/names.ts'
 import { isWritable, PERMISSION_DEFAULT } from '../../protocol/model/permission.ts'
 import type { SubscriptionGroupConfig } from '../../protocol/model/subscription-group-config.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
 import { levelQueue, TIMER_REQUESTS } from '../delay/delay-diversion.ts'
 import type { QueueLocks } from '../locks/queue-locks.ts'
+import { OF_EARLIER_FAILURE } from '../message/added-properties.ts'
 import { appendOutcome } from '../message/append-promise.ts'
 import type { Diversion } from '../message/diversion.ts'
 import type { IncomingMessage } from '../message/incoming-message.ts'
@@ -22,7 +36,12 @@ import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
 import type { CopyChanges, MessageCopier } from '../send/message-copier.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import { isRedriven } from './redriven-letters.ts'
+import type { RetryOwners } from './retry-owners.ts'
 import { decideRetry, type RetryDecision } from './retry-rules.ts'
+
+const DETACHED = [PropertyName.TERN_RETRY_DETACHED, '1'] as const
+
+const NOT_IN_RETRY: ReadonlySet<string> = new Set([...TIMER_REQUESTS, ...OF_EARLIER_FAILURE])
 
 /** Request of a group to retry a message that it could not consume. */
 interface SendBackRequest {
@@ -40,9 +59,13 @@ interface SendBackRequest {
   readonly reconsumeTimesMax: number | undefined
   /** Marks the retry topic if it has to be created. */
   readonly isUnitMode: boolean
+  /** The consumer's error, for a dead letter. */
+  readonly reason?: string | undefined
+  /** For a dead letter. Default: it follows from the other fields. */
+  readonly cause?: DeadLetterCause | undefined
 }
 
-/** Where the copy of the message was stored. `ignored`: the group has no retry queues. */
+/** Where the copy was stored. `ignored`: the group has no retry queues, or the message is obsolete. */
 type SendBackResult = 'retry' | 'deadLetter' | 'ignored' | 'notFound'
 
 /**
@@ -55,6 +78,7 @@ export class MessageRetry {
   readonly #store: MessageStore
   readonly #groups: SubscriptionGroupTable
   readonly #topics: TopicTable
+  readonly #owners: RetryOwners
   readonly #locks: QueueLocks
   readonly #copier: MessageCopier
   readonly #stats: BrokerStats
@@ -68,6 +92,7 @@ export class MessageRetry {
     store: MessageStore
     groups: SubscriptionGroupTable
     topics: TopicTable
+    retryOwners: RetryOwners
     locks: QueueLocks
     copier: MessageCopier
     stats: BrokerStats
@@ -79,6 +104,7 @@ export class MessageRetry {
     this.#store = parts.store
     this.#groups = parts.groups
     this.#topics = parts.topics
+    this.#owners = parts.retryOwners
     this.#locks = parts.locks
     this.#copier = parts.copier
     this.#stats = parts.stats
@@ -138,6 +164,7 @@ export class MessageRetry {
     const message = bytes && decodeMessage(bytes)
     // consumers never receive internal messages such as half messages
     if (!message || isForbiddenToSend(message.topic)) return 'notFound'
+    if (this.#owners.isGone(this.#scanned(bytes, given.physicalOffset), given.group)) return 'ignored'
     const { delayLevel, reconsumeTimesMax = group.retryMaxTimes } = given
     const decision = decideRetry({ reconsumeTimes: message.reconsumeTimes, reconsumeTimesMax, delayLevel })
     const retry = decision.isDead ? undefined : this.#retryChanges(message, retryTopic, group, decision)
@@ -145,7 +172,7 @@ export class MessageRetry {
     const isDead = !retry || !this.#copier.fits(this.#scanned(bytes, given.physicalOffset), retry)
     await this.storeCopy(
       this.#scanned(bytes, given.physicalOffset),
-      isDead ? this.#deadLetterChanges(message, given.group, decision) : retry,
+      isDead ? this.#deadLetterChanges(message, given, decision) : retry,
     )
     const topic = message.properties.get(PropertyName.RETRY_TOPIC) ?? message.topic
     const offsets = this.#offsets.of(given.group, topic)
@@ -160,27 +187,38 @@ export class MessageRetry {
    * handleRetryAndDLQ).
    */
   readonly divert = (message: IncomingMessage, properties: StoredProperties): Diversion | undefined => {
-    const { topic, reconsumeTimes, reconsumeTimesMax } = message
-    if (!topic?.isRetry || isRedriven(message, properties)) return undefined
+    const { topic } = message
+    if (!topic?.isRetry) {
+      if (isDlqTopic(message.topicName)) {
+        const isExhausted =
+          message.reconsumeTimes > Number(properties.scan.optionalText(PropertyName.MAX_RECONSUME_TIMES))
+        properties.set(
+          reasonProperties(isExhausted ? 'exhausted' : 'rejected', sentReasonOf(properties)),
+          OF_EARLIER_FAILURE,
+        )
+      }
+      return undefined
+    }
     const group = groupOfTopic(topic.name) ?? ''
-    const { retryMaxTimes } = this.#groups.forUse(group)
-    // a group that locks queues consumes in order: it has already retried locally, and this message
-    // has failed for good
-    const isOrdered = this.#locks.isHolding(group, this.#clock.nowMs())
+    const cause = isRedriven(message, properties) ? undefined : this.#causeOf(message, properties, group)
+    if (!cause) {
+      properties.set([[PropertyName.TERN_RETRY_GROUP, group], DETACHED], OF_EARLIER_FAILURE)
+      return undefined
+    }
     const { scan } = properties
-    // a refusal would make the client send it for ever (R14)
-    const cannotWait =
-      properties.end > DIVERTED_PROPERTIES_BYTES_MAX && Number(scan.optionalText(PropertyName.DELAY)) > 0
-    if (reconsumeTimes <= (reconsumeTimesMax ?? retryMaxTimes) && !isOrdered && !cannotWait) return undefined
     const origin = scan.optionalText(PropertyName.RETRY_TOPIC)
     const offsets = origin === undefined ? undefined : this.#offsets.find(group, origin)
-    properties.set([
-      [PropertyName.DELAY, '-1'],
-      ...originOf({
-        topic: origin,
-        messageId: scan.optionalText(PropertyName.UNIQ_KEY),
-      }),
-    ])
+    properties.set(
+      [
+        [PropertyName.DELAY, '-1'],
+        ...reasonProperties(cause, sentReasonOf(properties)),
+        ...originOf({
+          topic: origin,
+          messageId: scan.optionalText(PropertyName.UNIQ_KEY),
+        }),
+      ],
+      OF_EARLIER_FAILURE,
+    )
     return {
       topic: this.deadLetterTopic(group).queues,
       queueId: 0,
@@ -188,30 +226,57 @@ export class MessageRetry {
     }
   }
 
+  /** Why a message that a client sends to a retry topic is a dead letter; undefined if it is none. */
+  #causeOf(
+    message: IncomingMessage,
+    { end, scan }: StoredProperties,
+    group: string,
+  ): DeadLetterCause | undefined {
+    const { retryMaxTimes } = this.#groups.forUse(group)
+    // a group that locks queues consumes in order: it has already retried locally, and this message
+    // has failed for good
+    if (this.#locks.isHolding(group, this.#clock.nowMs())) return 'ordered'
+    if (message.reconsumeTimes > (message.reconsumeTimesMax ?? retryMaxTimes)) return 'exhausted'
+    // a refusal would make the client send it for ever (R14)
+    const cannotWait =
+      end > DIVERTED_PROPERTIES_BYTES_MAX && Number(scan.optionalText(PropertyName.DELAY)) > 0
+    return cannotWait ? 'tooLarge' : undefined
+  }
+
   #retryChanges(
     message: MessageExt,
     topic: Topic,
-    { retryQueueNums }: SubscriptionGroupConfig,
+    { groupName, retryQueueNums }: SubscriptionGroupConfig,
     { level, reconsumeTimes }: RetryDecision,
   ): CopyChanges {
     const { levelMax } = this.#store.delayLevels
     // an existing retry topic keeps its number of queues when `retryQueueNums` is raised
     const queueNums = Math.min(retryQueueNums, Math.max(topic.config.readQueueNums, 1))
+    const isDetached =
+      isDlqTopic(message.topic) ||
+      (isRetryTopic(message.topic) && message.properties.has(PropertyName.TERN_RETRY_DETACHED))
     return {
       ...levelQueue(this.#store, level),
       reconsumeTimes,
       preparedTransactionOffset: 0,
-      drop: TIMER_REQUESTS,
+      drop: NOT_IN_RETRY,
       set: new Map([
         ...historyOf(message),
         [PropertyName.DELAY, String(Math.min(level, levelMax))],
+        [PropertyName.TERN_RETRY_GROUP, groupName],
+        ...(isDetached ? [DETACHED] : []),
         [PropertyName.REAL_TOPIC, topic.name],
         [PropertyName.REAL_QID, String(this.#random.u32() % queueNums)],
       ]),
     }
   }
 
-  #deadLetterChanges(message: MessageExt, group: string, { reconsumeTimes }: RetryDecision): CopyChanges {
+  #deadLetterChanges(
+    message: MessageExt,
+    given: SendBackRequest,
+    { isDead, reconsumeTimes }: RetryDecision,
+  ): CopyChanges {
+    const { group, delayLevel, cause = delayLevel < 0 ? 'rejected' : 'exhausted' } = given
     const { properties } = message
     return {
       topic: this.deadLetterTopic(group).queues,
@@ -219,7 +284,9 @@ export class MessageRetry {
       reconsumeTimes,
       preparedTransactionOffset: 0,
       mayShrink: true,
+      drop: OF_EARLIER_FAILURE,
       set: new Map([
+        ...reasonProperties(isDead ? cause : 'tooLarge', given.reason),
         ...historyOf(message),
         // a level left from an earlier delay must not delay the dead letter
         [PropertyName.DELAY, '0'],
@@ -253,6 +320,11 @@ export class MessageRetry {
     if (outcome === 'replicaTimeout')
       throw new MqError('notWritable', 'no slave has confirmed the message (FLUSH_SLAVE_TIMEOUT)')
   }
+}
+
+/** Returns the reason that a client gives. One beside a cause comes from a dead letter that it has consumed. */
+function sentReasonOf({ scan }: StoredProperties): string | undefined {
+  return scan.find(DLQ_CAUSE) < 0 ? scan.optionalText(DLQ_REASON) : undefined
 }
 
 /** Properties with the original topic and message id, for consumers. */

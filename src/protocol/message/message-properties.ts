@@ -66,6 +66,10 @@ export const PropertyName = {
   CRC32: '__CRC32#',
   DLQ_ORIGIN_TOPIC: 'DLQ_ORIGIN_TOPIC',
   DLQ_ORIGIN_MESSAGE_ID: 'DLQ_ORIGIN_MESSAGE_ID',
+  /** TernMQ only: the group that a record of a retry topic belongs to. */
+  TERN_RETRY_GROUP: 'TERN_RETRY_GROUP',
+  /** TernMQ only: the retry outlives the deletion of its `RETRY_TOPIC` at this broker. */
+  TERN_RETRY_DETACHED: 'TERN_RETRY_DETACHED',
 } as const
 
 /** Priority of a message. It is not in `PropertyName`, because programs set it as a property of their own. */

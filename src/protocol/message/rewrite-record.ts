@@ -11,18 +11,23 @@ const draft = new RecordDraft()
  * @param record must have been scanned immediately before
  * @param property name and value in the format of properties
  */
-export function rewriteRecord(record: RecordScan, topic: Buffer, property: string): Buffer {
+export function rewriteRecord(
+  record: RecordScan,
+  topic: Buffer,
+  property: string,
+  queueId = record.queueId,
+): Buffer {
   const { buffer, propertiesAt } = record
   const propertiesEnd = crcPropertyAt(buffer, propertiesAt, record.propertiesEnd)
   draft.hasCrc = propertiesEnd < record.propertiesEnd
-  const isOpenEnded = propertiesEnd > propertiesAt && buffer[propertiesEnd - 1] !== 2
+  const isOpenEnded = property !== '' && propertiesEnd > propertiesAt && buffer[propertiesEnd - 1] !== 2
   draft.properties = Buffer.concat([
     buffer.subarray(propertiesAt, propertiesEnd),
     Buffer.from(isOpenEnded ? `\u0002${property}` : property),
   ])
   draft.propertiesEnd = draft.properties.length
   draft.topic = topic
-  draft.queueId = record.queueId
+  draft.queueId = queueId
   draft.flag = record.flag
   draft.queueOffset = record.queueOffset
   draft.sysFlag = record.sysFlag & ~HOST_BITS

@@ -156,6 +156,13 @@ export class InFlight {
     queue.restartAt(offset)
   }
 
+  /** Releases all messages that a group holds in a queue. None of them is delivered again. */
+  releaseAll(queue: PopQueue): void {
+    for (const [held, point] of [...queue.holders]) this.settled(point, held)
+    const { position } = queue
+    if (position !== undefined) queue.restartAt(position)
+  }
+
   /** Removes queues of deleted groups and topics. */
   forgetDeleted(): void {
     for (const [offsets, queues] of this.#queues) {

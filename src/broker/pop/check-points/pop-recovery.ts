@@ -2,15 +2,19 @@ import { MqError } from '../../../base/errors.ts'
 import type { Clock, Logger } from '../../../base/host.ts'
 import type { PopRange } from '../../../protocol/body/consumer-offsets-body.ts'
 import { decodePopAck, decodePopCheckPoint, PopTag } from '../../../protocol/body/pop-check-point.ts'
+import { PropertyName } from '../../../protocol/message/message-properties.ts'
 import { RecordScan } from '../../../protocol/message/record-scan.ts'
 import {
   dlqTopicOf,
   isRetryTopic,
+  poppedTopicOf,
   popRetryTopicOf,
   popRetryTopicV2Of,
 } from '../../../protocol/model/names.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
+import { DeletionMarks } from '../../metadata/deletion-marks.ts'
 import type { ConsumerOffsets } from '../../offsets/consumer-offsets.ts'
+import { propertyOf } from '../../retry/retry-record.ts'
 import type { QueueViews } from '../../view/queue-views.ts'
 import type { PopCheckPoint } from './check-point.ts'
 import type { InFlight } from './in-flight.ts'
@@ -35,6 +39,7 @@ const POINT_MESSAGES_MAX = 32
 export class PopRecovery {
   readonly #clock: Clock
   readonly #store: MessageStore
+  readonly #marks: DeletionMarks
   readonly #views: QueueViews
   readonly #offsets: ConsumerOffsets
   readonly #inFlight: InFlight
@@ -54,6 +59,7 @@ export class PopRecovery {
   }) {
     this.#clock = parts.clock
     this.#store = parts.store
+    this.#marks = new DeletionMarks(parts.store)
     this.#views = parts.views
     this.#offsets = parts.offsets
     this.#inFlight = parts.inFlight
@@ -118,8 +124,15 @@ export class PopRecovery {
     const offsets = this.#offsets.find(group, topic)
     if (!offsets) return
     const queue = this.#inFlight.queue(offsets, queueId)
-    this.#inFlight.restore(queue, given, reviveOffset)
+    if (!this.#isObsolete(group, topic, reviveOffset)) this.#inFlight.restore(queue, given, reviveOffset)
     lost.popped(queue, given.startOffset, given.queueOffsets)
+  }
+
+  /** Whether the owner of a check point was deleted after the pop, or has skipped its retries. */
+  #isObsolete(group: string, topic: string, reviveOffset: number): boolean {
+    const ofPair = this.#marks.obsoleteBefore({ group, topic: poppedTopicOf(group, topic) })
+    const mark = Math.max(ofPair, this.#marks.ofTopic(topic))
+    return mark > 0 && (this.#reviveLog.existing?.entrySync(reviveOffset)?.physicalOffset ?? mark) < mark
   }
 
   #applyAck({ body }: ReviveRecord, lost: LostPops): void {
@@ -178,15 +191,18 @@ export class PopRecovery {
   #settleCopied(): number {
     let count = 0
     let oldest = Number.POSITIVE_INFINITY
-    const topics = new Map<string, string>()
+    const topicsByGroup = new Map<string, Set<string>>()
     for (const point of this.#inFlight.points()) {
       const { group, topic } = point
       oldest = Math.min(oldest, this.#placeOf(point))
-      topics.set(dlqTopicOf(group), group)
-      if (isRetryTopic(topic)) topics.set(topic, group)
-      else topics.set(popRetryTopicOf(group, topic), group).set(popRetryTopicV2Of(group, topic), group)
+      const topics = topicsByGroup.get(group) ?? new Set([dlqTopicOf(group)])
+      topicsByGroup.set(group, topics)
+      const origin = poppedTopicOf(group, topic)
+      if (isRetryTopic(origin)) topics.add(topic)
+      else topics.add(popRetryTopicOf(group, origin)).add(popRetryTopicV2Of(group, origin))
     }
-    for (const [topic, group] of topics) count += this.#settleCopiedTo(topic, group, oldest)
+    for (const [group, topics] of topicsByGroup)
+      for (const topic of topics) count += this.#settleCopiedTo(topic, group, oldest)
     return count
   }
 
@@ -228,6 +244,10 @@ export class PopRecovery {
    */
   #originOf(physicalOffset: number, group: string): PopCheckPoint | undefined {
     if (!this.#read(this.#record, physicalOffset)) return undefined
+    // two groups can hold the same record of a shared retry topic
+    const isRetry = isRetryTopic(this.#record.topic)
+    if (isRetry && (propertyOf(this.#record, PropertyName.TERN_RETRY_GROUP) ?? group) !== group)
+      return undefined
     const originOffset = this.#record.preparedTransactionOffset - 1
     if (originOffset < 0 || !this.#read(this.#origin, originOffset)) return undefined
     const { queueId, queueOffset, topic } = this.#origin

@@ -3,7 +3,8 @@ import type { Clock, Logger } from '../../../base/host.ts'
 import { PacedWork } from '../../../base/paced-work.ts'
 import type { Scope } from '../../../base/scope.ts'
 import type { RecordScan } from '../../../protocol/message/record-scan.ts'
-import { isDlqTopic, poppedTopicOf } from '../../../protocol/model/names.ts'
+import { dlqTopicOf, isRetryTopic, poppedTopicOf } from '../../../protocol/model/names.ts'
+import { ownerIn } from '../../../protocol/model/retry-owner.ts'
 import type { AppendOutcome, AppendWaiter } from '../../../store/append/pending-appends.ts'
 import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
@@ -13,6 +14,7 @@ import type { BrokerSettings } from '../../broker-settings.ts'
 import type { SubscriptionGroupTable } from '../../metadata/subscription-group-table.ts'
 import type { TopicTable } from '../../metadata/topic-table.ts'
 import type { ConsumerOffsets, GroupTopicState } from '../../offsets/consumer-offsets.ts'
+import type { RetryOwners } from '../../retry/retry-owners.ts'
 import type { MessageCopier } from '../../send/message-copier.ts'
 import type { BrokerCounters } from '../../stats/broker-counters.ts'
 import type { BrokerStats } from '../../stats/broker-stats.ts'
@@ -39,6 +41,7 @@ interface Parts {
   readonly scope: Scope
   readonly log: Logger
   readonly topics: TopicTable
+  readonly retryOwners: RetryOwners
   readonly groups: SubscriptionGroupTable
   readonly copier: MessageCopier
   readonly offsets: ConsumerOffsets
@@ -134,8 +137,21 @@ export class Redelivery {
     // the offsets of a lost check point are guessed
     else if (view.isSkipped(record))
       this.#skip(point, offset, 'it is a marker or a record of an aborted transaction')
-    else this.#copy(point, record)
+    else return this.#copyOwn(point, record)
     return true
+  }
+
+  /**
+   * A lost check point, or one of an older release, can include the retries of another group.
+   * @returns false if the owner must be searched first
+   */
+  #copyOwn(point: PopCheckPoint, record: RecordScan): boolean {
+    const { retryOwners } = this.#parts
+    const owners = ownerIn(point.topic, point.group) ? retryOwners.knownOwnersOf(record) : [point]
+    if (!owners) this.#load(point, retryOwners.trace([record.physicalOffset]))
+    else if (owners.some(({ group }) => group === point.group)) this.#copy(point, record)
+    else this.#skip(point, record.queueOffset, 'it is a retry of another group')
+    return owners !== undefined
   }
 
   /** Returns the group's state for the original topic of the message. */
@@ -149,12 +165,10 @@ export class Redelivery {
     const offset = record.queueOffset
     const retryMaxTimes = groups.get(point.group)?.retryMaxTimes ?? RETRY_TIMES_DEFAULT
     const { host: ip, port } = settings.storeHost
-    const rules = {
-      retryMaxTimes: retryMaxTimes < 0 ? RETRY_TIMES_DEFAULT : retryMaxTimes,
-      isRetryTopicV2: settings.pop.enableRetryTopicV2,
-      storeHost: { ip, port },
-    }
-    const { topic: name, changes } = redeliveryCopyOf(record, point, rules)
+    const isDead = record.reconsumeTimes >= (retryMaxTimes < 0 ? RETRY_TIMES_DEFAULT : retryMaxTimes)
+    const cause = isDead ? 'unacknowledged' : undefined
+    const changes = redeliveryCopyOf(record, point, { cause, storeHost: { ip, port } })
+    const name = isDead ? dlqTopicOf(point.group) : this.#retryTopicOf(point)
     const topic = topics.ensure(name, ONE_QUEUE).queues
     let isRecordRefused = false
     const delivery = new Delivery(() => {
@@ -170,7 +184,7 @@ export class Redelivery {
       this.#skip(point, offset, error.message)
       return
     }
-    if (isDlqTopic(name)) stats.deadLettered(this.#offsetsOf(point))
+    if (isDead) stats.deadLettered(this.#offsetsOf(point))
     this.#copyingCount++
     point.settle(offset)
     const onRecorded = (isStored: boolean): void => {
@@ -182,6 +196,15 @@ export class Redelivery {
     // the copy is stored, but the revive log has not recorded that yet
     const recordLater = (): void => this.#recordLater(() => reviveLog.settle(point, offset, onRecorded))
     reviveLog.settle(point, offset, onRecorded)
+  }
+
+  /** A group that pops from a retry topic itself gets its retries there. */
+  #retryTopicOf({ group, topic }: PopCheckPoint): string {
+    const { offsets, retryOwners, settings } = this.#parts
+    if (settings.pop.enableRetryTopicV2 && isRetryTopic(topic)) return topic
+    const origin = poppedTopicOf(group, topic)
+    const isDirect = isRetryTopic(origin) || (origin !== topic && !offsets.find(group, origin))
+    return isDirect ? topic : retryOwners.targetOf(group, origin)
   }
 
   #read(queue: ConsumeQueue, offset: number): RecordScan | 'damaged' {

@@ -1,6 +1,5 @@
 import type { Broker } from '../../../broker/broker.ts'
 import { lagIn } from '../../../broker/offsets/unread.ts'
-import { popRetryTopicsOf } from '../../../broker/pop/check-points/redelivery-copy.ts'
 import { retryTopicOf } from '../../../protocol/model/names.ts'
 
 /**
@@ -9,9 +8,9 @@ import { retryTopicOf } from '../../../protocol/model/names.ts'
  * @throws MqError storeUnreadable
  */
 export function countLeftMessages(broker: Broker, group: string): number {
-  const { offsets, pops, settings, store, topics } = broker
+  const { offsets, pops, retryOwners, store, topics } = broker
   const consumed = offsets.topicsOf(group)
-  const ofPops = consumed.flatMap((name) => popRetryTopicsOf(group, name, settings.pop))
+  const ofPops = consumed.flatMap((name) => retryOwners.namesOf(group, name))
   let count = 0
   for (const name of new Set([...consumed, ...ofPops, retryTopicOf(group)])) {
     const topic = topics.get(name)

@@ -1,0 +1,64 @@
+import { COPIED_FROM } from '../../protocol/message/message-copy.ts'
+import { PropertyName } from '../../protocol/message/message-properties.ts'
+import type { RecordScan } from '../../protocol/message/record-scan.ts'
+import { poppedTopicOf } from '../../protocol/model/names.ts'
+import type { RetryOwner } from '../../protocol/model/retry-owner.ts'
+import type { MessageStore } from '../../store/message-store.ts'
+import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
+import { propertyOf, scanned } from './retry-record.ts'
+
+/** Maximum number of earlier copies that are read for one retry. */
+const COPIES_MAX = 64
+
+const ANY_ONE = { isUniqueKey: false, countMax: 1, beginMs: 0, endMs: Number.MAX_SAFE_INTEGER }
+
+export interface TracerParts {
+  readonly store: MessageStore
+  readonly offsets: ConsumerOffsets
+  /** See `MessageQuery`. */
+  readonly messages: { byKey(query: typeof ANY_ONE & { topic: string; key: string }): Promise<Buffer[]> }
+}
+
+/**
+ * Finds out whose retry a record is that does not name its group: one of RocketMQ or of an older release, or
+ * one without room for the property.
+ * @returns those of `suspects` that the evidence points to; none if there is no evidence
+ * @throws the disk's error
+ */
+export async function traceRetry(
+  { messages, offsets, store }: TracerParts,
+  retry: RecordScan,
+  suspects: readonly RetryOwner[],
+): Promise<RetryOwner[]> {
+  const first = await firstCopyOf(store, retry)
+  if (first.topic !== retry.topic)
+    return suspects.filter(({ group, topic }) => topic === poppedTopicOf(group, first.topic))
+  const isOfPop = first.preparedTransactionOffset > 0 || propertyOf(first, PropertyName.FIRST_POP_TIME)
+  if (!isOfPop) {
+    const origin = propertyOf(first, PropertyName.RETRY_TOPIC)
+    const isRedriven = first.reconsumeTimes === 0 && propertyOf(first, COPIED_FROM) !== undefined
+    if (!isRedriven || origin === undefined) return suspects.filter(({ topic }) => topic === undefined)
+    return suspects.filter(({ group, topic = origin }) => topic === origin && offsets.find(group, origin))
+  }
+  const key = propertyOf(first, PropertyName.UNIQ_KEY)
+  if (key === undefined || !store.index) return []
+  const found: RetryOwner[] = []
+  for (const owner of suspects)
+    if (owner.topic && (await messages.byKey({ ...ANY_ONE, topic: owner.topic, key })).length > 0)
+      found.push(owner)
+  return found
+}
+
+/** Follows the links of redeliveries until they leave the retry topic, or end. */
+async function firstCopyOf(store: MessageStore, retry: RecordScan): Promise<RecordScan> {
+  let copy = retry
+  for (let count = 0; count < COPIES_MAX && copy.topic === retry.topic; count++) {
+    const offset = copy.preparedTransactionOffset - 1
+    const bytes = offset >= 0 && offset < copy.physicalOffset && (await store.search.recordAt(offset))
+    const earlier = bytes ? scanned(bytes) : undefined
+    // the link of an imported record refers to another log
+    if (earlier?.bornTimestampMs !== copy.bornTimestampMs) break
+    copy = earlier
+  }
+  return copy
+}

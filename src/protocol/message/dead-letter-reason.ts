@@ -1,0 +1,39 @@
+/** Property of a dead letter with its `DeadLetterCause`. */
+export const DLQ_CAUSE = 'TERN_DLQ_CAUSE'
+
+/** Property of a dead letter with the text that its consumer gave. */
+export const DLQ_REASON = 'TERN_DLQ_REASON'
+
+const CAUSES = ['exhausted', 'rejected', 'unacknowledged', 'ordered', 'tooLarge', 'denied'] as const
+
+/** Why the broker has made a message a dead letter. */
+export type DeadLetterCause = (typeof CAUSES)[number]
+
+const REASON_BYTES_MAX = 512
+
+/** Returns one line of at most 512 bytes. Undefined if the text has nothing to show. */
+export function cleanReason(text = ''): string | undefined {
+  const line = text
+    .slice(0, 2 * REASON_BYTES_MAX)
+    .replace(/[\p{Cc}\p{Cs}\p{Zl}\p{Zp}\p{Bidi_Control}]+/gu, ' ')
+    .trim()
+  const { read } = new TextEncoder().encodeInto(line, new Uint8Array(REASON_BYTES_MAX))
+  return line.slice(0, read) || undefined
+}
+
+/** Returns the properties that explain a dead letter. */
+export function reasonProperties(cause: DeadLetterCause, text?: string): [string, string][] {
+  const pairs: [string, string][] = [[DLQ_CAUSE, cause]]
+  const reason = cleanReason(text)
+  if (reason !== undefined) pairs.push([DLQ_REASON, reason])
+  return pairs
+}
+
+/** Reads why a message is a dead letter. RocketMQ and releases before 0.5.0 store no cause. */
+export function reasonOf(properties: ReadonlyMap<string, string>): {
+  cause: DeadLetterCause | 'unknown'
+  reason: string | undefined
+} {
+  const cause = CAUSES.find((each) => each === properties.get(DLQ_CAUSE)) ?? 'unknown'
+  return { cause, reason: cleanReason(properties.get(DLQ_REASON)) }
+}

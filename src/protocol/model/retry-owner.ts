@@ -1,0 +1,24 @@
+import { isRetryTopic, poppedTopicOf, RETRY_TOPIC_PREFIX, retryTopicOf } from './names.ts'
+
+/** Whom a retry belongs to. */
+export interface RetryOwner {
+  readonly group: string
+  /** The topic that the group pops from. Undefined for the retries of its pulls. */
+  readonly topic?: string | undefined
+}
+
+/** Returns the owner that a group is in a retry topic. Undefined if the name is not derived from the group. */
+export function ownerIn(name: string, group: string): RetryOwner | undefined {
+  if (name === retryTopicOf(group)) return { group }
+  const topic = poppedTopicOf(group, name)
+  return topic === name ? undefined : { group, topic }
+}
+
+/** Returns all owners whose retry topic would have this name. Their groups differ. */
+export function possibleOwnersOf(name: string): RetryOwner[] {
+  if (!isRetryTopic(name)) return []
+  const rest = name.slice(RETRY_TOPIC_PREFIX.length)
+  const cutAt = (at: number): RetryOwner => ({ group: rest.slice(0, at), topic: rest.slice(at + 1) })
+  if (rest.includes('+')) return [cutAt(rest.indexOf('+'))]
+  return [{ group: rest }, ...Array.from(rest.matchAll(/(?<=.)_(?=.)/g), ({ index }) => cutAt(index))]
+}
