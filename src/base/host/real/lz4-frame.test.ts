@@ -1,14 +1,16 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { SeededRandom } from '../simulated/seeded-random.ts'
-import { lz4ContentBytes } from './lz4-frame.ts'
+import { lz4Frames } from './lz4-frame.ts'
 import { optionalCodec } from './optional-codecs.ts'
 
 const lz4 = optionalCodec('lz4')
 const skip = lz4 === undefined
 const compressed = (bytes: Buffer): Buffer => lz4?.compress(bytes) ?? bytes
+const lz4ContentBytes = (bytes: Buffer): number =>
+  [...lz4Frames(bytes)].reduce((sum, { contentBytes }) => sum + contentBytes, 0)
 
-it('lz4ContentBytes returns the size of the content, also of several frames', { skip }, () => {
+it('lz4Frames returns the size of the content, also of several frames', { skip }, () => {
   const noise = new SeededRandom(1).bytes(70_000)
   const text = Buffer.from(Array.from({ length: 30_000 }, (_, i) => i * i).join())
   const contents = [Buffer.from('a'), Buffer.alloc(5_000_000), noise, text, Buffer.concat([noise, text])]
@@ -16,7 +18,7 @@ it('lz4ContentBytes returns the size of the content, also of several frames', { 
   assert.equal(lz4ContentBytes(Buffer.concat(contents.map(compressed))), Buffer.concat(contents).length)
 })
 
-it('lz4ContentBytes refuses a frame that is cut at any byte', { skip }, () => {
+it('lz4Frames refuses a frame that is cut at any byte', { skip }, () => {
   const frame = compressed(Buffer.from('RocketMQ '.repeat(60)))
   for (let end = 1; end < frame.length; end++)
     assert.throws(() => lz4ContentBytes(frame.subarray(0, end)), /unexpected end/)

@@ -4,16 +4,22 @@ const SKIPPABLE_MAGIC = 0x184d2a5
 const [HAS_DICTIONARY, HAS_CHECKSUM, HAS_SIZE, HAS_BLOCK_CHECKSUMS] = [0x01, 0x04, 0x08, 0x10]
 const MATCH_BYTES_MIN = 4
 
+interface Lz4Frame {
+  readonly bytes: Buffer
+  /** The sum of the lengths in its blocks. The size in the header is optional and may be false: it counts if it is larger. */
+  readonly contentBytes: number
+}
+
 /**
- * Returns the size of the content of LZ4 frames, without decompressing them. It adds up the lengths in the
- * blocks, because the size in the header is optional and may be false. If that one is larger, it counts.
+ * Returns the frames that have content. The package decodes only the first frame, without an error.
  * @throws RangeError if the bytes are not complete frames
  */
-export function lz4ContentBytes(bytes: Buffer): number {
-  const reader = new FrameReader(bytes)
-  let total = 0
-  while (!reader.isAtEnd) total += reader.frame()
-  return total
+export function* lz4Frames(bytes: Buffer): Generator<Lz4Frame> {
+  for (const reader = new FrameReader(bytes); !reader.isAtEnd; ) {
+    const { at } = reader
+    const contentBytes = reader.frame()
+    if (contentBytes > 0) yield { bytes: bytes.subarray(at, reader.at), contentBytes }
+  }
 }
 
 class FrameReader {
@@ -22,6 +28,10 @@ class FrameReader {
 
   constructor(bytes: Buffer) {
     this.#bytes = bytes
+  }
+
+  get at(): number {
+    return this.#at
   }
 
   get isAtEnd(): boolean {

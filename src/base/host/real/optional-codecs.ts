@@ -1,8 +1,8 @@
 import { createRequire } from 'node:module'
 import { errnoOf, messageOf } from '../../errors.ts'
 import { installed } from './installed-package.ts'
-import { lz4ContentBytes } from './lz4-frame.ts'
-import { isZstdCut, zstdStatedBytes } from './zstd-frame.ts'
+import { lz4Frames } from './lz4-frame.ts'
+import { zstdFrames, zstdStatedBytes } from './zstd-frame.ts'
 
 /** A compression that is not always available. Both methods throw the errors of their library. */
 export interface OptionalCodec {
@@ -26,6 +26,9 @@ const ZSTD_FULL = 'code -70'
 
 /** The default level of Node.js and zstd-jni. */
 const ZSTD_LEVEL = 3
+
+/** A frame counts as at least this much content, because node:zlib takes a buffer of this size for each. */
+const FRAME_BYTES_MIN = 16 * 1024
 
 interface Lz4Package {
   compressFrameSync(bytes: Buffer): Buffer
@@ -95,11 +98,11 @@ function lz4Codec(): OptionalCodec | undefined {
   return (
     lz4 && {
       compress: (bytes) => lz4.compressFrameSync(bytes),
-      decompress: (bytes, bytesMax) => {
+      decompress: frameByFrame(lz4Frames, ({ bytes, contentBytes }, bytesMax) => {
         // the package has no size limit
-        checkSize(lz4ContentBytes(bytes), bytesMax)
+        checkSize(contentBytes, bytesMax)
         return lz4.decompressFrameSync(bytes)
-      },
+      }),
     }
   )
 }
@@ -131,10 +134,9 @@ function zstdCodec(): OptionalCodec | undefined {
   const { zstdCompressSync, zstdDecompressSync } = zlib
   return {
     compress: (bytes) => zstdCompressSync(bytes),
-    decompress: (bytes, bytesMax) => {
-      if (isZstdCut(bytes)) throw new Error('unexpected end of the compressed data')
-      return zstdDecompressSync(bytes, { maxOutputLength: bytesMax })
-    },
+    decompress: frameByFrame(zstdFrames, (bytes, maxOutputLength) =>
+      zstdDecompressSync(bytes, { maxOutputLength }),
+    ),
   }
 }
 
@@ -145,7 +147,7 @@ async function loadZstdPackage(): Promise<void> {
   await zstd.init()
   found.set('zstd', {
     compress: (bytes) => bufferOf(zstd.compress(bytes, ZSTD_LEVEL)),
-    decompress: (bytes, bytesMax) => {
+    decompress: frameByFrame(zstdFrames, (bytes, bytesMax) => {
       const stated = zstdStatedBytes(bytes)
       checkSize(stated, bytesMax)
       try {
@@ -155,8 +157,26 @@ async function loadZstdPackage(): Promise<void> {
           throw beyondLimit(`more bytes than the limit of ${bytesMax}`)
         throw new Error('invalid Zstandard data', { cause })
       }
-    },
+    }),
   })
+}
+
+/** Returns a `decompress` that joins the contents of all frames, within one limit. */
+function frameByFrame<Frame>(
+  framesOf: (bytes: Buffer) => Iterable<Frame>,
+  decompress: (frame: Frame, bytesMax: number) => Buffer,
+): OptionalCodec['decompress'] {
+  return (bytes, bytesMax) => {
+    const contents: Buffer[] = []
+    let left = bytesMax
+    for (const frame of framesOf(bytes)) {
+      if (left <= 0) throw beyondLimit(`more bytes or frames than the limit of ${bytesMax} bytes allows`)
+      const content = decompress(frame, left)
+      contents.push(content)
+      left -= Math.max(content.length, FRAME_BYTES_MIN)
+    }
+    return contents.length === 1 ? (contents[0] as Buffer) : Buffer.concat(contents)
+  }
 }
 
 function bufferOf({ buffer, byteOffset, length }: Uint8Array): Buffer {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { isZstdCut } from './zstd-frame.ts'
+import { zstdFrames } from './zstd-frame.ts'
 
 const frames = {
   'a stream of RocketMQ': '28b52ffd005884000048526f636b65744d5120010010589523010000',
@@ -11,7 +11,8 @@ const frames = {
 it('a frame of Zstandard is cut if any byte is missing at its end', () => {
   for (const [name, hex] of Object.entries(frames)) {
     const frame = Buffer.from(hex, 'hex')
-    assert.equal(isZstdCut(frame), false, name)
-    for (let end = 0; end < frame.length; end++) assert(isZstdCut(frame.subarray(0, end)), `${name}, ${end}`)
+    assert.deepEqual([...zstdFrames(frame)], [frame], name)
+    for (let end = 0; end < frame.length; end++)
+      assert.throws(() => [...zstdFrames(frame.subarray(0, end))], /unexpected end/, `${name}, ${end}`)
   }
 })

@@ -6,30 +6,48 @@ const MAGIC = 0xfd2fb528
 const BLOCK_HEADER_BYTES = 3
 const RLE_BLOCK = 1
 
+/** The magic numbers of frames without content differ in their last four bits. */
+const SKIPPABLE_MAGIC = 0x184d2a5
+
+/** Even an empty or skippable frame has so many bytes. */
+const FRAME_BYTES_MIN = 8
+
 /**
- * Whether bytes end before their first frame of Zstandard does (RFC 8878, 3.1.1). Node.js 22 returns a
- * part of the content for them, without an error.
+ * Returns the frames of Zstandard, without the skippable ones (RFC 8878, 3.1). Node.js 22 and 24 decode only the
+ * first frame, and a part of one that is cut, without an error.
+ * @throws RangeError if the bytes are not complete frames
  */
-export function isZstdCut(bytes: Buffer): boolean {
-  if (bytes.length < 5) return true
-  if (bytes.readUInt32LE(0) !== MAGIC) return false
-  const descriptor = bytes.readUInt8(4)
-  let at = sizeFieldOf(descriptor).end
+export function* zstdFrames(bytes: Buffer): Generator<Buffer> {
+  let at = 0
+  do {
+    if (at + FRAME_BYTES_MIN > bytes.length) throw cut()
+    const isSkippable = bytes.readUInt32LE(at) >>> 4 === SKIPPABLE_MAGIC
+    const end = isSkippable ? at + 8 + bytes.readUInt32LE(at + 4) : frameEnd(bytes, at)
+    if (end > bytes.length) throw cut()
+    if (!isSkippable) yield bytes.subarray(at, end)
+    at = end
+  } while (at < bytes.length)
+}
+
+function frameEnd(bytes: Buffer, from: number): number {
+  if (bytes.readUInt32LE(from) !== MAGIC) throw new RangeError('the data is not a Zstandard frame')
+  const descriptor = bytes.readUInt8(from + 4)
+  let at = from + sizeFieldOf(descriptor).end
   while (at + BLOCK_HEADER_BYTES <= bytes.length) {
     const header = bytes.readUIntLE(at, BLOCK_HEADER_BYTES)
     at += BLOCK_HEADER_BYTES + (((header >> 1) & 3) === RLE_BLOCK ? 1 : header >> 3)
     const isLast = (header & 1) !== 0
-    if (isLast) return at + (descriptor & 4 ? 4 : 0) > bytes.length
+    if (isLast) return at + (descriptor & 4 ? 4 : 0)
   }
-  return true
+  throw cut()
 }
 
-/**
- * Returns the size of the content that the header of the first frame states; 0 if it has none.
- * @throws RangeError if the bytes do not begin with such a header
- */
+function cut(): RangeError {
+  return new RangeError('unexpected end of the compressed data')
+}
+
+/** Returns the size of the content that the header of a frame states; 0 if it has none. */
 export function zstdStatedBytes(bytes: Buffer): number {
-  if (bytes.readUInt32LE(0) !== MAGIC) throw new RangeError('the data is not a Zstandard frame')
   const { at, end } = sizeFieldOf(bytes.readUInt8(4))
   let size = 0
   for (let index = end - 1; index >= at; index--) size = size * 256 + bytes.readUInt8(index)

@@ -53,6 +53,26 @@ describe('the compression of a batch', () => {
     assert.throws(() => inflated('snappy', empties, 5000), tooLarge)
   })
 
+  it('may have several frames or streams, which share the limit', async () => {
+    const tooLarge = { code: ErrorCode.MESSAGE_TOO_LARGE }
+    const skippable = Buffer.from('532a4d18020000000102', 'hex')
+    const half = Buffer.alloc(20_000, 'a')
+    await loadZstd()
+    const cases = [
+      ['gzip', [gzipSync(half)]],
+      ['snappy', [xerialOf([half])]],
+      ['lz4', [skippable, requiredCodec('lz4').compress(half)]],
+      ['zstd', [skippable, requiredCodec('zstd').compress(half)]],
+      ['zstd', [zstdRunOf(half.length)]],
+    ] as const
+    for (const [name, frames] of cases) {
+      const bytes = Buffer.concat([...frames, ...frames])
+      assert.deepEqual(inflated(name, bytes, 40_000), Buffer.concat([half, half]), name)
+      assert.throws(() => inflated(name, bytes, 39_999), tooLarge, name)
+    }
+    assert.throws(() => inflated('zstd', Buffer.concat(Array(9).fill(zstdRunOf(1))), 40_000), tooLarge)
+  })
+
   it('never gives the whole content for data that is cut', async () => {
     for (const [name, bytes] of await samples()) {
       for (let end = 1; end < bytes.length; end++) {

@@ -52,8 +52,11 @@ export async function inflatedLater(
   }
 }
 
-function isXerial(bytes: Buffer): boolean {
-  return bytes.length >= XERIAL_HEADER_BYTES && XERIAL_MAGIC.compare(bytes, 0, XERIAL_MAGIC.length) === 0
+function isXerial(bytes: Buffer, at = 0): boolean {
+  return (
+    bytes.length - at >= XERIAL_HEADER_BYTES &&
+    XERIAL_MAGIC.compare(bytes, at, at + XERIAL_MAGIC.length) === 0
+  )
 }
 
 function ofXerial(bytes: Buffer, bytesMax: number): Buffer {
@@ -61,6 +64,11 @@ function ofXerial(bytes: Buffer, bytesMax: number): Buffer {
   const blocks: Buffer[] = []
   let left = bytesMax
   for (let at = XERIAL_HEADER_BYTES; at < bytes.length; ) {
+    // another stream may follow
+    if (isXerial(bytes, at)) {
+      at += XERIAL_HEADER_BYTES
+      continue
+    }
     const end = at + 4 + bytes.readUInt32BE(at)
     if (end > bytes.length) throw new RangeError('unexpected end of the compressed data')
     const block = codec.decompress(bytes.subarray(at + 4, end), left)
