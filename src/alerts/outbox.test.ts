@@ -137,6 +137,17 @@ describe('Outbox', () => {
     assert.deepEqual([delivery.outbox.count, delivery.clock.timerCount], [1, 0])
   })
 
+  it('waits as long as Retry-After says, up to an hour', async () => {
+    const cases = { 120: 120_000, 'Thu, 01 Jan 1970 00:01:00 GMT': 60_000, 99999: 3_600_000, soon: 1000 }
+    for (const [retryAfter, pauseMs] of Object.entries(cases)) {
+      const delivery = new Delivery()
+      delivery.response = { status: 429, text: '', retryAfter }
+      await delivery.add([alertOf('a')])
+      await delivery.add([alertOf('b')], pauseMs)
+      assert.deepEqual(delivery.attemptsMs, [0, pauseMs])
+    }
+  })
+
   it('tells failures without the URL, also those that come with status 200', async () => {
     const lookup = Object.assign(new Error(`getaddrinfo ENOTFOUND ${url.host}`), { code: 'ENOTFOUND' })
     const cases = [
@@ -146,6 +157,11 @@ describe('Outbox', () => {
         'dingtalk',
         { status: 200, text: '{"errcode":310000,"errmsg":"s3cret"}' },
         'the response has errcode 310000',
+      ],
+      [
+        'dingtalk',
+        { status: 200, text: '<html>' },
+        'the response has no errcode: check the URL and alertFormat',
       ],
       ['wecom', { status: 200, text: '{"errcode":0,"errmsg":"ok"}' }, undefined],
       ['feishu', { status: 200, text: '{"code": 19024}' }, 'the response has code 19024'],

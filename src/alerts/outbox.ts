@@ -125,9 +125,10 @@ export class Outbox {
   }
 
   #failed(failure: string): void {
-    const { clock, log } = this.#parts
+    const { clock, log, webhook } = this.#parts
     if (this.#failures === 0) log.warn({ failure }, 'could not deliver alerts to the webhook; retrying')
-    this.#retry = clock.after(Math.min(RETRY_MS_MIN * 2 ** this.#failures++, RETRY_MS_MAX), () => {
+    const backoffMs = Math.min(RETRY_MS_MIN * 2 ** this.#failures++, RETRY_MS_MAX)
+    this.#retry = clock.after(Math.max(backoffMs, webhook.pauseMs), () => {
       this.#retry = undefined
       this.wake()
     })

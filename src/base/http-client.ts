@@ -2,6 +2,8 @@
 export interface Posted {
   readonly status: number
   readonly text: string
+  /** The header Retry-After. */
+  readonly retryAfter?: string | undefined
 }
 
 /** Sends JSON to a URL. Rejects when the signal aborts it. */
@@ -10,22 +12,28 @@ export type Post = (url: URL, json: string, signal: AbortSignal) => Promise<Post
 export type RequestHeaders = Readonly<Record<string, string>>
 export type ResponseHeaders = Readonly<Record<string, unknown>>
 
-/** Sends binary bodies to HTTP servers, and discards the bodies of responses. */
+/** Sends binary bodies to HTTP servers, and returns the start of each response. */
 export interface Uploads {
-  /**
-   * Follows no redirect, because another server must not get the headers.
-   * @returns the status
-   */
-  post(url: URL, headers: RequestHeaders, body: Uint8Array, signal: AbortSignal): Promise<number>
+  /** Follows no redirect, because another server must not get the headers. */
+  post(
+    url: URL,
+    headers: RequestHeaders,
+    body: Uint8Array,
+    signal: AbortSignal,
+  ): Promise<{ readonly status: number; readonly body: Buffer }>
   /** Connects for the first request. */
   http2(origin: string): Http2Uploads
 }
 
 export interface Http2Uploads {
   /**
-   * Resolves when the stream has closed.
+   * Resolves with the body when the stream has closed.
    * @param onHeaders called with the headers of the response, and with its trailers
    */
-  request(headers: RequestHeaders, body: Uint8Array, onHeaders: (got: ResponseHeaders) => void): Promise<void>
+  request(
+    headers: RequestHeaders,
+    body: Uint8Array,
+    onHeaders: (got: ResponseHeaders) => void,
+  ): Promise<Buffer>
   close(): void
 }

@@ -8,15 +8,18 @@ const GRPC_PREFIX_BYTES = 5
 
 /** Takes the requests of one export. Errors have no text of the collector, which may repeat a secret header. */
 export interface Collector {
-  /** @throws Error if the metrics were not accepted */
-  send(metrics: ResourceMetrics, signal: AbortSignal): Promise<void>
+  /**
+   * @returns the number of data points that were rejected. OTLP forbids sending them again
+   * @throws Error if the request was not accepted
+   */
+  send(metrics: ResourceMetrics, signal: AbortSignal): Promise<number>
   close?(): void
 }
 
 /** OTLP over gRPC, on a connection of its own. */
 export function grpcCollector(uploads: Uploads, url: URL, headers: RequestHeaders): Collector {
   const session = uploads.http2(url.origin)
-  const send = (metrics: ResourceMetrics, signal: AbortSignal): Promise<void> =>
+  const send = (metrics: ResourceMetrics, signal: AbortSignal): Promise<number> =>
     new Promise((resolve, reject) => {
       const own = {
         ':method': 'POST',
@@ -24,8 +27,9 @@ export function grpcCollector(uploads: Uploads, url: URL, headers: RequestHeader
         'content-type': 'application/grpc',
         te: 'trailers',
       }
+      let isAccepted = false
       const check = ({ 'grpc-status': status }: ResponseHeaders): void => {
-        if (status === '0') resolve()
+        if (status === '0') isAccepted = true
         else if (status !== undefined)
           reject(new Error(`the collector responds with gRPC status ${Number(status)}`))
       }
@@ -33,9 +37,10 @@ export function grpcCollector(uploads: Uploads, url: URL, headers: RequestHeader
       const body = protobufOf(metrics)
       const prefix = Buffer.alloc(GRPC_PREFIX_BYTES)
       prefix.writeUInt32BE(body.length, 1)
-      session
-        .request({ ...headers, ...own }, Buffer.concat([prefix, body]), check)
-        .then(() => reject(new Error('the collector has not responded with gRPC')), reject)
+      session.request({ ...headers, ...own }, Buffer.concat([prefix, body]), check).then((response) => {
+        if (isAccepted) resolve(rejectedCountOf(response.subarray(GRPC_PREFIX_BYTES)))
+        else reject(new Error('the collector has not responded with gRPC'))
+      }, reject)
     })
   return { send, close: () => session.close() }
 }
@@ -43,21 +48,33 @@ export function grpcCollector(uploads: Uploads, url: URL, headers: RequestHeader
 /** OTLP over HTTP. A URL without a path gets the standard one. */
 export function httpCollector(uploads: Uploads, url: URL, headers: RequestHeaders): Collector {
   const target = url.pathname === '/' ? new URL('/v1/metrics', url) : url
-  const send = async (metrics: ResourceMetrics, signal: AbortSignal): Promise<void> => {
+  const send = async (metrics: ResourceMetrics, signal: AbortSignal): Promise<number> => {
     const all = { ...headers, 'content-type': 'application/x-protobuf' }
-    const status = await uploads.post(target, all, protobufOf(metrics), signal)
+    const { body, status } = await uploads.post(target, all, protobufOf(metrics), signal)
     if (status < 200 || status >= 300) throw new Error(`the collector responds with HTTP status ${status}`)
+    return rejectedCountOf(body)
   }
   return { send }
 }
 
 /** Writes OTLP's JSON into the log. */
 export function logCollector(log: Logger): Collector {
-  const send = async (metrics: ResourceMetrics): Promise<void> => {
+  const send = async (metrics: ResourceMetrics): Promise<number> => {
     const json = new TextDecoder().decode(JsonMetricsSerializer.serializeRequest(metrics))
     log.info({ otlp: JSON.parse(json) }, 'metrics')
+    return 0
   }
   return { send }
+}
+
+function rejectedCountOf(response: Buffer): number {
+  try {
+    return Number(
+      ProtobufMetricsSerializer.deserializeResponse(response).partialSuccess?.rejectedDataPoints ?? 0,
+    )
+  } catch {
+    return 0 // some receivers confirm with a text or with JSON, so only the status counts
+  }
 }
 
 function protobufOf(metrics: ResourceMetrics): Uint8Array {

@@ -66,7 +66,8 @@ async function exportTo(
 ): Promise<EventEmitter> {
   await once(server.listen(0, '127.0.0.1'), 'listening')
   const lines = new EventEmitter()
-  const write = ({ error }: { error?: string }, text: string): void => void lines.emit('line', error ?? text)
+  const write = ({ count, error }: { count?: number; error?: string }, text: string): void =>
+    void lines.emit('line', error ?? text, count)
   const config = {
     metricsExporterType,
     metricsGrpcExporterTarget: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
@@ -149,6 +150,28 @@ describe('the export to OpenTelemetry', () => {
     status = '0'
     assert.equal(await nextLine(INTERVAL_MS), 'the export of metrics works again')
   })
+
+  for (const type of ['OTLP_HTTP', 'OTLP_GRPC'] as const)
+    it(`reports the data points that a collector rejects with ${type}`, async (t) => {
+      const test = opened(t)
+      let rejectedCount = 0
+      const rejection = (): Buffer => {
+        rejectedCount += 7
+        return Buffer.of(0x0a, 2, 0x08, 7)
+      }
+      const server =
+        type === 'OTLP_HTTP'
+          ? createServer((_, response) => response.setHeader('connection', 'close').end(rejection()))
+          : createHttp2Server((request, response) => {
+              response.addTrailers({ 'grpc-status': '0' })
+              request.resume().on('end', () => response.end(Buffer.of(0, 0, 0, 0, 4, ...rejection())))
+            })
+      const lines = await exportTo(t, test, type, server)
+      const logged = once(lines, 'line')
+      await test.clock.advance(INTERVAL_MS)
+      const [line, count] = await finished(test, logged)
+      assert.deepEqual([line, count], ['the collector has rejected data points: see its log', rejectedCount])
+    })
 
   it('sends its headers over HTTP, and follows no redirection', async (t) => {
     const test = opened(t)

@@ -31,6 +31,8 @@ class OtlpExport {
   #timer: Timer
   #request: AbortController | undefined
   #isClosed = false
+  /** Data points of the last complete export that the collector has rejected. */
+  #rejectedCount = 0
   /** Why the last export has failed. */
   #failure: string | undefined
 
@@ -79,14 +81,18 @@ class OtlpExport {
       'service.instance.id': `${brokerName}@${advertised.host}:${advertised.port}`,
     })
     const collector = this.#collector()
+    let count = 0
     try {
       for await (const metrics of this.#reader.read(broker)) {
         if (this.#isClosed) return
-        await this.#send(collector, { resource, scopeMetrics: [{ scope: SCOPE, metrics }] })
+        count += await this.#send(collector, { resource, scopeMetrics: [{ scope: SCOPE, metrics }] })
       }
     } finally {
       collector.close?.()
     }
+    if (count > 0 && count !== this.#rejectedCount)
+      this.#parts.host.log.warn({ count }, 'the collector has rejected data points: see its log')
+    this.#rejectedCount = count
   }
 
   #collector(): Collector {
@@ -100,7 +106,7 @@ class OtlpExport {
       : httpCollector(uploads, url, headers)
   }
 
-  async #send(collector: Collector, metrics: ResourceMetrics): Promise<void> {
+  async #send(collector: Collector, metrics: ResourceMetrics): Promise<number> {
     const { config, host } = this.#parts
     const timeoutMs = config.metricGrpcExporterTimeOutInMills
     const request = new AbortController()
@@ -109,7 +115,7 @@ class OtlpExport {
       request.abort(new Error(`no response within ${timeoutMs} ms`)),
     )
     try {
-      await collector.send(metrics, request.signal)
+      return await collector.send(metrics, request.signal)
     } finally {
       timer.cancel()
     }

@@ -18,7 +18,9 @@ export async function httpPost(url: URL, json: string, signal: AbortSignal): Pro
         if (text.length > RESPONSE_LENGTH_MAX) response.destroy()
       })
       // the status counts even if the body is cut off
-      response.on('close', () => resolve({ status: response.statusCode ?? 0, text }))
+      response.on('close', () =>
+        resolve({ status: response.statusCode ?? 0, text, retryAfter: response.headers['retry-after'] }),
+      )
     })
     // without this listener, a response with status 101 would cause no event
     sent.on('upgrade', (response, socket) => {
