@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import { describe, it, type TestContext } from 'node:test'
 import { encodeFramed } from './codec/codec.ts'
 import { Code, MessageType, Permission } from './codec/generated/definition.ts'
@@ -105,6 +106,9 @@ describe('bad input', () => {
     )
     assert.match((await sending([0, 0, 0, 0, 9, 1])).grpcMessage, /before its request was complete/)
     assert.match((await sending([1, 0, 0, 0, 0])).grpcMessage, /compression/)
+    const { stream } = grpc.client.open('SendMessage', { 'grpc-encoding': 'gzip' })
+    const [headers] = await grpc.settled(once(stream.end(Buffer.of(1, 0, 0, 0, 0)), 'response'))
+    assert.equal(headers['grpc-accept-encoding'], 'identity')
     assert.match((await sending([], { 'content-type': 'text/plain' })).grpcMessage, /application\/grpc/)
     await grpc.send(message('orders'))
   })

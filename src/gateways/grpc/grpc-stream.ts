@@ -24,6 +24,8 @@ const [NO_ERROR, CANCEL] = [0, 8]
 const LACK_OF_MEMORY = 'connectionMemoryBytes is used up: make fewer calls at once, or raise it'
 
 const HEADERS = { ':status': 200, 'content-type': 'application/grpc' }
+/** gRPC's compression specification requires this in the refusal of a compressed call. */
+const FAILURE_HEADERS = { ...HEADERS, 'grpc-accept-encoding': 'identity' }
 const WITH_TRAILERS = { waitForTrailers: true, sendDate: false }
 const SUCCESS = { 'grpc-status': GrpcStatus.OK }
 
@@ -138,7 +140,8 @@ export abstract class GrpcStream implements ServedStream {
     this.stopReading()
     if (this.isClosed) return
     this.#trailers = trailersOf(status, text)
-    if (!this.#hasHeaders) this.#stream.respond({ ...HEADERS, ...this.#trailers }, { endStream: true })
+    if (!this.#hasHeaders)
+      this.#stream.respond({ ...FAILURE_HEADERS, ...this.#trailers }, { endStream: true })
     this.#end()
   }
 
