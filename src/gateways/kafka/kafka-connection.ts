@@ -148,13 +148,17 @@ export class KafkaConnection extends PeerConnection {
       return true
     }
     if (!this.requests.next()) return false
+    this.#handleOrPostpone(first === undefined)
+    return true
+  }
+
+  #handleOrPostpone(isFirst: boolean): void {
     const { buffer, at, end, part } = this.requests
-    if (part && !first && this.#admitsParts) this.#handlePart(part)
+    if (part && isFirst && this.#admitsParts) this.#handlePart(part)
     else if (part)
       this.#postpone(part.kind === 'batch' ? { ...part, records: keptBytes(part.records) } : part)
-    else if (!first && this.#admits(buffer, at)) this.#handle(buffer, at, end)
+    else if (isFirst && this.#admits(buffer, at)) this.#handle(buffer, at, end)
     else this.#postpone(keptBytes(buffer.subarray(at, end)))
-    return true
   }
 
   #admits(buffer: Buffer, at: number): boolean {
