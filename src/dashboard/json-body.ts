@@ -1,4 +1,5 @@
 import type { Exchange } from './exchange.ts'
+import { exceededLimitOf } from './json-shape.ts'
 import { Refusal } from './refusal.ts'
 
 /**
@@ -20,6 +21,8 @@ export async function jsonBytes(exchange: Exchange, bytesMax: number): Promise<U
  * @throws Refusal invalidParameter without the text, which can contain a secret
  */
 export function jsonObject(bytes: Uint8Array): Readonly<Record<string, unknown>> {
+  const limit = exceededLimitOf(bytes)
+  if (limit) throw new Refusal('invalidParameter', `The JSON of a request may have ${limit}.`)
   const refusal = new Refusal('invalidParameter', 'The body must be a JSON object in UTF-8.')
   let value: unknown
   try {
