@@ -85,7 +85,7 @@ async function start(name: string, hasGroups: boolean, clientIdOf: (index: numbe
     consumers.push(consumer)
   }
   if (hasGroups) await Promise.all(consumers.map((consumer, index) => join(consumer, `group-${index}`)))
-  return { name, pid: broker.process.pid, consumers, cpuNs: 0 }
+  return { name, pid: broker.process.pid ?? assert.fail(), consumers, cpuNs: 0 }
 }
 
 async function join(consumer: TestKafkaClient, groupId: string): Promise<void> {

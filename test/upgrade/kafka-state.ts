@@ -11,6 +11,7 @@ export class KafkaState {
   readonly #committed: string[] = []
   #groupOffset = ''
   #readerCount = 0
+  #clusterId: string | undefined
 
   /** For a restored broker, which continues on its own. */
   copy(): KafkaState {
@@ -18,6 +19,7 @@ export class KafkaState {
     copy.#committed.push(...this.#committed)
     copy.#groupOffset = this.#groupOffset
     copy.#readerCount = this.#readerCount
+    copy.#clusterId = this.#clusterId
     return copy
   }
 
@@ -31,6 +33,9 @@ export class KafkaState {
       const configEntries = [{ name: 'cleanup.policy', value: 'compact' }]
       if (round === 0)
         await admin.createTopics({ topics: [{ topic: TOPIC, numPartitions: 1, configEntries }] })
+      const { clusterId } = await admin.describeCluster()
+      this.#clusterId ??= clusterId
+      assert.equal(clusterId, this.#clusterId)
       await producer.connect()
       const begin = async (value: string) => {
         const transaction = await producer.transaction()

@@ -5,13 +5,10 @@ import { join } from 'node:path'
 import { it, type TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { realHost } from '#ternmq/base/host/real/real-host.ts'
 import { RELEASE } from '#ternmq/base/release.ts'
-import { SILENT_LOG } from '#ternmq/base/silent-log.ts'
-import { FeatureLevel } from '#ternmq/store/feature-level.ts'
-import { checkStoreFormat } from '#ternmq/store/store-format.ts'
 import { BrokerProcess } from '../harness/broker-process.ts'
 import { MAIN, ServerProcess } from '../harness/server-process.ts'
+import { TestCli } from '../harness/test-cli.ts'
 import { testFolder } from '../harness/test-end.ts'
 import { listedPorts } from './kafka-state.ts'
 import { oldCluster, releasesOf, SETTINGS } from './old-cluster.ts'
@@ -83,12 +80,10 @@ async function keepLevel(t: TestContext, shape: 'single' | 'raft'): Promise<void
 async function refuseFormat(t: TestContext): Promise<void> {
   const broker = await BrokerProcess.start(t, { settings: SETTINGS })
   await broker.restart({ main: PREVIOUS })
+  await broker.restart({ main: MAIN })
+  await new TestCli(broker).json('topic', 'create', 'x'.repeat(249))
   await broker.stop()
   const { dir } = broker
-  const host = { ...realHost(SILENT_LOG), release: { ...RELEASE, features: ['batches'] } }
-  const features = new FeatureLevel(host, dir)
-  features.open(checkStoreFormat(host, dir), 0)
-  features.use({ name: 'batches', level: 2 })
 
   const files = () =>
     readdirSync(dir, { recursive: true, encoding: 'utf8' }).map((name) => [
@@ -99,8 +94,8 @@ async function refuseFormat(t: TestContext): Promise<void> {
   const backup = new ServerProcess(t, ['backup', testFolder(t), '--store-path-root-dir', dir], {
     main: PREVIOUS,
   })
-  for (const { code, stderr } of [await broker.spawn().ended, await backup.ended]) {
-    assert.match(stderr, /has format 2, which needs TernMQ 0\.3\.0 or newer/)
+  for (const { code, stderr } of [await broker.spawn({ main: PREVIOUS }).ended, await backup.ended]) {
+    assert.match(stderr, /has format 4, which needs TernMQ 0\.5\.0 or newer/)
     assert.equal(code, 1)
   }
   assert.deepEqual(files(), before)

@@ -25,7 +25,7 @@ func kafkaGoUser(ctx context.Context, name string) {
 		}},
 	})).Results[0].Error)
 	succeed(must(admin.CreateACLs(ctx, &kafka.CreateACLsRequest{ACLs: []kafka.ACLEntry{{
-		Principal: "User:" + name, Host: "*", PermissionType: kafka.ACLPermissionTypeAllow, Operation: kafka.ACLOperationTypeCreate,
+		Principal: "User:" + name, Host: "*", PermissionType: kafka.ACLPermissionTypeAllow, Operation: kafka.ACLOperationTypeAll,
 		ResourceType: kafka.ResourceTypeTopic, ResourcePatternType: kafka.PatternTypeLiteral, ResourceName: name,
 	}}})).Errors[0])
 	create := func(password, topic string) error {

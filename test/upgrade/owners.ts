@@ -1,0 +1,62 @@
+import assert from 'node:assert/strict'
+import { it, type TestContext } from 'node:test'
+import { startCluster } from '../harness/cluster.ts'
+import { eventually } from '../harness/eventually.ts'
+import { MAIN } from '../harness/server-process.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { SETTINGS } from './old-cluster.ts'
+import { PREVIOUS } from './previous-release.ts'
+
+/** 0.2.0 stores the retries of both in one queue. */
+const OWNERS = [
+  { group: 'app', topic: 'vip_events' },
+  { group: 'app_vip', topic: 'events' },
+]
+const SHARED = { topic: '%RETRY%app_vip_events', brokerName: SETTINGS.brokerName, queueId: 0 }
+
+export function ownerTests(): void {
+  it('gives each pending retry of a shared queue to its own group', separateRetries)
+  it('rolls back after deletions of a topic and a group', rollBackDeletions)
+}
+
+async function separateRetries(t: TestContext): Promise<void> {
+  const cluster = await startCluster({ t, shape: 'single', main: PREVIOUS, settings: SETTINGS })
+  const client = await cluster.client()
+  for (const { topic } of OWNERS) {
+    await new TestCli(cluster).json('topic', 'create', topic, '--queues', '1')
+    await client.producer().send({ topic, body: topic })
+  }
+  const popAll = (invisibleMs: number) =>
+    Promise.all(
+      OWNERS.map(async (owner) =>
+        (await client.pop({ ...owner, invisibleMs }).pull({ waitMs: 20_000 })).map(({ text }) => text),
+      ),
+    )
+  assert.deepEqual(await popAll(5000), [['vip_events'], ['events']])
+  await eventually(async () => assert.equal(await client.admin.maxOffset(SHARED), 2))
+  await (await cluster.leader()).restart({ main: MAIN })
+  assert.deepEqual(await popAll(60_000), [['vip_events'], ['events']])
+}
+
+async function rollBackDeletions(t: TestContext): Promise<void> {
+  const cluster = await startCluster({ t, shape: 'single', settings: SETTINGS })
+  const [broker, cli, client] = [await cluster.leader(), new TestCli(cluster), await cluster.client()]
+  const [group, topic] = ['billing', 'orders']
+  const passes = async (body: string): Promise<void> => {
+    await client.producer().send({ topic, body })
+    const consumer = client.pop({ group, topic, invisibleMs: 600_000 })
+    assert.deepEqual(
+      (await consumer.pull({ waitMs: 20_000 })).map(({ text }) => text),
+      [body],
+    )
+  }
+  await cli.json('topic', 'create', topic, '--queues', '1')
+  await passes('deleted')
+  await cli.json('group', 'delete', group, '--offsets', '--yes')
+  await cli.json('topic', 'delete', topic, '--yes')
+  await cli.json('topic', 'create', topic, '--queues', '1')
+  await broker.restart({ main: PREVIOUS })
+  await passes('after the rollback')
+  await broker.restart({ main: MAIN })
+  await passes('after the upgrade')
+}
