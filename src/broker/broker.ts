@@ -90,7 +90,7 @@ interface BrokerParts extends LifecycleParts {
 
 /** Composes the core that all gateways share: topics, groups, messages and offsets, but no protocol. */
 export class Broker extends Lifecycle {
-  readonly topics = new TopicTable(this.settings, this.role, this.store, this.host.clock)
+  readonly topics = new TopicTable(this.settings, this.role, this.store, this.host)
   readonly mappings = new QueueMappings(this.host.clock)
   readonly policies = new TopicPolicies()
   readonly groups = new SubscriptionGroupTable(this.settings, this.host.clock)

@@ -280,7 +280,7 @@ describe('a backlog', () => {
         await run('audit', ...more),
         /^2.*billing reads orders-rescue too.*--into orders-rescue-audit/s,
       )
-      assert.match(await run('audit', '--into', 'x'.repeat(128), ...more), /^2.*too long/s)
+      assert.match(await run('audit', '--into', 'x'.repeat(250), ...more), /^2.*too long/s)
       assert.match(await run('audit', '--into', 'orders', ...more), /^2.*another topic/s)
     }
     assert.match(await run('audit', '--into', 'orders-rescue', '--dry-run'), /^0.*billing reads/s)

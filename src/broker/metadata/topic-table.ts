@@ -1,9 +1,10 @@
 import { MqError } from '../../base/errors.ts'
-import type { Clock } from '../../base/host.ts'
+import type { Clock, Host } from '../../base/host.ts'
 import { runToEnd, type Steps } from '../../base/steps.ts'
 import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
 import { writeFastJson } from '../../protocol/json/fastjson-writer.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
+import { LazyTable, mapped } from '../../protocol/json/lazy-json.ts'
 import { TopicSysFlag } from '../../protocol/message/sys-flag.ts'
 import {
   DATA_VERSION_ZERO,
@@ -15,27 +16,25 @@ import {
 import {
   checkTopic,
   groupOfTopic,
+  isLongTopic,
   isRetryTopic,
   isSystemTopic,
   replyTopicOf,
   SystemTopic,
 } from '../../protocol/model/names.ts'
 import { isInherited, Permission } from '../../protocol/model/permission.ts'
-import {
-  decodeTopicConfig,
-  readTopicConfig,
-  type TopicConfig,
-  topicConfig,
-  topicConfigJson,
-  topicConfigsJson,
-} from '../../protocol/model/topic-config.ts'
+import { type TopicConfig, topicConfig } from '../../protocol/model/topic-config.ts'
 import type { TopicQueues } from '../../store/consume-queue/consume-queue-table.ts'
+import { LONG_NAMES } from '../../store/consume-queue/topic-folders.ts'
+import type { FeatureLevel } from '../../store/feature-level.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
 import type { MessageType } from '../counts/message-type.ts'
 import { QueueTraffic } from '../counts/queue-traffic.ts'
 import type { Role } from '../role.ts'
 import { type LargeMetadataTable, NEW_VERSION } from './metadata.ts'
+import { TopicIds } from './topic-ids.ts'
 import { planReplacement, type TopicReplacement } from './topic-replacement.ts'
+import { readTopicRow, type TopicRow, topicRowJson } from './topic-row.ts'
 
 /** What has happened to a transactional or timer message for a topic. */
 export type TopicEvent = 'committed' | 'rolledBack' | 'timerIn' | 'timerOut'
@@ -47,6 +46,8 @@ export type TopicEvent = 'committed' | 'rolledBack' | 'timerIn' | 'timerOut'
 export interface Topic {
   readonly name: string
   config: TopicConfig
+  /** See `idOf`. */
+  storedId: string | undefined
   /**
    * Queues that clients may read: those of `config`, and others with unread messages
    * (`ClosingQueues`).
@@ -68,6 +69,7 @@ export interface Topic {
 
 /** Functions of the store that the table needs. */
 export interface TopicStore {
+  readonly features: FeatureLevel
   topic(name: string): TopicQueues
   deleteTopic(name: string): void
 }
@@ -85,6 +87,7 @@ export class TopicTable implements LargeMetadataTable {
    */
   onQueuesReduced: (topic: Topic, before: number) => void = () => undefined
   dataVersion: DataVersion = DATA_VERSION_ZERO
+  readonly ids: TopicIds<Topic>
   readonly #role: Role
   readonly #settings: BrokerSettings
   readonly #store: TopicStore
@@ -98,11 +101,16 @@ export class TopicTable implements LargeMetadataTable {
   readonly #autoCreated = new Set<string>()
   #isFound = false
 
-  constructor(settings: BrokerSettings, role: Role, store: TopicStore, clock: Clock) {
+  constructor(settings: BrokerSettings, role: Role, store: TopicStore, host: Pick<Host, 'clock' | 'random'>) {
     this.#role = role
     this.#settings = settings
     this.#store = store
-    this.#clock = clock
+    this.#clock = host.clock
+    this.ids = new TopicIds(
+      host,
+      () => store.features.state.level,
+      () => this.#topics.values(),
+    )
   }
 
   /** Whether the table follows that of a master. */
@@ -206,6 +214,7 @@ export class TopicTable implements LargeMetadataTable {
   /** Like `put` for several topics. If one is refused, none is changed. */
   putAll(configs: readonly TopicConfig[]): void {
     for (const { topicName } of configs) this.checkName(topicName)
+    for (const { topicName } of configs) this.#useName(topicName)
     this.#put(configs)
   }
 
@@ -214,6 +223,23 @@ export class TopicTable implements LargeMetadataTable {
     checkTopic(name)
     if (this.isSystem(name))
       throw new MqError('invalidParameter', `topic ${name} conflicts with a system topic`)
+    this.#checkLength(name)
+  }
+
+  /** Why a valid name is too long for a new topic at the present feature level; undefined if it is not. */
+  lengthProblemOf(name: string): string | undefined {
+    const { features } = this.#store
+    if (!isLongTopic(name) || features.allows(LONG_NAMES)) return undefined
+    return `a topic name of ${name.length} characters needs feature level ${LONG_NAMES.level}, but this broker has level ${features.state.level}. Run: ternmq cluster upgrade`
+  }
+
+  #checkLength(name: string): void {
+    const problem = this.lengthProblemOf(name)
+    if (problem !== undefined) throw new MqError('invalidParameter', problem)
+  }
+
+  #useName(name: string): void {
+    if (isLongTopic(name)) this.#store.features.use(LONG_NAMES)
   }
 
   /**
@@ -281,6 +307,8 @@ export class TopicTable implements LargeMetadataTable {
         `cannot create topic ${name} without queues (defaultTopicQueueNums ${clientQueueNums})`,
       )
     }
+    this.#checkLength(name)
+    this.#useName(name)
     this.#autoCreated.add(name)
     const perm = template.perm & ~Permission.INHERIT
     this.#put([topicConfig(name, { ...given, readQueueNums: queueNums, writeQueueNums: queueNums, perm })])
@@ -331,20 +359,20 @@ export class TopicTable implements LargeMetadataTable {
     const topic = this.#topics.get(name)
     if (!topic) return
     this.#remove(name)
-    this.#set(topic.config)
+    this.#set(topic)
   }
 
   *prepare(content: Buffer): Steps<() => void> {
-    const configs = new Map<string, TopicConfig>()
+    const rows = new Map<string, TopicRow>()
     const fields = yield* JsonFields.readingFile(content, this.fileName, {
       topicConfigTable: (_, value, path) => {
-        const config = readTopicConfig(new JsonFields(value, path))
-        configs.set(config.topicName, config)
+        const row = readTopicRow(new JsonFields(value, path))
+        rows.set(row.config.topicName, row)
       },
     })
     const dataVersion = readDataVersion(fields.optionalObject('dataVersion'))
     const planning = (): Steps<TopicReplacement<Topic>> =>
-      planReplacement(this.#topics, configs, (config) => this.#newTopic(config))
+      planReplacement(this.#topics, rows, (row) => this.#newTopic(row))
     const changeCount = this.#changeCount
     const plan = yield* planning()
     return () => {
@@ -357,31 +385,34 @@ export class TopicTable implements LargeMetadataTable {
   replay(text: string): void {
     this.#isFound = true
     if (text[0] === '-') this.#remove(text.slice(1))
-    else this.#set(decodeTopicConfig(Buffer.from(text.slice(1))))
+    else this.#set(readTopicRow(JsonFields.ofBody(Buffer.from(text.slice(1)), 'topic config')))
     this.dataVersion = nextDataVersion(this.dataVersion, this.#clock.nowMs())
   }
 
   content(): FastJsonObject {
+    // copies, because files are written in slices
+    const rows = this.all().map(({ config, storedId }) => ({ config, storedId }))
     return {
       dataVersion: dataVersionJson(this.dataVersion),
-      topicConfigTable: topicConfigsJson(this.configs()),
+      topicConfigTable: new LazyTable(mapped(rows, (row) => [row.config.topicName, topicRowJson(row)])),
     }
   }
 
   /** Keeps the entries, because a slave loads the table repeatedly, and requests refer to them. */
   #replace({ added, kept, removed, topics }: TopicReplacement<Topic>): void {
-    for (const { config, name, queues } of added)
-      if (queues.isForgotten) topics.set(name, this.#newTopic(config))
+    this.ids.reset()
+    for (const topic of added) if (topic.queues.isForgotten) topics.set(topic.name, this.#newTopic(topic))
     for (const name of removed) this.#remove(name)
     this.#topics = topics
     this.#changeCount++
-    for (const [topic, config] of kept) this.#change(topic, config)
+    for (const [topic, row] of kept) this.#change(topic, row)
   }
 
   #remove(name: string): void {
     const topic = this.#topics.get(name)
     if (!topic) return
     topic.isDeleted = true
+    this.ids.removed(topic)
     this.#topics.delete(name)
     this.#changeCount++
     this.#autoCreated.delete(name)
@@ -389,37 +420,57 @@ export class TopicTable implements LargeMetadataTable {
   }
 
   #addSystem(name: string, given: Partial<TopicConfig>): void {
-    this.#set(topicConfig(name, given))
+    this.#set({ config: topicConfig(name, given), storedId: this.#topics.get(name)?.storedId })
   }
 
   #put(configs: readonly TopicConfig[]): void {
-    for (const config of configs) this.#set(config)
+    const topics = configs.map((config) =>
+      this.#set({ config, storedId: this.#storedIdOf(config.topicName) }),
+    )
     this.dataVersion = nextDataVersion(this.dataVersion, this.#clock.nowMs())
-    for (const config of configs) this.onChange(`+${writeFastJson(topicConfigJson(config))}`)
+    for (const topic of topics) this.onChange(`+${writeFastJson(topicRowJson(topic))}`)
     for (const callback of this.#followers) callback(configs)
   }
 
-  #set(config: TopicConfig): void {
-    const known = this.#topics.get(config.topicName)
-    if (known) this.#change(known, config)
-    else {
-      this.#topics.set(config.topicName, this.#newTopic(config))
-      this.#changeCount++
-    }
+  /** Only a new topic gets an id, and none that clients cannot address by one. */
+  #storedIdOf(name: string): string | undefined {
+    const known = this.#topics.get(name)
+    if (known || this.isCopy || this.isSystem(name) || isRetryTopic(name)) return known?.storedId
+    return this.ids.draw(name)
   }
 
-  #change(topic: Topic, config: TopicConfig): void {
+  #set(row: TopicRow): Topic {
+    const known = this.#topics.get(row.config.topicName)
+    if (known) {
+      this.#change(known, row)
+      return known
+    }
+    const topic = this.#newTopic(row)
+    this.#topics.set(topic.name, topic)
+    this.ids.added(topic)
+    this.#changeCount++
+    return topic
+  }
+
+  #change(topic: Topic, { config, storedId }: TopicRow): void {
+    // another id does not prove a deletion: an older master drops them
+    if (storedId !== topic.storedId) {
+      this.ids.removed(topic)
+      topic.storedId = storedId
+      this.ids.added(topic)
+    }
     const before = topic.readQueueNums
     topic.config = config
     topic.readQueueNums = config.readQueueNums
     if (config.readQueueNums < Math.max(before, config.writeQueueNums)) this.onQueuesReduced(topic, before)
   }
 
-  #newTopic(config: TopicConfig): Topic {
+  #newTopic({ config, storedId }: TopicRow): Topic {
     const name = config.topicName
     return {
       name,
       config,
+      storedId,
       readQueueNums: config.readQueueNums,
       queues: this.#store.topic(name),
       isSystem: this.isSystem(name),

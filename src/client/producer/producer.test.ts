@@ -109,7 +109,7 @@ describe('Producer', () => {
       { topic: 'orders', body: Buffer.alloc(1001) },
       { topic: 'or ders', body: 'x' },
       { topic: '', body: 'x' },
-      { topic: 'x'.repeat(128), body: 'x' },
+      { topic: 'x'.repeat(250), body: 'x' },
       { topic: 'orders', body: 'x', tag: 'a\u0001b' },
       { topic: 'orders', body: 'x', keys: ['a b'] },
       { topic: 'orders', body: 'x', properties: { TAGS: 'a' } },

@@ -2,7 +2,7 @@ import { MqError } from '../../base/errors.ts'
 
 /**
  * Maximum characters of a topic name. Longer than any that a broker creates: a pop retry topic
- * contains a group of 255 and a topic of 127 characters.
+ * contains a group of 255 and a topic of 249 characters.
  */
 export const TOPIC_NAME_LENGTH_MAX = 512
 

@@ -23,8 +23,8 @@ describe('names', () => {
     const broken: [string, RegExp][] = [
       ['', /^the topic name is empty$/],
       [' \t', /^the topic name is empty$/],
-      ['x'.repeat(128), /is too long: 128 characters, the maximum is 127$/],
-      [`%DLQ%${'x'.repeat(251)}`, /is too long: 256 characters, the maximum is 255$/],
+      ['x'.repeat(250), /is too long: 250 characters, the maximum is 249$/],
+      [`%DLQ%${'x'.repeat(508)}`, /is too long: 513 characters, the maximum is 512$/],
       ['../etc', /^invalid topic name "\.\.\/etc": only letters, digits and % \| _ - are allowed$/],
       ['a\u0000', /^invalid topic name/],
     ]

@@ -1,11 +1,12 @@
 import { MqError } from '../../base/errors.ts'
 
-/**
- * Maximum length of a topic name. Retry and DLQ topics contain a group name and may have 255
- * characters.
- */
-export const TOPIC_LENGTH_MAX = 127
-export const RETRY_TOPIC_LENGTH_MAX = 255
+/** Maximum length of a topic name. Retry and DLQ topics may be longer: they contain a group name, and some a topic name too. */
+export const TOPIC_LENGTH_MAX = 249
+export const RETRY_TOPIC_LENGTH_MAX = 512
+
+/** The same limits in RocketMQ, and in TernMQ up to 0.4. */
+const SHORT_TOPIC_LENGTH_MAX = 127
+const SHORT_RETRY_TOPIC_LENGTH_MAX = 255
 
 /**
  * Maximum length of a group name (RocketMQ up to 5.3.3; clients of later releases reject more than
@@ -79,12 +80,18 @@ const forbiddenTopics: ReadonlySet<string> = new Set([
 ])
 
 /**
- * Checks a topic name with the rules of RocketMQ's TopicValidator.
+ * Checks a topic name with the rules of RocketMQ's TopicValidator, but with higher limits for its length.
  * @throws MqError invalidParameter with the violated rule
  */
 export function checkTopic(topic: string): void {
   const isOfGroup = isRetryTopic(topic) || isDlqTopic(topic)
   checkName('topic', topic, isOfGroup ? RETRY_TOPIC_LENGTH_MAX : TOPIC_LENGTH_MAX)
+}
+
+/** Whether RocketMQ and TernMQ 0.4 refuse a topic name because of its length. */
+export function isLongTopic(topic: string): boolean {
+  const isOfGroup = isRetryTopic(topic) || isDlqTopic(topic)
+  return topic.length > (isOfGroup ? SHORT_RETRY_TOPIC_LENGTH_MAX : SHORT_TOPIC_LENGTH_MAX)
 }
 
 /**

@@ -178,7 +178,7 @@ export function topicTableJson(
 }
 
 /** The topics as JSON, by name. */
-export function topicConfigsJson(configs: readonly TopicConfig[]): LazyTable {
+function topicConfigsJson(configs: readonly TopicConfig[]): LazyTable {
   return new LazyTable(mapped(configs, (config) => [config.topicName, topicConfigJson(config)]))
 }
 

@@ -78,7 +78,7 @@ describe('topicHandlers', () => {
     const { family, test } = setUp(t)
     const faults: [Record<string, string>, string, RegExp][] = [
       [{ topic: 'a b' }, 'invalidParameter', /^invalid topic name/],
-      [{ topic: 'x'.repeat(128) }, 'invalidParameter', /the maximum is 127/],
+      [{ topic: 'x'.repeat(250) }, 'invalidParameter', /the maximum is 249/],
       [{ topic: 'TBW102' }, 'invalidParameter', /conflicts with a system topic/],
       [{ topic: 'TestCluster' }, 'invalidParameter', /conflicts with a system topic/],
       [{ topic: 'rmq_sys_own' }, 'invalidParameter', /conflicts with a system topic/],
