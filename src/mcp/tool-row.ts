@@ -13,13 +13,14 @@ export interface TextLimits {
 /** Lists and objects in a cell are cut after this number of entries. */
 const ENTRIES_MAX = 50
 
-/** Cells that the sender of a message has filled, with their names in `userData`. */
+/** Cells that the sender or a consumer of a message has filled, with their names in `userData`. */
 const USER_CELLS: Readonly<Record<string, string>> = {
   tag: 'tag',
   keys: 'keys',
   propertyMap: 'properties',
   keyBase64: 'keyBase64',
   headerList: 'headers',
+  reason: 'reason',
 }
 
 /** Cells that repeat others. */

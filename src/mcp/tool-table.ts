@@ -73,7 +73,7 @@ export const toolTable: Readonly<Record<string, ToolTerms>> = {
     'What clients with message trace have reported about one message: its send and its deliveries.',
   ),
   'dlq list': list(
-    'The dead letters of a group: messages that it failed to handle too often, with their first topic, and whether they were redriven.',
+    'The dead letters of a group: messages that it failed to handle, with their first topic, cause and reason, and whether they were redriven.',
   ),
   'offset changes': list(
     'Recent changes of the offsets of groups, with the id and broker that offset_undo needs.',

@@ -113,6 +113,7 @@ async function rescued(
 /** Whether a message with the same id is a retry or dead letter of the group. */
 function isRetryOf(copy: MessageExt, message: MessageExt, group: string): boolean {
   const { properties } = copy
+  if ((properties.get(PropertyName.TERN_RETRY_GROUP) ?? group) !== group) return false
   if (copy.topic === SystemTopic.SCHEDULE && properties.get(PropertyName.REAL_TOPIC) !== retryTopicOf(group))
     return false
   const originOf = (each: MessageExt): string =>

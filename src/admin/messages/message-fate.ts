@@ -1,4 +1,5 @@
 import { MqError } from '../../base/errors.ts'
+import { reasonOf } from '../../protocol/message/dead-letter-reason.ts'
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { COPIED_FROM } from '../../protocol/message/message-copy.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
@@ -188,7 +189,9 @@ function copyFate(
 function deadFate(facts: GroupFacts, letter: MessageExt, timeText: (ms: number) => string): MessageFate {
   const { group, moved } = facts
   const id = letter.properties.get(PropertyName.UNIQ_KEY) ?? ''
-  const finding = `The group has failed to handle it. It became a dead letter at ${timeText(letter.storeTimestamp)}.`
+  // a finding must not quote the reason, which a consumer has written
+  const { cause } = reasonOf(letter.properties)
+  const finding = `The group has failed to handle it. It became a dead letter at ${timeText(letter.storeTimestamp)} (cause: ${cause}).`
   const dead = { state: 'deadLetter', retries: letter.reconsumeTimes } as const
   if (!moved) return { ...dead, finding, command: ternmq('dlq', 'redrive', group, '--id', id) }
   const place = `queue ${moved.queueId} at offset ${moved.queueOffset}`

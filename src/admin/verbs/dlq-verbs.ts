@@ -1,4 +1,5 @@
 import { ClientError } from '../../client/client-error.ts'
+import { reasonOf } from '../../protocol/message/dead-letter-reason.ts'
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { dlqTopicOf } from '../../protocol/model/names.ts'
 import { Failover } from '../cluster/failover.ts'
@@ -43,7 +44,7 @@ const letters = {
 }
 
 function letterRow(message: MessageExt, row: Row): Row {
-  return { origin: originTopicOf(message) ?? '(unknown)', ...row }
+  return { origin: originTopicOf(message) ?? '(unknown)', ...reasonOf(message.properties), ...row }
 }
 
 const list = verb('dlq', 'list', {
@@ -75,11 +76,13 @@ const list = verb('dlq', 'list', {
       'stored',
       'retries',
       'isRedriven',
+      'cause',
+      'reason',
       'body',
     ]
     return {
       ...table(rows, columns),
-      spare: ['id', 'queue', 'offset', 'retries', 'tag', 'isRedriven'],
+      spare: ['id', 'queue', 'offset', 'retries', 'tag', 'isRedriven', 'stored'],
       shown: { isRedriven: { heading: 'redriven' } },
     }
   },

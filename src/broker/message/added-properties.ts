@@ -1,4 +1,4 @@
-import { DLQ_CAUSE, DLQ_REASON } from '../../protocol/message/dead-letter-reason.ts'
+import { DLQ_CAUSE, DLQ_REASON, GIVEN_CAUSE } from '../../protocol/message/dead-letter-reason.ts'
 import { COPIED_FROM, COPIED_TIMES } from '../../protocol/message/message-copy.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 
@@ -26,6 +26,7 @@ export const OF_EARLIER_FAILURE: ReadonlySet<string> = new Set([
   PropertyName.TERN_RETRY_DETACHED,
   DLQ_CAUSE,
   DLQ_REASON,
+  GIVEN_CAUSE,
 ])
 
 /** Properties that a message in a retry topic can do without, the least useful first. */
@@ -52,4 +53,9 @@ export const SPARE_IN_RETRY: readonly string[] = [
 export const SPARE_IN_DEAD_LETTER: readonly string[] = [...SPARE_IN_RETRY, PropertyName.RETRY_TOPIC]
 
 /** Properties that brokers, clients and tools add to a message after its first send. */
-export const ADDED_LATER: readonly string[] = [...SPARE_IN_DEAD_LETTER, COPIED_FROM, COPIED_TIMES]
+export const ADDED_LATER: readonly string[] = [
+  ...SPARE_IN_DEAD_LETTER,
+  COPIED_FROM,
+  COPIED_TIMES,
+  GIVEN_CAUSE,
+]

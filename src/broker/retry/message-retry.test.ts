@@ -104,7 +104,7 @@ describe('MessageRetry', () => {
           ...[['MSG_REGION', 'DefaultRegion'] as const, ['TRACE_ON', 'true'], ['CLUSTER', 'TestCluster']],
           ...[['RETRY_TOPIC', 'orders'] as const, ['WAIT', 'false'], ['DELAY', '3']],
           ['ORIGIN_MESSAGE_ID', `7F00000100002A9F${at.toString(16).toUpperCase().padStart(16, '0')}`],
-          ...[['REAL_TOPIC', RETRY] as const, ['REAL_QID', '0']],
+          ...[['REAL_TOPIC', RETRY] as const, ['REAL_QID', '0'], ['TERN_RETRY_GROUP', 'billing']],
         ].sort(),
       ),
     )

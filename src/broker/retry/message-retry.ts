@@ -1,9 +1,10 @@
 import { MqError } from '../../base/errors.ts'
 import type { Clock, Random } from '../../base/host.ts'
 import {
+  consumerCauseOf,
   type DeadLetterCause,
-  DLQ_CAUSE,
   DLQ_REASON,
+  GIVEN_CAUSE,
   reasonProperties,
 } from '../../protocol/message/dead-letter-reason.ts'
 import { decodeMessage, type MessageExt } from '../../protocol/message/message-codec.ts'
@@ -189,14 +190,8 @@ export class MessageRetry {
   readonly divert = (message: IncomingMessage, properties: StoredProperties): Diversion | undefined => {
     const { topic } = message
     if (!topic?.isRetry) {
-      if (isDlqTopic(message.topicName)) {
-        const isExhausted =
-          message.reconsumeTimes > Number(properties.scan.optionalText(PropertyName.MAX_RECONSUME_TIMES))
-        properties.set(
-          reasonProperties(isExhausted ? 'exhausted' : 'rejected', sentReasonOf(properties)),
-          OF_EARLIER_FAILURE,
-        )
-      }
+      if (isDlqTopic(message.topicName))
+        properties.set(sentReasonOf(properties, 'rejected'), OF_EARLIER_FAILURE)
       return undefined
     }
     const group = groupOfTopic(topic.name) ?? ''
@@ -211,7 +206,7 @@ export class MessageRetry {
     properties.set(
       [
         [PropertyName.DELAY, '-1'],
-        ...reasonProperties(cause, sentReasonOf(properties)),
+        ...sentReasonOf(properties, cause),
         ...originOf({
           topic: origin,
           messageId: scan.optionalText(PropertyName.UNIQ_KEY),
@@ -322,9 +317,10 @@ export class MessageRetry {
   }
 }
 
-/** Returns the reason that a client gives. One beside a cause comes from a dead letter that it has consumed. */
-function sentReasonOf({ scan }: StoredProperties): string | undefined {
-  return scan.find(DLQ_CAUSE) < 0 ? scan.optionalText(DLQ_REASON) : undefined
+/** Explains a dead letter that a client sends. A reason without `GIVEN_CAUSE` is that of an earlier failure. */
+function sentReasonOf({ scan }: StoredProperties, cause: DeadLetterCause): [string, string][] {
+  const given = consumerCauseOf(scan.optionalText(GIVEN_CAUSE))
+  return given ? reasonProperties(given, scan.optionalText(DLQ_REASON)) : reasonProperties(cause)
 }
 
 /** Properties with the original topic and message id, for consumers. */

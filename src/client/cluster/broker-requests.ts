@@ -4,6 +4,7 @@ import { decodeLockedQueues, encodeLockBatch } from '../../protocol/body/lock-ba
 import type { CommandParts, RemotingCommand } from '../../protocol/frame/remoting-command.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
+import type { ConsumerCause } from '../../protocol/message/dead-letter-reason.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import { isLogicalQueue } from '../../protocol/model/queue-mapping.ts'
 import type { RemotingClient } from '../../remoting/remoting-client.ts'
@@ -29,6 +30,9 @@ export interface SendBack {
   readonly delayLevel: number
   /** Maximum number of retries before the message goes to the dead-letter queue. */
   readonly reconsumeTimesMax: number
+  /** For a dead letter. Only TernMQ stores them. */
+  readonly cause?: ConsumerCause
+  readonly reason?: string | undefined
 }
 
 /** Result of a transaction. */
@@ -162,6 +166,8 @@ export class BrokerRequests {
       originTopic: message.originTopic,
       unitMode: 'false',
       maxReconsumeTimes: String(message.reconsumeTimesMax),
+      ...(message.cause && { cause: message.cause }),
+      ...(message.reason !== undefined && { reason: message.reason }),
     }
     await this.call(this.#masterOf(message.queue), { code: RequestCode.CONSUMER_SEND_MSG_BACK, extFields })
   }

@@ -1,4 +1,5 @@
 import type { ConsumeMessageDirectlyResult } from '../../protocol/body/consume-result.ts'
+import type { ConsumerCause } from '../../protocol/message/dead-letter-reason.ts'
 import type { AbortOptions } from '../async/abortable.ts'
 import { Wakeup } from '../async/wakeup.ts'
 import { type ClientError, clientErrorOf } from '../client-error.ts'
@@ -142,7 +143,9 @@ export class PopWork {
     const { messageId } = message
     this.#settle(
       message,
-      isDeadLetter ? this.#deadLetter(message) : this.#consumer.postpone(message, delayMsOf(message, error)),
+      isDeadLetter
+        ? this.#deadLetter(message, isHopeless ? 'rejected' : 'exhausted', error)
+        : this.#consumer.postpone(message, delayMsOf(message, error)),
     )
     this.#instance.events.emit('failed', {
       group,
@@ -152,8 +155,8 @@ export class PopWork {
     })
   }
 
-  async #deadLetter(message: ReceivedMessage): Promise<void> {
-    await this.#retrySender.sendBack(message, -1)
+  async #deadLetter(message: ReceivedMessage, cause: ConsumerCause, error: unknown): Promise<void> {
+    await this.#retrySender.sendBack(message, -1, { cause, error })
     await this.#consumer.ack(message)
   }
 

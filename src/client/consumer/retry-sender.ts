@@ -1,4 +1,11 @@
 import { messageOf } from '../../base/errors.ts'
+import {
+  type ConsumerCause,
+  cleanReason,
+  DLQ_CAUSE,
+  DLQ_REASON,
+  GIVEN_CAUSE,
+} from '../../protocol/message/dead-letter-reason.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
 import { dlqTopicOf, retryTopicOf, SystemGroup } from '../../protocol/model/names.ts'
@@ -27,7 +34,17 @@ const passingProperties: ReadonlySet<string> = new Set([
   PropertyName.CLUSTER,
   // set by brokers for their own copies: with it, this one would be confirmed before a slave has it
   PropertyName.WAIT,
+  ...[PropertyName.TERN_RETRY_GROUP, DLQ_CAUSE, DLQ_REASON, GIVEN_CAUSE],
 ])
+
+/** A copy with more bytes of properties gets no reason: RocketMQ and older releases could refuse it. */
+const EXPLAINED_BYTES_MAX = 30_000
+
+/** Why a message has failed. It is stored if the message becomes a dead letter. */
+interface Failure {
+  readonly cause: ConsumerCause
+  readonly reason: string | undefined
+}
 
 /** Returns failed messages to the broker for a retry or for the dead-letter queue. */
 export class RetrySender {
@@ -57,13 +74,20 @@ export class RetrySender {
    * Asks the broker to retry the message later. If this fails, sends a copy to the retry topic or
    * the dead-letter queue of the group.
    * @param delayLevel 0: the broker chooses the delay; -1: dead-letter queue
+   * @param failed what the handler has thrown, and the cause if the message becomes a dead letter
    * @throws ClientError notSupported when the broker has no delays, or the error of the send; then
    *   nothing was stored
    */
-  async sendBack(message: ReceivedMessage, delayLevel: number): Promise<void> {
+  async sendBack(
+    message: ReceivedMessage,
+    delayLevel: number,
+    failed: { readonly cause: ConsumerCause; readonly error: unknown },
+  ): Promise<void> {
+    const failure = { cause: failed.cause, reason: reasonOfError(failed.error) }
     const { brokers, host } = this.#instance
     // the message may be in the log of a broker that had the queue before
-    if (isLogicalQueue(message.queue)) return this.#sendAgain(message, delayLevel, retryTopicOf(this.#group))
+    if (isLogicalQueue(message.queue))
+      return this.#sendAgain(message, delayLevel, retryTopicOf(this.#group), failure)
     try {
       await brokers.sendBack({
         group: this.#group,
@@ -73,6 +97,7 @@ export class RetrySender {
         originTopic: message.topic,
         delayLevel,
         reconsumeTimesMax: this.#reconsumeTimesMax,
+        ...failure,
       })
     } catch (error) {
       const isUnknown = clientErrorOf(error).code === 'notSupported'
@@ -84,6 +109,7 @@ export class RetrySender {
         message,
         delayLevel,
         isUnknown ? dlqTopicOf(this.#group) : retryTopicOf(this.#group),
+        failure,
       )
     }
   }
@@ -92,8 +118,17 @@ export class RetrySender {
     await this.#sender.close()
   }
 
-  async #sendAgain(message: ReceivedMessage, delayLevel: number, topic: string): Promise<void> {
-    const copy = retryCopyOf(message, { topic, delayLevel, reconsumeTimesMax: this.#reconsumeTimesMax })
+  async #sendAgain(
+    message: ReceivedMessage,
+    delayLevel: number,
+    topic: string,
+    failure: Failure,
+  ): Promise<void> {
+    const copy = retryCopyOf(
+      message,
+      { topic, delayLevel, reconsumeTimesMax: this.#reconsumeTimesMax },
+      failure,
+    )
     const request = { selector: undefined, timeoutMs: TIMEOUT_MS, signal: undefined }
     const { status } = await this.#sender.send(copy, request)
     if (status !== 'SEND_OK') {
@@ -105,13 +140,20 @@ export class RetrySender {
   }
 }
 
+/** A handler can throw anything, also values that cannot be converted to text. */
+function reasonOfError(error: unknown): string | undefined {
+  const text = typeof error === 'object' && error !== null && 'message' in error ? error.message : error
+  return typeof text === 'string' ? cleanReason(text) : undefined
+}
+
 /**
  * Creates the copy that RocketMQ's clients send to the retry topic if the broker does not accept a
  * message for retry.
  */
-export function retryCopyOf(
+function retryCopyOf(
   message: ReceivedMessage,
   { topic, delayLevel, reconsumeTimesMax }: { topic: string; delayLevel: number; reconsumeTimesMax: number },
+  { cause, reason }: Failure,
 ): PreparedMessage {
   const { properties, reconsumeTimes } = message
   let text = ''
@@ -123,6 +165,9 @@ export function retryCopyOf(
   if (!properties.has(PropertyName.UNIQ_KEY)) text += pair(PropertyName.UNIQ_KEY, message.messageId)
   const level = delayLevel > 0 ? delayLevel : FIRST_LEVEL + reconsumeTimes
   if (delayLevel >= 0) text += pair(PropertyName.DELAY, String(level))
+  const isDead = delayLevel < 0 || reconsumeTimes >= reconsumeTimesMax
+  if (isDead && Buffer.byteLength(text) <= EXPLAINED_BYTES_MAX)
+    text += pair(GIVEN_CAUSE, cause) + (reason === undefined ? '' : pair(DLQ_REASON, reason))
   // the size is not checked here: the broker makes room for a message that it has accepted before
   return {
     topic,

@@ -54,7 +54,7 @@ export class Settler {
    */
   async fail(cached: CachedMessage, error: unknown): Promise<void> {
     const { isOrdered, isBroadcast } = this.#settings
-    if (error instanceof Reject || isUnreadable(cached.message, error)) await this.#deadLetter(cached, error)
+    if (isHopeless(cached, error)) await this.#deadLetter(cached, error)
     else if (isOrdered) await this.#suspend(cached, error)
     else if (isBroadcast) {
       this.#emitFailed(cached, error, 'dropped')
@@ -89,8 +89,10 @@ export class Settler {
       this.#assigned.settle(cached)
       return
     }
+    const afterRetries = this.#settings.isOrdered ? 'ordered' : 'exhausted'
+    const cause = isHopeless(cached, error) ? 'rejected' : afterRetries
     try {
-      await this.#retrySender.sendBack(cached.message, delayLevel)
+      await this.#retrySender.sendBack(cached.message, delayLevel, { cause, error })
     } catch (thrown) {
       const failure = clientErrorOf(thrown)
       if (failure.code === 'notSupported') await this.#retryLocally(cached, error)
@@ -128,4 +130,8 @@ export class Settler {
     cached.queue.counts.failed++
     this.#instance.events.emit('failed', { group, messageId: cached.message.messageId, error, settled })
   }
+}
+
+function isHopeless({ message }: CachedMessage, error: unknown): boolean {
+  return error instanceof Reject || isUnreadable(message, error)
 }

@@ -98,6 +98,8 @@ const messageShapes = {
   DeadLetter: objectOf(
     {
       origin: text('the topic that it was first sent to'),
+      cause: text('exhausted, rejected, unacknowledged, ordered, tooLarge, denied or unknown'),
+      reason: text('the error of its consumer, if that has given one'),
       isRedriven: yesOrNo('whether it was sent again'),
       error: text('of a redrive: why it could not be sent'),
     },

@@ -4,12 +4,24 @@ export const DLQ_CAUSE = 'TERN_DLQ_CAUSE'
 /** Property of a dead letter with the text that its consumer gave. */
 export const DLQ_REASON = 'TERN_DLQ_REASON'
 
-const CAUSES = ['exhausted', 'rejected', 'unacknowledged', 'ordered', 'tooLarge', 'denied'] as const
+/** Property with the `ConsumerCause` of a copy that a consumer sends itself. The broker does not store it. */
+export const GIVEN_CAUSE = 'TERN_GIVEN_CAUSE'
+
+const CONSUMER_CAUSES = ['exhausted', 'rejected', 'ordered'] as const
+const CAUSES = [...CONSUMER_CAUSES, 'unacknowledged', 'tooLarge', 'denied'] as const
+
+/** Why a consumer gives up a message. Its request looks the same in all these cases. */
+export type ConsumerCause = (typeof CONSUMER_CAUSES)[number]
 
 /** Why the broker has made a message a dead letter. */
 export type DeadLetterCause = (typeof CAUSES)[number]
 
 const REASON_BYTES_MAX = 512
+
+/** Undefined for other texts, and for the causes that only the broker knows. */
+export function consumerCauseOf(text: string | undefined): ConsumerCause | undefined {
+  return CONSUMER_CAUSES.find((each) => each === text)
+}
 
 /** Returns one line of at most 512 bytes. Undefined if the text has nothing to show. */
 export function cleanReason(text = ''): string | undefined {

@@ -1,6 +1,6 @@
 import { ResponseCode } from '../frame/response-code.ts'
 import { SystemGroup } from '../model/names.ts'
-import { DLQ_CAUSE, DLQ_REASON } from './dead-letter-reason.ts'
+import { DLQ_CAUSE, DLQ_REASON, GIVEN_CAUSE } from './dead-letter-reason.ts'
 import type { MessageExt } from './message-codec.ts'
 import { PropertyName, propertiesText } from './message-properties.ts'
 import { MessageSysFlag } from './sys-flag.ts'
@@ -21,7 +21,7 @@ const passing: ReadonlySet<string> = new Set([
   ...[PropertyName.TIMER_ROLL_TIMES, PropertyName.DLQ_ORIGIN_TOPIC, PropertyName.DLQ_ORIGIN_MESSAGE_ID],
   ...[PropertyName.POP_CK, PropertyName.FIRST_POP_TIME, PropertyName.CONSUME_START_TIME],
   ...[PropertyName.MSG_REGION, PropertyName.TRACE_ON, PropertyName.CLUSTER],
-  ...[PropertyName.TERN_RETRY_GROUP, PropertyName.TERN_RETRY_DETACHED, DLQ_CAUSE, DLQ_REASON],
+  ...[PropertyName.TERN_RETRY_GROUP, PropertyName.TERN_RETRY_DETACHED, DLQ_CAUSE, DLQ_REASON, GIVEN_CAUSE],
 ])
 
 const KEPT_FLAGS = MessageSysFlag.COMPRESSED | MessageSysFlag.COMPRESSION_MASK | MessageSysFlag.MULTI_TAGS

@@ -14,11 +14,13 @@ import { useFields } from '../../parts/use-fields.ts'
 import { hrefOf, useRoute } from '../../shell/route.ts'
 import { isKnown } from '../../text/format.ts'
 import { t } from '../../text/language.ts'
-import { bodyColumn, storedColumn } from '../messages/message-table.tsx'
+import { bodyColumn, excerptOf, storedColumn } from '../messages/message-table.tsx'
 import { RedriveButton } from './redrive-form.tsx'
 
 interface Letter extends MessageRow {
   readonly origin: string
+  readonly cause: string
+  readonly reason?: Maybe<string>
   readonly isRedriven: Maybe<boolean>
 }
 
@@ -87,6 +89,7 @@ function LetterRows({
         { title: t('Topic'), key: 'origin' },
         { title: t('Keys'), key: 'keys' },
         { title: t('Attempts'), key: 'retries', kind: 'number' },
+        { title: t('Reason'), key: 'cause', kind: 'long', cell: reasonOf },
         bodyColumn(),
         {
           title: t('Actions'),
@@ -96,6 +99,19 @@ function LetterRows({
       ]}
     />
   )
+}
+
+function reasonOf({ cause, reason }: Letter): ReactNode {
+  const causes: Readonly<Record<string, string>> = {
+    exhausted: t('No retries left'),
+    rejected: t('Rejected'),
+    unacknowledged: t('Never acknowledged'),
+    ordered: t('Failed in an ordered queue'),
+    tooLarge: t('Too large for a retry'),
+    denied: t('Denied by a policy'),
+  }
+  const text = causes[cause] ?? t('Unknown')
+  return reason ? `${text}: ${excerptOf(reason)}` : text
 }
 
 function stateOf({ isRedriven }: Letter): ReactNode {

@@ -62,7 +62,7 @@ export function placeText({ broker, queue, offset }: MessagePlace): string {
   return `${broker}/${queue}@${offset}`
 }
 
-function excerptOf(text: string): string {
+export function excerptOf(text: string): string {
   // the cut must not divide a surrogate pair
   return text.length > EXCERPT_LENGTH
     ? `${text.slice(0, EXCERPT_LENGTH).replace(/[\ud800-\udbff]$/, '')}…`

@@ -5,6 +5,7 @@ import { ClientVersion } from '../../../protocol/frame/client-version.ts'
 import type { HandlerFamily } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
+import { consumerCauseOf } from '../../../protocol/message/dead-letter-reason.ts'
 
 export const retryRequests = {
   CONSUMER_SEND_MSG_BACK: asTraffic(toSendBack),
@@ -25,6 +26,8 @@ export function retryHandlers(broker: Broker): HandlerFamily {
         delayLevel: request.integer('delayLevel'),
         reconsumeTimesMax: hasLimit ? request.optionalInteger('maxReconsumeTimes', undefined) : undefined,
         isUnitMode: request.boolean('unitMode'),
+        cause: consumerCauseOf(request.optionalText('cause')),
+        reason: request.optionalText('reason'),
       })
       if (result !== 'notFound') return {}
       return { code: ResponseCode.SYSTEM_ERROR, remark: `look message by offset failed, ${physicalOffset}` }
