@@ -221,18 +221,29 @@ export const promises: Checks = {
   },
 
   async 'rights-of-the-user'({ another, scene }) {
+    await scene.catchUpSlave()
     await scene.ternmq('acl', 'create-user', 'reader', '--password', 'secret of reader')
-    await scene.ternmq('acl', 'grant', 'User:reader', 'Topic:clicks,Group:TOOLS_CONSUMER', 'Get,Sub')
+    await scene.ternmq(
+      'acl',
+      'grant',
+      'User:reader',
+      'Topic:clicks,Group:analytics,Group:TOOLS_CONSUMER',
+      'Get,Sub',
+    )
     const visitor = await another()
     await visitor.visit()
     await visitor.fill({ User: 'reader', 'Secret key': 'wrong' })
     await visitor.click('Log in')
     await visitor.page.getByRole('alert').waitFor()
     await visitor.logIn({ user: 'reader', secret: 'secret of reader' })
-    await visitor.sees(/no permission/)
-    // unknown figures are not 0
-    assert.equal(await visitor.page.locator('dt:text-is("Unread messages") + dd').textContent(), '-')
+    await visitor.sees(/only your topics and groups/)
     await visitor.screenshot('without-rights')
+    for (const [menu, name] of Object.entries({ Topics: 'clicks', Groups: 'analytics' })) {
+      assert.equal(await visitor.page.getByText(/no permission/).count(), 0)
+      await visitor.menu(menu)
+      await visitor.rows(`All ${menu.toLowerCase()}`, name).waitFor()
+      assert.equal(await visitor.rows(`All ${menu.toLowerCase()}`).count(), 1)
+    }
     await visitor.visit('messages?topic=clicks')
     await visitor.rows('Results').first().waitFor()
     await visitor.visit('messages?topic=payments')
@@ -250,6 +261,7 @@ export const promises: Checks = {
   },
 
   async 'user-who-only-reads'({ another, scene }) {
+    await scene.catchUpSlave()
     await scene.ternmq('acl', 'create-user', 'support', '--password', 'secret of support')
     await scene.ternmq('acl', 'grant', 'User:support', 'Cluster:*', 'Get,List')
     const visitor = await another()
@@ -258,12 +270,12 @@ export const promises: Checks = {
       await visitor.menu(name)
       await visitor.page.locator('tbody tr').first().waitFor()
       await visitor.settle()
-      // the slave, which is behind, has not copied the user yet: that is only a warning
       assert.deepEqual(await visitor.page.getByText(/You have no permission/).allInnerTexts(), [], name)
     }
   },
 
   async 'user-who-differs'({ visitor, scene }) {
+    await scene.catchUpSlave()
     await scene.ternmq('acl', 'create-user', 'leaver', '--password', 'secret of leaver')
     await scene.ternmq('acl', 'update-user', 'leaver', '--status', 'disable', '--broker', 'broker-a')
     await visitor.page.reload()

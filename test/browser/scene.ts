@@ -35,6 +35,8 @@ export interface Scene {
   ternmq<Result = unknown>(...words: readonly string[]): Promise<Result>
   /** Number of messages that the group `ledger` has handled since the scene was ready. */
   ledgerConsumed(): number
+  /** Ends the slave's lag for the rest of the scene. Before that, changes of users miss the slave. */
+  catchUpSlave(): Promise<void>
   stop(): Promise<void>
 }
 
@@ -76,8 +78,24 @@ export async function startScene({ size, settings = {} }: SceneOptions): Promise
     if (size === 'large') await addManyTopics(shop)
     await shop.until(async () => (await isSlaveInSync()) === false)
 
+    const catchUpSlave = async (): Promise<void> => {
+      brokers.speedUpSlave()
+      await shop?.until(async () => (await isSlaveInSync()) === true)
+    }
     const { accessKey: user, secretKey: secret } = ROOT
-    return { url, otherUrl, namesrv, slave, user, secret, client: shop.client, ternmq, ledgerConsumed, stop }
+    return {
+      url,
+      otherUrl,
+      namesrv,
+      slave,
+      user,
+      secret,
+      client: shop.client,
+      ternmq,
+      ledgerConsumed,
+      catchUpSlave,
+      stop,
+    }
   } catch (error) {
     await stop()
     throw error

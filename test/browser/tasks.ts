@@ -124,7 +124,20 @@ export const tasks: Checks = {
     await visitor.screenshot('create-topic')
   },
 
+  async 'find-replica-behind'({ visitor, scene }) {
+    await visitor.click(
+      'Show the brokers',
+      visitor.panel('Problems').getByRole('listitem').filter({ hasText: scene.slave }),
+    )
+    await visitor
+      .rows('Replication', scene.slave)
+      .filter({ hasText: /Behind.*\d [KM]iB/ })
+      .waitFor()
+    await visitor.screenshot('find-replica-behind')
+  },
+
   async 'add-user'({ visitor, scene }) {
+    await scene.catchUpSlave()
     await visitor.menu('Users and policies')
     await visitor.click('Create user')
     await visitor.fill({ Name: 'tracker', 'Secret key': 'a secret of tracker' })
@@ -185,18 +198,6 @@ export const tasks: Checks = {
     assert.equal(await visitor.rows('Members', 'Slow').count(), 1)
     assert.equal(await visitor.rows('Members').count(), 3)
     await visitor.screenshot('find-slow-member')
-  },
-
-  async 'find-replica-behind'({ visitor, scene }) {
-    await visitor.click(
-      'Show the brokers',
-      visitor.panel('Problems').getByRole('listitem').filter({ hasText: scene.slave }),
-    )
-    await visitor
-      .rows('Replication', scene.slave)
-      .filter({ hasText: /Behind.*\d [KM]iB/ })
-      .waitFor()
-    await visitor.screenshot('find-replica-behind')
   },
 }
 

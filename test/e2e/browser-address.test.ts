@@ -40,9 +40,9 @@ async function start(t: TestContext, dir: string, flags: readonly string[] = [])
   const cli = new TestCli({ namesrv })
   cli.credentials = ROOT
   /** Adds a user who may do everything from one address. */
-  const addUser = async (name: string, from: string, ...where: string[]): Promise<void> => {
-    await cli.json('acl', 'create-user', name, '--password', `${name}-secret`, ...where)
-    await cli.json('acl', 'grant', `User:${name}`, '*', 'All', '--source-ips', from, ...where)
+  const addUser = async (name: string, from: string): Promise<void> => {
+    await cli.json('acl', 'create-user', name, '--password', `${name}-secret`)
+    await cli.json('acl', 'grant', `User:${name}`, '*', 'All', '--source-ips', from)
   }
   const creations = async (): Promise<string[]> => {
     const { rows = [] } = await call('root', '127.0.0.1', 'broker/audit', { request: 'CREATE_TOPIC' })
@@ -50,7 +50,7 @@ async function start(t: TestContext, dir: string, flags: readonly string[] = [])
       .map(({ address, broker, outcome, user, via }) => `${broker} ${user} ${address} ${via} ${outcome}`)
       .sort()
   }
-  return { server, call, addUser, creations, namesrv }
+  return { server, call, addUser, creations }
 }
 
 describe('the address of a user of the dashboard', { skip }, () => {
@@ -73,9 +73,8 @@ describe('the address of a user of the dashboard', { skip }, () => {
   })
 
   it('reaches the processes of all shards [sweep]', async (t) => {
-    const { addUser, call, creations, namesrv, server } = await start(t, testFolder(t), ['--shards', '2'])
+    const { addUser, call, creations, server } = await start(t, testFolder(t), ['--shards', '2'])
     await addUser('office', '127.0.0.2')
-    await addUser('office', '127.0.0.2', '--broker', namesrv)
     assert.equal((await call('office', '127.0.0.2', 'topic/create', { topic: 'orders' })).message, undefined)
     assert.deepEqual(await creations(), [
       'broker-a-0 office 127.0.0.2 dashboard ok',

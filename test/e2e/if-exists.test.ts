@@ -123,7 +123,7 @@ it('acl revoke --with-namesrv removes a permission that only the NameServer stil
   cli.credentials = ROOT
   await succeeds(cli, 'acl create-user shop --password long-enough --with-namesrv')
   await succeeds(cli, 'acl grant User:shop Topic:orders Pub --with-namesrv')
-  await cli.json('acl', 'revoke', 'User:shop', '--yes')
+  await cli.json('acl', 'revoke', 'User:shop', '--yes', '--no-with-namesrv')
   const revoke = 'acl revoke User:shop --yes --with-namesrv --if-exists'
   assert.match(await succeeds(cli, revoke), /Removed permissions of User:shop on NameServer/)
   assert.deepEqual(await cli.json('acl', 'list', '--broker', system.namesrv), [])

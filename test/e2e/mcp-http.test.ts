@@ -70,11 +70,8 @@ describe('ternmq mcp --port', () => {
     const cli = new TestCli(system)
     cli.credentials = ROOT
     for (const topic of ['orders', 'salaries']) await cli.json('topic', 'create', topic, '--queues', '1')
-    // this NameServer has users of its own
-    for (const at of [[], ['--broker', system.namesrv]]) {
-      await cli.json('acl', 'create-user', 'ann', '--password', 'of-ann', ...at)
-      await cli.json('acl', 'grant', 'User:ann', 'Topic:orders', 'Get', ...at)
-    }
+    await cli.json('acl', 'create-user', 'ann', '--password', 'of-ann')
+    await cli.json('acl', 'grant', 'User:ann', 'Topic:orders', 'Get')
     const [place, server] = await serve(t, system, '--allow-changes', '--tls-proxies', '127.0.0.1', ...TLS)
     const url = `http://${place}`
 

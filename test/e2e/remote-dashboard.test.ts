@@ -39,9 +39,7 @@ describe('ternmq dashboard', () => {
     const cli = new TestCli(system)
     cli.credentials = ROOT
     for (const topic of ['orders', 'salaries']) await cli.json('topic', 'create', topic, '--queues', '1')
-    const create = ['acl', 'create-user', 'ann', '--password', 'of-ann']
-    assert.match((await cli.run(...create)).error, /has users of its own.*repeat this command with --broker/)
-    await cli.json(...create, '--broker', system.namesrv)
+    await cli.json('acl', 'create-user', 'ann', '--password', 'of-ann')
     await cli.json('acl', 'grant', 'User:ann', 'Topic:orders', 'Get', '--with-namesrv')
     const { ask, server } = await serve(t, system.namesrv, '--idle-minutes', '7')
     const { idleMinutes, needsLogin } = (await ask('session')).json

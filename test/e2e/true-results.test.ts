@@ -156,17 +156,22 @@ for (const [has, lacks] of [
         words + error,
       )
     }
-    await warned('acl grant User:shop Topic:orders Pub', `${lacks} was not changed`)
-    await warned('acl change User:shop Topic:orders Sub', `${lacks} was not changed`)
+    const missed = new RegExp(`missed ${lacks} .it lacks the user.*made on ${has}`)
+    await expect(cli, 'acl grant User:shop Topic:orders Pub', 1, missed)
+    await expect(cli, 'acl change User:shop Topic:orders Sub', 1, missed)
     await warned('acl revoke User:shop --yes', '')
-    await warned('acl update-user shop --status disable', `${lacks} was not changed`)
+    await expect(cli, 'acl update-user shop --status disable', 1, missed)
     await cli.json('acl', 'create-user', 'late', '--password', 'secret', '--broker', `${has}`)
     await cli.json('acl', 'create-user', 'early', '--password', 'secret')
     await cli.json('acl', 'update-user', 'early', '--status', 'disable', '--broker', `${has}`)
     await expect(cli, `acl copy-users ${has} ${lacks}`, 1, /does not return the secret/)
     await expect(cli, `acl users --username early --broker ${lacks}`, 0, /enable/)
-    await warned('acl delete-user late --yes', `only ${has} had this user`, 'broker-a, broker-b')
-    await warned('acl create-user shop --password secret', `${has} has this user already`, lacks)
+    await warned('acl delete-user late --yes', `only ${has} had this user`)
+    await warned(
+      'acl create-user shop --password secret',
+      `${has} has this user already`,
+      `${lacks}, NameServer ${system.namesrv}`,
+    )
     const users = await cli.json<Record<string, string>[]>('acl', 'users', '--username', 'shop')
     assert.deepEqual(Object.fromEntries(users.map(({ broker, status }) => [broker, status])), {
       [`${has}`]: 'disable',

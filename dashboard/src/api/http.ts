@@ -44,6 +44,10 @@ export function isMissing(error: unknown): boolean {
   return error instanceof ApiError && ['topicNotExist', 'groupNotExist', 'notFound'].includes(error.kind)
 }
 
+export function isForbidden(error: unknown): boolean {
+  return error instanceof ApiError && error.kind === 'noPermission'
+}
+
 /** Whether the user has done something since the last request. Only that prolongs a session. */
 let hasActed = true
 

@@ -76,8 +76,7 @@ export function commandOf({ offer: { verb, words }, given, input }: Call): strin
     const text = given[name]
     if (text === undefined || verb.positional.includes(name)) return []
     if (SECRETS.has(name)) return [`--${flagOf(name)}-file -`]
-    if (form === '')
-      return input[name] === Boolean(fallback) ? [] : [`--${fallback ? 'no-' : ''}${flagOf(name)}`]
+    if (form === '') return input[name] === Boolean(fallback) ? [] : [switchOf(name, !fallback)]
     return [`--${flagOf(name)}${text.startsWith('-') ? '=' : ' '}${shellWord(text)}`]
   })
   const shown =
@@ -88,4 +87,8 @@ export function commandOf({ offer: { verb, words }, given, input }: Call): strin
     ? [...flags, '--', ...quoted]
     : [...quoted, ...flags]
   return ['ternmq', words, ...rest].join(' ')
+}
+
+function switchOf(name: string, isOn: boolean): string {
+  return `--${isOn ? '' : 'no-'}${flagOf(name)}`
 }

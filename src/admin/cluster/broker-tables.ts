@@ -1,5 +1,11 @@
 import { ClientError } from '../../client/client-error.ts'
-import { ONLY_GROUP, ONLY_STATIC, RequestCode, WITH_KAFKA } from '../../protocol/frame/request-code.ts'
+import {
+  ONLY_GROUP,
+  ONLY_STATIC,
+  RequestCode,
+  VISIBLE_ONLY,
+  WITH_KAFKA,
+} from '../../protocol/frame/request-code.ts'
 import { GROUP_PAGES, PAGE_ENTRIES, type TablePages, TOPIC_PAGES } from '../../protocol/frame/table-pages.ts'
 import { type DataVersion, encodeDataVersion } from '../../protocol/model/data-version.ts'
 import { decodeMappedTopic } from '../../protocol/model/queue-mapping.ts'
@@ -13,7 +19,7 @@ import {
   type TopicConfig,
   type TopicConfigTable,
 } from '../../protocol/model/topic-config.ts'
-import type { Servers } from './servers.ts'
+import type { Fields, Servers } from './servers.ts'
 
 /** How often the pages of a table are requested while it changes. Then it is requested as a whole. */
 const ATTEMPTS_MAX = 3
@@ -71,6 +77,22 @@ export async function topicsOf(servers: Servers, address: string): Promise<Reado
   return (await topicTableOf(servers, address)).configs
 }
 
+/** Names of the topics or groups of a broker. A user without rights to the cluster gets those that it may see. */
+export async function visibleNamesAt(
+  servers: Servers,
+  address: string,
+  kind: 'topic' | 'group',
+): Promise<string[]> {
+  const more = { [VISIBLE_ONLY]: true }
+  return kind === 'topic'
+    ? (await pagesOf(servers, address, { ...TOPICS, more })).flatMap((page) => [
+        ...page.topicConfigTable.keys(),
+      ])
+    : (await pagesOf(servers, address, { ...GROUPS, more })).flatMap((page) => [
+        ...page.subscriptionGroupTable.keys(),
+      ])
+}
+
 /** One topic of a broker. Undefined if it does not exist there. */
 export async function topicAt(
   servers: Servers,
@@ -122,9 +144,20 @@ export async function groupAt(
   address: string,
   group: string,
 ): Promise<SubscriptionGroupConfig | undefined> {
-  // RocketMQ returns all groups. Its request for one group would create that group
-  const { body } = await servers.broker(address, GROUPS.code, { [ONLY_GROUP]: group })
-  return GROUPS.decode(body).subscriptionGroupTable.get(group)
+  const read = async (more: Fields): Promise<SubscriptionGroupConfig | undefined> => {
+    // RocketMQ returns all groups. Its request for one group would create that group
+    const { body } = await servers.broker(address, GROUPS.code, { ...more, [ONLY_GROUP]: group })
+    return GROUPS.decode(body).subscriptionGroupTable.get(group)
+  }
+  try {
+    return await read({})
+  } catch (error) {
+    const isRefused = error instanceof ClientError && error.code === 'noPermission'
+    const visible = isRefused && (await read({ [VISIBLE_ONLY]: true }))
+    // a group that the user may not see can exist
+    if (!visible) throw error
+    return visible
+  }
 }
 
 /** Numbers of the topics and groups of a broker. */

@@ -1,7 +1,7 @@
 import type { Clock, Timer } from '../../base/host.ts'
 import { ClientError } from '../../client/client-error.ts'
 import type { Client } from '../../client/index.ts'
-import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { RequestCode, VISIBLE_ONLY } from '../../protocol/frame/request-code.ts'
 import type { Content, Dialect, NameKind, StoredMessage } from '../../protocol/model/dialect.ts'
 import { decodeKafkaNodes } from '../../protocol/peer/kafka-nodes.ts'
 import { Cluster, isForbidden } from '../cluster/cluster.ts'
@@ -73,7 +73,10 @@ export class Dialects {
   /** None for RocketMQ. Undefined if the broker does not tell. */
   async #protocolsAt(cluster: Cluster, address: string): Promise<string[] | undefined> {
     try {
-      const { extFields } = await cluster.broker(address, RequestCode.TERN_GET_PROTOCOLS, this.subject)
+      const { extFields } = await cluster.broker(address, RequestCode.TERN_GET_PROTOCOLS, {
+        ...this.subject,
+        [VISIBLE_ONLY]: true,
+      })
       return extFields.protocols?.split(',') ?? []
     } catch (error) {
       if (!(error instanceof ClientError)) throw error

@@ -14,8 +14,8 @@ import {
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
-import { groupAt, groupsOfBroker } from '../cluster/broker-tables.ts'
-import type { BrokerAddress, BrokerChoice, Cluster } from '../cluster/cluster.ts'
+import { groupAt, visibleNamesAt } from '../cluster/broker-tables.ts'
+import { type BrokerAddress, type BrokerChoice, type Cluster, isForbidden } from '../cluster/cluster.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 import type { Row, VerbContext } from '../verb.ts'
 
@@ -66,6 +66,7 @@ export interface GroupState extends Progress {
 /**
  * The groups of the selected brokers, sorted by name.
  * @param summary gets each group that is not hidden. Only its results are kept: all offsets can be many
+ * @param nameOnly gets each group whose state the user may not read. Default: the refusal is thrown
  */
 export async function mapGroups<Result>(
   cluster: Cluster,
@@ -74,13 +75,19 @@ export async function mapGroups<Result>(
     readonly isHidden?: (group: string) => boolean
   },
   summary: (state: GroupState) => Result,
+  nameOnly?: (group: string) => Result,
 ): Promise<Result[]> {
   const brokers = await cluster.readable(where)
-  const tables = await mapTogether(brokers, ({ address }) => groupsOfBroker(cluster, address))
-  const groups = new Set(tables.flatMap((table) => [...table.keys()]))
+  const tables = await mapTogether(brokers, ({ address }) => visibleNamesAt(cluster, address, 'group'))
+  const groups = new Set(tables.flat())
   return mapTogether([...groups].filter((group) => !where.isHidden?.(group)).toSorted(), async (group) => {
-    const progress = await progressAt(cluster, brokers, { consumerGroup: group, topic: where.topic })
-    return summary({ ...progress, group, clients: (await clientsAt(cluster, brokers, group)).size })
+    try {
+      const progress = await progressAt(cluster, brokers, { consumerGroup: group, topic: where.topic })
+      return summary({ ...progress, group, clients: (await clientsAt(cluster, brokers, group)).size })
+    } catch (error) {
+      if (nameOnly && isForbidden(error)) return nameOnly(group)
+      throw error
+    }
   })
 }
 

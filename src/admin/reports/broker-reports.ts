@@ -6,7 +6,7 @@ import {
   type ReportDetail,
   type TopicReport,
 } from '../../protocol/body/reports.ts'
-import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { RequestCode, VISIBLE_ONLY } from '../../protocol/frame/request-code.ts'
 import { type BrokerAddress, type Fields, isForbidden } from '../cluster/cluster.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 import { groupsOfTopic } from '../groups/topic-groups.ts'
@@ -21,7 +21,7 @@ export async function topicReportsAt(
   wanted: { readonly topic: string | undefined; readonly withSystem: boolean },
 ): Promise<TopicReport[]> {
   try {
-    const request = { code: RequestCode.TERN_REPORT_TOPICS, fields: wanted }
+    const request = { code: RequestCode.TERN_REPORT_TOPICS, fields: { ...wanted, [VISIBLE_ONLY]: true } }
     return await allPages(survey, broker, request, decodeTopicReports)
   } catch (error) {
     if (!isLacking(error)) throw error
@@ -37,7 +37,9 @@ export async function groupReportsAt(
   detail: ReportDetail,
 ): Promise<GroupReport[]> {
   try {
-    const request = { code: RequestCode.TERN_REPORT_GROUPS, fields: { group, topic, detail } }
+    // the groups of one topic are all named, also those that the user may not see
+    const fields = { group, topic, detail, [VISIBLE_ONLY]: topic === undefined }
+    const request = { code: RequestCode.TERN_REPORT_GROUPS, fields }
     return await allPages(survey, broker, request, decodeGroupReports)
   } catch (error) {
     if (!isLacking(error) && !isForbidden(error)) throw error

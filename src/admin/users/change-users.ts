@@ -32,15 +32,7 @@ export async function changeUsers(
 ): Promise<{ readonly names: string; readonly brokers: number }> {
   const servers = await UserServers.of(context, places)
   const all = [...servers.masters, ...servers.others]
-  const changed: BrokerAddress[] = []
-  const errors = new Map<BrokerAddress, ClientError>()
-  for (const server of all)
-    try {
-      if (await make(server, servers.masters.includes(server))) changed.push(server)
-    } catch (error) {
-      if (!(error instanceof ClientError)) throw error
-      errors.set(server, error)
-    }
+  const { changed, errors } = await tryEach(all, (server) => make(server, servers.masters.includes(server)))
   const refusal = errors.size === all.length ? commonRefusal([...errors.values()], servers) : undefined
   if (refusal) throw refusal
   for (const [server, error] of errors)
@@ -56,6 +48,22 @@ export async function changeUsers(
   const failure = servers.failure(changed)
   if (failure !== undefined) throw new MqError('refused', failure)
   return { names: namesOf(changed), brokers: changed.filter((each) => servers.masters.includes(each)).length }
+}
+
+async function tryEach(
+  all: readonly BrokerAddress[],
+  make: (server: BrokerAddress) => Promise<boolean>,
+): Promise<{ changed: BrokerAddress[]; errors: Map<BrokerAddress, ClientError> }> {
+  const changed: BrokerAddress[] = []
+  const errors = new Map<BrokerAddress, ClientError>()
+  for (const server of all)
+    try {
+      if (await make(server)) changed.push(server)
+    } catch (error) {
+      if (!(error instanceof ClientError)) throw error
+      errors.set(server, error)
+    }
+  return { changed, errors }
 }
 
 /** The first error, if the errors show a mistake in the change and not in a server. */

@@ -48,16 +48,20 @@ export class ClusterPlan {
         if (!isSilence(error)) throw error
         whole.#fail(broker, error)
       }
-    const [first] = plans
-    for (const server of servers?.others ?? [])
+    await whole.#planOthers(input)
+    return whole
+  }
+
+  async #planOthers(input: ApplyRules & UserPlaces): Promise<void> {
+    const [first] = this.plans
+    for (const server of this.#servers?.others ?? [])
       try {
         // a NameServer also has the users of other clusters
         const prune = input.prune && server.cluster === (input.cluster ?? server.cluster)
-        if (first) plans.push(await first.forUsersOf(server, { ...input, prune }))
+        if (first) this.plans.push(await first.forUsersOf(server, { ...input, prune }))
       } catch (error) {
-        whole.#fail(server, error)
+        this.#fail(server, error)
       }
-    return whole
   }
 
   /**

@@ -233,8 +233,11 @@ async function overview(
   where: BrokerChoice,
   isHidden: (group: string) => boolean,
 ): Promise<Output> {
-  const rows = await mapGroups(cluster, { ...where, isHidden }, ({ clients, group, lag, topics, tps }) => {
-    return { group, clients, topics: topics.size, lag, tps }
-  })
+  const rows = await mapGroups<Row>(
+    cluster,
+    { ...where, isHidden },
+    ({ clients, group, lag, topics, tps }) => ({ group, clients, topics: topics.size, lag, tps }),
+    (group) => ({ group, clients: undefined, topics: undefined, lag: undefined, tps: undefined }),
+  )
   return table(rows, ['group', 'clients', 'topics', 'lag', 'tps'])
 }

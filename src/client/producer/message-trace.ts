@@ -131,15 +131,12 @@ export class MessageTrace implements Instrumentation {
 
   /** A refusal lasts until an operator acts, so the first one is a warning. */
   #lost(records: number, error: ClientError): void {
-    const isWarning = !this.#hasWarned && (error.code === 'noPermission' || error.code === 'topicNotExist')
+    const isWarning = !this.#hasWarned && error.code === 'noPermission'
     const fields = { topic: this.#topic, records, error: messageOf(error) }
     const { log } = this.#instance.host
     this.#hasWarned ||= isWarning
     if (isWarning)
-      log.warn(
-        fields,
-        'trace records are refused and lost: the trace topic must exist, and the user needs Pub on it',
-      )
+      log.warn(fields, 'trace records are refused and lost: the user needs Pub on the trace topic')
     else log.debug(fields, 'could not send trace records; they are lost')
   }
 

@@ -73,6 +73,10 @@ export class Brokers {
     this.#relay?.slowDown()
   }
 
+  speedUpSlave(): void {
+    this.#relay?.speedUp()
+  }
+
   /** Kills the processes, and deletes their stores. */
   async stop(): Promise<void> {
     this.#relay?.close()

@@ -28,6 +28,12 @@ export class SlowRelay {
     }, 1000)
   }
 
+  speedUp(): void {
+    clearInterval(this.#timer)
+    this.#timer = undefined
+    for (const [slave, master] of this.#masters) pass(master, slave, Number.POSITIVE_INFINITY)
+  }
+
   close(): void {
     clearInterval(this.#timer)
     this.#server.close()

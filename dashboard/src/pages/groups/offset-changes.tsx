@@ -1,5 +1,6 @@
 import { Stack, Text } from '@mantine/core'
 import type { ReactNode } from 'react'
+import { isForbidden } from '../../api/http.ts'
 import { useVerb } from '../../api/queries.ts'
 import { DataTable } from '../../parts/data-table.tsx'
 import { ChangeButton } from '../../parts/dialog.tsx'
@@ -31,6 +32,8 @@ const kinds: Readonly<Record<string, Phrase>> = { reset: 'Reset', undo: 'Undo', 
 
 export function OffsetChanges({ group }: { readonly group: string }): ReactNode {
   const query = useVerb<BrokerChange>('offset changes', { group })
+  // the list needs a right to the cluster
+  if (isForbidden(query.error)) return null
   return (
     <VerbPanel title={t('Offset changes')} query={query}>
       {(rows, { warnings }) => (

@@ -1,10 +1,12 @@
 import { Center, Loader, Progress, SimpleGrid, Stack, Text } from '@mantine/core'
 import { lazy, type ReactNode, Suspense } from 'react'
+import { isForbidden } from '../../api/http.ts'
 import { useVerb, type VerbQuery } from '../../api/queries.ts'
 import type { BrokerRow, GroupRow } from '../../api/rows.ts'
 import { useSession } from '../../api/session.ts'
 import { DataTable } from '../../parts/data-table.tsx'
 import { NameLink } from '../../parts/links.tsx'
+import { Notice } from '../../parts/notice.tsx'
 import { Figures, Page } from '../../parts/page.tsx'
 import { VerbPanel } from '../../parts/panel.tsx'
 import { bytesText, isKnown, numberText, percentText, sumOf, UNKNOWN } from '../../text/format.ts'
@@ -30,14 +32,28 @@ export function OverviewPage(): ReactNode {
   const groupRows = isSilent || groups.isError ? undefined : groups.data?.rows
   const now = brokerRows && rates.at(-1)
   const upCount = brokerRows?.filter(({ isUp }) => isUp).length
+  const groupFigures: [string, string][] = [
+    [t('Unread messages'), numberText(sumOf(groupRows?.map(({ lag }) => lag)))],
+    lettersFigureOf(groupRows),
+  ]
+  if (isForbidden(brokers.error))
+    return (
+      <Page title={t('Overview')}>
+        <Notice tone="plain">
+          {t('You have no rights to the cluster, so you see only your topics and groups.')}
+        </Notice>
+        <Figures figures={groupFigures} />
+        <Backlogs query={groups} />
+        <Letters query={groups} />
+      </Page>
+    )
   return (
     <Page title={t('Overview')} actions={<DoctorButton />}>
       <Figures
         figures={[
           [t('In per second'), numberText(now?.inPerSecond)],
           [t('Out per second'), numberText(now?.outPerSecond)],
-          [t('Unread messages'), numberText(sumOf(groupRows?.map(({ lag }) => lag)))],
-          lettersFigureOf(groupRows),
+          ...groupFigures,
           [t('Brokers up'), brokerRows ? `${upCount} / ${withMissingMasters(brokerRows).length}` : UNKNOWN],
         ]}
       />
@@ -67,9 +83,7 @@ export function OverviewPage(): ReactNode {
             )}
           </VerbPanel>
           <Backlogs query={groups} />
-          <VerbPanel title={t('Dead letters')} query={groups}>
-            {(rows) => <LettersTable groups={rows} pageSize={LARGEST_COUNT} />}
-          </VerbPanel>
+          <Letters query={groups} />
         </Stack>
       </SimpleGrid>
     </Page>
@@ -85,6 +99,14 @@ function lettersFigureOf(groups: readonly GroupRow[] | undefined): [string, stri
     isOpenKnown ? (row.deadLettersOpen ?? row.deadLetters) : row.deadLetters,
   )
   return [isOpenKnown ? t('Open dead letters') : t('Dead letters'), numberText(sumOf(counts))]
+}
+
+function Letters({ query }: { readonly query: VerbQuery<GroupRow> }): ReactNode {
+  return (
+    <VerbPanel title={t('Dead letters')} query={query}>
+      {(rows) => <LettersTable groups={rows} pageSize={LARGEST_COUNT} />}
+    </VerbPanel>
+  )
 }
 
 function Backlogs({ query }: { readonly query: VerbQuery<GroupRow> }): ReactNode {

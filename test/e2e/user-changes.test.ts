@@ -1,0 +1,164 @@
+import assert from 'node:assert/strict'
+import { describe, it, type TestContext } from 'node:test'
+import { callOf } from '#ternmq/admin/calls/call.ts'
+import { callVerb } from '#ternmq/admin/calls/call-verb.ts'
+import { offerNamed } from '#ternmq/admin/calls/offers.ts'
+import { SILENT_LOG } from '#ternmq/base/silent-log.ts'
+import { ClientError } from '#ternmq/client/client-error.ts'
+import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
+import { eventually } from '../harness/eventually.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { TestSystem, untilTopic } from '../harness/test-system.ts'
+import { GUARDED, ROOT } from './guarded.ts'
+
+const SHARED = { haSecret: 'the secret of the brokers' }
+
+const CHANGES = [
+  'acl create-user shop --password first',
+  'acl update-user shop --password second',
+  'acl grant User:shop Topic:orders Pub',
+  'acl change User:shop Topic:orders Sub',
+  'acl revoke User:shop --yes --if-exists',
+  'apply users.yaml',
+  'acl delete-user shop --yes --if-exists',
+]
+
+async function start(t: TestContext, settings = {}) {
+  const system = await TestSystem.start(t, { settings: { ...GUARDED, ...settings } })
+  const cli = new TestCli(system)
+  cli.credentials = ROOT
+  cli.files.set(
+    'users.yaml',
+    "users: { till: { password: p } }\nrights: { 'User:till': { 'Topic:t': { actions: [Pub] } } }",
+  )
+  const expect = async (line: string, exitCode: number, text = /./): Promise<void> => {
+    const run = await cli.run(...line.split(' '))
+    assert.equal(run.exitCode, exitCode, `${line}: ${run.error}`)
+    assert.match(run.out + run.error, text, line)
+  }
+  const registered = (count: number): Promise<string[]> =>
+    eventually(async () => {
+      const rows = await cli.json<{ address: string }[]>('broker', 'list')
+      return rows.length === count && rows.map(({ address }) => address)
+    })
+  const stateAt = async (address: string): Promise<string> =>
+    JSON.stringify([
+      await cli.json('acl', 'users', '--broker', address),
+      await cli.json('acl', 'list', '--broker', address),
+    ]).replaceAll(address, '')
+  return { cli, expect, registered, stateAt, system }
+}
+
+describe('a change of users or policies', () => {
+  for (const [index, name] of ['broker-a', 'broker-a at \\S+', 'broker-b', 'NameServer \\S+'].entries())
+    it(`fails if it misses ${name.replace('\\S+', 'ADDRESS')}, and is completed by a second run`, async (t) => {
+      const { cli, expect, registered, stateAt, system } = await start(t)
+      // without haSecret, a slave has users of its own
+      await Promise.all([system.startSlave(), system.addBroker('broker-b')])
+      const all = [...(await registered(3)), system.namesrv]
+      for (const line of CHANGES) {
+        cli.onRequest = (_, address) => {
+          if (address === all[index]) throw new ClientError('timeout', 'no response')
+        }
+        await expect(line, 1, new RegExp(`missed ${name} \\(no response\\)\\. It was made on broker`))
+        cli.onRequest = undefined
+        await expect(line, 0)
+        assert.equal(new Set(await Promise.all(all.map(stateAt))).size, 1, line)
+      }
+    })
+
+  it('names an expected broker, and one without a master, also in the API', async (t) => {
+    const { cli, expect, registered, system } = await start(t)
+    for (const line of CHANGES)
+      await expect(`${line} --expect broker-a,broker-b`, 1, /broker-b is not registered/)
+    await Promise.all([system.startSlave(), system.addBroker('broker-b')])
+    await registered(3)
+    await expect('acl create-user ann --password p --expect 3', 0)
+    await system.stopBroker()
+    await registered(2)
+    const message = /missed broker-a \(it has no running master\)/
+    await expect('acl delete-user nobody --yes --if-exists', 1, message)
+    const call = callOf(offerNamed('acl update-user') ?? assert.fail(), {
+      username: 'ann',
+      status: 'disable',
+    })
+    const context = {
+      client: await system.client(ROOT),
+      user: 'root',
+      clock: cli.clock,
+      dialects: [],
+      signal: t.signal,
+      reach: async () => undefined,
+    }
+    await assert.rejects(callVerb(call, context), { kind: 'refused', message })
+  })
+
+  it('waits for a slave that copies users, also if it replaces the secret of the caller', async (t) => {
+    const { cli, expect, stateAt, system } = await start(t, SHARED)
+    const slave = `127.0.0.1:${(await system.startSlave()).port}`
+    const { admin } = await system.client(ROOT)
+    await eventually(
+      async () => (await admin.ask(slave, { code: RequestCode.AUTH_LIST_USER })).extFields.isCopy === 'true',
+    )
+    for (const line of CHANGES) {
+      await expect(line, 0)
+      assert.equal(await stateAt(slave), await stateAt(system.namesrv), line)
+    }
+    await expect('acl update-user root --password next', 0)
+    cli.credentials = { ...ROOT, secretKey: 'next' }
+    await stateAt(slave)
+  })
+
+  it('that has left out the NameServer is found by acl test, doctor and cluster problems', async (t) => {
+    const { cli, expect } = await start(t)
+    await expect('acl create-user shop --password p --no-with-namesrv', 0, /on broker-a\.\n/)
+    await expect('acl grant User:shop Topic:orders Pub', 1, /missed NameServer \S+ \(it lacks the user/)
+    const verdicts = await cli.json<{ isAllowed: boolean }[]>('acl', 'test', 'shop', 'Topic:orders', 'Pub')
+    assert.deepEqual(
+      verdicts.map(({ isAllowed }) => isAllowed),
+      [true, false],
+    )
+    for (const words of [
+      ['doctor', '--read-only'],
+      ['cluster', 'problems'],
+    ])
+      assert.match(
+        JSON.stringify(await cli.rows(...words)),
+        /User shop is a normal user on broker-a, and missing on NameServer/,
+      )
+  })
+
+  it('warns of a Deny that leaves access open, in either order', async (t) => {
+    const { cli, expect } = await start(t)
+    const grant = (words: string, text: RegExp) => expect(`acl grant User:shop ${words}`, 0, text)
+    await expect('acl create-user shop --password p', 0)
+    await grant('Topic:payroll Pub', /^Changed.*\n$/)
+    await grant(
+      'Topic:* All --decision Deny',
+      /"Allow Pub on Topic:payroll" takes precedence over "Deny All on Topic:\*"/,
+    )
+    await grant('Topic:o* All', /"Allow All on Topic:o\*" takes precedence/)
+    await grant('Topic:orders Sub --decision Deny', /can read messages by key or id/)
+    assert.match(JSON.stringify(await cli.rows('doctor', '--read-only')), /takes precedence.*by key or id/)
+    await grant('Topic:orders Sub,Get --decision Deny', /^Changed.*\n$/)
+  })
+})
+
+it('the SDK warns once if its user may not send traces', async (t) => {
+  const { expect, system } = await start(t, { traceTopicEnable: 'true' })
+  for (const line of [
+    'topic create orders',
+    'acl create-user shop --password p',
+    'acl grant User:shop Topic:orders Pub',
+  ])
+    await expect(line, 0)
+  const warnings: string[] = []
+  const log = { ...SILENT_LOG, warn: (_: object, text: string) => void warnings.push(text) }
+  const client = await system.client({ accessKey: 'shop', secretKey: 'p', trace: true, log })
+  await untilTopic(client, 'orders')
+  const producer = client.producer()
+  // enough for two trace messages
+  for (let count = 0; count < 200; count++) await producer.send({ topic: 'orders', body: 'm' })
+  await client.close()
+  assert.deepEqual(warnings, ['trace records are refused and lost: the user needs Pub on the trace topic'])
+})
