@@ -238,7 +238,7 @@ describe('RemotingConnection with invalid input', () => {
     assert.equal((await ends.result(client.invoke(SERVER_ADDRESS, { code: ECHO }, 3000))).code, 0)
   })
 
-  it('stops reading if the peer does not read, and closes at twice the limit', async () => {
+  it('stops reading if the peer does not read, and closes at three times the limit', async () => {
     const limits = { ...CONNECTION_LIMITS, unreadBytesMax: 1_000_000 }
     const ends = await echoEnds({ limits })
     const raw = await ends.rawConnection()
@@ -261,6 +261,16 @@ describe('RemotingConnection with invalid input', () => {
     await ends.clock.advance(1000)
     assert.match(ends.log.lines.join(), /does not read its responses/)
     assert.equal(ends.server.connections.size, 1)
+  })
+
+  it('keeps a connection whose largest response follows unread ones', async () => {
+    const ends = await echoEnds({ limits: { ...CONNECTION_LIMITS, unreadBytesMax: 1_000_000 } })
+    const sizes = [990_000, 1_990_000]
+    ends.dispatcher.add({ [NOTE]: () => ({ body: Buffer.alloc(sizes.shift() ?? 0) }) })
+    sendMany(await ends.rawConnection(), 2, 0)
+    await ends.clock.advance(100)
+    assert.deepEqual([sizes, ends.server.connections.size], [[], 1])
+    assert(serverSide(ends).unsentBytes > 2_000_000)
   })
 
   it('continues after a slow peer has read its responses', async () => {

@@ -478,7 +478,7 @@ export abstract class PeerConnection implements WaitingPeer {
     this.lastActiveMs = clock.monoMs()
     this.#passedBytes += this.output.bytes
     this.output.flush(this.#connection)
-    if (this.#connection.bufferedBytes > 2 * limits.unreadBytesMax) {
+    if (this.#connection.bufferedBytes > 3 * limits.unreadBytesMax) {
       log.warn(
         { peer: this.address, bytes: this.#connection.bufferedBytes },
         'closed a connection that does not read its responses',
