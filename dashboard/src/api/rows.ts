@@ -45,6 +45,8 @@ export interface TopicSettingRow {
   readonly broker: string
   readonly setting: string
   readonly value: Maybe<string>
+  /** Why the value is not fully honoured. */
+  readonly note?: string
   /** Its name for `topic create`, if that changes it. */
   readonly config?: string
 }

@@ -40,10 +40,41 @@ export function settingRows(
       rows.push({
         setting: `${prefix}.${name}`,
         value: values.get(name),
+        ...noteCell(dialect, name, values.get(name)),
         ...(changes && { config: new JsonOnly(name) }),
       })
   }
   return rows
+}
+
+function noteCell({ topicSettings }: Dialect, name: string, value: string | undefined): { note?: string } {
+  const note = value && topicSettings?.noteOf?.(name, value)
+  return note ? { note } : {}
+}
+
+/** Warns once of each setting whose new value is not fully honoured. */
+export function warnOfNotes({ warn }: VerbContext, changes: readonly SettingChange[]): void {
+  const sentences = changes.flatMap(({ dialect, name, value }) => {
+    const { note } = noteCell(dialect, name, value)
+    return note ? `${name} ${note}.` : []
+  })
+  for (const sentence of new Set(sentences)) warn(sentence)
+}
+
+/**
+ * The new values in a topic's entry of a cluster file, where a protocol's settings are under its prefix.
+ */
+export function entryChanges(
+  dialects: readonly Dialect[],
+  { before, now }: { readonly before: object | undefined; readonly now: object | undefined },
+): SettingChange[] {
+  return dialects.flatMap((dialect) => {
+    const valuesOf = (entry: object = {}): Record<string, string> =>
+      Reflect.get(entry, dialect.topicSettings?.prefix ?? '') ?? {}
+    return Object.entries(valuesOf(now))
+      .filter(([name, value]) => value !== valuesOf(before)[name])
+      .map(([name, value]) => ({ dialect, name, value }))
+  })
 }
 
 /**

@@ -6,6 +6,7 @@ import { differenceOf, exportedParts } from '../cluster-file/exported-parts.ts'
 import { type Change, jsonRowOf, shownRowsOf } from '../cluster-file/file-changes.ts'
 import { flag, required, text } from '../option.ts'
 import { counted } from '../output/rows.ts'
+import { entryChanges, warnOfNotes } from '../topics/topic-settings.ts'
 import { userOptions } from '../users/user-servers.ts'
 import { done, JsonOnly, type Output, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { yamlLines } from '../yaml/yaml-text.ts'
@@ -92,6 +93,11 @@ const apply = verb('', 'apply', {
   async run(context, input) {
     const plan = await ClusterPlan.of(context, input)
     const { plans } = plan
+    const topics = plans.flatMap(({ changes }) => changes.filter(({ what }) => what === 'topic'))
+    warnOfNotes(
+      context,
+      topics.flatMap((change) => entryChanges(context.dialects.all, change)),
+    )
     const count = plans.reduce((sum, { changes }) => sum + changes.length, 0)
     if (input.dryRun) return changeTable(plan.preview(), count > 0 ? ['Nothing was changed.'] : [], context)
     const { failure, notes } = await plan.apply()

@@ -40,7 +40,13 @@ import {
 } from '../topics/queue-lists.ts'
 import { refuseStaticQueues } from '../topics/static-mappings.ts'
 import { leftoversOf, partOf, routeOf } from '../topics/topic-part.ts'
-import { changeSettings, settingChanges, settingRows, warnIfSpread } from '../topics/topic-settings.ts'
+import {
+  changeSettings,
+  settingChanges,
+  settingRows,
+  warnIfSpread,
+  warnOfNotes,
+} from '../topics/topic-settings.ts'
 import { putTopics, reduceReadQueues } from '../topics/unread-queues.ts'
 import { done, NothingDeletedError, type Row, table, type Verb, verb } from '../verb.ts'
 
@@ -130,6 +136,7 @@ const create = verb('topic', 'create', {
       }
       await changeSettings(cluster, master, topic, changes)
     }
+    warnOfNotes(context, changes)
     warnIfSpread(context, { topic, changes }, masters)
     if (input.order === 'true') await putQueueList(cluster, topic, ordered)
     else pushAll(notes, await keepQueueLists(cluster, ordered))
@@ -320,7 +327,8 @@ const describe = verb('topic', 'describe', {
         ? settingRows(found.config, dialects.all, offered).map((row): Row => ({ broker: brokerName, ...row }))
         : []
     })
-    return { ...table(items, ['broker', 'setting', 'value']), failure }
+    const more = items.some((row) => 'note' in row) ? ['note'] : []
+    return { ...table(items, ['broker', 'setting', 'value', ...more]), failure }
   },
 })
 

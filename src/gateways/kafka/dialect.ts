@@ -1,6 +1,7 @@
 import { murmur2 } from '../../protocol/bytes/murmur2.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import type { Dialect, NameKind } from '../../protocol/model/dialect.ts'
+import { kafkaNoteOf } from '../../protocol/model/kafka-setting-effects.ts'
 import { checkedKafkaSetting, KAFKA_SETTINGS } from '../../protocol/model/kafka-settings.ts'
 import { meantGroupOf } from '../../protocol/model/written-names.ts'
 import { contentOf, isIndexed, propertiesOfKey } from './dialect-records.ts'
@@ -25,6 +26,7 @@ export const kafkaDialect: Dialect = {
   topicSettings: {
     prefix: 'kafka',
     of: ({ kafka }) => kafka,
+    noteOf: kafkaNoteOf,
     changes: {
       names: [...KAFKA_SETTINGS.keys()],
       // the common ones with an effect

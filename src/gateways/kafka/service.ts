@@ -15,6 +15,7 @@ import type { CallNotes } from './call-notes.ts'
 import type { KafkaSettings } from './kafka-parts.ts'
 import { kafkaMetrics } from './metrics.ts'
 import { cappedText } from './min-insync.ts'
+import { logSettingNotes, unhonouredText } from './setting-notes.ts'
 import { kafkaState } from './state/kafka-state.ts'
 
 /** Kafka in one process. */
@@ -45,13 +46,18 @@ export class KafkaService implements Service {
   /** Other brokers can forward calls before the first gateway exists. */
   opened(broker: Broker, cluster: Cluster): void {
     this.#broker = broker
+    logSettingNotes(broker)
     broker.feature(kafkaState).producerTransactions.settings = this.#context.settings
     if (this.#context.port.isServed) cluster.calls.serve(KAFKA_CALL, refuseAsFollower)
   }
 
   facts(): Record<string, string> {
     if (!this.notes) return {}
-    const warning = this.#broker && cappedText(this.#broker, this.#context.settings)
+    const warning =
+      this.#broker &&
+      [cappedText(this.#broker, this.#context.settings), unhonouredText(this.#broker)]
+        .filter(Boolean)
+        .join('. ')
     return {
       ...(warning && { [KAFKA_WARNING_INFO]: warning }),
       [KAFKA_ADDRESS_INFO]: this.#context.port.address,

@@ -69,6 +69,8 @@ interface TopicSettings {
   readonly prefix: string
   /** The settings that a topic has. Undefined if its broker does not support them. */
   of(config: TopicConfig): ReadonlyMap<string, string> | undefined
+  /** Says why a value is not fully honoured, such as `has no effect: ...`. Undefined if it is. */
+  noteOf?(name: string, value: string): string | undefined
   /** For `topic create --config`, and for cluster files, where `prefix` is their key. */
   readonly changes?: {
     readonly names: readonly string[]

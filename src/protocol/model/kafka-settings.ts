@@ -1,5 +1,5 @@
 // Kafka's settings of a topic. All are accepted and reported, because programs set them. `TopicPolicy` has
-// those with an effect, and docs/kafka/topic-settings.md says why the others need none.
+// those with an effect, and kafka-setting-effects.ts says why the others have none.
 import { MqError } from '../../base/errors.ts'
 
 /** Kafka's numbers for the types of values. */
@@ -51,61 +51,63 @@ const replicas: Rule = {
   isValid: (value) => /^[\d:,* ]*$/.test(value),
 }
 
-export const KAFKA_SETTINGS: ReadonlyMap<string, Rule> = new Map(
-  Object.entries({
-    'cleanup.policy': {
-      type: ConfigType.LIST,
-      fallback: 'delete',
-      expected: 'delete, compact or compact,delete',
-      isValid: (value: string) => itemsOf(value).every((each) => each === 'delete' || each === 'compact'),
-    },
-    'compression.gzip.level': int('-1', -1),
-    'compression.lz4.level': int('9', 1),
-    'compression.type': word('producer', 'uncompressed', 'gzip', 'snappy', 'lz4', 'zstd'),
-    'compression.zstd.level': int('3', -131_072),
-    'delete.retention.ms': long('86400000'),
-    'file.delete.delay.ms': long('60000'),
-    'flush.messages': long(LONG_MAX, 1),
-    'flush.ms': long(LONG_MAX),
-    'follower.replication.throttled.replicas': replicas,
-    'index.interval.bytes': int('4096'),
-    'leader.replication.throttled.replicas': replicas,
-    'local.retention.bytes': long('-2', -2),
-    'local.retention.ms': long('-2', -2),
-    'max.compaction.lag.ms': long(LONG_MAX, 1),
-    'max.message.bytes': int(({ maxMessageSize }) => maxMessageSize),
-    'message.downconversion.enable': flag('true', 'false'),
-    'message.format.version': {
-      type: ConfigType.STRING,
-      fallback: '3.0-IV1',
-      expected: 'a version of Kafka, such as 2.8',
-      isValid: (value: string) => /^\d+(\.\d+)+(-IV\d+)?$/.test(value),
-    },
-    'message.timestamp.after.max.ms': long(LONG_MAX),
-    'message.timestamp.before.max.ms': long(LONG_MAX),
-    'message.timestamp.difference.max.ms': long(LONG_MAX),
-    'message.timestamp.type': word('CreateTime', 'LogAppendTime'),
-    'min.cleanable.dirty.ratio': {
-      type: ConfigType.DOUBLE,
-      fallback: '0.5',
-      expected: 'a number from 0 to 1',
-      isValid: (value: string) => value !== '' && Number(value) >= 0 && Number(value) <= 1,
-    },
-    'min.compaction.lag.ms': long('0'),
-    'min.insync.replicas': int(({ kafkaMinInsyncReplicas }) => kafkaMinInsyncReplicas, 1),
-    preallocate: flag('false', 'true'),
-    'remote.log.copy.disable': flag('false', 'true'),
-    'remote.log.delete.on.disable': flag('false', 'true'),
-    'remote.storage.enable': flag('false'),
-    'retention.bytes': long('-1', -1),
-    'retention.ms': long(({ fileReservedHours }) => Math.round(fileReservedHours * 3_600_000), -1),
-    'segment.bytes': int('1073741824', 14),
-    'segment.index.bytes': int('10485760', 4),
-    'segment.jitter.ms': long('0'),
-    'segment.ms': long('604800000', 1),
-    'unclean.leader.election.enable': flag('false', 'true'),
-  }),
-)
+const RULES = {
+  'cleanup.policy': {
+    type: ConfigType.LIST,
+    fallback: 'delete',
+    expected: 'delete, compact or compact,delete',
+    isValid: (value: string) => itemsOf(value).every((each) => each === 'delete' || each === 'compact'),
+  },
+  'compression.gzip.level': int('-1', -1),
+  'compression.lz4.level': int('9', 1),
+  'compression.type': word('producer', 'uncompressed', 'gzip', 'snappy', 'lz4', 'zstd'),
+  'compression.zstd.level': int('3', -131_072),
+  'delete.retention.ms': long('86400000'),
+  'file.delete.delay.ms': long('60000'),
+  'flush.messages': long(LONG_MAX, 1),
+  'flush.ms': long(LONG_MAX),
+  'follower.replication.throttled.replicas': replicas,
+  'index.interval.bytes': int('4096'),
+  'leader.replication.throttled.replicas': replicas,
+  'local.retention.bytes': long('-2', -2),
+  'local.retention.ms': long('-2', -2),
+  'max.compaction.lag.ms': long(LONG_MAX, 1),
+  'max.message.bytes': int(({ maxMessageSize }) => maxMessageSize),
+  'message.downconversion.enable': flag('true', 'false'),
+  'message.format.version': {
+    type: ConfigType.STRING,
+    fallback: '3.0-IV1',
+    expected: 'a version of Kafka, such as 2.8',
+    isValid: (value: string) => /^\d+(\.\d+)+(-IV\d+)?$/.test(value),
+  },
+  'message.timestamp.after.max.ms': long(LONG_MAX),
+  'message.timestamp.before.max.ms': long(LONG_MAX),
+  'message.timestamp.difference.max.ms': long(LONG_MAX),
+  'message.timestamp.type': word('CreateTime', 'LogAppendTime'),
+  'min.cleanable.dirty.ratio': {
+    type: ConfigType.DOUBLE,
+    fallback: '0.5',
+    expected: 'a number from 0 to 1',
+    isValid: (value: string) => value !== '' && Number(value) >= 0 && Number(value) <= 1,
+  },
+  'min.compaction.lag.ms': long('0'),
+  'min.insync.replicas': int(({ kafkaMinInsyncReplicas }) => kafkaMinInsyncReplicas, 1),
+  preallocate: flag('false', 'true'),
+  'remote.log.copy.disable': flag('false', 'true'),
+  'remote.log.delete.on.disable': flag('false', 'true'),
+  'remote.storage.enable': flag('false'),
+  'retention.bytes': long('-1', -1),
+  'retention.ms': long(({ fileReservedHours }) => Math.round(fileReservedHours * 3_600_000), -1),
+  'segment.bytes': int('1073741824', 14),
+  'segment.index.bytes': int('10485760', 4),
+  'segment.jitter.ms': long('0'),
+  'segment.ms': long('604800000', 1),
+  'unclean.leader.election.enable': flag('false', 'true'),
+} satisfies Record<string, Rule>
+
+export type KafkaSettingName = keyof typeof RULES
+
+export const KAFKA_SETTINGS: ReadonlyMap<string, Rule> = new Map(Object.entries(RULES))
 
 /** Splits the value of a list. */
 export function itemsOf(value: string): string[] {

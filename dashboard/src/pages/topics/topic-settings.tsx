@@ -48,7 +48,11 @@ export function TopicSettings({ query }: { readonly query: VerbQuery<TopicSettin
           columns={[
             { title: t('Broker'), key: 'broker' },
             { title: t('Name'), key: 'setting', cell: ({ config, setting }) => config ?? setting },
-            { title: t('Value'), key: 'value', cell: ({ value }) => value ?? t('Default') },
+            {
+              title: t('Value'),
+              key: 'value',
+              cell: ({ note, value }) => (note ? `${value} (${note})` : (value ?? t('Default'))),
+            },
           ]}
         />
       )}

@@ -223,6 +223,10 @@ describe('groups of Kafka clients', () => {
     groups.put(subscriptionGroupConfig('changed', { retryMaxTimes: 1 }))
     await kafka.test.clock.advance(UNUSED_CHECK_MS)
     assert.deepEqual([...kafkaGroups.table.all.keys()], ['made', 'changed', GROUP])
+    assert.deepEqual(
+      [kafkaGroups.table.get('made')?.expires, kafkaGroups.table.get(GROUP)?.expires],
+      [undefined, true],
+    )
     assert.equal(groups.get('console'), undefined)
     assert.deepEqual([topics.get('%RETRY%console'), topics.get('%RETRY%made')?.isRetry], [undefined, true])
   })

@@ -1,14 +1,24 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
+import { SILENT_LOG } from '../../../base/silent-log.ts'
+import { testHost } from '../../../broker/test-kit/broker-fixture.ts'
+import { SIZE_LIMIT_BYTES_MAX } from '../../../protocol/message/body-limits.ts'
+import { COPIED_FROM } from '../../../protocol/message/message-copy.ts'
 import { ErrorCode } from '../codec/error-code.ts'
+import { kafkaDialect } from '../dialect.ts'
+import { Fetch } from '../fetch/fetch-api.ts'
 import { cappedText } from '../min-insync.ts'
+import { logSettingNotes, unhonouredText } from '../setting-notes.ts'
 import { batchOf, produceOf } from '../test-kit/test-batches.ts'
+import { fetchedRecords, fetchOf, partitionsOf } from '../test-kit/test-fetches.ts'
 import { TestKafka } from '../test-kit/test-kafka.ts'
 import { firstCodeOf } from '../test-kit/test-transactions.ts'
 import { CreateTopics } from '../topics/create-topics.ts'
+import { DescribeConfigs } from '../topics/describe-configs.ts'
 import { PRODUCE } from './produce-api.ts'
 
-const { INVALID_TIMESTAMP, NONE } = ErrorCode
+const { INVALID_TIMESTAMP, MESSAGE_TOO_LARGE, NONE, RECORD_LIST_TOO_LARGE } = ErrorCode
+const MIB = 1024 * 1024
 
 async function topicWith(t: TestContext, name: string, value: number) {
   const kafka = await TestKafka.open(t)
@@ -52,7 +62,88 @@ describe('the settings of a topic', () => {
     }
   })
 
-  it('cannot allow larger batches than the broker does', async (t) => {
+  it('decide the size of a compressed batch', async (t) => {
+    const kafka = await TestKafka.open(t, {
+      settings: { maxMessageSize: 1000 },
+      store: { commitLogFileBytes: 2 * MIB },
+    })
+    kafka.test.topic('T')
+    const cases = [
+      [{}, 2000, 'none', MESSAGE_TOO_LARGE],
+      [{}, 2000, 'gzip', NONE],
+      [{ 'max.message.bytes': '3000', 'segment.bytes': '100' }, 2000, 'none', NONE],
+      [{ 'max.message.bytes': '3000' }, 3000, 'none', MESSAGE_TOO_LARGE],
+      [{ 'max.message.bytes': '20000000' }, 2 * MIB - 10_000, 'none', MESSAGE_TOO_LARGE],
+      [{ 'max.message.bytes': '2000000', 'segment.bytes': `${MIB}` }, MIB, 'none', RECORD_LIST_TOO_LARGE],
+    ] as const
+    for (const [configs, bytes, compression, code] of cases) {
+      kafka.test.broker.policies.set('T', new Map<string, string>(Object.entries(configs)))
+      const request = produceOf('T', [batchOf(['x'.repeat(bytes)], { compression })])
+      assert.equal(firstCodeOf(await kafka.ask(PRODUCE, request)), code, JSON.stringify(configs))
+    }
+  })
+
+  it('allow a record at the ceiling, which consumers get, also as a dead letter [sweep]', async (t) => {
+    const kafka = await TestKafka.open(t, { store: { commitLogFileBytes: 16 * MIB } })
+    const { test } = kafka
+    test.topic('T')
+    test.broker.groups.forUse('g')
+    test.broker.policies.set('T', new Map([['max.message.bytes', `${SIZE_LIMIT_BYTES_MAX}`]]))
+    const value = Buffer.alloc(SIZE_LIMIT_BYTES_MAX - 100, 'abc')
+    assert.equal(firstCodeOf(await kafka.ask(PRODUCE, produceOf('T', [batchOf([{ value }])]))), NONE)
+    const [record] = fetchedRecords(partitionsOf(await kafka.ask(Fetch, fetchOf('T', [0])))[0])
+    assert.ok(record?.value?.equals(value))
+    await kafka.settled(
+      test.broker.retry.sendBack({
+        group: 'g',
+        physicalOffset: 0,
+        delayLevel: -1,
+        reconsumeTimesMax: undefined,
+        isUnitMode: false,
+      }),
+    )
+    assert.ok((await test.messages('%DLQ%g'))[0]?.body.equals(value))
+    assert.throws(() => test.put({ topic: 'T', body: value }), /maxMessageSize/)
+    await test.send({ topic: 'T', body: value, properties: { [COPIED_FROM]: 'original' } })
+  })
+
+  it('are reported if they have no effect', async (t) => {
+    const lines: string[] = []
+    const host = testHost(undefined, undefined, { ...SILENT_LOG, warn: (_, line) => void lines.push(line) })
+    const kafka = await TestKafka.open(t, { host })
+    const { broker } = kafka.test
+    logSettingNotes(broker)
+    kafka.test.topic('T')
+    const configs = {
+      'flush.ms': '5',
+      'max.message.bytes': '20000000',
+      preallocate: 'false',
+      'retention.bytes': '9',
+    }
+    broker.policies.set('T', new Map(Object.entries(configs)))
+    assert.deepEqual(
+      lines.map((line) => line.split(':')[0]),
+      [
+        'the topic setting max.message.bytes counts as 4194304',
+        'the topic setting retention.bytes has no effect',
+      ],
+    )
+    assert.match(
+      unhonouredText(broker) ?? '',
+      /^max.message.bytes of T counts .*retention.bytes of T has no effect/,
+    )
+    assert.match(kafkaDialect.topicSettings?.noteOf?.('max.message.bytes', '20000000') ?? '', /15728640/)
+    const { resources } = await kafka.ask(DescribeConfigs, {
+      includeDocumentation: true,
+      resources: [{ type: 2, name: 'T', keys: Object.keys(configs) }],
+    })
+    assert.deepEqual(
+      resources[0]?.configs.map(({ documentation }) => documentation !== null),
+      [false, true, true, true],
+    )
+  })
+
+  it('cannot allow batches above the ceiling', async (t) => {
     assert.equal((await topicWith(t, 'max.message.bytes', 20_000_000)).errorCode, ErrorCode.INVALID_CONFIG)
   })
 

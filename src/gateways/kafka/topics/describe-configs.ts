@@ -9,7 +9,7 @@ import { Refusal } from '../refusal.ts'
 import { replicaIdsOf } from './cluster-calls.ts'
 import { requireRight, requireTopic, resultsOf } from './each-item.ts'
 import { SEEING } from './metadata.ts'
-import { allConfigsOf, type ConfigEntry, ConfigSource, configOf } from './topic-configs.ts'
+import { allConfigsOf, type ConfigEntry, ConfigSource, configOf, documentationOf } from './topic-configs.ts'
 
 export const ResourceType = { TOPIC: 2, BROKER: 4 } as const
 
@@ -58,7 +58,7 @@ export function describeConfigsHandler(parts: GatewayParts): AnyHandler {
     audit: 'none',
     skipsBarrier: true,
     prefersLeader: ({ resources }) => resources.some(({ type }) => type === ResourceType.TOPIC),
-    handle: async ({ includeSynonyms, resources }, call) => {
+    handle: async ({ includeDocumentation, includeSynonyms, resources }, call) => {
       const results = await resultsOf(parts, resources, ({ keys, name, type }) => {
         const wanted = keys?.length ? new Set(keys) : undefined
         const entries = entriesOf(parts, type, name, call).filter((entry) => wanted?.has(entry.name) ?? true)
@@ -68,6 +68,7 @@ export function describeConfigsHandler(parts: GatewayParts): AnyHandler {
           isReadOnly,
           isDefault: entry.source === ConfigSource.DEFAULT,
           synonyms: includeSynonyms ? [entry] : [],
+          documentation: includeDocumentation ? documentationOf(parts, entry) : null,
         }))
         return encode(DescribeConfigs, call.version, described, { name, type, configs })
       })

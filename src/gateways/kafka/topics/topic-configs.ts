@@ -1,4 +1,5 @@
 import { MqError } from '../../../base/errors.ts'
+import { KAFKA_EFFECTS, kafkaNoteOf } from '../../../protocol/model/kafka-setting-effects.ts'
 import { checkedKafkaSetting, KAFKA_SETTINGS, kafkaRuleOf } from '../../../protocol/model/kafka-settings.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
@@ -68,6 +69,12 @@ export function checkFulfilled(
       ErrorCode.INVALID_CONFIG,
       `max.message.bytes must be at most ${bytesMax}, got ${value}. A record must fit into one RocketMQ frame and one log file`,
     )
+}
+
+/** Null for a value that is enforced. */
+export function documentationOf({ broker }: GatewayParts, { name, value }: ConfigEntry): string | null {
+  const note = KAFKA_EFFECTS.get(name)?.note ?? kafkaNoteOf(name, value, sizeCeilingOf(broker))
+  return note ? `In TernMQ, ${name} ${note}.` : null
 }
 
 /** Returns all settings of a topic that has these of its own. */

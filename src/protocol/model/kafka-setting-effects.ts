@@ -1,0 +1,76 @@
+import { SIZE_LIMIT_BYTES_MAX } from '../message/body-limits.ts'
+import { KAFKA_SETTINGS, type KafkaSettingName } from './kafka-settings.ts'
+
+/** What a topic setting does in TernMQ. A note continues a sentence that begins with the setting's name. */
+type Effect =
+  | { readonly kind: 'enforced'; readonly note?: never }
+  | { readonly kind: 'partial' | 'none'; readonly note: string }
+
+const none = (reason: string): Effect => ({ kind: 'none', note: `has no effect: ${reason}` })
+
+const ENFORCED: Effect = { kind: 'enforced' }
+const UNCOMPRESSED = none('records are stored and fetched without compression')
+const SHARED_LOG = none('all topics share the log files')
+const LATE_COMPACTION = none('records are compacted when their log file expires')
+const ONE_FORMAT = none('all batches have format 2')
+const NO_REASSIGNMENTS = none('partitions are not reassigned')
+const NO_TIERS = none('there is no tiered storage')
+
+/** A new setting does not compile without its entry. */
+export const KAFKA_EFFECTS: ReadonlyMap<string, Effect> = new Map(
+  Object.entries({
+    'cleanup.policy': ENFORCED,
+    'compression.gzip.level': UNCOMPRESSED,
+    'compression.lz4.level': UNCOMPRESSED,
+    'compression.type': UNCOMPRESSED,
+    'compression.zstd.level': UNCOMPRESSED,
+    'delete.retention.ms': ENFORCED,
+    'file.delete.delay.ms': SHARED_LOG,
+    'flush.messages': ENFORCED,
+    'flush.ms': ENFORCED,
+    'follower.replication.throttled.replicas': NO_REASSIGNMENTS,
+    'index.interval.bytes': SHARED_LOG,
+    'leader.replication.throttled.replicas': NO_REASSIGNMENTS,
+    'local.retention.bytes': NO_TIERS,
+    'local.retention.ms': NO_TIERS,
+    'max.compaction.lag.ms': LATE_COMPACTION,
+    'max.message.bytes': ENFORCED,
+    'message.downconversion.enable': ONE_FORMAT,
+    'message.format.version': ONE_FORMAT,
+    'message.timestamp.after.max.ms': ENFORCED,
+    'message.timestamp.before.max.ms': ENFORCED,
+    'message.timestamp.difference.max.ms': ENFORCED,
+    'message.timestamp.type': ENFORCED,
+    'min.cleanable.dirty.ratio': LATE_COMPACTION,
+    'min.compaction.lag.ms': ENFORCED,
+    'min.insync.replicas': ENFORCED,
+    preallocate: SHARED_LOG,
+    'remote.log.copy.disable': NO_TIERS,
+    'remote.log.delete.on.disable': NO_TIERS,
+    'remote.storage.enable': ENFORCED,
+    'retention.bytes': none('records are deleted by their age, not by the size of their partition'),
+    'retention.ms': ENFORCED,
+    'segment.bytes': {
+      kind: 'partial',
+      note: 'only limits the size of a batch: all topics share the log files',
+    },
+    'segment.index.bytes': SHARED_LOG,
+    'segment.jitter.ms': SHARED_LOG,
+    'segment.ms': SHARED_LOG,
+    'unclean.leader.election.enable': none('only an operator promotes a replica that may lack records'),
+  } satisfies Record<KafkaSettingName, Effect>),
+)
+
+/**
+ * Says why a value does less than in Kafka. Undefined if it is enforced, or is the default.
+ * @param bytesMax the highest `max.message.bytes` that the broker honours
+ */
+export function kafkaNoteOf(
+  name: string,
+  value: string,
+  bytesMax: number = SIZE_LIMIT_BYTES_MAX,
+): string | undefined {
+  if (name === 'max.message.bytes' && Number(value) > bytesMax)
+    return `counts as ${bytesMax}: a record must fit into one RocketMQ frame and one log file`
+  return value === KAFKA_SETTINGS.get(name)?.fallback ? undefined : KAFKA_EFFECTS.get(name)?.note
+}
