@@ -66,6 +66,10 @@ export class RetainedRecords implements QueueSource {
     return (parts[0]?.end ?? 0) > start ? parts : parts.filter(({ end }) => end > start)
   }
 
+  sizeBytesOf(queue: ConsumeQueue): number {
+    return this.partsOf(queue).reduce((sum, { logBytes }) => sum + logBytes, 0)
+  }
+
   async offsetAt(queue: ConsumeQueue, timeMs: number): Promise<number | undefined> {
     return (await this.firstSince(queue, timeMs))?.offset
   }

@@ -32,6 +32,8 @@ export interface QueueSource {
   load(queue: ConsumeQueue, range: OffsetRange): Promise<RecordBlock>
   /** Offset of its first record that was stored at this time or later; undefined if it has none. */
   offsetAt(queue: ConsumeQueue, timeMs: number): Promise<number | undefined>
+  /** Bytes that its records of a queue take on this broker's disk. Default: 0. */
+  sizeBytesOf?(queue: ConsumeQueue): number
   /** For a source that skips damaged records: the offset after those at the start of a range, else `from`. */
   afterDamage?(queue: ConsumeQueue, range: OffsetRange): Promise<number>
 }

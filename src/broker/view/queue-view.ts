@@ -6,6 +6,7 @@ import type { TimeBoundary } from '../../store/read/async-lookup.ts'
 import type { MessageReader, ReadRequest, ReadStatus } from '../../store/read/message-reader.ts'
 import { whenReadable } from './held-reads.ts'
 import type { LoadedBlocks } from './loaded-blocks.ts'
+import { localSizeBytes } from './queue-size.ts'
 import {
   askSource,
   loadBlock,
@@ -163,6 +164,15 @@ export class QueueView {
     const record = entry && (await search.recordAt(entry.physicalOffset))
     // the record may have left the log meanwhile
     return record || this.isLocal(offset) ? record : this.recordAt(offset)
+  }
+
+  /** Bytes of its records on this broker's disk, whatever the isolation. See `localSizeBytes` for the precision. */
+  async sizeBytes(): Promise<number> {
+    const { sources, store } = this.#parts
+    let bytes = await localSizeBytes(store.search, this.queue, this.start)
+    for (const source of sources[this.#scope === 'log' ? 'log' : 'topic'])
+      bytes += source.sizeBytesOf?.(this.queue) ?? 0
+    return bytes
   }
 
   /** Store time of the first record from an offset on. Undefined if there is none. */

@@ -4,7 +4,7 @@ import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { LogHoles } from '../commit-log/log-holes.ts'
 import type { LogReader } from '../commit-log/log-reader.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
-import { CQ_ENTRY_BYTES, entryAt, type QueueEntry } from '../consume-queue/queue-entry.ts'
+import { CQ_ENTRY_BYTES, entryAt, FILLER_SIZE, type QueueEntry } from '../consume-queue/queue-entry.ts'
 import type { QuickReads } from '../files/quick-reads.ts'
 import { HEAD_BYTES, type RecordLookup, storedMsIn } from './record-lookup.ts'
 
@@ -39,6 +39,27 @@ export class AsyncLookup {
     const at = queueOffset * CQ_ENTRY_BYTES
     const bytes = await this.#read(queue.files, at, CQ_ENTRY_BYTES, Math.max(queue.lastRecordAt, 0))
     return bytes && entryAt(bytes, 0)
+  }
+
+  /** Sums the sizes of a few hundred records of a queue. It reads only their entries. */
+  async recordBytes(queue: ConsumeQueue, { count, from }: { from: number; count: number }): Promise<number> {
+    const flushedBytes = Math.min(count, queue.tail.from - from) * CQ_ENTRY_BYTES
+    const block =
+      flushedBytes > 0
+        ? await this.#read(queue.files, from * CQ_ENTRY_BYTES, flushedBytes, Math.max(queue.lastRecordAt, 0))
+        : undefined
+    let sum = 0
+    for (let index = 0; index < count; index++) {
+      const at = index * CQ_ENTRY_BYTES
+      const offset = from + index
+      let found: QueueEntry | undefined
+      if (block && at < block.length) found = entryAt(block, at)
+      else if (offset >= queue.tail.from) found = queue.entrySync(offset)
+      // there is no block if the entries are in two files
+      else found = await this.entry(queue, offset)
+      if (found && found.bytes !== FILLER_SIZE) sum += found.bytes
+    }
+    return sum
   }
 
   /** Store time of the record at this offset of the log; undefined when the log does not have it. */
