@@ -34,6 +34,12 @@ export function usernameOf(subject: string): string {
   )
 }
 
+/** @throws MqError busy if one user may not have so many entries */
+export function checkEntryCount(subject: string, count: number): void {
+  if (count > ENTRIES_MAX)
+    throw new MqError('busy', `${subject} would have ${count} policy entries, more than ${ENTRIES_MAX}`)
+}
+
 /**
  * Policies of all users, like RocketMQ's AuthorizationMetadataManager. Stored as a metadata table.
  */
@@ -80,10 +86,14 @@ export class AclTable {
     const username = usernameOf(subject)
     if (policies.size === 0) throw new MqError('invalidParameter', 'the policies are empty')
     const merged = withEntries(this.#acls.get(username) ?? new Map(), policies)
-    const count = [...merged.values()].reduce((sum, { length }) => sum + length, 0)
-    if (count > ENTRIES_MAX)
-      throw new MqError('busy', `${subject} would have ${count} policy entries, more than ${ENTRIES_MAX}`)
+    checkEntryCount(subject, [...merged.values()].flat().length)
     this.#put(username, merged)
+  }
+
+  /** Replaces all policies of a user. The caller checks their number of entries. */
+  replace(username: string, policies: Policies): void {
+    if (policies.size > 0) this.#put(username, policies)
+    else this.deleteUser(username)
   }
 
   /**
@@ -93,9 +103,7 @@ export class AclTable {
   delete(username: string, type: PolicyType, resource: ResourcePattern | undefined): void {
     const policies = this.#acls.get(username)
     if (!policies) throw new MqError('noPermission', 'the acl is not exist')
-    const left = resource ? withoutEntry(policies, type, resource) : new Map()
-    if (left.size > 0) this.#put(username, left)
-    else this.deleteUser(username)
+    this.replace(username, resource ? withoutEntry(policies, type, resource) : new Map())
   }
 
   /** Deletes all policies of a user. */

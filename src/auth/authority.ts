@@ -9,6 +9,7 @@ import {
   type Policies,
   policyText,
 } from './policy.ts'
+import type { ScramCredentials } from './scram-credentials.ts'
 import type { User } from './user.ts'
 import type { UserTable } from './user-table.ts'
 
@@ -24,6 +25,8 @@ export interface Verdict {
 export interface Principal {
   readonly name: string
   readonly secret: string
+  /** Set for a user with only password hashes. No client knows its `secret`. */
+  readonly hashes?: ScramCredentials | undefined
   /** Whether everything is allowed, including changes of permissions. */
   readonly isSuper: boolean
   /** Whether it is the user of the servers themselves. Default: false. */
@@ -91,6 +94,10 @@ class UserPrincipal implements Principal {
     return this.#user.password
   }
 
+  get hashes(): ScramCredentials | undefined {
+    return this.#user.hashes
+  }
+
   get isSuper(): boolean {
     return this.#user.userType === 'Super'
   }
@@ -123,6 +130,15 @@ class UserPrincipal implements Principal {
   }
 
   verdict(access: Access, sourceIp: string): Verdict {
+    const verdict = this.#verdict(access, sourceIp)
+    if (!this.hashes || !verdict.isAllowed) return verdict
+    return {
+      ...verdict,
+      reason: `${verdict.reason}, but only after a SASL login: the user has only password hashes`,
+    }
+  }
+
+  #verdict(access: Access, sourceIp: string): Verdict {
     const isAllowed = this.mayDo(access, sourceIp)
     if (this.isSuper) return { isAllowed, reason: `${this.name} is a super user` }
     if (!this.#acls)

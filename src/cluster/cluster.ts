@@ -52,6 +52,7 @@ export class Cluster {
   readonly placements: Placements
   readonly calls: PeerCalls
   readonly registration: Registration
+  readonly namesrvAddrs: readonly string[]
   /** Sends RocketMQ's requests. The gateways of other protocols use `calls`. */
   readonly client: RemotingClient
   /** `host:port` of the slaves that ran when this master started. They connect only after its first clients. */
@@ -76,7 +77,8 @@ export class Cluster {
     })
     this.registration = new Registration(broker, this.client, registration)
     dispatcher.add(this.registration.claim.handlers())
-    this.placements = new Placements(broker.host, this.client, registration?.namesrvAddrs ?? [])
+    this.namesrvAddrs = registration?.namesrvAddrs ?? []
+    this.placements = new Placements(broker.host, this.client, this.namesrvAddrs)
     this.calls = new PeerCalls(clock, this.client)
   }
 

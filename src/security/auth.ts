@@ -1,3 +1,4 @@
+import type { AccountAdmin } from '../auth/account-admin.ts'
 import { AclTable } from '../auth/acl-table.ts'
 import { Authorities, type Authority, type Principal, UserAuthority } from '../auth/authority.ts'
 import { SecretBox } from '../auth/secret-box.ts'
@@ -37,6 +38,8 @@ export class Auth {
   readonly originKey: string | undefined
   /** Handlers for requests that manage users and policies. */
   readonly handlers: HandlerFamily
+  /** Undefined without `authenticationEnabled`. */
+  readonly accounts: AccountAdmin | undefined
   /** ACL 1.0 accounts, if they are enabled. */
   readonly plainAcl: PlainAclFile | undefined
   /** Users and policies for slaves. Undefined without users, or without a secret to encrypt them. */
@@ -106,9 +109,11 @@ export class Auth {
     authorities.push(new UserAuthority(users, acls, config.authorizationEnabled))
     if (config.superUsersReadSecrets)
       host.log.warn({}, 'superUsersReadSecrets is on: super users can read the secrets of all users')
+    const modes = { isAuthorizing: config.authorizationEnabled, isReplicated: copies !== undefined }
+    this.accounts = { users, acls, authority: this.authority, ...modes }
     this.handlers = authAdminHandlers({
       secretReads: new SecretReads(host, config.superUsersReadSecrets),
-      ...{ users, acls, initialUser, authority: this.authority },
+      ...{ ...this.accounts, initialUser },
       isCopy: () => copies?.isCopy === true,
       digest: () => copies?.digest(),
     })

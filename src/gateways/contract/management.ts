@@ -1,12 +1,15 @@
+import type { AccountAdmin } from '../../auth/account-admin.ts'
 import type { Peer } from '../../base/peer.ts'
 import type { LeaderHistory } from '../../broker/audit/leader-history.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { HandlerFamily } from '../../protocol/frame/request.ts'
 import type { DataVersion } from '../../protocol/model/data-version.ts'
 
-/** The parts of a server that tools read and change through the main port. */
+/** The parts of a server that tools read and change. */
 export interface Management {
   readonly config: BrokerConfigPort
+  /** Undefined without `authenticationEnabled`. */
+  readonly accounts: AccountAdmin | undefined
   readonly leaders: LeaderHistory
   /** With it, the dashboard proves the addresses of its users. */
   readonly originKey: string | undefined

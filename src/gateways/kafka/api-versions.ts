@@ -24,7 +24,9 @@ export const ApiVersions = defineApi({
 
 /** Lists itself and the other calls. */
 export function apiVersionsHandler(others: readonly AnyApi[]): AnyHandler {
-  const apis: AnyApi[] = [ApiVersions, ...others].sort((a, b) => a.key - b.key)
+  const apis: AnyApi[] = [ApiVersions, ...others.filter(({ isUnlisted }) => !isUnlisted)].sort(
+    (a, b) => a.key - b.key,
+  )
   const listFor = (connection: KafkaConnection): ResponseOf<typeof ApiVersions>['apiKeys'] =>
     apis.map(({ key, listedVersionMin, versionMin, versionMax, versionMaxWithoutIds = versionMax }) => ({
       key,

@@ -1,6 +1,8 @@
 import type { Endpoint } from '../../base/host.ts'
+import { OtherServers } from '../../cluster/other-servers.ts'
 import { KAFKA_CALL, refuseAsFollower } from '../../protocol/peer/kafka-calls.ts'
 import type { GatewayContext } from '../contract/gateway.ts'
+import type { Management } from '../contract/management.ts'
 import { BrokerCluster } from './cluster/broker-cluster.ts'
 import type { NodeHistory } from './cluster/node-history.ts'
 import { KafkaGateway } from './kafka-gateway.ts'
@@ -13,6 +15,7 @@ interface Parts {
   /** The address of this broker for Kafka clients. */
   readonly own: Endpoint
   readonly history: NodeHistory
+  readonly management: Management
   readonly settings: KafkaSettings
   readonly watcher: CallWatcher
 }
@@ -23,10 +26,12 @@ export class ClusterGateway extends KafkaGateway {
   #isLeading: boolean
   #leaderlessTicks = 0
 
-  constructor(context: GatewayContext, { history, own, settings, watcher }: Parts) {
+  constructor(context: GatewayContext, { history, management, own, settings, watcher }: Parts) {
     const { access, broker, budget, cluster, turn } = context
     const view = new BrokerCluster({ broker, cluster, history, own })
-    super(broker, { turn, budget, settings, watcher, access, cluster: view })
+    const { accounts, config } = management
+    const server = { accounts, config, others: new OtherServers(broker, cluster) }
+    super(broker, { server, turn, budget, settings, watcher, access, cluster: view })
     this.view = view
     this.#isLeading = view.isLeader
     cluster.calls.serve(KAFKA_CALL, (call) =>

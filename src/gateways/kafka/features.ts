@@ -1,3 +1,4 @@
+import { adminFeature } from './admin/admin-feature.ts'
 import type { Feature } from './call.ts'
 import { fetchFeature } from './fetch/fetch-feature.ts'
 import { GroupCoordinator } from './groups/group-coordinator.ts'
@@ -10,7 +11,7 @@ import { topicFeature } from './topics/topic-feature.ts'
 import { StuckProducers } from './transactions/stuck-producers.ts'
 import { transactionFeature } from './transactions/transaction-feature.ts'
 
-/** Creates the parts of a gateway. ApiVersions offers exactly the calls that they handle. */
+/** Creates the parts of a gateway. ApiVersions offers only calls that they handle. */
 export function featuresOf(parts: GatewayParts): Feature[] {
   const coordinator = new GroupCoordinator(parts)
   const stuck = new StuckProducers(parts)
@@ -21,6 +22,7 @@ export function featuresOf(parts: GatewayParts): Feature[] {
     transactionFeature(parts, coordinator, stuck),
     fetchFeature(parts, coordinator),
     listedClients(parts, coordinator),
+    adminFeature(parts),
     new SaslFeature(parts),
   ]
 }

@@ -1,10 +1,13 @@
 import type { AccessControl } from '../../access/access-control.ts'
+import type { AccountAdmin } from '../../auth/account-admin.ts'
 import type { Logger } from '../../base/host.ts'
 import type { Turn } from '../../base/turn.ts'
 import type { Broker } from '../../broker/broker.ts'
+import type { OtherServers } from '../../cluster/other-servers.ts'
 import type { ForwardedKafkaCall } from '../../protocol/model/forwarded-kafka-call.ts'
 import type { KafkaNodes } from '../../protocol/model/kafka-nodes.ts'
 import type { ConnectionBudget } from '../../transport/connection-budget.ts'
+import type { BrokerConfigPort } from '../contract/management.ts'
 import type { AnyApi } from './codec/api.ts'
 import type { KafkaState } from './state/kafka-state.ts'
 
@@ -56,6 +59,14 @@ export interface CallWatcher {
   topicRefused(stored: string): void
 }
 
+/** What admin calls change outside the broker. */
+export interface ServerAdmin {
+  /** Undefined without `authenticationEnabled`. */
+  readonly accounts: AccountAdmin | undefined
+  readonly config: Pick<BrokerConfigPort, 'properties' | 'change' | 'mayChange'>
+  readonly others: Pick<OtherServers, 'changePolicies' | 'changeSetting'>
+}
+
 /** Dependencies of the gateway. */
 export interface KafkaParts {
   readonly turn: Turn
@@ -63,6 +74,7 @@ export interface KafkaParts {
   readonly budget: ConnectionBudget
   readonly settings: KafkaSettings
   readonly cluster: KafkaCluster
+  readonly server: ServerAdmin
   readonly access: AccessControl
   readonly watcher?: CallWatcher
 }

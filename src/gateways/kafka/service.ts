@@ -36,11 +36,11 @@ export class KafkaService implements Service {
 
   async load(): Promise<GatewayFactory> {
     const { CallNotes, ClusterGateway, NodeHistory } = await import('./gateway-code.ts')
-    const { host, port, settings } = this.#context
+    const { host, management, port, settings } = this.#context
     const [watcher, history] = [new CallNotes(host.clock), new NodeHistory()]
     this.notes = watcher
     return (context) =>
-      new ClusterGateway(context, { history, own: endpointOf(port.address), settings, watcher })
+      new ClusterGateway(context, { history, management, own: endpointOf(port.address), settings, watcher })
   }
 
   /** Other brokers can forward calls before the first gateway exists. */

@@ -41,6 +41,7 @@ function managementOf(parts: SharedParts, ofListeners: Pick<Management, 'facts' 
       change: (texts) => changeSettings(parts, texts),
       mayChange: mayChangeSettings,
     },
+    accounts: auth.accounts,
     leaders: histories.leaders,
     originKey: auth.originKey,
     showsSetting: (name) => config.isShown(name),

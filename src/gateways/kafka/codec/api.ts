@@ -8,6 +8,8 @@ export interface Api<Request, Response> {
   readonly name: string
   readonly versionMin: number
   readonly versionMax: number
+  /** Whether ApiVersions omits it, because it only returns an error. Default: false. */
+  readonly isUnlisted?: boolean
   /** The lowest version that ApiVersions lists, if clients need a lower one there. Default: `versionMin`. */
   readonly listedVersionMin?: number
   /** The highest version for clients that would take the zero id of a topic for a real one. Default: `versionMax`. */

@@ -83,6 +83,16 @@ export const int64: Type<number> = primitive(
   (writer, value) => writer.int64(value),
 )
 
+export const float64: Type<number> = primitive(
+  0,
+  (reader) => reader.buffer.readDoubleBE(reader.skip(8)),
+  (writer, value) => {
+    const encoded = Buffer.allocUnsafe(8)
+    encoded.writeDoubleBE(value)
+    writer.raw(encoded)
+  },
+)
+
 export const uuid: Type<Buffer> = primitive<Buffer>(
   Buffer.alloc(16),
   (reader) => Buffer.from(reader.buffer.subarray(reader.skip(16), reader.at)),

@@ -377,6 +377,7 @@ describe('a group of both protocols', () => {
       budget,
       settings,
       cluster,
+      server: kafka.server,
       access: testAccess(test.broker),
     })
     await test.clock.settle()

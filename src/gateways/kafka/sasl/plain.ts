@@ -1,22 +1,48 @@
-import { userWithPassword, WRONG_CREDENTIALS } from '../../../access/passwords.ts'
-import type { Authority } from '../../../auth/authority.ts'
+import { isSameSecret, userWithPassword, WRONG_CREDENTIALS } from '../../../access/passwords.ts'
+import type { Principal } from '../../../auth/authority.ts'
+import { SCRAM_HASHES } from '../../../auth/scram-credentials.ts'
 import { checkActsAs, type Login, LoginRefused, type LoginStep } from './mechanism.ts'
+import type { ScramParts } from './scram.ts'
 
 /** PLAIN (RFC 4616): one message with authorization id, user and password, separated by zero bytes. */
 export class PlainLogin implements Login {
-  readonly #authority: Authority
+  readonly #parts: ScramParts
 
-  constructor(authority: Authority) {
-    this.#authority = authority
+  constructor(parts: ScramParts) {
+    this.#parts = parts
   }
 
-  step(message: Buffer): LoginStep {
+  async step(message: Buffer): Promise<LoginStep> {
     const [actsAs = '', user, password, ...rest] = message.toString().split('\0')
     if (!user || !password || rest.length > 0)
       throw new LoginRefused('the message of PLAIN must have a user name and a password')
     checkActsAs(actsAs, user)
-    const principal = userWithPassword(this.#authority, user, password)
+    const principal =
+      userWithPassword(this.#parts.authority, user, password) ??
+      (await this.#userWithHash({ user, password }))
     if (!principal) throw new LoginRefused(WRONG_CREDENTIALS)
     return { reply: Buffer.alloc(0), principal }
+  }
+
+  /** Each refusal costs both derivations, so that its time does not show whether the user exists. */
+  async #userWithHash({
+    password,
+    user,
+  }: {
+    user: string
+    password: string
+  }): Promise<Principal | undefined> {
+    const { authority, isWanted, keys } = this.#parts
+    const principal = authority.principal(user)
+    for (const hash of SCRAM_HASHES) {
+      const key = await keys.derive(
+        hash,
+        { password, salting: keys.saltingOf(hash, user, principal) },
+        isWanted,
+      )
+      const stored = principal?.hashes?.[hash]
+      if (key && stored && isSameSecret(key.storedKey, stored.storedKey)) return principal
+    }
+    return undefined
   }
 }

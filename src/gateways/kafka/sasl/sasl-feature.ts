@@ -86,8 +86,8 @@ export class SaslFeature implements Feature {
   #loginOf(mechanism: string, connection: KafkaConnection): Login {
     const { authority } = this.#parts.access
     if (!authority) return NO_USERS
-    if (mechanism === 'PLAIN') return new PlainLogin(authority)
     const parts = { authority, keys: this.#keys, random: this.#random, isWanted: () => !connection.isClosed }
+    if (mechanism === 'PLAIN') return new PlainLogin(parts)
     return new ScramLogin(mechanism === 'SCRAM-SHA-256' ? 'sha256' : 'sha512', parts)
   }
 

@@ -1,9 +1,8 @@
 import { createHash, createHmac, pbkdf2 } from 'node:crypto'
 import { promisify } from 'node:util'
 import type { Principal } from '../../../auth/authority.ts'
+import type { ScramCredential, ScramHash } from '../../../auth/scram-credentials.ts'
 import type { Random } from '../../../base/host.ts'
-
-export type ScramHash = 'sha256' | 'sha512'
 
 /** The minimum of RFC 7677, and Kafka's default. Kafka's clients refuse fewer. */
 export const SCRAM_ITERATIONS = 4096
@@ -12,10 +11,9 @@ const KEY_BYTES: Readonly<Record<ScramHash, number>> = { sha256: 32, sha512: 64 
 const SALT_BYTES = 24
 
 /** What a server needs of a password (RFC 5802, section 3). */
-export interface ScramKey {
-  readonly storedKey: Buffer
-  readonly serverKey: Buffer
-}
+export type ScramKey = Pick<ScramCredential, 'storedKey' | 'serverKey'>
+
+type Salting = Pick<ScramCredential, 'salt' | 'iterations'>
 
 /**
  * Derives the keys of SCRAM from the passwords of users. A derivation takes milliseconds, so it runs in the
@@ -34,9 +32,10 @@ export class ScramKeys {
     this.#saltKey = random.bytes(32)
   }
 
-  /** Each name has a salt until the next start, so that it does not show whether the user exists. */
-  saltOf(hash: ScramHash, user: string): Buffer {
-    return hmac(hash, this.#saltKey, user).subarray(0, SALT_BYTES)
+  /** Each name without a stored hash has a salt until the next start, so that it does not show whether the user exists. */
+  saltingOf(hash: ScramHash, user: string, principal: Principal | undefined): Salting {
+    const salt = hmac(hash, this.#saltKey, user).subarray(0, SALT_BYTES)
+    return principal?.hashes?.[hash] ?? { salt, iterations: SCRAM_ITERATIONS }
   }
 
   /**
@@ -45,12 +44,10 @@ export class ScramKeys {
    */
   derive(
     hash: ScramHash,
-    { password, user }: { readonly user: string; readonly password: string },
+    { password, salting }: { readonly password: string; readonly salting: Salting },
     isWanted: () => boolean,
   ): Promise<ScramKey | undefined> {
-    const derived = this.#last.then(() =>
-      isWanted() ? keyOf(hash, password, this.saltOf(hash, user)) : undefined,
-    )
+    const derived = this.#last.then(() => (isWanted() ? keyOf(hash, password, salting) : undefined))
     this.#last = Promise.allSettled([derived]).then(() => undefined)
     return derived
   }
@@ -61,8 +58,12 @@ export function hmac(hash: ScramHash, key: Buffer, text: string): Buffer {
 }
 
 /** Kafka and its clients use the password as it is, without SASLprep. */
-async function keyOf(hash: ScramHash, password: string, salt: Buffer): Promise<ScramKey> {
-  const salted = await promisify(pbkdf2)(password, salt, SCRAM_ITERATIONS, KEY_BYTES[hash], hash)
+async function keyOf(hash: ScramHash, password: string, { iterations, salt }: Salting): Promise<ScramKey> {
+  return keyOfSalted(hash, await promisify(pbkdf2)(password, salt, iterations, KEY_BYTES[hash], hash))
+}
+
+/** @param salted is enough to log in, so it must not be stored */
+export function keyOfSalted(hash: ScramHash, salted: Buffer): ScramKey {
   const clientKey = hmac(hash, salted, 'Client Key')
   return {
     storedKey: createHash(hash).update(clientKey).digest(),

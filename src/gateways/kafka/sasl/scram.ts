@@ -1,9 +1,10 @@
 import { createHash, timingSafeEqual } from 'node:crypto'
 import { WRONG_CREDENTIALS } from '../../../access/passwords.ts'
 import type { Authority } from '../../../auth/authority.ts'
+import type { ScramHash } from '../../../auth/scram-credentials.ts'
 import type { Random } from '../../../base/host.ts'
 import { checkActsAs, type Login, LoginRefused, type LoginStep } from './mechanism.ts'
-import { hmac, SCRAM_ITERATIONS, type ScramHash, type ScramKey, type ScramKeys } from './scram-keys.ts'
+import { hmac, type ScramKey, type ScramKeys } from './scram-keys.ts'
 
 /** Header with the authorization id, then the rest with user, nonce and extensions. No channel binding. */
 const CLIENT_FIRST = /^([ny],(?:a=([^,]+))?,)(n=([^,]+),r=([\x21-\x2b\x2d-\x7e]+)(?:,.*)?)$/s
@@ -46,16 +47,17 @@ export class ScramLogin implements Login {
     return this.#challenge ? this.#finish(text, this.#challenge) : this.#begin(text)
   }
 
-  /** Does not look up the user, so all names get the same kind of answer in the same time. */
+  /** An unknown name gets the same kind of answer as a user with a password. */
   #begin(text: string): LoginStep {
-    const { keys, random } = this.#parts
+    const { authority, keys, random } = this.#parts
     const [, header, actsAs = '', bare, name = '', clientNonce] = CLIENT_FIRST.exec(text) ?? []
     if (header === undefined)
       throw new LoginRefused('the first message of SCRAM is invalid, or asks for channel binding')
     const user = unescaped(name)
     checkActsAs(unescaped(actsAs), user)
     const nonce = `${clientNonce}${random.bytes(NONCE_BYTES).toString('hex')}`
-    const reply = `r=${nonce},s=${keys.saltOf(this.#hash, user).toString('base64')},i=${SCRAM_ITERATIONS}`
+    const { iterations, salt } = keys.saltingOf(this.#hash, user, authority.principal(user))
+    const reply = `r=${nonce},s=${salt.toString('base64')},i=${iterations}`
     this.#challenge = { user, header, nonce, signed: `${bare},${reply}` }
     return { reply: Buffer.from(reply) }
   }
@@ -71,10 +73,12 @@ export class ScramLogin implements Login {
     const signed = `${challenge.signed},${withoutProof}`
     const proof = Buffer.from(proofText, 'base64')
     const principal = authority.principal(user)
-    let key = principal && keys.proven[hash].get(principal)
+    let key = principal && (principal.hashes?.[hash] ?? keys.proven[hash].get(principal))
     // each refusal costs a derivation, so that its time does not show whether the user exists
-    if (!isProof(hash, key, signed, proof))
-      key = await keys.derive(hash, { user, password: principal?.secret ?? '' }, isWanted)
+    if (!isProof(hash, key, signed, proof)) {
+      const salting = keys.saltingOf(hash, user, principal)
+      key = await keys.derive(hash, { password: principal?.secret ?? '', salting }, isWanted)
+    }
     if (!isProof(hash, key, signed, proof) || !principal) throw new LoginRefused(WRONG_CREDENTIALS)
     keys.proven[hash].set(principal, key)
     return { reply: Buffer.from(`v=${hmac(hash, key.serverKey, signed).toString('base64')}`), principal }

@@ -11,6 +11,7 @@ import { KafkaGateway } from '../kafka-gateway.ts'
 import type { KafkaCluster, KafkaSettings } from '../kafka-parts.ts'
 import { kafkaState } from '../state/kafka-state.ts'
 import { TestKafkaClient } from './test-client.ts'
+import { TestServerAdmin } from './test-server-admin.ts'
 
 const ADDRESS = { host: '10.0.0.1', port: 9092 }
 
@@ -29,6 +30,7 @@ interface Options
 export class TestKafka {
   readonly test: BrokerFixture
   readonly gateway: KafkaGateway
+  readonly server = new TestServerAdmin()
   readonly budget: ConnectionBudget
   readonly settings: Changeable<KafkaSettings> = {
     kafkaMinInsyncReplicas: 1,
@@ -65,6 +67,7 @@ export class TestKafka {
       budget,
       settings,
       cluster,
+      server: this.server,
       access: testAccess(broker, { authority, barrier }),
     })
   }

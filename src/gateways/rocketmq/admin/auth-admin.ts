@@ -1,11 +1,10 @@
-import { type AclTable, subjectOf, usernameOf } from '../../../auth/acl-table.ts'
-import type { Authority } from '../../../auth/authority.ts'
+import { type AccountAdmin, checkMayChange } from '../../../auth/account-admin.ts'
+import { subjectOf, usernameOf } from '../../../auth/acl-table.ts'
 import { aclJson, decodeAcl, parsePolicyType } from '../../../auth/policy.ts'
 import { asLocalChange, asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
 import { onCluster } from '../../../auth/requests/rights.ts'
 import { parseResourcePattern } from '../../../auth/resource.ts'
 import { checkUsername, decodeUserChange, type UserChange, userInfoJson } from '../../../auth/user.ts'
-import type { UserTable } from '../../../auth/user-table.ts'
 import { MqError } from '../../../base/errors.ts'
 import { ignoredChange } from '../../../protocol/frame/ignored-change.ts'
 import type { Handler, HandlerFamily, Request } from '../../../protocol/frame/request.ts'
@@ -15,10 +14,7 @@ import { fastJsonBytes } from '../../../protocol/json/fastjson-writer.ts'
 import type { SecretReads } from './secret-reads.ts'
 
 /** Tables of users and policies that the requests manage. */
-export interface AuthAdminPort {
-  readonly users: UserTable
-  readonly acls: AclTable
-  readonly authority: Authority
+export interface AuthAdminPort extends AccountAdmin {
   readonly secretReads: SecretReads
   /** Name of the super user that the broker creates at each start. */
   readonly initialUser?: string | undefined
@@ -56,12 +52,8 @@ export function authAdminHandlers(port: AuthAdminPort): HandlerFamily {
 
 function userHandlers(port: AuthAdminPort): HandlerFamily {
   const { users, acls, authority } = port
-  const checkMayTouch = (request: Request, username: string, change: UserChange = {}): void => {
-    const isAboutSuper = change.userType === 'Super' || users.get(username)?.userType === 'Super'
-    if (isAboutSuper && !authority.principal(request.text(ACCESS_KEY))?.isSuper) {
-      throw new MqError('noPermission', 'the super user can only be changed by a super user')
-    }
-  }
+  const checkMayTouch = (request: Request, username: string, change?: UserChange): void =>
+    checkMayChange(port, { by: request.optionalText(ACCESS_KEY) ?? '', username }, change)
   return {
     [RequestCode.AUTH_CREATE_USER]: (request) => {
       const username = usernameField(request)

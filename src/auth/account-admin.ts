@@ -1,0 +1,32 @@
+import { MqError } from '../base/errors.ts'
+import type { Feature } from '../base/release.ts'
+import type { AclTable } from './acl-table.ts'
+import type { Authority } from './authority.ts'
+import type { UserChange } from './user.ts'
+import type { UserTable } from './user-table.ts'
+
+/** Users are outside the broker's tables, so the caller must use this feature before it stores hashes. */
+export const HASHED_USERS: Feature = { name: 'hashed-users', level: 4 }
+
+/** The users and policies of a process, for the gateways that manage them. */
+export interface AccountAdmin {
+  readonly users: UserTable
+  readonly acls: AclTable
+  /** Also has the ACL 1.0 accounts and the inner credentials. */
+  readonly authority: Authority
+  /** Whether policies apply. */
+  readonly isAuthorizing: boolean
+  /** Whether replicas copy the tables. That requires `haSecret`. */
+  readonly isReplicated: boolean
+}
+
+/** @throws MqError noPermission if a normal user changes or creates a super user */
+export function checkMayChange(
+  { authority, users }: AccountAdmin,
+  { by, username }: { readonly by: string; readonly username: string },
+  change: UserChange = {},
+): void {
+  const isAboutSuper = change.userType === 'Super' || users.get(username)?.userType === 'Super'
+  if (isAboutSuper && !authority.principal(by)?.isSuper)
+    throw new MqError('noPermission', 'the super user can only be changed by a super user')
+}

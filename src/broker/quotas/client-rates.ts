@@ -1,0 +1,35 @@
+import { keyOf, QuotaRates } from './quota-rates.ts'
+import { parseQuotaRules, type QuotaDirection } from './quota-rules.ts'
+
+/** The limit of bytes per second for a client, or for `*`. Infinity removes it. */
+export interface ClientRate {
+  readonly direction: QuotaDirection
+  readonly name: string
+  readonly bytes: number
+}
+
+/**
+ * Returns the text of the setting `quotas` with another limit of bytes. The client keeps its limit of messages, also
+ * one from a prefix, which its own rule would hide. Other rules stay as they were written.
+ * @throws MqError badSetting if the given text is invalid
+ */
+export function withClientRate(text: string, { bytes, direction, name }: ClientRate): string {
+  const texts = text
+    .split(';')
+    .map((part) => part.trim())
+    .filter(Boolean)
+  const rules = parseQuotaRules(text)
+  const key = keyOf(direction, 'client', name)
+  const own = rules.find((rule) => keyOf(rule.direction, rule.kind, rule.name) === key)
+  if (bytes === (own?.bytes ?? Number.POSITIVE_INFINITY)) return text
+  const inherited =
+    new QuotaRates(rules.filter((rule) => rule !== own)).get(key)?.messages ?? Number.POSITIVE_INFINITY
+  const messages = own?.messages ?? inherited
+  const rates = [
+    ...(Number.isFinite(messages) ? [`${messages}/s`] : []),
+    ...(Number.isFinite(bytes) ? [`${bytes}B/s`] : []),
+  ]
+  const isNeeded = Number.isFinite(bytes) || (rates.length > 0 && messages !== inherited)
+  texts.splice(own ? rules.indexOf(own) : texts.length, 1, ...(isNeeded ? [[key, ...rates].join(' ')] : []))
+  return texts.join('; ')
+}

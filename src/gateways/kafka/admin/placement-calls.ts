@@ -1,0 +1,151 @@
+import { type AnyHandler, defineHandler } from '../call.ts'
+import { defineApi } from '../codec/api.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import {
+  array,
+  bool,
+  type Draft,
+  int8,
+  int16,
+  int32,
+  nullable,
+  since,
+  string,
+  struct,
+  type ValueOf,
+} from '../codec/schema.ts'
+import type { GatewayParts } from '../kafka-parts.ts'
+import { findTopic, hasPartition, isTopic } from '../partitions.ts'
+import type { ErrorFields } from '../refusal.ts'
+import { replicaIdsOf } from '../topics/cluster-calls.ts'
+import { CHANGE, DESCRIBING, errorFields, requireCluster, topicPartitions } from './admin-call.ts'
+
+const results = array(
+  struct({ name: string, partitions: array(struct({ partition: int32, ...errorFields })) }),
+)
+const ids = array(int32)
+
+export const ElectLeaders = defineApi({
+  key: 43,
+  name: 'ElectLeaders',
+  versionMin: 0,
+  versionMax: 2,
+  flexibleSince: 2,
+  request: struct({ electionType: since(1, int8), topics: nullable(topicPartitions), timeoutMs: int32 }),
+  response: struct({ throttleTimeMs: int32, errorCode: since(1, int16), topics: results }),
+})
+
+export const AlterPartitionReassignments = defineApi({
+  key: 45,
+  name: 'AlterPartitionReassignments',
+  versionMin: 0,
+  versionMax: 1,
+  flexibleSince: 0,
+  request: struct({
+    timeoutMs: int32,
+    mayChangeFactor: since(1, bool),
+    topics: array(
+      struct({ name: string, partitions: array(struct({ partition: int32, replicas: nullable(ids) })) }),
+    ),
+  }),
+  response: struct({
+    throttleTimeMs: int32,
+    mayChangeFactor: since(1, bool),
+    ...errorFields,
+    topics: results,
+  }),
+})
+
+export const ListPartitionReassignments = defineApi({
+  key: 46,
+  name: 'ListPartitionReassignments',
+  versionMin: 0,
+  versionMax: 0,
+  flexibleSince: 0,
+  request: struct({ timeoutMs: int32, topics: nullable(topicPartitions) }),
+  response: struct({
+    throttleTimeMs: int32,
+    ...errorFields,
+    topics: array(
+      struct({
+        name: string,
+        partitions: array(struct({ partition: int32, replicas: ids, adding: ids, removing: ids })),
+      }),
+    ),
+  }),
+})
+
+type Outcome = Partial<ErrorFields>
+
+/** Each broker has each partition, and one broker leads them all. So these calls change nothing. */
+export function placementHandlers(parts: GatewayParts): AnyHandler[] {
+  const absenceOf = (name: string, partition: number): Outcome | undefined => {
+    const topic = findTopic(parts, name)
+    if (!isTopic(topic)) return { errorCode: topic.errorCode }
+    return hasPartition(topic, partition) ? undefined : { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }
+  }
+  return [
+    defineHandler({
+      ...CHANGE,
+      api: ElectLeaders,
+      audit: 'none',
+      handle: ({ topics }, call) => {
+        requireCluster(parts, call, ['Update'])
+        const notNeeded = { errorCode: ErrorCode.ELECTION_NOT_NEEDED }
+        return { topics: elected(topics, (name, partition) => absenceOf(name, partition) ?? notNeeded) }
+      },
+      refuse: ({ topics }, { errorCode }) => ({ errorCode, topics: elected(topics, () => ({ errorCode })) }),
+    }),
+    defineHandler({
+      ...CHANGE,
+      api: AlterPartitionReassignments,
+      audit: 'none',
+      handle: (request, call) => {
+        requireCluster(parts, call, ['Update'])
+        const present = replicaIdsOf(parts.cluster).join()
+        const topics = request.topics.map(({ name, partitions }) => ({
+          name,
+          partitions: partitions.map(({ partition, replicas }) => ({
+            partition,
+            ...(absenceOf(name, partition) ?? reassigned(replicas, present)),
+          })),
+        }))
+        return { mayChangeFactor: request.mayChangeFactor, topics }
+      },
+      refuse: (_, error) => error,
+    }),
+    defineHandler({
+      api: ListPartitionReassignments,
+      role: 'any',
+      permissions: 'perItem',
+      audit: 'none',
+      skipsBarrier: true,
+      handle: (_, call) => {
+        requireCluster(parts, call, DESCRIBING)
+        return {}
+      },
+      refuse: (_, error) => error,
+    }),
+  ]
+}
+
+/** @param topics null for all partitions. Kafka then omits those that need no election */
+function elected(
+  topics: ValueOf<typeof topicPartitions> | null,
+  outcomeOf: (name: string, partition: number) => Outcome,
+): Draft<ValueOf<typeof results>> {
+  return (topics ?? []).map(({ name, partitions }) => ({
+    name,
+    partitions: partitions.map((partition) => ({ partition, ...outcomeOf(name, partition) })),
+  }))
+}
+
+/** @param replicas null cancels a reassignment */
+function reassigned(replicas: readonly number[] | null, present: string): Outcome {
+  if (!replicas) return { errorCode: ErrorCode.NO_REASSIGNMENT_IN_PROGRESS }
+  if (replicas.join() === present) return {}
+  return {
+    errorCode: ErrorCode.INVALID_REPLICA_ASSIGNMENT,
+    errorMessage: `the replicas are always ${present}`,
+  }
+}
