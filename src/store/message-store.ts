@@ -260,7 +260,10 @@ export class MessageStore {
       syncWriteBytesMax: settings.syncWriteBytesMax,
       undurableBytesMax: Math.min(UNDURABLE_BYTES_MAX, host.memoryBytes * UNDURABLE_MEMORY_PART),
       onArrival: (queue) => this.onArrival(queue),
-      onRolledBack: () => this.onRolledBack(),
+      onRolledBack: () => {
+        if (!this.#pipeline.isCopy) this.deletions.rolledBack(host.log)
+        this.onRolledBack()
+      },
       onExtendFailed: () => this.#watch.extendFailed(),
       onWriteFailed: (error) => {
         // earlier written data may be lost too, and the next datasync may be long in coming

@@ -3,6 +3,7 @@ import { messageOf } from '../../base/errors.ts'
 import type { Disk, Logger } from '../../base/host.ts'
 import type { Steps } from '../../base/steps.ts'
 import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
+import { fastJsonBytes } from '../../protocol/json/fastjson-writer.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import { LazyList, mapped } from '../../protocol/json/lazy-json.ts'
 import type { OwnCommit } from '../../protocol/model/own-commit.ts'
@@ -96,7 +97,12 @@ export class TableCopies {
       if (isDeletion) this.#passOn(true)
     }
     metadata.onContent = onTable
+    store.deletions.onLowered = () => {
+      const deleted = Array.from(store.deletions.all, ([topic, logEnd]) => ({ topic, logEnd }))
+      onTable(DELETED_TOPICS, fastJsonBytes({ deleted }))
+    }
     return () => {
+      store.deletions.onLowered = () => undefined
       metadata.onLine = undefined
       metadata.onContent = undefined
       this.#onLines = undefined

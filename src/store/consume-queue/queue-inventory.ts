@@ -82,6 +82,8 @@ export class QueueInventory {
   #shortEnd = 0
   /** New content of the file, if replacing it has failed. Either version may be on the disk then. */
   #unwritten: Buffer | undefined
+  /** Lines of `lowerDeletions` that are not in the file yet. */
+  #lowered = ''
 
   constructor(disk: Disk, path: string) {
     this.#disk = disk
@@ -200,6 +202,19 @@ export class QueueInventory {
   }
 
   /**
+   * Sets the deletions after the end of the log to that end. The next `append` saves that.
+   * @returns whether there were any
+   */
+  lowerDeletions(logEnd: number): boolean {
+    const beyond = [...this.deletedTopics].filter(([, offset]) => offset > logEnd)
+    for (const [topic] of beyond) {
+      this.deletedTopics.set(topic, logEnd)
+      this.#lowered += `- ${topic} ${logEnd}\n`
+    }
+    return beyond.length > 0
+  }
+
+  /**
    * Forgets the deletions of topics whose records have all expired. Removes outdated lines from the
    * file whenever it has doubled.
    * @throws the disk's error
@@ -269,8 +284,8 @@ export class QueueInventory {
   #append(lines: readonly string[]): void {
     this.#writeUnwritten()
     if (this.#hasMore) this.#removeFailedAppend()
-    if (lines.length === 0) return
-    const bytes = Buffer.from(lines.join(''))
+    if (lines.length === 0 && this.#lowered === '') return
+    const bytes = Buffer.from(this.#lowered + lines.join(''))
     const file = this.#disk.openSync(this.#file.path, 'write')
     try {
       this.#hasMore = true
@@ -279,6 +294,7 @@ export class QueueInventory {
       this.#file.appended(bytes, this.#end)
       this.#hasMore = false
       this.#end += bytes.length
+      this.#lowered = ''
     } finally {
       file.closeSync()
       if (this.#hasMore) this.#tryToRemoveFailedAppend()

@@ -1,3 +1,5 @@
+import { messageOf } from '../../base/errors.ts'
+import type { Logger } from '../../base/host.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { ConsumeQueueTable } from './consume-queue-table.ts'
@@ -18,6 +20,8 @@ interface Parts {
  * same name begins at 0.
  */
 export class TopicDeletions {
+  /** Called when `rolledBack` has changed deletions. */
+  onLowered: () => void = () => undefined
   readonly #parts: Parts
   /**
    * Topics that the master of this slave has deleted, with the end of its log at that time, if this
@@ -76,6 +80,24 @@ export class TopicDeletions {
     if (corrected.length === 0) return
     inventory.deleteTopics(corrected)
     for (const [topic, end] of corrected) this.#ahead.set(topic, end)
+  }
+
+  /**
+   * Called when a failed write has removed the end of a master's log. New records take that place, and must not count
+   * as deleted.
+   */
+  rolledBack(logger: Logger): void {
+    const { inventory, log } = this.#parts
+    if (!inventory.lowerDeletions(log.end)) return
+    this.onLowered()
+    try {
+      inventory.append([])
+    } catch (error) {
+      logger.warn(
+        { error: messageOf(error) },
+        'could not save the deleted topics; the next checkpoint retries',
+      )
+    }
   }
 
   /**
