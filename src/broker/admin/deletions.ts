@@ -1,15 +1,21 @@
-import { popRetryTopicOf, popRetryTopicV2Of } from '../../protocol/model/names.ts'
+import { checkGroup, isRetryTopic, retryTopicOf } from '../../protocol/model/names.ts'
+import type { RetryOwner } from '../../protocol/model/retry-owner.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
 import type { GroupClaims } from '../clients/group-claims.ts'
-import { type AbandonedParts, AbandonedTopics } from '../leftovers/abandoned-topics.ts'
+import { AbandonedTopics } from '../leftovers/abandoned-topics.ts'
 import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
 import type { AnnouncedDeletions } from '../metadata/announced-deletions.ts'
+import { isMarkName, markNameOf } from '../metadata/deletion-marks.ts'
 import type { DeletionListener, StoredTable } from '../metadata/metadata.ts'
 import type { Replication } from '../replication/replication.ts'
 import type { QueueMappings } from '../static-topics/queue-mappings.ts'
+import { DeletionPlan, mayHaveRetries, type PlanParts, retryTopicsOf } from './deletion-plan.ts'
+
+/** Tools delete the route after the topic. A topic that stays is registered again after this time. */
+const ROUTE_AFTER_MS = 5000
 
 /** The parts of a broker that are used here. */
-interface Broker extends AbandonedParts {
+interface Broker extends PlanParts {
   readonly mappings: QueueMappings
   readonly settings: BrokerSettings
   readonly claims: GroupClaims
@@ -42,44 +48,108 @@ export class Deletions implements BrokerFeature {
   }
 
   /**
-   * Deletes a topic, its queues and the offsets in it, together with the retry topics of groups
-   * that popped from it.
-   * @throws MqError noPermission
+   * Deletes a topic, its queues, the offsets in it and all that is pending for it. A retry topic stays while
+   * another owner of its name needs it.
+   * @throws MqError invalidParameter
    */
   deleteTopic(topic: string): void {
-    const { announcedDeletions, mappings, store, topics } = this.#broker
-    for (const name of this.#topicsDeletedWith(topic)) {
-      const hadNoTopic = !topics.get(name)
-      mappings.delete(name)
-      topics.delete(name)
-      if (hadNoTopic && store.queues.has(name)) topics.deleteWithQueues(name)
-      for (const listener of this.#listeners) listener.topicDeleted?.(name)
-      announcedDeletions.delete(name)
-    }
+    this.#carryOut(new DeletionPlan(this.#broker).addTopic(topic))
   }
 
   /**
    * Like `deleteTopic`, but a Raft group commits the announcement first.
-   * @param isStillWanted asked after that. If the next leader gets there first, it keeps a topic that has
-   *   got a message meanwhile
+   * @param isStillWanted for the cleanup of unused queues; asked after that. If the next leader gets there first,
+   *   it keeps a topic that has got a message meanwhile
    * @returns undefined if it is done already
    */
   deleteTopicSafely(topic: string, isStillWanted?: () => boolean): Promise<void> | undefined {
-    const { announcedDeletions, replication, store, topics } = this.#broker
-    if (
-      !replication?.committed ||
-      topics.isSystem(topic) ||
-      !(topics.get(topic) || store.queues.has(topic))
-    ) {
-      this.deleteTopic(topic)
+    const { store, topics } = this.#broker
+    const plan = new DeletionPlan(this.#broker)
+    // a cleanup must not drop the retries that wait for their delay
+    if (isStillWanted && isRetryTopic(topic)) plan.topics.push(topic)
+    else plan.addTopic(topic)
+    const known = topics.get(topic)
+    if (topics.isSystem(topic) || !(known || plan.marked.length > 0 || store.queues.has(topic))) {
+      this.#carryOut(plan)
       return undefined
     }
-    const names = this.#topicsDeletedWith(topic)
-    announcedDeletions.add(names, isStillWanted && store.log.end)
+    if (isStillWanted) return this.#announce(plan, isStillWanted, store.log.end)
+    // another request can delete the topic first, and a third one create it again
+    return this.#announce(plan, () => !known || (topics.get(topic) ?? known) === known)
+  }
+
+  /**
+   * Deletes a group and the retry topics that it has read to their end. With its offsets, all its retries go.
+   * @returns undefined if it is done already
+   * @throws MqError invalidParameter if a protocol holds it (`GroupClaims`)
+   */
+  deleteGroup(group: string, isOffsetsToo: boolean): Promise<unknown> | undefined {
+    const { claims, groups, pops } = this.#broker
+    claims.refuseChange(group, 'delete')
+    groups.delete(group)
+    const plan = new DeletionPlan(this.#broker)
+    if (isOffsetsToo) plan.addGroup(group)
+    // before the offsets go: only they show from which topics the group has popped
+    const announced = plan.marked.length > 0 ? this.#announce(plan) : undefined
+    if (announced) for (const owner of plan.marked) pops.retries.drop(owner)
+    const finished = isOffsetsToo ? [] : this.abandoned.finishedBy(group)
+    for (const listener of this.#listeners) listener.groupDeleted?.(group, isOffsetsToo)
+    const pending = finished.flatMap((name) => this.abandoned.delete(name) ?? [])
+    return pending.length > 0 ? Promise.all(pending) : announced
+  }
+
+  /**
+   * Drops a group's retries of a topic, and the messages that it has popped there.
+   * @returns undefined if it is done already
+   * @throws MqError topicNotExist, invalidParameter
+   */
+  skipRetries(group: string, topic: string): Promise<void> | undefined {
+    const broker = this.#broker
+    checkGroup(group)
+    broker.topics.require(topic)
+    if (!mayHaveRetries(broker, { group }) && !mayHaveRetries(broker, { group, topic })) return undefined
+    const plan = new DeletionPlan(broker)
+    plan.marked.push({ group, topic })
+    return this.#announce(plan)
+  }
+
+  /** Completes the deletions that the former leader has announced. */
+  finishAnnounced(): void {
+    const { announcedDeletions, offsets, store } = this.#broker
+    if ([...announcedDeletions.all.keys()].some(isMarkName))
+      for (const { group, topic } of [...offsets.all()])
+        if (announcedDeletions.all.has(markNameOf(group, topic))) this.#mark({ group, topic })
+    for (const [name, cancelledFrom] of [...announcedDeletions.all]) {
+      const mayCancel = Number.isFinite(cancelledFrom)
+      if (mayCancel && store.queues.allOf(name).some(({ lastRecordAt }) => lastRecordAt >= cancelledFrom))
+        announcedDeletions.delete(name)
+      else if (isMarkName(name)) this.#writeMark(name)
+      else this.#remove(name)
+    }
+  }
+
+  /** Carries out a plan, in a Raft group after the commit of its announcement. */
+  #announce(
+    plan: DeletionPlan,
+    isStillWanted?: () => boolean,
+    cancelledFrom?: number,
+  ): Promise<void> | undefined {
+    const { announcedDeletions, replication, store } = this.#broker
+    const names = [...plan.marked.map(({ group, topic }) => markNameOf(group, topic)), ...plan.topics]
+    if (!replication?.committed || names.length + plan.shared.length === 0) {
+      this.#carryOut(plan)
+      return undefined
+    }
+    announcedDeletions.add(names, cancelledFrom)
+    announcedDeletions.add(plan.shared, store.log.end)
+    const counts = plan.shared.map((name) => this.abandoned.storedCount(name))
     return replication.committed().then(() => {
       try {
-        if (isStillWanted?.() ?? true) this.deleteTopic(topic)
-        else for (const name of names) announcedDeletions.delete(name)
+        const unchanged = plan.shared.filter(
+          (name, index) => this.abandoned.storedCount(name) === counts[index],
+        )
+        if (isStillWanted?.() ?? true) this.#carryOut(plan, unchanged)
+        for (const name of [...names, ...plan.shared]) announcedDeletions.delete(name)
       } catch (error) {
         // the other members delete the queues
         replication.failed?.(error)
@@ -88,39 +158,53 @@ export class Deletions implements BrokerFeature {
     })
   }
 
-  /** Deletes the topics that the former leader has announced. */
-  finishAnnounced(): void {
-    const { announcedDeletions, store } = this.#broker
-    for (const [topic, cancelledFrom] of [...announcedDeletions.all]) {
-      const mayCancel = Number.isFinite(cancelledFrom)
-      if (mayCancel && store.queues.allOf(topic).some(({ lastRecordAt }) => lastRecordAt >= cancelledFrom))
-        announcedDeletions.delete(topic)
-      else this.deleteTopic(topic)
+  #carryOut(plan: DeletionPlan, shared = plan.shared): void {
+    for (const owner of plan.marked) this.#mark(owner)
+    for (const name of [...plan.topics, ...shared]) this.#remove(name)
+    for (const name of plan.kept) this.#keep(name)
+  }
+
+  #mark(owner: RetryOwner): void {
+    const { offsets, pops } = this.#broker
+    const { group, topic } = owner
+    this.#writeMark(markNameOf(group, topic))
+    if (offsets.find(group, topic ?? retryTopicOf(group))) pops.retries.drop(owner)
+  }
+
+  /** Replicas get a mark like the deletion of a topic. */
+  #writeMark(name: string): void {
+    this.#broker.topics.deleteWithQueues(name)
+    this.#broker.announcedDeletions.delete(name)
+  }
+
+  #remove(name: string): void {
+    const { announcedDeletions, mappings, offsets, store, topics } = this.#broker
+    const hadNoTopic = !topics.get(name)
+    mappings.delete(name)
+    topics.delete(name)
+    if (hadNoTopic && store.queues.has(name)) topics.deleteWithQueues(name)
+    for (const group of offsets.groupsOf(name)) this.#forgetPops({ group, topic: name })
+    for (const listener of this.#listeners) listener.topicDeleted?.(name)
+    announcedDeletions.delete(name)
+  }
+
+  /** Ends the pops from a deleted topic, also in retry topics that stay for other owners. */
+  #forgetPops(owner: RetryOwner): void {
+    const { offsets, pops } = this.#broker
+    if (!mayHaveRetries(this.#broker, owner)) return
+    pops.retries.drop(owner)
+    for (const name of retryTopicsOf(owner)) {
+      const state = offsets.find(owner.group, name)
+      if (state) offsets.delete(state)
     }
   }
 
-  /** Returns the topic and the retry topics of groups that popped from it. */
-  #topicsDeletedWith(topic: string): string[] {
-    const { offsets, topics } = this.#broker
-    const groups = offsets.groupsOf(topic)
-    const retryTopics = groups.flatMap((group) => [
-      popRetryTopicOf(group, topic),
-      popRetryTopicV2Of(group, topic),
-    ])
-    return [topic, ...retryTopics.filter((each) => topics.get(each))]
-  }
-
-  /**
-   * Deletes a group, the retry topics that it has read to their end, and optionally its offsets.
-   * @returns undefined if it is done already
-   * @throws MqError invalidParameter if a protocol holds it (`GroupClaims`)
-   */
-  deleteGroup(group: string, isOffsetsToo: boolean): Promise<unknown> | undefined {
-    this.#broker.claims.refuseChange(group, 'delete')
-    this.#broker.groups.delete(group)
-    const retryTopics = this.abandoned.finishedBy(group)
-    for (const listener of this.#listeners) listener.groupDeleted?.(group, isOffsetsToo)
-    const pending = retryTopics.flatMap((name) => this.abandoned.delete(name) ?? [])
-    return pending.length > 0 ? Promise.all(pending) : undefined
+  #keep(name: string): void {
+    const { host, scope, topics } = this.#broker
+    host.log.info({ topic: name }, 'keeping a retry topic that another group uses')
+    scope.after(ROUTE_AFTER_MS, () => {
+      const topic = topics.get(name)
+      if (topic) topics.notifyQueuesChanged(topic)
+    })
   }
 }

@@ -17,6 +17,7 @@ import type { SubscriptionGroupTable } from '../metadata/subscription-group-tabl
 import type { TopicTable } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
 import type { PopService } from '../pop/pop-service.ts'
+import type { TimerSchedule } from '../timer/timer-schedule.ts'
 import type { QueueViews } from '../view/queue-views.ts'
 
 /** The parts of a broker that are used here. */
@@ -29,6 +30,7 @@ export interface AbandonedParts {
   readonly offsets: ConsumerOffsets
   readonly clients: ClientRegistry
   readonly pops: PopService
+  readonly timers: TimerSchedule
   readonly views: QueueViews
 }
 
@@ -37,7 +39,7 @@ type DeleteTopic = (topic: string, isStillWanted: () => boolean) => Promise<void
 
 /**
  * Deletes what no admin would: the topics of deleted groups, and the queues that delayed messages
- * have created again for a deleted topic. It waits until they have no message left to read.
+ * have created for a missing topic. It waits until they have no message left to read.
  */
 export class AbandonedTopics {
   /** Whether the broker works as a master, so that it has its tables and may change them. */
@@ -71,8 +73,8 @@ export class AbandonedTopics {
    * @returns undefined if it is done already
    */
   delete(name: string): Promise<void> | undefined {
-    const before = this.#storedCount(name)
-    return this.#deleteTopic(name, () => this.#isAbandoned(name) && this.#storedCount(name) === before)
+    const before = this.storedCount(name)
+    return this.#deleteTopic(name, () => this.#isAbandoned(name) && this.storedCount(name) === before)
   }
 
   /** Deletes the abandoned topics whose messages have all expired. Called after log files were deleted. */
@@ -100,7 +102,8 @@ export class AbandonedTopics {
     const owners = this.#possibleOwners(name)
     if (topics.get(name) && owners.length === 0) return false
     if (owners.some((group) => this.#broker.groups.get(group))) return false
-    return clients.groupsSubscribedTo(name).length === 0
+    // the deletion would drop the timers
+    return clients.groupsSubscribedTo(name).length === 0 && this.#broker.timers.counts().of(name) === 0
   }
 
   /** `%RETRY%a_b` can belong to the group `a_b`, or to the group `a` that pops from the topic `b`. */
@@ -126,7 +129,8 @@ export class AbandonedTopics {
     })
   }
 
-  #storedCount(name: string): number {
+  /** Changes with each message that a topic gets. */
+  storedCount(name: string): number {
     return this.#queuesOf(name)?.reduce((sum, { nextOffset }) => sum + nextOffset, 0) ?? Number.NaN
   }
 

@@ -56,9 +56,11 @@ describe('a deleted group', () => {
     const topics = [RETRY, '%DLQ%billing', '%RETRY%other']
     for (const topic of topics) await test.send({ topic: test.topic(topic, 1).name })
     broker.groups.forUse('other')
-    await broker.deletions.deleteGroup('billing', true)
+    await broker.deletions.deleteGroup('billing', false)
     const left = (): string[] => [POP_RETRY, ...topics].filter((name) => broker.topics.get(name))
     assert.deepEqual(left(), [POP_RETRY, ...topics])
+    // the unacknowledged one is stored again
+    await clock.advance(1500)
     await expire(test)
     assert.deepEqual(left(), ['%RETRY%other'])
   })
@@ -66,7 +68,7 @@ describe('a deleted group', () => {
   it('leaves a retry topic that a consumer uses, or that can be that of another group', async (t) => {
     const { broker, test } = open(t)
     for (const topic of [RETRY, POP_RETRY]) test.topic(topic, 1)
-    await broker.deletions.deleteGroup('billing_orders', true)
+    await broker.deletions.deleteGroup('billing_orders', false)
     test.consume('billing', ['orders'])
     await broker.deletions.deleteGroup('billing', true)
     assert.ok(broker.topics.get(RETRY) && broker.topics.get(POP_RETRY))
@@ -77,7 +79,7 @@ describe('a deleted group', () => {
     test.topic(RETRY, 1)
     const committed = async (): Promise<void> => void (await test.send({ topic: RETRY }))
     broker.replication = { committed } as typeof broker.replication
-    await broker.deletions.deleteGroup('billing', true)
+    await broker.deletions.deleteGroup('billing', false)
     assert.equal((await test.bodies(RETRY)).length, 1)
     assert.equal(broker.announcedDeletions.all.size, 0)
   })
@@ -90,7 +92,7 @@ describe('a deleted group', () => {
       const { announcedDeletions } = broker
       announcedDeletions.onChange = (line) => lines.push(line)
       broker.replication = { committed: () => new Promise(() => undefined) } as typeof broker.replication
-      void broker.deletions.deleteGroup('billing', true)
+      void broker.deletions.deleteGroup('billing', false)
       broker.replication = undefined
       if (isUsed) await test.send({ topic: RETRY })
       announcedDeletions.replay(`-${RETRY}`)

@@ -4,12 +4,6 @@ import type { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { isRetryTopic, RETRY_TOPIC_PREFIX } from '../../protocol/model/names.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 
-/**
- * Property of a retry whose original need not be in this broker's part of its `RETRY_TOPIC`: a client has sent it, or
- * it comes from a dead letter. It outlives the deletion of that topic.
- */
-export const RETRY_DETACHED = 'TERN_RETRY_DETACHED'
-
 /** No topic has this in its name. */
 const SEPARATOR = '++'
 
@@ -80,7 +74,11 @@ export class DeletionMarks {
     const topic = properties.optionalText(PropertyName.RETRY_TOPIC)
     if (!topic) return false
     if (physicalOffset < this.ofGroup(group, topic)) return true
-    return physicalOffset < this.ofTopic(topic) && !isRetryTopic(topic) && properties.find(RETRY_DETACHED) < 0
+    return (
+      physicalOffset < this.ofTopic(topic) &&
+      !isRetryTopic(topic) &&
+      properties.find(PropertyName.TERN_RETRY_DETACHED) < 0
+    )
   }
 }
 

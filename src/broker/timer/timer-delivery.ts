@@ -146,6 +146,12 @@ export class TimerDelivery {
     }
     this.weight = timerWeightOf(this.#properties, physicalOffset)
     if (!changes) return this.#skipUndeliverable(entry, 'the message has no destination')
+    return this.#copy(entry, changes, token)
+  }
+
+  #copy(entry: TimerEntry, changes: CopyChanges, token: number): number | undefined {
+    const { physicalOffset } = entry
+    const record = this.#record
     try {
       const copyAt = this.#copier.copy(record, changes, this.#waiter, token)
       this.#loaded.delete(physicalOffset)
