@@ -39,6 +39,8 @@ describe('a message whose handler fails', () => {
       ['orders', 'orders', messageId],
     )
     assert.equal(properties?.get('ORIGIN_MESSAGE_ID'), deliveries[0]?.offsetMessageId)
+    assert.equal(properties?.get('TERN_DLQ_CAUSE'), 'exhausted')
+    assert.equal(properties?.get('TERN_DLQ_REASON'), 'it cannot be handled')
   })
 
   it('is processed when its handler works again, also after a restart of the broker', async (t) => {

@@ -17,6 +17,12 @@ function findings(wanted: string, info: Readonly<Record<string, string>>) {
 }
 
 describe('doctor', () => {
+  it('reports retries whose owner is unknown', () => {
+    assert.deepEqual(findings('retries of b', {}), [])
+    const [row] = findings('retries of b', { untraceableRetries: '2', untraceableRetryTopic: '%RETRY%a_b' })
+    assert.match(row?.finding ?? '', /: 2, the last in %RETRY%a_b\./)
+  })
+
   it('shows the folder of each disk, and fails for one that is nearly full', () => {
     const found = findings('disk of b', {
       commitLogDiskRatio: '0.16',

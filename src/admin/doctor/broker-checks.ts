@@ -59,6 +59,12 @@ export function checkBroker(
     )
   checkStore(brokerName, state, report)
   checkDamage(brokerName, state, report)
+  if (info.has('untraceableRetries'))
+    report(
+      `retries of ${brokerName}`,
+      `old retries without a known owner: ${info.get('untraceableRetries')}, the last in ${info.get('untraceableRetryTopic')}. Each group that shares their topic receives them`,
+      "check whether the groups in the broker's log have handled messages of other topics. The next start clears this message",
+    )
   // slaves are never active
   if (brokerId === 0 && info.get('brokerActive') === 'false')
     report(`state of ${brokerName}`, 'not active', 'check its log')

@@ -114,7 +114,7 @@ function totals({ counters }: Broker): Pairs {
   ]
 }
 
-function log({ host, store }: Broker): Pairs {
+function log({ host, retryOwners, store }: Broker): Pairs {
   const { durableEnd, end, minOffset } = store.log
   return [
     ['commitLogMinOffset', String(minOffset)],
@@ -130,6 +130,7 @@ function log({ host, store }: Broker): Pairs {
     ...checkpoints(store.checkpointFailure, host.clock.monoMs()),
     ...unreadable(store.queues.folders.unreadable),
     ...damage(store.damaged),
+    ...untraceableRetries(retryOwners),
     ...repairs(store, host),
     ...cut(store.recovery?.cut?.recordCount),
     ...future(store.time.reportedAheadMs),
@@ -157,6 +158,15 @@ function unreadable({ count, newest }: UnreadableQueues): Pairs {
   return [
     ['unreadableQueues', String(count)],
     ['unreadableQueueNewest', newest],
+  ]
+}
+
+/** Not in RocketMQ. Only present if the owner of a retry could not be found. */
+function untraceableRetries({ untraceable }: Broker['retryOwners']): Pairs {
+  if (!untraceable) return []
+  return [
+    ['untraceableRetries', String(untraceable.count)],
+    ['untraceableRetryTopic', untraceable.topic],
   ]
 }
 

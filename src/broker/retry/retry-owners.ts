@@ -30,6 +30,8 @@ interface Parts extends TracerParts {
  * group `a` for its pops from `b` (docs/internals/names.md).
  */
 export class RetryOwners {
+  /** Records since the start that several groups receive, and the topic of the last one. */
+  untraceable: { readonly count: number; readonly topic: string } | undefined
   readonly #parts: Parts
   readonly #marks: DeletionMarks
   /** By offset in the log. Empty if the trace has found nothing. */
@@ -49,7 +51,8 @@ export class RetryOwners {
   namesOf(group: string, topic: string): string[] {
     const { settings, topics } = this.#parts
     const [shared, own] = [popRetryTopicOf(group, topic), popRetryTopicV2Of(group, topic)]
-    if (!settings.pop.enableRetryTopicV2) return topics.get(own) ? [own, shared] : [shared]
+    // the older retries come first: a pop that has found others does not wait for their trace
+    if (!settings.pop.enableRetryTopicV2) return topics.get(own) ? [shared, own] : [shared]
     return settings.pop.retrieveMessageFromPopRetryTopicV1 ? [own, shared] : [own]
   }
 
@@ -107,13 +110,16 @@ export class RetryOwners {
       const bytes = await store.search.recordAt(offset)
       const record = bytes && scanned(bytes)
       const found = record ? await traceRetry(this.#parts, record, this.#suspectsOf(record.topic)) : []
+      // another reader may have been faster
+      if (this.#traced.has(offset)) continue
       setNewest(this.#traced, offset, found, TRACED_MAX)
       const groups = record ? this.ownersOf(record).map(({ group }) => group) : []
-      if (groups.length > 1)
-        log.warn(
-          { topic: record?.topic, queueOffset: record?.queueOffset, groups },
-          'the owner of an old retry is unknown; each of these groups receives it',
-        )
+      if (!record || groups.length <= 1) continue
+      this.untraceable = { count: (this.untraceable?.count ?? 0) + 1, topic: record.topic }
+      log.warn(
+        { topic: record.topic, queueOffset: record.queueOffset, groups },
+        'the owner of an old retry is unknown; each of these groups receives it',
+      )
     }
   }
 

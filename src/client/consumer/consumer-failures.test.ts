@@ -52,6 +52,25 @@ describe('Consumer with failing handlers', () => {
     assert.deepEqual(levels, ['5', '2', '18', '-1'])
   })
 
+  for (const [error, cause, reason] of [
+    [new Reject('card\ndeclined'), 'rejected', 'card declined'],
+    [new Error('timed out'), 'exhausted', 'timed out'],
+    [Object.create(null), 'exhausted', undefined],
+  ] as const)
+    it(`tells the broker why a message has failed, also in a copy: ${reason}`, async () => {
+      const shop = await Shop.open(1)
+      await shop.cluster.result(shop.client.producer().send({ topic: 'orders', body: 'x' }))
+      shop.broker.intercept.set(CONSUMER_SEND_MSG_BACK, () => ({ code: ResponseCode.SYSTEM_ERROR }))
+      void shop.consumer({ retriesMax: 0 }).run(async ({ reconsumeTimes }) => {
+        if (reconsumeTimes === 0) throw error
+      })
+      await shop.cluster.until(() => shop.broker.countOf(SEND_MESSAGE_V2) === 2)
+      const [request] = shop.broker.requestsOf(CONSUMER_SEND_MSG_BACK)
+      assert.deepEqual([request?.text('cause'), request?.optionalText('reason')], [cause, reason])
+      const sent = parseProperties(shop.broker.requestsOf(SEND_MESSAGE_V2).at(-1)?.text('i') ?? '')
+      assert.deepEqual([sent.get('TERN_GIVEN_CAUSE'), sent.get('TERN_DLQ_REASON')], [cause, reason])
+    })
+
   it('sends a copy of the message if the broker does not accept it for retry', async () => {
     const shop = await Shop.open(1)
     const properties = { colour: 'red' }
