@@ -96,7 +96,7 @@ export function offsetForLeaderEpoch(parts: GatewayParts): AnyHandler {
       const slices = new WorkSlices(parts.broker.host.clock, 4096)
       const topics: { topic: string; partitions: EpochEnd[] }[] = []
       for (const { partitions: asked, topic: name } of request.topics) {
-        const topic = permittedTopic(parts, call, name, ['Sub', 'Get'])
+        const topic = permittedTopic(parts, call, name, ['Sub', 'Get', 'List'])
         const partitions: EpochEnd[] = []
         for (const each of asked) {
           partitions.push({ partition: each.partition, ...endOf(parts, topic, each) })

@@ -52,7 +52,7 @@ export class OffsetLister {
     const search = { slices, isWanted: () => !this.#isStopped && !caller.connection.isClosed }
     const listed: { topic: string; partitions: Listed[] }[] = []
     for (const { partitions: wanted, topic: name } of topics) {
-      const topic = permittedTopic(this.#parts, caller, name, ['Sub', 'Get'])
+      const topic = permittedTopic(this.#parts, caller, name, ['Sub', 'Get', 'List'])
       const partitions: Listed[] = []
       for (const each of wanted) {
         const found =

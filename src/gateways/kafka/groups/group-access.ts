@@ -7,7 +7,7 @@ import { storedGroupOf } from '../names.ts'
 import { type ErrorFields, Refusal } from '../refusal.ts'
 
 /** The actions that allow to see a group or its offsets. */
-export const READS: readonly Action[] = ['Get', 'Sub']
+export const READS: readonly Action[] = ['Get', 'Sub', 'List']
 
 /** Returns the stored name of a group, or why the caller cannot use it. */
 export function findGroup(

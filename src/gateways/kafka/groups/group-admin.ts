@@ -185,7 +185,7 @@ class GroupAdmin {
   listed(caller: KafkaCaller, name: string): (Summary & { groupId: string; type: string }) | undefined {
     const groupId = kafkaGroupOf(name)
     if (groupId === undefined || isSystemGroup(name)) return undefined
-    if (!caller.mayDo(groupAccess(name, [...READS, 'List']), true)) return undefined
+    if (!caller.mayDo(groupAccess(name, READS), true)) return undefined
     return { groupId, type: 'classic', ...this.#summaryOf(name) }
   }
 

@@ -112,7 +112,7 @@ async function alter<Config>(
         ErrorCode.INVALID_REQUEST,
         'Kafka clients can change only the settings of topics. For the broker, use ternmq broker config',
       )
-    requireRight(caller, name, ['Update', 'Create'])
+    requireRight(caller, name, ['Update'])
     const topic = requireTopic(parts, name)
     const before = policies.of(topic.name).configs
     const next = nextOf(configs, before)
