@@ -154,6 +154,7 @@ const topicShapes = {
   }),
   TopicSetting: objectOf({
     ...{ ...plain(text, 'broker', 'setting'), value: text('left out if it is not set') },
+    note: text('why the value is not fully honoured; left out if it is'),
     config: text('its name for the option config of topic create, if that changes it'),
   }),
   TopicRoute: objectOf({

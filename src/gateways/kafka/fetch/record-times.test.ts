@@ -106,6 +106,22 @@ describe('a stored record', () => {
     assert.deepEqual(await send(await restarted(t, kafka), { producerId: 7 }), original)
   })
 
+  it('of a large batch has the type and the append time of its commit', async (t) => {
+    const kafka = await open(t, { store: { commitLogFileBytes: 1024 * 1024 } })
+    const { broker, clock } = kafka.test
+    const stage = broker.store.stage.bind(broker.store)
+    t.mock.method(broker.store, 'stage', (size: Parameters<typeof stage>[0]) => {
+      setType(kafka, true)
+      clock.endOfTurn(() => clock.pass(5))
+      return stage(size)
+    })
+    const request = produceOf('T', [batchOf(Array.from({ length: 1025 }, () => 'a'))])
+    const sendLarge = async () => (await kafka.ask(PRODUCE, request)).topics[0]?.partitions[0]
+    assert.match((await sendLarge())?.errorMessage ?? '', /type has changed. Try again/)
+    const repeated = await sendLarge()
+    assert.deepEqual((await timesOf(kafka))[0], [repeated?.logAppendTimeMs, true])
+  })
+
   it('uses no feature in a group with an older replica', async (t) => {
     const kafka = await open(t)
     const { features } = kafka.test.broker.store
