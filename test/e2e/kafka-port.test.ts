@@ -381,7 +381,8 @@ describe('Kafka clients of a Raft group', () => {
       const client = await clientOf(t, member)
       const [partition] =
         (await client.ask(Metadata, { topics: [{ name: 'orders' }] })).topics[0]?.partitions ?? []
-      assert.deepEqual([partition?.replicas, partition?.offlineReplicas], [ids, [downId]])
+      const replicas = [partition?.leaderId, ...ids.filter((id) => id !== partition?.leaderId)]
+      assert.deepEqual([partition?.replicas, partition?.offlineReplicas], [replicas, [downId]])
       const { brokers } = await client.ask(Metadata, { topics: [], mayCreate: true })
       assert.deepEqual(
         brokers.map(({ id }) => id),

@@ -4,6 +4,7 @@ import { type AnyApi, API_VERSIONS_KEY, defineApi, type ResponseOf } from './cod
 import { ErrorCode } from './codec/error-code.ts'
 import { array, int16, int32, since, string, struct } from './codec/schema.ts'
 import type { KafkaConnection } from './kafka-connection.ts'
+import type { GatewayParts } from './kafka-parts.ts'
 
 /** Kafka's rule for the name and the version of a client's library. */
 const SOFTWARE_TEXT = /^[a-zA-Z\d][a-zA-Z\d.-]{0,99}$/
@@ -23,15 +24,20 @@ export const ApiVersions = defineApi({
 })
 
 /** Lists itself and the other calls. */
-export function apiVersionsHandler(others: readonly AnyApi[]): AnyHandler {
+export function apiVersionsHandler({ broker }: GatewayParts, others: readonly AnyApi[]): AnyHandler {
   const apis: AnyApi[] = [ApiVersions, ...others.filter(({ isUnlisted }) => !isUnlisted)].sort(
     (a, b) => a.key - b.key,
   )
+  const versionMaxOf = (api: AnyApi, connection: KafkaConnection): number => {
+    if (broker.topics.ids.areShared) return api.versionMax
+    const lowered = needsTopicIds(connection) ? api.versionMaxWithoutIds : undefined
+    return lowered ?? api.versionMaxByName ?? api.versionMax
+  }
   const listFor = (connection: KafkaConnection): ResponseOf<typeof ApiVersions>['apiKeys'] =>
-    apis.map(({ key, listedVersionMin, versionMin, versionMax, versionMaxWithoutIds = versionMax }) => ({
-      key,
-      versionMin: listedVersionMin ?? versionMin,
-      versionMax: needsTopicIds(connection) ? versionMaxWithoutIds : versionMax,
+    apis.map((api) => ({
+      key: api.key,
+      versionMin: api.listedVersionMin ?? api.versionMin,
+      versionMax: versionMaxOf(api, connection),
     }))
   return defineHandler({
     api: ApiVersions,

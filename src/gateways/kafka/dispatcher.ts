@@ -23,7 +23,13 @@ export class Dispatcher implements RequestSink {
   constructor(parts: GatewayParts, handlers: readonly AnyHandler[]) {
     this.access = parts.access
     this.#parts = { ...parts, writer: new WireWriter() }
-    for (const handler of [apiVersionsHandler(handlers.map(({ api }) => api)), ...handlers])
+    for (const handler of [
+      apiVersionsHandler(
+        parts,
+        handlers.map(({ api }) => api),
+      ),
+      ...handlers,
+    ])
       this.#handlers.set(handler.api.key, handler)
   }
 

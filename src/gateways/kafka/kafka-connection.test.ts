@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { RELEASE_0_2 } from '../../base/release.ts'
 import { ApiVersions } from './api-versions.ts'
 import { ErrorCode } from './codec/error-code.ts'
 import { requestFrame } from './test-kit/test-client.ts'
@@ -20,8 +21,9 @@ describe('a connection of a Kafka client', () => {
     assert.deepEqual(apiKeys, (await kafka.ask(ApiVersions, {})).apiKeys)
   })
 
-  it('gets Metadata with the field for ids, unless its client would use them', async (t) => {
+  it('gets Metadata with the field for ids, unless its client would use zero ids', async (t) => {
     const kafka = await TestKafka.open(t)
+    kafka.test.broker.store.features.admit(RELEASE_0_2)
     for (const [softwareName, versionMax] of [
       ['librdkafka', 12],
       ['platformatic-kafka', 9],

@@ -17,7 +17,7 @@ describe('names of Kafka clients', () => {
   it('are valid for RocketMQ, and come back unchanged', () => {
     fc.assert(
       fc.property(
-        fc.stringMatching(/^[\w.-]{3,127}$/),
+        fc.stringMatching(/^[\w.-]{3,249}$/),
         fc.string({ unit: 'grapheme', minLength: 1, maxLength: 4 }),
         (topic, group) => {
           const [storedTopic = '', storedGroup = ''] = [storedTopicOf(topic), storedGroupOf(group)]

@@ -53,6 +53,8 @@ export function findTopic(
     return invalid(problem)
   }
   if (topic) return topic
+  const tooLong = broker.topics.lengthProblemOf(stored)
+  if (tooLong !== undefined) return invalid(tooLong)
   // a replica can be behind, and producers give up the records of a topic that does not exist
   if (!cluster.isLeader)
     return {

@@ -14,6 +14,8 @@ export interface Api<Request, Response> {
   readonly listedVersionMin?: number
   /** The highest version for clients that would take the zero id of a topic for a real one. Default: `versionMax`. */
   readonly versionMaxWithoutIds?: number
+  /** The highest version that names topics, if later ones have only their ids. Default: `versionMax`. */
+  readonly versionMaxByName?: number
   /** First version with compact lengths and tagged fields. Omitted if none has them. */
   readonly flexibleSince?: number
   readonly request: Type<Request>

@@ -10,6 +10,8 @@ import {
   string,
   struct,
   type Type,
+  until,
+  uuid,
   withDefault,
 } from '../codec/schema.ts'
 
@@ -47,12 +49,17 @@ const fetchedPartition = struct({
   records: batches,
 })
 
-/** Older versions have the message formats before Kafka 0.11. Newer ones name topics by their ids. */
+export const FETCH_BY_ID_SINCE = 13
+
+const reference = { topic: until(FETCH_BY_ID_SINCE - 1, string), topicId: since(FETCH_BY_ID_SINCE, uuid) }
+
+/** Older versions have the message formats before Kafka 0.11. */
 export const Fetch = defineApi({
   key: 1,
   name: 'Fetch',
   versionMin: 4,
-  versionMax: 12,
+  versionMax: 13,
+  versionMaxByName: FETCH_BY_ID_SINCE - 1,
   flexibleSince: 12,
   request: struct({
     replicaId: withDefault(int32, -1),
@@ -62,15 +69,15 @@ export const Fetch = defineApi({
     isolationLevel: int8,
     sessionId: since(7, int32),
     sessionEpoch: since(7, withDefault(int32, -1)),
-    topics: array(struct({ topic: string, partitions: array(wantedPartition) })),
-    forgottenTopics: since(7, array(struct({ topic: string, partitions: array(int32) }))),
+    topics: array(struct({ ...reference, partitions: array(wantedPartition) })),
+    forgottenTopics: since(7, array(struct({ ...reference, partitions: array(int32) }))),
     rackId: since(11, string),
   }),
   response: struct({
     throttleTimeMs: int32,
     errorCode: since(7, int16),
     sessionId: since(7, int32),
-    topics: array(struct({ topic: string, partitions: array(fetchedPartition) })),
+    topics: array(struct({ ...reference, partitions: array(fetchedPartition) })),
   }),
 })
 

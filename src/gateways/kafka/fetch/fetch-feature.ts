@@ -7,7 +7,6 @@ import type { KafkaConnection } from '../kafka-connection.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { BatchWriter } from './batch-writer.ts'
 import { Fetch } from './fetch-api.ts'
-import { FetchingGroups } from './fetching-groups.ts'
 import { offsetForLeaderEpoch } from './leader-epochs.ts'
 import { OffsetLister } from './list-offsets.ts'
 import { type FetchParts, RunningFetch } from './running-fetch.ts'
@@ -21,7 +20,7 @@ export function fetchFeature(given: GatewayParts, coordinator: GroupCoordinator)
     ...given,
     watches: new QueueWatches({ clock: host.clock, arrivals, topics, addWork }),
     writer: new BatchWriter(),
-    groups: new FetchingGroups(given.broker, coordinator),
+    groups: coordinator.fetching,
     pool: new BufferPool(),
     random: host.random.fork('kafka-fetch'),
   }
@@ -47,8 +46,9 @@ export function fetchFeature(given: GatewayParts, coordinator: GroupCoordinator)
       return undefined
     },
     refuse: ({ topics }, { errorCode }) => ({
-      topics: topics.map(({ partitions, topic }) => ({
+      topics: topics.map(({ partitions, topic, topicId }) => ({
         topic,
+        topicId,
         partitions: partitions.map(({ partition }) => ({ partition, errorCode })),
       })),
     }),
@@ -58,6 +58,7 @@ export function fetchFeature(given: GatewayParts, coordinator: GroupCoordinator)
     connectionClosed: (connection) => {
       running.get(connection)?.cancel()
       running.delete(connection)
+      parts.groups.connectionClosed(connection)
     },
     stop: () => {
       isStopped = true

@@ -12,7 +12,7 @@ import { JoinGroup, SyncGroup } from '../groups/member-calls.ts'
 import { BatchFlag } from '../records/batch-layout.ts'
 import { fetchedBatches, fetchedRecords, fetchOf, partitionsOf } from '../test-kit/test-fetches.ts'
 import { TestKafka } from '../test-kit/test-kafka.ts'
-import { Fetch, type FetchResponse } from './fetch-api.ts'
+import { FETCH_BY_ID_SINCE, Fetch, type FetchResponse } from './fetch-api.ts'
 import { RESPONSE_BYTES_MAX } from './gathering.ts'
 import { READ_COMMITTED } from './readable.ts'
 
@@ -85,7 +85,7 @@ describe('Fetch', () => {
     kafka.test.put({ topic: 'orders%created', body: 'one', properties })
     kafka.test.put({ topic: 'orders%created', body: 'two', clientAheadMs: -5000 })
     await kafka.test.send({ topic: 'orders%created', body: 'three', clientAheadMs: 2 ** 33 })
-    for (let version = Fetch.versionMin; version <= Fetch.versionMax; version++) {
+    for (let version = Fetch.versionMin; version < FETCH_BY_ID_SINCE; version++) {
       const [first, second] = partitionsOf(await kafka.ask(Fetch, fetchOf('orders.created', [1, 0]), version))
       assert.deepEqual(
         fetchedRecords(first).map((each) => [

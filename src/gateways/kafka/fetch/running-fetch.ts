@@ -6,10 +6,16 @@ import { isReadable } from '../../../protocol/model/permission.ts'
 import type { Call } from '../call.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { Draft } from '../codec/schema.ts'
+import type { FetchingGroups } from '../groups/fetching-groups.ts'
 import { hasPartition } from '../partitions.ts'
-import type { FetchRequest, FetchResponse, PartitionResponse } from './fetch-api.ts'
+import { nameWithId } from '../topic-ids.ts'
+import {
+  FETCH_BY_ID_SINCE,
+  type FetchRequest,
+  type FetchResponse,
+  type PartitionResponse,
+} from './fetch-api.ts'
 import { FetchedPartition, type FetchedTopic } from './fetched-partition.ts'
-import type { FetchingGroups } from './fetching-groups.ts'
 import { Gathering, type GatheringParts } from './gathering.ts'
 import { epochErrorOf } from './leader-epochs.ts'
 import { partitionView, permittedTopic, READ_COMMITTED, unreadableCode } from './readable.ts'
@@ -41,7 +47,11 @@ export class RunningFetch {
   readonly #gathering: Gathering
   readonly #deadlineMs: number
   /** In the order of the request. */
-  readonly #topics: { readonly topic: string; readonly entries: readonly Entry[] }[] = []
+  readonly #topics: {
+    readonly topic: string
+    readonly topicId: Buffer
+    readonly entries: readonly Entry[]
+  }[] = []
   readonly #partitions: FetchedPartition[] = []
   #watch: QueueWatch | undefined
   #wake: (() => void) | undefined
@@ -61,6 +71,8 @@ export class RunningFetch {
     const count = this.#request.topics.reduce((sum, { partitions }) => sum + 1 + partitions.length, 0)
     connection.countMemory(count * PARTITION_BYTES)
     try {
+      const { ids } = this.#parts.broker.topics
+      if (this.#isById && !ids.isComplete) await ids.complete()
       await this.#findPartitions()
       if (this.#request.isolationLevel === READ_COMMITTED) await this.#whenStable()
       await this.#gather()
@@ -81,10 +93,15 @@ export class RunningFetch {
     this.#wake?.()
   }
 
+  get #isById(): boolean {
+    return this.#call.version >= FETCH_BY_ID_SINCE
+  }
+
   async #findPartitions(): Promise<void> {
     const slices = new WorkSlices(this.#parts.broker.host.clock, 4096)
-    for (const { partitions, topic: name } of this.#request.topics) {
-      const found = this.#findTopic(name, partitions[0])
+    for (const { partitions, topic, topicId } of this.#request.topics) {
+      const name = this.#isById ? nameWithId(this.#parts, topicId) : topic
+      const found = name === undefined ? ErrorCode.UNKNOWN_TOPIC_ID : this.#findTopic(name, partitions[0])
       const entries: Entry[] = []
       for (const wanted of partitions) {
         const entry = this.#findPartition(found, wanted)
@@ -93,7 +110,7 @@ export class RunningFetch {
         else this.#gathering.isComplete = true
         if (slices.isDue()) await slices.pause()
       }
-      this.#topics.push({ topic: name, entries })
+      this.#topics.push({ topic: name ?? '', topicId, entries })
       if (slices.isDue()) await slices.pause()
     }
   }
@@ -208,10 +225,10 @@ export class RunningFetch {
     if (!cluster.isLeader) throw new MqError('notLeader', 'this broker is no longer the leader')
     if (this.#gathering.bytes > 0) broker.counters.pullsFound++
     else broker.counters.pullsMissed++
-    const topics = this.#topics.map(({ entries, topic }) => {
+    const topics = this.#topics.map(({ entries, topic, topicId }) => {
       // the user may have lost the permission while it waited
       const isAllowed = this.#call.mayUseTopic(topic, ['Sub'], true)
-      return { topic, partitions: entries.map((entry) => this.#responseOf(entry, isAllowed)) }
+      return { topic, topicId, partitions: entries.map((entry) => this.#responseOf(entry, isAllowed)) }
     })
     return { throttleTimeMs: this.#throttleMs(), topics }
   }
@@ -219,6 +236,7 @@ export class RunningFetch {
   #responseOf(entry: Entry, isAllowed: boolean): Draft<PartitionResponse> {
     if (!(entry instanceof FetchedPartition)) return entry
     if (!isAllowed) entry.errorCode = ErrorCode.TOPIC_AUTHORIZATION_FAILED
+    else if (this.#isById && entry.of.topic.isDeleted) entry.errorCode = ErrorCode.UNKNOWN_TOPIC_ID
     return entry.response(this.#request.isolationLevel)
   }
 

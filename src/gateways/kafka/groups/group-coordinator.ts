@@ -3,6 +3,7 @@ import { StepRunner, type Steps } from '../../../base/steps.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { NEW_KAFKA_GROUP, type StoredKafkaGroup } from '../state/kafka-groups.ts'
 import type { ClassicGroup, SettledGroup } from './classic-group.ts'
+import { FetchingGroups } from './fetching-groups.ts'
 import {
   type Claim,
   type GroupError,
@@ -43,6 +44,7 @@ interface Denial {
 
 /** Coordinates the groups of all Kafka clients of a broker. Groups are given by their stored names. */
 export class GroupCoordinator {
+  readonly fetching: FetchingGroups
   readonly #parts: GatewayParts
   readonly #live = new Map<string, LiveGroup>()
   readonly #restoring: StepRunner
@@ -54,6 +56,7 @@ export class GroupCoordinator {
   constructor(parts: GatewayParts) {
     const { broker, log } = parts
     this.#parts = parts
+    this.fetching = new FetchingGroups(broker.offsets)
     this.#restoring = new StepRunner(broker.host.clock)
     this.#unused = new UnusedGroups(parts, (name) => this.#live.has(name))
     parts.state.kafkaGroups.whenStarted(() =>
@@ -178,7 +181,12 @@ export class GroupCoordinator {
 
   #open(name: string): LiveGroup {
     const stored = this.#parts.state.kafkaGroups.table.get(name) ?? NEW_KAFKA_GROUP
-    const live = new LiveGroup(this.#parts, name, this.#read(name, stored), this.#changed)
+    const live = new LiveGroup(
+      { ...this.#parts, fetching: this.fetching },
+      name,
+      this.#read(name, stored),
+      this.#changed,
+    )
     this.#live.set(name, live)
     return live
   }

@@ -1,3 +1,4 @@
+import { remoteOf } from '../../../base/peer.ts'
 import { runToEnd } from '../../../base/steps.ts'
 import type { ClientChannel } from '../../../broker/clients/client-channel.ts'
 import type { ConsumerGroup } from '../../../broker/clients/consumer-group.ts'
@@ -9,6 +10,7 @@ import type { GatewayParts } from '../kafka-parts.ts'
 import { storedTopicOf } from '../names.ts'
 import { hasPartition } from '../partitions.ts'
 import { type Assigned, assignedPartitions } from './consumer-protocol.ts'
+import type { FetchingGroups } from './fetching-groups.ts'
 import type { Member } from './member-set.ts'
 
 const ignore = (): void => undefined
@@ -28,15 +30,19 @@ const MANNER = {
   consumeFromWhere: 'CONSUME_FROM_LAST_OFFSET',
 } as const
 
+export interface MemberParts extends GatewayParts {
+  readonly fetching: FetchingGroups
+}
+
 /** Keeps the members of one group in the broker's list of clients, from which all tools and metrics take them. */
 export class ListedMembers {
-  readonly #parts: GatewayParts
+  readonly #parts: MemberParts
   readonly #name: string
   #listed: ConsumerGroup | undefined
   /** A member outlives its connections, so it gets a connection id of its own. */
   readonly #ids = new Map<Member, number>()
 
-  constructor(parts: GatewayParts, name: string) {
+  constructor(parts: MemberParts, name: string) {
     this.#parts = parts
     this.#name = name
   }
@@ -76,6 +82,7 @@ export class ListedMembers {
   remove(member: Member): void {
     this.#listed?.remove(this.#ids.get(member) ?? -1)
     this.#ids.delete(member)
+    this.#parts.fetching.left(member)
   }
 
   /** Called when the group is stable. Shows what it subscribes to, and which member reads which queue. */
@@ -85,24 +92,37 @@ export class ListedMembers {
     const subscribing = this.#listed?.subscribing([...names].map((name) => tagSubscription(name, all, 0n)))
     if (subscribing) runToEnd(subscribing)
     for (const name of names) this.#parts.broker.offsets.find(this.#name, name)?.activity.forgetPullers()
-    for (const [{ assignment }, id] of this.#ids)
-      this.#noteQueues(id, assignedPartitions(protocolType, assignment))
+    for (const [member, id] of this.#ids) {
+      const { address, clientId } = member.declared
+      const { ip } = remoteOf({ id, address })
+      const partitions = this.#noteQueues(id, assignedPartitions(protocolType, member.assignment))
+      this.#parts.fetching.assigned(member, { group: this.#name, clientId, ip, partitions })
+    }
   }
 
   /** Called when the group has no members. */
   clear(): void {
+    for (const member of this.#ids.keys()) this.#parts.fetching.left(member)
     if (this.#listed) this.#parts.broker.clients.release(this.#listed)
     this.#listed = undefined
   }
 
-  #noteQueues(connectionId: number, assigned: Assigned): void {
+  /** @returns the partitions that exist, by topic */
+  #noteQueues(connectionId: number, assigned: Assigned): Map<string, Set<number>> {
+    const byTopic = new Map<string, Set<number>>()
     const { offsets, topics } = this.#parts.broker
     for (const { partitions, topic: name } of assigned) {
       const topic = topics.get(storedTopicOf(name) ?? '')
       if (!topic) continue
       const { activity } = offsets.of(this.#name, topic.name)
-      for (const partition of partitions)
-        if (hasPartition(topic, partition)) activity.pulled(partition, connectionId, 0)
+      const existing = byTopic.get(topic.name) ?? new Set<number>()
+      byTopic.set(topic.name, existing)
+      for (const partition of partitions) {
+        if (!hasPartition(topic, partition)) continue
+        existing.add(partition)
+        activity.pulled(partition, connectionId, 0)
+      }
     }
+    return byTopic
   }
 }

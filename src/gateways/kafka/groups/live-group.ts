@@ -1,7 +1,7 @@
 import type { Timer } from '../../../base/host.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { ClassicGroup, type Departure, type GroupOwner, type SettledGroup } from './classic-group.ts'
-import { ListedMembers } from './listed-members.ts'
+import { ListedMembers, type MemberParts } from './listed-members.ts'
 import type { Member } from './member-set.ts'
 import { storedFormOf } from './stored-group.ts'
 
@@ -24,7 +24,7 @@ export class LiveGroup implements GroupOwner {
   #timerMs = Number.POSITIVE_INFINITY
 
   /** @param onTick must call `arm` or `end` */
-  constructor(parts: GatewayParts, name: string, stored: SettledGroup, onTick: (live: LiveGroup) => void) {
+  constructor(parts: MemberParts, name: string, stored: SettledGroup, onTick: (live: LiveGroup) => void) {
     this.#parts = parts
     this.name = name
     this.#onTick = onTick

@@ -19,6 +19,9 @@ const KEY = 'ids'
 /** The reservation of the last `retire`, with its exceptions. TernMQ 0.3 drops them, and so retires all. */
 const SPARED_KEY = 'spared'
 
+/** The id of the cluster is in the key of a row: older releases keep unknown keys, but no unknown fields or tables. */
+const CLUSTER_PREFIX = 'cluster:'
+
 interface Reservation {
   /** All ids that were given out are lower. */
   readonly end: number
@@ -36,7 +39,7 @@ interface Reservation {
 export class ProducerIds {
   readonly table = new KeyedTable<Reservation>({
     fileName: 'producerIds.json',
-    about: 'ids that were given to Kafka producers',
+    about: 'ids that were given to Kafka producers, and the cluster id',
     journalKind: 'I',
     syncsAtOnce: true,
     codec: jsonEntries({
@@ -57,6 +60,17 @@ export class ProducerIds {
   constructor(clock: Clock, random: Random) {
     this.#clock = clock
     this.#random = random
+  }
+
+  /** Undefined if the cluster has no random id. */
+  get clusterId(): string | undefined {
+    return [...this.table.all.keys()]
+      .find((key) => key.startsWith(CLUSTER_PREFIX))
+      ?.slice(CLUSTER_PREFIX.length)
+  }
+
+  storeClusterId(id: string): void {
+    this.table.set(CLUSTER_PREFIX + id, { end: 0, validFrom: 0 })
   }
 
   take(): number {

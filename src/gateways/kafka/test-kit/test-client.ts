@@ -13,11 +13,15 @@ interface Expected {
   reject(error: Error): void
 }
 
+function newestOf(api: AnyApi): number {
+  return api.versionMaxByName ?? api.versionMax
+}
+
 /** Returns the frame of a request. */
 export function requestFrame<Request>(
   api: Api<Request, unknown>,
   request: Draft<Request>,
-  { version = api.versionMax, correlationId = 0, clientId = 'test' } = {},
+  { version = newestOf(api), correlationId = 0, clientId = 'test' } = {},
 ): Buffer {
   const writer = new WireWriter().begin()
   writer.int32(0)
@@ -32,7 +36,7 @@ export function requestFrame<Request>(
   return writer.take()
 }
 
-/** A client that sends single requests, over any connection. Versions are the newest by default. */
+/** A client that sends single requests, over any connection. By default it uses the newest version that names topics. */
 export class TestKafkaClient {
   clientId = 'test'
   isClosed = false
@@ -57,7 +61,7 @@ export class TestKafkaClient {
   ask<Request, Response>(
     api: Api<Request, Response>,
     request: Draft<Request>,
-    version: number = api.versionMax,
+    version: number = newestOf(api),
   ): Promise<Response> {
     if (this.isClosed) return Promise.reject(new Error('the connection is closed'))
     this.tell(api, request, version)
@@ -67,7 +71,7 @@ export class TestKafkaClient {
   }
 
   /** Sends a request that has no response. */
-  tell<Request>(api: Api<Request, unknown>, request: Draft<Request>, version: number = api.versionMax): void {
+  tell<Request>(api: Api<Request, unknown>, request: Draft<Request>, version: number = newestOf(api)): void {
     const { clientId } = this
     this.connection.write(requestFrame(api, request, { version, correlationId: ++this.#count, clientId }))
   }

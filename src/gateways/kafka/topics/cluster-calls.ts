@@ -1,5 +1,4 @@
 import { groupAccess } from '../../../auth/accesses.ts'
-import type { BrokerSettings } from '../../../broker/broker-settings.ts'
 import { authorizedOperations, CLUSTER_OPERATIONS } from '../authorized-operations.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { defineApi } from '../codec/api.ts'
@@ -20,8 +19,9 @@ import {
 } from '../codec/schema.ts'
 import type { GatewayParts, KafkaCluster } from '../kafka-parts.ts'
 import { storedGroupOf } from '../names.ts'
-import type { ErrorFields } from '../refusal.ts'
+import { type ErrorFields, Refusal } from '../refusal.ts'
 import type { StuckProducers } from '../transactions/stuck-producers.ts'
+import { clusterIdOf } from './cluster-id.ts'
 
 const nodeId = withDefault(int32, -1)
 const port = withDefault(int32, -1)
@@ -84,9 +84,13 @@ export const DescribeCluster = defineApi({
   }),
 })
 
-/** The brokers of one name are a cluster to Kafka clients. */
-export function clusterIdOf({ brokerClusterName, brokerName }: BrokerSettings): string {
-  return `${brokerClusterName}-${brokerName}`
+function requireClusterId(parts: GatewayParts): string {
+  const id = clusterIdOf(parts)
+  if (id !== undefined) return id
+  throw new Refusal(
+    ErrorCode.LEADER_NOT_AVAILABLE,
+    'this broker has not copied the cluster id from its leader yet. Try again',
+  )
 }
 
 /** The leader, if clients can be given its address; else -1. */
@@ -94,9 +98,14 @@ export function leaderIdOf({ leaderId, nodes }: KafkaCluster): number {
   return nodes.some(({ id }) => id === leaderId) ? leaderId : -1
 }
 
-/** Each broker has each partition. As in Kafka, one that is down remains a replica. */
-export function replicaIdsOf({ downIds = [], nodes }: KafkaCluster): number[] {
-  return [...new Set([...nodes.map(({ id }) => id), ...downIds])].sort((a, b) => a - b)
+/**
+ * Each broker has each partition. As in Kafka, one that is down remains a replica. The leader is first, because tools
+ * take the first for the preferred leader.
+ */
+export function replicaIdsOf({ downIds = [], leaderId, nodes }: KafkaCluster): number[] {
+  return [...new Set([...nodes.map(({ id }) => id), ...downIds])].sort(
+    (a, b) => Number(b === leaderId) - Number(a === leaderId) || a - b,
+  )
 }
 
 /** The leader is the coordinator of all groups and transactions. */
@@ -132,17 +141,19 @@ export function findCoordinatorHandler({ cluster }: GatewayParts, stuck: StuckPr
   })
 }
 
-export function describeClusterHandler({ broker, cluster }: GatewayParts): AnyHandler {
+export function describeClusterHandler(parts: GatewayParts): AnyHandler {
+  const { cluster } = parts
   return defineHandler({
     api: DescribeCluster,
     role: 'any',
     permissions: 'login',
     audit: 'none',
     skipsBarrier: true,
+    prefersLeader: () => clusterIdOf(parts) === undefined,
     handle: ({ endpointType, includeOperations }) =>
       endpointType === BROKER_ENDPOINTS
         ? {
-            clusterId: clusterIdOf(broker.settings),
+            clusterId: requireClusterId(parts),
             controllerId: leaderIdOf(cluster),
             brokers: cluster.nodes,
             ...(includeOperations && { authorizedOperations: CLUSTER_OPERATIONS }),

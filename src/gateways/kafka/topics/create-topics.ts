@@ -22,6 +22,7 @@ import type { GatewayParts } from '../kafka-parts.ts'
 import { storedTopicOf, storedTopicsOf } from '../names.ts'
 import { findTopic, isTopic, partitionCountOf } from '../partitions.ts'
 import { Refusal } from '../refusal.ts'
+import { topicIdOf } from '../topic-ids.ts'
 import { replicaIdsOf } from './cluster-calls.ts'
 import { requireRight, requireTopic, resultsOf } from './each-item.ts'
 import { allConfigsOf, checkedConfigs, checkFulfilled } from './topic-configs.ts'
@@ -105,7 +106,7 @@ export function createTopicsHandler(parts: GatewayParts): AnyHandler {
     role: 'controller',
     permissions: 'perItem',
     audit: ({ topics, validateOnly }, response) =>
-      (validateOnly ? [] : topics).map(({ configs, name, partitionCount }, index) => ({
+      (validateOnly ? [] : distinct(topics).topics).map(({ configs, name, partitionCount }, index) => ({
         subjects: [topicSubject(name)],
         errorCode: response.topics?.[index]?.errorCode,
         details: [
@@ -113,11 +114,14 @@ export function createTopicsHandler(parts: GatewayParts): AnyHandler {
           ...configs.map((config) => configText(config)),
         ],
       })),
-    handle: async ({ topics, validateOnly }, call) => {
+    handle: async ({ topics: all, validateOnly }, call) => {
+      const { repeated, topics } = distinct(all)
       await parts.cluster.lookUp?.(storedTopicsOf(topics.map(({ name }) => name)))
-      const results = await resultsOf(parts, topics, (wanted) =>
-        encode(CreateTopics, call.version, createdTopic, create(parts, wanted, validateOnly, call)),
-      )
+      const results = await resultsOf(parts, topics, (wanted) => {
+        if (repeated.has(wanted.name))
+          throw new Refusal(ErrorCode.INVALID_REQUEST, 'the request names this topic more than once')
+        return encode(CreateTopics, call.version, createdTopic, create(parts, wanted, validateOnly, call))
+      })
       return { topics: topics.map(({ name }, index) => ({ name, ...results[index] })) }
     },
     refuse: ({ topics }, error) => ({ topics: topics.map(({ name }) => ({ name, ...error })) }),
@@ -155,6 +159,16 @@ export function createPartitionsHandler(parts: GatewayParts): AnyHandler {
   })
 }
 
+/** As in Kafka, a repeated name has one entry in the response. */
+function distinct(all: readonly Wanted[]): { topics: Wanted[]; repeated: Set<string> } {
+  const [byName, repeated] = [new Map<string, Wanted>(), new Set<string>()]
+  for (const wanted of all) {
+    if (byName.has(wanted.name)) repeated.add(wanted.name)
+    else byName.set(wanted.name, wanted)
+  }
+  return { topics: [...byName.values()], repeated }
+}
+
 function create(parts: GatewayParts, wanted: Wanted, validateOnly: boolean, caller: KafkaCaller): Created {
   const { broker, cluster } = parts
   const { name } = wanted
@@ -175,7 +189,7 @@ function create(parts: GatewayParts, wanted: Wanted, validateOnly: boolean, call
   // the policy first: a compacted topic must never exist without it
   broker.policies.set(stored, own)
   broker.topics.put(topicConfig(stored, { readQueueNums: partitionCount, writeQueueNums: partitionCount }))
-  return created
+  return { ...created, topicId: topicIdOf(parts, broker.topics.require(stored)) }
 }
 
 function wantedPartitionCount({ settings }: GatewayParts, { assignments, partitionCount }: Wanted): number {

@@ -1,10 +1,11 @@
 import { topicSubject } from '../audit/audit-items.ts'
-import { type AnyHandler, defineHandler } from '../call.ts'
+import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { defineApi, type RequestOf } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { array, int16, int32, nullable, since, string, struct, until, uuid } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
+import { nameWithId, topicIdOf } from '../topic-ids.ts'
 import { requireRight, requireTopic, resultsOf } from './each-item.ts'
 import { nameIn, type TopicReference } from './topic-reference.ts'
 
@@ -36,6 +37,17 @@ function referencesOf({ names, topics }: RequestOf<typeof DeleteTopics>): TopicR
   return [...topics, ...names.map((name) => ({ name, topicId: uuid.fallback }))]
 }
 
+/** @throws Refusal, which does not reveal the name of a topic that is given by its id */
+function deletableNameOf(parts: GatewayParts, reference: TopicReference, caller: KafkaCaller): string {
+  const given = nameIn(reference)
+  const name = given ?? nameWithId(parts, reference.topicId)
+  if (name === undefined) throw new Refusal(ErrorCode.UNKNOWN_TOPIC_ID, 'no topic has this id')
+  if (given !== undefined) requireRight(caller, name, ['Delete'])
+  else if (!caller.mayUseTopic(name, ['Delete']))
+    throw new Refusal(ErrorCode.TOPIC_AUTHORIZATION_FAILED, 'no permission for the topic with this id')
+  return name
+}
+
 export function deleteTopicsHandler(parts: GatewayParts): AnyHandler {
   const { broker } = parts
   return defineHandler({
@@ -43,17 +55,20 @@ export function deleteTopicsHandler(parts: GatewayParts): AnyHandler {
     role: 'controller',
     permissions: 'perItem',
     audit: (_, { topics = [] }) =>
-      topics.map(({ errorCode, name }) => ({ subjects: name ? [topicSubject(name)] : [], errorCode })),
+      topics.map(({ errorCode, name: shown, topicId }) => {
+        const name = shown || (topicId && nameWithId(parts, topicId))
+        return { subjects: name ? [topicSubject(name)] : [], errorCode }
+      }),
     handle: async (request, call) => {
       const references = referencesOf(request)
-      const names = references.map(nameIn)
-      const errors = await resultsOf(parts, names, async (name): Promise<undefined> => {
-        if (name === undefined)
-          throw new Refusal(ErrorCode.UNKNOWN_TOPIC_ID, 'topics have no ids here: give the name')
-        requireRight(call, name, ['Delete'])
-        await broker.deletions.deleteTopicSafely(requireTopic(parts, name).name)
+      if (references.some((each) => nameIn(each) === undefined)) await broker.topics.ids.complete()
+      const results = await resultsOf(parts, references, async (reference): Promise<TopicReference> => {
+        const name = deletableNameOf(parts, reference, call)
+        const topic = requireTopic(parts, name)
+        await broker.deletions.deleteTopicSafely(topic.name)
+        return { name, topicId: topicIdOf(parts, topic) }
       })
-      return { topics: references.map((reference, index) => ({ ...reference, ...errors[index] })) }
+      return { topics: references.map((reference, index) => ({ ...reference, ...results[index] })) }
     },
     refuse: (request, error) => ({
       topics: referencesOf(request).map((reference) => ({ ...reference, ...error })),

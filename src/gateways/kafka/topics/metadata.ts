@@ -33,8 +33,10 @@ import {
 import type { GatewayParts, KafkaCluster } from '../kafka-parts.ts'
 import { kafkaTopicOf, storedTopicOf, storedTopicsOf } from '../names.ts'
 import { findTopic, isTopic, isVisible, partitionCountOf } from '../partitions.ts'
-import { clusterIdOf, leaderIdOf, replicaIdsOf } from './cluster-calls.ts'
-import { nameIn } from './topic-reference.ts'
+import { nameWithId, topicIdOf } from '../topic-ids.ts'
+import { leaderIdOf, replicaIdsOf } from './cluster-calls.ts'
+import { clusterIdOf } from './cluster-id.ts'
+import { nameIn, type TopicReference } from './topic-reference.ts'
 
 /** Any of them lets a user see a topic. */
 export const SEEING: readonly Action[] = ['Pub', 'Sub', 'Get', 'List', 'Create', 'Update', 'Delete']
@@ -117,8 +119,9 @@ export function metadataHandler(parts: GatewayParts): AnyHandler {
   })
 }
 
-function responseOf({ broker, cluster }: GatewayParts, topics: Response['topics']): Response {
-  const clusterId = clusterIdOf(broker.settings)
+function responseOf(parts: GatewayParts, topics: Response['topics']): Response {
+  const { cluster } = parts
+  const clusterId = clusterIdOf(parts) ?? null
   return { brokers: cluster.nodes, clusterId, controllerId: leaderIdOf(cluster), topics }
 }
 
@@ -174,12 +177,21 @@ class TopicLists {
       return entries
     }
     const names = new Set<string>()
+    const byId = new Map<string, TopicReference>()
     for (const topic of topics) {
       const name = nameIn(topic)
       if (name !== undefined) names.add(name)
-      else await add({ ...topic, errorCode: ErrorCode.UNKNOWN_TOPIC_ID })
+      else byId.set(topic.topicId.toString('hex'), topic)
+      if (slices.isDue()) await slices.pause()
     }
-    await cluster.lookUp?.(storedTopicsOf([...names]))
+    if (byId.size > 0) await broker.topics.ids.complete()
+    const identified = [...byId.values()].map(({ topicId }) => nameWithId(this.#parts, topicId))
+    await cluster.lookUp?.(storedTopicsOf([...names, ...identified]))
+    for (const reference of byId.values()) {
+      const entry = this.#identified(reference, caller)
+      if (entry.name) names.delete(entry.name)
+      await add(entry)
+    }
     for (const name of names) await add(this.#named(name, mayCreate, caller))
     return entries
   }
@@ -191,6 +203,15 @@ class TopicLists {
     if (name === undefined || topic.isDeleted || !isVisible(topic)) return undefined
     if (broker.mappings.get(topic.name) || cluster.isElsewhere(topic.name)) return undefined
     return caller.mayUseTopic(name, SEEING, true) ? this.#described(name, topic) : undefined
+  }
+
+  /** A refusal does not reveal the name. */
+  #identified(reference: TopicReference, caller: KafkaCaller): Entry {
+    const name = nameWithId(this.#parts, reference.topicId)
+    // a replica can be behind
+    const unknown = this.#parts.cluster.isLeader ? ErrorCode.UNKNOWN_TOPIC_ID : ErrorCode.LEADER_NOT_AVAILABLE
+    const entry: Entry = name === undefined ? { errorCode: unknown } : this.#named(name, false, caller)
+    return entry.errorCode ? { ...entry, ...reference } : entry
   }
 
   #named(name: string, mayCreate: boolean, caller: KafkaCaller): Entry {
@@ -240,6 +261,6 @@ class TopicLists {
       inSyncReplicas,
       offlineReplicas: cluster.downIds,
     }))
-    return { name, partitions }
+    return { name, topicId: topicIdOf(this.#parts, topic), partitions }
   }
 }

@@ -1,4 +1,4 @@
-/** A topic in a request. It has a name, or else an id. No topic has an id here, so responses give zero for it. */
+/** A topic in a request. It has a name, or else an id. */
 export interface TopicReference {
   readonly name: string | null
   readonly topicId: Buffer

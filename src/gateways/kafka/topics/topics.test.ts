@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Principal } from '../../../auth/authority.ts'
+import { RELEASE_0_2 } from '../../../base/release.ts'
 import { AclOperation } from '../authorized-operations.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { SaslAuthenticate, SaslHandshake } from '../sasl/sasl-api.ts'
@@ -83,17 +84,18 @@ describe('topics of Kafka clients', () => {
     }
   })
 
-  it('have no id, and are neither found nor deleted by one', async (t) => {
+  it('have no id below feature level 4', async (t) => {
     const kafka = await TestKafka.open(t)
-    const [none, topicId] = [Buffer.alloc(16), Buffer.alloc(16, 1)]
+    kafka.test.broker.store.features.admit(RELEASE_0_2)
+    const [none, topicId, other] = [Buffer.alloc(16), Buffer.alloc(16, 1), Buffer.alloc(16, 2)]
     assert.deepEqual((await create(kafka, 't')).topicId, none)
-    const request = { topics: [{ topicId, name: null }, { topicId, name: '' }, { name: 't' }] }
+    const request = { topics: [{ topicId, name: null }, { topicId: other, name: '' }, { name: 't' }] }
     for (const { topics } of [await kafka.ask(Metadata, request), await kafka.ask(DeleteTopics, request)])
       assert.deepEqual(
         topics.map((each) => [each.name, each.topicId, each.errorCode]),
         [
           [null, topicId, ErrorCode.UNKNOWN_TOPIC_ID],
-          ['', topicId, ErrorCode.UNKNOWN_TOPIC_ID],
+          ['', other, ErrorCode.UNKNOWN_TOPIC_ID],
           ['t', none, ErrorCode.NONE],
         ],
       )
@@ -135,7 +137,7 @@ describe('topics of Kafka clients', () => {
       ['taken', {}, {}, 'TOPIC_ALREADY_EXISTS', /exists/],
       ['a b', {}, {}, 'INVALID_TOPIC_EXCEPTION', /letters/],
       ['..', {}, {}, 'INVALID_TOPIC_EXCEPTION', /letters/],
-      ['x'.repeat(128), {}, {}, 'INVALID_TOPIC_EXCEPTION', /127/],
+      ['x'.repeat(250), {}, {}, 'INVALID_TOPIC_EXCEPTION', /249/],
       ['.RETRY.g', {}, {}, 'INVALID_TOPIC_EXCEPTION', /reserved/],
       ['TBW102', {}, {}, 'INVALID_TOPIC_EXCEPTION', /reserved/],
       ['__consumer_offsets', {}, {}, 'INVALID_TOPIC_EXCEPTION', /reserved for an internal Kafka topic/],

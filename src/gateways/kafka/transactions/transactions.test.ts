@@ -43,9 +43,11 @@ describe('Producer ids', () => {
   it('come from a follower too, which changes no table and coordinates nothing', async (t) => {
     const stage = await Stage.open(t)
     stage.kafka.cluster.isLeader = false
+    const { table } = stage.kafka.test.broker.feature(kafkaState).producerIds
+    const before = [...table.all]
     const ids = [await stage.producer(''), await stage.producer('')].map(({ producerId }) => producerId)
     assert.ok(ids[0] !== ids[1] && ids.every((id) => Number.isSafeInteger(id) && id > 2 ** 52))
-    assert.ok(stage.kafka.test.broker.feature(kafkaState).producerIds.table.isUnused)
+    assert.deepEqual([...table.all], before)
     assert.equal(await new TestProducer(stage.asking(), 'tx').init(), ErrorCode.NOT_COORDINATOR)
   })
 })
