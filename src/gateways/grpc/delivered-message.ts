@@ -1,11 +1,11 @@
 import { hash } from 'node:crypto'
 import { MqError } from '../../base/errors.ts'
 import { hostAddressText } from '../../protocol/bytes/host-address.ts'
-import { PLAIN_BODY_BYTES_MAX } from '../../protocol/message/body-limits.ts'
 import { decompressBody } from '../../protocol/message/message-body.ts'
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { offsetMessageIdText } from '../../protocol/message/message-id.ts'
 import { PRIORITY_PROPERTY, PropertyName } from '../../protocol/message/message-properties.ts'
+import { PLAIN_BODY_BYTES_MAX } from '../../protocol/model/body-limits.ts'
 import type { Draft } from './codec/codec.ts'
 import {
   type DeadLetterQueue,

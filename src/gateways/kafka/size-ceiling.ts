@@ -1,5 +1,5 @@
 import type { Broker } from '../../broker/broker.ts'
-import { SIZE_LIMIT_BYTES_MAX } from '../../protocol/message/body-limits.ts'
+import { SIZE_LIMIT_BYTES_MAX } from '../../protocol/model/body-limits.ts'
 
 /** Room in a log file for the fields and properties of a message, also in a retry. */
 const SPARE_BYTES = 64 * 1024

@@ -1,4 +1,4 @@
-import { SIZE_LIMIT_BYTES_MAX } from '../message/body-limits.ts'
+import { SIZE_LIMIT_BYTES_MAX } from './body-limits.ts'
 import { KAFKA_SETTINGS, type KafkaSettingName } from './kafka-settings.ts'
 
 /** What a topic setting does in TernMQ. A note continues a sentence that begins with the setting's name. */

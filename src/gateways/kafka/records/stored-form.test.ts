@@ -2,7 +2,6 @@ import assert from 'node:assert/strict'
 import { isUtf8 } from 'node:buffer'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
-import { PLAIN_BODY_BYTES_MAX } from '../../../protocol/message/body-limits.ts'
 import { COMPRESSION_FLAGS, compressBody } from '../../../protocol/message/message-body.ts'
 import {
   PropertyName,
@@ -11,6 +10,7 @@ import {
 } from '../../../protocol/message/message-properties.ts'
 import { RecordDraft } from '../../../protocol/message/record-draft.ts'
 import { RecordScan } from '../../../protocol/message/record-scan.ts'
+import { PLAIN_BODY_BYTES_MAX } from '../../../protocol/model/body-limits.ts'
 import { Refusal } from '../refusal.ts'
 import { contentOf, recordBytesOf, type TestRecord } from '../test-kit/test-batches.ts'
 import { RecordContent } from './record-content.ts'
