@@ -1,9 +1,10 @@
 import { isRetryTopic, RETRY_TOPIC_PREFIX } from '../protocol/model/names.ts'
 import type { Access, Action } from './policy.ts'
 
-/** Permissions for a retry topic are those of its group. */
+/** Permissions for a retry topic are those of its group. `%RETRY%group+topic` also names a topic. */
 export function topicAccess(topic: string, anyOf: readonly Action[]): Access {
-  if (isRetryTopic(topic)) return groupAccess(topic.slice(RETRY_TOPIC_PREFIX.length), anyOf)
+  if (isRetryTopic(topic))
+    return groupAccess(topic.slice(RETRY_TOPIC_PREFIX.length).replace(/\+.*/, ''), anyOf)
   return { resource: { type: 'Topic', name: topic }, anyOf }
 }
 

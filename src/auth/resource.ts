@@ -93,7 +93,6 @@ export function matchesResource(pattern: ResourcePattern, resource: Resource): b
   if (pattern.type === 'Any') return true
   if (pattern.type !== resource.type) return false
   const { alias, kind, name } = pattern
-  // the written name can be that of a request too: the retry topic of a pop is checked as `group+topic`
   if (kind === 'literal') return resource.name === name || (alias !== undefined && resource.name === alias)
   return resource.name.startsWith(name) || (alias !== undefined && resource.name.startsWith(alias))
 }

@@ -38,6 +38,7 @@ async function pull(
   let result = ''
   const waiter: PullWaiter = {
     peer: { id: 1, address: '10.0.0.1:1', isClosed: false, began() {}, ended() {} },
+    permit: undefined,
     pulled: (_, status, { nextBeginOffset }) => {
       result = `${status} ${nextBeginOffset}`
     },

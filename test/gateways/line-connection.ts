@@ -115,7 +115,7 @@ export class LineConnection extends PeerConnection {
     this.#broker = broker
     this.#settings = settings
     this.#caller = new Caller(access, { address: this.address, ip: this.remote.host })
-    this.#consumer = new LineConsumer(broker, this, (...words) => this.#write(...words))
+    this.#consumer = new LineConsumer(broker, this, this.#caller, (...words) => this.#write(...words))
     this.start()
   }
 

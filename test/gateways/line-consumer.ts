@@ -4,6 +4,7 @@ import { runToEnd } from '#ternmq/base/steps.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
 import { PLAIN_PULL } from '#ternmq/broker/pull/message-puller.ts'
 import { messagesOf, type PullWaiter } from '#ternmq/broker/pull/pulls.ts'
+import type { ReadPermit } from '#ternmq/broker/view/read-permit.ts'
 import { allocateAveragely } from '#ternmq/protocol/model/allocate-queues.ts'
 import { retryTopicOf } from '#ternmq/protocol/model/names.ts'
 import { tagSubscription } from '#ternmq/protocol/model/subscription-data.ts'
@@ -22,6 +23,7 @@ const OTHER = 7
 export class LineConsumer {
   readonly #broker: Broker
   readonly #peer: PeerConnection
+  readonly #permit: ReadPermit
   readonly #respond: Respond
   readonly #clientId: string
   #group = ''
@@ -29,9 +31,10 @@ export class LineConsumer {
   #round = 0
   #retry: Timer | undefined
 
-  constructor(broker: Broker, peer: PeerConnection, respond: Respond) {
+  constructor(broker: Broker, peer: PeerConnection, permit: ReadPermit, respond: Respond) {
     this.#broker = broker
     this.#peer = peer
+    this.#permit = permit
     this.#respond = respond
     this.#clientId = `line-${peer.id}`
   }
@@ -112,6 +115,7 @@ export class LineConsumer {
   #waiter(round: number): PullWaiter {
     return {
       peer: this.#peer,
+      permit: this.#permit,
       failed: ({ kind, message }) => this.#answer(round, 'error', kind, message),
       pulled: (_, status, result) => {
         const [message] = status === 'FOUND' ? messagesOf(result) : []

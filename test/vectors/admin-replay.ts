@@ -235,7 +235,7 @@ export class AdminReplay {
       ...connectionHandlers(broker, calls),
       ...consumeProgressHandlers(broker, calls, anySenders(broker)),
       ...brokerInfoHandlers(broker, { conflict: undefined, waitsFor: undefined }),
-      ...messageHandlers(broker),
+      ...messageHandlers(broker, anySenders(broker)),
       ...retryHandlers(broker),
       ...recallHandlers(broker),
       ...brokerConfigHandlers({

@@ -1,5 +1,5 @@
 import type { RequestCodeName } from '../../protocol/frame/request-code.ts'
-import type { BodyRight, Right } from './rights.ts'
+import type { BodyRight, Right, RightsRequest } from './rights.ts'
 
 /** What the audit log does with a request. */
 export type AuditRule =
@@ -44,6 +44,8 @@ export type MemberRule =
 /** All that a server must know about a RocketMQ request before it calls the handler. */
 export interface Declaration {
   readonly right: Right | BodyRight
+  /** Returns the log offset of the one message that the request reads or copies. A hidden copy is refused. */
+  readonly readsRecord?: (request: RightsRequest) => number
   readonly audit: AuditRule
   readonly atSlave: SlaveRule
   readonly atMember: MemberRule

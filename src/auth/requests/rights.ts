@@ -119,10 +119,11 @@ export function onRecord(offsetOf: (request: RightsRequest) => number, ...anyOf:
   }
 }
 
+/** Accepts the same spellings as `Request.integer`, so that the record that is checked is the one that is read. */
 export function offsetField(name: string): (request: RightsRequest) => number {
   return (request) => {
     const text = request.field(name) ?? ''
-    return /^\d{1,16}$/.test(text) ? Number(text) : -1
+    return /^-?\d{1,19}$/.test(text) && Number.isSafeInteger(Number(text)) ? Number(text) : -1
   }
 }
 

@@ -35,6 +35,8 @@ interface KeyQuery {
   /** Store times, both inclusive. */
   readonly beginMs: number
   readonly endMs: number
+  /** Whether the reader's policies hide a record. Default: none. */
+  readonly isHidden?: (record: Buffer) => boolean
 }
 
 /** Finds single messages by log offset or by key. Of Kafka's transactions it finds the committed records only. */
@@ -112,7 +114,12 @@ export class MessageQuery {
     for (const physicalOffset of offsets) {
       if (found.length === countMax) break
       const record = await search.recordAt(physicalOffset)
-      if (!record || !this.#isMeant(record, physicalOffset, query) || this.#producers.isHidden(record))
+      if (
+        !record ||
+        !this.#isMeant(record, physicalOffset, query) ||
+        query.isHidden?.(record) ||
+        this.#producers.isHidden(record)
+      )
         continue
       if (this.#isDeleted(record, physicalOffset)) continue
       bytes += record.length

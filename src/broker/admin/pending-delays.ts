@@ -6,6 +6,7 @@ import type { Broker } from '../broker.ts'
 import { TimerKind } from '../timer/index/timer-entry.ts'
 import { recallKeyOf, recallKeysFor } from '../timer/recall-key.ts'
 import { timerEntryOf } from '../timer/timer-message.ts'
+import type { ReadPermit } from '../view/read-permit.ts'
 import { PendingRecords } from './pending-records.ts'
 
 /** Records that a request reads at most, of levels and of timers each. */
@@ -27,16 +28,17 @@ export async function listDelays(
   broker: Broker,
   isShown: (topic: string) => boolean,
   countMax: number,
+  permit?: ReadPermit,
 ): Promise<PendingList<PendingDelay>> {
   const isWanted = (delay: PendingDelay): boolean => isShown(delay.topic)
-  const levels = await firstOfLevels(broker, isWanted, countMax)
+  const levels = await firstOfLevels(broker, isWanted, countMax, permit)
   const counted = broker.timers.counts().waiting.filter(({ topic }) => isShown(topic))
   const timerCount = Math.min(
     countMax,
     counted.reduce((sum, { count }) => sum + count, 0),
   )
   let count = 0
-  const records = new PendingRecords(broker, LIST_READS_MAX)
+  const records = new PendingRecords(broker, LIST_READS_MAX, permit)
   const timers =
     timerCount > 0
       ? await firstTimers(broker, records, (each) => isWanted(each) && ++count >= timerCount)
@@ -80,8 +82,9 @@ async function firstOfLevels(
   broker: Broker,
   isWanted: (delay: PendingDelay) => boolean,
   countMax: number,
+  permit?: ReadPermit,
 ): Promise<{ entries: PendingDelay[]; isPartial: boolean }> {
-  const records = new PendingRecords(broker, LIST_READS_MAX)
+  const records = new PendingRecords(broker, LIST_READS_MAX, permit)
   const levels = await levelsOf(broker)
   const entries: PendingDelay[] = []
   while (entries.length < countMax) {

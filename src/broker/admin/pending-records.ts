@@ -5,6 +5,8 @@ import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { Broker } from '../broker.ts'
 import { DeletionMarks } from '../metadata/deletion-marks.ts'
+import { isHiddenCopy } from '../retry/copy-filter.ts'
+import type { ReadPermit } from '../view/read-permit.ts'
 
 /** Maximum size of the records that a search reads. */
 const READ_BYTES_MAX = 64 * 1024 * 1024
@@ -20,10 +22,13 @@ export class PendingRecords {
   readonly #broker: Broker
   readonly #marks: DeletionMarks
   readonly #slices: WorkSlices
+  readonly #permit: ReadPermit | undefined
   #restCount: number
   #restBytes = READ_BYTES_MAX
 
-  constructor(broker: Broker, countMax: number) {
+  /** @param permit Default: no record is hidden */
+  constructor(broker: Broker, countMax: number, permit?: ReadPermit) {
+    this.#permit = permit
     this.#broker = broker
     this.#marks = new DeletionMarks(broker.store)
     this.#slices = new WorkSlices(broker.host.clock)
@@ -34,7 +39,7 @@ export class PendingRecords {
     return this.#restCount <= 0 || this.#restBytes <= 0
   }
 
-  /** @returns undefined if the record has expired, is damaged or is obsolete */
+  /** @returns undefined if the record has expired, or is damaged, obsolete or hidden */
   async read(physicalOffset: number): Promise<PendingMessage | undefined> {
     const { store } = this.#broker
     const { record, properties } = this
@@ -45,6 +50,7 @@ export class PendingRecords {
     if (!bytes || record.read(bytes, 0, bytes.length, physicalOffset) !== 'message') return undefined
     properties.read(bytes, record.propertiesAt, record.propertiesEnd)
     if (this.#marks.isWaitingObsolete(physicalOffset, properties)) return undefined
+    if (this.#permit && isHiddenCopy(this.#broker.retryOwners, this.#permit, bytes)) return undefined
     const textOf = (name: string): string => (properties.optionalText(name) ?? '').slice(0, TEXT_LENGTH_MAX)
     return {
       topic: textOf(PropertyName.REAL_TOPIC),

@@ -38,6 +38,7 @@ function setUp(t: TestContext) {
       10_000,
       {
         peer: { ...peer, id: Number(group) },
+        permit: undefined,
         pulled: (_, status, result) => {
           if (status === 'FOUND') got.push(...messagesOf(result).map(({ body }) => body.toString()))
           const { nextBeginOffset } = result
@@ -110,6 +111,7 @@ describe('the budget of filters', () => {
       const { request } = new TestPops(test, { group, expressionType: 'SQL92', expression: HEAVY })
       test.broker.popRequests.pop(request, waitMs, {
         peer,
+        permit: undefined,
         popped: ({ queues }) => told.push(`${group} ${queues[0]?.queueOffsets}`),
         missed: () => told.push('none'),
         failed: ({ kind }) => told.push(kind),

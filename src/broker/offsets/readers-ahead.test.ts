@@ -31,6 +31,7 @@ async function start(t: TestContext, before: 'slave' | 'slave with all messages'
     let result = ''
     const waiter: PullWaiter = {
       peer: { id: 1, address: '10.0.0.1:1', isClosed: false, began() {}, ended() {} },
+      permit: undefined,
       pulled: (_, status, { nextBeginOffset }) => {
         result = `${status} ${nextBeginOffset}`
       },

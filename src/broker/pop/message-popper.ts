@@ -22,12 +22,14 @@ import type { Topic, TopicTable } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
 import type { OffsetQueries } from '../offsets/offset-queries.ts'
 import { rememberSubscription } from '../pull/implicit-subscription.ts'
+import { type CopyFilter, copyFilterOf, hiddenCopyError } from '../retry/copy-filter.ts'
 import type { RetryOwners } from '../retry/retry-owners.ts'
 import { readRetries } from '../retry/retry-reader.ts'
 import type { Role } from '../role.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import type { QueueView } from '../view/queue-view.ts'
 import type { QueueViews } from '../view/queue-views.ts'
+import type { ReadPermit } from '../view/read-permit.ts'
 import type { InFlight } from './check-points/in-flight.ts'
 import type { PopQueue } from './check-points/pop-queue.ts'
 import type { PopOrder } from './pop-order.ts'
@@ -40,6 +42,9 @@ const COUNT_MAX = 32
 
 /** A pop reads no further queue once it has this many bytes of messages. */
 const RESPONSE_BYTES_MAX = 256 * 1024
+
+/** Results of a read after which the next message is at another offset. */
+const ELSEWHERE: readonly ReadStatus[] = ['OFFSET_TOO_SMALL', 'OFFSET_OVERFLOW_BADLY', 'NO_MATCHED_MESSAGE']
 
 interface Parts {
   readonly settings: BrokerSettings
@@ -78,7 +83,7 @@ export class MessagePopper {
    * @throws MqError noPermission, invalidParameter, topicNotExist, groupNotExist,
    *   subscriptionParseFailed, filterNotSupported
    */
-  begin(request: PopRequest): Pop {
+  begin(request: PopRequest, permit?: ReadPermit): Pop {
     const topic = this.check(request)
     const { clock, filters, offsets } = this.#parts
     const { expression, expressionType, isTagExact } = request
@@ -86,7 +91,7 @@ export class MessagePopper {
     const state = offsets.of(request.group, topic.name)
     state.activity.wasPopped = true
     rememberSubscription(state, request, clock)
-    return { request, topic, filter }
+    return { request, topic, filter, permit }
   }
 
   /**
@@ -197,7 +202,7 @@ export class MessagePopper {
    * Reads the messages that a pop would take, without taking them, as `take` does. If data must be
    * loaded first, the caller starts again with a new result.
    */
-  peek(request: Pick<PopRequest, 'group' | 'countMax'>, result: PopResult): void {
+  peek(request: Pick<PopRequest, 'group' | 'countMax'>, result: PopResult, permit?: ReadPermit): void {
     const { inFlight, offsets, store, views } = this.#parts
     const slices = this.#places.slicesFor(result)
     do {
@@ -211,7 +216,8 @@ export class MessagePopper {
       const countMax = request.countMax - result.count
       if (countMax <= 0 || result.bytes >= RESPONSE_BYTES_MAX) continue
       const queueOffset = view.next(position)
-      const wanted = { queueOffset, countMax, bytesMax: Number.MAX_SAFE_INTEGER, filter: undefined }
+      const filter = this.#copyFilter(permit, view)
+      const wanted = { queueOffset, countMax, bytesMax: Number.MAX_SAFE_INTEGER, filter }
       const status = this.#readFor(request.group, view, wanted)
       if (status === 'loading' && result.count === 0) {
         result.isLoading = true
@@ -250,6 +256,7 @@ export class MessagePopper {
     result.restCount += Math.max(0, reader.maxOffset - reader.nextBeginOffset)
     if (status !== 'FOUND') return
     const { count } = reader
+    pop.permit?.chargeRead(count, reader.slices.bytes)
     stats.fetched(topic, groupOffsets, queueId, count, reader.slices.bytes)
     this.#note(pop, popQueue, this.#copyFound(result), result)
     result.count += count
@@ -262,19 +269,54 @@ export class MessagePopper {
   #read(pop: Pop, popQueue: PopQueue, view: QueueView, countMax: number): ReadStatus {
     const { filterBudget: budget, store } = this.#parts
     const { reader } = store
+    const copies = this.#copyFilter(pop.permit, view, pop)
+    const filter = copies ?? pop.filter
     for (;;) {
       const queueOffset = popQueue.position ?? 0
-      const wanted = { queueOffset, countMax, bytesMax: Number.MAX_SAFE_INTEGER, filter: pop.filter, budget }
+      const wanted = { queueOffset, countMax, bytesMax: Number.MAX_SAFE_INTEGER, filter, budget }
       const status = this.#readFor(popQueue.group, view, wanted)
+      if (copies?.stop) return this.#endAtStop(pop, view, copies, status)
       const isMoved = reader.nextBeginOffset !== queueOffset
-      const isElsewhere =
-        status === 'OFFSET_TOO_SMALL' || status === 'OFFSET_OVERFLOW_BADLY' || status === 'NO_MATCHED_MESSAGE'
+      const isElsewhere = ELSEWHERE.includes(status)
       if ((isElsewhere || status === 'loading') && isMoved) popQueue.moveTo(reader.nextBeginOffset)
       if (!isElsewhere || !isMoved) return status
-      if (status !== 'NO_MATCHED_MESSAGE') continue
-      budget.skipped(reader.nextBeginOffset - queueOffset)
-      if (budget.isSpent(pop.filter)) return status
+      if (status === 'NO_MATCHED_MESSAGE' && this.#isSpentAfter(pop, queueOffset)) return status
     }
+  }
+
+  /** Counts the entries that the last read has skipped. Returns whether the filter must pause. */
+  #isSpentAfter({ filter }: Pop, from: number): boolean {
+    const { filterBudget, store } = this.#parts
+    filterBudget.skipped(store.reader.nextBeginOffset - from)
+    return filterBudget.isSpent(filter)
+  }
+
+  #copyFilter(
+    permit: ReadPermit | undefined,
+    { queue: { topic } }: QueueView,
+    pop?: Pop,
+  ): CopyFilter | undefined {
+    return (
+      permit &&
+      copyFilterOf(this.#parts.retryOwners, permit, {
+        topic,
+        use: 'consume',
+        group: pop?.request.group,
+        next: pop?.filter,
+      })
+    )
+  }
+
+  /**
+   * A denied retry waits in its queue, which ends there for this client.
+   * @throws MqError noPermission if the pop is for that queue's topic, and has found nothing
+   */
+  #endAtStop(pop: Pop, { queue }: QueueView, copies: CopyFilter, status: ReadStatus): ReadStatus {
+    if (status === 'NO_MATCHED_MESSAGE' && queue.topic === pop.topic.name) throw hiddenCopyError(queue.topic)
+    const { reader } = this.#parts.store
+    copies.endAtStop(reader)
+    reader.maxOffset = reader.nextBeginOffset
+    return status
   }
 
   #readFor(group: string, view: QueueView, wanted: ReadRequest): ReadStatus {

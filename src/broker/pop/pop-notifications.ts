@@ -6,6 +6,7 @@ import type { BrokerSettings } from '../broker-settings.ts'
 import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
 import type { Topic } from '../metadata/topic-table.ts'
 import { shuttingDown } from '../shutting-down.ts'
+import type { ReadPermit } from '../view/read-permit.ts'
 import { HeldPops, type PopLine, type WaitingPop } from './held-pops.ts'
 import type { PopResult } from './pop-request.ts'
 import type { PopService } from './pop-service.ts'
@@ -16,6 +17,8 @@ import type { PopService } from './pop-service.ts'
  */
 export interface NotificationWaiter {
   readonly peer: WaitingPeer
+  /** Undefined if clients have neither users nor quotas. */
+  readonly permit: ReadPermit | undefined
   /** @param isFull whether the request could not wait because too many others do */
   notified(hasMessages: boolean, isFull: boolean): void
   failed(error: MqError): void
@@ -73,8 +76,13 @@ export class PopNotifications implements BrokerFeature {
     for (const { waiter } of this.#held.stop()) waiter.notified(false, false)
   }
 
-  /** @returns whether there are messages, or the queues are still being read */
+  /** @returns whether the next waiting request may find messages too */
   #attempt(waiting: Waiting): boolean {
+    const refusal = waiting.waiter.permit?.consumeRefusal(waiting.request)
+    if (refusal) {
+      waiting.waiter.failed(refusal)
+      return true
+    }
     const { popper } = this.#pops
     const result = popper.startQuery(waiting)
     const hasMessages = popper.hasMessages(waiting, result)

@@ -1,5 +1,6 @@
 import type { MessageFilter } from '../../store/read/message-reader.ts'
 import type { Topic } from '../metadata/topic-table.ts'
+import type { ReadPermit } from '../view/read-permit.ts'
 import type { PopCheckPoint } from './check-points/check-point.ts'
 
 /** A pop request, as a gateway passes it on (docs/protocol/requests.md#pop). */
@@ -35,6 +36,7 @@ export interface Pop {
   readonly request: PopRequest
   readonly topic: Topic
   readonly filter: MessageFilter | undefined
+  readonly permit: ReadPermit | undefined
 }
 
 /** A queue that a pop may take messages from. */

@@ -12,6 +12,7 @@ import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
 import { shuttingDown } from '../shutting-down.ts'
 import type { BrokerCounters } from '../stats/broker-counters.ts'
 import { readFailure } from '../view/read-failure.ts'
+import type { ReadPermit } from '../view/read-permit.ts'
 import { HeldPops, type HoldOutcome, type WaitingPop } from './held-pops.ts'
 import type { GroupQueue } from './pop-order.ts'
 import { type Pop, type PopRequest, PopResult } from './pop-request.ts'
@@ -26,6 +27,8 @@ const SEARCH_MS_MIN = 500
  */
 export interface PopWaiter {
   readonly peer: WaitingPeer
+  /** Undefined if clients have neither users nor quotas. */
+  readonly permit: ReadPermit | undefined
   /** Called with the size of the messages as soon as they are taken. `popped` or `failed` follows. */
   took?(bytes: number): void
   /** Called when the revive log has recorded that the client holds these messages. */
@@ -88,7 +91,7 @@ export class PopRequests implements BrokerFeature {
    */
   pop(request: PopRequest, waitMs: number, waiter: PopWaiter): void {
     if (this.#isStopped) throw shuttingDown()
-    const pop = this.#parts.pops.popper.begin(request)
+    const pop = this.#parts.pops.popper.begin(request, waiter.permit)
     const { peer } = waiter
     const wasMember = this.#isMember(request.group, peer)
     this.#attempt({ peer, waiter, pop, wasMember, deadlineMs: this.#held.deadlineMs(waitMs) })
@@ -143,11 +146,17 @@ export class PopRequests implements BrokerFeature {
 
   /**
    * Takes messages for a pop, or lets it wait.
-   * @returns whether it has found messages, or is still reading
+   * @returns whether the next waiting pop may find messages too
    * @throws MqError badRecord
    */
   #attempt(waiting: Waiting): boolean {
-    const { peer } = waiting
+    const { peer, pop, waiter } = waiting
+    // before messages are taken, so that a refusal costs none of their attempts
+    const refusal = pop.permit?.consumeRefusal(pop.request)
+    if (refusal) {
+      waiter.failed(refusal)
+      return true
+    }
     if (peer.room?.isTight && peer.room.defers(0, () => this.#retry(waiting))) return true
     peer.began()
     let result: PopResult
@@ -162,13 +171,13 @@ export class PopRequests implements BrokerFeature {
       return true
     }
     if (result.count > 0) {
-      waiting.waiter.took?.(result.bytes)
+      waiter.took?.(result.bytes)
       return true
     }
     peer.ended()
     if (result.isLoading) void this.#load(waiting)
     else if (result.isCutShort) this.#searchOn(waiting)
-    else this.#missed(waiting, this.#held.hold(waiting.pop.request, this.#sourcesOf(waiting), waiting))
+    else this.#missed(waiting, this.#held.hold(pop.request, this.#sourcesOf(waiting), waiting))
     return false
   }
 
@@ -194,6 +203,7 @@ export class PopRequests implements BrokerFeature {
       const outcome = await this.#held.walk(pop.request, this.#sourcesOf(waiting), waiting, () => {
         // the client has disconnected
         if (peer.isClosed && result.count === 0) return false
+        if (pop.permit?.consumeRefusal(pop.request)) result.leaveRest()
         this.#take(waiting, result)
         return result.isUnfinished
       })
@@ -274,6 +284,7 @@ export class PopRequests implements BrokerFeature {
   }
 
   #failed({ waiter }: Waiting, error: unknown): void {
-    waiter.failed(readFailure(this.#parts.log, error))
+    const isRefusal = error instanceof MqError && error.kind === 'noPermission'
+    waiter.failed(isRefusal ? error : readFailure(this.#parts.log, error))
   }
 }

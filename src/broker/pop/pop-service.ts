@@ -24,6 +24,7 @@ import type { MessageCopier } from '../send/message-copier.ts'
 import type { BrokerCounters } from '../stats/broker-counters.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import type { QueueViews } from '../view/queue-views.ts'
+import type { ReadPermit } from '../view/read-permit.ts'
 import type { PopCheckPoint } from './check-points/check-point.ts'
 import { ForeignCheckPoints } from './check-points/foreign-check-points.ts'
 import { DUE_TICK_MS, InFlight } from './check-points/in-flight.ts'
@@ -190,14 +191,16 @@ export class PopService implements BrokerFeature {
    * Reads the messages that a pop would take, without taking them.
    * @throws as `MessagePopper.check`, and errors of the disk
    */
-  async peek(asked: GroupQueue & { readonly countMax: number }): Promise<PopResult> {
+  async peek(asked: GroupQueue & { readonly countMax: number }, permit: ReadPermit): Promise<PopResult> {
     const { clock, store } = this.#parts
     const request = { ...asked, isOrdered: false, attemptId: undefined }
     const query = { topic: this.popper.check(request), request }
     const slices = new WorkSlices(clock)
     let result = this.popper.startQuery(query)
     for (;;) {
-      this.popper.peek(request, result)
+      const refusal = permit.consumeRefusal(request)
+      if (refusal) throw refusal
+      this.popper.peek(request, result, permit)
       if (result.isLoading) {
         await store.reader.load()
         result = this.popper.startQuery(query)

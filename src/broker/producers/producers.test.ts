@@ -197,6 +197,7 @@ describe('transactions of Kafka producers', () => {
         began: () => undefined,
         ended: () => undefined,
       },
+      permit: undefined,
       pulled: (_, status, result) => told.push(`${status} ${messagesOf(result).map(({ body }) => body)}`),
       failed: ({ message }) => told.push(message),
     })

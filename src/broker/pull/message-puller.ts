@@ -19,6 +19,7 @@ import type { ConsumerOffsets, GroupTopicState } from '../offsets/consumer-offse
 import type { LateReaders } from '../offsets/late-readers.ts'
 import type { ReadersAhead } from '../offsets/readers-ahead.ts'
 import type { SlaveReads } from '../offsets/slave-reads.ts'
+import type { CopyFilter } from '../retry/copy-filter.ts'
 import type { RetryOwners } from '../retry/retry-owners.ts'
 import { readRetries } from '../retry/retry-reader.ts'
 import type { Role } from '../role.ts'
@@ -68,6 +69,8 @@ export interface Pull {
   readonly view: QueueView
   readonly group: SubscriptionGroupConfig
   readonly filter: MessageFilter | undefined
+  /** Replaces `filter` in the next read, if the client's policies may hide some records. */
+  copies: CopyFilter | undefined
   readonly offsets: GroupTopicState
   /** Offset of the next read. Messages before it have been read and do not match the filter. */
   queueOffset: number
@@ -210,6 +213,7 @@ export class MessagePuller {
       view: this.#views.of(queue),
       group: config,
       filter,
+      copies: undefined,
       offsets,
       queueOffset: request.queueOffset,
       nextBrokerId: MASTER_ID,
@@ -258,12 +262,13 @@ export class MessagePuller {
       queueOffset: pull.queueOffset,
       countMax: Math.min(Math.max(request.countMax, 1), COUNT_MAX),
       bytesMax: request.bytesMax,
-      filter: pull.filter,
+      filter: pull.copies ?? pull.filter,
       budget: this.#filterBudget,
     }
     const status = pull.topic.isRetry
       ? readRetries(this.#retryOwners, request.group, view, wanted, reader)
       : view.read(wanted, reader)
+    pull.copies?.endAtStop(reader)
     if (status !== 'FOUND') {
       const isOutside = status === 'OFFSET_TOO_SMALL' || status === 'OFFSET_OVERFLOW_BADLY'
       if (isOutside && !this.#role.isSlave) this.#outOfRange(pull)

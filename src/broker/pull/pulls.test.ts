@@ -29,6 +29,7 @@ function setUp(t: TestContext, test = BrokerFixture.open()) {
     }
     const waiter: PullWaiter = {
       peer,
+      permit: undefined,
       pulled: (_, status, result) => {
         const texts = status === 'FOUND' ? messagesOf(result).map(({ body }) => body.toString()) : [status]
         told.push(`${connectionId} ${texts.join(' ')}`)
@@ -146,6 +147,7 @@ async function setUpSlave(t: TestContext, { count = 3, isMasterUp = true, slaveR
     const peer = { id: 1, address: '10.0.0.1:1', isClosed: false, began() {}, ended() {} }
     const waiter: PullWaiter = {
       peer,
+      permit: undefined,
       pulled: ({ nextBrokerId }, status, { nextBeginOffset }) =>
         told.push(`${status} ${nextBeginOffset} broker ${nextBrokerId}`),
       failed: ({ kind }) => told.push(kind),
@@ -238,6 +240,7 @@ describe('a pull that overtakes its heartbeat', () => {
       const place = { topic: 'orders', queueId: 0, queueOffset: 0, countMax: 32, bytesMax: 1e6 }
       test.broker.pulls.pull({ ...PLAIN_PULL, ...place, connectionId, group: 'g', ...changes }, waitMs, {
         peer,
+        permit: undefined,
         pulled: (_, status) => told.push(`${connectionId} ${status}`),
         failed: ({ kind }) => told.push(`${connectionId} ${kind}`),
       })

@@ -12,12 +12,17 @@ import type { ClientRegistry } from '../clients/client-registry.ts'
 import type { FilterBudget } from '../filter/filter-budget.ts'
 import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
 import type { ColdReads } from '../quotas/cold-reads.ts'
+import { type CopyFilter, copyFilterOf } from '../retry/copy-filter.ts'
+import type { MessageRetry } from '../retry/message-retry.ts'
+import type { RetryOwners } from '../retry/retry-owners.ts'
 import type { Role } from '../role.ts'
 import { shuttingDown } from '../shutting-down.ts'
 import type { BrokerCounters } from '../stats/broker-counters.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import { readFailure } from '../view/read-failure.ts'
+import type { ReadPermit } from '../view/read-permit.ts'
 import { DeferredPulls } from './deferred-pulls.ts'
+import { postponeDeniedRetry } from './denied-retry.ts'
 import type { MessagePuller, Pull, PullRequest, PullStatus } from './message-puller.ts'
 import { type HeldPull, PullHold } from './pull-hold.ts'
 
@@ -67,6 +72,8 @@ export interface PullResult {
  */
 export interface PullWaiter {
   readonly peer: WaitingPeer
+  /** Undefined if clients have neither users nor quotas. */
+  readonly permit: ReadPermit | undefined
   pulled(pull: Pull, status: PullStatus, result: PullResult): void
   /** @param error busy if the client should try again, badRecord if messages could not be read */
   failed(error: MqError): void
@@ -75,6 +82,8 @@ export interface PullWaiter {
 interface Waiting {
   readonly waiter: PullWaiter
   readonly pull: Pull
+  /** Set after a denied retry. The client must get the new offset before it gives up, or that retry is doubled. */
+  readonly hasPostponed?: true
 }
 
 interface Parts {
@@ -87,6 +96,8 @@ interface Parts {
   readonly counters: BrokerCounters
   readonly stats: BrokerStats
   readonly puller: MessagePuller
+  readonly retry: MessageRetry
+  readonly retryOwners: RetryOwners
   readonly clients: ClientRegistry
   readonly coldReads: ColdReads
   readonly filterBudget: FilterBudget
@@ -279,7 +290,8 @@ export class Pulls implements BrokerFeature {
   #attempt(waiting: Waiting, deadlineMs: number | undefined): void {
     const { waiter, pull } = waiting
     if (waiter.peer.isClosed || (waiter.peer.room?.isTight && this.#waitsForRoom(waiting, deadlineMs))) return
-    const { counters, filterBudget, puller, store } = this.#parts
+    if (waiter.permit && !this.#admits(waiting, waiter.permit)) return
+    const { filterBudget, puller, store } = this.#parts
     const { reader } = store
     let status = puller.read(pull)
     while (status === 'NO_MATCHED_MESSAGE' && this.#continues(pull, deadlineMs)) {
@@ -298,11 +310,45 @@ export class Pulls implements BrokerFeature {
       void this.#load(waiting, deadlineMs)
       return
     }
+    const stop = status === 'NO_MATCHED_MESSAGE' ? pull.copies?.stop : undefined
+    if (stop && !waiting.hasPostponed) void this.#postpone(waiting, stop)
+    else this.#holdOrRespond(waiting, status, deadlineMs)
+  }
+
+  #holdOrRespond(waiting: Waiting, status: PullStatus, deadlineMs: number | undefined): void {
+    const { waiter, pull } = waiting
+    const { counters, store } = this.#parts
     if (deadlineMs !== undefined && isAtEnd(pull, status) && this.#holds(waiting, deadlineMs)) return
     if (deadlineMs !== undefined && status === 'NOT_COPIED' && this.#holdsBriefly(waiting, deadlineMs)) return
-    if (status === 'FOUND') this.#countFound(pull)
+    if (status === 'FOUND') this.#countFound(waiting)
     else counters.pullsMissed++
-    waiter.pulled(pull, status, reader)
+    waiter.pulled(pull, status, store.reader)
+  }
+
+  /** Applies the client's present rights to the next read. Returns false if the pull is refused. */
+  #admits({ pull, waiter }: Waiting, permit: ReadPermit): boolean {
+    const { filter: next, request } = pull
+    const refusal = permit.consumeRefusal(request)
+    if (refusal) {
+      waiter.failed(refusal)
+      return false
+    }
+    const { group, topic } = request
+    pull.copies = copyFilterOf(this.#parts.retryOwners, permit, { topic, use: 'consume', group, next })
+    return true
+  }
+
+  async #postpone({ pull, waiter }: Waiting, stop: NonNullable<CopyFilter['stop']>): Promise<void> {
+    waiter.peer.began()
+    try {
+      await postponeDeniedRetry(this.#parts, pull.request, stop.physicalOffset)
+      pull.queueOffset = stop.queueOffset + 1
+      this.#resume({ waiter, pull, hasPostponed: true }, undefined)
+    } catch (error) {
+      waiter.failed(asMqError(error))
+    } finally {
+      waiter.peer.ended()
+    }
   }
 
   /**
@@ -310,7 +356,9 @@ export class Pulls implements BrokerFeature {
    * returns the offset that it has reached, unless it has had no time for any message: a client that
    * gives up waiting would begin again.
    */
-  #continues({ filter, queueOffset }: Pull, deadlineMs: number | undefined): boolean {
+  #continues({ copies, filter: own, queueOffset }: Pull, deadlineMs: number | undefined): boolean {
+    if (copies?.stop) return false
+    const filter = copies ?? own
     const { clock, filterBudget, store } = this.#parts
     if (!filter?.matchesRecord) return deadlineMs !== undefined && clock.monoMs() < deadlineMs
     return store.reader.nextBeginOffset === queueOffset && filterBudget.isSpent(filter)
@@ -323,11 +371,12 @@ export class Pulls implements BrokerFeature {
     return waiter.peer.room?.defers(pull.queue.entrySync(pull.queueOffset)?.bytes ?? 0, retry) ?? false
   }
 
-  #countFound({ request }: Pull): void {
+  #countFound({ pull: { request }, waiter }: Waiting): void {
     const { coldReads, counters, settings, store } = this.#parts
     const { reader } = store
     counters.fetched += reader.count
     counters.pullsFound++
+    waiter.permit?.chargeRead(reader.count, reader.slices.bytes)
     if (settings.cold.coldDataFlowControlEnable && coldReads.isCold(reader.distanceBytes))
       coldReads.charge(request.group, reader.slices.bytes)
   }

@@ -18,6 +18,7 @@ import {
   isDlqTopic,
   isForbiddenToSend,
   isRetryTopic,
+  poppedTopicOf,
   retryTopicOf,
 } from '../../protocol/model/names.ts'
 import { isWritable, PERMISSION_DEFAULT } from '../../protocol/model/permission.ts'
@@ -36,6 +37,7 @@ import type { Topic, TopicTable } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
 import type { CopyChanges, MessageCopier } from '../send/message-copier.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
+import { firstTopicOf } from './copy-origins.ts'
 import { isRedriven } from './redriven-letters.ts'
 import type { RetryOwners } from './retry-owners.ts'
 import { decideRetry, type RetryDecision } from './retry-rules.ts'
@@ -175,7 +177,7 @@ export class MessageRetry {
       this.#scanned(bytes, given.physicalOffset),
       isDead ? this.#deadLetterChanges(message, given, decision) : retry,
     )
-    const topic = message.properties.get(PropertyName.RETRY_TOPIC) ?? message.topic
+    const topic = originalTopicOf(message, given.group)
     const offsets = this.#offsets.of(given.group, topic)
     this.#stats.sentBack(offsets)
     if (isDead) this.#stats.deadLettered(offsets)
@@ -256,7 +258,7 @@ export class MessageRetry {
       preparedTransactionOffset: 0,
       drop: NOT_IN_RETRY,
       set: new Map([
-        ...historyOf(message),
+        ...historyOf(message, groupName),
         [PropertyName.DELAY, String(Math.min(level, levelMax))],
         [PropertyName.TERN_RETRY_GROUP, groupName],
         ...(isDetached ? [DETACHED] : []),
@@ -282,11 +284,11 @@ export class MessageRetry {
       drop: OF_EARLIER_FAILURE,
       set: new Map([
         ...reasonProperties(isDead ? cause : 'tooLarge', given.reason),
-        ...historyOf(message),
+        ...historyOf(message, group),
         // a level left from an earlier delay must not delay the dead letter
         [PropertyName.DELAY, '0'],
         ...originOf({
-          topic: properties.get(PropertyName.RETRY_TOPIC) ?? message.topic,
+          topic: originalTopicOf(message, group),
           messageId: properties.get(PropertyName.UNIQ_KEY),
         }),
       ]),
@@ -323,12 +325,17 @@ function sentReasonOf({ scan }: StoredProperties, cause: DeadLetterCause): [stri
   return given ? reasonProperties(given, scan.optionalText(DLQ_REASON)) : reasonProperties(cause)
 }
 
+/** The retry of a pop has its original topic only in the name of its queue. */
+function originalTopicOf({ properties, topic }: MessageExt, group: string): string {
+  return firstTopicOf(poppedTopicOf(group, topic), properties.get(PropertyName.RETRY_TOPIC))
+}
+
 /** Properties with the original topic and message id, for consumers. */
-function historyOf(message: MessageExt): [string, string][] {
+function historyOf(message: MessageExt, group: string): [string, string][] {
   const { properties } = message
   const ownId = offsetMessageIdText({ host: message.storeHost, offset: message.commitLogOffset })
   return [
-    [PropertyName.RETRY_TOPIC, properties.get(PropertyName.RETRY_TOPIC) ?? message.topic],
+    [PropertyName.RETRY_TOPIC, originalTopicOf(message, group)],
     [PropertyName.ORIGIN_MESSAGE_ID, properties.get(PropertyName.ORIGIN_MESSAGE_ID) ?? ownId],
     [PropertyName.WAIT, 'false'],
   ]

@@ -107,6 +107,7 @@ export class TestPops {
 export function waiterOf(id: number, told: string[]): PopWaiter {
   return {
     peer: { id, address: '10.0.0.1:1', isClosed: false, began() {}, ended() {} },
+    permit: undefined,
     popped: ({ count }) => told.push(`${count} messages`),
     missed: () => told.push('none'),
     failed: ({ kind }) => told.push(kind),

@@ -1,5 +1,5 @@
 import type { MessageStore } from '../../store/message-store.ts'
-import type { MessageReader } from '../../store/read/message-reader.ts'
+import type { MessageFilter, MessageReader } from '../../store/read/message-reader.ts'
 import type { QueueView } from './queue-view.ts'
 
 /** Maximum size of one read, unless its first message is larger. It fits into the caches of a CPU. */
@@ -16,10 +16,12 @@ export interface WantedRange {
   readonly bytesMax: number
   /** Default: as many as one read can have. */
   readonly countMax?: number | undefined
+  /** Default: none. */
+  readonly filter?: MessageFilter | undefined
 }
 
 /**
- * Reads ranges of queues for clients that name no group and no filter. Damaged records are skipped. The
+ * Reads ranges of queues for clients that name no group. Damaged records are skipped. The
  * result is valid until the next read, which may be in the same turn.
  */
 export class RangeReader {
@@ -40,14 +42,14 @@ export class RangeReader {
    * Reads the first messages of a range that is not empty, and inside the view.
    * @returns a promise if they are not in memory: read again after it. It rejects if the disk or a source fails
    */
-  read(view: QueueView, { bytesMax, countMax, end, from }: WantedRange): Promise<void> | undefined {
+  read(view: QueueView, { bytesMax, countMax, end, filter, from }: WantedRange): Promise<void> | undefined {
     this.#reader ??= this.#store.makeReader(READ_COUNT_MAX, true)
     const reader = this.#reader
     const request = {
       queueOffset: from,
       countMax: countMax ?? READ_COUNT_MAX,
       bytesMax: Math.min(bytesMax, READ_BYTES_MAX),
-      filter: undefined,
+      filter,
     }
     const status = view.read(request, reader, end)
     this.next = reader.nextBeginOffset

@@ -6,7 +6,6 @@ import { permissionTestHandlers } from './admin/permission-test.ts'
 import { auditLogHandlers } from './audit/history-requests.ts'
 import { RequestAudit, type RequestAuditParts } from './audit/request-audit.ts'
 import { QuotaThrottle } from './guard/quota-throttle.ts'
-import { readableTopics } from './guard/readable-topics.ts'
 import { RequestGuard } from './guard/request-guard.ts'
 import { Senders } from './guard/senders.ts'
 import { declarationOf, isSupported } from './requests.ts'
@@ -34,7 +33,7 @@ export class GuardedDispatcher extends RequestDispatcher {
     quotasChanged()
     this.senders = new Senders(given)
     this.add(permissionTestHandlers(authority, sources))
-    this.add(auditLogHandlers(auditLog, readableTopics(access, sources)))
+    this.add(auditLogHandlers(auditLog, this.senders))
   }
 
   protected override checkNew(code: number): void {

@@ -1,6 +1,7 @@
 import type { Connection } from '../../base/host.ts'
 import type { Turn } from '../../base/turn.ts'
 import type { Broker } from '../../broker/broker.ts'
+import { isHiddenCopy } from '../../broker/retry/copy-filter.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { HandlerFamily } from '../../protocol/frame/request.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
@@ -34,7 +35,6 @@ import { popQueryHandlers } from './consume/pop-queries.ts'
 import { pullHandlers } from './consume/pull.ts'
 import { retryHandlers } from './consume/retry.ts'
 import { StartEnds } from './consume/start-ends.ts'
-import { readableTopics } from './guard/readable-topics.ts'
 import { SlaveGuard } from './guard/slave-guard.ts'
 import { GuardedDispatcher, type GuardParts } from './guarded-dispatcher.ts'
 import type { MemberPort } from './member/member-port.ts'
@@ -85,6 +85,10 @@ export class RocketmqGateway implements Gateway {
       ...parts.guard,
       clusterName: broker.settings.brokerClusterName,
       topicOfRecord: (physicalOffset) => broker.messages.topicAt(physicalOffset),
+      isHidden: (permit, physicalOffset) => {
+        const record = broker.store.recordAt(physicalOffset)
+        return record !== undefined && isHiddenCopy(broker.retryOwners, permit, record)
+      },
       exists: ({ name, type }) => (type === 'Topic' ? broker.topics : broker.groups).get(name) !== undefined,
     })
     if (broker.role.isSlave && !parts.memberPort)
@@ -150,7 +154,7 @@ export class RocketmqGateway implements Gateway {
     if (!this.#memberPort) void this.#server.close()
   }
 
-  #addHandlers({ config, extendedFacts, guard }: RocketmqGatewayParts): void {
+  #addHandlers({ config, extendedFacts }: RocketmqGatewayParts): void {
     const dispatcher = this.#dispatcher
     const { senders } = dispatcher
     const broker = this.#broker
@@ -162,10 +166,10 @@ export class RocketmqGateway implements Gateway {
     }
     const writer = new SendResponseWriter(broker)
     dispatcher.addFast(sendHandlers(broker, writer, dispatcher))
-    dispatcher.addFast(pullHandlers(broker, this.#statics))
+    dispatcher.addFast(pullHandlers(broker, this.#statics, senders))
     dispatcher.addFast(endTransactionHandlers(broker))
-    dispatcher.addFast(popHandlers(broker))
-    dispatcher.addFast(popNotificationHandlers(broker))
+    dispatcher.addFast(popHandlers(broker, senders))
+    dispatcher.addFast(popNotificationHandlers(broker, senders))
     dispatcher.addFast(popAckHandlers(broker))
     const ends = new StartEnds(broker.host.clock)
     const starts = new GroupStarts(broker, ends)
@@ -175,7 +179,7 @@ export class RocketmqGateway implements Gateway {
       clientHandlers(broker, this.channels, starts),
       lockHandlers(broker),
       batchAckHandlers(broker),
-      popQueryHandlers(broker),
+      popQueryHandlers(broker, senders),
       assignmentHandlers(broker, { queuesOf: (topic) => readableQueuesOf(broker, placements, topic) }),
       peerHandlers(calls),
       topicHandlers(broker, senders),
@@ -187,9 +191,9 @@ export class RocketmqGateway implements Gateway {
       registration.claim.handlers(),
       brokerConfigHandlers(config),
       coldReadHandlers(broker, config),
-      messageHandlers(broker),
-      importHandlers(broker),
-      pendingHandlers(broker, readableTopics(guard.access, guard.sources)),
+      messageHandlers(broker, senders),
+      importHandlers(broker, senders),
+      pendingHandlers(broker, senders),
       retryHandlers(broker),
       recallHandlers(broker),
       transactionHandlers(broker),

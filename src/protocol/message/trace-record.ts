@@ -70,6 +70,16 @@ export function decodeTraceRecords(body: string): TraceRecord[] {
   })
 }
 
+/** Returns the topic of each record in a body. Undefined if one names none, as those of consumers. */
+export function tracedTopicsOf(body: string): string[] | undefined {
+  const records = body.split(RECORD_END).filter((text) => text !== '')
+  const topics = records.flatMap((text) => {
+    const [kind, , , , topic] = text.split(FIELD_SEPARATOR, 5)
+    return topic && (kind === 'Pub' || kind === 'EndTransaction' || kind === 'Recall') ? [topic] : []
+  })
+  return topics.length === records.length ? topics : undefined
+}
+
 function recordOf([kind, ...fields]: readonly string[]): TraceRecord | undefined {
   const [a = '', b = '', c = '', d = '', e = '', f = '', g = '', h = ''] = fields
   if (kind === 'Pub' && fields.length >= 12) {

@@ -6,6 +6,7 @@ import type { RecordScan } from '../../../protocol/message/record-scan.ts'
 import { poppedTopicOf } from '../../../protocol/model/names.ts'
 import { PERMISSION_DEFAULT } from '../../../protocol/model/permission.ts'
 import { OF_EARLIER_FAILURE } from '../../message/added-properties.ts'
+import { firstTopicOf } from '../../retry/copy-origins.ts'
 import type { CopyChanges } from '../../send/message-copier.ts'
 import type { PopCheckPoint } from './check-point.ts'
 
@@ -41,7 +42,7 @@ export function redeliveryCopyOf(
     const id = offsetMessageIdText({ host: rules.storeHost, offset: record.physicalOffset })
     set.set(PropertyName.DLQ_ORIGIN_TOPIC, origin)
     set.set(PropertyName.DLQ_ORIGIN_MESSAGE_ID, properties.optionalText(PropertyName.UNIQ_KEY) ?? id)
-    setIfAbsent(set, PropertyName.RETRY_TOPIC, origin)
+    set.set(PropertyName.RETRY_TOPIC, firstTopicOf(origin, properties.optionalText(PropertyName.RETRY_TOPIC)))
     setIfAbsent(set, PropertyName.ORIGIN_MESSAGE_ID, id)
   }
   return {

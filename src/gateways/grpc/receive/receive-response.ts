@@ -4,6 +4,7 @@ import type { ResponseRoom, WaitingPeer } from '../../../base/peer.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { PoppedQueue, PopRequest, PopResult } from '../../../broker/pop/pop-request.ts'
 import type { PopWaiter } from '../../../broker/pop/pop-requests.ts'
+import type { ReadPermit } from '../../../broker/view/read-permit.ts'
 import { decodeMessages, type MessageExt } from '../../../protocol/message/message-codec.ts'
 import { ORDER_REVIVE_QUEUE_ID, popHandleText, popOriginOf } from '../../../protocol/message/pop-handle.ts'
 import { writer } from '../codec/codec.ts'
@@ -73,6 +74,10 @@ export class ReceiveResponse implements PopWaiter, WaitingPeer {
 
   get peer(): WaitingPeer {
     return this
+  }
+
+  get permit(): ReadPermit {
+    return this.call.caller
   }
 
   get address(): string {

@@ -1,6 +1,7 @@
 import type { Buffers } from '../../../base/buffers.ts'
 import type { Random } from '../../../base/host.ts'
 import { STEPS_PER_READING, WorkSlices } from '../../../base/work-slices.ts'
+import { copyFilterOf } from '../../../broker/retry/copy-filter.ts'
 import { SMALL_ITEM_BYTES } from '../../../transport/memory-budget.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { KafkaConnection } from '../kafka-connection.ts'
@@ -155,6 +156,10 @@ export class Gathering {
       from: partition.next,
       bytesMax: Math.max(Math.min(allowedBytes, shareBytes), READ_BYTES_MIN),
       countMax: quotas.has('pull') ? QUOTA_COUNT_MAX : undefined,
+      filter: copyFilterOf(broker.retryOwners, this.#connection.caller, {
+        topic: view.queue.topic,
+        use: 'consume',
+      }),
     })
     if (loading) {
       const { next } = ranges
@@ -180,6 +185,7 @@ export class Gathering {
     const { count, takenBytes } = this.#parts.writer
     if (count === 0) return
     counters.fetched += count
+    this.#connection.caller.chargeRead(count, takenBytes)
     offsets?.notePull(queue.queueId, from)
     if (offsets) stats.fetched(topic, offsets, queue.queueId, count, takenBytes)
     else stats.fetchedWithoutGroup(topic, count, takenBytes)

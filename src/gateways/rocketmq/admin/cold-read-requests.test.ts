@@ -36,6 +36,7 @@ async function setUp(t: TestContext) {
     const filter = { hasSubscription: true, subscription: '*', expressionType: 'TAG' }
     test.broker.pulls.pull({ ...PLAIN_PULL, ...place, ...filter, connectionId: 1, group }, 0, {
       peer,
+      permit: undefined,
       pulled: (_pull, _status, { count }) => counts.push(count),
       failed: ({ kind }) => counts.push(kind),
     })

@@ -4,6 +4,7 @@ import type { Broker } from '../../../broker/broker.ts'
 import { CommittedRecords } from '../../../broker/import/committed-records.ts'
 import { ImportSearch } from '../../../broker/import/import-search.ts'
 import { ImportedRecords } from '../../../broker/import/imported-records.ts'
+import { copyFilterOf, hiddenCopyError } from '../../../broker/retry/copy-filter.ts'
 import {
   decodeImportedOffsets,
   decodeProgressQueries,
@@ -13,6 +14,8 @@ import {
 } from '../../../protocol/body/import-bodies.ts'
 import type { HandlerFamily, Response } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
+import { recordsIn } from '../../../protocol/message/record-scan.ts'
+import type { Senders } from '../guard/senders.ts'
 
 export const importRequests = {
   // these concern all groups
@@ -32,7 +35,7 @@ export const importRequests = {
 } satisfies Declarations
 
 /** Requests of `ternmq import` to its source and its target (docs/migration/import.md#requests). */
-export function importHandlers(broker: Broker): HandlerFamily {
+export function importHandlers(broker: Broker, senders: Senders): HandlerFamily {
   const records = new ImportedRecords(broker)
   const committed = new CommittedRecords(broker)
   return {
@@ -42,6 +45,14 @@ export function importHandlers(broker: Broker): HandlerFamily {
     [RequestCode.TERN_READ_COMMITTED]: async (request) => {
       const queue = { topic: request.text('topic'), queueId: request.integer('queueId') }
       const part = await committed.read(queue, request.integer('offset'), request.integer('maxNum'))
+      const copies = copyFilterOf(broker.retryOwners, senders.callerOf(request), {
+        topic: queue.topic,
+        use: 'consume',
+      })
+      // an import that skipped a record would report a complete copy
+      if (copies)
+        for (const record of recordsIn(part.records))
+          if (copies.hides(record)) throw hiddenCopyError(queue.topic)
       return { ...withNumbers({ first: part.first, next: part.next }), body: part.records }
     },
     [RequestCode.TERN_BEGIN_IMPORT]: () => ({ extFields: { token: records.begin() } }),

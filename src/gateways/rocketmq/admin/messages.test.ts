@@ -14,7 +14,7 @@ import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
 import { encodeBatch } from '../../../protocol/message/message-batch.ts'
 import { decodeMessages, type MessageExt } from '../../../protocol/message/message-codec.ts'
-import { ask, bodyOf } from '../test-kit/test-request.ts'
+import { anySenders, ask, bodyOf } from '../test-kit/test-request.ts'
 import { messageHandlers } from './messages.ts'
 
 function setUp(
@@ -24,7 +24,7 @@ function setUp(
   const test = BrokerFixture.open({ store })
   t.after(() => test.close())
   for (const topic of ['orders', 'other']) test.topic(topic)
-  return { test, family: messageHandlers(test.broker) }
+  return { test, family: messageHandlers(test.broker, anySenders(test.broker)) }
 }
 
 const ANY_TIME = { beginTimestamp: '0', endTimestamp: '9223372036854775807' }
@@ -74,11 +74,11 @@ describe('messageHandlers', () => {
         ].map((fields) => found(family, fields)),
       )
     const expected = [['tag'], ['batch0', 'batch2'], ['key']]
-    assert.deepEqual(await search(messageHandlers(test.broker)), expected)
+    assert.deepEqual(await search(messageHandlers(test.broker, anySenders(test.broker))), expected)
     const again = BrokerFixture.open({ host: testHost(disk.afterProcessKill()) })
     t.after(() => again.close())
     await again.clock.advance(1000)
-    assert.deepEqual(await search(messageHandlers(again.broker)), expected)
+    assert.deepEqual(await search(messageHandlers(again.broker, anySenders(again.broker))), expected)
   })
 
   it('returns the message at an offset of the log, and an error if none begins there', async (t) => {

@@ -1,22 +1,27 @@
 import { asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
 import { offsetField, onRecord, onTopicOrConsumed, READS } from '../../../auth/requests/rights.ts'
 import type { Broker } from '../../../broker/broker.ts'
+import { isHiddenCopy } from '../../../broker/retry/copy-filter.ts'
 import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
+import type { Senders } from '../guard/senders.ts'
 
 /** Field that marks a key as a unique key (MixAll.UNIQUE_MSG_QUERY_FLAG). */
 const UNIQUE_KEY_FLAG = '_UNIQUE_KEY_QUERY'
 
 export const messageRequests = {
-  VIEW_MESSAGE_BY_ID: asQuery(onRecord(offsetField('offset'), ...READS), { audit: 'reads' }),
+  VIEW_MESSAGE_BY_ID: asQuery(onRecord(offsetField('offset'), ...READS), {
+    audit: 'reads',
+    readsRecord: offsetField('offset'),
+  }),
   QUERY_MESSAGE: asQuery(onTopicOrConsumed(...READS), { audit: 'reads' }),
 } satisfies Declarations
 
 /**
  * Requests for single messages by offset or key (docs/protocol/requests.md#offsets-and-messages).
  */
-export function messageHandlers({ messages }: Broker): HandlerFamily {
+export function messageHandlers({ messages, retryOwners }: Broker, senders: Senders): HandlerFamily {
   return {
     [RequestCode.VIEW_MESSAGE_BY_ID]: (request) => {
       const offset = request.integer('offset')
@@ -25,6 +30,7 @@ export function messageHandlers({ messages }: Broker): HandlerFamily {
       return { code: ResponseCode.SYSTEM_ERROR, remark: `can not find message by the offset, ${offset}` }
     },
     [RequestCode.QUERY_MESSAGE]: async (request) => {
+      const caller = senders.callerOf(request)
       const found = await messages.byKey({
         topic: request.text('topic'),
         key: request.text('key'),
@@ -33,6 +39,7 @@ export function messageHandlers({ messages }: Broker): HandlerFamily {
         isTag: request.optionalText('indexType') === 'T' && !request.boolean(UNIQUE_KEY_FLAG),
         beginMs: timeOf(request, 'beginTimestamp'),
         endMs: timeOf(request, 'endTimestamp'),
+        isHidden: (record) => isHiddenCopy(retryOwners, caller, record),
       })
       if (found.length === 0) {
         const extFields = { indexLastUpdateTimestamp: '0', indexLastUpdatePhyoffset: '0' }

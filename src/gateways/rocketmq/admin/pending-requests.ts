@@ -12,7 +12,7 @@ import { encodePendingList, PENDING_COUNT_MAX } from '../../../protocol/body/pen
 import { encodeKindOfRecord } from '../../../protocol/body/record-kind.ts'
 import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
-import type { ReadableTopics } from '../guard/readable-topics.ts'
+import type { Senders } from '../guard/senders.ts'
 import { listHoldingTransactions, listKafkaTransactions } from './kafka-transactions.ts'
 
 export const pendingRequests = {
@@ -25,21 +25,25 @@ export const pendingRequests = {
 } satisfies Declarations
 
 /** Requests about messages that wait: for their time, their producer, or a group. */
-export function pendingHandlers(broker: Broker, readable: ReadableTopics): HandlerFamily {
+export function pendingHandlers(broker: Broker, senders: Senders): HandlerFamily {
   return {
     [RequestCode.TERN_LIST_DELAYS]: async (request) => {
-      const [wanted, isReadable] = [request.optionalText('topic'), readable(request)]
+      const [wanted, isReadable] = [request.optionalText('topic'), senders.readable(request)]
       const isShown = (topic: string): boolean => (wanted ?? topic) === topic && isReadable(topic)
-      return { body: encodePendingList(await listDelays(broker, isShown, countOf(request))) }
+      return {
+        body: encodePendingList(
+          await listDelays(broker, isShown, countOf(request), senders.callerOf(request)),
+        ),
+      }
     },
     [RequestCode.TERN_COUNT_DELAYS]: async (request) => ({
-      body: encodePendingList(await countDelays(broker, readable(request))),
+      body: encodePendingList(await countDelays(broker, senders.readable(request))),
     }),
     [RequestCode.TERN_LIST_TRANSACTIONS]: async (request) => ({
       body: encodePendingList(
         await listTransactions(
           broker,
-          { group: request.optionalText('group'), isShown: readable(request) },
+          { group: request.optionalText('group'), isShown: senders.readable(request) },
           countOf(request),
         ),
       ),
@@ -47,7 +51,7 @@ export function pendingHandlers(broker: Broker, readable: ReadableTopics): Handl
     [RequestCode.TERN_LIST_KAFKA_TRANSACTIONS]: (request) => {
       const topic = request.optionalText('topic')
       if (topic) return { body: encodeKafkaTransactions(listHoldingTransactions(broker, topic)) }
-      const wanted = { id: request.optionalText('group'), isShown: readable(request) }
+      const wanted = { id: request.optionalText('group'), isShown: senders.readable(request) }
       return { body: encodeKafkaTransactions(listKafkaTransactions(broker, wanted, countOf(request))) }
     },
     [RequestCode.TERN_GET_RECORD_KIND]: async (request) => {

@@ -7,7 +7,7 @@ import { AUDIT_PARTS, encodeAuditPage } from '../../../protocol/body/audit-entri
 import { encodeLeaderChanges } from '../../../protocol/body/leader-changes.ts'
 import type { HandlerFamily } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
-import type { ReadableTopics } from '../guard/readable-topics.ts'
+import type { Senders } from '../guard/senders.ts'
 import { withoutKeys } from './entry-texts.ts'
 
 export const historyRequests = {
@@ -16,12 +16,12 @@ export const historyRequests = {
 } satisfies Declarations
 
 /** TERN_GET_AUDIT_LOG (docs/protocol/requests.md#administration). */
-export function auditLogHandlers(auditLog: Pick<AuditLog, 'page'>, readable: ReadableTopics): HandlerFamily {
+export function auditLogHandlers(auditLog: Pick<AuditLog, 'page'>, senders: Senders): HandlerFamily {
   return {
     [RequestCode.TERN_GET_AUDIT_LOG]: async (request) => {
       const part = AUDIT_PARTS.find((each) => each === request.text('part'))
       if (!part) throw new MqError('invalidParameter', `part must be one of ${AUDIT_PARTS.join(', ')}`)
-      const isReadable = readable(request)
+      const isReadable = senders.readable(request)
       const page = await auditLog.page({
         shownOf: (entry) => withoutKeys(entry, isReadable),
         part,

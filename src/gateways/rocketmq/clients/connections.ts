@@ -1,5 +1,13 @@
 import { asLocalChange, asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
-import { both, onCluster, onGroup, onRecord, onTopic, READS } from '../../../auth/requests/rights.ts'
+import {
+  both,
+  onCluster,
+  onGroup,
+  onRecord,
+  onTopic,
+  READS,
+  type RightsRequest,
+} from '../../../auth/requests/rights.ts'
 import { MqError, messageOf } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { Client, ConsumerGroup } from '../../../broker/clients/consumer-group.ts'
@@ -33,6 +41,8 @@ export type ClientCalls = Pick<ClientChannels, 'invoke' | 'sendOneway'>
 const FORWARD_TIMEOUT_MS = 10_000
 const STATUS_TIMEOUT_MS = 5000
 
+const offsetOfId = ({ field }: RightsRequest): number => parseOffsetMessageId(field('msgId') ?? '').offset
+
 export const connectionRequests = {
   GET_CONSUMER_CONNECTION_LIST: asQuery(onGroup('consumerGroup', 'Get')),
   GET_PRODUCER_CONNECTION_LIST: asQuery(onCluster('Get')),
@@ -41,10 +51,8 @@ export const connectionRequests = {
   QUERY_SUBSCRIPTION_BY_CONSUMER: asQuery(both(onTopic('topic', 'Get'), onGroup('group', 'Get'))),
   GET_CONSUMER_RUNNING_INFO: asQuery(onGroup('consumerGroup', 'Get')),
   CONSUME_MESSAGE_DIRECTLY: asLocalChange(
-    both(
-      onGroup('consumerGroup', 'Sub'),
-      onRecord(({ field }) => parseOffsetMessageId(field('msgId') ?? '').offset, ...READS),
-    ),
+    both(onGroup('consumerGroup', 'Sub'), onRecord(offsetOfId, ...READS)),
+    { readsRecord: offsetOfId },
   ),
   INVOKE_BROKER_TO_GET_CONSUMER_STATUS: asQuery(both(onTopic('topic', 'Get'), onGroup('group', 'Get'))),
 } satisfies Declarations

@@ -3,17 +3,22 @@ import { onConsumed } from '../../../auth/requests/rights.ts'
 import type { MqError } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { NotificationWaiter } from '../../../broker/pop/pop-notifications.ts'
+import type { ReadPermit } from '../../../broker/view/read-permit.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import type { RemotingConnection } from '../../../remoting/remoting-connection.ts'
 import type { FastHandler } from '../../../remoting/request-dispatcher.ts'
 import { responseCodeOf } from '../../../remoting/response-code-of.ts'
+import type { Senders } from '../guard/senders.ts'
 
 export const popPollingRequests = {
   NOTIFICATION: asQuery(onConsumed('Sub'), { atSlave: 'write', atMember: 'poll', isLongPoll: true }),
 } satisfies Declarations
 
 /** NOTIFICATION: responds as soon as there are messages to pop. */
-export function popNotificationHandlers(broker: Broker): Readonly<Record<number, FastHandler>> {
+export function popNotificationHandlers(
+  broker: Broker,
+  senders: Senders,
+): Readonly<Record<number, FastHandler>> {
   const { popNotifications } = broker
   const query: FastHandler = (connection, header) => {
     const request = {
@@ -24,17 +29,23 @@ export function popNotificationHandlers(broker: Broker): Readonly<Record<number,
       attemptId: header.optionalText('attemptId'),
     }
     const waitMs = header.requiredInteger('pollTime')
-    popNotifications.query(request, waitMs, new NotificationResponse(connection, header.opaque))
+    popNotifications.query(
+      request,
+      waitMs,
+      new NotificationResponse(connection, header.opaque, senders.permitOf(connection, header)),
+    )
   }
   return { [RequestCode.NOTIFICATION]: query }
 }
 
 class NotificationResponse implements NotificationWaiter {
   readonly peer: RemotingConnection
+  readonly permit: ReadPermit | undefined
   readonly #opaque: number
 
-  constructor(peer: RemotingConnection, opaque: number) {
+  constructor(peer: RemotingConnection, opaque: number, permit: ReadPermit | undefined) {
     this.peer = peer
+    this.permit = permit
     this.#opaque = opaque
   }
 

@@ -5,6 +5,7 @@ import type { GroupQueue } from '../../../broker/pop/pop-order.ts'
 import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
+import type { Senders } from '../guard/senders.ts'
 
 export const popQueryRequests = {
   PEEK_MESSAGE: asQuery(onConsumed('Sub'), { audit: 'reads', atSlave: 'write' }),
@@ -17,10 +18,13 @@ export const popQueryRequests = {
  * Requests of tools and gateways about messages to pop, which take none
  * (docs/protocol/requests.md#queries-about-pops).
  */
-export function popQueryHandlers({ popRequests, pops }: Broker): HandlerFamily {
+export function popQueryHandlers({ popRequests, pops }: Broker, senders: Senders): HandlerFamily {
   return {
     [RequestCode.PEEK_MESSAGE]: async (request) => {
-      const result = await pops.peek({ ...queueOf(request), countMax: request.integer('maxMsgNums') })
+      const result = await pops.peek(
+        { ...queueOf(request), countMax: request.integer('maxMsgNums') },
+        senders.callerOf(request),
+      )
       const isFound = result.count > 0
       return {
         code: isFound ? ResponseCode.SUCCESS : ResponseCode.PULL_NOT_FOUND,

@@ -4,11 +4,13 @@ import type { MqError } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { PopRequest, PopResult } from '../../../broker/pop/pop-request.ts'
 import type { PopWaiter } from '../../../broker/pop/pop-requests.ts'
+import type { ReadPermit } from '../../../broker/view/read-permit.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
 import type { RemotingConnection } from '../../../remoting/remoting-connection.ts'
 import type { FastHandler } from '../../../remoting/request-dispatcher.ts'
 import { responseCodeOf } from '../../../remoting/response-code-of.ts'
+import type { Senders } from '../guard/senders.ts'
 import { popFieldsOf, popRequestOf } from './pop-fields.ts'
 
 export const popMessageRequests = {
@@ -20,11 +22,18 @@ export const popMessageRequests = {
  * RocketMQ measures it from `bornTime` and rejects pops that are too old. `bornTime` comes from the
  * client's clock, so a client whose clock is 16 s slow would never get a message.
  */
-export function popHandlers({ popRequests }: Broker): Readonly<Record<number, FastHandler>> {
+export function popHandlers(
+  { popRequests }: Broker,
+  senders: Senders,
+): Readonly<Record<number, FastHandler>> {
   const pop: FastHandler = (connection, header) => {
     const pollMs = header.requiredInteger('pollTime')
     const request = popRequestOf(header, connection.id)
-    popRequests.pop(request, Math.max(pollMs, 0), new PopResponse(connection, header.opaque, request))
+    popRequests.pop(
+      request,
+      Math.max(pollMs, 0),
+      new PopResponse(connection, header.opaque, request, senders.permitOf(connection, header)),
+    )
   }
   return { [RequestCode.POP_MESSAGE]: pop }
 }
@@ -32,11 +41,13 @@ export function popHandlers({ popRequests }: Broker): Readonly<Record<number, Fa
 /** Writes the response to one pop. */
 class PopResponse implements PopWaiter {
   readonly peer: RemotingConnection
+  readonly permit: ReadPermit | undefined
   readonly #opaque: number
   readonly #request: PopRequest
 
-  constructor(peer: RemotingConnection, opaque: number, request: PopRequest) {
+  constructor(peer: RemotingConnection, opaque: number, request: PopRequest, permit: ReadPermit | undefined) {
     this.peer = peer
+    this.permit = permit
     this.#opaque = opaque
     this.#request = request
   }

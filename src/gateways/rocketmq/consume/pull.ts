@@ -6,6 +6,7 @@ import type { HeaderScan } from '../../../protocol/frame/header-scan.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { PullSysFlag } from '../../../protocol/message/sys-flag.ts'
 import type { FastHandler } from '../../../remoting/request-dispatcher.ts'
+import type { Senders } from '../guard/senders.ts'
 import { PullResponse } from '../reply/pull-response.ts'
 import type { StaticTopics } from '../static-topics/static-topics.ts'
 
@@ -30,14 +31,16 @@ export const pullRequests = {
 export function pullHandlers(
   { mappings, pulls }: Broker,
   statics: StaticTopics,
+  senders: Senders,
 ): Readonly<Record<number, FastHandler>> {
   const pull: FastHandler = (connection, header) => {
     const sysFlag = header.requiredInteger('sysFlag')
     const request = requestOf(header, sysFlag, connection.id)
     const suspendMs = header.optionalInteger('suspendTimeoutMillis', 0)
     const waitMs = (sysFlag & PullSysFlag.SUSPEND) !== 0 ? suspendMs : 0
-    if (mappings.get(request.topic)) statics.pull(connection, header, request, waitMs)
-    else pulls.pull(request, waitMs, new PullResponse(connection, header.opaque))
+    const permit = senders.permitOf(connection, header)
+    if (mappings.get(request.topic)) statics.pull(connection, header, { request, waitMs, permit })
+    else pulls.pull(request, waitMs, new PullResponse(connection, header.opaque, permit))
   }
   return { [RequestCode.PULL_MESSAGE]: pull, [RequestCode.LITE_PULL_MESSAGE]: pull }
 }

@@ -1,5 +1,5 @@
 import { asTraffic, type Declarations } from '../../../auth/requests/declaration.ts'
-import { toSendBack } from '../../../auth/requests/rights.ts'
+import { offsetField, toSendBack } from '../../../auth/requests/rights.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { ClientVersion } from '../../../protocol/frame/client-version.ts'
 import type { HandlerFamily } from '../../../protocol/frame/request.ts'
@@ -8,7 +8,7 @@ import { ResponseCode } from '../../../protocol/frame/response-code.ts'
 import { consumerCauseOf } from '../../../protocol/message/dead-letter-reason.ts'
 
 export const retryRequests = {
-  CONSUMER_SEND_MSG_BACK: asTraffic(toSendBack),
+  CONSUMER_SEND_MSG_BACK: asTraffic(toSendBack, { readsRecord: offsetField('offset') }),
 } satisfies Declarations
 
 /**

@@ -6,6 +6,7 @@ import type { DeclarationOf } from '../../../auth/requests/declaration.ts'
 import type { Resource } from '../../../auth/resource.ts'
 import { SMALL_BODY_BYTES } from '../../../base/long-requests.ts'
 import { forEachInSteps, runToEnd, type Steps } from '../../../base/steps.ts'
+import type { ReadPermit } from '../../../broker/view/read-permit.ts'
 import type { HeaderScan } from '../../../protocol/frame/header-scan.ts'
 import { ACCESS_KEY, isSigned, LOGIN_CHECK } from '../../../protocol/frame/signature.ts'
 import type { RemotingConnection } from '../../../remoting/remoting-connection.ts'
@@ -36,6 +37,8 @@ export interface RequestGuardParts {
    * or no log.
    */
   readonly topicOfRecord: (physicalOffset: number) => string | undefined
+  /** Whether the record at an offset is a copy that policies hide. Default: none is, as at a NameServer. */
+  readonly isHidden?: (permit: ReadPermit, physicalOffset: number) => boolean
   /** Whether a topic or group exists. Default: none does, as at a NameServer. */
   readonly exists?: (resource: Resource) => boolean
 }
@@ -69,7 +72,8 @@ export class RequestGuard implements Guard {
     source.code = code
     // each request of a connection can have another user
     caller.logIn(this.#signerOf(caller, header, bodyAt, bodyEnd))
-    const right = declarationOf(code)?.right
+    const declaration = declarationOf(code)
+    const right = declaration?.right
     if (typeof right === 'object') {
       const check: BodyCheck = (body) => this.#requiring(caller, right.ofBody(body))
       if (bodyEnd - bodyAt > SMALL_BODY_BYTES) {
@@ -80,9 +84,15 @@ export class RequestGuard implements Guard {
       runToEnd(check(header.buffer.subarray(bodyAt, bodyEnd)))
       return undefined
     }
-    const accesses = right?.({ field: (name) => header.optionalText(name), topicOfRecord, clusterName })
+    const request = { field: (name: string) => header.optionalText(name), topicOfRecord, clusterName }
+    const accesses = right?.(request)
     if (!accesses) throw caller.deny(`${caller.user} has no right to request ${code}`)
     this.#require(caller, accesses)
+    const offset = declaration?.readsRecord?.(request) ?? -1
+    if (offset >= 0 && this.#parts.isHidden?.(caller, offset))
+      throw caller.deny(
+        `User:${caller.user} has no permission to read the original of the message at offset ${offset}`,
+      )
     return undefined
   }
 

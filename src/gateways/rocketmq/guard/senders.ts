@@ -52,6 +52,12 @@ export class Senders {
     return permit
   }
 
+  /** For responses about many topics: whether the sender may see the keys and ids of one. */
+  readable(request: Request): (topic: string) => boolean {
+    const caller = this.callerOf(request)
+    return (topic) => caller.mayDo(topicAccess(topic, READS), true)
+  }
+
   /** The names in lists of topics and groups. Undefined: all. */
   listed(request: Request): VisibleNames | undefined {
     return this.#visible(request, ['Get', 'List'], ANY_ACTION)

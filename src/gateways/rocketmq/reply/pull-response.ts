@@ -1,6 +1,7 @@
 import type { MqError } from '../../../base/errors.ts'
 import type { Pull, PullStatus } from '../../../broker/pull/message-puller.ts'
 import type { PullResult, PullWaiter } from '../../../broker/pull/pulls.ts'
+import type { ReadPermit } from '../../../broker/view/read-permit.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
 import type { RemotingConnection } from '../../../remoting/remoting-connection.ts'
 import { responseCodeOf } from '../../../remoting/response-code-of.ts'
@@ -16,10 +17,12 @@ const header = new ReplyHeader()
 /** Writes the response to one pull: the header, then the messages in the format of the log. */
 export class PullResponse implements PullWaiter {
   readonly peer: RemotingConnection
+  readonly permit: ReadPermit | undefined
   readonly #opaque: number
 
-  constructor(peer: RemotingConnection, opaque: number) {
+  constructor(peer: RemotingConnection, opaque: number, permit: ReadPermit | undefined) {
     this.peer = peer
+    this.permit = permit
     this.#opaque = opaque
   }
 

@@ -4,10 +4,12 @@ import type { Pull, PullRequest, PullStatus } from '../../../broker/pull/message
 import type { PullResult } from '../../../broker/pull/pulls.ts'
 import type { LogicalOffsets } from '../../../broker/static-topics/logical-offsets.ts'
 import { type LedQueue, segmentAt } from '../../../broker/static-topics/static-topic.ts'
+import type { ReadPermit } from '../../../broker/view/read-permit.ts'
 import { EMPTY_BODY } from '../../../protocol/frame/remoting-command.ts'
 import type { Response } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
+import { recordsIn } from '../../../protocol/message/record-scan.ts'
 import { PullSysFlag } from '../../../protocol/message/sys-flag.ts'
 import { physicalOffset, type Segment } from '../../../protocol/model/queue-mapping.ts'
 import { ExpressionType } from '../../../protocol/model/subscription-data.ts'
@@ -29,6 +31,7 @@ const WITHOUT_MESSAGES = [
 export interface PullCall {
   readonly request: PullRequest
   readonly waitMs: number
+  readonly permit: ReadPermit | undefined
   readonly connection: RemotingConnection
   readonly opaque: number
   /** Responds with the result, or with its error. */
@@ -50,10 +53,10 @@ export class LogicalPulls {
   /** @throws MqError as `Pulls.pull` */
   pull(led: LedQueue, call: PullCall): void {
     const { offsets, puller, pulls, role } = this.#broker
-    const { connection, opaque, request, waitMs } = call
+    const { connection, opaque, permit, request, waitMs } = call
     const { queueId } = led.newest
     if (led.isUnmoved) {
-      pulls.pull({ ...request, queueId }, waitMs, new PullResponse(connection, opaque))
+      pulls.pull({ ...request, queueId }, waitMs, new PullResponse(connection, opaque, permit))
       return
     }
     const segment = segmentAt(led, request.queueOffset)
@@ -64,7 +67,7 @@ export class LogicalPulls {
       return
     }
     if (!role.isSlave && request.commitOffset >= 0) void this.#commit(led, request)
-    if (checked && segment.bname !== led.mapping.bname) call.later(this.#pullRemote(led, request, checked))
+    if (checked && segment.bname !== led.mapping.bname) call.later(this.#pullRemote(led, call, checked))
     else this.#pullHere(led, call, segment)
   }
 
@@ -98,15 +101,16 @@ export class LogicalPulls {
   }
 
   #read(call: PullCall, onRead: (pull: Pull, read: SegmentRead) => void): void {
-    const { connection, opaque, request, waitMs } = call
+    const { connection, opaque, permit, request, waitMs } = call
     this.#broker.pulls.pull(request, waitMs, {
       peer: connection,
+      permit,
       pulled: (pull, status, result) => onRead(pull, readOf(pull, status, result)),
-      failed: (error) => new PullResponse(connection, opaque).failed(error),
+      failed: (error) => new PullResponse(connection, opaque, permit).failed(error),
     })
   }
 
-  async #pullRemote(led: LedQueue, request: PullRequest, checked: Pull): Promise<Response> {
+  async #pullRemote(led: LedQueue, { permit, request }: PullCall, checked: Pull): Promise<Response> {
     const { group, topic } = request
     const segment = segmentAt(led, request.queueOffset)
     // the client may have sent no heartbeat to the other broker
@@ -127,6 +131,10 @@ export class LogicalPulls {
       expressionType: subscription?.expressionType ?? (request.expressionType || ExpressionType.TAG),
     }
     const response = await this.#others.ask(segment.bname, RequestCode.PULL_MESSAGE, fields, WITHOUT_MESSAGES)
+    // the other broker has seen only the credentials of this one
+    const refusal = permit?.consumeRefusal(request)
+    if (refusal) throw refusal
+    permit?.chargeRead([...recordsIn(response.body)].length, response.body.length)
     return this.#fromOlder(led, request, {
       code: response.code,
       remark: response.remark ?? '',

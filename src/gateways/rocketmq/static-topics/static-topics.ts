@@ -1,5 +1,4 @@
 import type { Broker } from '../../../broker/broker.ts'
-import type { PullRequest } from '../../../broker/pull/message-puller.ts'
 import { FollowingGroups } from '../../../broker/static-topics/following-groups.ts'
 import { LogicalOffsets } from '../../../broker/static-topics/logical-offsets.ts'
 import { MappingCleaner } from '../../../broker/static-topics/mapping-cleaner.ts'
@@ -12,7 +11,7 @@ import type { RemotingClient } from '../../../remoting/remoting-client.ts'
 import type { RemotingConnection } from '../../../remoting/remoting-connection.ts'
 import type { RequestDispatcher } from '../../../remoting/request-dispatcher.ts'
 import { LateMessages } from './late-messages.ts'
-import { LogicalPulls } from './logical-pulls.ts'
+import { LogicalPulls, type PullCall } from './logical-pulls.ts'
 import { RemoteBrokers } from './remote-brokers.ts'
 
 interface Parts {
@@ -68,9 +67,13 @@ export class StaticTopics {
    * Handles a pull from a static topic.
    * @throws MqError notLeader, and as `Pulls.pull`
    */
-  pull(connection: RemotingConnection, header: HeaderScan, request: PullRequest, waitMs: number): void {
-    const led = this.ledOf(request, header.optionalBoolean('lo'))
-    const call = { request, waitMs, connection, opaque: header.opaque, later: this.later(connection, header) }
+  pull(
+    connection: RemotingConnection,
+    header: HeaderScan,
+    asked: Pick<PullCall, 'permit' | 'request' | 'waitMs'>,
+  ): void {
+    const led = this.ledOf(asked.request, header.optionalBoolean('lo'))
+    const call = { ...asked, connection, opaque: header.opaque, later: this.later(connection, header) }
     if (led) this.#pulls.pull(led, call)
     else this.#pulls.pullPhysical(call)
   }

@@ -1,4 +1,5 @@
 import { testAccess } from '../../../access/test-kit/test-access.ts'
+import type { Authority } from '../../../auth/authority.ts'
 import { MemoryDisk } from '../../../base/host/simulated/memory-disk.ts'
 import type { Connection, Listener } from '../../../base/host.ts'
 import { AuditLog } from '../../../broker/audit/audit-log.ts'
@@ -42,7 +43,7 @@ export class TestGateway {
   readonly #connections: TestConnection[] = []
   #listener: Listener | undefined
 
-  private constructor(test: BrokerFixture) {
+  private constructor(test: BrokerFixture, authority: Authority | undefined) {
     this.test = test
     this.#cluster = new Cluster(test.broker, { turn: test.turn })
     const budget = new ConnectionBudget(test.clock)
@@ -55,15 +56,18 @@ export class TestGateway {
       budget,
       cluster: this.#cluster,
       guard: {
-        access: testAccess(test.broker, { auditLog: this.#auditLog }),
+        access: testAccess(test.broker, { auditLog: this.#auditLog, authority }),
         sources: new Sources(''),
         showsSetting: () => false,
       },
     })
   }
 
-  static async open(options: Parameters<typeof BrokerFixture.open>[0] = {}): Promise<TestGateway> {
-    const gateway = new TestGateway(BrokerFixture.open(options))
+  static async open(
+    options: Parameters<typeof BrokerFixture.open>[0] = {},
+    authority?: Authority,
+  ): Promise<TestGateway> {
+    const gateway = new TestGateway(BrokerFixture.open(options), authority)
     const accept = (connection: Connection): void => gateway.rocketmq.accept(connection)
     gateway.#listener = await gateway.#within(
       gateway.test.host.net.listen({ host: HOST, port: 10_911 }, accept, 'clients'),

@@ -1,0 +1,81 @@
+// The topics from which the broker has copied a record (docs/operations/security.md#who-can-read-a-message).
+
+import { PropertyName } from '../../protocol/message/message-properties.ts'
+import type { RecordScan } from '../../protocol/message/record-scan.ts'
+import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
+import { tracedTopicsOf } from '../../protocol/message/trace-record.ts'
+import {
+  isDlqTopic,
+  isRetryTopic,
+  RETAINED_TOPIC,
+  reviveTopicOf,
+  SystemTopic,
+} from '../../protocol/model/names.ts'
+import type { RetryOwner } from '../../protocol/model/retry-owner.ts'
+import { propertyOf } from './retry-record.ts'
+
+/** Their records name their own topic in REAL_TOPIC. */
+const HOLDING_TOPICS: ReadonlySet<string> = new Set([
+  SystemTopic.SCHEDULE,
+  SystemTopic.TIMER,
+  SystemTopic.TRANS_HALF,
+  SystemTopic.TRANS_CHECK_MAX_TIME,
+  RETAINED_TOPIC,
+])
+
+const REVIVE_PREFIX = reviveTopicOf('')
+
+/** Whether the records of a topic are copies of other messages, or describe them. */
+export function hasCopies(topic: string): boolean {
+  return (
+    isOfGroup(topic) ||
+    HOLDING_TOPICS.has(topic) ||
+    topic === SystemTopic.TRACE ||
+    topic.startsWith(REVIVE_PREFIX)
+  )
+}
+
+/**
+ * Returns the RETRY_TOPIC for a retry or dead letter of a message in `topic`.
+ * @param stated the message's own RETRY_TOPIC. In an ordinary topic it comes from the producer, and is ignored
+ */
+export function firstTopicOf(topic: string, stated: string | undefined): string {
+  return isOfGroup(topic) ? (stated ?? topic) : topic
+}
+
+/**
+ * Returns the topics that a copy has passed. Undefined if the first one is not known.
+ * @param owners of a record in a retry topic
+ */
+export function originsOf(record: RecordScan, owners: readonly RetryOwner[]): readonly string[] | undefined {
+  const origins = namedOriginsOf(record, owners).filter((topic) => topic !== undefined)
+  return origins.every(hasCopies) ? undefined : origins
+}
+
+function namedOriginsOf(record: RecordScan, owners: readonly RetryOwner[]): (string | undefined)[] {
+  const { bodyAt, bodyEnd, buffer, sysFlag, topic } = record
+  if (topic === SystemTopic.TRACE) {
+    const isCompressed = (sysFlag & MessageSysFlag.COMPRESSED) !== 0
+    return isCompressed ? [] : (tracedTopicsOf(buffer.toString('utf8', bodyAt, bodyEnd)) ?? [])
+  }
+  if (HOLDING_TOPICS.has(topic)) return through(record, propertyOf(record, PropertyName.REAL_TOPIC))
+  if (owners.length === 0) return statedIn(record, topic)
+  return owners.flatMap((owner) =>
+    owner.topic === undefined ? statedIn(record, topic) : through(record, owner.topic),
+  )
+}
+
+function through(record: RecordScan, topic: string | undefined): (string | undefined)[] {
+  return topic === undefined ? [] : [topic, ...statedIn(record, topic)]
+}
+
+/** The origins in the properties that count for a record of this topic. */
+function statedIn(record: RecordScan, topic: string): (string | undefined)[] {
+  if (!isOfGroup(topic)) return []
+  const first = propertyOf(record, PropertyName.RETRY_TOPIC)
+  return isDlqTopic(topic) ? [first, propertyOf(record, PropertyName.DLQ_ORIGIN_TOPIC)] : [first]
+}
+
+function isOfGroup(topic: string): boolean {
+  return isRetryTopic(topic) || isDlqTopic(topic)
+}
