@@ -115,8 +115,8 @@ describe('broker audit (TERN_GET_AUDIT_LOG)', () => {
     const [root, shop] = [new TestCli(system), new TestCli(system)]
     const broker = ['--broker', `127.0.0.1:${system.brokerAddress.port}`]
     root.credentials = ROOT
-    await root.json('acl', 'create-user', 'shop', '--password', 'confidential')
-    await root.json('acl', 'grant', 'User:shop', 'Topic:orders', 'Pub')
+    await root.json('acl', 'create-user', 'shop', '--password', 'confidential', ...broker)
+    await root.json('acl', 'grant', 'User:shop', 'Topic:orders', 'Pub', ...broker)
     await root.json('acl', 'users', '--username', 'shop')
     for (const credentials of [
       { accessKey: 'confidential', secretKey: 'shop' },

@@ -484,16 +484,18 @@ describe('the command line', () => {
         '  User:till:\n    Topic:orders: { actions: [ Sub ], decision: Deny }\n  User:shop:\n',
       )
     cli.files.set('more.yaml', more)
+    // on the broker and on the NameServer
+    const twice = (...lines: string[]): string[] => [...lines, ...lines]
     const changes = await cli.json<{ change: string; what: string; name: string }[]>('apply', 'more.yaml')
     assert.deepEqual(
       changes.map(({ change, what, name }) => `${change} ${what} ${name}`),
-      ['create user till', 'create right User:till Topic:orders'],
+      twice('create user till', 'create right User:till Topic:orders'),
     )
     assert.deepEqual(await cli.json('apply', 'more.yaml'), [])
     const pruned = await cli.json<{ change: string; name: string }[]>('apply', 'acl.yaml', '--prune', '--yes')
     assert.deepEqual(
       pruned.map(({ change, name }) => `${change} ${name}`),
-      ['delete till', 'delete User:till Topic:orders'],
+      twice('delete till', 'delete User:till Topic:orders'),
     )
     assert.deepEqual(await cli.json('diff', 'acl.yaml', '--prune'), [])
     cli.files.set('acl.yaml', 'topics: { later: { readQueues: 1, writeQueues: 1 } }\nusers: { nobody: {} }')

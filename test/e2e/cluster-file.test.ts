@@ -132,6 +132,7 @@ describe('export and apply', () => {
       'topics: { orders: {} }\ngroups: { billing: { unreadable: [], attributes: {}, retryMax: 5 } }\ndefaultRights: {}',
     )
     other.cli.isTerminal = true
+    other.cli.width = 100
     const changed = await other.cli.run('apply', 'c.yaml', '--prune', '--yes')
     for (const line of [
       'retryMax 9 → 5',

@@ -6,10 +6,12 @@ import { offerNamed } from '#ternmq/admin/calls/offers.ts'
 import { SILENT_LOG } from '#ternmq/base/silent-log.ts'
 import { ClientError } from '#ternmq/client/client-error.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
+import { SlowRelay } from '../browser/scene/slow-relay.ts'
 import { eventually } from '../harness/eventually.ts'
 import { TestCli } from '../harness/test-cli.ts'
 import { TestSystem, untilTopic } from '../harness/test-system.ts'
 import { GUARDED, ROOT } from './guarded.ts'
+import { MUTUAL_TLS } from './mutual-tls.ts'
 
 const SHARED = { haSecret: 'the secret of the brokers' }
 
@@ -51,8 +53,8 @@ async function start(t: TestContext, settings = {}) {
 
 describe('a change of users or policies', () => {
   for (const [index, name] of ['broker-a', 'broker-a at \\S+', 'broker-b', 'NameServer \\S+'].entries())
-    it(`fails if it misses ${name.replace('\\S+', 'ADDRESS')}, and is completed by a second run`, async (t) => {
-      const { cli, expect, registered, stateAt, system } = await start(t)
+    it(`fails if it misses ${name.replace('\\S+', 'ADDRESS')}, and is completed by a second run [sweep]`, async (t) => {
+      const { cli, expect, registered, stateAt, system } = await start(t, MUTUAL_TLS)
       // without haSecret, a slave has users of its own
       await Promise.all([system.startSlave(), system.addBroker('broker-b')])
       const all = [...(await registered(3)), system.namesrv]
@@ -68,7 +70,7 @@ describe('a change of users or policies', () => {
     })
 
   it('names an expected broker, and one without a master, also in the API', async (t) => {
-    const { cli, expect, registered, system } = await start(t)
+    const { cli, expect, registered, system } = await start(t, MUTUAL_TLS)
     for (const line of CHANGES)
       await expect(`${line} --expect broker-a,broker-b`, 1, /broker-b is not registered/)
     await Promise.all([system.startSlave(), system.addBroker('broker-b')])
@@ -93,9 +95,12 @@ describe('a change of users or policies', () => {
     await assert.rejects(callVerb(call, context), { kind: 'refused', message })
   })
 
-  it('waits for a slave that copies users, also if it replaces the secret of the caller', async (t) => {
+  it('waits for a slave that copies users, also if it replaces the secret of the caller, and fails if the slave is cut off [sweep]', async (t) => {
     const { cli, expect, stateAt, system } = await start(t, SHARED)
-    const slave = `127.0.0.1:${(await system.startSlave()).port}`
+    const relay = new SlowRelay(system.brokerAddress.port + 1)
+    t.after(() => relay.close())
+    const haMasterAddress = `127.0.0.1:${await relay.listen()}`
+    const slave = `127.0.0.1:${(await system.startSlave({ haMasterAddress })).port}`
     const { admin } = await system.client(ROOT)
     await eventually(
       async () => (await admin.ask(slave, { code: RequestCode.AUTH_LIST_USER })).extFields.isCopy === 'true',
@@ -107,6 +112,8 @@ describe('a change of users or policies', () => {
     await expect('acl update-user root --password next', 0)
     cli.credentials = { ...ROOT, secretKey: 'next' }
     await stateAt(slave)
+    relay.close()
+    await expect('acl update-user till --password other', 1, /missed broker-a at \S+ \(it has not copied/)
   })
 
   it('that has left out the NameServer is found by acl test, doctor and cluster problems', async (t) => {
@@ -161,4 +168,25 @@ it('the SDK warns once if its user may not send traces', async (t) => {
   for (let count = 0; count < 200; count++) await producer.send({ topic: 'orders', body: 'm' })
   await client.close()
   assert.deepEqual(warnings, ['trace records are refused and lost: the user needs Pub on the trace topic'])
+})
+
+it('a user without rights to the cluster manages its own topics and groups', async (t) => {
+  const { cli, expect } = await start(t)
+  for (const line of [
+    'topic create other',
+    'group create other',
+    'acl create-user shop --password p',
+    'acl grant User:shop Topic:shop*,Group:shop* All',
+  ])
+    await expect(line, 0)
+  cli.credentials = { accessKey: 'shop', secretKey: 'p' }
+  for (const noun of ['topic', 'group']) {
+    const names = async () => (await cli.json<Record<string, string>[]>(noun, 'list')).map((row) => row[noun])
+    await expect(`${noun} create shop`, 0)
+    await eventually(async () => assert.deepEqual(await names(), ['shop']))
+    await expect(`${noun} create other`, 1, /no permission/)
+    await expect(`${noun} delete other --yes --if-exists`, 1, /no permission/)
+    await expect(`${noun} delete shop --yes`, 0)
+    await eventually(async () => assert.deepEqual(await names(), []))
+  }
 })

@@ -59,7 +59,7 @@ it('acl test agrees with the calls of each gateway, the API and MCP [sweep]', as
   const producer = root.producer()
   const outcomes = new Map<string, Set<boolean>>()
   for (let seed = 1; seed <= SEEDS; seed++) {
-    const user = { accessKey: `user-${seed}`, secretKey: 'a secret' }
+    const user = { accessKey: `user-${seed}`, secretKey: 'secret' }
     const policies = drawPolicies(seed)
     await cli.json('acl', 'create-user', user.accessKey, '--password', user.secretKey)
     const body = Buffer.from(JSON.stringify({ subject: `User:${user.accessKey}`, policies }))

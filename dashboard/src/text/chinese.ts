@@ -460,6 +460,8 @@ export const chinese = {
   'With fewer queues, producers stop using the others. Consumers still get what is in them.':
     '减少队列后，生产者不再使用多出的队列，消费者仍会收到其中已有的消息。',
   Yes: '是',
+  'You have no rights to the cluster, so you see only your topics and groups.':
+    '你没有集群权限，因此只能看到自己的主题和消费组。',
   'You have no permission for this.': '你没有此操作的权限。',
   'Your session has ended. Log in again.': '会话已结束，请重新登录。',
   '{age} ago': '{age}前',

@@ -138,11 +138,15 @@ export async function groupsOfBroker(
   return (await groupTableOf(servers, address)).subscriptionGroupTable
 }
 
-/** One group of a broker. Undefined if it does not exist there. */
+/**
+ * One group of a broker. Undefined if it does not exist there.
+ * @throws ClientError noPermission if the group may exist hidden from the user, unless `isHiddenAbsent` is set
+ */
 export async function groupAt(
   servers: Servers,
   address: string,
   group: string,
+  { isHiddenAbsent = false }: { readonly isHiddenAbsent?: boolean } = {},
 ): Promise<SubscriptionGroupConfig | undefined> {
   const read = async (more: Fields): Promise<SubscriptionGroupConfig | undefined> => {
     // RocketMQ returns all groups. Its request for one group would create that group
@@ -152,10 +156,9 @@ export async function groupAt(
   try {
     return await read({})
   } catch (error) {
-    const isRefused = error instanceof ClientError && error.code === 'noPermission'
-    const visible = isRefused && (await read({ [VISIBLE_ONLY]: true }))
-    // a group that the user may not see can exist
-    if (!visible) throw error
+    if (!(error instanceof ClientError) || error.code !== 'noPermission') throw error
+    const visible = await read({ [VISIBLE_ONLY]: true })
+    if (!visible && !isHiddenAbsent) throw error
     return visible
   }
 }

@@ -95,12 +95,13 @@ export class Cluster implements Servers {
 
   /**
    * Sends requests to each NameServer of the client that delete what brokers have deleted already.
-   * So one that does not respond is no failure.
-   * @returns notes for the user about NameServers that do not respond
-   * @throws ClientError if a NameServer refuses, or if none responds
+   * So one that does not respond is no failure. Neither is a user who has rights only to what was deleted.
+   * @returns notes for the user about such NameServers
+   * @throws ClientError if a NameServer fails otherwise, or if none responds
    */
   async cleanNamesrvs(requests: readonly (readonly [code: number, fields: Fields])[]): Promise<string[]> {
     const { namesrvAddresses } = this.client.admin
+    const refusals: string[] = []
     const failures = await Promise.all(
       namesrvAddresses.map(async (address) => {
         try {
@@ -108,15 +109,20 @@ export class Cluster implements Servers {
           return []
         } catch (error) {
           if (isSilence(error)) return [{ address, error }]
-          throw error
+          if (!isForbidden(error)) throw error
+          refusals.push(`NameServer ${address} was left out: ${error.message}`)
+          return []
         }
       }),
     )
     const silent = failures.flat()
     if (silent[0] && silent.length === namesrvAddresses.length) throw silent[0].error
-    return silent.map(
-      ({ address, error }) => `NameServer ${address} was left out, as it does not respond: ${error.message}`,
-    )
+    return silent
+      .map(
+        ({ address, error }) =>
+          `NameServer ${address} was left out, as it does not respond: ${error.message}`,
+      )
+      .concat(refusals)
   }
 
   /** All brokers, sorted by cluster, name and id. */

@@ -74,7 +74,7 @@ const create = verb('group', 'create', {
     const masters = await cluster.masters(input)
     let isNew = false
     for (const { address } of masters) {
-      const known = await groupAt(cluster, address, input.group)
+      const known = await groupAt(cluster, address, input.group, { isHiddenAbsent: true })
       isNew ||= known === undefined
       const config: SubscriptionGroupConfig = {
         ...(known ?? subscriptionGroupConfig(input.group)),

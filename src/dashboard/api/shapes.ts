@@ -345,6 +345,7 @@ const userShapes = {
   User: objectOf({
     ...plain(text, 'broker', 'user'),
     ...{ type: text('Normal or Super'), status: text('enable or disable') },
+    isHashed: yesOrNo('it has only password hashes, so only Kafka clients can use it'),
   }),
   Permission: objectOf({
     ...{ broker: text(), subject: text('User:name'), policy: text('Custom or Default') },
