@@ -33,7 +33,7 @@ import { groupedBy, invalid, refusingWith } from './admin-call.ts'
 interface Rule {
   type: PolicyType
   entry: PolicyEntry
-  /** Whether it has got further actions or hosts. */
+  /** Whether it has got further actions or hosts, or is a requested Deny. */
   isWidened?: boolean
   /** Whether it was an Allow that overrides a Deny before the change. */
   isException?: boolean
@@ -87,11 +87,12 @@ export function withoutBindings(
 function widen(rule: Rule, acls: readonly Binding[]): void {
   const grants = grantsOf(rule.entry)
   const added = acls.filter((acl) => !actionsOf(acl).every((action) => grants.get(acl.host)?.has(action)))
+  // a Deny that exists already may be overridden
+  rule.isWidened = added.length > 0 || rule.entry.decision === 'Deny'
   if (added.length === 0) return
   checkAltersPaired(added)
   for (const acl of added) grants.set(acl.host, new Set([...(grants.get(acl.host) ?? []), ...actionsOf(acl)]))
   rule.entry = entryWith(rule.entry, grants)
-  rule.isWidened = true
 }
 
 /**

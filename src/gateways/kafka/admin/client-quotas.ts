@@ -151,7 +151,7 @@ async function alter(
     if (validateOnly) return
     // valid rules are refused only below their feature level
     refusingWith(ErrorCode.UNSUPPORTED_VERSION, () => config.change(new Map([[SETTING, setting]])))
-    applied.push(...rates)
+    for (const rate of rates) applied.push(rate)
   })
   if (applied.length === 0) return errors
   const missed = await others.changeSetting(SETTING, (before) => applied.reduce(withClientRate, before))

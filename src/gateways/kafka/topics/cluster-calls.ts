@@ -117,7 +117,7 @@ export function findCoordinatorHandler({ cluster }: GatewayParts, stuck: StuckPr
         errorMessage: 'only groups and transactions have a coordinator',
       }
     const group = keyType === KeyType.GROUP ? storedGroupOf(key) : undefined
-    if (group !== undefined && !caller.mayDo(groupAccess(group, ['Sub', 'Get', 'Update', 'Delete'])))
+    if (group !== undefined && !caller.mayDo(groupAccess(group, ['Sub', 'Get', 'List', 'Update', 'Delete'])))
       return {
         errorCode: ErrorCode.GROUP_AUTHORIZATION_FAILED,
         errorMessage: `no permission for group ${key}`,

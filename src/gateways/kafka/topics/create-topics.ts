@@ -141,7 +141,7 @@ export function createPartitionsHandler(parts: GatewayParts): AnyHandler {
       })),
     handle: async ({ topics, validateOnly }, call) => {
       const errors = await resultsOf(parts, topics, ({ count, name }): undefined => {
-        requireRight(call, name, ['Update', 'Create'])
+        requireRight(call, name, ['Update'])
         const topic = requireTopic(parts, name)
         checkPartitionCount(count)
         const now = partitionCountOf(topic)

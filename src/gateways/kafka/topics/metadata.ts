@@ -46,7 +46,7 @@ const OPERATIONS: OperationTable = [
   [AclOperation.WRITE, ['Pub']],
   [AclOperation.CREATE, ['Create']],
   [AclOperation.DELETE, ['Delete']],
-  [AclOperation.ALTER | AclOperation.ALTER_CONFIGS, ['Update', 'Create']],
+  [AclOperation.ALTER | AclOperation.ALTER_CONFIGS, ['Update']],
   [AclOperation.DESCRIBE | AclOperation.DESCRIBE_CONFIGS, SEEING],
 ]
 
