@@ -7,6 +7,7 @@
 //     isLong         whether --short leaves it out
 //     isTernmqOnly   whether --target kafka leaves it out
 
+import { adminToolsSuite } from '../suites/admin-tools.mjs'
 import { join } from 'node:path'
 import { JAVA_CHECK, namesIn } from '../../interop/runner/check-names.mjs'
 import { runProgram } from '../../interop/runner/program.mjs'
@@ -47,6 +48,7 @@ export const suites = [
     program: (_, args) => ({ command: inSuite('go/target/checks'), args }),
   }),
   toolsSuite,
+  adminToolsSuite,
   groupsSuite,
   streamsSuite,
   takeoverSuite,

@@ -1,5 +1,6 @@
 // Compares the gateway's schema tables with Kafka's own definitions, for each version that it offers. Random
 // messages are encoded from those definitions. The gateway must read each to its end, and write the same bytes.
+import { REFUSED_CALLS } from '../../../dist/gateways/kafka/admin/refused-calls.js'
 import assert from 'node:assert/strict'
 import { randomBytes, randomInt } from 'node:crypto'
 import { readdirSync, readFileSync } from 'node:fs'
@@ -41,6 +42,8 @@ export const schemasSuite = {
         for (const side of ['Request', 'Response']) compare(api, side, definitionOf(dir, api.name + side))
       })
     }
+    for (const handler of REFUSED_CALLS)
+      await report.check(`${name} layouts ${handler.api.name}`, () => checkRefusal(handler, dir))
   },
 }
 
@@ -90,11 +93,44 @@ function compare(api, side, definition) {
   }
 }
 
+/** The schemas of such a call are partial. So its response to a random request is read by Kafka's definition. */
+function checkRefusal({ api, handle }, dir) {
+  const [request, definition] = ['Request', 'Response'].map((side) => definitionOf(dir, api.name + side))
+  assert.equal(api.key, request.apiKey)
+  assert.ok(!has(request.validVersions, api.versionMax + 1), 'Kafka has a later version')
+  for (let sample = 0; sample < SAMPLES; sample++) {
+    const version = sample % (api.versionMax + 1)
+    const form = { definition, version, isFlexible: has(request.flexibleVersions, version) }
+    assert.equal(version >= api.flexibleSince, form.isFlexible)
+    const readerOf = (bytes) => new WireReader().begin(bytes, 0, bytes.length, form.isFlexible)
+    const asked = readerOf(Buffer.from(structOf(request.fields, { ...form, definition: request })))
+    const writer = new WireWriter().begin(form.isFlexible)
+    api.response.write(writer, handle(api.request.read(asked, version)), version)
+    const reader = readerOf(writer.take())
+    skipValue(reader, { type: 'Response', fields: definition.fields }, form)
+    assert.equal(reader.at, reader.end, `v${version}: other bytes`)
+  }
+}
+
+function skipValue(reader, { fields, nullableVersions, type }, form) {
+  const size = { ...SIZES, bool: 1, int64: 8 }[type]
+  const mayBeNull = has(nullableVersions, form.version)
+  if (size) reader.skip(size)
+  else if (type === 'string' || type === 'bytes') assert.ok(reader[type]() !== null || mayBeNull)
+  else if (type.startsWith('[]'))
+    for (let count = reader.count(); count > 0; count--) skipValue(reader, { fields, type: type.slice(2) }, form)
+  else if (!mayBeNull || reader.int8() >= 0) {
+    for (const field of presentOf(fields, form)) skipValue(reader, field, form)
+    reader.skipTags()
+  }
+}
+
+function presentOf(fields, { version }) {
+  return fields.filter((field) => has(field.versions, version) && !has(field.taggedVersions, version))
+}
+
 function structOf(fields, form) {
-  const present = fields.filter(
-    (field) => has(field.versions, form.version) && !has(field.taggedVersions, form.version),
-  )
-  return [...present.flatMap((field) => fieldOf(field, form)), ...(form.isFlexible ? [0] : [])]
+  return [...presentOf(fields, form).flatMap((field) => fieldOf(field, form)), ...(form.isFlexible ? [0] : [])]
 }
 
 function fieldOf(field, form) {
@@ -106,6 +142,8 @@ function randomOf(type, field, form) {
   if (type === 'bool') return [randomInt(2)]
   // the gateway has 53 bits
   if (type === 'int64') return [0, 0, ...randomBytes(6)]
+  // NaN has several encodings
+  if (type === 'float64') return [0x40, ...randomBytes(7)]
   if (type in SIZES) return [...randomBytes(SIZES[type])]
   const count = randomInt(3)
   const items = (item) => [...lengthOf(count, type, form), ...Array.from({ length: count }, item).flat()]
