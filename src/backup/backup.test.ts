@@ -61,6 +61,21 @@ describe('a backup', () => {
     assert.equal(machine.open('/new').broker.topics.require('t').name, 't')
   })
 
+  it('restores the id and the end of an expired topic whose folder is shortened', async () => {
+    const machine = new TestMachine()
+    const test = machine.broker({ retention: { ...testSettings().retention, fileReservedHours: 0 } })
+    const { groupName } = test.broker.groups.forUse('g'.repeat(255))
+    const { name, storedId } = test.topic(`%DLQ%${groupName}`, 1)
+    await test.send({ topic: name })
+    await sendSome(test, 'm', 35)
+    await machine.clock.advance(11_000)
+    assert.ok((await machine.clock.advanceUntilSettled(test.broker.store.deleteExpired(), 9000)) > 0)
+    await machine.backup()
+    await machine.restoredBodies('/new')
+    const { store, topics } = machine.open('/new').broker
+    assert.deepEqual([topics.get(name)?.storedId, store.queues.existing(name, 0)?.maxOffset], [storedId, 1])
+  })
+
   it('deletes expired messages with the last backup that has them', async () => {
     const machine = new TestMachine()
     const test = machine.broker({ retention: { ...testSettings().retention, fileReservedHours: 0 } })

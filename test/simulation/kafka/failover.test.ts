@@ -13,6 +13,7 @@ import { TestKafkaClient } from '#ternmq/gateways/kafka/test-kit/test-client.ts'
 import { fetchOf, partitionsOf } from '#ternmq/gateways/kafka/test-kit/test-fetches.ts'
 import { committedRecords, TestProducer } from '#ternmq/gateways/kafka/test-kit/test-transactions.ts'
 import { CreateTopics } from '#ternmq/gateways/kafka/topics/create-topics.ts'
+import { Metadata } from '#ternmq/gateways/kafka/topics/metadata.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 // a server loads it on demand, which would take real time
 import '#ternmq/gateways/kafka/gateway-code.ts'
@@ -409,5 +410,30 @@ describe('min.insync.replicas', () => {
   it('asks for no more copies than the group has had replicas', async () => {
     for (const slaveCount of [0, 1])
       assert.equal(await (await Scene.withSlaves(slaveCount, {}, 3)).producer.end(true), NONE)
+  })
+})
+
+describe('a cluster and its topics', () => {
+  const idsAt = async (scene: Scene): Promise<string> => {
+    const { clusterId, topics } = await scene.ask(Metadata, { topics: [{ name: 'out' }] })
+    return `${clusterId} ${topics[0]?.topicId.toString('base64url')}`
+  }
+
+  it('keep their ids at a promoted slave', async () => {
+    const scene = await Scene.withSlaves(1, SYNC)
+    const ids = await idsAt(scene)
+    assert.match(ids, /^[\w-]{22} (?!A{22})[\w-]{22}$/)
+    await scene.failOver()
+    assert.equal(await idsAt(scene), ids)
+  })
+
+  it('keep their ids at the next Raft leader', async () => {
+    const scene = await Scene.withRaft(1)
+    const ids = await idsAt(scene)
+    assert.match(ids, /^[\w-]{22} /)
+    scene.machines.shift()?.retire()
+    await scene.until(() => scene.machines.some(({ system }) => system?.broker?.role.isSlave === false))
+    await scene.clock.advance(1000)
+    assert.equal(await idsAt(scene), ids)
   })
 })
