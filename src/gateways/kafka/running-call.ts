@@ -10,6 +10,7 @@ import type { KafkaConnection, Place } from './kafka-connection.ts'
 import type { GatewayParts } from './kafka-parts.ts'
 import { storedTopicOf } from './names.ts'
 import { type ErrorFields, errorFieldsOf, Refusal } from './refusal.ts'
+import { RESPONSE_BYTES_MAX, RESPONSE_TOO_LARGE } from './response-budget.ts'
 
 /** What all calls of a gateway share. */
 export interface CallParts extends GatewayParts {
@@ -74,7 +75,7 @@ export class RunningCall implements Call<unknown> {
     const place = this.#place
     const { api } = this.#handler
     if (!place) return
-    if (!connection.isClosed) writeResponse(writer, api, this, response)
+    if (!connection.isClosed) this.#write(response)
     this.#place = undefined
     auditCall(this.#handler, this.#request, response, this)
     if (connection.isClosed) return
@@ -83,6 +84,17 @@ export class RunningCall implements Call<unknown> {
       connection.keep(place, writer)
       connection.caller.afterCommit(this.#handler, () => connection.send(place))
     } else connection.send(place, writer)
+  }
+
+  #write(response: Draft<unknown>): void {
+    const { log, writer } = this.#parts
+    const { api } = this.#handler
+    writeResponse(writer, api, this, response)
+    if (writer.size <= RESPONSE_BYTES_MAX) return
+    log.warn({ call: api.name, bytes: writer.size }, 'a response to a Kafka client is too large')
+    writeResponse(writer, api, this, this.#handler.refuse(this.#request, RESPONSE_TOO_LARGE, this) ?? {})
+    // Metadata for all topics has no place for an error, and must not look like an empty list
+    if (writer.errorCode === 0) this.connection.destroy()
   }
 
   /** Responds with the frame that the leader has returned for this request. */

@@ -150,7 +150,10 @@ export function struct<Fields extends Record<string, Type<unknown>>>(
   fields: Fields,
 ): Type<{ readonly [Name in keyof Fields]: ValueOf<Fields[Name]> }> {
   type Value = { readonly [Name in keyof Fields]: ValueOf<Fields[Name]> }
-  const list = Object.entries(fields).map(([name, type]) => ({ name, type }))
+  const list = Object.entries(fields).map(([name, type]) => ({
+    name,
+    type: name === 'errorMessage' ? errorText(type) : type,
+  }))
   const fallback = Object.fromEntries(list.map(({ name, type }) => [name, type.fallback]))
   const read = (reader: WireReader, version: number): Value => {
     const value = { ...fallback }
@@ -168,6 +171,17 @@ export function struct<Fields extends Record<string, Type<unknown>>>(
     writer.noTags()
   }
   return primitive(fallback as Value, read, write)
+}
+
+/** Beyond the limit of a message, errors have only their codes. */
+function errorText(type: Type<unknown>): Type<unknown> {
+  return primitive(type.fallback, type.read, (writer, value, version) =>
+    type.write(
+      writer,
+      typeof value === 'string' && !writer.admitsErrorText(value) ? type.fallback : value,
+      version,
+    ),
+  )
 }
 
 /** Gives a type another default than zero, empty or null. */

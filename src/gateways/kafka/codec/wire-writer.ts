@@ -10,6 +10,9 @@ const COPIED_BYTES_MAX = 512
 
 const STRING_BYTES_MAX = 0x7fff
 
+/** Each of very many items can fail with a text that quotes a long name. */
+const ERROR_TEXTS_LENGTH_MAX = 64 * 1024
+
 /** Writes Kafka's primitive types. It is reused for each message. */
 export class WireWriter {
   /** See `WireReader`. */
@@ -22,6 +25,7 @@ export class WireWriter {
   readonly #inserts: Buffer[] = []
   readonly #insertsAt: number[] = []
   #insertedBytes = 0
+  #errorTextsLength = 0
 
   /** Number of bytes that were written. */
   get size(): number {
@@ -32,6 +36,7 @@ export class WireWriter {
     this.isFlexible = isFlexible
     this.errorCode = 0
     this.#at = 0
+    this.#errorTextsLength = 0
     this.#insertedBytes = 0
     empty(this.#inserts)
     empty(this.#insertsAt)
@@ -81,6 +86,12 @@ export class WireWriter {
     const written = this.#room(length).write(value, this.#at, length)
     if (written < length) this.#buffer.fill(' ', this.#at + written, this.#at + length)
     this.#at += length
+  }
+
+  /** Counts the text of an error. @returns whether the message has room for it */
+  admitsErrorText({ length }: string): boolean {
+    this.#errorTextsLength += length
+    return this.#errorTextsLength <= ERROR_TEXTS_LENGTH_MAX
   }
 
   /** The value must not change before `copyTo`. */

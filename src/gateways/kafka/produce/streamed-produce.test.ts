@@ -103,6 +103,15 @@ describe('a Produce request above 16 MiB', () => {
     )
   })
 
+  it('passes a quota as a whole, or not at all', async (t) => {
+    const kafka = await opened(t)
+    kafka.test.broker.quotas.setRules('send topic:orders 1000B/s')
+    const first = await kafka.ask(PRODUCE, largeRequest())
+    assert.deepEqual([outcomesOf(first), first.throttleTimeMs], [[...Array(20).keys()], 10_000])
+    const second = await kafka.ask(PRODUCE, { ...largeRequest(), timeoutMs: 2000 })
+    assert.deepEqual(outcomesOf(second), Array(20).fill(-ErrorCode.REQUEST_TIMED_OUT))
+  })
+
   it('has no response with acks=0, and closes the connection after an error', async (t) => {
     const kafka = await opened(t)
     kafka.client.tell(PRODUCE, largeRequest(0))

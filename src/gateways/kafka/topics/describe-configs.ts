@@ -6,6 +6,7 @@ import { ErrorCode } from '../codec/error-code.ts'
 import { array, bool, int8, int16, int32, nullable, since, string, struct, until } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
+import { ResponseBudget } from '../response-budget.ts'
 import { replicaIdsOf } from './cluster-calls.ts'
 import { requireRight, requireTopic, resultsOf } from './each-item.ts'
 import { SEEING } from './metadata.ts'
@@ -59,6 +60,7 @@ export function describeConfigsHandler(parts: GatewayParts): AnyHandler {
     skipsBarrier: true,
     prefersLeader: ({ resources }) => resources.some(({ type }) => type === ResourceType.TOPIC),
     handle: async ({ includeDocumentation, includeSynonyms, resources }, call) => {
+      const budget = new ResponseBudget()
       const results = await resultsOf(parts, resources, ({ keys, name, type }) => {
         const wanted = keys?.length ? new Set(keys) : undefined
         const entries = entriesOf(parts, type, name, call).filter((entry) => wanted?.has(entry.name) ?? true)
@@ -70,7 +72,9 @@ export function describeConfigsHandler(parts: GatewayParts): AnyHandler {
           synonyms: includeSynonyms ? [entry] : [],
           documentation: includeDocumentation ? documentationOf(parts, entry) : null,
         }))
-        return encode(DescribeConfigs, call.version, described, { name, type, configs })
+        const result = encode(DescribeConfigs, call.version, described, { name, type, configs })
+        budget.add(result.encoded.length)
+        return result
       })
       return { resources: resources.map(({ name, type }, index) => ({ name, type, ...results[index] })) }
     },

@@ -52,11 +52,13 @@ export function describeProducers(parts: GatewayParts): AnyHandler {
     audit: 'none',
     handle: ({ topics }, call) => {
       // a partition can have many producers, so it is described once
-      const seen = new Set<string>()
+      const seen = new Map<string, Set<number>>()
       return {
         topics: topics.map(({ name, partitions }) => {
           const queueOf = queuesOf(parts, call, name, 'Sub')
-          const isNew = (partition: number): boolean => seen.size < seen.add(`${name} ${partition}`).size
+          const ofTopic = seen.get(name) ?? new Set()
+          seen.set(name, ofTopic)
+          const isNew = (partition: number): boolean => ofTopic.size < ofTopic.add(partition).size
           return {
             name,
             partitions: partitions.filter(isNew).map((partition) => {
