@@ -1,6 +1,6 @@
 import { MqError } from '../base/errors.ts'
 import type { FastJson, FastJsonObject } from '../protocol/json/fastjson.ts'
-import { JsonFields, readText } from '../protocol/json/json-fields.ts'
+import { JsonFields, REQUEST_BODY, readText } from '../protocol/json/json-fields.ts'
 import { isAddressRange, isInRange } from './address-range.ts'
 import {
   comparePrecedence,
@@ -173,7 +173,9 @@ export function parsePolicyType(text: string | undefined): PolicyType {
  * @throws MqError badBody; invalidParameter for ambiguous values
  */
 export function decodeAcl(body: FastJson | Buffer, subject: string): Acl {
-  const fields = Buffer.isBuffer(body) ? JsonFields.ofBody(body, 'acl') : new JsonFields(body, 'acl')
+  const fields = Buffer.isBuffer(body)
+    ? JsonFields.ofLimitedBody(body, 'acl', REQUEST_BODY)
+    : new JsonFields(body, 'acl')
   const policies = new Map<PolicyType, readonly PolicyEntry[]>()
   for (const [type, entries] of fields.objects('policies', readPolicy)) {
     policies.set(type, withEntries(policies, new Map([[type, entries]])).get(type) ?? [])

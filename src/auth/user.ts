@@ -1,6 +1,6 @@
 import { MqError } from '../base/errors.ts'
 import type { FastJsonObject } from '../protocol/json/fastjson.ts'
-import { JsonFields } from '../protocol/json/json-fields.ts'
+import { JsonFields, REQUEST_BODY } from '../protocol/json/json-fields.ts'
 import type { ScramCredentials } from './scram-credentials.ts'
 
 export const USER_TYPES = ['Super', 'Normal'] as const
@@ -38,7 +38,7 @@ export function checkUsername(username: string): void {
  * @throws MqError badBody
  */
 export function decodeUserChange(body: Buffer): UserChange {
-  const fields = JsonFields.ofBody(body, 'user')
+  const fields = JsonFields.ofLimitedBody(body, 'user', REQUEST_BODY)
   const text = (name: string): string | undefined => fields.optionalText(name) || undefined
   return {
     password: text('password'),

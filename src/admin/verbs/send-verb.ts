@@ -1,6 +1,7 @@
 import { ClientError } from '../../client/client-error.ts'
 import type { Message } from '../../client/index.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
+import { PROPERTIES_BYTES_MAX } from '../../protocol/message/record-draft.ts'
 import { isLogicalQueue } from '../../protocol/model/queue-mapping.ts'
 import { type Cluster, isMaster } from '../cluster/cluster.ts'
 import { statusOfRefused, waitingText } from '../cluster/refused-brokers.ts'
@@ -121,6 +122,9 @@ function sharedOf({ clock, dialects }: VerbContext, input: Input): Omit<Message,
     throw usage('Give only one of --delay-level, --delay-seconds and --deliver-at.')
   if (messageGroup !== undefined && (input.queue ?? input.broker) !== undefined)
     throw usage('--message-group chooses the queue. Remove it, or --queue and --broker.')
+  // their parts would take much memory. The producer checks the exact size
+  if ([input.keys, input.keyHex, property].some((text = '') => text.length > 8 * PROPERTIES_BYTES_MAX))
+    throw usage(`The keys and properties of a message may have ${PROPERTIES_BYTES_MAX} bytes.`)
   const { [PropertyName.KEYS]: keys = input.keys, ...ofKey } = binaryKeyOf(dialects, input)
   const pairs = [
     ...(property === undefined ? [] : propertyPairs('--property', property)),

@@ -1,5 +1,6 @@
 import { MqError } from '../../base/errors.ts'
 import { copiedString } from '../../base/own-memory.ts'
+import { REGISTERED_TOPICS_MAX } from '../../protocol/body/register-broker-body.ts'
 import type { QueueData } from '../../protocol/body/topic-route-data.ts'
 import { type FastJson, readFastJson } from '../../protocol/json/fastjson.ts'
 import { writeFastJson } from '../../protocol/json/fastjson-writer.ts'
@@ -19,7 +20,7 @@ export interface TopicLimits {
  * Far above the largest known clusters (some 100,000 topics).
  */
 export const TOPIC_LIMITS: TopicLimits = {
-  topicsMax: 250_000,
+  topicsMax: REGISTERED_TOPICS_MAX,
   entriesMax: 1_000_000,
   mappingCharsMax: 32 * 1024 * 1024,
 }

@@ -1,5 +1,5 @@
 import { fastJsonBytes } from '../json/fastjson-writer.ts'
-import { JsonFields, readText } from '../json/json-fields.ts'
+import { JsonFields, REQUEST_BODY, readText } from '../json/json-fields.ts'
 import type { ImportMark } from '../message/import-mark.ts'
 import type { TopicQueue } from '../model/topic-queue.ts'
 
@@ -146,5 +146,5 @@ function readQueue(fields: JsonFields): TopicQueue {
 }
 
 function entriesOf<Entry>(body: Buffer, read: (fields: JsonFields) => Entry): Entry[] {
-  return JsonFields.ofBody(body, 'import').objects('entries', read)
+  return JsonFields.ofLimitedBody(body, 'import', REQUEST_BODY).objects('entries', read)
 }

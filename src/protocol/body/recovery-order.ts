@@ -1,4 +1,4 @@
-import { type JsonBody, JsonFields } from '../json/json-fields.ts'
+import { type JsonBody, JsonFields, REQUEST_BODY } from '../json/json-fields.ts'
 
 /** Body of TERN_RECOVER_GROUP. */
 export interface RecoveryOrder {
@@ -16,7 +16,7 @@ export function encodeRecoveryOrder(order: RecoveryOrder): Buffer {
 
 /** @throws MqError badBody */
 export function decodeRecoveryOrder(body: JsonBody): RecoveryOrder {
-  const fields = JsonFields.ofBody(body, 'order to recover a group')
+  const fields = JsonFields.ofLimitedBody(body, 'order to recover a group', REQUEST_BODY)
   return {
     groupId: fields.text('groupId'),
     keepsGroup: fields.flag('keepsGroup'),

@@ -8,7 +8,7 @@ import { ClientVersion } from '../frame/client-version.ts'
 import { type FastJson, readFastJson } from '../json/fastjson.ts'
 import { readObjectPieces } from '../json/fastjson-file.ts'
 import { fastJsonBytes } from '../json/fastjson-writer.ts'
-import { JsonFields } from '../json/json-fields.ts'
+import { JsonFields, REQUEST_BODY } from '../json/json-fields.ts'
 import { DATA_VERSION_ZERO, dataVersionJson, readDataVersion } from '../model/data-version.ts'
 import {
   parseTopicConfigText,
@@ -19,8 +19,12 @@ import {
   topicConfigText,
 } from '../model/topic-config.ts'
 
-/** Maximum size of a decompressed registration, sufficient for about 400,000 topics. */
+/** Maximum size of a decompressed registration. */
 export const REGISTRATION_BYTES_MAX = 32 * 1024 * 1024
+
+/** As many as a NameServer keeps. */
+export const REGISTERED_TOPICS_MAX = 250_000
+const ATTRIBUTES_MAX = 2 * REGISTERED_TOPICS_MAX
 
 /** Bytes that are decoded in one step. */
 const STEP_BYTES = 32 * 1024
@@ -95,24 +99,23 @@ export function* decodeRegistrationInSteps(body: Buffer, form: RegistrationForm)
   const keyAt = body.length > STEP_BYTES ? body.indexOf(TOPICS_KEY) : -1
   if (keyAt < 0) return readRegistration(body)
   const at = keyAt + TOPICS_KEY.length - 1
-  const topicConfigTable = new Map<string, TopicConfig>()
-  const pieces = readObjectPieces(body, at, STEP_BYTES)
+  const decoded = new DecodedTopics()
+  const pieces = readObjectPieces(body, at, STEP_BYTES, REQUEST_BODY)
   let piece = pieces.next()
   for (; !piece.done; piece = pieces.next()) {
     const fields = new JsonFields(
       { topicConfigTable: piece.value },
       'registration.topicConfigSerializeWrapper',
     )
-    for (const [name, config] of readTopicConfigTable(fields).topicConfigTable)
-      topicConfigTable.set(name, config)
+    for (const [name, config] of readTopicConfigTable(fields).topicConfigTable) decoded.add(name, config)
     yield
   }
   const rest = readRegistration(Buffer.concat([body.subarray(0, at + 1), body.subarray(piece.value - 1)]))
-  return { ...rest, topics: { ...rest.topics, topicConfigTable } }
+  return { ...rest, topics: { ...rest.topics, topicConfigTable: decoded.table } }
 }
 
 function readRegistration(body: Buffer): RegisterBrokerBody {
-  const fields = JsonFields.ofBody(body, 'registration')
+  const fields = JsonFields.ofLimitedBody(body, 'registration', REQUEST_BODY)
   const topics = fields.optionalObject('topicConfigSerializeWrapper')
   return {
     topics: topics === undefined ? EMPTY_TOPICS : readTopicConfigTable(topics),
@@ -128,6 +131,21 @@ const EMPTY_TOPICS: TopicConfigTable = {
   topicQueueMappingDetailMap: new Map(),
 }
 
+/** A topic takes ten times its bytes in memory, so the size of a registration is no sufficient limit. */
+class DecodedTopics {
+  readonly table = new Map<string, TopicConfig>()
+  #attributeCount = 0
+
+  add(name: string, config: TopicConfig): void {
+    this.#attributeCount += config.attributes.size + (config.kafka?.size ?? 0)
+    if (this.table.set(name, config).size > REGISTERED_TOPICS_MAX || this.#attributeCount > ATTRIBUTES_MAX)
+      throw new MqError(
+        'badBody',
+        `a registration may have ${REGISTERED_TOPICS_MAX} topics with ${ATTRIBUTES_MAX} attributes in all`,
+      )
+  }
+}
+
 /** Decodes a decompressed registration from beginning to end. */
 class CompressedRegistration {
   readonly #source: Buffer
@@ -138,29 +156,35 @@ class CompressedRegistration {
   }
 
   *read(brokerVersion: number): Steps<RegisterBrokerBody> {
-    const dataVersion = readDataVersion(JsonFields.ofBody(this.#piece(), 'registration.dataVersion'))
-    const topicConfigTable = new Map<string, TopicConfig>()
+    const dataVersion = readDataVersion(
+      JsonFields.ofLimitedBody(this.#piece(), 'registration.dataVersion', REQUEST_BODY),
+    )
+    const decoded = new DecodedTopics()
     let stepAt = this.#at
     for (let topics = this.#count(); topics > 0; topics--) {
       const config = parseTopicConfigText(this.#piece().toString('utf8'))
-      topicConfigTable.set(config.topicName, config)
+      decoded.add(config.topicName, config)
       if (this.#at - stepAt < STEP_BYTES) continue
       stepAt = this.#at
       yield
     }
     const filterServers = `{"filterServerList":${this.#piece()}}`
-    const filterServerList = JsonFields.ofBody(Buffer.from(filterServers), 'registration').texts(
-      'filterServerList',
-    )
+    const filterServerList = JsonFields.ofLimitedBody(
+      Buffer.from(filterServers),
+      'registration',
+      REQUEST_BODY,
+    ).texts('filterServerList')
     const topicQueueMappingInfoMap = brokerVersion < ClientVersion.V5_0_0 ? new Map() : this.#mappings()
-    const topics = { ...EMPTY_TOPICS, dataVersion, topicConfigTable, topicQueueMappingInfoMap }
+    const topics = { ...EMPTY_TOPICS, dataVersion, topicConfigTable: decoded.table, topicQueueMappingInfoMap }
     return { topics, filterServerList }
   }
 
   #mappings(): Map<string, FastJson> {
     const mappings = new Map<string, FastJson>()
+    const ofAll = { values: 0 }
     for (let count = this.#count(); count > 0; count--) {
-      const fields = new JsonFields({ mapping: readFastJson(this.#piece().toString('utf8')) }, 'registration')
+      const mapping = readFastJson(this.#piece().toString('utf8'), REQUEST_BODY, ofAll)
+      const fields = new JsonFields({ mapping }, 'registration')
       mappings.set(fields.object('mapping').text('topic'), fields.raw('mapping'))
     }
     return mappings

@@ -41,8 +41,13 @@ export function readFastJsonBody(body: Buffer): Steps<FastJson> {
  * @returns the position after the object
  * @throws MqError badBody
  */
-export function readObjectPieces(body: Buffer, at: number, pieceBytes: number): Generator<FastJson, number> {
-  return new PieceReader(body, pieceBytes, FAST_JSON_LIMITS).objectPieces(at)
+export function readObjectPieces(
+  body: Buffer,
+  at: number,
+  pieceBytes: number,
+  limits: FastJsonLimits = FAST_JSON_LIMITS,
+): Generator<FastJson, number> {
+  return new PieceReader(body, pieceBytes, limits).objectPieces(at)
 }
 
 /** A value, and the position of the first byte after it that is no white space. */

@@ -165,3 +165,8 @@ describe('writeFastJson', () => {
     assert.deepEqual(JSON.parse(prettyFastJson(list)), list)
   })
 })
+
+it('reads sparse numbers as keys and thousands of escapes as JSON does', () => {
+  const text = JSON.stringify({ 0: [1], 1000: 'a\n'.repeat(2000), [2 ** 30 - 1]: [], [2 ** 30]: [1, 2] })
+  assert.equal(JSON.stringify(readFastJson(text)), text)
+})

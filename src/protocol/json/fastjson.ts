@@ -33,6 +33,11 @@ export interface FastJsonLimits {
   readonly valuesMax: number
 }
 
+/** Texts that are read with the same count share `valuesMax`. */
+interface ValueCount {
+  values: number
+}
+
 /** Limits for data from connections. The largest real body is a table of about 10,000 topics. */
 export const FAST_JSON_LIMITS: FastJsonLimits = { depthMax: 16, valuesMax: 2_000_000 }
 
@@ -42,8 +47,12 @@ export const FAST_JSON_LIMITS: FastJsonLimits = { depthMax: 16, valuesMax: 2_000
  * field occurs twice, the last value is used.
  * @throws MqError badBody with the position, if the text is invalid or exceeds a limit
  */
-export function readFastJson(text: string, limits: FastJsonLimits = FAST_JSON_LIMITS): FastJson {
-  return new FastJsonParser(text, limits).parse()
+export function readFastJson(
+  text: string,
+  limits: FastJsonLimits = FAST_JSON_LIMITS,
+  count: ValueCount = { values: 0 },
+): FastJson {
+  return new FastJsonParser(text, limits, count).parse()
 }
 
 const TAB = 9
@@ -68,6 +77,13 @@ const NUMBER_LENGTH_MAX = 64
 /** Each integer with so many digits has at most 53 bits. */
 const SAFE_DIGITS = 15
 
+/** Each `+=` keeps 32 bytes, so the pieces of a string with escapes are joined in groups. */
+const PIECES_MAX = 1024
+
+/** A number as key is sparse if it exceeds the count of those before it by more than this. */
+const DENSE_KEY_MAX = 4
+const SPARSE_KEY = 2 ** 30 - 1
+
 const numberPattern = /-?(?:0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?/y
 const bareKeyPattern = /-?\d+|[A-Za-z_$][\w$]*/y
 const escapes: Readonly<Record<string, string>> = {
@@ -88,9 +104,10 @@ class FastJsonParser {
   readonly #limits: FastJsonLimits
   #at = 0
   #depth = 0
-  #values = 0
+  readonly #count: ValueCount
 
-  constructor(text: string, limits: FastJsonLimits) {
+  constructor(text: string, limits: FastJsonLimits, count: ValueCount) {
+    this.#count = count
     this.#text = text
     this.#limits = limits
   }
@@ -104,7 +121,7 @@ class FastJsonParser {
   }
 
   #value(): FastJson {
-    if (++this.#values > this.#limits.valuesMax)
+    if (++this.#count.values > this.#limits.valuesMax)
       throw this.#fault(`more than ${this.#limits.valuesMax} values`)
     switch (this.#skipSpace()) {
       case OPEN_BRACE:
@@ -128,10 +145,10 @@ class FastJsonParser {
 
   #array(): FastJson[] {
     this.#enter()
-    const items: FastJson[] = []
-    if (!this.#takes(CLOSE_BRACKET)) {
-      do items.push(this.#value())
-      while (this.#takes(COMMA))
+    // a first `push` would take room for 17 items
+    const items: FastJson[] = this.#takes(CLOSE_BRACKET) ? [] : [this.#value()]
+    if (items.length > 0) {
+      while (this.#takes(COMMA)) items.push(this.#value())
       if (!this.#takes(CLOSE_BRACKET)) throw this.#fault('expected "," or "]"')
     }
     this.#depth--
@@ -148,8 +165,13 @@ class FastJsonParser {
   #plainObject(): FastJson {
     const object: Record<string, FastJson> = Object.create(null)
     if (this.#takes(CLOSE_BRACE)) return object
+    let denseMax = DENSE_KEY_MAX
     do {
       const key = this.#key()
+      if (key.charCodeAt(0) <= NINE && Number(key) > denseMax++) {
+        makeSparse(object)
+        denseMax = Number.POSITIVE_INFINITY
+      }
       if (!this.#takes(COLON)) throw this.#fault('":" expected')
       object[key] = this.#value()
     } while (this.#takes(COMMA))
@@ -184,16 +206,18 @@ class FastJsonParser {
     const quote = this.#text.charCodeAt(this.#at)
     let from = ++this.#at
     let text = ''
+    let pieces: string[] | undefined
     for (;;) {
       const code = this.#text.charCodeAt(this.#at)
       if (code === quote) {
-        text += this.#text.slice(from, this.#at++)
-        return text
+        if (pieces) text += pieces.join('')
+        return text + this.#text.slice(from, this.#at++)
       }
       if (Number.isNaN(code)) throw this.#fault('the text ends within a string')
       if (code === BACKSLASH) {
-        text += this.#text.slice(from, this.#at)
-        text += this.#escape()
+        pieces ??= []
+        if (pieces.push(this.#text.slice(from, this.#at), this.#escape()) >= PIECES_MAX)
+          text += pieces.splice(0).join('')
         from = this.#at
       } else this.#at++
     }
@@ -289,4 +313,13 @@ class FastJsonParser {
   #fault(what: string): MqError {
     return new MqError('badBody', `invalid JSON at character ${this.#at}: ${what}`)
   }
+}
+
+/**
+ * V8 keeps numbers as keys in an array, so `{1000:0}` takes 12 KB. After a very large one it uses a hash table for
+ * good. The object must not have that key.
+ */
+function makeSparse(object: Record<string, FastJson>): void {
+  object[SPARSE_KEY] = null
+  delete object[SPARSE_KEY]
 }

@@ -1,6 +1,12 @@
 import { MqError } from '../../base/errors.ts'
 import { mapInSteps, runToEnd, type Steps } from '../../base/steps.ts'
-import { FAST_JSON_LIMITS, type FastJson, type FastJsonObject, readFastJson } from './fastjson.ts'
+import {
+  FAST_JSON_LIMITS,
+  type FastJson,
+  type FastJsonLimits,
+  type FastJsonObject,
+  readFastJson,
+} from './fastjson.ts'
 import { readFastJsonBody, readFastJsonFile } from './fastjson-file.ts'
 
 /**
@@ -26,6 +32,9 @@ export const SHORT_BODY: BodyLimits = { bytesMax: 4 * 1024 * 1024, valuesMax: 20
 
 /** For the queues of a topic on one broker, with up to five values for each. */
 export const QUEUES_BODY: BodyLimits = { bytesMax: JSON_BODY_BYTES_MAX, valuesMax: 400_000 }
+
+/** For requests that may be larger than those that clients send regularly. */
+export const REQUEST_BODY: BodyLimits & FastJsonLimits = { ...FAST_JSON_LIMITS, ...QUEUES_BODY }
 
 /** A body as received, or its fields if it is already parsed. */
 export type JsonBody = Buffer | JsonFields

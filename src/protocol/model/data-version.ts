@@ -1,6 +1,6 @@
 import type { FastJson } from '../json/fastjson.ts'
 import { fastJsonBytes } from '../json/fastjson-writer.ts'
-import { JsonFields } from '../json/json-fields.ts'
+import { JsonFields, REQUEST_BODY } from '../json/json-fields.ts'
 
 /**
  * Version of a table (topics, groups). It changes with every change of the table. Holders of a copy
@@ -54,5 +54,5 @@ export function encodeDataVersion(version: DataVersion): Buffer {
 
 /** @throws MqError badBody if a field has the wrong type */
 export function decodeDataVersion(body: Buffer): DataVersion {
-  return readDataVersion(JsonFields.ofBody(body, 'data version'))
+  return readDataVersion(JsonFields.ofLimitedBody(body, 'data version', REQUEST_BODY))
 }

@@ -2,7 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import { runToEnd, type Steps } from '../../base/steps.ts'
 import { type FastJson, type FastJsonObject, readFastJson } from '../json/fastjson.ts'
 import { fastJsonBytes, writeFastJson } from '../json/fastjson-writer.ts'
-import { type JsonBody, JsonFields, readText } from '../json/json-fields.ts'
+import { type JsonBody, JsonFields, REQUEST_BODY, readText } from '../json/json-fields.ts'
 import { type LazyEntry, LazyTable, mapped } from '../json/lazy-json.ts'
 import { type DataVersion, dataVersionJson, readDataVersion } from './data-version.ts'
 import { PERMISSION_DEFAULT } from './permission.ts'
@@ -116,7 +116,7 @@ export function topicConfigText(config: TopicConfig): string {
  * @throws MqError badBody if one of the first five parts is missing or malformed
  */
 export function parseTopicConfigText(text: string): TopicConfig {
-  const [topicName, readText, writeText, permText, filterType, attributesText] = text.split(' ')
+  const [topicName, readText, writeText, permText, filterType, attributesText] = text.split(' ', 6)
   const [readQueueNums, writeQueueNums, perm] = [readText, writeText, permText].map(int32Of)
   if (
     topicName === undefined ||
@@ -221,11 +221,14 @@ function int32Of(text: string | undefined): number | undefined {
 }
 
 function attributesOf(text: string | undefined): ReadonlyMap<string, string> {
-  if (text === undefined || text === '') return new Map()
+  if (text === undefined || text === '' || text === '{}') return NO_ATTRIBUTES
   try {
-    return new JsonFields({ attributes: readFastJson(text) }, 'topic config').table('attributes', readText)
+    return new JsonFields({ attributes: readFastJson(text, REQUEST_BODY) }, 'topic config').table(
+      'attributes',
+      readText,
+    )
   } catch (error) {
-    if (error instanceof MqError) return new Map()
+    if (error instanceof MqError) return NO_ATTRIBUTES
     throw error
   }
 }

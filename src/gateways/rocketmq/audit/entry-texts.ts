@@ -5,7 +5,7 @@ import type { AuditEntry } from '../../../protocol/body/audit-entries.ts'
 import { parseJavaProperties } from '../../../protocol/bytes/java-properties.ts'
 import type { Response } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
-import { JsonFields } from '../../../protocol/json/json-fields.ts'
+import { JsonFields, REQUEST_BODY } from '../../../protocol/json/json-fields.ts'
 import { PullSysFlag } from '../../../protocol/message/sys-flag.ts'
 
 type Fields = Readonly<Record<string, string>>
@@ -111,7 +111,7 @@ export function bodyDetails({ body, code }: SeenRequest, showsSetting: (name: st
     case RequestCode.AUTH_UPDATE_USER:
     case RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP:
     case RequestCode.SET_MESSAGE_REQUEST_MODE: {
-      const json = JsonFields.ofBody(body, 'body')
+      const json = JsonFields.ofLimitedBody(body, 'body', REQUEST_BODY)
       return fieldDetails(Object.fromEntries([...SHOWN, ...SECRET].map((name) => [name, json.raw(name)])))
     }
     default:
