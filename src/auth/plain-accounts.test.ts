@@ -126,3 +126,19 @@ describe('RemotePattern', () => {
       assert.throws(() => new RemotePattern(text), { kind: 'badSetting' }, text)
   })
 })
+
+describe('a DENY of an account', () => {
+  it('is explicit only if it names the topic', () => {
+    const of = (more: Partial<PlainAccount>) =>
+      new PlainAccounts([{ ...ACCOUNT, ...more }]).principal('RocketMQ')
+    const isDenied = (name: string) =>
+      of({})?.denies?.({ resource: { type: 'Topic', name }, anyOf: ['Sub'] }, '10.0.0.1')
+    assert.deepEqual(['topicA', 'topicB', 'other'].filter(isDenied), ['topicA'])
+    assert.deepEqual(
+      [{}, { topicPerms: [] }, { admin: true }].map((more) =>
+        of(more)?.deniesSomeTopic?.(['Sub'], '10.0.0.1'),
+      ),
+      [true, false, false],
+    )
+  })
+})

@@ -106,6 +106,17 @@ describe('NameServer', () => {
     assert.deepEqual(Object.keys(new Trial().server.handlers()).map(Number), codes)
   })
 
+  it('lists only the topics that the sender may see', async () => {
+    const trial = new Trial()
+    await trial.register()
+    const handlers = trial.server.handlers(undefined, () => (topic) => topic === 'T')
+    trial.server.handlers = () => handlers
+    for (const code of [RequestCode.GET_ALL_TOPIC_LIST_FROM_NAMESERVER, RequestCode.GET_TOPICS_BY_CLUSTER]) {
+      const { body = Buffer.alloc(0) } = await trial.ask(code, { cluster: 'C' })
+      assert.deepEqual(decodeTopicList(body).topics, ['T'])
+    }
+  })
+
   it('leaves no timer running', async () => {
     const trial = new Trial()
     assert.equal(trial.clock.timerCount, 1)

@@ -5,6 +5,7 @@ import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { PullSysFlag } from '../../protocol/message/sys-flag.ts'
 import { type MessageQueue, messageQueueKey } from '../../protocol/model/message-queue.ts'
+import { isRetryTopic } from '../../protocol/model/names.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { Failover, type QueuePlace } from '../cluster/failover.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
@@ -333,6 +334,12 @@ class BacklogMover {
       this.#isAtEnd = true
       return this.#backlog.end - before
     }
+    // the commit would drop the retries that a policy has hidden from this user
+    if (isRetryTopic(this.#order.topic) && last.queueOffset + 1 - before > messages.length)
+      throw new ClientError(
+        'refused',
+        `Some retries in ${this.#order.topic} from offset ${before} on cannot be read. If a policy denies their topic, run the rescue as another user.`,
+      )
     await this.#moveTogether(messages)
     await this.#commit(last.queueOffset + 1)
     if (this.#committed === undefined) await this.#checkCommitted(last.queueOffset + 1)

@@ -2,6 +2,9 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { MemoryDisk } from '../../base/host/simulated/memory-disk.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
+import { RELEASE_0_2 } from '../../base/release.ts'
+import { BrokerFixture } from '../../broker/test-kit/broker-fixture.ts'
+import { followConfig } from './broker-config.ts'
 import { readConfig } from './config.ts'
 import { LiveConfig, readDynamicSettings } from './live-config.ts'
 import { isSettingName, settingNames, settingOf } from './settings.ts'
@@ -138,5 +141,23 @@ describe('R24: an unknown key of a change', () => {
     ])
       assert.throws(() => change(live, texts), { kind: 'badSetting' })
     assert.deepEqual(live.stored, {})
+  })
+})
+
+describe('a pull quota for a client', () => {
+  it('is stored only at its feature level', (t) => {
+    const test = BrokerFixture.open()
+    t.after(() => test.close())
+    const { features } = test.broker.store
+    const { live } = liveConfig({})
+    followConfig(live, test.broker)
+    const set = (rules: string) => live.change(new Map([['quotas', rules]]))
+    features.admit(RELEASE_0_2)
+    set('pull group:g 1/s')
+    assert.throws(() => set('pull client:a 1/s'), { kind: 'notSupported' })
+    assert.equal(live.values.quotas, 'pull group:g 1/s')
+    features.upgrade(4)
+    set('pull client:a 1/s')
+    assert.deepEqual(features.state.used, ['client-pull-quotas'])
   })
 })
