@@ -191,14 +191,14 @@ export class PopService implements BrokerFeature {
    * Reads the messages that a pop would take, without taking them.
    * @throws as `MessagePopper.check`, and errors of the disk
    */
-  async peek(asked: GroupQueue & { readonly countMax: number }, permit: ReadPermit): Promise<PopResult> {
+  async peek(asked: GroupQueue & { readonly countMax: number }, permit?: ReadPermit): Promise<PopResult> {
     const { clock, store } = this.#parts
     const request = { ...asked, isOrdered: false, attemptId: undefined }
     const query = { topic: this.popper.check(request), request }
     const slices = new WorkSlices(clock)
     let result = this.popper.startQuery(query)
     for (;;) {
-      const refusal = permit.consumeRefusal(request)
+      const refusal = permit?.consumeRefusal(request)
       if (refusal) throw refusal
       this.popper.peek(request, result, permit)
       if (result.isLoading) {
