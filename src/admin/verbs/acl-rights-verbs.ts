@@ -144,9 +144,17 @@ const revoke = deletion('acl', 'revoke', {
     const { brokers, names } = await changeUsers(context, input, {
       isRemoval: true,
       async make(server) {
-        const isHeld = (await heldRights(cluster, server, subject)).some((right) => isAbout(right, resource))
-        if (isHeld) await cluster.broker(server.address, RequestCode.AUTH_DELETE_ACL, { subject, resource })
-        return isHeld
+        const held = await heldRights(cluster, server, subject)
+        const remove = (policyType?: string) =>
+          cluster.broker(server.address, RequestCode.AUTH_DELETE_ACL, { subject, resource, policyType })
+        // a Default Allow would keep the access. A Default Deny stays
+        const isAllowed =
+          resource !== undefined &&
+          held.some((right) => right.decision === 'Allow' && isAbout(right, resource, 'Default'))
+        const isHeld = held.some((right) => isAbout(right, resource))
+        if (isAllowed) await remove('Default')
+        if (isHeld) await remove()
+        return isAllowed || isHeld
       },
     })
     const which = resource === undefined ? '' : ` for ${resource}`
@@ -206,9 +214,9 @@ function aclOf(input: Rights): FastJsonObject {
 }
 
 /** Brokers accept the type of a resource in any letter case, and a Kafka name for its alias. */
-function isAbout({ policy, resource }: Row, wanted: string | undefined): boolean {
+function isAbout({ policy, resource }: Row, wanted: string | undefined, type = 'Custom'): boolean {
   if (wanted === undefined) return true
-  return policy === 'Custom' && (resource === wanted || isSameResource(String(resource), wanted))
+  return policy === type && (resource === wanted || isSameResource(String(resource), wanted))
 }
 
 function rightsOf(acl: JsonFields, broker: string): Row[] {
