@@ -1,5 +1,7 @@
-import type { Action } from '../../auth/policy.ts'
+import type { Access, Action } from '../../auth/policy.ts'
+import type { KafkaCaller } from './call.ts'
 import { int32, withDefault } from './codec/schema.ts'
+import type { GatewayParts } from './kafka-parts.ts'
 
 /** The operations that a user may do, as bits. The default means that the client has not asked. */
 export const authorizedOperations = withDefault(int32, -(2 ** 31))
@@ -16,9 +18,20 @@ export const AclOperation = {
   IDEMPOTENT_WRITE: 1 << 12,
 } as const
 
-/** Each user has these. Kafka's calls that change a cluster are not served. */
-export const CLUSTER_OPERATIONS: number =
-  AclOperation.DESCRIBE | AclOperation.DESCRIBE_CONFIGS | AclOperation.IDEMPOTENT_WRITE
+const CLUSTER_OPERATIONS: OperationTable = [
+  [AclOperation.DESCRIBE, ['Get', 'List']],
+  [AclOperation.ALTER | AclOperation.ALTER_CONFIGS, ['Update']],
+]
+
+export function clusterAccess({ broker }: GatewayParts, anyOf: readonly Action[]): Access {
+  return { resource: { type: 'Cluster', name: broker.settings.brokerClusterName }, anyOf }
+}
+
+/** Each user may read the broker's defaults, and be an idempotent producer. */
+export function clusterOperationsOf(parts: GatewayParts, caller: KafkaCaller): number {
+  const granted = operationsIn(CLUSTER_OPERATIONS, (anyOf) => caller.mayDo(clusterAccess(parts, anyOf), true))
+  return granted | AclOperation.DESCRIBE_CONFIGS | AclOperation.IDEMPOTENT_WRITE
+}
 
 /** Kafka's operations on a kind of resource, and the actions that allow them. */
 export type OperationTable = readonly (readonly [bits: number, anyOf: readonly Action[]])[]

@@ -1,6 +1,8 @@
 // What the admin calls have in common.
+
 import type { Action } from '../../../auth/policy.ts'
 import { MqError } from '../../../base/errors.ts'
+import { clusterAccess } from '../authorized-operations.ts'
 import type { KafkaCaller } from '../call.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { array, int16, int32, nullable, string, struct } from '../codec/schema.ts'
@@ -23,16 +25,12 @@ export const CHANGE = { role: 'controller', permissions: 'perItem' } as const
 export const DESCRIBING: readonly Action[] = ['Get', 'List']
 
 /** @throws Refusal unless the user may do one of these with the cluster */
-export function requireCluster(
-  { broker }: GatewayParts,
-  caller: KafkaCaller,
-  anyOf: readonly Action[],
-): void {
-  const name = broker.settings.brokerClusterName
-  if (!caller.mayDo({ resource: { type: 'Cluster', name }, anyOf }))
+export function requireCluster(parts: GatewayParts, caller: KafkaCaller, anyOf: readonly Action[]): void {
+  const access = clusterAccess(parts, anyOf)
+  if (!caller.mayDo(access))
     throw new Refusal(
       ErrorCode.CLUSTER_AUTHORIZATION_FAILED,
-      `this call requires ${anyOf.join(' or ')} on Cluster:${name}`,
+      `this call requires ${anyOf.join(' or ')} on Cluster:${access.resource.name}`,
     )
 }
 

@@ -1,5 +1,5 @@
 import { type ClientRate, withClientRate } from '../../../broker/quotas/client-rates.ts'
-import { parseQuotaRules, type QuotaDirection } from '../../../broker/quotas/quota-rules.ts'
+import { featureOfQuotas, parseQuotaRules, type QuotaDirection } from '../../../broker/quotas/quota-rules.ts'
 import { configText } from '../audit/audit-items.ts'
 import { type AnyHandler, defineHandler } from '../call.ts'
 import { defineApi, type RequestOf, type ResponseOf } from '../codec/api.ts'
@@ -148,9 +148,14 @@ async function alter(
     const rates = ratesOf(entry)
     const setting = rates.reduce(withClientRate, settingOf(parts))
     refusingWith(ErrorCode.INVALID_REQUEST, () => parseQuotaRules(setting))
+    const feature = featureOfQuotas(setting)
+    if (feature && !parts.broker.store.features.allows(feature))
+      throw new Refusal(
+        ErrorCode.UNSUPPORTED_VERSION,
+        `${KEYS.pull} needs feature level ${feature.level}. Run: ternmq cluster upgrade`,
+      )
     if (validateOnly) return
-    // valid rules are refused only below their feature level
-    refusingWith(ErrorCode.UNSUPPORTED_VERSION, () => config.change(new Map([[SETTING, setting]])))
+    config.change(new Map([[SETTING, setting]]))
     for (const rate of rates) applied.push(rate)
   })
   if (applied.length === 0) return errors

@@ -7,11 +7,13 @@ import { ApiVersions } from '../api-versions.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { Fetch } from '../fetch/fetch-api.ts'
 import { ListOffsets, Wanted } from '../fetch/list-offsets-api.ts'
+import { upsertionOf } from '../test-kit/test-admin.ts'
 import { requestFrame, type TestKafkaClient } from '../test-kit/test-client.ts'
 import { fetchOf, partitionsOf } from '../test-kit/test-fetches.ts'
 import { TestKafka } from '../test-kit/test-kafka.ts'
 import { SaslAuthenticate, SaslHandshake } from './sasl-api.ts'
 import { LOGIN_MS_MAX, LOGIN_REQUEST_BYTES_MAX } from './sasl-session.ts'
+import { keyOfSalted } from './scram-keys.ts'
 
 const WRONG = 'Authentication failed: the user name or the password is wrong'
 
@@ -114,6 +116,24 @@ class Secured {
 }
 
 describe('SASL', () => {
+  it('admits a user with only a hash by PLAIN, and by the mechanism of that hash', async (t) => {
+    const secured = await Secured.open(t)
+    const { iterations, salt, saltedPassword } = upsertionOf('eve', 'pw', 512)
+    const hashes = { sha512: { iterations, salt, ...keyOfSalted('sha512', saltedPassword) } }
+    secured.users.set('eve', { ...user('eve', 'unknown to clients'), hashes })
+    const logins = [
+      await secured.plain('eve', 'pw'),
+      await secured.scram(512, 'eve', 'pw'),
+      await secured.plain('eve', 'guess'),
+      await secured.scram(512, 'eve', ''),
+      await secured.scram(256, 'eve', 'pw'),
+    ]
+    assert.deepEqual(
+      logins.map(({ result }) => result),
+      ['', '', WRONG, WRONG, WRONG],
+    )
+  })
+
   it('PLAIN admits a user with its password, and tells others nothing about the users', async (t) => {
     const secured = await Secured.open(t)
     const { kafka } = secured

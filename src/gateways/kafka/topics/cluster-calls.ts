@@ -1,5 +1,5 @@
 import { groupAccess } from '../../../auth/accesses.ts'
-import { authorizedOperations, CLUSTER_OPERATIONS } from '../authorized-operations.ts'
+import { authorizedOperations, clusterOperationsOf } from '../authorized-operations.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { defineApi } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
@@ -150,13 +150,13 @@ export function describeClusterHandler(parts: GatewayParts): AnyHandler {
     audit: 'none',
     skipsBarrier: true,
     prefersLeader: () => clusterIdOf(parts) === undefined,
-    handle: ({ endpointType, includeOperations }) =>
+    handle: ({ endpointType, includeOperations }, call) =>
       endpointType === BROKER_ENDPOINTS
         ? {
             clusterId: requireClusterId(parts),
             controllerId: leaderIdOf(cluster),
             brokers: cluster.nodes,
-            ...(includeOperations && { authorizedOperations: CLUSTER_OPERATIONS }),
+            ...(includeOperations && { authorizedOperations: clusterOperationsOf(parts, call) }),
           }
         : {
             errorCode: ErrorCode.MISMATCHED_ENDPOINT_TYPE,

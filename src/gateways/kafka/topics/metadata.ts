@@ -7,7 +7,7 @@ import { SystemTopic } from '../../../protocol/model/names.ts'
 import {
   AclOperation,
   authorizedOperations,
-  CLUSTER_OPERATIONS,
+  clusterOperationsOf,
   type OperationTable,
   operationsIn,
 } from '../authorized-operations.ts'
@@ -112,7 +112,7 @@ export function metadataHandler(parts: GatewayParts): AnyHandler {
     handle: async (request, call) => ({
       ...responseOf(parts, await lists.entriesOf(request, call)),
       ...(isForTool(request, call) && { brokers: runningNodesOf(parts.cluster) }),
-      ...(request.includeClusterOperations && { authorizedOperations: CLUSTER_OPERATIONS }),
+      ...(request.includeClusterOperations && { authorizedOperations: clusterOperationsOf(parts, call) }),
     }),
     refuse: ({ topics }, { errorCode }) =>
       responseOf(parts, topics?.map((topic) => ({ ...topic, errorCode })) ?? []),
