@@ -24,7 +24,11 @@ function tool(scenario, main) {
 }
 
 /** Passes a connected KafkaJS client of a kind to `use`. */
-async function asUser({ cluster }, { kind = 'admin', mechanism = 'scram-sha-512', username, password = `${username}-secret`, options }, use = () => undefined) {
+async function asUser(
+  { cluster },
+  { kind = 'admin', mechanism = 'scram-sha-512', username, password = `${username}-secret`, options },
+  use = () => undefined,
+) {
   const { Kafka, logLevel } = createRequire(inSuite('node/package.json'))('kafkajs')
   const kafka = new Kafka({
     ...{ brokers: [cluster.sasl], sasl: { mechanism, username, password }, logLevel: logLevel.NOTHING },
@@ -40,44 +44,60 @@ async function asUser({ cluster }, { kind = 'admin', mechanism = 'scram-sha-512'
 }
 
 function send(scenario, username, topic, value = 'v') {
-  return asUser(scenario, { kind: 'producer', username }, (producer) => producer.send({ topic, messages: [{ partition: 0, value }] }))
+  return asUser(scenario, { kind: 'producer', username }, (producer) =>
+    producer.send({ topic, messages: [{ partition: 0, value }] }),
+  )
 }
 
 function create(scenario, ...names) {
   const topics = names.map((topic) => ({ topic, numPartitions: 2 }))
-  return asUser(scenario, { username: 'operator' }, (admin) => admin.createTopics({ topics, waitForLeaders: false }))
+  return asUser(scenario, { username: 'operator' }, (admin) =>
+    admin.createTopics({ topics, waitForLeaders: false }),
+  )
 }
 
 /** Returns `TOPIC orders LITERAL ALLOW READ` for each ACL that kafka-acls has printed. */
 function aclsIn(output) {
-  return output.split('ResourcePattern').slice(1).flatMap((part) => {
-    const resource = /resourceType=(\w+), name=(.*?), patternType=(\w+)/.exec(part).slice(1).join(' ')
-    return [...part.matchAll(/operation=(\w+), permissionType=(\w+)/g)].map(([, operation, permission]) => `${resource} ${permission} ${operation}`)
-  }).sort()
+  return output
+    .split('ResourcePattern')
+    .slice(1)
+    .flatMap((part) => {
+      const resource = /resourceType=(\w+), name=(.*?), patternType=(\w+)/.exec(part).slice(1).join(' ')
+      return [...part.matchAll(/operation=(\w+), permissionType=(\w+)/g)].map(
+        ([, operation, permission]) => `${resource} ${permission} ${operation}`,
+      )
+    })
+    .sort()
 }
 
 const checks = {
   async 'kafka-acls'(scenario) {
     const acls = tool(scenario, `${TOOLS}.AclCommand`)
     const listed = async () => aclsIn(await acls('--list --principal User:shop'))
-    const isRefused = (topic) => eventually(() => assert.rejects(send(scenario, 'shop', topic), /Not authorized/))
+    const isRefused = (topic) =>
+      eventually(() => assert.rejects(send(scenario, 'shop', topic), /Not authorized/))
     await tool(scenario, CONFIGS)('--alter --user shop --add-config SCRAM-SHA-512=[password=shop-secret]')
     await create(scenario, 'shop.orders', 'shop.prices')
     await isRefused('shop.orders')
 
-    const producer = '--allow-principal User:shop --producer --idempotent --topic shop. --transactional-id shop --resource-pattern-type prefixed'
+    const producer =
+      '--allow-principal User:shop --producer --idempotent --topic shop. --transactional-id shop --resource-pattern-type prefixed'
     await acls(`--add ${producer}`)
     await eventually(() => send(scenario, 'shop', 'shop.prices', 'first'))
     await acls('--add --allow-principal User:shop --consumer --topic shop.prices --group shop.web')
     await acls('--add --deny-principal User:shop --operation Write --topic shop.prices')
     await isRefused('shop.prices')
     await send(scenario, 'shop', 'shop.orders')
-    await asUser(scenario, { kind: 'consumer', username: 'shop', options: { groupId: 'shop.web', maxWaitTimeInMs: 100 } }, async (consumer) => {
-      const values = []
-      await consumer.subscribe({ topic: 'shop.prices', fromBeginning: true })
-      await consumer.run({ eachMessage: async ({ message }) => values.push(String(message.value)) })
-      await eventually(() => assert.equal(values[0], 'first'))
-    })
+    await asUser(
+      scenario,
+      { kind: 'consumer', username: 'shop', options: { groupId: 'shop.web', maxWaitTimeInMs: 100 } },
+      async (consumer) => {
+        const values = []
+        await consumer.subscribe({ topic: 'shop.prices', fromBeginning: true })
+        await consumer.run({ eachMessage: async ({ message }) => values.push(String(message.value)) })
+        await eventually(() => assert.equal(values[0], 'first'))
+      },
+    )
 
     await acls(`--remove --force ${producer}`)
     await isRefused('shop.orders')
@@ -118,10 +138,18 @@ const checks = {
 
   async 'reassignments-and-elections'(scenario) {
     await create(scenario, 'placed')
-    assert.match(await tool(scenario, `${TOOLS}.reassign.ReassignPartitionsCommand`)('--list'), /No partition reassignments found/)
+    assert.match(
+      await tool(scenario, `${TOOLS}.reassign.ReassignPartitionsCommand`)('--list'),
+      /No partition reassignments found/,
+    )
     const elect = tool(scenario, `${TOOLS}.LeaderElectionCommand`)
     assert.match(await elect('--election-type preferred --topic placed --partition 0'), /already elected/)
   },
 }
 
-export const adminToolsSuite = scenarioSuite({ name: 'admin-tools', checks, short: ['kafka-log-dirs'], hasUsers: true })
+export const adminToolsSuite = scenarioSuite({
+  name: 'admin-tools',
+  checks,
+  short: ['kafka-log-dirs'],
+  hasUsers: true,
+})

@@ -1,11 +1,12 @@
 // Compares the gateway's schema tables with Kafka's own definitions, for each version that it offers. Random
 // messages are encoded from those definitions. The gateway must read each to its end, and write the same bytes.
-import { REFUSED_CALLS } from '../../../dist/gateways/kafka/admin/refused-calls.js'
+
 import assert from 'node:assert/strict'
 import { randomBytes, randomInt } from 'node:crypto'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { REFUSED_CALLS } from '../../../dist/gateways/kafka/admin/refused-calls.js'
 import { WireReader } from '../../../dist/gateways/kafka/codec/wire-reader.js'
 import { WireWriter } from '../../../dist/gateways/kafka/codec/wire-writer.js'
 import { projectDir } from '../../interop/runner/places.mjs'
@@ -118,7 +119,8 @@ function skipValue(reader, { fields, nullableVersions, type }, form) {
   if (size) reader.skip(size)
   else if (type === 'string' || type === 'bytes') assert.ok(reader[type]() !== null || mayBeNull)
   else if (type.startsWith('[]'))
-    for (let count = reader.count(); count > 0; count--) skipValue(reader, { fields, type: type.slice(2) }, form)
+    for (let count = reader.count(); count > 0; count--)
+      skipValue(reader, { fields, type: type.slice(2) }, form)
   else if (!mayBeNull || reader.int8() >= 0) {
     for (const field of presentOf(fields, form)) skipValue(reader, field, form)
     reader.skipTags()
@@ -130,7 +132,10 @@ function presentOf(fields, { version }) {
 }
 
 function structOf(fields, form) {
-  return [...presentOf(fields, form).flatMap((field) => fieldOf(field, form)), ...(form.isFlexible ? [0] : [])]
+  return [
+    ...presentOf(fields, form).flatMap((field) => fieldOf(field, form)),
+    ...(form.isFlexible ? [0] : []),
+  ]
 }
 
 function fieldOf(field, form) {
