@@ -17,6 +17,7 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
   'test/e2e/kafka-followers.test.ts': ['TERN_FORWARD_KAFKA_CALL'],
   'src/gateways/grpc/cluster/cluster-routes.test.ts': ['TERN_GET_GRPC_ROUTE', 'TERN_FORWARD_GRPC_CALL'],
   'test/e2e/pending.test.ts': ['TERN_LIST_DELAYS', 'TERN_COUNT_DELAYS', 'TERN_LIST_TRANSACTIONS'],
+  'test/simulation/raft/pending-deletion.test.ts': ['TERN_COUNT_PENDING', 'TERN_SKIP_RETRIES'],
   'test/e2e/import.test.ts': [
     'TERN_BEGIN_IMPORT',
     'TERN_GET_IMPORT_PROGRESS',

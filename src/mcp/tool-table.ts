@@ -105,7 +105,7 @@ export const toolTable: Readonly<Record<string, ToolTerms>> = {
   },
   'offset skip': {
     about:
-      'Moves a group to the end of a topic. It skips all messages that it has not read. offset_undo reverses it.',
+      'Moves a group to the end of a topic. It skips all messages that it has not read. offset_undo reverses it, except retries.',
   },
   'offset clone': { about: 'Replaces the offsets of a group in a topic by those of another group.' },
   'dlq redrive': {

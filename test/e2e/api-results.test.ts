@@ -164,7 +164,10 @@ it('the OpenAPI document describes the result of each offered verb', async (t) =
     await call('group progress', { group, clients: true })
     await call('group queues', { group })
     const ofTopic = await call('topic delete', { topic, preview: true })
-    assert.match(ofTopic.text ?? '', / Lost: 2 messages\. Unread: 2 by billing\.$/)
+    assert.match(
+      ofTopic.text ?? '',
+      / Lost: 2 messages\. Pending: 1 delayed message\. Unread: 2 by billing\.$/,
+    )
     assert.equal(ofTopic.present?.rows[0]?.messages, 2)
     assert.match(
       (await call('group delete', { group, preview: true })).text ?? '',

@@ -5,6 +5,7 @@ import { counted } from '../output/rows.ts'
 import type { JsonOnly, VerbContext } from '../verb.ts'
 import { topicReportsAt } from './broker-reports.ts'
 import { groupSummaries } from './group-summaries.ts'
+import { pendingAt, pendingText } from './pending-text.ts'
 import { type Scope, Survey } from './survey.ts'
 import { type GroupLag, topicRows } from './topic-summaries.ts'
 
@@ -17,30 +18,42 @@ export function topicLosses(
     const survey = new Survey(context)
     const [row = {}] = await topicRows(survey, scope, true)
     const what = isDlqTopic(scope.topic) ? 'dead letter' : 'message'
-    const lost = `Lost: ${amountOf(row.messages as number | undefined, what)}${await keptText(survey, scope)}.`
+    const pending = await pendingIn(survey, scope)
+    const lost = `Lost: ${amountOf(row.messages as number | undefined, what)}${await keptText(survey, scope)}.${pending && ` Pending: ${pending}.`}`
     const unread = ((row.groupList as JsonOnly).toJSON() as readonly GroupLag[])
       .filter(({ lag }) => lag !== 0)
       .sort((one, other) => (other.lag ?? 0) - (one.lag ?? 0))
       .map(({ group, lag }) => `${lag ?? 'an unknown number'} by ${group}`)
     if (unread.length > 0) return `${lost} Unread: ${firstFew(unread).join(', ')}.`
-    return `${lost} ${row.groups === 0 ? 'No group was found that consumes it.' : 'Its groups have read all.'}`
+    if (row.groups === 0) return `${lost} No group was found that consumes it.`
+    return pending ? lost : `${lost} Its groups have read all.`
   })
 }
 
 /** Sentences with the numbers of messages that are lost with a group, and of those that it leaves unread. */
 export function groupLosses(
   context: VerbContext,
-  scope: Scope & { readonly group: string },
+  scope: Scope & { readonly group: string; readonly offsets: boolean },
 ): Promise<string> {
   return unlessUnknown(async () => {
-    const [group] = await groupSummaries(new Survey(context), scope, 'ages')
+    const survey = new Survey(context)
+    const [group] = await groupSummaries(survey, scope, 'ages')
+    const all = await pendingIn(survey, scope)
+    const kept = scope.offsets ? '' : ' Without --offsets, popped messages and their retries stay.'
+    const pending = all && ` Pending in all: ${all}.${kept}`
     const open = group?.deadLettersOpen ? ` (${group.deadLettersOpen} not redriven)` : ''
     const letters = `${amountOf(group?.deadLetters, 'dead letter')}${open}`
     const retries = `${amountOf(group?.retryLag, 'message')} in its retry topic`
     // a group without offsets has no lag
     const lag = group?.topics.length === 0 && !group.isBroadcasting ? 0 : group?.lag
-    return `Lost: ${letters} and ${retries}. Left in its topics: ${amountOf(lag, 'unread message')}.`
+    return `Lost: ${letters} and ${retries}.${pending} Left in its topics: ${amountOf(lag, 'unread message')}.`
   })
+}
+
+/** Empty if nothing is pending. */
+async function pendingIn(survey: Survey, scope: Scope): Promise<string> {
+  const parts = await survey.collect(scope, async (broker) => [await pendingAt(survey, broker, scope)])
+  return pendingText(parts.flatMap(({ reports }) => reports))
 }
 
 /** Empty for a topic without retained records. */

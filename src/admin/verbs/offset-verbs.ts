@@ -11,6 +11,7 @@ import { isBroadcasting, mustExist } from '../groups/group-progress.ts'
 import { flag, moment, optionalInteger, required, requiredInteger, text, timeMs } from '../option.ts'
 import { byBrokerAndQueue, counted, namesOf, timeCells } from '../output/rows.ts'
 import { done, JsonOnly, type Output, type Row, table, type Verb, verb } from '../verb.ts'
+import { retryNotes, skipRetries } from './skipped-retries.ts'
 
 const ALL_QUEUES = -1
 const END = -1
@@ -91,31 +92,40 @@ const reset = verb('offset', 'reset', {
 const skip = verb('offset', 'skip', {
   about: 'move a group to the end of a topic, so that it skips all unread messages',
   empty: 'No queue matches. Nothing was changed.',
-  options: groupAndTopic,
+  options: {
+    ...groupAndTopic,
+    retries: flag('also drop its retries and unacknowledged messages of the topic, which cannot be undone'),
+  },
   positional: ['group', 'topic'],
   destroys: ({ group }) => group,
-  effect: ({ group }) => `This skips all unread messages of ${group}.`,
-  async question({ cluster }, { group, topic }) {
+  effect: ({ group, retries }) =>
+    `This skips all unread messages${retries ? ' and retries' : ''} of ${group}.`,
+  async question({ cluster }, input) {
+    const { group, topic } = input
     const rows = await offsetsOfGroup(cluster, group, topic)
+    const brokers = await cluster.readableOf(topic)
     // fails if the brokers would refuse the change
-    await plannedRows(cluster, {
-      brokers: await cluster.readableOf(topic),
-      fields: { topic, group, timestamp: END },
-    })
+    await plannedRows(cluster, { brokers, fields: { topic, group, timestamp: END } })
     const unread = rows.reduce(
       (sum, { lag, maxOffset, minOffset }) => sum + Number(lag ?? Number(maxOffset) - Number(minOffset)),
       0,
     )
-    return `Group ${group} will skip ${counted(unread, 'unread message')} of ${topic}.`
+    const skipped = `Group ${group} will skip ${counted(unread, 'unread message')} of ${topic}.`
+    return [skipped, ...(await retryNotes(cluster, brokers, input))].join(' ')
   },
   mqadmin: {
     name: 'skipAccumulatedMessage',
     flags: { 'g,group': 'group', 't,topic': 'topic', 'f,force': '', 'c,cluster': '' },
   },
-  async run({ cluster }, { group, topic }) {
+  async run({ cluster }, input) {
+    const { group, topic } = input
     const before = await offsetsOfGroup(cluster, group, topic)
     const fields = { topic, group, timestamp: END }
-    return move(cluster, { group, topic, before }, { brokers: await cluster.mastersOf(topic), fields })
+    const brokers = await cluster.mastersOf(topic)
+    const moved = await move(cluster, { group, topic, before }, { brokers, fields })
+    const notes = await retryNotes(cluster, brokers, input)
+    if (input.retries) await skipRetries(cluster, brokers, input)
+    return table(moved.rows, COLUMNS, [moved.note ?? [], notes].flat())
   },
 })
 
@@ -194,6 +204,8 @@ const undo = verb('offset', 'undo', {
 
 export const offsetVerbs: readonly Verb[] = [show, reset, skip, clone, changes, undo]
 
+type Table = Output & { kind: 'table' }
+
 interface ResetPlace {
   readonly topic: string
   readonly broker: string | undefined
@@ -229,7 +241,7 @@ async function move(
   cluster: Cluster,
   { group, topic, before }: Moving,
   { brokers, fields }: { brokers: readonly BrokerAddress[]; fields: Fields },
-): Promise<Output> {
+): Promise<Table> {
   const moved = new Map<string, number>()
   for (const { address } of brokers) {
     const request = { ...fields, isForce: true, isKnownGroup: true }
@@ -260,7 +272,7 @@ async function move(
 }
 
 /** Members that broadcast keep their own offsets, so those of the broker are not shown. */
-function broadcastTable(group: string, rows: readonly Row[]): Output {
+function broadcastTable(group: string, rows: readonly Row[]): Table {
   return table(
     rows.map((row) => ({ ...row, before: undefined, messages: undefined })),
     COLUMNS,

@@ -49,6 +49,7 @@ import {
 } from '../topics/topic-settings.ts'
 import { putTopics, reduceReadQueues } from '../topics/unread-queues.ts'
 import { done, NothingDeletedError, type Row, table, type Verb, verb } from '../verb.ts'
+import { checkRetriesDeleted } from './skipped-retries.ts'
 
 const QUEUES = { min: 1, max: 65_536 }
 const PERM_ABOUT = 'permissions. 4 or R: read, 2 or W: write, 6 or RW: both'
@@ -223,6 +224,7 @@ const remove = deletion('topic', 'delete', {
       if (await cluster.topicConfig(master.address, topic)) having.push(master)
       await cluster.broker(master.address, RequestCode.DELETE_TOPIC_IN_BROKER, { topic })
     }
+    await checkRetriesDeleted(cluster, having, topic)
     const hadOnlyRoute = having.length === 0 && !part && (await routeOf(cluster, topic)) !== undefined
     const notes = part
       ? await leftoversOf(context, part)

@@ -30,7 +30,7 @@ export async function countPending(broker: Broker, scope: MarkScope): Promise<Pe
     counts.half = await countOpen(broker, topic)
     const parked = store.queues.existing(SystemTopic.TRANS_CHECK_MAX_TIME, 0)
     if (parked)
-      await search.visit(parked, parked.localStart, (properties, at) => {
+      await search.visit(parked, broker.views.of(parked).start, (properties, at) => {
         if (properties.optionalText(PropertyName.REAL_TOPIC) === topic && !transactions.resumed.has(at))
           counts.half++
       })

@@ -4,6 +4,7 @@ import { useVerb } from '../../api/queries.ts'
 import type { GroupRow, Maybe } from '../../api/rows.ts'
 import { ChangeForm } from '../../parts/change-form.tsx'
 import { DataTable } from '../../parts/data-table.tsx'
+import { DeletionLosses } from '../../parts/deletion-losses.tsx'
 import { ChangeButton } from '../../parts/dialog.tsx'
 import { Link, NameLink } from '../../parts/links.tsx'
 import { ErrorNotice, Notice } from '../../parts/notice.tsx'
@@ -117,6 +118,7 @@ function Actions({ summary }: { readonly summary: GroupRow }): ReactNode {
               },
             )}
           </Notice>
+          <DeletionLosses verb="group delete" input={{ group, offsets: true }} />
         </ChangeForm>
       </ChangeButton>
     </>

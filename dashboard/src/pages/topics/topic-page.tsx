@@ -5,6 +5,7 @@ import { useVerb } from '../../api/queries.ts'
 import type { GroupRow, Maybe, TopicRow } from '../../api/rows.ts'
 import { ChangeForm } from '../../parts/change-form.tsx'
 import { DataTable } from '../../parts/data-table.tsx'
+import { DeletionLosses } from '../../parts/deletion-losses.tsx'
 import { ChangeButton } from '../../parts/dialog.tsx'
 import { Link } from '../../parts/links.tsx'
 import { ErrorNotice, Notice, Pill } from '../../parts/notice.tsx'
@@ -109,6 +110,7 @@ function Actions({
               },
             )}
           </Notice>
+          <DeletionLosses verb="topic delete" input={{ topic }} />
         </ChangeForm>
       </ChangeButton>
     </>

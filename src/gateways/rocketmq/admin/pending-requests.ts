@@ -1,13 +1,24 @@
-import { asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
-import { onCluster, onConsumed, oneOrAll, onTopic, READS } from '../../../auth/requests/rights.ts'
+import { asChange, asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
+import {
+  both,
+  ifPresent,
+  onCluster,
+  onConsumed,
+  oneOrAll,
+  onGroup,
+  onTopic,
+  READS,
+} from '../../../auth/requests/rights.ts'
 import { MqError } from '../../../base/errors.ts'
 import { messageProgress } from '../../../broker/admin/message-progress.ts'
+import { countPending } from '../../../broker/admin/pending-counts.ts'
 import { countDelays, listDelays } from '../../../broker/admin/pending-delays.ts'
 import { listTransactions } from '../../../broker/admin/pending-transactions.ts'
 import { kindOfRecord } from '../../../broker/admin/record-kind.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { encodeKafkaTransactions } from '../../../protocol/body/kafka-transactions.ts'
 import { encodeMessageProgress } from '../../../protocol/body/message-progress.ts'
+import { encodePendingCounts } from '../../../protocol/body/pending-counts.ts'
 import { encodePendingList, PENDING_COUNT_MAX } from '../../../protocol/body/pending-messages.ts'
 import { encodeKindOfRecord } from '../../../protocol/body/record-kind.ts'
 import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
@@ -22,6 +33,10 @@ export const pendingRequests = {
   TERN_LIST_KAFKA_TRANSACTIONS: asQuery(oneOrAll('topic', onTopic('topic', ...READS))),
   TERN_GET_RECORD_KIND: asQuery(onTopic('topic', ...READS)),
   TERN_GET_MESSAGE_PROGRESS: asQuery(onConsumed('Get')),
+  TERN_COUNT_PENDING: asQuery(
+    both(ifPresent('topic', onTopic('topic', 'Get')), ifPresent('group', onGroup('group', 'Get'))),
+  ),
+  TERN_SKIP_RETRIES: asChange(both(onTopic('topic', 'Update'), onGroup('group', 'Update'))),
 } satisfies Declarations
 
 /** Requests about messages that wait: for their time, their producer, or a group. */
@@ -54,6 +69,14 @@ export function pendingHandlers(broker: Broker, senders: Senders): HandlerFamily
       const wanted = { id: request.optionalText('group'), isShown: senders.readable(request) }
       return { body: encodeKafkaTransactions(listKafkaTransactions(broker, wanted, countOf(request))) }
     },
+    [RequestCode.TERN_COUNT_PENDING]: async (request) => {
+      const [group, topic] = ['group', 'topic'].map((name) => request.optionalText(name) || undefined)
+      if (!group && !topic)
+        throw new MqError('invalidParameter', 'the request needs a topic, a group or both')
+      return { body: encodePendingCounts(await countPending(broker, { group, topic })) }
+    },
+    [RequestCode.TERN_SKIP_RETRIES]: (request) =>
+      broker.deletions.skipRetries(request.text('group'), request.text('topic'))?.then(() => ({})) ?? {},
     [RequestCode.TERN_GET_RECORD_KIND]: async (request) => {
       const queue = { topic: request.text('topic'), queueId: request.integer('queueId') }
       return { body: encodeKindOfRecord(await kindOfRecord(broker, queue, request.integer('offset'))) }

@@ -1,0 +1,41 @@
+import { ClientError } from '../../client/client-error.ts'
+import { decodePendingCounts, type PendingCounts } from '../../protocol/body/pending-counts.ts'
+import { RequestCode } from '../../protocol/frame/request-code.ts'
+import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
+import type { Scope } from './survey.ts'
+
+const NOUNS = [
+  ['delayed', 'delayed message', 'delayed messages'],
+  ['half', 'uncommitted message', 'uncommitted messages'],
+  ['held', 'unacknowledged message', 'unacknowledged messages'],
+  ['retries', 'retry', 'retries'],
+] as const
+
+/** Undefined if the broker does not say: RocketMQ and TernMQ before 0.5.0 cannot, and a user may lack the right. */
+export async function pendingAt(
+  cluster: Cluster,
+  { address }: BrokerAddress,
+  { group, topic }: Scope,
+): Promise<PendingCounts | undefined> {
+  try {
+    return decodePendingCounts(
+      (await cluster.broker(address, RequestCode.TERN_COUNT_PENDING, { group, topic })).body,
+    )
+  } catch (error) {
+    if (error instanceof ClientError) return undefined
+    throw error
+  }
+}
+
+/**
+ * Adds up the counts of several brokers, as in "2 delayed messages, 1 retry".
+ * @returns empty if it is certain that nothing is pending
+ */
+export function pendingText(counts: readonly (PendingCounts | undefined)[]): string {
+  const text = NOUNS.flatMap(([kind, one, many]) => {
+    const sum = counts.reduce((total, each) => total + (each?.[kind] ?? 0), 0)
+    return sum === 0 ? [] : [`${sum} ${sum === 1 ? one : many}`]
+  }).join(', ')
+  if (counts.every((each) => each?.isPartial === false)) return text
+  return text === '' ? 'an unknown number of messages' : `at least ${text}`
+}
