@@ -1,13 +1,22 @@
 import { messageOf } from '../../base/errors.ts'
 import { ClientError } from '../../client/client-error.ts'
+import { DLQ_CAUSE, DLQ_REASON } from '../../protocol/message/dead-letter-reason.ts'
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { ProducerMark } from '../../protocol/message/producer-mark.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
-import { isSystemTopic, SystemTopic } from '../../protocol/model/names.ts'
+import {
+  isDlqTopic,
+  isSystemTopic,
+  popRetryTopicOf,
+  popRetryTopicV2Of,
+  retryTopicOf,
+  SystemTopic,
+} from '../../protocol/model/names.ts'
 import type { SetAsideMessage } from '../store-tool.ts'
 import type { VerbContext } from '../verb.ts'
+import { popOwnerOf } from './pop-owner.ts'
 import { isCopyOf, Pace, resend, withSameKey } from './resend.ts'
 
 /** Topic and queue to restore a message to. */
@@ -139,13 +148,37 @@ async function restoreOne(
       'notSupported',
       'the message has no unique id, so all messages before it must be sent first',
     )
-  const address = await addressOf(context, target.topic, message)
+  const owner = await popOwnerOf(message, (topic) => exists(context, topic))
+  const address = await addressOf(context, owner?.topic ?? target.topic, message)
   // a delayed message waits in a topic of the broker until it is due
   const topics = target.delay ? [target.topic, message.topic] : [target.topic]
-  for (const topic of topics) if (await isThere(context, message, { address, topic })) return 'skipped'
+  if (owner)
+    for (const nameOf of [retryTopicOf, popRetryTopicOf, popRetryTopicV2Of])
+      topics.push(nameOf(owner.group, owner.topic))
+  for (const topic of new Set(topics))
+    if (await isThere(context, message, { address, topic })) return 'skipped'
   await pace.step()
-  await send(context, message, { ...target, address })
+  if (owner) {
+    // as in a redrive: a send to the retry topic of pops would belong to the group with that whole name
+    const popTime = message.properties.get(PropertyName.FIRST_POP_TIME) ?? String(message.storeTimestamp)
+    await resend(context.cluster, message, {
+      ...{ address, topic: retryTopicOf(owner.group), queueId: -1, drop: [PropertyName.RETRY_TOPIC] },
+      set: [
+        [PropertyName.RETRY_TOPIC, owner.topic],
+        [PropertyName.FIRST_POP_TIME, popTime],
+      ],
+    })
+  } else await send(context, message, { ...target, address })
   return 'restored'
+}
+
+async function exists({ cluster }: VerbContext, topic: string): Promise<boolean> {
+  try {
+    return (await cluster.mastersOf(topic)).length > 0
+  } catch (error) {
+    if (!isMissingTopic(error)) throw error
+    return false
+  }
 }
 
 function countsOf(
@@ -217,6 +250,8 @@ async function send(
 ): Promise<void> {
   const isOver = delay?.[0] === PropertyName.TIMER_DELIVER_MS && Number(delay[1]) <= clock.nowMs()
   const set = delay && !isOver ? [delay] : []
+  if (isDlqTopic(topic))
+    for (const pair of message.properties) if (pair[0] === DLQ_CAUSE || pair[0] === DLQ_REASON) set.push(pair)
   await resend(cluster, message, { address, topic, queueId, drop: [], set })
 }
 

@@ -69,6 +69,12 @@ describe('the cause of a dead letter', () => {
     assert.deepEqual(await reasons(test), ['exhausted', 'rejected: no card', 'tooLarge', 'rejected'])
   })
 
+  it('stays in a dead letter that is restored', async (t) => {
+    const test = opened(t)
+    await test.send({ topic: DLQ, properties: { ...INHERITED, COPIED_FROM: '1' } })
+    assert.deepEqual(await reasons(test), ['denied: inherited'])
+  })
+
   it('is set for popped messages', async (t) => {
     const test = opened(t)
     const pops = new TestPops(test, { countMax: 1, invisibleMs: 500 })

@@ -38,7 +38,7 @@ import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
 import type { CopyChanges, MessageCopier } from '../send/message-copier.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import { firstTopicOf } from './copy-origins.ts'
-import { isRedriven } from './redriven-letters.ts'
+import { isRedriven, isRestored } from './redriven-letters.ts'
 import type { RetryOwners } from './retry-owners.ts'
 import { decideRetry, type RetryDecision } from './retry-rules.ts'
 
@@ -192,7 +192,7 @@ export class MessageRetry {
   readonly divert = (message: IncomingMessage, properties: StoredProperties): Diversion | undefined => {
     const { topic } = message
     if (!topic?.isRetry) {
-      if (isDlqTopic(message.topicName))
+      if (isDlqTopic(message.topicName) && !isRestored(message, properties))
         properties.set(sentReasonOf(properties, 'rejected'), OF_EARLIER_FAILURE)
       return undefined
     }

@@ -1,3 +1,4 @@
+import { GIVEN_CAUSE } from '../../protocol/message/dead-letter-reason.ts'
 import { COPIED_FROM } from '../../protocol/message/message-copy.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import type { IncomingMessage } from '../message/incoming-message.ts'
@@ -10,4 +11,9 @@ import type { StoredProperties } from '../message/stored-properties.ts'
 export function isRedriven({ reconsumeTimes, topic }: IncomingMessage, { scan }: StoredProperties): boolean {
   if (!topic?.isRetry || reconsumeTimes !== 0) return false
   return scan.find(COPIED_FROM) >= 0 && scan.find(PropertyName.DELAY) < 0
+}
+
+/** Whether `store restore` sends this message to a dead-letter topic. It then keeps its cause. */
+export function isRestored({ reconsumeTimes }: IncomingMessage, { scan }: StoredProperties): boolean {
+  return reconsumeTimes === 0 && scan.find(COPIED_FROM) >= 0 && scan.find(GIVEN_CAUSE) < 0
 }

@@ -105,7 +105,7 @@ describe('owners of one retry topic', () => {
         await teams.test.send({ topic: SHARED, body: 'sent', properties: { TERN_RETRY_GROUP: 'a' } })
         assert.deepEqual(features.state.used, replica === RELEASE ? ['separate-retries'] : [])
         for (let round = 0; round < 2; round++) {
-          assert.equal((await teams.test.broker.pops.peek(teams.ab.request)).count, 1)
+          assert.equal((await teams.test.broker.pops.peek(teams.ab.request, waiterOf(1, []).permit)).count, 1)
           assert.deepEqual([await teams.a.bodies(), await teams.ab.bodies()], [['a'], ['ab']])
           await teams.restart()
           await teams.expire()
@@ -128,6 +128,19 @@ describe('owners of one retry topic', () => {
     assert.deepEqual(await teams.pulled(), ['delayed', 'sent', 'unknown'])
     assert.equal((await teams.pulled('tool')).length, 7)
     assert.deepEqual(teams.test.broker.retryOwners.untraceable, { count: 1, topic: SHARED })
+  })
+
+  it('get the copies that tools send to their own group', async (t) => {
+    const teams = new Teams(t)
+    teams.test.broker.store.features.admit(ROCKETMQ)
+    teams.test.topic('%RETRY%a', 1)
+    await teams.a.pop()
+    const properties = { ...POPPED, COPIED_FROM: '1', RETRY_TOPIC: 'b_c' }
+    await teams.test.send({ topic: '%RETRY%a', body: 'copy', properties })
+    assert.deepEqual(
+      [await teams.ab.bodies(), await teams.pulled(), await teams.a.bodies()],
+      [[], [], ['copy']],
+    )
   })
 
   it('do not get the old retries of a group that is gone', async (t) => {
