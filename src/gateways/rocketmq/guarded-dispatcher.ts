@@ -5,9 +5,9 @@ import { RequestDispatcher } from '../../remoting/request-dispatcher.ts'
 import { permissionTestHandlers } from './admin/permission-test.ts'
 import { auditLogHandlers } from './audit/history-requests.ts'
 import { RequestAudit, type RequestAuditParts } from './audit/request-audit.ts'
-import { QuotaThrottle } from './guard/quota-throttle.ts'
 import { RequestGuard } from './guard/request-guard.ts'
 import { Senders } from './guard/senders.ts'
+import { QuotaThrottle } from './quotas/quota-throttle.ts'
 import { declarationOf, isSupported } from './requests.ts'
 
 /** What a server gives its gateway for the checks and the audit log. */

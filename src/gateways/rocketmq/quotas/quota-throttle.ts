@@ -6,8 +6,8 @@ import { ACCESS_KEY } from '../../../protocol/frame/signature.ts'
 import { BATCH_ENTRY_BYTES_MIN } from '../../../protocol/message/message-batch.ts'
 import type { RemotingConnection, RequestSink } from '../../../remoting/remoting-connection.ts'
 import type { Throttle } from '../../../remoting/request-dispatcher.ts'
+import type { RequestGuardParts } from '../guard/request-guard.ts'
 import { isBatch } from '../send/send-fields.ts'
-import type { RequestGuardParts } from './request-guard.ts'
 
 /**
  * Pulls wait at most this long for their quota. After that they get an error, and official clients
