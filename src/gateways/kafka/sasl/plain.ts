@@ -24,7 +24,7 @@ export class PlainLogin implements Login {
     return { reply: Buffer.alloc(0), principal }
   }
 
-  /** Each refusal costs both derivations, so that its time does not show whether the user exists. */
+  /** The time can show that a user with hashes exists. So does the salt in SCRAM's challenge. */
   async #userWithHash({
     password,
     user,
@@ -35,13 +35,10 @@ export class PlainLogin implements Login {
     const { authority, isWanted, keys } = this.#parts
     const principal = authority.principal(user)
     for (const hash of SCRAM_HASHES) {
-      const key = await keys.derive(
-        hash,
-        { password, salting: keys.saltingOf(hash, user, principal) },
-        isWanted,
-      )
       const stored = principal?.hashes?.[hash]
-      if (key && stored && isSameSecret(key.storedKey, stored.storedKey)) return principal
+      if (!stored) continue
+      const key = await keys.derive(hash, { password, salting: stored }, isWanted)
+      if (key && isSameSecret(key.storedKey, stored.storedKey)) return principal
     }
     return undefined
   }
