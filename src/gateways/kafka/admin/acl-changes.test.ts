@@ -99,22 +99,27 @@ function changeAtRandom(random: SeededRandom, before: Policies): { policies: Pol
   return { policies: add(before, text), expected: [...acls, aclOf(text)] }
 }
 
+/** @returns how many of 20 random changes were accepted */
+function checkChanges(seed: number): number {
+  let acceptedCount = 0
+  const random = new SeededRandom(seed)
+  let stored = NONE
+  for (let step = 0; step < 20; step++)
+    try {
+      const { expected, policies } = changeAtRandom(random, stored)
+      stored = decodeAcl(fastJsonBytes(aclJson({ subject: 'User:ann', policies })), '').policies
+      for (const acls of [expected, listed(stored)]) assertMeans(stored, acls, `seed ${seed}`)
+      acceptedCount++
+    } catch (error) {
+      if (!(error instanceof Refusal)) throw error
+    }
+  return acceptedCount
+}
+
 describe("Kafka's ACLs as policies", () => {
   it('decide as Kafka does after each change that is accepted, and are listed with that meaning', () => {
     let acceptedCount = 0
-    for (let seed = 1; seed <= 40; seed++) {
-      const random = new SeededRandom(seed)
-      let stored = NONE
-      for (let step = 0; step < 20; step++)
-        try {
-          const { expected, policies } = changeAtRandom(random, stored)
-          stored = decodeAcl(fastJsonBytes(aclJson({ subject: 'User:ann', policies })), '').policies
-          for (const acls of [expected, listed(stored)]) assertMeans(stored, acls, `seed ${seed}`)
-          acceptedCount++
-        } catch (error) {
-          if (!(error instanceof Refusal)) throw error
-        }
-    }
+    for (let seed = 1; seed <= 40; seed++) acceptedCount += checkChanges(seed)
     assert.ok(acceptedCount > 600, `only ${acceptedCount} of 800`)
   })
 
