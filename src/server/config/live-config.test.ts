@@ -149,7 +149,7 @@ describe('a pull quota for a client', () => {
     const test = BrokerFixture.open()
     t.after(() => test.close())
     const { features } = test.broker.store
-    const { live } = liveConfig({})
+    const { live } = liveConfig(t)
     followConfig(live, test.broker)
     const set = (rules: string) => live.change(new Map([['quotas', rules]]))
     features.admit(RELEASE_0_2)
