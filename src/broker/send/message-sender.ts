@@ -8,7 +8,6 @@ import { PRIORITY_PROPERTY, PropertyName } from '../../protocol/message/message-
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { CRC_PROPERTY_BYTES } from '../../protocol/message/record-draft.ts'
 import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
-import { STORED_BODY_BYTES_MAX } from '../../protocol/model/body-limits.ts'
 import { isDlqTopic } from '../../protocol/model/names.ts'
 import { MessageDraft } from '../../store/append/message-draft.ts'
 import type { AppendOutcome, AppendWaiter } from '../../store/append/pending-appends.ts'
@@ -32,8 +31,10 @@ import {
   StoredProperties,
 } from '../message/stored-properties.ts'
 import type { Topic } from '../metadata/topic-table.ts'
+import type { TopicPolicies } from '../retention/topic-policies.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import { checkBatched, refuseBatched } from './batched-requests.ts'
+import { mayBeOversized } from './oversized-copies.ts'
 
 /** Bits of sysFlag that clients may set. The broker sets the others. */
 const CLIENT_SYS_FLAGS =
@@ -59,6 +60,7 @@ export class MessageSender {
   dedup: Deduplication | undefined
   readonly #settings: BrokerSettings
   readonly #store: MessageStore
+  readonly #policies: TopicPolicies
   readonly #stats: BrokerStats
   readonly #clock: Clock
   readonly #random: Random
@@ -86,6 +88,7 @@ export class MessageSender {
   constructor(parts: {
     settings: BrokerSettings
     store: MessageStore
+    policies: TopicPolicies
     stats: BrokerStats
     clock: Clock
     random: Random
@@ -94,6 +97,7 @@ export class MessageSender {
     const { settings, random } = parts
     this.#settings = settings
     this.#store = parts.store
+    this.#policies = parts.policies
     this.#stats = parts.stats
     this.#clock = parts.clock
     this.#random = random
@@ -251,7 +255,11 @@ export class MessageSender {
 
   /** A Kafka record can be empty or exceed `maxMessageSize`, and must not get stuck in a retry or as a dead letter. */
   #checkUnusualSize(message: IncomingMessage, bodyBytes: number): void {
-    if ((this.#isCopy || isForFailed(message)) && bodyBytes <= STORED_BODY_BYTES_MAX) return
+    const isFailed = isForFailed(message)
+    if (this.#isCopy || isFailed) {
+      const parts = { policies: this.#policies, store: this.#store }
+      if (bodyBytes === 0 || mayBeOversized(parts, message, this.properties.scan, isFailed)) return
+    }
     if (bodyBytes === 0) throw new MqError('badBody', 'the message body is empty')
     throw new MqError(
       'messageIllegal',

@@ -1,0 +1,43 @@
+import { MqError } from '../../base/errors.ts'
+import { decodeMessage } from '../../protocol/message/message-codec.ts'
+import { COPIED_FROM } from '../../protocol/message/message-copy.ts'
+import { parseOffsetMessageId } from '../../protocol/message/message-id.ts'
+import { PropertyName } from '../../protocol/message/message-properties.ts'
+import type { PropertyScan } from '../../protocol/message/property-scan.ts'
+import { SIZE_LIMIT_BYTES_MAX } from '../../protocol/model/body-limits.ts'
+import type { MessageStore } from '../../store/message-store.ts'
+import type { IncomingMessage } from '../message/incoming-message.ts'
+import type { TopicPolicies } from '../retention/topic-policies.ts'
+
+/**
+ * Whether a message that a client sends again may exceed `maxMessageSize`. Its topic must allow the size, or the log
+ * must have its original: that can come from a compressed batch, or from a time with a higher limit.
+ * @param isFailed whether it goes to a retry or dead-letter topic. The topic that it has failed in decides then
+ * @throws AwaitsRepair, the disk's error
+ */
+export function mayBeOversized(
+  { policies, store }: { readonly policies: TopicPolicies; readonly store: MessageStore },
+  message: IncomingMessage,
+  properties: PropertyScan,
+  isFailed: boolean,
+): boolean {
+  const body = message.body.subarray(message.bodyAt, message.bodyEnd)
+  const origin = isFailed ? properties.optionalText(PropertyName.RETRY_TOPIC) : undefined
+  const { batchBytesMax = 0 } = policies.of(origin ?? message.topicName)
+  if (body.length <= Math.min(batchBytesMax, SIZE_LIMIT_BYTES_MAX)) return true
+  return [COPIED_FROM, PropertyName.ORIGIN_MESSAGE_ID].some((name) => {
+    const offset = logOffsetOf(properties.optionalText(name))
+    const original = offset === undefined ? undefined : store.recordAt(offset)
+    return original !== undefined && decodeMessage(original).body.equals(body)
+  })
+}
+
+/** Undefined if it is no offset id. */
+function logOffsetOf(id: string | undefined): number | undefined {
+  try {
+    return id === undefined ? undefined : parseOffsetMessageId(id).offset
+  } catch (error) {
+    if (error instanceof MqError) return undefined
+    throw error
+  }
+}
