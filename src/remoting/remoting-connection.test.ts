@@ -238,7 +238,7 @@ describe('RemotingConnection with invalid input', () => {
     assert.equal((await ends.result(client.invoke(SERVER_ADDRESS, { code: ECHO }, 3000))).code, 0)
   })
 
-  it('stops reading if the peer does not read, and closes at three times the limit', async () => {
+  it('stops reading if the peer does not read, and closes if one response is far above the limit', async () => {
     const limits = { ...CONNECTION_LIMITS, unreadBytesMax: 1_000_000 }
     const ends = await echoEnds({ limits })
     const raw = await ends.rawConnection()
@@ -271,6 +271,19 @@ describe('RemotingConnection with invalid input', () => {
     await ends.clock.advance(100)
     assert.deepEqual([sizes, ends.server.connections.size], [[], 1])
     assert(serverSide(ends).unsentBytes > 2_000_000)
+  })
+
+  it('closes at twice the limit if no large response is unread', async () => {
+    const ends = await echoEnds({ limits: { ...CONNECTION_LIMITS, unreadBytesMax: 1_000_000 } })
+    await ends.rawConnection()
+    await ends.clock.advance(10)
+    const connection = serverSide(ends)
+    while (ends.server.connections.size > 0) {
+      assert(connection.unsentBytes <= 2_000_000, `${connection.unsentBytes} unsent bytes`)
+      connection.sendOneway({ code: NOTE, body: Buffer.alloc(300_000) })
+      await ends.clock.advance(10)
+    }
+    assert.match(ends.log.lines.join(), /does not read its responses/)
   })
 
   it('continues after a slow peer has read its responses', async () => {

@@ -48,6 +48,8 @@ export abstract class PeerConnection implements WaitingPeer {
   #inFlightBytes = 0
   #isNew = true
   #isDirty = false
+  /** Whether the unread output includes a write that alone exceeds `unreadBytesMax`. */
+  #hasLargeWrite = false
   #isPaused = false
   #isWorking = false
   /** Number of requests that later ones must not overtake. */
@@ -477,8 +479,11 @@ export abstract class PeerConnection implements WaitingPeer {
     const { clock, limits, log } = this.#parts
     this.lastActiveMs = clock.monoMs()
     this.#passedBytes += this.output.bytes
+    this.#hasLargeWrite =
+      this.output.bytes > limits.unreadBytesMax ||
+      (this.#hasLargeWrite && this.#connection.bufferedBytes > limits.unreadBytesMax)
     this.output.flush(this.#connection)
-    if (this.#connection.bufferedBytes > 3 * limits.unreadBytesMax) {
+    if (this.#connection.bufferedBytes > (this.#hasLargeWrite ? 3 : 2) * limits.unreadBytesMax) {
       log.warn(
         { peer: this.address, bytes: this.#connection.bufferedBytes },
         'closed a connection that does not read its responses',

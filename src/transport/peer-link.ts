@@ -13,8 +13,8 @@ export interface PeerLimits {
    */
   readonly inFlightBytesMax: number
   /**
-   * Reading pauses when this many bytes of output are not read by the peer. At three times as many, the
-   * connection is closed. That leaves room for one more response of the largest size.
+   * Reading pauses when this many bytes of output are not read by the peer. At twice as many, the
+   * connection is closed. While a single larger write is unread, three times as many are allowed.
    */
   readonly unreadBytesMax: number
 }
