@@ -2,10 +2,12 @@ import { MqError } from '../../base/errors.ts'
 import { firstIndex } from '../../base/first-index.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import { type CommittedRange, IMPORT_ENTRIES_MAX } from '../../protocol/body/import-bodies.ts'
+import { decodeMessages, encodeMessage } from '../../protocol/message/message-codec.ts'
 import { recordsIn } from '../../protocol/message/record-scan.ts'
 import { isReadable } from '../../protocol/model/permission.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import type { Broker } from '../broker.ts'
+import { hasAppendTimeAt } from '../retention/topic-policies.ts'
 import { shuttingDown } from '../shutting-down.ts'
 import type { QueueView } from '../view/queue-view.ts'
 
@@ -65,7 +67,7 @@ export class CommittedRecords {
       if (from >= view.end) return { records: NONE, first: from, next: from }
       const count = Math.min(Math.max(countMax, 1), IMPORT_ENTRIES_MAX)
       const loading = ranges.read(view, { from, countMax: count, bytesMax: Number.POSITIVE_INFINITY })
-      if (!loading) return this.#partOf(view, from)
+      if (!loading) return this.#withAppendTimes(place, this.#partOf(view, from))
       // the read may have skipped damaged records
       from = ranges.next
       await loading
@@ -88,6 +90,17 @@ export class CommittedRecords {
       if (!view.isSkipped(record)) shown.push(found.subarray(at, at + bytes))
     }
     return { records: Buffer.concat(shown), first: first ?? next, next }
+  }
+
+  /** The target gets only the present timestamp type. So the append times of an earlier type become born times. */
+  #withAppendTimes({ queueId, topic }: TopicQueue, part: CommittedPart): CommittedPart {
+    const policy = this.#broker.policies.of(topic)
+    if (policy.hasAppendTime || part.first >= (policy.timeSwitches.get(queueId)?.at(-1) ?? 0)) return part
+    const records = decodeMessages(part.records).map((message) => {
+      const isAppend = hasAppendTimeAt(policy, queueId, message.queueOffset)
+      return encodeMessage(isAppend ? { ...message, bornTimestamp: message.storeTimestamp } : message)
+    })
+    return { ...part, records: Buffer.concat(records) }
   }
 
   #rangeOf(view: QueueView): CommittedRange {
