@@ -231,15 +231,19 @@ export class ProducerTransactions {
   }
 
   /** Whether no transaction or request needs an id. */
-  isFinished({ changedMs, id, producerId, status }: TransactionState): boolean {
-    if (status === 'open' || this.#starting || this.#work.has(id) || this.#markers.isOwed(producerId))
-      return false
-    return status !== 'committed' || this.nowMs - changedMs >= COMMIT_KEPT_MS
+  isFinished({ id, producerId, status }: TransactionState): boolean {
+    return status !== 'open' && !this.#starting && !this.#work.has(id) && !this.#markers.isOwed(producerId)
+  }
+
+  /** Whether a finished id cannot be deleted yet. */
+  isRecentCommit({ changedMs, status }: TransactionState): boolean {
+    return status === 'committed' && this.nowMs - changedMs < COMMIT_KEPT_MS
   }
 
   /** Deletes an id if it is finished and still has this state. A crash can bring it back. @returns whether it did */
   forget(state: TransactionState): boolean {
     if (!this.#isActive || this.all.get(state.id) !== state || !this.isFinished(state)) return false
+    if (this.isRecentCommit(state)) return false
     this.#table.forget(state.id)
     return true
   }

@@ -29,8 +29,18 @@ describe('transactional ids', () => {
     for (const each of [busy, committed]) await each.add('T', [0])
     await committed.end(true)
     for (let index = 0; index < 20; index++) assert.equal(await producer(`job-${index}`).init(), NONE)
-    assert.deepEqual(ids(), ['busy', 'committed', 'idle', 'job-18', 'job-19'])
+    assert.deepEqual(ids(), ['busy', 'committed', 'idle', 'job-17', 'job-18', 'job-19'])
     assert.deepEqual([await busy.end(true), await idle.add('T', [0])], [NONE, NONE])
+  })
+
+  it('exceed the limit by the commits of the last minute, and then return to it', async (t) => {
+    const { ids, kafka, producer } = await open(t, 10)
+    const jobs = Array.from({ length: 15 }, (_, index) => producer(`job-${index}`))
+    for (const job of jobs)
+      assert.deepEqual([await job.init(), await job.add('T', [0]), await job.end(true)], [NONE, NONE, NONE])
+    assert.equal(await jobs[0]?.end(true), NONE, 'a repeated commit')
+    kafka.test.clock.pass(61_000)
+    assert.deepEqual([await producer('other').init(), ids().length], [NONE, 10])
   })
 
   it('are refused with a final error while all are in use', async (t) => {

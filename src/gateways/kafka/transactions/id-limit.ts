@@ -18,8 +18,10 @@ export class IdLimit {
   readonly #latest = new Map<KafkaConnection, string>()
   /** New ids that are on their way to the log. */
   #addingCount = 0
+  /** Recent commits that the last search could not delete yet. They do not count, and the next search finds them again. */
+  #postponedCount = 0
   /** Concurrent requests share one search. */
-  #search: Promise<number> | undefined
+  #search: Promise<boolean> | undefined
 
   constructor(parts: GatewayParts) {
     this.#parts = parts
@@ -40,11 +42,11 @@ export class IdLimit {
    * @throws Refusal POLICY_VIOLATION, MqError shuttingDown
    */
   async withRoom(add: () => Promise<TransactionState>): Promise<TransactionState> {
-    while (this.#excess >= 0) {
+    while (this.#isFull) {
       this.#search ??= this.#runner.run(this.#freeing()).finally(() => {
         this.#search = undefined
       })
-      if ((await this.#search) === 0 && this.#excess >= 0)
+      if (!(await this.#search) && this.#isFull)
         throw new Refusal(
           ErrorCode.POLICY_VIOLATION,
           `all ${this.#parts.settings.kafkaTransactionalIdsMax} transactional ids are in use. Raise kafkaTransactionalIdsMax`,
@@ -62,13 +64,17 @@ export class IdLimit {
     this.#runner.stop()
   }
 
+  get #isFull(): boolean {
+    return this.#excess >= this.#postponedCount
+  }
+
   get #excess(): number {
     const { settings, state } = this.#parts
     return state.producerTransactions.all.size + this.#addingCount - settings.kafkaTransactionalIdsMax
   }
 
-  /** @returns the number of deleted ids */
-  *#freeing(): Steps<number> {
+  /** @returns whether another search may find more */
+  *#freeing(): Steps<boolean> {
     const { log, settings } = this.#parts
     const { producerTransactions: transactions } = this.#parts.state
     const wantedCount = this.#excess + Math.ceil(settings.kafkaTransactionalIdsMax * FREED_PART)
@@ -83,11 +89,14 @@ export class IdLimit {
     })
     trim()
     let count = 0
+    let postponedCount = 0
     yield* forEachInSteps(oldest, (state) => {
       if (transactions.forget(state)) count++
+      else if (transactions.isRecentCommit(state)) postponedCount++
     })
+    this.#postponedCount = postponedCount
     if (count > 0)
       log.info({ count }, 'deleted the oldest unused transactional ids (kafkaTransactionalIdsMax)')
-    return count
+    return count > 0 || postponedCount === wantedCount
   }
 }
