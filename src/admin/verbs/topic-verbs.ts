@@ -1,3 +1,4 @@
+import { isForbidden } from '../cluster/cluster.ts'
 import { messageOf } from '../../base/errors.ts'
 import { pushAll } from '../../base/lists.ts'
 import { firstFew } from '../../base/written/first-few.ts'
@@ -10,7 +11,7 @@ import { SystemTopic } from '../../protocol/model/names.ts'
 import { permissionText } from '../../protocol/model/permission.ts'
 import { encodeTopicConfigList } from '../../protocol/model/topic-config.ts'
 import { listOfAll } from '../cluster/ask-all.ts'
-import { topicAt, topicsOf } from '../cluster/broker-tables.ts'
+import { topicAt, topicsOf, visibleNamesAt } from '../cluster/broker-tables.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { checkInParts, mapTogether } from '../cluster/many-requests.ts'
 import { deleteKey } from '../cluster/namesrv-keys.ts'
@@ -306,7 +307,12 @@ const list = verb('topic', 'list', {
         ['topic'],
       )
     const rows = await mapTogether(topics, async (topic) => {
-      return { topic, groups: (await groupsOf(cluster, topic)).join(' ') }
+      try {
+        return { topic, groups: (await groupsOf(cluster, topic)).join(' ') }
+      } catch (error) {
+        if (isForbidden(error)) return { topic, groups: undefined }
+        throw error
+      }
     })
     return table(rows, ['topic', 'groups'])
   },
@@ -501,8 +507,8 @@ async function topicNames(cluster: Cluster, name: string | undefined): Promise<r
     if (!mayBeTooLarge(error)) throw error
     // NameServers return their list in one frame, brokers their tables in pages
     const brokers = await cluster.readable({ cluster: name })
-    const tables = await mapTogether(brokers, ({ address }) => topicsOf(cluster, address))
-    return [...new Set(tables.flatMap((each) => [...each.keys()]))]
+    const tables = await mapTogether(brokers, ({ address }) => visibleNamesAt(cluster, address, 'topic'))
+    return [...new Set(tables.flat())]
   }
 }
 
@@ -516,7 +522,7 @@ function mayBeTooLarge(error: unknown): boolean {
 export async function systemTopics(cluster: Cluster): Promise<Set<string>> {
   const own = new Set<string>()
   for (const { address } of await cluster.readable()) {
-    const { body } = await cluster.broker(address, RequestCode.GET_SYSTEM_TOPIC_LIST_FROM_BROKER)
+    const { body } = await cluster.broker(address, RequestCode.GET_SYSTEM_TOPIC_LIST_FROM_BROKER, { [VISIBLE_ONLY]: true })
     for (const topic of decodeTopicList(body).topics) own.add(topic)
   }
   return own
