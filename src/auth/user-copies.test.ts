@@ -24,7 +24,7 @@ function replica() {
     users,
     acls: new AclTable(),
     secret: 'ha',
-    clock: new VirtualClock(),
+    clock: new VirtualClock(0),
     random,
   })
   return { users, copies }

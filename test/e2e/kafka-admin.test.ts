@@ -1,24 +1,22 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { RealNet } from '#ternmq/base/host/real/real-net.ts'
-import { endpointOf } from '#ternmq/base/written/address.ts'
 import { CreateAcls, DeleteAcls, DescribeAcls } from '#ternmq/gateways/kafka/admin/acl-api.ts'
 import { AlterClientQuotas } from '#ternmq/gateways/kafka/admin/client-quotas.ts'
 import { AlterUserScramCredentials } from '#ternmq/gateways/kafka/admin/scram-users.ts'
-import { SaslAuthenticate, SaslHandshake } from '#ternmq/gateways/kafka/sasl/sasl-api.ts'
 import { ALL_ACLS, aclOf, upsertionOf } from '#ternmq/gateways/kafka/test-kit/test-admin.ts'
-import { TestKafkaClient } from '#ternmq/gateways/kafka/test-kit/test-client.ts'
 import { Metadata } from '#ternmq/gateways/kafka/topics/metadata.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import type { System } from '#ternmq/server/system/system.ts'
 import { groupOf } from '../harness/broker-group.ts'
 import { eventually } from '../harness/eventually.ts'
+import { logIn } from '../harness/kafka-login.ts'
 import { RaftGroup } from '../harness/raft-group.ts'
 import { TestCli } from '../harness/test-cli.ts'
-import { FaultLog, TestSystem } from '../harness/test-system.ts'
+import { TestSystem } from '../harness/test-system.ts'
 import { GUARDED, ROOT } from './guarded.ts'
 
 const SETTINGS = { ...GUARDED, kafkaListenPort: '0', haSecret: 'a secret of all replicas' }
+const EVE = { accessKey: 'eve', secretKey: 'of-eve' }
 const QUOTA = {
   entries: [
     { entity: [{ type: 'user', name: 'eve' }], changes: [{ key: 'producer_byte_rate', value: 1000 }] },
@@ -28,21 +26,10 @@ const QUOTA = {
 const addressOf = ({ system }: { system: System | undefined }): string =>
   system?.listeners?.port('kafka').address ?? ''
 
-async function logIn(t: TestContext, address: string, user = ROOT.accessKey, password = ROOT.secretKey) {
-  const client = new TestKafkaClient(await new RealNet(new FaultLog()).connect(endpointOf(address), 30_000))
-  t.after(() => client.close())
-  await client.ask(SaslHandshake, { mechanism: 'PLAIN' })
-  const { errorMessage } = await client.ask(SaslAuthenticate, {
-    authBytes: Buffer.from(`\0${user}\0${password}`),
-  })
-  if (errorMessage) throw new Error(errorMessage)
-  return client
-}
-
 /** Creates `eve` with an ACL and a quota, as soon as the broker knows its leader. */
 function createEve(t: TestContext, address: string) {
   return eventually(async () => {
-    const root = await logIn(t, address)
+    const root = await logIn(t, address, ROOT)
     const results = [
       ...(await root.ask(AlterUserScramCredentials, { upsertions: [upsertionOf('eve', 'of-eve', 512)] }))
         .results,
@@ -60,7 +47,7 @@ function createEve(t: TestContext, address: string) {
 
 function expectEve(t: TestContext, replica: { system: System | undefined }) {
   return eventually(async () => {
-    const eve = await logIn(t, addressOf(replica), 'eve', 'of-eve')
+    const eve = await logIn(t, addressOf(replica), EVE)
     assert.equal((await eve.ask(DescribeAcls, ALL_ACLS)).resources.length, 1)
     assert.ok(replica.system?.broker?.quotas.has('send'))
     assert.deepEqual(replica.system?.broker?.store.features.state.used, ['hashed-users'])
@@ -110,11 +97,11 @@ describe("users, ACLs and quotas from Kafka's admin calls", () => {
     // the NameServer gets its own `eve`, so that the client reaches the broker
     const password = Buffer.from('{"password":"of-eve"}')
     await admin.ask(test.namesrv, { code: RequestCode.AUTH_CREATE_USER, extFields, body: password })
-    const signed = await test.client({ accessKey: 'eve', secretKey: 'of-eve' })
+    const signed = await test.client(EVE)
     const list = () => signed.admin.ask(broker, { code: RequestCode.AUTH_LIST_ACL })
     await assert.rejects(list(), /signature|secret/i)
-    await assert.rejects(logIn(t, kafka, 'eve', 'guess'), /password is wrong/)
-    const eve = await logIn(t, kafka, 'eve', 'of-eve')
+    await assert.rejects(logIn(t, kafka, { ...EVE, secretKey: 'guess' }), /password is wrong/)
+    const eve = await logIn(t, kafka, EVE)
     await admin.ask(broker, { code: RequestCode.AUTH_UPDATE_USER, extFields, body: password })
     await list()
     await assert.rejects(eve.ask(Metadata, {}), /closed/)
@@ -126,7 +113,7 @@ describe("users, ACLs and quotas from Kafka's admin calls", () => {
     const cli = new TestCli(test)
     cli.credentials = ROOT
     await cli.json('acl', 'create-user', 'ann', '--password', 'of-ann', '--with-namesrv')
-    const root = await logIn(t, test.addressOf('kafka'))
+    const root = await logIn(t, test.addressOf('kafka'), ROOT)
     const { admin } = await test.client(ROOT)
     const counts = async () => [
       (await cli.rows('acl', 'list', '--broker', 'second')).length,

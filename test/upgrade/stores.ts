@@ -6,7 +6,13 @@ import { it, type TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { RELEASE } from '#ternmq/base/release.ts'
+import { CreateAcls, DescribeAcls } from '#ternmq/gateways/kafka/admin/acl-api.ts'
+import { AlterClientQuotas } from '#ternmq/gateways/kafka/admin/client-quotas.ts'
+import { AlterUserScramCredentials } from '#ternmq/gateways/kafka/admin/scram-users.ts'
+import { ALL_ACLS, aclOf, upsertionOf } from '#ternmq/gateways/kafka/test-kit/test-admin.ts'
+import { GUARDED, ROOT } from '../e2e/guarded.ts'
 import { BrokerProcess } from '../harness/broker-process.ts'
+import { logIn } from '../harness/kafka-login.ts'
 import { MAIN, ServerProcess } from '../harness/server-process.ts'
 import { TestCli } from '../harness/test-cli.ts'
 import { testFolder } from '../harness/test-end.ts'
@@ -22,6 +28,7 @@ export function storeTests(): void {
     it(`${shape}: keeps the feature level through a rollback with writes, and in backups of both releases`, (t) =>
       keepLevel(t, shape))
   it('is refused by 0.2.0 after the first use of a feature', refuseFormat)
+  it('rolls back with ACLs and quotas, but not with a hashed user, which a backup keeps', keepHashedUser)
 }
 
 async function openStores(t: TestContext, shape: 'single' | 'master-slave' | 'raft'): Promise<void> {
@@ -99,6 +106,29 @@ async function refuseFormat(t: TestContext): Promise<void> {
     assert.equal(code, 1)
   }
   assert.deepEqual(files(), before)
+}
+
+async function keepHashedUser(t: TestContext): Promise<void> {
+  const settings = { ...SETTINGS, authenticationEnabled: true, authorizationEnabled: true }
+  const environment = { TERNMQ_INIT_AUTHENTICATION_USER: GUARDED.initAuthenticationUser }
+  const broker = await BrokerProcess.start(t, { protocols: ['kafka'], settings, environment })
+  const connect = ({ host, ports }: BrokerProcess, user = ROOT) => logIn(t, `${host}:${ports.kafka}`, user)
+  const first = await connect(broker)
+  await first.ask(CreateAcls, {
+    creations: [aclOf('Allow Read on Topic:a', 'root'), aclOf('Deny Write on Topic:a', 'root')],
+  })
+  const quota = { entity: [{ type: 'user' }], changes: [{ key: 'producer_byte_rate', value: 1000 }] }
+  assert.equal((await first.ask(AlterClientQuotas, { entries: [quota] })).entries[0]?.errorCode, 0)
+  for (const main of [PREVIOUS, MAIN]) await broker.restart({ main })
+
+  const root = await connect(broker)
+  assert.equal((await root.ask(DescribeAcls, ALL_ACLS)).resources[0]?.acls.length, 2)
+  await root.ask(AlterUserScramCredentials, { upsertions: [upsertionOf('eve', 'of-eve')] })
+  const copy = await restoredCopy(t, broker, MAIN)
+  await copy.start({ settings })
+  await connect(copy, { accessKey: 'eve', secretKey: 'of-eve' })
+  await broker.stop()
+  assert.match((await broker.spawn({ main: PREVIOUS }).ended).stderr, /has format 4/)
 }
 
 /** Backs up a running broker with one program. Restores it with this build. */
