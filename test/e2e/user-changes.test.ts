@@ -54,7 +54,11 @@ async function start(t: TestContext, settings = {}) {
 describe('a change of users or policies', () => {
   for (const [index, name] of ['broker-a', 'broker-a at \\S+', 'broker-b', 'NameServer \\S+'].entries())
     it(`fails if it misses ${name.replace('\\S+', 'ADDRESS')}, and is completed by a second run [sweep]`, async (t) => {
-      const { cli, expect, registered, stateAt, system } = await start(t, { ...MUTUAL_TLS, tlsServerMode: 'permissive', tlsServerNeedClientAuth: 'optional' })
+      const { cli, expect, registered, stateAt, system } = await start(t, {
+        ...MUTUAL_TLS,
+        tlsServerMode: 'permissive',
+        tlsServerNeedClientAuth: 'optional',
+      })
       // without haSecret, a slave has users of its own
       await Promise.all([system.startSlave(), system.addBroker('broker-b')])
       const all = [...(await registered(3)), system.namesrv]
@@ -70,7 +74,11 @@ describe('a change of users or policies', () => {
     })
 
   it('names an expected broker, and one without a master, also in the API', async (t) => {
-    const { cli, expect, registered, system } = await start(t, { ...MUTUAL_TLS, tlsServerMode: 'permissive', tlsServerNeedClientAuth: 'optional' })
+    const { cli, expect, registered, system } = await start(t, {
+      ...MUTUAL_TLS,
+      tlsServerMode: 'permissive',
+      tlsServerNeedClientAuth: 'optional',
+    })
     for (const line of CHANGES)
       await expect(`${line} --expect broker-a,broker-b`, 1, /broker-b is not registered/)
     await Promise.all([system.startSlave(), system.addBroker('broker-b')])

@@ -15,7 +15,7 @@ import {
 } from '../../protocol/model/subscription-group-config.ts'
 import { listOfAll } from '../cluster/ask-all.ts'
 import { groupAt, groupsOfBroker } from '../cluster/broker-tables.ts'
-import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
+import { type BrokerAddress, type Cluster, isForbidden } from '../cluster/cluster.ts'
 import { checkInParts, mapTogether, putInParts } from '../cluster/many-requests.ts'
 import { deletion } from '../deletion.ts'
 import { groupExists, mustExist, progressOf } from '../groups/group-progress.ts'
@@ -288,10 +288,17 @@ export async function deleteGroup(
   cleanOffset = true,
 ): Promise<string[]> {
   const topics = [retryTopicOf(group), dlqTopicOf(group)]
+  const kept: string[] = []
   for (const { address } of masters) {
     await cluster.broker(address, RequestCode.DELETE_SUBSCRIPTIONGROUP, { groupName: group, cleanOffset })
-    for (const topic of topics) await cluster.broker(address, RequestCode.DELETE_TOPIC_IN_BROKER, { topic })
+    for (const topic of topics)
+      await cluster.broker(address, RequestCode.DELETE_TOPIC_IN_BROKER, { topic }).catch((error: unknown) => {
+        // dead letters have rights of their own, and the group is deleted already
+        if (!isForbidden(error)) throw error
+        kept.push(`Topic ${topic} was left out: ${error.message}`)
+      })
   }
+  if (kept.length > 0) return kept
   return cluster.cleanNamesrvs(topics.map((topic) => [RequestCode.DELETE_TOPIC_IN_NAMESRV, { topic }]))
 }
 

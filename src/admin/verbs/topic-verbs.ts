@@ -1,18 +1,17 @@
-import { isForbidden } from '../cluster/cluster.ts'
 import { messageOf } from '../../base/errors.ts'
 import { pushAll } from '../../base/lists.ts'
 import { firstFew } from '../../base/written/first-few.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { decodeTopicList } from '../../protocol/body/topic-list.ts'
 import { decodeTopicStats } from '../../protocol/body/topic-stats.ts'
-import { DELETED_COUNT, RequestCode } from '../../protocol/frame/request-code.ts'
+import { DELETED_COUNT, RequestCode, VISIBLE_ONLY } from '../../protocol/frame/request-code.ts'
 import { allocateAveragely } from '../../protocol/model/allocate-queues.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
 import { permissionText } from '../../protocol/model/permission.ts'
 import { encodeTopicConfigList } from '../../protocol/model/topic-config.ts'
 import { listOfAll } from '../cluster/ask-all.ts'
 import { topicAt, topicsOf, visibleNamesAt } from '../cluster/broker-tables.ts'
-import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
+import { type BrokerAddress, type Cluster, isForbidden } from '../cluster/cluster.ts'
 import { checkInParts, mapTogether } from '../cluster/many-requests.ts'
 import { deleteKey } from '../cluster/namesrv-keys.ts'
 import { deletion } from '../deletion.ts'
@@ -522,7 +521,9 @@ function mayBeTooLarge(error: unknown): boolean {
 export async function systemTopics(cluster: Cluster): Promise<Set<string>> {
   const own = new Set<string>()
   for (const { address } of await cluster.readable()) {
-    const { body } = await cluster.broker(address, RequestCode.GET_SYSTEM_TOPIC_LIST_FROM_BROKER, { [VISIBLE_ONLY]: true })
+    const { body } = await cluster.broker(address, RequestCode.GET_SYSTEM_TOPIC_LIST_FROM_BROKER, {
+      [VISIBLE_ONLY]: true,
+    })
     for (const topic of decodeTopicList(body).topics) own.add(topic)
   }
   return own
