@@ -3,6 +3,7 @@ import { WorkSlices } from '../base/work-slices.ts'
 import type { Broker } from '../broker/broker.ts'
 import type { GroupTopicState } from '../broker/offsets/consumer-offsets.ts'
 import { groupExists, hasLag, isSubscribed, lagIn } from '../broker/offsets/unread.ts'
+import { ownLagIn } from '../broker/retry/retry-lags.ts'
 import { hasSystemPrefix, isRetryTopic, poppedTopicOf } from '../protocol/model/names.ts'
 import type { ConsumeQueue } from '../store/consume-queue/consume-queue.ts'
 
@@ -90,8 +91,13 @@ class LagReading {
     for (let queueId = 0; queueId < queueCount; queueId++) {
       if (this.#slices.isDue()) await this.#slices.pause()
       const queue = hasLag(this.#broker, offsets, queueId) ? existing(queueId) : undefined
-      const next = queue && addQueue(this.#broker, lag, offsets, queue)
-      if (!queue || next === undefined) continue
+      if (!queue) continue
+      const all = lagIn(this.#broker, offsets, queue)
+      const counting = ownLagIn(this.#broker, offsets.group, queue, all)
+      const unread = counting ? await counting : { lag: all, next: queue.maxOffset - all }
+      addQueue(lag, offsets, queue, unread)
+      if (unread.lag === 0) continue
+      const { next } = unread
       const recordAt = this.#knownAt(queue, next) ?? (await store.search.entry(queue, next))?.physicalOffset
       oldestAt = Math.min(oldestAt, recordAt ?? oldestAt)
     }
@@ -106,21 +112,18 @@ class LagReading {
   }
 }
 
-/** @returns the offset of the first message that is not consumed; undefined if there is none */
 function addQueue(
-  broker: Broker,
   lag: Lag,
   offsets: GroupTopicState,
   queue: ConsumeQueue,
-): number | undefined {
+  { lag: behind, next }: { readonly lag: number; readonly next: number },
+): void {
   const { maxOffset, queueId } = queue
-  const next = maxOffset - lagIn(broker, offsets, queue)
   const ahead = Math.max(0, (offsets.get(queueId) ?? 0) - maxOffset)
-  lag.behind += maxOffset - next
+  lag.behind += behind
   lag.consumed += next + ahead
   lag.ahead += ahead
-  lag.inFlight += Math.max(0, Math.min(offsets.pulled(queueId), maxOffset) - next)
-  return next < maxOffset ? next : undefined
+  lag.inFlight += Math.max(0, Math.min(offsets.pulled(queueId) - next, behind))
 }
 
 /** Messages that pops deliver again are shown under their original topic. */

@@ -9,6 +9,7 @@ import {
 import { RequestCode, requestCodeName } from '#ternmq/protocol/frame/request-code.ts'
 import { decodeMessages } from '#ternmq/protocol/message/message-codec.ts'
 import { parseProperties, propertiesText } from '#ternmq/protocol/message/message-properties.ts'
+import { isDlqTopic, isRetryTopic } from '#ternmq/protocol/model/names.ts'
 import { AdminReplay } from './admin-replay.ts'
 import { shapeOf } from './body-shape.ts'
 import { BROKERS_OWN, clientExchanges, type Exchange, type Queue, ServerReplay } from './server-replay.ts'
@@ -190,9 +191,17 @@ function comparable(fields: Readonly<Record<string, string>>): unknown[] {
     .sort()
 }
 
+/** The properties that TernMQ adds to a message that is sent to this topic, and RocketMQ does not. */
+function addedIn(topic: string): string[] {
+  if (isRetryTopic(topic)) return ['TERN_RETRY_GROUP', 'TERN_RETRY_DETACHED']
+  return isDlqTopic(topic) ? ['TERN_DLQ_CAUSE'] : []
+}
+
 function messagesOf(body: Buffer): unknown[] {
   return decodeMessages(body).map(({ body: bytes, flag, properties, queueId, queueOffset, topic }) => {
-    const names = [...properties.keys()].filter((name) => !BROKERS_OWN.has(name))
+    const names = [...properties.keys()].filter(
+      (name) => !BROKERS_OWN.has(name) && !addedIn(topic).includes(name),
+    )
     return { topic, queueId, queueOffset, flag, body: bytes.toString('hex'), names: names.sort() }
   })
 }

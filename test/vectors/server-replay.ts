@@ -46,7 +46,6 @@ export const BROKERS_OWN: ReadonlySet<string> = new Set([
   ...['MSG_REGION', 'TRACE_ON', 'CLUSTER', 'DELAY', 'REAL_TOPIC', 'REAL_QID', 'TRAN_MSG', 'PGROUP'],
   ...['TIMER_DELAY_SEC', 'TIMER_DELAY_MS', 'TIMER_DELIVER_MS', 'TIMER_OUT_MS', 'TIMER_ENQUEUE_MS'],
   ...['TIMER_DEQUEUE_MS', 'TIMER_ROLL_TIMES', 'POP_CK', 'RECONSUME_TIME', 'MAX_RECONSUME_TIMES'],
-  ...['TERN_RETRY_GROUP', 'TERN_RETRY_DETACHED', 'TERN_DLQ_CAUSE'],
   // added to messages that have none
   'UNIQ_KEY',
 ])

@@ -29,8 +29,11 @@ export const OF_EARLIER_FAILURE: ReadonlySet<string> = new Set([
   GIVEN_CAUSE,
 ])
 
-/** Properties that a message in a retry topic can do without, the least useful first. */
-export const SPARE_IN_RETRY: readonly string[] = [
+/**
+ * Properties that a tool's copy in a retry topic can do without, the least useful first. It keeps its group,
+ * because a trace would follow the RETRY_TOPIC that its sender has chosen.
+ */
+export const SPARE_IN_REDRIVE: readonly string[] = [
   DLQ_REASON,
   ...OF_EARLIER_DELIVERY,
   PropertyName.DLQ_ORIGIN_MESSAGE_ID,
@@ -43,8 +46,10 @@ export const SPARE_IN_RETRY: readonly string[] = [
   DLQ_CAUSE,
   PropertyName.TERN_RETRY_DETACHED,
   PropertyName.ORIGIN_MESSAGE_ID,
-  PropertyName.TERN_RETRY_GROUP,
 ]
+
+/** Properties that other messages in a retry topic can do without. */
+export const SPARE_IN_RETRY: readonly string[] = [...SPARE_IN_REDRIVE, PropertyName.TERN_RETRY_GROUP]
 
 /**
  * Properties that a dead letter may drop. Without all of them it is no larger than the message that the broker

@@ -21,6 +21,7 @@ import type { Topic } from '../metadata/topic-table.ts'
 import type { VisibleNames } from '../metadata/visible-names.ts'
 import type { GroupTopicState } from '../offsets/consumer-offsets.ts'
 import { hasLag, isSubscribed, lagIn } from '../offsets/unread.ts'
+import { ownLagIn } from '../retry/retry-lags.ts'
 import { DeadLetterCounts } from './dead-letter-counts.ts'
 import { type ReportPage, ReportSlices, rateOf, reportPage } from './report-page.ts'
 import { StoredTimes } from './stored-times.ts'
@@ -174,7 +175,7 @@ class GroupReading {
 
   /** Adds the backlog in each topic, and in the retry topics that belong to it. */
   async #backlogsIn(names: Set<string>): Promise<TopicBacklog[]> {
-    const { groups, retryOwners, topics } = this.#parts.broker
+    const { groups, pops, retryOwners, topics } = this.#parts.broker
     const group = this.#config.groupName
     const backlogs: TopicBacklog[] = []
     // the loop also reaches the names that it adds
@@ -185,7 +186,8 @@ class GroupReading {
       if (topic.isRetry) continue
       // the name of the first version can also be that of the retry topic of another group
       for (const retry of retryOwners.namesOf(group, name))
-        if (topics.get(retry) && !groups.get(groupOfTopic(retry) ?? '')) names.add(retry)
+        if (topics.get(retry) && (!groups.get(groupOfTopic(retry) ?? '') || pops.hasPopped(group, name)))
+          names.add(retry)
     }
     return backlogs
   }
@@ -270,7 +272,11 @@ class GroupReading {
       if (this.#slices.isDue()) await this.#slices.pause()
       const place = { topic, queueId, queue: existing(queueId), offsets }
       const backlog = this.#lagIn(place)
-      const reading = this.#withAges ? this.#addAges(place, backlog, monoMs) : undefined
+      const counting =
+        place.queue && ownLagIn(this.#parts.broker, this.#config.groupName, place.queue, backlog.lag ?? 0)
+      const own = counting && (await counting)
+      if (own) backlog.lag = own.lag
+      const reading = this.#withAges ? this.#addAges(place, backlog, monoMs, own?.next) : undefined
       if (reading) await reading
       addBacklog(sum, backlog)
       this.#addQueue(place, backlog, monoMs)
@@ -287,12 +293,12 @@ class GroupReading {
   }
 
   /** @returns undefined if it is done already */
-  #addAges(place: Place, backlog: Backlog, monoMs: number): Promise<void> | undefined {
+  #addAges(place: Place, backlog: Backlog, monoMs: number, firstOwn?: number): Promise<void> | undefined {
     const { offsets, queue, queueId, topic } = place
     if (backlog.lag === 0) backlog.ageMs = 0
     if (!queue || !backlog.lag) return undefined
     const { times } = this.#parts
-    const [owner, next] = [offsets ?? topic, queue.maxOffset - backlog.lag]
+    const [owner, next] = [offsets ?? topic, firstOwn ?? queue.maxOffset - backlog.lag]
     const unmovedMs = offsets?.activity.unmovedMs(queueId, monoMs)
     const known = times.known(owner, queue, next)
     if (known === undefined)

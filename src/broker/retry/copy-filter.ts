@@ -1,7 +1,7 @@
 import { MqError } from '../../base/errors.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { isRetryTopic } from '../../protocol/model/names.ts'
-import { ownerIn } from '../../protocol/model/retry-owner.ts'
+import { ownerIn, type RetryOwner } from '../../protocol/model/retry-owner.ts'
 import type { MessageFilter, MessageReader } from '../../store/read/message-reader.ts'
 import type { CopyRights, ReadPermit, ReadUse } from '../view/read-permit.ts'
 import { hasCopies, originsOf } from './copy-origins.ts'
@@ -98,8 +98,14 @@ export class CopyFilter implements MessageFilter {
 
   hides(record: RecordScan): boolean {
     const owners = isRetryTopic(record.topic) ? this.#owners.ownersOf(record) : []
-    if (!this.#isOwn && owners.length > 0 && !owners.some(this.#isPermitted)) return true
+    if (!this.#isOwn && owners.length > 0 && !this.#hasOwner(record, owners)) return true
     return this.#rights.hasDeny && (originsOf(record, owners)?.some(this.#isDenied) ?? true)
+  }
+
+  /** Until an old retry is traced, it may belong to any one of its possible owners. */
+  #hasOwner(record: RecordScan, owners: readonly RetryOwner[]): boolean {
+    if (owners.every(this.#isPermitted)) return true
+    return this.#owners.knownOwnersOf(record)?.some(this.#isPermitted) ?? false
   }
 
   readonly #isPermitted = ({ group }: { readonly group: string }): boolean => this.#rights.hasGroup(group)

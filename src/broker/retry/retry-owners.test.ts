@@ -6,8 +6,10 @@ import { decodeMessages } from '../../protocol/message/message-codec.ts'
 import { parseWholePopHandle } from '../../protocol/message/pop-handle.ts'
 import { markNameOf } from '../metadata/deletion-marks.ts'
 import { ONE_QUEUE } from '../pop/check-points/redelivery-copy.ts'
+import { GroupReports } from '../reports/group-reports.ts'
 import { BrokerFixture, TEST_POP_SETTINGS } from '../test-kit/broker-fixture.ts'
 import { type TestHeld, TestPops, waiterOf } from '../test-kit/test-pops.ts'
+import { isHiddenCopy } from './copy-filter.ts'
 import { scanned } from './retry-record.ts'
 
 const SHARED = '%RETRY%a_b_c'
@@ -141,6 +143,60 @@ describe('owners of one retry topic', () => {
       [await teams.ab.bodies(), await teams.pulled(), await teams.a.bodies()],
       [[], [], ['copy']],
     )
+  })
+
+  it('do not get the copy of another group that has no room for its name', async (t) => {
+    const teams = new Teams(t)
+    teams.test.topic(SHARED, 1)
+    await teams.a.pop()
+    const outcomes = new Set<string>()
+    for (let bytes = 32_620; bytes < 32_720; bytes += 10) {
+      const properties = { COPIED_FROM: '1', RETRY_TOPIC: 'b_c', own: 'x'.repeat(bytes) }
+      const [outcome] = await Promise.allSettled([teams.test.send({ topic: SHARED, properties })])
+      outcomes.add(outcome.status)
+    }
+    assert.equal(outcomes.size, 2)
+    assert.deepEqual(await teams.a.bodies(), [])
+  })
+
+  it('cannot look up an old retry of another group, before or after its trace', async (t) => {
+    const teams = new Teams(t)
+    const { retryOwners, store } = teams.test.broker
+    await teams.passed('a_b_c', 'd', 'read')
+    const at = await teams.storeOld(await teams.passed('a', 'b_c', 'old'), POPPED, true)
+    const isHiddenFrom = (...groups: string[]): boolean => {
+      const rights = {
+        hasDeny: false,
+        isDenied: () => false,
+        hasGroup: (group: string) => groups.includes(group),
+      }
+      const permit = { consumeRefusal: () => undefined, chargeRead() {}, copyRights: () => rights }
+      return isHiddenCopy(retryOwners, permit, Buffer.from(store.recordAt(at) ?? []))
+    }
+    assert.deepEqual([isHiddenFrom('a_b_c'), isHiddenFrom('a', 'a_b', 'a_b_c')], [true, false])
+    await teams.a.pop()
+    assert.deepEqual([isHiddenFrom('a_b_c'), isHiddenFrom('a')], [true, false])
+  })
+
+  it('have only their own retries as lag', async (t) => {
+    const teams = new Teams(t)
+    teams.test.broker.store.features.admit(ROCKETMQ)
+    const lags = async (): Promise<Record<string, unknown>> => {
+      const found: Record<string, unknown> = {}
+      for await (const { group, topics } of GroupReports.of(teams.test.broker).each(() => true)) {
+        const backlog = topics.find(({ topic }) => topic === SHARED)
+        if (backlog) found[group] = [backlog.lag, (backlog.ageMs ?? 0) >= 5000]
+      }
+      return found
+    }
+    await teams.passed('a_b_c', 'd', 'read')
+    await teams.fail(teams.a, 'a')
+    await teams.test.clock.advance(5000)
+    assert.deepEqual(await teams.settled(lags()), { a: [1, true], a_b_c: [0, false] })
+    for (const body of ['first', 'second']) await teams.test.send({ topic: SHARED, body })
+    assert.deepEqual(await teams.settled(lags()), { a: [1, true], a_b_c: [2, false] })
+    teams.test.broker.offsets.of('a_b_c', SHARED).commit(0, 2)
+    assert.deepEqual(await teams.settled(lags()), { a: [1, true], a_b_c: [1, false] })
   })
 
   it('do not get the old retries of a group that is gone', async (t) => {

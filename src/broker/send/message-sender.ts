@@ -19,7 +19,7 @@ import { type MessageType, messageTypeOf } from '../counts/message-type.ts'
 import { DEDUP_KEY } from '../dedup/dedup-scope.ts'
 import type { Deduplication } from '../dedup/deduplication.ts'
 import type { FirstMessage } from '../dedup/first-message.ts'
-import { SPARE_IN_DEAD_LETTER, SPARE_IN_RETRY } from '../message/added-properties.ts'
+import { SPARE_IN_DEAD_LETTER, SPARE_IN_REDRIVE, SPARE_IN_RETRY } from '../message/added-properties.ts'
 import { type Diversion, type Divert, DivertedWaiter } from '../message/diversion.ts'
 import type { IncomingMessage } from '../message/incoming-message.ts'
 import { checkMarks } from '../message/message-marks.ts'
@@ -177,10 +177,8 @@ export class MessageSender {
 
   #makeRoom(message: IncomingMessage): void {
     const isDead = isDlqTopic(this.#diversion?.topic.topic ?? message.topicName)
-    this.properties.makeRoom(
-      isDead ? SPARE_IN_DEAD_LETTER : SPARE_IN_RETRY,
-      propertiesRoomOf(this.#store.settings),
-    )
+    const inRetry = this.#isCopy && message.reconsumeTimes === 0 ? SPARE_IN_REDRIVE : SPARE_IN_RETRY
+    this.properties.makeRoom(isDead ? SPARE_IN_DEAD_LETTER : inRetry, propertiesRoomOf(this.#store.settings))
   }
 
   /**
