@@ -29,8 +29,8 @@ export const grpcJavaSuites = [
     program: javaProgram(),
     createsCertificate: true,
     gatewaySettings,
-    // RocketMQ's proxy creates no topics
-    ternmqOnly: ['new-topic'],
+    // RocketMQ's proxy creates no topics, and its broker mixes the retries of groups with similar names
+    ternmqOnly: ['new-topic', 'retry-owners'],
   }),
   grpcSuite({
     name: 'grpc-java-acl',

@@ -22,6 +22,7 @@ const BROKER_NAME = 'broker-a'
  *                     then every 5 s. TernMQ writes each one at once to a journal
  *     popsInBinary    whether pop works with binary headers, which are too small for its request code
  *     popsFullRecords whether a message is popped again if its record has no room for more properties
+ *     ownsRetries     whether groups whose retry topics have the same name get only their own retries
  *     againAfterKill  whether delayed and transactional messages may be delivered again after a kill
  *     beginsAtStart   whether a new group that starts at the end gets all messages sent after its client's `start()`
  *     commitsOnce     whether a transaction is delivered once if its producer is checked twice, as on a slow machine
@@ -32,6 +33,7 @@ const traits = {
     offsetsSafeMs: 20_000,
     popsInBinary: false,
     popsFullRecords: false,
+    ownsRetries: false,
     againAfterKill: true,
     beginsAtStart: false,
     commitsOnce: false,
@@ -41,6 +43,7 @@ const traits = {
     offsetsSafeMs: 0,
     popsInBinary: true,
     popsFullRecords: true,
+    ownsRetries: true,
     againAfterKill: false,
     beginsAtStart: true,
     commitsOnce: true,

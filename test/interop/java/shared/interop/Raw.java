@@ -14,6 +14,7 @@ import java.util.Map;
 final class Raw {
     static final int SEND_MESSAGE = 10;
     static final int PULL_MESSAGE = 11;
+    private static final int QUERY_CONSUMER_OFFSET = 14;
     private static final int ANSWER_MS_MAX = 10_000;
 
     private static final NettyRemotingClient CLIENT = client(null);
@@ -39,6 +40,13 @@ final class Raw {
             throws Exception {
         var answer = request(CLIENT, request, fields, new byte[] {1});
         Expect.equal(what + " (" + answer.getRemark() + ")", code, answer.getCode());
+    }
+
+    /** Returns the offset of a group in queue 0 of a topic that it need not subscribe to. */
+    static long offset(String group, String topic) throws Exception {
+        var fields = Map.of("consumerGroup", group, "topic", topic, "queueId", "0");
+        var answer = request(CLIENT, QUERY_CONSUMER_OFFSET, fields, null);
+        return answer.getCode() == 0 ? Long.parseLong(answer.getExtFields().get("offset")) : -1;
     }
 
     static Map<String, String> send(String topic, int queueId) {

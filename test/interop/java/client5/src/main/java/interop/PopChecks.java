@@ -15,6 +15,7 @@ import org.apache.rocketmq.common.message.MessageRequestMode;
 import org.apache.rocketmq.remoting.protocol.header.PopMessageRequestHeader;
 
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -59,6 +60,7 @@ final class PopChecks {
         if (!ARE_KNOWN) return List.of();
         return List.of(
                 Check.together("pop-retry", PopChecks::retry),
+                Check.together("pop-retry-owners", PopChecks::retryOwners),
                 Check.together("pop-held-by-the-gone", PopChecks::heldByDisconnected),
                 Check.together("pop-concurrent", PopChecks::concurrent),
                 Check.together("pop-shared", PopChecks::shared),
@@ -194,6 +196,46 @@ final class PopChecks {
                     FIRST_RETRY_MS + LATE_MS_MAX,
                     again.get(id) - first.get(id));
         inbox.expectNoOther(unplaced(sent));
+    }
+
+    /** Group g with topic vip_t and group g_vip with topic t derive the same retry topic. */
+    private static void retryOwners(Context context) throws Exception {
+        if (!Boolean.getBoolean("interop.ownsRetries")) return;
+        var topics =
+                Map.of(
+                        context.name("g"), "vip_" + context.name("t"),
+                        context.name("g") + "_vip", context.name("t"));
+        var producer = context.producer();
+        var seen = ConcurrentHashMap.<String>newKeySet();
+        var expected = new HashSet<String>();
+        for (var group : topics.keySet()) {
+            var topic = topics.get(group);
+            Admins.createTopic(topic, 1);
+            setPop(topic, group);
+            // Both groups have popped before the first retry, so each gets a retry topic of its own.
+            var header = popOf(context, topic, 1);
+            header.setConsumerGroup(group);
+            pop(producer, header);
+            var consumer = consumerOf(context, topic, group, "*");
+            consumer.registerMessageListener(
+                    (MessageListenerConcurrently)
+                            (batch, ignored) -> {
+                                int count = batch.get(0).getReconsumeTimes();
+                                seen.add(group + " " + Inbox.idOf(batch.get(0)) + " " + count);
+                                return count == 0
+                                        ? ConsumeConcurrentlyStatus.RECONSUME_LATER
+                                        : ConsumeConcurrentlyStatus.CONSUME_SUCCESS;
+                            });
+            consumer.start();
+            for (int count = 0; count < 2; count++) expected.add(group + " " + topic + " " + count);
+        }
+        for (var topic : topics.values()) producer.send(Sent.message(topic, topic));
+        Expect.eventually("deliveries", expected, () -> new HashSet<>(seen));
+        for (var group : topics.keySet()) {
+            var retryTopic = "%RETRY%" + group + "+" + topics.get(group);
+            Expect.eventually("settled retries", 1L, () -> Raw.offset(group, retryTopic));
+        }
+        Expect.equal("deliveries after the acknowledgements", expected, seen);
     }
 
     /**

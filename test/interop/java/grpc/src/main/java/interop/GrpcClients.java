@@ -136,6 +136,14 @@ record GrpcClients(
         return other;
     }
 
+    /** Creates a normal topic and a group with exactly these names. */
+    GrpcClients withNames(String topicName, String groupName) throws Exception {
+        var other = new GrpcClients(context, topicName, groupName, accessKey, secretKey);
+        other.createTopic("NORMAL");
+        other.createGroup(false, 16);
+        return other;
+    }
+
     void createTopic(String type) throws Exception {
         var config = new TopicConfig(topic, 2, 2, 6);
         config.setAttributes(Map.of("+message.type", type));

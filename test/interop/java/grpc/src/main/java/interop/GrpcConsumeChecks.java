@@ -31,6 +31,7 @@ final class GrpcConsumeChecks {
                 Check.together("push-retry", GrpcConsumeChecks::pushRetry),
                 Check.together("simple-dead-letter", GrpcConsumeChecks::simpleDeadLetter),
                 Check.together("invisible", GrpcConsumeChecks::invisible),
+                Check.together("retry-owners", GrpcConsumeChecks::retryOwners),
                 Check.together("fifo", GrpcConsumeChecks::fifo),
                 Check.together("fifo-dead-letter", GrpcConsumeChecks::fifoDeadLetter),
                 Check.together("fifo-simple", GrpcConsumeChecks::fifoSimple),
@@ -126,6 +127,32 @@ final class GrpcConsumeChecks {
                         again.getTopic()));
         consumer.changeInvisibleDuration(again, Duration.ofMinutes(10));
         consumer.ack(again);
+    }
+
+    /** Group g with topic vip_t and group g_vip with topic t derive the same retry topic. */
+    private static void retryOwners(Context context) throws Exception {
+        var names = GrpcClients.named(context, "t", "g");
+        var teams =
+                List.of(
+                        names.withNames("vip_" + names.topic(), names.group()),
+                        names.withNames(names.topic(), names.group() + "_vip"));
+        // The second team finds the retries of the first one, and moves to a retry topic of its own.
+        for (var team : teams) {
+            team.producer().send(team.message(team.group()).build());
+            var consumer = team.simpleConsumer();
+            for (int attempt = 1; attempt <= 3; attempt++) {
+                var message = receive(consumer, 1).get(0);
+                Expect.equal(
+                        "delivery",
+                        List.of(team.group(), team.topic(), attempt),
+                        List.of(text(message), message.getTopic(), message.getDeliveryAttempt()));
+                if (attempt < 3) consumer.changeInvisibleDuration(message, Duration.ofSeconds(1));
+                else consumer.ack(message);
+            }
+        }
+        var moved = teams.get(1);
+        var retryTopic = "%RETRY%" + moved.group() + "+" + moved.topic();
+        Expect.eventually("settled retries", 2L, () -> Raw.offset(moved.group(), retryTopic));
     }
 
     /** The server keeps a message invisible while its handler runs. */
