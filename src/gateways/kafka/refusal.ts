@@ -9,7 +9,11 @@ export class Refusal extends Error {
   readonly code: number
 
   constructor(code: number, message: string) {
+    // each item of a request can be refused, and a stack trace is most of that cost
+    const { stackTraceLimit } = Error
+    Error.stackTraceLimit = 0
     super(message)
+    Error.stackTraceLimit = stackTraceLimit
     this.name = 'Refusal'
     this.code = code
   }

@@ -1,5 +1,4 @@
 import { MqError } from '../../../base/errors.ts'
-import { keptBytes } from '../../../base/own-memory.ts'
 import type { WorkSlices } from '../../../base/work-slices.ts'
 import type { Call } from '../call.ts'
 import { ErrorCode } from '../codec/error-code.ts'
@@ -193,8 +192,11 @@ export class RunningProduce implements BatchOwner {
   /** Copies the batches that are left, because the connection reuses its buffers. @returns their size */
   #keepBatches(): number {
     let bytes = 0
-    for (const sent of this.#batches.slice(this.#next)) {
-      sent.bytes = keptBytes(sent.bytes)
+    const left = this.#batches.slice(this.#next)
+    // a buffer for each would take several times the size of a small batch
+    const kept = Buffer.allocUnsafeSlow(left.reduce((sum, sent) => sum + sent.bytes.length, 0))
+    for (const sent of left) {
+      sent.bytes = kept.subarray(bytes, bytes + sent.bytes.copy(kept, bytes))
       bytes += sent.bytes.length
     }
     return bytes
