@@ -131,11 +131,16 @@ async function checkGateways(
           `${protocol} consume`,
           `${topic} ${group}`,
           hasPassed,
-          may(`Topic:${topic}`, 'Sub') && may(`Group:${group}`, 'Sub'),
+          may(`Topic:${topic}`, 'Sub') && mayConsumeAs(may, protocol, `Group:${group}`),
         )
       }
     }
   }
+}
+
+/** Kafka's driver joins no group. It only reads and commits offsets, which operators may do too. */
+function mayConsumeAs(may: May, protocol: string, group: string): boolean {
+  return may(group, 'Sub') || (protocol === 'kafka' && may(group, 'Get', 'List') && may(group, 'Update'))
 }
 
 async function checkTool(name: string, call: Tool, { check, may }: Round): Promise<void> {
