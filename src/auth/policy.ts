@@ -2,9 +2,9 @@ import { MqError } from '../base/errors.ts'
 import type { FastJson, FastJsonObject } from '../protocol/json/fastjson.ts'
 import { JsonFields, REQUEST_BODY, readText } from '../protocol/json/json-fields.ts'
 import { isAddressRange, isInRange } from './address-range.ts'
+import { PatternIndex } from './pattern-index.ts'
 import {
   comparePrecedence,
-  matchesResource,
   parseResourcePattern,
   type Resource,
   type ResourcePattern,
@@ -92,14 +92,22 @@ function entryFor(
   sourceIp: string,
 ): TypedEntry | undefined {
   for (const type of POLICY_TYPES) {
-    let first: PolicyEntry | undefined
-    for (const entry of policies.get(type) ?? []) {
-      if (!matchesResource(entry.resource, resource) || !applies(entry, action, sourceIp)) continue
-      if (!first || isBefore(entry, first)) first = entry
-    }
-    if (first) return { type, entry: first }
+    const entries = policies.get(type)
+    const entry = entries && indexOf(entries).find(resource, (each) => applies(each, action, sourceIp))
+    if (entry) return { type, entry }
   }
   return undefined
+}
+
+/** A change of policies makes a new list, so an index is never outdated. */
+const indexes = new WeakMap<readonly PolicyEntry[], PatternIndex<PolicyEntry>>()
+
+function indexOf(entries: readonly PolicyEntry[]): PatternIndex<PolicyEntry> {
+  const known = indexes.get(entries)
+  if (known) return known
+  const index = new PatternIndex(entries.toSorted(compareEntries))
+  indexes.set(entries, index)
+  return index
 }
 
 /** `Allow Pub,Sub on Topic:orders from 10.0.0.0/8` */
@@ -117,9 +125,9 @@ function applies({ actions, sourceIps }: PolicyEntry, action: Action, sourceIp: 
   return sourceIps.length === 0 || sourceIps.some((range) => isInRange(sourceIp, range))
 }
 
-function isBefore(one: PolicyEntry, other: PolicyEntry): boolean {
+function compareEntries(one: PolicyEntry, other: PolicyEntry): number {
   const order = comparePrecedence(one.resource, other.resource)
-  return order < 0 || (order === 0 && one.decision === 'Deny')
+  return order || Number(other.decision === 'Deny') - Number(one.decision === 'Deny')
 }
 
 /**
