@@ -5,7 +5,7 @@ import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { PullSysFlag } from '../../protocol/message/sys-flag.ts'
 import { type MessageQueue, messageQueueKey } from '../../protocol/model/message-queue.ts'
-import { isRetryTopic } from '../../protocol/model/names.ts'
+import { groupOfTopic, isSystemTopic } from '../../protocol/model/names.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { Failover, type QueuePlace } from '../cluster/failover.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
@@ -218,6 +218,35 @@ async function consumedOf(
   return consumed
 }
 
+/** Whether a policy can hide single messages of a topic. */
+function mayHide(topic: string): boolean {
+  return groupOfTopic(topic) !== undefined || isSystemTopic(topic)
+}
+
+/**
+ * Reads up to the next message that may be hidden from this user. The group would lose it with a commit behind it.
+ * @throws ClientError refused if that message is the first
+ */
+async function nextToMove(reader: QueueReader, countMax: number): Promise<MessageExt[]> {
+  const { offset, queue } = reader
+  const messages = await reader.next(countMax)
+  if (!mayHide(queue.topic) || reader.offset === offset) return messages
+  const beforeGap = messages.filter(({ queueOffset }, at) => queueOffset === offset + at)
+  reader.offset = offset + beforeGap.length
+  if (beforeGap.length > 0) return beforeGap
+  throw new ClientError(
+    'refused',
+    `The message at offset ${offset} in queue ${queue.queueId} of ${queue.topic} cannot be read. ` +
+      'If a policy denies its original topic, run the rescue as another user. If it is damaged, skip it with ternmq offset reset.',
+  )
+}
+
+const WITHOUT_MESSAGES: readonly (number | undefined)[] = [
+  ResponseCode.PULL_OFFSET_MOVED,
+  ResponseCode.PULL_NOT_FOUND,
+  ResponseCode.PULL_RETRY_IMMEDIATELY,
+]
+
 /** An order with the queues that its target has on one broker. */
 type MoverOrder = RescueOrder & { readonly range: QueueRange }
 
@@ -302,6 +331,12 @@ class BacklogMover {
    */
   async #acceptReset(): Promise<void> {
     const { queue, from } = this.#backlog
+    // the group's pull would postpone a hidden retry, which the group would then get twice
+    if (mayHide(queue.topic))
+      await nextToMove(
+        new QueueReader(this.#context.cluster, this.#reader.address, { queue, offset: from }),
+        1,
+      )
     try {
       await this.#context.cluster.broker(this.#reader.address, RequestCode.PULL_MESSAGE, {
         consumerGroup: this.#order.group,
@@ -319,14 +354,14 @@ class BacklogMover {
       })
     } catch (error) {
       const code = error instanceof ClientError ? error.responseCode : undefined
-      if (code !== ResponseCode.PULL_OFFSET_MOVED && code !== ResponseCode.PULL_NOT_FOUND) throw error
+      if (!WITHOUT_MESSAGES.includes(code)) throw error
     }
   }
 
   /** @returns number of messages of the queue that were handled */
   async #moveNext(countMax: number): Promise<number> {
     const before = this.#reader.offset
-    const messages = (await this.#reader.next(countMax)).filter(
+    const messages = (await nextToMove(this.#reader, countMax)).filter(
       ({ queueOffset }) => queueOffset < this.#backlog.end,
     )
     const last = messages.at(-1)
@@ -334,12 +369,6 @@ class BacklogMover {
       this.#isAtEnd = true
       return this.#backlog.end - before
     }
-    // the commit would drop the retries that a policy has hidden from this user
-    if (isRetryTopic(this.#order.topic) && last.queueOffset + 1 - before > messages.length)
-      throw new ClientError(
-        'refused',
-        `Some retries in ${this.#order.topic} from offset ${before} on cannot be read. If a policy denies their topic, run the rescue as another user.`,
-      )
     await this.#moveTogether(messages)
     await this.#commit(last.queueOffset + 1)
     if (this.#committed === undefined) await this.#checkCommitted(last.queueOffset + 1)

@@ -98,7 +98,7 @@ export async function* lettersOf(
   const isOver = (): boolean => signal.aborted || taken() >= max
   let seen = 0
   report(0)
-  for await (const { messages: pulled, place } of pullsOf(queues, failover)) {
+  for await (const { messages: pulled, place } of pullsOf(context, queues, failover)) {
     const selected = pulled.filter((message) => isSelected(context, message, choice))
     for (let at = 0; at < selected.length && !isOver(); ) {
       const messages = selected.slice(at, at + Math.min(countMax, max - taken()))
@@ -330,12 +330,25 @@ function printFailure(
   context.print({ id, topic, error }, `Could not send ${id} to ${topic ?? 'its first topic'}: ${error}`)
 }
 
-async function* pullsOf(queues: readonly LetterQueue[], failover: Failover): AsyncGenerator<Letters> {
+/** Warns once of gaps, so that nobody deletes the topic in the belief that all its letters were handled. */
+async function* pullsOf(
+  context: VerbContext,
+  queues: readonly LetterQueue[],
+  failover: Failover,
+): AsyncGenerator<Letters> {
+  let hasWarned = false
   for (const { reader, end } of queues)
     while (reader.offset < end) {
+      const from = reader.offset
       const pulled = (await failover.run(reader, () => reader.next(LETTERS_PER_PULL))) ?? []
-      if (pulled.length === 0) break
       const messages = pulled.filter(({ queueOffset }) => queueOffset < end)
+      if (!hasWarned && from + messages.length < Math.min(reader.offset, end)) {
+        hasWarned = true
+        context.warn(
+          'some dead letters are left out: a policy hides them, or they are damaged or have expired',
+        )
+      }
+      if (pulled.length === 0) break
       yield { messages, place: reader }
     }
 }

@@ -1,0 +1,112 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
+import { ClientError } from '../../client/client-error.ts'
+import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { ResponseCode } from '../../protocol/frame/response-code.ts'
+import { encodeMessage } from '../../protocol/message/message-codec.ts'
+import type { Fields } from '../cluster/cluster.ts'
+import { Failover } from '../cluster/failover.ts'
+import type { VerbContext } from '../verb.ts'
+import { rescue } from './backlog-rescue.ts'
+import { lettersOf } from './redrive.ts'
+
+const HOST = { ip: '10.0.0.1', port: 1 }
+const END = 3
+
+function recordOf(topic: string, queueOffset: number): Buffer {
+  return encodeMessage({
+    ...{ topic, queueId: 0, queueOffset, commitLogOffset: queueOffset, sysFlag: 0, flag: 0 },
+    ...{ bornTimestamp: 0, bornHost: HOST, storeTimestamp: 0, storeHost: HOST, reconsumeTimes: 0 },
+    ...{ preparedTransactionOffset: 0, body: Buffer.from('x'), propertiesBytes: Buffer.alloc(0) },
+  })
+}
+
+/** A queue of `END` messages, of which its broker shows only some. */
+function siteOf(topic: string, shown: readonly number[]) {
+  const seen = { committed: 0, groupPulls: 0, isRefused: false }
+  const broker = async (_: string, code: number, fields: Fields) => {
+    if (code === RequestCode.UPDATE_CONSUMER_OFFSET) seen.committed = Number(fields.commitOffset)
+    if (code === RequestCode.TERN_LIST_KAFKA_TRANSACTIONS)
+      throw new ClientError('notSupported', '', { responseCode: ResponseCode.REQUEST_CODE_NOT_SUPPORTED })
+    const offsets =
+      code === RequestCode.PULL_MESSAGE ? shown.filter((at) => at >= Number(fields.queueOffset)) : []
+    if (code === RequestCode.PULL_MESSAGE && fields.consumerGroup === 'g') seen.groupPulls++
+    const body = Buffer.concat(offsets.map((at) => recordOf(topic, at)))
+    return { code: 0, body, extFields: { nextBeginOffset: String(END) } }
+  }
+  const warnings: string[] = []
+  const queues = async () => [{ topic, brokerName: 'a', queueId: 0 }]
+  const brokers = async () => [{ brokerName: 'a', address: '10.0.0.1:1' }]
+  const admin = {
+    queues,
+    minOffset: async () => 0,
+    maxOffset: async () => END,
+    committedOffset: async () => seen.committed,
+  }
+  const cluster = {
+    broker,
+    client: { admin },
+    readable: async () => [],
+    mastersOf: brokers,
+    readableOf: brokers,
+    brokerNames: async () => () => 'a',
+    physicalQueues: queues,
+    topicConfig: async () => ({ readQueueNums: 1, writeQueueNums: 1 }),
+  }
+  const { signal } = new AbortController()
+  const context: VerbContext = Object.create({
+    cluster,
+    signal,
+    clock: new VirtualClock(0),
+    progress() {},
+    warn: (text: string) => warnings.push(text),
+  })
+  return { context, seen, warnings }
+}
+
+async function rescued(topic: string, shown: readonly number[]) {
+  const { context, seen } = siteOf(topic, shown)
+  const partitioning = Object.create({ indexOf: async () => 0 })
+  try {
+    await rescue(context, {
+      group: 'g',
+      topic,
+      into: 'new',
+      queueCount: 1,
+      partitioning,
+      rate: undefined,
+      isForced: false,
+    })
+  } catch (error) {
+    assert.match(String(error), /cannot be read/)
+    seen.isRefused = true
+  }
+  return seen
+}
+
+describe('a rescue', () => {
+  for (const topic of ['%RETRY%g', '%DLQ%other'])
+    it(`moves ${topic} up to the first hidden copy, and then fails`, async () => {
+      assert.deepEqual(await rescued(topic, [0, 1, 2]), { committed: 3, groupPulls: 1, isRefused: false })
+      assert.deepEqual(await rescued(topic, [0, 2]), { committed: 1, groupPulls: 1, isRefused: true })
+      assert.deepEqual(await rescued(topic, [0, 1]), { committed: 2, groupPulls: 1, isRefused: true })
+      assert.deepEqual(await rescued(topic, [1, 2]), { committed: 0, groupPulls: 0, isRefused: true })
+    })
+
+  it('passes the gaps of an ordinary topic', async () => {
+    assert.deepEqual(await rescued('orders', [0, 2]), { committed: 3, groupPulls: 1, isRefused: false })
+  })
+})
+
+describe('a redrive', () => {
+  it('warns of hidden dead letters, and commits nothing', async () => {
+    const choice = { group: 'g', fromMs: undefined, toMs: undefined, key: undefined, id: undefined, max: END }
+    for (const shown of [[0, 1, 2], [0, 2], [0], []]) {
+      const { context, seen, warnings } = siteOf('%DLQ%g', shown)
+      for await (const { messages } of lettersOf(context, choice, new Failover(context), () => 0))
+        assert.equal(messages.length, shown.length)
+      assert.deepEqual([warnings.length, seen.committed], [Number(shown.length < END), 0])
+    }
+  })
+})
