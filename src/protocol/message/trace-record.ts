@@ -64,9 +64,20 @@ export function encodeTraceRecord(record: TraceRecord): string {
  * Decodes the body of a trace message. Ignores records that are truncated or of an unknown type.
  */
 export function decodeTraceRecords(body: string): TraceRecord[] {
+  return traceLinesOf(body).map(({ record }) => record)
+}
+
+/** A record with its encoding, which differs between clients. */
+export interface TraceLine {
+  readonly record: TraceRecord
+  readonly text: string
+}
+
+/** Like `decodeTraceRecords`, but only for the records that contain `part`. */
+export function traceLinesOf(body: string, part = ''): TraceLine[] {
   return body.split(RECORD_END).flatMap((text) => {
-    const record = recordOf(text.split(FIELD_SEPARATOR))
-    return record ? [record] : []
+    const record = text.includes(part) && recordOf(text.split(FIELD_SEPARATOR))
+    return record ? [{ record, text: text + RECORD_END }] : []
   })
 }
 

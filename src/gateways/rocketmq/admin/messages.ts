@@ -1,7 +1,7 @@
 import { asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
 import { offsetField, onRecord, onTopicOrConsumed, READS } from '../../../auth/requests/rights.ts'
+import { permittedByKey } from '../../../broker/admin/permitted-query.ts'
 import type { Broker } from '../../../broker/broker.ts'
-import { isHiddenCopy } from '../../../broker/retry/copy-filter.ts'
 import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
@@ -21,7 +21,8 @@ export const messageRequests = {
 /**
  * Requests for single messages by offset or key (docs/protocol/requests.md#offsets-and-messages).
  */
-export function messageHandlers({ messages, retryOwners }: Broker, senders: Senders): HandlerFamily {
+export function messageHandlers(broker: Broker, senders: Senders): HandlerFamily {
+  const { messages } = broker
   return {
     [RequestCode.VIEW_MESSAGE_BY_ID]: (request) => {
       const offset = request.integer('offset')
@@ -30,8 +31,7 @@ export function messageHandlers({ messages, retryOwners }: Broker, senders: Send
       return { code: ResponseCode.SYSTEM_ERROR, remark: `can not find message by the offset, ${offset}` }
     },
     [RequestCode.QUERY_MESSAGE]: async (request) => {
-      const caller = senders.callerOf(request)
-      const found = await messages.byKey({
+      const found = await permittedByKey(broker, senders.callerOf(request), {
         topic: request.text('topic'),
         key: request.text('key'),
         countMax: request.integer('maxNum'),
@@ -39,7 +39,6 @@ export function messageHandlers({ messages, retryOwners }: Broker, senders: Send
         isTag: request.optionalText('indexType') === 'T' && !request.boolean(UNIQUE_KEY_FLAG),
         beginMs: timeOf(request, 'beginTimestamp'),
         endMs: timeOf(request, 'endTimestamp'),
-        isHidden: (record) => isHiddenCopy(retryOwners, caller, record),
       })
       if (found.length === 0) {
         const extFields = { indexLastUpdateTimestamp: '0', indexLastUpdatePhyoffset: '0' }
