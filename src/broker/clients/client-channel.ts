@@ -31,6 +31,8 @@ export interface ClientChannel {
    *   is valid only in this turn
    */
   checkTransaction(message: MessageExt): void
+  /** Whether its user may send to a topic now. Only then does it get the topic's checks. Default: true. */
+  mayProduce?(topic: string): boolean
   /**
    * Asks a consumer for its state. Missing if its protocol has no such request.
    * @returns the body for `decodeConsumerRunningInfo`; undefined if the client has refused

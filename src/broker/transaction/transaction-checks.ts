@@ -115,7 +115,7 @@ export class TransactionChecks {
    * half queue.
    */
   send(half: HalfMessage): void {
-    const client = this.#nextClient(half.group)
+    const client = this.#nextClient(half)
     const bytes = client && this.#store.recordAt(half.physicalOffset)
     if (!bytes) {
       this.#table.notChecked(half.origin)
@@ -171,7 +171,7 @@ export class TransactionChecks {
       checksMax: this.#settings.transactionCheckMax,
       reservedMs: Math.max(fileReservedHours, 1) * HOUR_MS,
       runningMs: this.#clock.monoMs() - this.#startedMs,
-      hasProducer: (group: string) => this.#clients.producers(group).length > 0,
+      hasProducer: (half: HalfMessage) => this.#producersOf(half).length > 0,
     }
     return this.#table.check(origin, this.#clock.nowMs(), rules)
   }
@@ -270,8 +270,13 @@ export class TransactionChecks {
     this.#onParked(origin, origin)
   }
 
-  #nextClient(group: string): Client | undefined {
-    const producers = this.#clients.producers(group)
+  /** A check contains the message, and each user can join each producer group. */
+  #producersOf({ group, topic }: HalfMessage): { readonly client: Client }[] {
+    return this.#clients.producers(group).filter(({ client }) => client.channel.mayProduce?.(topic) ?? true)
+  }
+
+  #nextClient(half: HalfMessage): Client | undefined {
+    const producers = this.#producersOf(half)
     return producers[this.#checkCount++ % Math.max(producers.length, 1)]?.client
   }
 }

@@ -34,8 +34,8 @@ export interface CheckRules {
   readonly reservedMs: number
   /** Uptime of the broker. */
   readonly runningMs: number
-  /** Whether a producer of the group is connected. */
-  readonly hasProducer: (group: string) => boolean
+  /** Whether a producer of the group is connected that may end the transaction. */
+  readonly hasProducer: (half: HalfMessage) => boolean
 }
 
 /** Number of ended transactions in memory, so that a repeated request gets the same response. */
@@ -162,12 +162,13 @@ export class TransactionTable {
   check(origin: number, nowMs: number, rules: CheckRules): CheckDecision {
     const transaction = this.#prepared.get(origin)
     if (!transaction || transaction.ending !== undefined || transaction.isCopied) return 'leave'
-    const { checks, group, immunityMs = rules.timeoutMs, isTimeOver, storedMs } = transaction.half
+    const { checks, immunityMs = rules.timeoutMs, isTimeOver, storedMs } = transaction.half
     if (checks >= rules.checksMax) return 'park'
     const ageMs = nowMs - storedMs
     const expiredMs = ageMs - rules.reservedMs
     // without a connected producer no check can be sent, and only sent checks count
-    if ((isTimeOver || ageMs > immunityMs || expiredMs > 0) && rules.hasProducer(group)) return 'ask'
+    if ((isTimeOver || ageMs > immunityMs || expiredMs > 0) && rules.hasProducer(transaction.half))
+      return 'ask'
     if (expiredMs <= 0) return 'leave'
     // if the message expired while the broker was down, producers get time to reconnect
     return expiredMs > rules.runningMs - PRODUCERS_BACK_MS ? 'keep' : 'park'

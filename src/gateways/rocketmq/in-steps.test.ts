@@ -42,7 +42,12 @@ class Asker {
       ...groupHandlers(broker, anySenders(broker)),
       ...lockHandlers(broker),
       ...consumeProgressHandlers(broker, channels, anySenders(broker)),
-      ...clientHandlers(broker, channels, new GroupStarts(broker, new StartEnds(broker.host.clock))),
+      ...clientHandlers(
+        broker,
+        channels,
+        new GroupStarts(broker, new StartEnds(broker.host.clock)),
+        anySenders(broker),
+      ),
     }
   }
 

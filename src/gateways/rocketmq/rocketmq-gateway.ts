@@ -176,7 +176,7 @@ export class RocketmqGateway implements Gateway {
     dispatcher.addFast(consumerOffsetHandlers(broker, starts, this.#statics))
     for (const family of [
       queueOffsetHandlers(broker, ends, this.#statics),
-      clientHandlers(broker, this.channels, starts),
+      clientHandlers(broker, this.channels, starts, senders),
       lockHandlers(broker),
       batchAckHandlers(broker),
       popQueryHandlers(broker, senders),

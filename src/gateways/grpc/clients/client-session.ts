@@ -1,3 +1,4 @@
+import { topicAccess } from '../../../auth/accesses.ts'
 import type { Timer } from '../../../base/host.ts'
 import { keptBytes } from '../../../base/own-memory.ts'
 import type { Steps } from '../../../base/steps.ts'
@@ -84,6 +85,7 @@ export class ClientSession {
       popper: commands,
       groupChanged: parts.onGroupChanged,
       checkTransaction: (message) => commands.checkTransaction(message),
+      mayProduce: (topic) => this.#stream?.caller.mayDo(topicAccess(topic, ['Pub']), true) === true,
       close: given.onExpired,
     }
   }

@@ -10,6 +10,7 @@ import { readingHeartbeatData } from '../../../protocol/body/heartbeat-data.ts'
 import type { HandlerFamily } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import type { GroupStarts } from '../consume/group-starts.ts'
+import type { Senders } from '../guard/senders.ts'
 import { inSteps } from '../in-steps.ts'
 import type { ClientChannels } from './client-channels.ts'
 import { clientChannelOf } from './client-requests.ts'
@@ -22,7 +23,12 @@ export const clientRequests = {
 } satisfies Declarations
 
 /** Heartbeats, unregistering, and lists of clients (docs/protocol/requests.md#clients). */
-export function clientHandlers(broker: Broker, channels: ClientChannels, starts: GroupStarts): HandlerFamily {
+export function clientHandlers(
+  broker: Broker,
+  channels: ClientChannels,
+  starts: GroupStarts,
+  senders: Senders,
+): HandlerFamily {
   const { clients, locks, members, settings } = broker
   // all members of a group ask for the same list after a change
   const encodedLists = new WeakMap<readonly string[], Buffer>()
@@ -38,7 +44,7 @@ export function clientHandlers(broker: Broker, channels: ClientChannels, starts:
         language,
         version,
         ...(request.optionalText('library') === OWN_LIBRARY && { library: OWN_LIBRARY }),
-        channel: clientChannelOf(channels, peer.id, settings),
+        channel: { ...clientChannelOf(channels, peer.id, settings), mayProduce: senders.writable(request) },
       }
       yield* starts.takingHeartbeat(peer, data.consumers)
       const needsSubscriptions = yield* members.takingHeartbeat(client, data)

@@ -1,6 +1,10 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
+import { deflateSync } from 'node:zlib'
 import { testUsers } from '../../../access/test-kit/test-users.ts'
+import { FaultyDisk } from '../../../base/host/simulated/faulty-disk.ts'
+import { VirtualClock } from '../../../base/host/simulated/virtual-clock.ts'
+import { TEST_START_MS, testHost } from '../../../broker/test-kit/broker-fixture.ts'
 import { EMPTY_BODY } from '../../../protocol/frame/remoting-command.ts'
 import { RequestCode, type RequestCodeName } from '../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
@@ -25,21 +29,22 @@ const READ: Fields = {
 }
 
 /** `ann` and `bob` may do everything, and `cy` nothing. All share one connection. */
-async function start(t: TestContext) {
+async function start(t: TestContext, host = testHost()) {
   const { authority, grant, users } = testUsers('ann', 'bob', 'cy')
   for (const user of ['ann', 'bob']) grant(user, 'Allow All *')
-  const gateway = await TestGateway.open({ settings: { traceTopicEnable: true } }, authority)
+  const gateway = await TestGateway.open({ host, settings: { traceTopicEnable: true } }, authority)
   t.after(() => gateway.close())
   const { test } = gateway
   for (const topic of ['orders', 'payroll']) test.topic(topic, 1)
   const connection = await gateway.connect()
-  const post = (user: string, name: RequestCodeName, fields: Fields) => {
+  const post = (user: string, name: RequestCodeName, fields: Fields, body = EMPTY_BODY) => {
     const texts = Object.fromEntries(
       Object.entries({ ...READ, ...fields }).map(([key, value]) => [key, String(value)]),
     )
     return connection.ask(
       RequestCode[name],
-      new RequestSigner({ accessKey: user, secretKey: user }).signed(texts, EMPTY_BODY),
+      new RequestSigner({ accessKey: user, secretKey: user }).signed(texts, body),
+      { body },
     )
   }
   const ask = async (...request: Parameters<typeof post>) =>
@@ -51,7 +56,7 @@ async function start(t: TestContext) {
     test.send({ topic, body: topic, sysFlag, properties: { KEYS: 'k', RETRY_TOPIC: 'other', ...more } })
   const fail = async (topic: string, delayLevel: number) =>
     ask('bob', 'CONSUMER_SEND_MSG_BACK', { group: 'g', offset: await send(topic), delayLevel })
-  return { ask, bodies, fail, grant, post, send, test, users }
+  return { ask, bodies, connection, fail, grant, post, send, test, users }
 }
 
 type Site = Awaited<ReturnType<typeof start>>
@@ -143,6 +148,76 @@ describe('a Deny on a topic', () => {
     assert.doesNotMatch(String((await ask('ann', 'TERN_LIST_DELAYS', {})).body), /%RETRY%g/)
   })
 
+  it('leaves a search the traces of other topics, also of consumers and in compressed batches', async (t) => {
+    const { ask, bodies, grant, test } = await start(t)
+    const topic = SystemTopic.TRACE
+    const traceOf = (...lines: string[]) =>
+      lines.map((line) => `${line.replaceAll(',', '\u0001')}\u0002`).join('')
+    const [sent, began, ended] = [
+      'Pub,1,r,p,orders,A,,k,h,1,1,0,o',
+      'SubBefore,1,r,g,q,A,0,k',
+      'SubAfter,q,A,1,true,k',
+    ]
+    const properties = { KEYS: 'A B C k secret' }
+    await test.send({ topic, properties, body: traceOf(sent, 'Pub,1,r,p,payroll,B,,k secret,h,1,1,0,o') })
+    const body = deflateSync(
+      traceOf(began, 'SubBefore,1,r,g,q,B,0,k secret', 'SubBefore,1,r,g,q,C,0,k', ended),
+    )
+    await test.send({ topic, properties, body, sysFlag: MessageSysFlag.COMPRESSED })
+    await test.send({ topic, properties, body: 'not zlib', sysFlag: MessageSysFlag.COMPRESSED })
+    grant('ann', 'Deny All Topic:payroll')
+    for (const key of ['A', 'k'])
+      assert.deepEqual(await bodies('ann', 'QUERY_MESSAGE', { topic, key }), [
+        traceOf(sent),
+        traceOf(began, ended),
+      ])
+    assert.doesNotMatch(String((await ask('ann', 'QUERY_MESSAGE', { topic })).body), /secret/)
+    for (const key of ['B', 'C', 'secret'])
+      assert.deepEqual(await bodies('ann', 'QUERY_MESSAGE', { topic, key }), [])
+  })
+
+  it('keeps its transaction checks from a producer of the same group, and uses none of them up', async (t) => {
+    const { ask, connection, grant, send, test } = await start(t)
+    const heartbeat = Buffer.from(
+      '{"clientID":"c","producerDataSet":[{"groupName":"p"}],"consumerDataSet":[]}',
+    )
+    const checked = async (user: string) => {
+      await ask(user, 'HEART_BEAT', {}, heartbeat)
+      await test.clock.advance(70_000)
+      const halves = connection.pushed.splice(0).flatMap(({ body }) => decodeMessages(body))
+      return new Set(halves.map(({ topic }) => topic))
+    }
+    for (const topic of ['orders', 'payroll'])
+      await send(
+        topic,
+        { TRAN_MSG: 'true', PGROUP: 'p', UNIQ_KEY: topic },
+        MessageSysFlag.TRANSACTION_PREPARED,
+      )
+    grant('ann', 'Deny All Topic:payroll')
+    assert.deepEqual(await checked('cy'), new Set())
+    assert.equal((await test.messages(SystemTopic.TRANS_HALF)).length, 2)
+    assert.deepEqual(await checked('ann'), new Set(['orders']))
+    assert.deepEqual(await checked('bob'), new Set(['orders', 'payroll']))
+  })
+
+  it('keeps a postponed retry through a crash', async (t) => {
+    const clock = new VirtualClock(TEST_START_MS)
+    const disk = new FaultyDisk({ clock })
+    const { ask, fail, grant } = await start(t, testHost(disk, clock))
+    const topic = '%RETRY%g'
+    await fail('payroll', 1)
+    await clock.advance(2000)
+    grant('ann', 'Deny Sub Topic:payroll')
+    assert.equal((await ask('ann', 'PULL_MESSAGE', { topic })).extFields.nextBeginOffset, '1')
+    const after = await start(t, testHost(disk.copy(), new VirtualClock(clock.nowMs())))
+    await after.test.clock.advance(40_000)
+    const { body } = await after.ask('bob', 'PULL_MESSAGE', { topic, queueOffset: 1 })
+    assert.deepEqual(
+      decodeMessages(body).map((each) => `${each.body} ${each.reconsumeTimes}`),
+      ['payroll 2'],
+    )
+  })
+
   it('hides the retries of its pops, which also need the right to their own group', async (t) => {
     const { ask, bodies, grant, send, test } = await start(t)
     await send('payroll')
@@ -227,6 +302,35 @@ describe('a waiting request', () => {
         )
       }
     })
+
+  it('is refused in a moved queue of a static topic', async (t) => {
+    const { grant, post, send, test } = await start(t)
+    const [topic, bname] = ['payroll', test.broker.settings.brokerName]
+    const rest = { queueId: 0, startOffset: 0, timeOfStart: -1, timeOfEnd: -1 }
+    const segments = [
+      { ...rest, gen: 0, bname: 'other', logicOffset: 0, endOffset: 0 },
+      { ...rest, gen: 1, bname, logicOffset: 1000, endOffset: -1 },
+    ]
+    const hostedQueues = new Map([[0, segments]])
+    test.broker.mappings.put({
+      topic,
+      bname,
+      hostedQueues,
+      scope: '__global__',
+      totalQueues: 1,
+      epoch: 1,
+      dirty: false,
+    })
+    const fields = { topic, queueOffset: 1000, suspendTimeoutMillis: 20_000 }
+    const asked = [await post('ann', 'PULL_MESSAGE', fields), await post('bob', 'PULL_MESSAGE', fields)]
+    grant('ann', 'Deny Sub Topic:payroll')
+    await send(topic)
+    await test.clock.advance(500)
+    assert.deepEqual(
+      asked.map(({ response }) => response?.code),
+      [NO_PERMISSION, SUCCESS],
+    )
+  })
 
   it('waits for the pull quota of its own user', async (t) => {
     for (const code of ['PULL_MESSAGE', 'POP_MESSAGE'] as const) {

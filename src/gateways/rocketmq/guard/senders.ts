@@ -58,6 +58,12 @@ export class Senders {
     return (topic) => caller.mayDo(topicAccess(topic, READS), true)
   }
 
+  /** Whether the sender may send to a topic. The result follows later changes of policies. */
+  writable(request: Request): (topic: string) => boolean {
+    const caller = this.callerOf(request)
+    return (topic) => caller.mayDo(topicAccess(topic, ['Pub']), true)
+  }
+
   /** The names in lists of topics and groups. Undefined: all. */
   listed(request: Request): VisibleNames | undefined {
     return this.#visible(request, ['Get', 'List'], ANY_ACTION)
