@@ -53,7 +53,7 @@ export class PendingRecords {
     if (this.#permit && isHiddenCopy(this.#broker.retryOwners, this.#permit, bytes)) return undefined
     const textOf = (name: string): string => (properties.optionalText(name) ?? '').slice(0, TEXT_LENGTH_MAX)
     return {
-      topic: textOf(PropertyName.REAL_TOPIC),
+      topic: properties.optionalText(PropertyName.REAL_TOPIC) ?? '',
       id: textOf(PropertyName.UNIQ_KEY),
       tag: textOf(PropertyName.TAGS),
       keys: textOf(PropertyName.KEYS),

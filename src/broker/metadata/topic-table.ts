@@ -214,7 +214,7 @@ export class TopicTable implements LargeMetadataTable {
   /** Like `put` for several topics. If one is refused, none is changed. */
   putAll(configs: readonly TopicConfig[]): void {
     for (const { topicName } of configs) this.checkName(topicName)
-    for (const { topicName } of configs) this.#useName(topicName)
+    for (const { topicName } of configs) this.useName(topicName)
     this.#put(configs)
   }
 
@@ -238,7 +238,12 @@ export class TopicTable implements LargeMetadataTable {
     if (problem !== undefined) throw new MqError('invalidParameter', problem)
   }
 
-  #useName(name: string): void {
+  /**
+   * Called before data for a name is stored.
+   * @throws MqError invalidParameter: see `lengthProblemOf`
+   */
+  useName(name: string): void {
+    this.#checkLength(name)
     if (isLongTopic(name)) this.#store.features.use(LONG_NAMES)
   }
 
@@ -307,8 +312,7 @@ export class TopicTable implements LargeMetadataTable {
         `cannot create topic ${name} without queues (defaultTopicQueueNums ${clientQueueNums})`,
       )
     }
-    this.#checkLength(name)
-    this.#useName(name)
+    this.useName(name)
     this.#autoCreated.add(name)
     const perm = template.perm & ~Permission.INHERIT
     this.#put([topicConfig(name, { ...given, readQueueNums: queueNums, writeQueueNums: queueNums, perm })])

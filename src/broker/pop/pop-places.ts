@@ -91,7 +91,8 @@ export class PopPlaces {
     const { retryOwners, topics } = this.#parts
     return retryOwners.namesOf(request.group, topic.name).flatMap((name) => {
       const retryTopic = topics.get(name)
-      if (!retryTopic) return []
+      // a name that is too long for the feature level has no queue yet
+      if (!retryTopic || topics.lengthProblemOf(name) !== undefined) return []
       return this.#placesIn({ request: { ...request, queueId: -1 }, topic: retryTopic }, 0, isPop)
     })
   }

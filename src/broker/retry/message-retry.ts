@@ -199,6 +199,7 @@ export class MessageRetry {
     const group = groupOfTopic(topic.name) ?? ''
     const cause = isRedriven(message, properties) ? undefined : this.#causeOf(message, properties, group)
     if (!cause) {
+      this.#topics.useName(topic.name)
       properties.set([[PropertyName.TERN_RETRY_GROUP, group], DETACHED], OF_EARLIER_FAILURE)
       return undefined
     }
@@ -246,6 +247,8 @@ export class MessageRetry {
     { groupName, retryQueueNums }: SubscriptionGroupConfig,
     { level, reconsumeTimes }: RetryDecision,
   ): CopyChanges {
+    // a retry that cannot be delivered would block its delay level for all groups
+    this.#topics.useName(topic.name)
     const { levelMax } = this.#store.delayLevels
     // an existing retry topic keeps its number of queues when `retryQueueNums` is raised
     const queueNums = Math.min(retryQueueNums, Math.max(topic.config.readQueueNums, 1))

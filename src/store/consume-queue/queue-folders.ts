@@ -6,7 +6,12 @@ import { FileSequence } from '../files/file-sequence.ts'
 import type { HandlePool } from '../files/handle-pool.ts'
 import { CQ_ENTRY_BYTES } from './queue-entry.ts'
 import { TopicFolders } from './topic-folders.ts'
-import { orIfUnreadable, type QueueFolder, UnreadableQueues } from './unreadable-queues.ts'
+import {
+  orIfUnreadable,
+  type QueueFolder,
+  UnreadableQueueError,
+  UnreadableQueues,
+} from './unreadable-queues.ts'
 
 /** Maximum number of topics whose files are checked for their size. */
 const TOPICS_TO_ASK = 16
@@ -68,8 +73,7 @@ export class QueueFolders {
       this.#beforeShortened?.()
     } catch (cause) {
       if (!(cause instanceof MqError)) throw cause
-      const message = `${place.dir} cannot be created: ${cause.message}`
-      throw this.unreadable.noted(place, new MqError('storeUnreadable', message, { cause }))
+      throw this.unreadable.noted(place, new UnreadableQueueError(place, cause, 'or use a shorter name'))
     }
   }
 

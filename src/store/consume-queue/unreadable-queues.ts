@@ -24,10 +24,10 @@ export class UnreadableQueueError extends MqError {
   /** Error code of the disk; see `errnoOf`. */
   readonly code: string | undefined
 
-  constructor({ topic, queueId }: QueueFolder, cause: unknown) {
+  constructor({ topic, queueId }: QueueFolder, cause: unknown, nextStep = NEXT_STEP) {
     const queue = queueId === undefined ? `the queues of ${topic}` : `queue ${queueId} of ${topic}`
     const finding = `${queue} cannot be read: ${messageOf(cause)}`
-    super('storeUnreadable', `${finding}; ${NEXT_STEP}`, { cause })
+    super('storeUnreadable', `${finding}; ${nextStep}`, { cause })
     this.finding = finding
     this.code = errnoOf(cause)
   }
