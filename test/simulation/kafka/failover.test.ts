@@ -427,6 +427,17 @@ describe('a cluster and its topics', () => {
     assert.equal(await idsAt(scene), ids)
   })
 
+  it('show no id that the Raft group has not committed', async () => {
+    const scene = await Scene.withRaft(1)
+    const create = async (name: string) =>
+      (await scene.ask(Metadata, { topics: [{ name }], mayCreate: true })).topics[0]?.errorCode
+    assert.equal(await create('kept'), NONE)
+    for (const { address } of scene.machines.slice(1))
+      scene.world.network.partition(scene.leading.address, address)
+    const outcome = await create('lost').catch(String)
+    assert.match(String(outcome), /closed/)
+  })
+
   it('keep their ids at the next Raft leader', async () => {
     const scene = await Scene.withRaft(1)
     const ids = await idsAt(scene)

@@ -2,12 +2,16 @@ import { SparseLog } from '../../../base/sparse-log.ts'
 import type { Broker, FeatureFactory } from '../../../broker/broker.ts'
 import type { BrokerFeature, Takeover } from '../../../broker/lifecycle/broker-feature.ts'
 import type { StoredTable } from '../../../broker/metadata/metadata.ts'
+import { idFrom } from '../../../broker/metadata/topic-ids.ts'
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 import { CopyPromises } from './copy-promises.ts'
 import { KafkaGroups } from './kafka-groups.ts'
 import { KafkaOffsets } from './kafka-offsets.ts'
 import { ProducerIds } from './producer-ids.ts'
 import { ProducerTransactions } from './producer-transactions.ts'
+
+/** Clusters that were created at this feature level or later get a random id. */
+const RANDOM_ID_LEVEL = 4
 
 /**
  * The stored groups, offsets and transactions of Kafka clients. A broker has them without a Kafka port too: it must
@@ -19,6 +23,7 @@ export class KafkaState implements BrokerFeature {
   readonly producerIds: ProducerIds
   readonly producerTransactions: ProducerTransactions
   readonly tables: readonly StoredTable[]
+  readonly #broker: Broker
 
   constructor(broker: Broker) {
     const { claims, clients, host, offsets, producers } = broker
@@ -33,6 +38,7 @@ export class KafkaState implements BrokerFeature {
       log,
       promises: new CopyPromises(broker),
     })
+    this.#broker = broker
     this.kafkaGroups = kafkaGroups
     this.kafkaOffsets = kafkaOffsets
     this.producerIds = ids
@@ -44,7 +50,17 @@ export class KafkaState implements BrokerFeature {
       [...transactions.all.values()].filter(({ status }) => status === 'open')
   }
 
+  /** Whether the cluster is new, and this store does not have its id yet. */
+  get lacksClusterId(): boolean {
+    const { level, levelMin } = this.#broker.store.features.state
+    // an older cluster reaches the level only by an upgrade, which raises `levelMin` for good
+    return level >= RANDOM_ID_LEVEL && levelMin < RANDOM_ID_LEVEL && this.producerIds.clusterId === undefined
+  }
+
   start(takeover: Takeover): void {
+    // also without a Kafka port: the levels show only at first that a cluster is new
+    if (this.lacksClusterId)
+      this.producerIds.storeClusterId(idFrom(this.#broker.host.random.fork('cluster id').bytes(16)))
     this.kafkaGroups.start(takeover.mayHaveLost)
     this.producerTransactions.start(takeover)
   }

@@ -28,6 +28,14 @@ describe('the cluster id', () => {
     assert.notEqual(await idAt(await TestKafka.open(t, { host: { ...testHost(), random } })), id)
   })
 
+  it('is random if the port opens after the feature level has changed', async (t) => {
+    const first = BrokerFixture.open({ features: [kafkaState] })
+    first.broker.store.features.admit(RELEASE_0_2)
+    first.broker.store.features.upgrade(4)
+    await first.close()
+    assert.match(await idAt(await TestKafka.open(t, { host: first.host })), /^\w[\w-]{21}$/)
+  })
+
   it('of an older cluster survives the upgrade', async (t) => {
     const host = testHost()
     await BrokerFixture.open({ host: { ...host, release: RELEASE_0_2 } }).close()

@@ -100,7 +100,13 @@ type Response = Draft<ResponseOf<typeof Metadata>>
 type Entry = Draft<ValueOf<typeof topicEntry>>
 
 export function metadataHandler(parts: GatewayParts): AnyHandler {
+  const { broker } = parts
   const lists = new TopicLists(parts)
+  // A topic that is lost with its Raft leader gets another id, and franz-go never accepts that
+  let topicsCommitted: Promise<void> | undefined
+  broker.topics.follow((changed) => {
+    if (parts.cluster.isLeader && changed.length > 0) topicsCommitted = broker.replication?.committed?.()
+  })
   return defineHandler({
     api: Metadata,
     role: 'any',
@@ -109,11 +115,15 @@ export function metadataHandler(parts: GatewayParts): AnyHandler {
     skipsBarrier: true,
     // All must list the same brokers. librdkafka drops one that a response lacks, and does not repeat its requests there
     prefersLeader: () => true,
-    handle: async (request, call) => ({
-      ...responseOf(parts, await lists.entriesOf(request, call)),
-      ...(isForTool(request, call) && { brokers: runningNodesOf(parts.cluster) }),
-      ...(request.includeClusterOperations && { authorizedOperations: clusterOperationsOf(parts, call) }),
-    }),
+    handle: async (request, call) => {
+      const entries = await lists.entriesOf(request, call)
+      await topicsCommitted
+      return {
+        ...responseOf(parts, entries),
+        ...(isForTool(request, call) && { brokers: runningNodesOf(parts.cluster) }),
+        ...(request.includeClusterOperations && { authorizedOperations: clusterOperationsOf(parts, call) }),
+      }
+    },
     refuse: ({ topics }, { errorCode }) =>
       responseOf(parts, topics?.map((topic) => ({ ...topic, errorCode })) ?? []),
   })

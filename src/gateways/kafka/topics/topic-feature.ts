@@ -3,7 +3,6 @@ import type { GatewayParts } from '../kafka-parts.ts'
 import type { StuckProducers } from '../transactions/stuck-producers.ts'
 import { alterConfigsHandlers } from './alter-configs.ts'
 import { describeClusterHandler, findCoordinatorHandler } from './cluster-calls.ts'
-import { settleClusterId } from './cluster-id.ts'
 import { createPartitionsHandler, createTopicsHandler } from './create-topics.ts'
 import { deleteRecordsHandler } from './delete-records.ts'
 import { deleteTopicsHandler } from './delete-topics.ts'
@@ -12,7 +11,6 @@ import { metadataHandler } from './metadata.ts'
 
 /** The calls that describe the cluster, and those that create, change and delete topics. */
 export function topicFeature(parts: GatewayParts, stuck: StuckProducers): Feature {
-  settleClusterId(parts)
   const handlers = [
     metadataHandler(parts),
     findCoordinatorHandler(parts, stuck),
