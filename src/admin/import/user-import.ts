@@ -15,6 +15,7 @@ import {
 import { entryOf } from '../cluster-file/file-entries.ts'
 import { namesrvHasUsers } from '../users/namesrv-users.ts'
 import { withSecret } from '../users/user-secret.ts'
+import { UserServers } from '../users/user-servers.ts'
 import type { BrokerPairs } from './broker-pairs.ts'
 import { attempt, type ImportJob, unlessLacking } from './import-job.ts'
 import { settingsOf } from './source-broker.ts'
@@ -65,7 +66,18 @@ export class UserImport {
         for (const address of cluster.client.admin.namesrvAddresses)
           if (!servers.includes(address) && (await namesrvHasUsers(cluster, address))) servers.push(address)
         for (const address of servers) await this.#copyAcl(source, acl, address)
+        if (!job.options.dryRun) for (const target of targets) await this.#reachSlaves(source, acl, target)
       })
+  }
+
+  async #reachSlaves(source: BrokerAddress, acl: FileAcl, target: BrokerAddress): Promise<void> {
+    const { context, report } = this.#job
+    if (!(await heldAcl(context.cluster, target.address))) return
+    const servers = await UserServers.of(context, { broker: target.brokerName, withNamesrv: false })
+    for (const { address } of servers.others) await this.#copyAcl(source, acl, address)
+    await servers.awaitSlaves()
+    const reason = servers.failure([target])
+    if (reason !== undefined) report.leave({ what: 'user', name: `all of ${source.brokerName}`, reason })
   }
 
   async #copyAcl(source: BrokerAddress, acl: FileAcl, address: string): Promise<void> {
