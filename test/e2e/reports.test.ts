@@ -541,13 +541,9 @@ describe('summaries', () => {
     const explain = ['message', 'explain', 'orders', '--queue', '0', '--offset', '0']
     assertRows(await cli.json(...explain), [{ state: 'disabled' }, { group: 'secret', state: 'unknown' }])
     assertRows(await cli.json(...explain, '--group', 'billing'), [{ state: 'disabled' }])
-    for (const words of [
-      'group summary',
-      'group queues secret',
-      'topic summary',
-      'cluster problems',
-      'client list',
-    ])
+    assertRows(await cli.json('group', 'summary'), [{ group: 'billing', lag: 1 }])
+    assertRows(await cli.json('topic', 'summary'), [{ topic: 'orders', groupList: groupList.slice(0, 1) }])
+    for (const words of ['group queues secret', 'cluster problems', 'client list'])
       assert.match((await cli.run(...words.split(' '))).error, /no permission/, words)
   })
 
