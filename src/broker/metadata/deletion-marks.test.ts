@@ -2,7 +2,9 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { runToEnd } from '../../base/steps.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
-import { listDelays } from '../admin/pending-delays.ts'
+import { QueueInventory } from '../../store/consume-queue/queue-inventory.ts'
+import { countDelays, listDelays } from '../admin/pending-delays.ts'
+import { ParkedCount } from '../reports/parked-count.ts'
 import { BrokerFixture } from '../test-kit/broker-fixture.ts'
 import { TestTransactions } from '../test-kit/test-transactions.ts'
 
@@ -40,6 +42,9 @@ describe('a topic that is created again', () => {
           1000,
         )
         assert.equal(entries.length, 3)
+        const counts = await clock.advanceUntilSettled(countDelays(broker, () => true), 1000)
+        assert.deepEqual(counts.entries.map(({ pending }) => pending), [1, 2])
+        assert.equal(counts.entries[0]?.nextDueMs, entries.find(({ kind }) => kind === 'level')?.dueMs)
       }
       await clock.advance(60_000)
       assert.deepEqual(await tx.test.bodies('orders'), ['new', 'new', 'new'])
@@ -61,6 +66,22 @@ describe('a topic that is created again', () => {
     assert.deepEqual([transactions.count, tx.checks.length, await tx.bodies()], [0, 1, ['new']])
     await tx.close()
   })
+
+  for (const isKilled of [false, true])
+    it(`counts only its own parked transactions${isKilled ? ' after a kill' : ''}`, async () => {
+      let tx = TestTransactions.open({ settings: { transactionCheckMax: 1 } })
+      const count = () => tx.test.clock.advanceUntilSettled(new ParkedCount(tx.test.broker).read(), 1000)
+      await tx.prepare('old')
+      await tx.rounds(3)
+      tx.test.broker.deletions.deleteTopic(tx.test.topic('other').name)
+      await tx.rounds(1)
+      assert.equal(await count(), 1)
+      createAgain(tx.test)
+      if (isKilled) tx = tx.killed()
+      await (isKilled ? tx.rounds(1) : tx.test.clock.advance(100))
+      assert.equal(await count(), 0)
+      await tx.close()
+    })
 
   it('has neither the deduplication keys nor the message ids of the old one', async () => {
     const { test } = TestTransactions.open({ settings: { dedupWindowMs: 60_000 } })
@@ -129,3 +150,35 @@ it('a recall deletes only a message of its own topic, also after a restart', asy
     assert.equal((await test.bodies(topic)).length, topic === 'a' ? 0 : 1, topic)
   await test.close()
 })
+
+it('a topic with many groups is deleted with few syncs, also at a slave', async (t) => {
+  const { test } = TestTransactions.open()
+  const { deletions, offsets, tableCopies, topics } = test.broker
+  const slave = BrokerFixture.open({ settings: { isSlave: true, brokerId: 1 } })
+  tableCopies.follow((lines) => slave.broker.tableCopies.apply(lines), () => undefined)
+  await test.send({ topic: 'orders' })
+  for (let group = 0; group < 1000; group++) {
+    offsets.of(`g${group}`, 'orders').commit(0, 1)
+    topics.ensure(`%RETRY%g${group}_orders`, {})
+  }
+  const { mock } = t.mock.method(QueueInventory.prototype, 'deleteTopics')
+  deletions.deleteTopic('orders')
+  assert.equal(mock.callCount(), 2 * 5)
+  assert.equal(slave.broker.store.deletions.all.size, 1001)
+  assert.deepEqual(slave.broker.store.deletions.all, test.broker.store.deletions.all)
+  assert.ok(!slave.broker.topics.all().some(({ isRetry }) => isRetry))
+  await Promise.all([test.close(), slave.close()])
+})
+
+for (const waitMs of [0, 11_000])
+  it(`a group that expires keeps its ${waitMs ? 'unread' : 'waiting'} retry`, async () => {
+    const { test } = TestTransactions.open()
+    const physicalOffset = await test.send({ topic: 'orders', body: 'failed' })
+    const request = { group: 'idle', physicalOffset, delayLevel: 3, reconsumeTimesMax: 16, isUnitMode: false }
+    await test.clock.advanceUntilSettled(test.broker.retry.sendBack(request), 1000)
+    await test.clock.advance(waitMs)
+    await test.broker.deletions.deleteGroup('idle', true, { keepsRetries: true })
+    await test.clock.advance(11_000)
+    assert.deepEqual(await test.bodies('%RETRY%idle'), ['failed'])
+    await test.close()
+  })
