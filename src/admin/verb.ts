@@ -79,6 +79,12 @@ export type CheckState = (typeof checkStates)[number]
 
 export type Row = Readonly<Record<string, Value>>
 
+/** What a verb would do, with figures for programs. */
+export interface Preview {
+  readonly text: string
+  readonly record?: Row
+}
+
 /** Everything that a verb needs to run. */
 export interface VerbContext {
   /** Not available in local verbs. */
@@ -161,7 +167,7 @@ export interface Verb {
   /** Sentence about what the verb will do, for the confirmation. */
   readonly effect?: (input: Readonly<Record<string, unknown>>) => string
   /** The same with figures of the cluster, for the question on a terminal. */
-  readonly question?: (context: VerbContext, input: Readonly<Record<string, unknown>>) => Promise<string>
+  readonly question?: (context: VerbContext, input: Readonly<Record<string, unknown>>) => Promise<Preview>
   /** Whether no data is lost. The user then confirms with `y` instead of the name. */
   readonly isLossless: boolean
   /** Whether only a terminal asks for confirmation. Scripts need no `--yes` then. */
@@ -197,7 +203,7 @@ export function verb<Options extends OptionTable>(
     readonly empty?: string | ((input: InputOf<Options>) => string)
     readonly destroys?: (input: InputOf<Options>) => string | undefined
     readonly effect?: (input: InputOf<Options>) => string
-    readonly question?: (context: VerbContext, input: InputOf<Options>) => Promise<string>
+    readonly question?: (context: VerbContext, input: InputOf<Options>) => Promise<string | Preview>
     readonly isLossless?: boolean
     readonly isSureInScripts?: boolean
     readonly opens?: (input: InputOf<Options>) => StoreLocation
@@ -243,7 +249,12 @@ export function verb<Options extends OptionTable>(
     ...(empty !== undefined && {
       empty: (input) => (typeof empty === 'string' ? empty : empty(input as InputOf<Options>)),
     }),
-    ...(question && { question: (context, input) => question(context, input as InputOf<Options>) }),
+    ...(question && {
+      question: async (context, input) => {
+        const preview = await question(context, input as InputOf<Options>)
+        return typeof preview === 'string' ? { text: preview } : preview
+      },
+    }),
     ...(destroys && { destroys: (input) => destroys(input as InputOf<Options>) }),
     ...(effect && { effect: (input) => effect(input as InputOf<Options>) }),
     ...(worksOffline && { worksOffline: (input) => worksOffline(input as InputOf<Options>) }),

@@ -168,6 +168,9 @@ it('the OpenAPI document describes the result of each offered verb', async (t) =
       ofTopic.text ?? '',
       / Lost: 2 messages\. Pending: 1 delayed message\. Unread: 2 by billing\.$/,
     )
+    assert.deepEqual(JSON.parse(JSON.stringify(ofTopic.record)), {
+      pending: { delayed: 1, half: 0, held: 0, retries: 0, isPartial: false },
+    })
     assert.equal(ofTopic.present?.rows[0]?.messages, 2)
     assert.match(
       (await call('group delete', { group, preview: true })).text ?? '',

@@ -23,6 +23,8 @@ export const chinese = {
   'All brokers': '全部 Broker',
   'All groups': '全部消费组',
   'All retries have failed.': '所有重试都已失败。',
+  'Also dropped. Delayed: {delayed}. Uncommitted: {half}. Unacknowledged: {held}. Retries: {retries}.':
+    '同时丢弃以下消息。延时：{delayed}。未提交：{half}。未确认：{held}。重试：{retries}。',
   'All topics': '全部主题',
   Allowed: '允许',
   'Also those that were redriven before': '包括此前已重投的死信',

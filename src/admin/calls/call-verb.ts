@@ -97,8 +97,9 @@ async function contentOf(call: Call, context: VerbContext, collected: Collected)
   const input = await spelling.storedInput(verb.options, call.input)
   const confirm = verb.destroys?.(call.input)
   if (isPreview && offer.ownPreview === undefined) {
-    const text = verb.question ? spelling.inText(await verb.question(context, input)) : effectOf(call)
-    return { text, ...(confirm !== undefined && { confirm }) }
+    const preview = await verb.question?.(context, input)
+    const text = preview ? spelling.inText(preview.text) : effectOf(call)
+    return { ...preview, text, ...(confirm !== undefined && { confirm }) }
   }
   if (!isPreview && confirm !== undefined && !spelling.confirms(call.confirm, confirm))
     throw new MqError('invalidParameter', `${effectOf(call)} To confirm it, set confirm to "${confirm}".`)

@@ -343,7 +343,7 @@ async function confirm(
     readonly environment: CliEnvironment
   },
 ): Promise<void> {
-  const question = (await verb.question?.(context, input)) ?? effectOf(verb, input)
+  const question = (await verb.question?.(context, input))?.text ?? effectOf(verb, input)
   const request = verb.isLossless ? 'Continue? (y/N) ' : `Type ${name} to confirm: `
   const answer = (await ask(environment, `${context.spelling.inText(question)} ${request}`)).trim()
   if (verb.isLossless ? /^y(es)?$/i.test(answer) : context.spelling.confirms(answer, name)) return

@@ -2,23 +2,23 @@ import { MqError } from '../../base/errors.ts'
 import { firstFew } from '../../base/written/first-few.ts'
 import { isDlqTopic } from '../../protocol/model/names.ts'
 import { counted } from '../output/rows.ts'
-import type { JsonOnly, VerbContext } from '../verb.ts'
+import { JsonOnly, type Preview, type VerbContext } from '../verb.ts'
 import { topicReportsAt } from './broker-reports.ts'
 import { groupSummaries } from './group-summaries.ts'
-import { pendingAt, pendingText } from './pending-text.ts'
+import { pendingAt, pendingSum, pendingText } from './pending-text.ts'
 import { type Scope, Survey } from './survey.ts'
 import { type GroupLag, topicRows } from './topic-summaries.ts'
 
-/** Sentences with the numbers of messages that are lost with a topic. */
+/** The effect, and the numbers of messages that are lost with a topic. */
 export function topicLosses(
   context: VerbContext,
   scope: Scope & { readonly topic: string },
-): Promise<string> {
-  return unlessUnknown(async () => {
-    const survey = new Survey(context)
+  effect: string,
+): Promise<Preview> {
+  const survey = new Survey(context)
+  return previewOf(survey, scope, effect, async (pending) => {
     const [row = {}] = await topicRows(survey, scope, true)
     const what = isDlqTopic(scope.topic) ? 'dead letter' : 'message'
-    const pending = await pendingIn(survey, scope)
     const lost = `Lost: ${amountOf(row.messages as number | undefined, what)}${await keptText(survey, scope)}.${pending && ` Pending: ${pending}.`}`
     const unread = ((row.groupList as JsonOnly).toJSON() as readonly GroupLag[])
       .filter(({ lag }) => lag !== 0)
@@ -30,15 +30,15 @@ export function topicLosses(
   })
 }
 
-/** Sentences with the numbers of messages that are lost with a group, and of those that it leaves unread. */
+/** The effect, and the numbers of messages that are lost with a group, and of those that it leaves unread. */
 export function groupLosses(
   context: VerbContext,
   scope: Scope & { readonly group: string; readonly offsets: boolean },
-): Promise<string> {
-  return unlessUnknown(async () => {
-    const survey = new Survey(context)
+  effect: string,
+): Promise<Preview> {
+  const survey = new Survey(context)
+  return previewOf(survey, scope, effect, async (all) => {
     const [group] = await groupSummaries(survey, scope, 'ages')
-    const all = await pendingIn(survey, scope)
     const kept = scope.offsets ? '' : ' Without --offsets, popped messages and their retries stay.'
     const pending = all && ` Pending in all: ${all}.${kept}`
     const open = group?.deadLettersOpen ? ` (${group.deadLettersOpen} not redriven)` : ''
@@ -48,12 +48,6 @@ export function groupLosses(
     const lag = group?.topics.length === 0 && !group.isBroadcasting ? 0 : group?.lag
     return `Lost: ${letters} and ${retries}.${pending} Left in its topics: ${amountOf(lag, 'unread message')}.`
   })
-}
-
-/** Empty if nothing is pending. */
-async function pendingIn(survey: Survey, scope: Scope): Promise<string> {
-  const parts = await survey.collect(scope, async (broker) => [await pendingAt(survey, broker, scope)])
-  return pendingText(parts.flatMap(({ reports }) => reports))
 }
 
 /** Empty for a topic without retained records. */
@@ -70,12 +64,21 @@ function amountOf(count: number | undefined, what: string): string {
   return count === undefined ? `an unknown number of ${what}s` : counted(count, what)
 }
 
-/** A user may be allowed to delete what it may not read. */
-async function unlessUnknown(count: () => Promise<string>): Promise<string> {
+/** @param losses gets the text of the pending messages, which is empty if there are none */
+async function previewOf(
+  survey: Survey,
+  scope: Scope,
+  effect: string,
+  losses: (pending: string) => Promise<string>,
+): Promise<Preview> {
   try {
-    return await count()
+    const parts = await survey.collect(scope, async (broker) => [await pendingAt(survey, broker, scope)])
+    const counts = parts.flatMap(({ reports }) => reports)
+    const record = { pending: new JsonOnly(pendingSum(counts)) }
+    return { text: `${effect} ${await losses(pendingText(counts))}`, record }
   } catch (error) {
+    // a user may be allowed to delete what it may not read
     if (!(error instanceof MqError)) throw error
-    return `The messages could not be counted: ${error.message.replace(/\.$/, '')}.`
+    return { text: `${effect} The messages could not be counted: ${error.message.replace(/\.$/, '')}.` }
   }
 }

@@ -27,15 +27,24 @@ export async function pendingAt(
   }
 }
 
+/** Adds up the counts of several brokers. */
+export function pendingSum(counts: readonly (PendingCounts | undefined)[]): PendingCounts {
+  const sum = (kind: (typeof NOUNS)[number][0]): number =>
+    counts.reduce((total, each) => total + (each?.[kind] ?? 0), 0)
+  const isPartial = counts.some((each) => each?.isPartial !== false)
+  return { delayed: sum('delayed'), half: sum('half'), held: sum('held'), retries: sum('retries'), isPartial }
+}
+
 /**
- * Adds up the counts of several brokers, as in "2 delayed messages, 1 retry".
+ * Their sum for people, as in "2 delayed messages, 1 retry".
  * @returns empty if it is certain that nothing is pending
  */
 export function pendingText(counts: readonly (PendingCounts | undefined)[]): string {
+  const sums = pendingSum(counts)
   const text = NOUNS.flatMap(([kind, one, many]) => {
-    const sum = counts.reduce((total, each) => total + (each?.[kind] ?? 0), 0)
+    const sum = sums[kind]
     return sum === 0 ? [] : [`${sum} ${sum === 1 ? one : many}`]
   }).join(', ')
-  if (counts.every((each) => each?.isPartial === false)) return text
+  if (!sums.isPartial) return text
   return text === '' ? 'an unknown number of messages' : `at least ${text}`
 }

@@ -148,7 +148,7 @@ const remove = deletion('group', 'delete', {
   positional: ['group'],
   destroys: ({ group }) => group,
   effect: deletionText,
-  question: async (context, input) => `${deletionText(input)} ${await groupLosses(context, input)}`,
+  question: (context, input) => groupLosses(context, input, deletionText(input)),
   mqadmin: {
     name: 'deleteSubGroup',
     flags: { 'g,groupName': 'group', ...brokerFlags, 'r,removeOffset': 'offsets' },

@@ -213,7 +213,7 @@ const remove = deletion('topic', 'delete', {
   positional: ['topic'],
   destroys: ({ topic }) => topic,
   effect: deletionText,
-  question: async (context, input) => `${deletionText(input)} ${await topicLosses(context, input)}`,
+  question: (context, input) => topicLosses(context, input, deletionText(input)),
   mqadmin: { name: 'deleteTopic', flags: { 't,topic': 'topic', 'c,clusterName': 'cluster' } },
   async run(context, { topic, cluster: name, broker }) {
     const { cluster } = context

@@ -42,8 +42,14 @@ describe('a topic that is created again', () => {
           1000,
         )
         assert.equal(entries.length, 3)
-        const counts = await clock.advanceUntilSettled(countDelays(broker, () => true), 1000)
-        assert.deepEqual(counts.entries.map(({ pending }) => pending), [1, 2])
+        const counts = await clock.advanceUntilSettled(
+          countDelays(broker, () => true),
+          1000,
+        )
+        assert.deepEqual(
+          counts.entries.map(({ pending }) => pending),
+          [1, 2],
+        )
         assert.equal(counts.entries[0]?.nextDueMs, entries.find(({ kind }) => kind === 'level')?.dueMs)
       }
       await clock.advance(60_000)
@@ -155,7 +161,10 @@ it('a topic with many groups is deleted with few syncs, also at a slave', async 
   const { test } = TestTransactions.open()
   const { deletions, offsets, tableCopies, topics } = test.broker
   const slave = BrokerFixture.open({ settings: { isSlave: true, brokerId: 1 } })
-  tableCopies.follow((lines) => slave.broker.tableCopies.apply(lines), () => undefined)
+  tableCopies.follow(
+    (lines) => slave.broker.tableCopies.apply(lines),
+    () => undefined,
+  )
   await test.send({ topic: 'orders' })
   for (let group = 0; group < 1000; group++) {
     offsets.of(`g${group}`, 'orders').commit(0, 1)

@@ -19,6 +19,13 @@ const protocol = text('remoting, grpc or kafka')
 const subscribed = text('topics with their filters, such as orders(*)')
 const delayKind = text('level or timer')
 const notes = text('hints for people, joined by semicolons')
+const dropped = objectOf({
+  delayed: count("of a deletion's preview: timers and messages with a delay level"),
+  half: count('open and parked transactions'),
+  held: count('popped and not acknowledged'),
+  retries: count('unread retries, and those that wait for their delay'),
+  isPartial: yesOrNo('whether there can be more'),
+})
 const stored = time('stored', 'when the broker stored it')
 const lastStored = time('lastStored', 'when the newest message was stored')
 const queue = { broker: text(), queue: count() }
@@ -135,7 +142,7 @@ const messageShapes = {
 }
 
 const topicShapes = {
-  ChangedTopic: objectOf({ display, topic: text(), ...changedBrokers, notes }),
+  ChangedTopic: objectOf({ display, topic: text(), ...changedBrokers, notes, pending: dropped }),
   ChangedPerm: objectOf({ broker: text(), before: perm, now: perm }),
   TopicName: objectOf({ display, topic: text(), groups: text('names, separated by spaces') }),
   TopicSummary: objectOf({
@@ -165,7 +172,7 @@ const topicShapes = {
 }
 
 const groupShapes = {
-  ChangedGroup: objectOf({ display, group: text(), ...changedBrokers, notes }),
+  ChangedGroup: objectOf({ display, group: text(), ...changedBrokers, notes, pending: dropped }),
   GroupConfig: objectOf({
     broker: text(),
     ...plain(yesOrNo, 'consumeEnable', 'consumeBroadcastEnable', 'consumeMessageOrderly'),
