@@ -147,8 +147,9 @@ async function entriesOf<Entry>(
   const found = await askAll(context, await cluster.readable(), async ({ address, brokerName }) => {
     const { entries, isPartial, isSlave } = decode((await cluster.broker(address, code, fields)).body)
     if (isSlave) warn(`the ${what} of ${brokerName} are left out: only its master knows them`)
-    if (isPartial)
-      warn(`${brokerName} has searched only a part of its pending messages, so some may be missing`)
+    const doubt =
+      code === RequestCode.TERN_COUNT_DELAYS ? 'deleted ones may be counted' : 'some may be missing'
+    if (isPartial) warn(`${brokerName} has searched only a part of its pending messages, so ${doubt}`)
     return entries
   })
   return found.map(({ item, server }) => ({ broker: server.brokerName, ...item }))

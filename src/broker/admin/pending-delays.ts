@@ -3,6 +3,7 @@ import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { Broker } from '../broker.ts'
+import { DeletionMarks } from '../metadata/deletion-marks.ts'
 import { TimerKind } from '../timer/index/timer-entry.ts'
 import { recallKeyOf, recallKeysFor } from '../timer/recall-key.ts'
 import { timerEntryOf } from '../timer/timer-message.ts'
@@ -56,10 +57,7 @@ export async function countDelays(
   broker: Broker,
   isShown: (topic: string) => boolean,
 ): Promise<PendingList<DelayCount>> {
-  const levels = (await levelsOf(broker)).map(({ level, queue, next, dueMs }): DelayCount => {
-    const nextDueMs = Number.isFinite(dueMs) ? dueMs : undefined
-    return { kind: 'level', topic: undefined, level, pending: queue.maxOffset - next, nextDueMs }
-  })
+  const levels = await countLevels(broker)
   const counts = broker.timers.counts().waiting.filter(({ topic }) => isShown(topic))
   const seen = new Set<string>()
   const isLast = ({ topic }: PendingDelay): boolean => isShown(topic) && seen.add(topic).size >= counts.length
@@ -75,7 +73,31 @@ export async function countDelays(
       nextDueMs: dueMsOf.get(topic),
     }),
   )
-  return { entries: [...levels, ...timers], isPartial: false, isSlave: broker.role.isSlave }
+  return {
+    entries: [...levels.entries, ...timers],
+    isPartial: levels.isPartial,
+    isSlave: broker.role.isSlave,
+  }
+}
+
+/** Reads only records from before the last deletion. Those beyond the limit count as pending. */
+async function countLevels(broker: Broker): Promise<{ entries: DelayCount[]; isPartial: boolean }> {
+  const records = new PendingRecords(broker, LIST_READS_MAX)
+  const deletedEnd = new DeletionMarks(broker.store).highest()
+  const entries: DelayCount[] = []
+  for (const level of await levelsOf(broker)) {
+    let pending = level.queue.maxOffset - level.next
+    let nextDueMs: number | undefined
+    while (Number.isFinite(level.dueMs) && level.physicalOffset < deletedEnd && !records.isSpent) {
+      if (await records.read(level.physicalOffset)) nextDueMs ??= level.dueMs
+      else pending--
+      level.next++
+      await readEntry(broker, level)
+    }
+    if (Number.isFinite(level.dueMs)) nextDueMs ??= level.dueMs
+    if (pending > 0) entries.push({ kind: 'level', topic: undefined, level: level.level, pending, nextDueMs })
+  }
+  return { entries, isPartial: records.isSpent }
 }
 
 async function firstOfLevels(

@@ -41,6 +41,13 @@ export class DeletionMarks {
     )
   }
 
+  /** No record from this log offset on is obsolete. */
+  highest(): number {
+    let highest = 0
+    for (const mark of this.#marks.values()) highest = Math.max(highest, mark)
+    return highest
+  }
+
   ofTopic(topic: string): number {
     return this.#marks.get(topic) ?? 0
   }

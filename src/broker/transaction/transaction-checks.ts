@@ -129,20 +129,18 @@ export class TransactionChecks {
 
   /** See `Transactions.resume`. */
   resume(physicalOffset: number, done: (error: MqError | undefined) => void): void {
-    if (this.#resumed.has(physicalOffset))
-      throw new MqError(
-        'transactionRefused',
-        `the message at log offset ${physicalOffset} was already resumed`,
-      )
+    // first, because it can read other records
+    const isResumed = this.#resumed.has(physicalOffset)
     const record = this.#halves.recordAt(physicalOffset)
     if (record?.topic !== SystemTopic.TRANS_CHECK_MAX_TIME || this.#resumed.isMark(record))
       throw new MqError('transactionRefused', `there is no parked message at log offset ${physicalOffset}`)
     const topic = this.#halves.destinationOf(record)
-    if (this.#halves.isObsolete({ physicalOffset, topic })) {
-      // removes it from the list of parked messages
-      this.#resumed.add(physicalOffset)
-      throw topicWasDeleted(topic)
-    }
+    if (this.#halves.isObsolete({ physicalOffset, topic })) throw topicWasDeleted(topic)
+    if (isResumed)
+      throw new MqError(
+        'transactionRefused',
+        `the message at log offset ${physicalOffset} was already resumed`,
+      )
     const waiter = {
       appended: (outcome: AppendOutcome): void => {
         if (outcome === 'notWritable') this.#resumed.forget(physicalOffset)

@@ -4,7 +4,7 @@ import type { Scope } from '../../base/scope.ts'
 import type { Turn } from '../../base/turn.ts'
 import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
 import { type JsonBody, JsonFields } from '../../protocol/json/json-fields.ts'
-import { SystemGroup, SystemTopic } from '../../protocol/model/names.ts'
+import { isRetryTopic, SystemGroup, SystemTopic } from '../../protocol/model/names.ts'
 import type { AppendOutcome, AppendWaiter } from '../../store/append/pending-appends.ts'
 import type { Arrivals } from '../../store/consume-queue/arrivals.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
@@ -21,6 +21,7 @@ import type { BrokerStats } from '../stats/broker-stats.ts'
 import type { Ending } from './endings.ts'
 import type { HalfMessage } from './half-message.ts'
 import { type EndRequest, HalfMessages } from './half-messages.ts'
+import { ObsoleteParked } from './obsolete-parked.ts'
 import { OpQueue } from './op-queue.ts'
 import { ResumedMessages } from './resumed-messages.ts'
 import { TransactionChecks } from './transaction-checks.ts'
@@ -73,6 +74,7 @@ export class Transactions implements MetadataTable, BrokerFeature {
   readonly #halves: HalfMessages
   readonly #ops: OpQueue
   readonly #checks: TransactionChecks
+  readonly #obsolete: ObsoleteParked
   /** Callbacks of requests that wait for the end of a transaction, by its origin. */
   readonly #waiting = new Map<number, EndDone[]>()
   #queue: ConsumeQueue | undefined
@@ -90,6 +92,7 @@ export class Transactions implements MetadataTable, BrokerFeature {
     this.#halves = new HalfMessages({ store, sender, topics })
     this.#ops = new OpQueue({ ...parts, storeHost: sender.storeHost })
     this.resumed = new ResumedMessages({ store, clock, halves: this.#halves, storeHost: sender.storeHost })
+    this.#obsolete = new ObsoleteParked({ ...parts, halves: this.#halves, resumed: this.resumed })
     this.#checks = new TransactionChecks({
       ...parts,
       table: this.#table,
@@ -159,6 +162,10 @@ export class Transactions implements MetadataTable, BrokerFeature {
   stop(): void {
     this.#ops.flush()
     this.#storeProgress()
+  }
+
+  topicDeleted(topic: string): void {
+    if (this.#queue && !isRetryTopic(topic)) this.#obsolete.topicDeleted()
   }
 
   /** Called when the wall clock was set. Producers keep the same remaining time. */
@@ -290,6 +297,7 @@ export class Transactions implements MetadataTable, BrokerFeature {
 
   async #round(): Promise<void> {
     const { log, scope } = this.#parts
+    void this.#obsolete.markIfDue()
     try {
       await this.#checks.round()
     } catch (error) {
