@@ -708,11 +708,11 @@ export class MessageStore {
   }
 
   /**
-   * Deletes the queues of a topic: see `TopicDeletions`.
+   * Deletes the queues of one or more topics: see `TopicDeletions`.
    * @throws the disk's error
    */
-  deleteTopic(topic: string): void {
-    this.deletions.delete(topic)
+  deleteTopic(...topics: string[]): void {
+    this.deletions.delete(...topics)
   }
 
   /**

@@ -80,19 +80,25 @@ export class Deletions implements BrokerFeature {
 
   /**
    * Deletes a group and the retry topics that it has read to their end. With its offsets, all its retries go.
+   * @param keepsRetries for a deletion that no admin has requested
    * @returns undefined if it is done already
    * @throws MqError invalidParameter if a protocol holds it (`GroupClaims`)
    */
-  deleteGroup(group: string, isOffsetsToo: boolean): Promise<unknown> | undefined {
+  deleteGroup(
+    group: string,
+    isOffsetsToo: boolean,
+    { keepsRetries = false } = {},
+  ): Promise<unknown> | undefined {
     const { claims, groups, pops } = this.#broker
     claims.refuseChange(group, 'delete')
     groups.delete(group)
     const plan = new DeletionPlan(this.#broker)
-    if (isOffsetsToo) plan.addGroup(group)
+    const dropsRetries = isOffsetsToo && !keepsRetries
+    if (dropsRetries) plan.addGroup(group)
     // before the offsets go: only they show from which topics the group has popped
     const announced = plan.marked.length > 0 ? this.#announce(plan) : undefined
     if (announced) for (const owner of plan.marked) pops.retries.drop(owner)
-    const finished = isOffsetsToo ? [] : this.abandoned.finishedBy(group)
+    const finished = dropsRetries ? [] : this.abandoned.finishedBy(group)
     for (const listener of this.#listeners) listener.groupDeleted?.(group, isOffsetsToo)
     const pending = finished.flatMap((name) => this.abandoned.delete(name) ?? [])
     return pending.length > 0 ? Promise.all(pending) : announced
@@ -116,16 +122,16 @@ export class Deletions implements BrokerFeature {
   /** Completes the deletions that the former leader has announced. */
   finishAnnounced(): void {
     const { announcedDeletions, offsets, store } = this.#broker
-    if ([...announcedDeletions.all.keys()].some(isMarkName))
-      for (const { group, topic } of [...offsets.all()])
-        if (announcedDeletions.all.has(markNameOf(group, topic))) this.#mark({ group, topic })
-    for (const [name, cancelledFrom] of [...announcedDeletions.all]) {
+    const { all } = announcedDeletions
+    if ([...all.keys()].some(isMarkName))
+      this.#mark([...offsets.all()].filter(({ group, topic }) => all.has(markNameOf(group, topic))))
+    this.#writeMarks([...all.keys()].filter(isMarkName))
+    for (const [name, cancelledFrom] of [...all]) {
       const mayCancel = Number.isFinite(cancelledFrom)
       if (mayCancel && store.queues.allOf(name).some(({ lastRecordAt }) => lastRecordAt >= cancelledFrom))
         announcedDeletions.delete(name)
-      else if (isMarkName(name)) this.#writeMark(name)
-      else this.#remove(name)
     }
+    this.#remove([...all.keys()])
   }
 
   /** Carries out a plan, in a Raft group after the commit of its announcement. */
@@ -159,33 +165,41 @@ export class Deletions implements BrokerFeature {
   }
 
   #carryOut(plan: DeletionPlan, shared = plan.shared): void {
-    for (const owner of plan.marked) this.#mark(owner)
-    for (const name of [...plan.topics, ...shared]) this.#remove(name)
+    this.#mark(plan.marked)
+    this.#remove([...plan.topics, ...shared])
     for (const name of plan.kept) this.#keep(name)
   }
 
-  #mark(owner: RetryOwner): void {
+  #mark(owners: readonly RetryOwner[]): void {
     const { offsets, pops } = this.#broker
-    const { group, topic } = owner
-    this.#writeMark(markNameOf(group, topic))
-    if (offsets.find(group, topic ?? retryTopicOf(group))) pops.retries.drop(owner)
+    this.#writeMarks(owners.map(({ group, topic }) => markNameOf(group, topic)))
+    for (const owner of owners)
+      if (offsets.find(owner.group, owner.topic ?? retryTopicOf(owner.group))) pops.retries.drop(owner)
   }
 
   /** Replicas get a mark like the deletion of a topic. */
-  #writeMark(name: string): void {
-    this.#broker.topics.deleteWithQueues(name)
-    this.#broker.announcedDeletions.delete(name)
+  #writeMarks(names: readonly string[]): void {
+    this.#broker.topics.deleteAll(names)
+    for (const name of names) this.#broker.announcedDeletions.delete(name)
   }
 
-  #remove(name: string): void {
+  #remove(names: readonly string[]): void {
+    for (const name of names) this.#broker.topics.checkDeletion(name)
+    // the pops from a topic end while its retry topics still exist
+    this.#removeTogether(names.filter((name) => !isRetryTopic(name)))
+    this.#removeTogether(names.filter(isRetryTopic))
+  }
+
+  #removeTogether(names: readonly string[]): void {
     const { announcedDeletions, mappings, offsets, store, topics } = this.#broker
-    const hadNoTopic = !topics.get(name)
-    mappings.delete(name)
-    topics.delete(name)
-    if (hadNoTopic && store.queues.has(name)) topics.deleteWithQueues(name)
-    for (const group of offsets.groupsOf(name)) this.#forgetPops({ group, topic: name })
-    for (const listener of this.#listeners) listener.topicDeleted?.(name)
-    announcedDeletions.delete(name)
+    const listeners = this.#listeners
+    for (const name of names) mappings.delete(name)
+    topics.deleteAll(names.filter((name) => topics.get(name) || store.queues.has(name)))
+    for (const name of names) {
+      for (const group of offsets.groupsOf(name)) this.#forgetPops({ group, topic: name })
+      for (const listener of listeners) listener.topicDeleted?.(name)
+      announcedDeletions.delete(name)
+    }
   }
 
   /** Ends the pops from a deleted topic, also in retry topics that stay for other owners. */

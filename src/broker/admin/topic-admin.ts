@@ -129,6 +129,8 @@ export class TopicAdmin {
       // a member of a Raft group that is no longer the leader has opened these files again
       if (!store.isOpen) throw shuttingDown()
       if (topics.get(name) || topics.isSystem(name) || !store.queues.folders.hasFolder(name)) continue
+      // the deletion would drop the timers, and nobody has deleted their topic
+      if (this.#broker.timers.counts().of(name) > 0) continue
       unused.push(name)
       await this.#broker.deletions.deleteTopicSafely(name, () => !topics.get(name))
       if (slices.isDue(STEPS_PER_READING)) await slices.pause()

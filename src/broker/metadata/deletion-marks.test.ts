@@ -4,6 +4,7 @@ import { runToEnd } from '../../base/steps.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
 import { QueueInventory } from '../../store/consume-queue/queue-inventory.ts'
 import { countDelays, listDelays } from '../admin/pending-delays.ts'
+import { TopicAdmin } from '../admin/topic-admin.ts'
 import { ParkedCount } from '../reports/parked-count.ts'
 import { BrokerFixture } from '../test-kit/broker-fixture.ts'
 import { TestTransactions } from '../test-kit/test-transactions.ts'
@@ -191,3 +192,15 @@ for (const waitMs of [0, 11_000])
     assert.deepEqual(await test.bodies('%RETRY%idle'), ['failed'])
     await test.close()
   })
+
+it('the cleanup of unused queues keeps the timers of a missing topic', async () => {
+  const { test } = TestTransactions.open()
+  await test.send({ topic: 'orders', body: 'first' })
+  await test.send({ topic: 'orders', body: 'timer', properties: { TIMER_DELAY_SEC: '30' } })
+  await test.clock.advance(15_000)
+  test.broker.topics.replay('-orders')
+  await test.clock.advanceUntilSettled(new TopicAdmin(test.broker).deleteUnusedQueues(), 1000)
+  await test.clock.advance(20_000)
+  assert.deepEqual(await test.bodies('orders'), ['first', 'timer'])
+  await test.close()
+})

@@ -19,7 +19,7 @@ describe('the id of a topic', () => {
     const { store, topics } = test.broker
     await topics.ids.complete()
     assert.equal(topics.ids.find(id)?.name, 'orders')
-    topics.delete('orders')
+    topics.deleteAll(['orders'])
     await test.clock.advance(1)
     const second = test.topic('orders')
     assert.equal(topics.ids.find(id), undefined)
@@ -35,7 +35,7 @@ describe('the id of a topic', () => {
     t.after(() => Promise.all([master.close(), slave.close()]))
     const [own, copy] = [master.broker.topics, slave.broker.topics]
     for (let round = 0; round < 2; round++) {
-      own.delete('orders')
+      own.deleteAll(['orders'])
       master.topic('orders')
       runToEnd(copy.prepare(fastJsonBytes(own.content())))()
       await copy.ids.complete()
@@ -43,7 +43,7 @@ describe('the id of a topic', () => {
       assert.equal(copy.ids.find(idAt(master)), copy.require('orders'))
     }
     own.onChange = (line) => copy.replay(line)
-    own.delete('orders')
+    own.deleteAll(['orders'])
     master.topic('orders')
     assert.equal(idAt(slave), idAt(master))
   })

@@ -36,6 +36,9 @@ import { TopicIds } from './topic-ids.ts'
 import { planReplacement, type TopicReplacement } from './topic-replacement.ts'
 import { readTopicRow, type TopicRow, topicRowJson } from './topic-row.ts'
 
+/** Limits the size of the change that replicas get at once. */
+const DELETIONS_PER_SYNC = 256
+
 /** What has happened to a transactional or timer message for a topic. */
 export type TopicEvent = 'committed' | 'rolledBack' | 'timerIn' | 'timerOut'
 
@@ -71,7 +74,7 @@ export interface Topic {
 export interface TopicStore {
   readonly features: FeatureLevel
   topic(name: string): TopicQueues
-  deleteTopic(name: string): void
+  deleteTopic(...names: string[]): void
 }
 
 /** All topics of a broker: RocketMQ's TopicConfigManager and topics.json. */
@@ -86,6 +89,8 @@ export class TopicTable implements LargeMetadataTable {
    * queues.
    */
   onQueuesReduced: (topic: Topic, before: number) => void = () => undefined
+  /** Called after the changes of topics that are deleted together, before their queues go. */
+  onDeleted: () => void = () => undefined
   dataVersion: DataVersion = DATA_VERSION_ZERO
   readonly ids: TopicIds<Topic>
   readonly #role: Role
@@ -319,21 +324,26 @@ export class TopicTable implements LargeMetadataTable {
     return this.require(name)
   }
 
-  /**
-   * Deletes a topic and its queues. Its messages stay in the log until they expire.
-   * @throws MqError invalidParameter
-   */
-  delete(name: string): void {
+  /** @throws MqError invalidParameter unless an admin may delete this topic */
+  checkDeletion(name: string): void {
     if (this.isSystem(name)) throw new MqError('invalidParameter', `system topic ${name} cannot be deleted`)
-    if (this.#topics.has(name)) this.deleteWithQueues(name)
   }
 
-  /** Like `delete`, also for queues without a topic. Slaves then delete theirs too. */
-  deleteWithQueues(name: string): void {
-    this.#remove(name)
-    this.dataVersion = nextDataVersion(this.dataVersion, this.#clock.nowMs())
-    this.onChange(`-${name}`)
-    this.#store.deleteTopic(name)
+  /**
+   * Deletes topics and their queues, also queues without a topic. Slaves then delete theirs too. The messages stay in
+   * the log until they expire.
+   */
+  deleteAll(names: readonly string[]): void {
+    for (let from = 0; from < names.length; from += DELETIONS_PER_SYNC) {
+      const batch = names.slice(from, from + DELETIONS_PER_SYNC)
+      for (const name of batch) {
+        this.#remove(name)
+        this.dataVersion = nextDataVersion(this.dataVersion, this.#clock.nowMs())
+        this.onChange(`-${name}`)
+      }
+      this.onDeleted()
+      this.#store.deleteTopic(...batch)
+    }
   }
 
   /** Notifies the NameServers that the number of open queues has changed. */

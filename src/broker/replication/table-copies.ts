@@ -86,16 +86,16 @@ export class TableCopies {
     onLines: (lines: string, isBorder: boolean) => void,
     onTable: (name: string, content: Buffer) => void,
   ): () => void {
-    const { addWork, metadata, store } = this.#parts
+    const { addWork, metadata, store, topics } = this.#parts
     this.#onLines = onLines
     metadata.onLine = (line) => {
       if (this.#lines.length === 0) addWork(this.#flush)
       const isDeletion = line.startsWith(TOPIC_DELETED)
       if (isDeletion) this.#lines.push(`${DELETION}${line.slice(TOPIC_DELETED.length)} ${store.log.end}`)
       this.#lines.push(line)
-      // slaves must know it before they get messages of a new topic with this name
-      if (isDeletion) this.#passOn(true)
     }
+    // slaves must know it before they get messages of a new topic with this name
+    topics.onDeleted = () => this.#passOn(true)
     metadata.onContent = onTable
     store.deletions.onLowered = () => {
       const deleted = Array.from(store.deletions.all, ([topic, logEnd]) => ({ topic, logEnd }))
@@ -103,6 +103,7 @@ export class TableCopies {
     }
     return () => {
       store.deletions.onLowered = () => undefined
+      topics.onDeleted = () => undefined
       metadata.onLine = undefined
       metadata.onContent = undefined
       this.#onLines = undefined
@@ -184,12 +185,16 @@ export class TableCopies {
   }
 
   /** Applies changes of the master. */
-  apply(lines: string): void {
-    for (const line of lines.split('\n')) {
-      if (line[0] === DELETION) {
-        const [topic = '', logEnd] = line.slice(1).split(' ')
-        this.#deleteQueues(new Map([[topic, Number(logEnd)]]))
-      } else this.#parts.metadata.apply(line)
+  apply(text: string): void {
+    const lines = text.split('\n')
+    let hasDeleted = false
+    for (const line of lines) {
+      if (line[0] !== DELETION) this.#parts.metadata.apply(line)
+      else if (!hasDeleted) {
+        // the master has deleted them together, so one sync serves all
+        this.#deleteQueues(new Map(lines.filter((each) => each[0] === DELETION).map(deletionOf)))
+        hasDeleted = true
+      }
     }
   }
 
@@ -260,6 +265,11 @@ export class TableCopies {
     const { store, topics } = this.#parts
     for (const topic of store.deletions.copy(deletions)) topics.queuesDeleted(topic)
   }
+}
+
+function deletionOf(line: string): [topic: string, logEnd: number] {
+  const [topic = '', logEnd] = line.slice(1).split(' ')
+  return [topic, Number(logEnd)]
 }
 
 function decodeDeletions(fields: JsonFields): Map<string, number> {

@@ -110,7 +110,7 @@ it('topics that change between the parts of a registration arrive as they are la
   namesrv.onPart = (count) => {
     if (count !== 2) return
     broker.topics.putAll([NAMES[0], NAMES[790], 'new'].map((name = '') => topicConfig(name, { perm: 4 })))
-    broker.topics.delete(NAMES[791] ?? '')
+    broker.topics.deleteAll([NAMES[791] ?? ''])
   }
   await start()
   assertAll()

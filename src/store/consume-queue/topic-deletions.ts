@@ -40,9 +40,12 @@ export class TopicDeletions {
     return this.#parts.inventory.deletedTopics
   }
 
-  /** @throws the disk's error */
-  delete(topic: string): void {
-    this.#deleteAll([[topic, this.#parts.log.end]])
+  /**
+   * Saves all deletions with one sync.
+   * @throws the disk's error
+   */
+  delete(...topics: string[]): void {
+    this.#deleteAll(topics.map((topic) => [topic, this.#parts.log.end]))
   }
 
   /**
@@ -122,10 +125,17 @@ export class TopicDeletions {
     const { before, inventory, queueEnds, queues } = this.#parts
     before()
     inventory.deleteTopics(deletions)
+    const errors: unknown[] = []
     for (const [topic, logEnd] of deletions) {
       queueEnds.forgetTopic(topic, logEnd)
-      queues.deleteTopic(topic)
+      try {
+        queues.deleteTopic(topic)
+      } catch (error) {
+        // the other topics are saved as deleted too, so their queues must go
+        errors.push(error)
+      }
     }
+    if (errors.length > 0) throw errors[0]
   }
 
   /** Whether the topic has messages at or after a log offset. */

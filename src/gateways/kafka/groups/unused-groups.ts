@@ -131,7 +131,7 @@ export class UnusedGroups {
   }
 
   #delete(name: string): void {
-    this.#parts.broker.deletions.deleteGroup(name, true)?.catch(this.#failed)
+    this.#parts.broker.deletions.deleteGroup(name, true, { keepsRetries: true })?.catch(this.#failed)
   }
 
   readonly #failed = (error: unknown): void =>
