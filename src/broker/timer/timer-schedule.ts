@@ -48,6 +48,7 @@ export class TimerSchedule implements BrokerFeature {
   get progress(): { readonly indexed: number; readonly end: number; readonly lateMs: number } {
     const { clock, flights, index, store } = this.#state
     const end = store.queues.existing(SystemTopic.TIMER, 0)?.maxOffset ?? 0
+    this.#state.settle()
     const next = flights.entries()[0] ?? index.first
     const lateMs = next ? Math.max(clock.nowMs() - next.dueMs, 0) : 0
     return { indexed: this.#state.feed?.next ?? 0, end, lateMs }
