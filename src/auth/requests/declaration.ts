@@ -46,6 +46,8 @@ export interface Declaration {
   readonly right: Right | BodyRight
   /** Returns the log offset of the one message that the request reads or copies. A hidden copy is refused. */
   readonly readsRecord?: (request: RightsRequest) => number
+  /** The field that names the user whose rights the handler applies. Only a super user may name a super user. */
+  readonly actsAs?: string
   readonly audit: AuditRule
   readonly atSlave: SlaveRule
   readonly atMember: MemberRule

@@ -12,7 +12,7 @@ export const peerRequests = {
   TERN_FORWARD_GRPC_CALL: asTraffic(onCluster('Update'), { hasLargeBody: true }),
   TERN_GET_KAFKA_NODES: asQuery(onCluster('Get')),
   // the sender has checked the password of its client
-  TERN_FORWARD_KAFKA_CALL: asTraffic(onCluster('Update'), { atSlave: 'change' }),
+  TERN_FORWARD_KAFKA_CALL: asTraffic(onCluster('Update'), { atSlave: 'change', actsAs: 'user' }),
 } satisfies Declarations
 
 /** Requests between the gateways of other protocols. Brokers reach each other only at this gateway's port. */

@@ -495,3 +495,14 @@ describe('requests of one connection', () => {
     assert.match(refusal ?? '', /User:nobody has no permission/)
   })
 })
+
+describe('a forwarded call', () => {
+  it('can be made for a super user only by a super user', () => {
+    const bench = new Bench()
+    const mayForward = (sender: string, user: string): boolean =>
+      bench.mayDo(sender, { code: RequestCode.TERN_FORWARD_KAFKA_CALL, extFields: { user } })
+    assert.equal(mayForward('admin', 'root'), false)
+    assert.equal(mayForward('admin', 'reader'), true)
+    assert.equal(mayForward('root', 'root'), true)
+  })
+})

@@ -88,12 +88,19 @@ export class RequestGuard implements Guard {
     const accesses = right?.(request)
     if (!accesses) throw caller.deny(`${caller.user} has no right to request ${code}`)
     this.#require(caller, accesses)
+    if (declaration?.actsAs) this.#checkActsAs(caller, header.optionalText(declaration.actsAs))
     const offset = declaration?.readsRecord?.(request) ?? -1
     if (offset >= 0 && this.#parts.isHidden?.(caller, offset))
       throw caller.deny(
         `User:${caller.user} has no permission to read the original of the message at offset ${offset}`,
       )
     return undefined
+  }
+
+  #checkActsAs(caller: Caller, user = ''): void {
+    const { authority } = this.#parts.access
+    if (authority?.principal(user)?.isSuper && !authority.principal(caller.user ?? '')?.isSuper)
+      throw caller.deny(`User:${caller.user} is not a super user, so it cannot act for one`)
   }
 
   *#requiring(caller: Caller, reading: Steps<readonly Access[]>): Steps {
