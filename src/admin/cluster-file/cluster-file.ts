@@ -8,6 +8,7 @@ import { type FileAcl, readRights, readUser } from './acl-file.ts'
 import { entriesOf, entryOf } from './file-entries.ts'
 import { readGroup } from './group-entry.ts'
 import type { Held, TopicsAndGroups } from './held-state.ts'
+import { widenedByPruning } from './pruned-denies.ts'
 import { readTopic } from './topic-entry.ts'
 
 /**
@@ -66,6 +67,13 @@ export class WantedCluster {
     const all = prune && users ? users : { ...acl?.users, ...users }
     const rightsOf = (part: 'rights' | 'defaultRights'): FileAcl['rights'] | undefined =>
       fields[part].given && readRights(fields[part], acl?.[part], { users: all, isTernmq })
+    const rights = rightsOf('rights')
+    const widened =
+      prune && acl && rights && !fields.defaultRights.given && widenedByPruning(acl, rights, all)
+    if (widened)
+      throw fields.rights.error(
+        `lacks a Deny of ${widened}, whose default rights would stay. Add defaultRights, as ternmq export shows them, or {} to delete them`,
+      )
     return {
       topics,
       groups: entriesOf(
@@ -75,7 +83,7 @@ export class WantedCluster {
         (name) => this.#spelling.stored('group', name),
       ),
       users,
-      rights: rightsOf('rights'),
+      rights,
       defaultRights: rightsOf('defaultRights'),
     }
   }

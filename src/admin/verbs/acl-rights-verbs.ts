@@ -21,7 +21,7 @@ import {
   verb,
 } from '../verb.ts'
 import { brokerFlags, places } from './acl-common.ts'
-import { type Rights, replacementWarnings } from './replaced-policies.ts'
+import { keptDefaultWarnings, type Rights, replacementWarnings } from './replaced-policies.ts'
 import { choice } from './topic-verbs.ts'
 
 const subject = required('subject', 'user, as User:name')
@@ -83,7 +83,9 @@ async function putRights(context: VerbContext, input: Rights, code: number): Pro
   // also if a server was missed: a second run would not find the former policies
   const { brokers, names } = await changeUsers(context, input, { username, make }).finally(() => {
     const replaced = isChange ? [] : held()?.filter((right) => resources.some((each) => isAbout(right, each)))
+    const defaults = held()?.filter((right) => resources.some((each) => isAbout(right, each, 'Default')))
     for (const text of [...replacementWarnings(replaced, input, before.length), ...weak]) warn(text)
+    for (const text of keptDefaultWarnings(defaults ?? [], input)) warn(text)
   })
   const added = resources.filter((each) => isChange && held()?.every((right) => !isAbout(right, each)))
   return done(`${changeText(input, added)} on ${names}.`, { brokers })

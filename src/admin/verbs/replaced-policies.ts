@@ -37,6 +37,20 @@ export function replacementWarnings(
   return [...new Set(warnings)]
 }
 
+/**
+ * A warning for each Allow of the Default policy that allows more than a new Allow. Kafka's ACLs can move one there.
+ * @param defaults rows of `acl list` for the same resources
+ */
+export function keptDefaultWarnings(defaults: readonly Row[], input: Rights): string[] {
+  if (input.decision !== 'Allow') return []
+  const wider = defaults.filter((row) => row.decision === 'Allow' && !isKept(row, input))
+  const warnings = wider.map(
+    ({ actions, resource }) =>
+      `the Default policy still allows ${actions} for ${resource}. To end that, remove the resource with ternmq acl revoke, and grant it again`,
+  )
+  return [...new Set(warnings)]
+}
+
 function isKept(former: Row, input: Rights): boolean {
   const lowered = (list: unknown): string[] => partsOf(String(list ?? '').toLowerCase()).sort()
   const actions = lowered(input.actions)
