@@ -1,6 +1,5 @@
-import { isDeepStrictEqual } from 'node:util'
 import { subjectOf } from '../auth/acl-table.ts'
-import { aclJson, decodeAcl, type Policies } from '../auth/policy.ts'
+import { aclJson, decodeAcl, type Policies, policyText } from '../auth/policy.ts'
 import { resourcePatternText } from '../auth/resource.ts'
 import { messageOf } from '../base/errors.ts'
 import type { Broker } from '../broker/broker.ts'
@@ -108,9 +107,10 @@ export class OtherServers {
     const subject = subjectOf(username)
     const before = await this.#policies(address, subject)
     const policies = edit(before)
-    if (isDeepStrictEqual(policies, before)) return
-    if (policies.size > 0) {
-      const body = fastJsonBytes(aclJson({ subject, policies }))
+    // writing the other entries would undo a simultaneous change of them
+    const changed = changedEntries(before, policies)
+    if (changed.size > 0) {
+      const body = fastJsonBytes(aclJson({ subject, policies: changed }))
       const code = before.size > 0 ? RequestCode.AUTH_UPDATE_ACL : RequestCode.AUTH_CREATE_ACL
       await this.#ask(address, { code, extFields: { subject }, body })
     }
@@ -149,6 +149,14 @@ export class OtherServers {
     if (code === ResponseCode.SUCCESS) return body
     throw new PeerRefusal(code, remark)
   }
+}
+
+function changedEntries(before: Policies, after: Policies): Policies {
+  const changed = [...after].map(([type, entries]) => {
+    const known = new Set(before.get(type)?.map((entry) => policyText(type, entry)))
+    return [type, entries.filter((entry) => !known.has(policyText(type, entry)))] as const
+  })
+  return new Map(changed.filter(([, entries]) => entries.length > 0))
 }
 
 /** @param servers names by address */
