@@ -129,7 +129,7 @@ describe("users, ACLs and quotas from Kafka's admin calls", () => {
     await cli.json('acl', 'revoke', 'User:ann', '--resource', 'Topic:a', '--with-namesrv', '--yes')
     assert.deepEqual(await counts(), [0, 0])
     await test.addBroker('third')
-    assert.match((await create()) ?? '', /has missed third at .*ternmq acl grant/)
+    assert.match((await create()) ?? '', /has missed third at .*Repeat the change/)
     assert.deepEqual(await counts(), [2, 2])
   })
 })

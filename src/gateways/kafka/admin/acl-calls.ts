@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import type { AccountAdmin } from '../../../auth/account-admin.ts'
 import { subjectOf, usernameOf } from '../../../auth/acl-table.ts'
 import type { Action, Policies } from '../../../auth/policy.ts'
@@ -127,7 +128,7 @@ class AclCall {
       edits.set(username, edit)
       return username
     })
-    const missed = await this.#spread(edits, 'ternmq acl grant')
+    const missed = await this.#spread(edits)
     const outcomes = new Map(
       results.map((result, index) => [
         groups[index]?.[0],
@@ -154,7 +155,7 @@ class AclCall {
       // a repeated call finds nothing here, but must reach the server that the first one has missed
       if (found.length > 0 || named.has(owner.principal)) edits.set(username, edit)
     })
-    const missed = await this.#spread(edits, 'ternmq acl revoke')
+    const missed = await this.#spread(edits)
     const outcomes = new Map(
       usernames.map((name, index) => [subjectOf(name), errors[index] ?? missed.get(name)]),
     )
@@ -166,15 +167,18 @@ class AclCall {
 
   #apply(username: string, edit: (before: Policies) => Policies): void {
     const { acls } = this.#accounts
-    acls.replace(username, edit(acls.get(username) ?? NO_POLICIES))
+    const before = acls.get(username) ?? NO_POLICIES
+    const policies = edit(before)
+    // tools repeat all their ACLs, and each change sends all users to the replicas
+    if (!isDeepStrictEqual(policies, before)) acls.replace(username, policies)
   }
 
   /** Users with only hashes exist in one broker name. @returns the errors by user name */
-  async #spread(edits: PolicyEdits, command: string): Promise<Map<string, ErrorFields | undefined>> {
+  async #spread(edits: PolicyEdits): Promise<Map<string, ErrorFields | undefined>> {
     const { isReplicated, users } = this.#accounts
     const shared = new Map([...edits].filter(([username]) => !users.get(username)?.hashes))
     if (shared.size === 0) return new Map()
-    const miss = missOf(await this.#parts.server.others.changePolicies(shared, !isReplicated), command)
+    const miss = missOf(await this.#parts.server.others.changePolicies(shared, !isReplicated))
     return new Map([...shared.keys()].map((username) => [username, miss]))
   }
 

@@ -158,6 +158,21 @@ describe("Kafka's ACLs as policies", () => {
     )
   })
 
+  it('never merge a Deny into Deny All on a group, whose removal would end both', () => {
+    const [all, read] = ['Deny All on Group:g', 'Deny Read on Group:g']
+    assert.throws(() => add(add(NONE, all), read), /Deny All/)
+    assert.throws(() => add(add(NONE, read), all), /Deny All/)
+    assert.throws(() => add(NONE, all, read), /Deny All/)
+    assert.equal(listed(add(NONE, all, 'Deny Write on TransactionalId:g')).length, 2)
+  })
+
+  it('leave no unlisted Allow of a granted All', () => {
+    const rest = remove(granted('Allow All Group:g'), 'Allow All on Group:g')
+    assert.deepEqual(entriesOf(rest), ['Allow Pub on Group:g'])
+    const other = remove(granted('Allow All Group:g'), 'Allow Write on TransactionalId:g')
+    assert.deepEqual(remove(other, 'Allow All on Group:g'), NONE)
+  })
+
   it('keep a granted exception from a Deny', () => {
     const before = granted('Deny All Topic:*', 'Allow Sub Topic:a')
     assert.ok(entriesOf(add(before, 'Allow Read on Group:g')).includes('Allow Sub on Topic:a'))

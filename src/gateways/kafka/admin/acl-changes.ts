@@ -17,7 +17,7 @@ import {
   storedPatternText,
 } from '../../../auth/resource.ts'
 import { ErrorCode } from '../codec/error-code.ts'
-import { type Binding, Op, Permission } from './acl-api.ts'
+import { AclResource, type Binding, Op, Permission } from './acl-api.ts'
 import {
   type AclOwner,
   actionsIncluding,
@@ -55,6 +55,7 @@ export function withBindings(before: Policies, acls: readonly Binding[]): Polici
     const found = known.get(key)?.[0]
     const rule: Rule = found ?? { type: 'Custom', entry: emptyEntryOf(added[0] as Binding) }
     if (!found) rules.push(rule)
+    checkDeniesApart(rule.entry, added)
     widen(rule, added)
   }
   refusingWith(ErrorCode.POLICY_VIOLATION, () => checkEntryCount('the user', rules.length))
@@ -77,11 +78,34 @@ export function withoutBindings(
     if (deleted.length === all.length && entry.actions.includes('All')) return []
     checkAltersPaired(deleted)
     const grants = grantsOf(entry)
-    for (const acl of deleted) for (const action of actionsOf(acl)) grants.get(acl.host)?.delete(action)
+    for (const acl of deleted)
+      for (const action of removedActionsOf(acl)) grants.get(acl.host)?.delete(action)
     const rest = entryWith(entry, grants)
     return rest.actions.length > 0 ? [{ type, entry: rest }] : []
   })
   return policiesOf(left)
+}
+
+/** Kafka's tools list all actions on a group except `Pub` as All, so none of them may stay allowed. */
+function removedActionsOf(acl: Binding): readonly Action[] {
+  const isAll = acl.type === AclResource.Group && acl.operation === Op.All
+  return isAll && acl.permission === Permission.Allow
+    ? ACTIONS.filter((action) => action !== 'Pub')
+    : actionsOf(acl)
+}
+
+/** All on a group is stored as its single actions. Its removal would also end a Deny of one of them. */
+function checkDeniesApart(entry: PolicyEntry, added: readonly Binding[]): void {
+  if (entry.decision !== 'Deny') return
+  const acls = [...added, ...bindingsOf(entry, { principal: '', clusterName: '' })].filter(
+    ({ type }) => type === AclResource.Group,
+  )
+  const operations = new Set(acls.map(({ operation }) => operation))
+  if (acls[0] && operations.has(Op.All) && operations.size > 1)
+    throw refusalOf(
+      acls[0],
+      'a group cannot have both Deny All and another Deny. Remove the existing one first',
+    )
 }
 
 function widen(rule: Rule, acls: readonly Binding[]): void {

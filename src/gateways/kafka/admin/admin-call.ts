@@ -58,10 +58,9 @@ interface Miss extends ErrorFields {
   readonly isApplied: true
 }
 
-/** @param command completes the change */
-export function missOf(missed: readonly string[], command: string): Miss | undefined {
+export function missOf(missed: readonly string[]): Miss | undefined {
   if (missed.length === 0) return undefined
-  const errorMessage = `this broker has the change, but it has missed ${missed.join(', ').slice(0, 1000)}. Complete it with ${command}`
+  const errorMessage = `this broker has the change, but it has missed ${missed.join(', ').slice(0, 1000)}. Repeat the change. If your tool then skips it, undo it first`
   return { errorCode: ErrorCode.UNKNOWN_SERVER_ERROR, errorMessage, isApplied: true }
 }
 

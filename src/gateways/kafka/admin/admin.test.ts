@@ -141,6 +141,15 @@ describe('ACLs', () => {
     assert.deepEqual(errors, Array(3).fill('TOPIC_AUTHORIZATION_FAILED'))
   })
 
+  it('are not stored again if they exist', async (t) => {
+    const { acls, add } = await secured(t)
+    const texts = ['Allow Read on Topic:a', 'Deny Read on Topic:a*']
+    await add(...texts)
+    const before = acls.get('ann')
+    assert.equal(await add(...texts), '')
+    assert.equal(acls.get('ann'), before)
+  })
+
   it('of one user are accepted or refused together', async (t) => {
     const { acls, add, asRoot, kafka } = await secured(t)
     const creations = [

@@ -160,7 +160,7 @@ async function alter(
   })
   if (applied.length === 0) return errors
   const missed = await others.changeSetting(SETTING, (before) => applied.reduce(withClientRate, before))
-  return errors.map((error) => error ?? missOf(missed, 'ternmq broker set'))
+  return errors.map((error) => error ?? missOf(missed))
 }
 
 function ratesOf({ changes, entity: [user, ...others] }: Alteration['entries'][number]): ClientRate[] {
