@@ -31,7 +31,7 @@ export const REMOTING_REQUESTS: Requests = {
   ...withCostlyJson('heartbeat', MIB, (broker, json) =>
     exchange(
       broker.at('broker'),
-      encodeCommand({ code: RequestCode.HEART_BEAT, body: Buffer.from(`{"a":${json}}`) }),
+      encodeCommand({ code: RequestCode.HEART_BEAT, opaque: 1, body: Buffer.from(`{"a":${json}}`) }),
     ),
   ),
   ...withCostlyJson('registration', 16 * MIB, (broker, json) =>
@@ -106,7 +106,13 @@ async function register(broker: MeasuredBroker, body: Buffer, isCompressed: bool
     ...{ clusterName: 'other', brokerName: 'other', brokerId: '0', compressed: String(isCompressed) },
     ...{ brokerAddr: `127.0.0.1:${broker.at('namesrv').port}`, haServerAddr: '' },
   }
-  const command = { code: RequestCode.REGISTER_BROKER, version: ClientVersion.V5_0_0, extFields, body }
+  const command = {
+    code: RequestCode.REGISTER_BROKER,
+    opaque: 1,
+    version: ClientVersion.V5_0_0,
+    extFields,
+    body,
+  }
   return decodeCommand(await exchange(broker.at('namesrv'), encodeCommand(command))).remark
 }
 

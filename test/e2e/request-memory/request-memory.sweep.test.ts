@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { AlterUserScramCredentials } from '#ternmq/gateways/kafka/admin/scram-users.ts'
 import { PRODUCE } from '#ternmq/gateways/kafka/produce/produce-api.ts'
 import { DescribeProducers } from '#ternmq/gateways/kafka/transactions/describe-producers.ts'
 import { KAFKA_REQUESTS, widestRequests } from './kafka-requests.ts'
@@ -12,7 +13,12 @@ const PEAK_MIB_MAX = 400
 const REUSED_MIB_MAX = 170
 
 const GATEWAYS = {
-  Kafka: { ...KAFKA_REQUESTS, ...widestRequests(PRODUCE), ...widestRequests(DescribeProducers) },
+  Kafka: {
+    ...KAFKA_REQUESTS,
+    ...widestRequests(PRODUCE),
+    ...widestRequests(DescribeProducers),
+    ...widestRequests(AlterUserScramCredentials),
+  },
   HTTP: HTTP_REQUESTS,
   gRPC: GRPC_REQUESTS,
   remoting: REMOTING_REQUESTS,

@@ -27,6 +27,9 @@ import {
   requireCluster,
 } from './admin-call.ts'
 
+/** Both mechanisms, for as many users as one request may change. */
+const CHANGES_MAX = 20_000
+
 /** As in Kafka's ScramMechanism. */
 const MECHANISMS: Readonly<Record<ScramHash, number>> = { sha256: 1, sha512: 2 }
 const ITERATIONS_MAX = 16_384
@@ -87,7 +90,7 @@ export function scramUserHandlers(parts: GatewayParts): AnyHandler[] {
       ...CHANGE,
       api: AlterUserScramCredentials,
       audit: (request, { results }) =>
-        changesByUser(request).map(([name, changes], index) => ({
+        changesByUser(firstChangesOf(request)).map(([name, changes], index) => ({
           subjects: [subjectOf(name.slice(0, 128))],
           errorCode: results?.[index]?.errorCode,
           details: changes.map(
@@ -96,6 +99,8 @@ export function scramUserHandlers(parts: GatewayParts): AnyHandler[] {
         })),
       handle: async (request, call) => {
         requireCluster(parts, call, ['Update'])
+        limitItems(request.deletions, CHANGES_MAX)
+        limitItems(request.upsertions, CHANGES_MAX)
         const users = changesByUser(request)
         const by = call.connection.caller.user ?? ''
         const errors = await resultsOf(parts, users, ([username, changes]) =>
@@ -103,7 +108,10 @@ export function scramUserHandlers(parts: GatewayParts): AnyHandler[] {
         )
         return { results: users.map(([name], index) => ({ name, ...errors[index] })) }
       },
-      refuse: (request, error) => ({ results: changesByUser(request).map(([name]) => ({ name, ...error })) }),
+      refuse: ({ deletions, upsertions }, { errorCode, errorMessage }) => {
+        const names = new Set([...deletions, ...upsertions].map(({ name }) => name))
+        return { results: Array.from(names, (name) => ({ name, errorCode, errorMessage })) }
+      },
     }),
   ]
 }
@@ -136,6 +144,11 @@ function credentialsOf({ hashes }: User): Described['credentials'] {
     const iterations = hashes ? hashes[hash]?.iterations : SCRAM_ITERATIONS
     return iterations === undefined ? [] : [{ mechanism: MECHANISMS[hash], iterations }]
   })
+}
+
+/** A request with more is refused as a whole. */
+function firstChangesOf({ deletions, upsertions }: Alteration): Alteration {
+  return { deletions: deletions.slice(0, CHANGES_MAX), upsertions: upsertions.slice(0, CHANGES_MAX) }
 }
 
 function changesByUser({ deletions, upsertions }: Alteration): [string, Change[]][] {
