@@ -56,7 +56,13 @@ export function widestRequests(api: AnyApi): Requests {
   const entries = Array.from({ length: 2 * counter.arrayCount }, (_, index): [string, Requests[string]] => {
     const [array, isRepeated] = [index >> 1, index % 2 === 0]
     const frame = (): Buffer =>
-      requestFrame(api, api.request.read(new Inventor(array, isRepeated), api.versionMax) as object)
+      requestFrame(
+        api,
+        api.request.read(
+          new Inventor(array, isRepeated, api.key === PRODUCE.key && isRepeated ? BATCH : undefined),
+          api.versionMax,
+        ) as object,
+      )
     return [
       `${api.name}, array ${array}, ${isRepeated ? 'repeated' : 'distinct'}`,
       (broker) => exchange(broker.at('kafka'), frame()),
@@ -70,10 +76,12 @@ class Inventor extends WireReader {
   arrayCount = 0
   readonly #wideArray: number
   readonly #isRepeated: boolean
+  readonly #bytes: Buffer
   #number = 0
 
-  constructor(wideArray: number, isRepeated: boolean) {
+  constructor(wideArray: number, isRepeated: boolean, bytes: Buffer = Buffer.alloc(16)) {
     super()
+    this.#bytes = bytes
     this.#wideArray = wideArray
     this.#isRepeated = isRepeated
     this.buffer = Buffer.alloc(16)
@@ -105,7 +113,7 @@ class Inventor extends WireReader {
   }
 
   override bytes(): Buffer {
-    return this.#isRepeated ? BATCH : this.buffer
+    return this.#bytes
   }
 }
 
