@@ -58,6 +58,16 @@ describe('with users', () => {
     assertStatus((await grpc.ask('SendMessage', send, as('shop'))).status, 'UNAUTHORIZED', /disabled/)
   })
 
+  it('the right to a transactional id does not allow sends to the retries of a group', async (t) => {
+    const { grpc, users } = await secured(t)
+    grpc.topic('%RETRY%g')
+    const retry = { messages: [message('%RETRY%g')] }
+    users.set('shop', user('shop', 'Pub Group:g'))
+    assert.match((await grpc.ask('SendMessage', retry, as('shop'))).status?.message ?? '', /no permission/)
+    users.set('shop', user('shop', 'Pub Group:g', 'Sub Group:g'))
+    assertStatus((await grpc.ask('SendMessage', retry, as('shop'))).status, 'OK')
+  })
+
   it('each method needs its permissions', async (t) => {
     const { grpc } = await secured(t)
     const names = { topic: { name: 'orders' }, group: { name: 'g' } }

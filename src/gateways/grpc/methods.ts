@@ -58,7 +58,7 @@ export function messageHandlers({ broker, receipts, sends }: HandlerParts): Hand
   return {
     SendMessage: {
       skipsBarrier: true,
-      permissions: ({ messages }) => [topicAccess(topicOfAll(messages), ['Pub'])],
+      permissions: ({ messages }) => sending(topicOfAll(messages)),
       handle: (request, call, raw) => sends.send(request, call, raw),
     },
     EndTransaction: {
@@ -137,6 +137,12 @@ export function settingsAccesses({ publishing, subscription }: Settings): Access
     ...membership({ group }),
     ...(subscription?.subscriptions ?? []).flatMap(({ topic }) => consuming({ group, topic })),
   ]
+}
+
+/** `Pub` on a group is for transactional ids. As with remoting, only its consumers may add retries. */
+function sending(topic: string): Access[] {
+  const access = topicAccess(topic, ['Pub'])
+  return access.resource.type === 'Group' ? [access, topicAccess(topic, ['Sub'])] : [access]
 }
 
 function producing({ topic }: { topic: Resource | undefined }): Access[] {
