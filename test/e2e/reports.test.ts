@@ -543,7 +543,8 @@ describe('summaries', () => {
     assertRows(await cli.json(...explain, '--group', 'billing'), [{ state: 'disabled' }])
     assertRows(await cli.json('group', 'summary'), [{ group: 'billing', lag: 1 }])
     assertRows(await cli.json('topic', 'summary'), [{ topic: 'orders', groupList: groupList.slice(0, 1) }])
-    for (const words of ['group queues secret', 'cluster problems', 'client list'])
+    assertRows(await cli.json('client', 'list'), [])
+    for (const words of ['group queues secret', 'cluster problems'])
       assert.match((await cli.run(...words.split(' '))).error, /no permission/, words)
   })
 

@@ -26,8 +26,9 @@ describe('the offered verbs', () => {
         )
         .map(([name]) => `${words} ${name}`),
     )
-    // its addresses are only compared with the registered ones
-    assert.deepEqual(wrong, ['doctor expect'])
+    // their addresses are only compared with the registered ones
+    const changes = ['create-user', 'update-user', 'delete-user', 'grant', 'change', 'revoke']
+    assert.deepEqual(wrong, [...changes.map((name) => `acl ${name} expect`), 'doctor expect'])
   })
 })
 
