@@ -7,10 +7,10 @@
 //     isLong         whether --short leaves it out
 //     isTernmqOnly   whether --target kafka leaves it out
 
-import { adminToolsSuite } from '../suites/admin-tools.mjs'
 import { join } from 'node:path'
 import { JAVA_CHECK, namesIn } from '../../interop/runner/check-names.mjs'
 import { runProgram } from '../../interop/runner/program.mjs'
+import { adminToolsSuite } from '../suites/admin-tools.mjs'
 import { connectSuite } from '../suites/connect.mjs'
 import { failoverSuite } from '../suites/failover.mjs'
 import { faultsSuite } from '../suites/faults.mjs'
