@@ -101,7 +101,12 @@ class LagReading {
       const recordAt = this.#knownAt(queue, next) ?? (await store.search.entry(queue, next))?.physicalOffset
       oldestAt = Math.min(oldestAt, recordAt ?? oldestAt)
     }
-    const storedMs = Number.isFinite(oldestAt) ? await store.search.storedMs(oldestAt) : undefined
+    if (Number.isFinite(oldestAt)) await this.#addAge(lag, oldestAt)
+  }
+
+  async #addAge(lag: Lag, recordAt: number): Promise<void> {
+    const { store } = this.#broker
+    const storedMs = await store.search.storedMs(recordAt)
     if (storedMs !== undefined) lag.latencyMs = Math.max(lag.latencyMs, store.time.ageMs(storedMs))
   }
 

@@ -58,7 +58,7 @@ export class ObsoleteParked {
   }
 
   async #mark(queue: ConsumeQueue): Promise<void> {
-    const { clock, halves, resumed, scope, store } = this.#parts
+    const { clock, resumed, scope, store } = this.#parts
     const deletedEnd = new DeletionMarks(store).highest()
     const slices = new WorkSlices(clock)
     const record = new RecordScan()
@@ -66,13 +66,16 @@ export class ObsoleteParked {
       const entry = await store.search.entry(queue, offset)
       if (slices.isDue(STEPS_PER_READING)) await slices.pause()
       if (!entry || isMarkerEntry(entry) || scope.isClosed) continue
-      const { physicalOffset } = entry
-      if (physicalOffset >= deletedEnd) return
-      const bytes = resumed.has(physicalOffset) ? undefined : await store.search.recordAt(physicalOffset)
-      if (!bytes || scope.isClosed || record.read(bytes, 0, bytes.length, physicalOffset) !== 'message')
-        continue
-      if (halves.isObsolete({ physicalOffset, topic: halves.destinationOf(record) }))
-        resumed.add(physicalOffset)
+      if (entry.physicalOffset >= deletedEnd) return
+      if (!resumed.has(entry.physicalOffset)) await this.#markIfObsolete(record, entry.physicalOffset)
     }
+  }
+
+  async #markIfObsolete(record: RecordScan, physicalOffset: number): Promise<void> {
+    const { halves, resumed, scope, store } = this.#parts
+    const bytes = await store.search.recordAt(physicalOffset)
+    if (!bytes || scope.isClosed || record.read(bytes, 0, bytes.length, physicalOffset) !== 'message') return
+    if (halves.isObsolete({ physicalOffset, topic: halves.destinationOf(record) }))
+      resumed.add(physicalOffset)
   }
 }
