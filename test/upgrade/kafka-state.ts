@@ -89,7 +89,7 @@ export async function listedPorts(broker: BrokerProcess): Promise<number[]> {
   return brokers.map(({ port }) => port)
 }
 
-function clientOf({ host, ports }: BrokerProcess): Kafka {
+export function clientOf({ host, ports }: BrokerProcess): Kafka {
   return new kafkajs.Kafka({
     brokers: [`${host}:${ports.kafka}`],
     logLevel: kafkajs.logLevel.NOTHING,

@@ -34,8 +34,13 @@ async function separateRetries(t: TestContext): Promise<void> {
     )
   assert.deepEqual(await popAll(5000), [['vip_events'], ['events']])
   await eventually(async () => assert.equal(await client.admin.maxOffset(SHARED), 2))
-  await (await cluster.leader()).restart({ main: MAIN })
-  assert.deepEqual(await popAll(60_000), [['vip_events'], ['events']])
+  const broker = await cluster.leader()
+  await broker.restart({ main: MAIN })
+  await new TestCli(cluster).json('cluster', 'upgrade', '--yes')
+  for (const queue of ['shared', 'separate'])
+    assert.deepEqual(await popAll(5000), [['vip_events'], ['events']], queue)
+  await broker.stop()
+  assert.match((await broker.spawn({ main: PREVIOUS }).ended).stderr, /has format 4/)
 }
 
 async function rollBackDeletions(t: TestContext): Promise<void> {

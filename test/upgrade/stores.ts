@@ -14,8 +14,8 @@ import { GUARDED, ROOT } from '../e2e/guarded.ts'
 import { BrokerProcess } from '../harness/broker-process.ts'
 import { logIn } from '../harness/kafka-login.ts'
 import { MAIN, ServerProcess } from '../harness/server-process.ts'
-import { TestCli } from '../harness/test-cli.ts'
 import { testFolder } from '../harness/test-end.ts'
+import { FIRST_USES } from './first-uses.ts'
 import { listedPorts } from './kafka-state.ts'
 import { oldCluster, releasesOf, SETTINGS } from './old-cluster.ts'
 import { PREVIOUS, PREVIOUS_DIR } from './previous-release.ts'
@@ -27,7 +27,8 @@ export function storeTests(): void {
   for (const shape of ['single', 'raft'] as const)
     it(`${shape}: keeps the feature level through a rollback with writes, and in backups of both releases`, (t) =>
       keepLevel(t, shape))
-  it('is refused by 0.2.0 after the first use of a feature', refuseFormat)
+  for (const [feature, use] of Object.entries(FIRST_USES))
+    it(`is refused by 0.2.0 after the first use of ${feature}`, (t) => refuseFormat(t, use))
   it('rolls back with ACLs and quotas, but not with a hashed user, which a backup keeps', keepHashedUser)
 }
 
@@ -84,11 +85,11 @@ async function keepLevel(t: TestContext, shape: 'single' | 'raft'): Promise<void
   }
 }
 
-async function refuseFormat(t: TestContext): Promise<void> {
-  const broker = await BrokerProcess.start(t, { settings: SETTINGS })
+async function refuseFormat(t: TestContext, use: (broker: BrokerProcess) => Promise<unknown>): Promise<void> {
+  const broker = await BrokerProcess.start(t, { protocols: ['kafka'], settings: SETTINGS })
   await broker.restart({ main: PREVIOUS })
   await broker.restart({ main: MAIN })
-  await new TestCli(broker).json('topic', 'create', 'x'.repeat(249))
+  await use(broker)
   await broker.stop()
   const { dir } = broker
 

@@ -1,0 +1,29 @@
+import kafkajs from 'kafkajs'
+import type { BrokerProcess } from '../harness/broker-process.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { clientOf } from './kafka-state.ts'
+
+const TOPIC = 'events'
+
+/** What first uses a feature. `hashed-users` and `separate-retries` have their own tests. */
+export const FIRST_USES: Record<string, (broker: BrokerProcess) => Promise<unknown>> = {
+  'long-names': (broker) => new TestCli(broker).json('topic', 'create', 'x'.repeat(249)),
+  'client-pull-quotas': (broker) =>
+    new TestCli(broker).json('broker', 'set', 'quotas', 'pull client:* 1MiB/s'),
+  'early-times': (broker) => produce(broker, Date.UTC(1969, 6, 20)),
+  'time-type-ranges': async (broker) => {
+    await produce(broker, Date.now())
+    const admin = clientOf(broker).admin()
+    const configEntries = [{ name: 'message.timestamp.type', value: 'LogAppendTime' }]
+    const resources = [{ type: kafkajs.ConfigResourceTypes.TOPIC, name: TOPIC, configEntries }]
+    await admin.alterConfigs({ resources, validateOnly: false }).finally(() => admin.disconnect())
+  },
+}
+
+async function produce(broker: BrokerProcess, timeMs: number): Promise<void> {
+  const producer = clientOf(broker).producer()
+  await producer.connect()
+  await producer
+    .send({ topic: TOPIC, messages: [{ value: 'event', timestamp: String(timeMs) }] })
+    .finally(() => producer.disconnect())
+}
