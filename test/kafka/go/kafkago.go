@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/pbkdf2"
 	"crypto/sha256"
-	"errors"
 
 	"github.com/segmentio/kafka-go"
 	"github.com/segmentio/kafka-go/sasl/scram"
@@ -28,8 +27,8 @@ func kafkaGoUser(ctx context.Context, name string) {
 		Principal: "User:" + name, Host: "*", PermissionType: kafka.ACLPermissionTypeAllow, Operation: kafka.ACLOperationTypeAll,
 		ResourceType: kafka.ResourceTypeTopic, ResourcePatternType: kafka.PatternTypeLiteral, ResourceName: name,
 	}}})).Errors[0])
-	create := func(password, topic string) error {
-		response, err := kafkaGoClient(name, password).CreateTopics(ctx, &kafka.CreateTopicsRequest{
+	create := func(topic string) error {
+		response, err := kafkaGoClient(name, "own-secret").CreateTopics(ctx, &kafka.CreateTopicsRequest{
 			Topics: []kafka.TopicConfig{{Topic: topic, NumPartitions: 1, ReplicationFactor: 1}},
 		})
 		if err != nil {
@@ -37,9 +36,10 @@ func kafkaGoUser(ctx context.Context, name string) {
 		}
 		return response.Errors[topic]
 	}
-	eventually(ctx, func() { succeed(create("own-secret", name)) })
-	equal("another topic is refused", errors.Is(create("own-secret", name+"-2"), kafka.TopicAuthorizationFailed), true)
-	equal("another password is refused", errors.Is(create("wrong", name), kafka.SASLAuthenticationFailed), true)
+	eventually(ctx, func() { succeed(create(name)) })
+	fail(create(name+"-2"), kafka.TopicAuthorizationFailed)
+	_, err := kafkaGoClient(name, "wrong").Metadata(ctx, &kafka.MetadataRequest{})
+	fail(err, kafka.SASLAuthenticationFailed)
 	described := must(admin.DescribeUserScramCredentials(ctx, &kafka.DescribeUserScramCredentialsRequest{
 		Users: []kafka.UserScramCredentialsUser{{Name: name}},
 	}))
@@ -65,9 +65,9 @@ func kafkaGoLeaders(ctx context.Context, name string) {
 	createTopic(name, 1)
 	admin := &kafka.Client{Addr: kafka.TCP(plain)}
 	elected := must(admin.ElectLeaders(ctx, &kafka.ElectLeadersRequest{Topic: name, Partitions: []int{0}, Timeout: checkLimit}))
-	equal("no election is needed", errors.Is(elected.PartitionResults[0].Error, kafka.ElectionNotNeeded), true)
+	fail(elected.PartitionResults[0].Error, kafka.ElectionNotNeeded)
 	moved := must(admin.AlterPartitionReassignments(ctx, &kafka.AlterPartitionReassignmentsRequest{
 		Topic: name, Assignments: []kafka.AlterPartitionReassignmentsRequestAssignment{{BrokerIDs: []int{99}}}, Timeout: checkLimit,
 	}))
-	equal("the node is refused", errors.Is(moved.PartitionResults[0].Error, kafka.InvalidReplicaAssignment), true)
+	fail(moved.PartitionResults[0].Error, kafka.InvalidReplicaAssignment)
 }

@@ -3,6 +3,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -65,6 +66,12 @@ func eventually(ctx context.Context, step func()) {
 func succeed(err error) {
 	if err != nil {
 		panic(err)
+	}
+}
+
+func fail(err, expected error) {
+	if !errors.Is(err, expected) {
+		panic(fmt.Sprintf("got the error %v, expected %v", err, expected))
 	}
 }
 
