@@ -37,6 +37,7 @@ export interface ProduceParts extends GatewayParts {
 
 /** What the batches of a topic share if their request arrives in parts. */
 export interface Arrival {
+  /** The timeout for quotas begins here. */
   readonly arrivedMs: number
   /** Whether the quotas have let one pass. If each waited for those before it, the client would give up. */
   isAllowed: boolean
@@ -48,6 +49,8 @@ export class RunningProduce implements BatchOwner {
   readonly request: ProduceRequest
   readonly #parts: ProduceParts
   readonly #arrival: Arrival
+  /** The timeout for confirmations begins here. */
+  readonly #receivedMs: number
   readonly #batches: SentBatch[] = []
   readonly #topics: readonly { readonly name: string; readonly partitions: readonly SentBatch[] }[]
   /** Index of the first batch that is neither appended nor refused. */
@@ -57,9 +60,16 @@ export class RunningProduce implements BatchOwner {
   /** Number of batches without a result, and one more until all are appended. */
   #openCount = 1
 
-  constructor(parts: ProduceParts, request: ProduceRequest, call: Call<ProduceResponse>, arrival?: Arrival) {
+  constructor(
+    parts: ProduceParts,
+    request: ProduceRequest,
+    call: Call<ProduceResponse>,
+    receivedMs: number = parts.broker.host.clock.monoMs(),
+    arrival: Arrival = { arrivedMs: receivedMs, isAllowed: false },
+  ) {
     this.#parts = parts
-    this.#arrival = arrival ?? { arrivedMs: parts.broker.host.clock.monoMs(), isAllowed: false }
+    this.#arrival = arrival
+    this.#receivedMs = receivedMs
     this.request = request
     this.call = call
     this.#topics = request.topics.map(({ name, partitions }) => ({
@@ -112,7 +122,7 @@ export class RunningProduce implements BatchOwner {
         copies,
         quorum,
         needsSync,
-        dueMs: this.#arrival.arrivedMs + Math.max(this.request.timeoutMs, WAIT_MS_MIN),
+        dueMs: this.#receivedMs + Math.max(this.request.timeoutMs, WAIT_MS_MIN),
         isWanted: () => !this.#parts.isStopped() && !this.call.connection.isClosed,
         ended: (outcome) => sent.end(outcome),
       })

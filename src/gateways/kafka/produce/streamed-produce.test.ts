@@ -112,6 +112,27 @@ describe('a Produce request above 16 MiB', () => {
     assert.deepEqual(outcomesOf(second), Array(20).fill(-ErrorCode.REQUEST_TIMED_OUT))
   })
 
+  it('has its timeout for the replicas, however slowly it arrives', async (t) => {
+    const kafka = await opened(t)
+    const { broker, clock } = kafka.test
+    const stored = (end: number) => broker.store.confirmUncopied(end)
+    const rule = { waits: true, stored, lacksSlaves: false, copiedEnd: () => 0 }
+    broker.store.copyRule = rule
+    const write = t.mock.method(kafka.client.connection, 'write', () => true)
+    const asked = kafka.client.ask(
+      PRODUCE,
+      produceOf('orders', [oversized(), batchOf(['a'])], { timeoutMs: 10_000 }),
+    )
+    const frame = write.mock.calls[0]?.arguments[0] as Buffer
+    write.mock.restore()
+    kafka.client.connection.write(frame.subarray(0, MIB))
+    await clock.advance(15_000)
+    kafka.client.connection.write(frame.subarray(MIB))
+    await clock.advance(8000)
+    rule.copiedEnd = () => broker.store.log.end
+    assert.deepEqual(outcomesOf(await kafka.settled(asked)), [-ErrorCode.MESSAGE_TOO_LARGE, 0])
+  })
+
   it('has no response with acks=0, and closes the connection after an error', async (t) => {
     const kafka = await opened(t)
     kafka.client.tell(PRODUCE, largeRequest(0))

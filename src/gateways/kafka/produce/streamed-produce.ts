@@ -16,6 +16,11 @@ const ERROR_TEXTS_MAX = 64
 /** A topic waits for its quotas again after so many bytes, which is Kafka's limit of a request. */
 const ALLOWED_BYTES_MAX = 100 * 1024 * 1024
 
+const TIMEOUTS: ReadonlySet<number> = new Set([
+  ErrorCode.REQUEST_TIMED_OUT,
+  ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND,
+])
+
 type Result = Draft<ProduceResponse['topics'][number]['partitions'][number]>
 
 interface SentTopic extends Arrival {
@@ -40,6 +45,7 @@ export class StreamedProduce implements PartSink {
   #heldBytes = 0
   #throttleTimeMs = 0
   #errorCount = 0
+  #hasTimedOut = false
   #firstError: Refusal | undefined
 
   /** @param admit called before each batch. It throws to refuse it */
@@ -65,7 +71,9 @@ export class StreamedProduce implements PartSink {
     topic.bytes += records.length
     if (topic.bytes > ALLOWED_BYTES_MAX) topic.isAllowed = false
     const request = { ...this.#request, topics: [{ name: topic.name, partitions: [{ index, records }] }] }
-    const produce = new RunningProduce(this.#parts, request, this.#callFor(topic, index), topic)
+    // as in Kafka, the transfer does not count. But the timeouts of the batches must not add up
+    const receivedMs = this.#hasTimedOut ? this.#arrivedMs : this.#parts.broker.host.clock.monoMs()
+    const produce = new RunningProduce(this.#parts, request, this.#callFor(topic, index), receivedMs, topic)
     try {
       this.#admit()
       if (sentBytes > records.length)
@@ -114,6 +122,7 @@ export class StreamedProduce implements PartSink {
     { baseOffset, errorCode, errorMessage, logAppendTimeMs, logStartOffset }: Result,
   ): Result {
     if (!errorCode) return { index, baseOffset, logAppendTimeMs, logStartOffset }
+    this.#hasTimedOut ||= TIMEOUTS.has(errorCode)
     this.#firstError ??= new Refusal(errorCode, errorMessage ?? '')
     return { index, errorCode, errorMessage: ++this.#errorCount > ERROR_TEXTS_MAX ? null : errorMessage }
   }
