@@ -4,7 +4,6 @@
 //
 // The table gives the reader, the writer and the TypeScript type.
 import { MqError } from '../../../base/errors.ts'
-import { keptBytes } from '../../../base/own-memory.ts'
 import type { WireReader } from './wire-reader.ts'
 import type { WireWriter } from './wire-writer.ts'
 
@@ -118,10 +117,7 @@ export const records: Type<Buffer | null> = primitive<Buffer | null>(
 /** A field of bytes. Reading returns a copy, which the caller may keep. */
 export const bytes: MayBeNull<Buffer> = notNull<Buffer>(NO_BYTES, {
   fallback: null,
-  read: (reader) => {
-    const view = reader.bytes()
-    return view && keptBytes(view)
-  },
+  read: (reader) => reader.copiedBytes(),
   write: records.write,
 })
 

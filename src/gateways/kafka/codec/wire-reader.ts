@@ -1,7 +1,11 @@
 import { MqError } from '../../../base/errors.ts'
+import { keptBytes } from '../../../base/own-memory.ts'
 
 /** Each item of an array becomes an object, so a request must not have millions of them. */
 export const ITEMS_MAX = 200_000
+
+/** Memory of its own costs a short field many times its size. In a request with more items, the copies share it. */
+const OWN_COPIES_MAX = 20_000
 
 const NONE = Buffer.alloc(0)
 
@@ -83,6 +87,13 @@ export class WireReader {
   bytes(): Buffer | null {
     const length = this.length()
     return length < 0 ? null : this.buffer.subarray(this.skip(length), this.at)
+  }
+
+  copiedBytes(): Buffer | null {
+    const view = this.bytes()
+    if (!view) return null
+    if (view.length === 0) return NONE
+    return ITEMS_MAX - this.#itemsLeft > OWN_COPIES_MAX ? Buffer.from(view) : keptBytes(view)
   }
 
   /** No tagged field of a request changes what this broker does. */
