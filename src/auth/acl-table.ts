@@ -1,5 +1,5 @@
 import { MqError } from '../base/errors.ts'
-import type { FastJsonObject } from '../protocol/json/fastjson.ts'
+import { type FastJsonObject, readFastJson } from '../protocol/json/fastjson.ts'
 import { writeFastJson } from '../protocol/json/fastjson-writer.ts'
 import { type JsonBody, JsonFields } from '../protocol/json/json-fields.ts'
 import { LazyList, mapped } from '../protocol/json/lazy-json.ts'
@@ -123,7 +123,7 @@ export class AclTable {
       this.#acls.delete(text.slice(1))
       return
     }
-    const { subject, policies } = decodeAcl(Buffer.from(text.slice(1)), '')
+    const { subject, policies } = decodeAcl(readFastJson(text.slice(1)), '')
     this.#acls.set(usernameOf(subject), policies)
   }
 

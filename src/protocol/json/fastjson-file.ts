@@ -45,7 +45,7 @@ export function readObjectPieces(
   body: Buffer,
   at: number,
   pieceBytes: number,
-  limits: FastJsonLimits = FAST_JSON_LIMITS,
+  limits: FastJsonLimits,
 ): Generator<FastJson, number> {
   return new PieceReader(body, pieceBytes, limits).objectPieces(at)
 }
