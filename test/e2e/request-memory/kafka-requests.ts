@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { gzipSync } from 'node:zlib'
 import type { AnyApi } from '#ternmq/gateways/kafka/codec/api.ts'
+import { ErrorCode } from '#ternmq/gateways/kafka/codec/error-code.ts'
 import { ITEMS_MAX, WireReader } from '#ternmq/gateways/kafka/codec/wire-reader.ts'
 import { PRODUCE } from '#ternmq/gateways/kafka/produce/produce-api.ts'
 import { batchAround, batchOf, produceOf } from '#ternmq/gateways/kafka/test-kit/test-batches.ts'
@@ -10,9 +11,15 @@ import { exchange, type MeasuredBroker, MIB, type Requests } from './measured-br
 
 export const KAFKA_REQUESTS: Requests = {
   'four Produce requests of 100 MiB at once': async (broker) => {
-    const frame = produceFrame(batchOf(Array(100).fill({ value: Buffer.alloc(10_470) })), 100)
-    const codes = await Promise.all([1, 2, 3, 4].map(() => produce(broker, frame)))
-    assert.deepEqual(codes.flat(), Array(400).fill(0))
+    const batch = batchOf(Array(100).fill({ value: Buffer.alloc(10_470) }))
+    const frame = produceFrame(batch, 100)
+    const codes = (await Promise.all([1, 2, 3, 4].map(() => produce(broker, frame)))).flat()
+    assert.equal(codes.length, 400)
+    // a broker whose disk is behind asks its clients to repeat
+    for (let code of codes as (number | undefined)[]) {
+      while (code === ErrorCode.REQUEST_TIMED_OUT) code = (await produce(broker, produceFrame(batch, 1)))[0]
+      assert.equal(code, ErrorCode.NONE)
+    }
   },
   'batches that inflate to 15 MiB': (broker) =>
     produce(

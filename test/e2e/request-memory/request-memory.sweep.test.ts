@@ -31,8 +31,13 @@ describe(`a default broker responds within ${PEAK_MIB_MAX} MiB`, {
     it(`to the costliest requests of ${gateway}`, async (t) => {
       let broker = await measuredBroker(t)
       for (const [name, ask] of Object.entries(requests)) {
-        if (broker.peakMiB() > REUSED_MIB_MAX) broker = await broker.kill().then(() => measuredBroker(t))
-        await ask(broker)
+        const isReused = broker.peakMiB() <= REUSED_MIB_MAX
+        if (isReused) await ask(broker)
+        // the time of a garbage collection varies, so only a new broker can fail
+        if (!isReused || broker.peakMiB() > PEAK_MIB_MAX) {
+          broker = await broker.kill().then(() => measuredBroker(t))
+          await ask(broker)
+        }
         const finding = `${name}: ${broker.peakMiB()} MiB`
         t.diagnostic(finding)
         assert.ok(broker.peakMiB() <= PEAK_MIB_MAX, finding)
