@@ -3,6 +3,7 @@ import type { Feature } from '../base/release.ts'
 import type { AclTable } from './acl-table.ts'
 import type { Authority } from './authority.ts'
 import type { UserChange } from './user.ts'
+import type { UserCopies } from './user-copies.ts'
 import type { UserTable } from './user-table.ts'
 
 /** Users are outside the broker's tables, so the caller must use this feature before it stores hashes. */
@@ -16,8 +17,8 @@ export interface AccountAdmin {
   readonly authority: Authority
   /** Whether policies apply. */
   readonly isAuthorizing: boolean
-  /** Whether replicas copy the tables. That requires `haSecret`. */
-  readonly isReplicated: boolean
+  /** Set if replicas copy the tables. That requires `haSecret`. */
+  readonly copies: Pick<UserCopies, 'hold' | 'release'> | undefined
 }
 
 /** @throws MqError noPermission if a normal user changes or creates a super user */

@@ -37,6 +37,8 @@ export class UserCopies {
   readonly #box: SecretBox
   #onContent: ((content: Buffer) => void) | undefined
   #timer: Timer | undefined
+  #isHolding = false
+  #hasHeld = false
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -46,6 +48,8 @@ export class UserCopies {
 
   /** Must be called after each change. */
   changed(): void {
+    this.#hasHeld = this.#isHolding
+    if (this.#isHolding) return
     if (this.isAtOnce) {
       this.#onContent?.(this.encode())
       return
@@ -55,6 +59,21 @@ export class UserCopies {
       this.#timer = undefined
       this.#onContent?.(this.encode())
     })
+  }
+
+  /** Makes one of many changes, without encoding all users. `release` must follow before the response. */
+  hold<Result>(change: () => Result): Result {
+    this.#isHolding = true
+    try {
+      return change()
+    } finally {
+      this.#isHolding = false
+    }
+  }
+
+  /** Passes on the changes of `hold`. */
+  release(): void {
+    if (this.#hasHeld) this.changed()
   }
 
   /**

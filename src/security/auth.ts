@@ -109,8 +109,8 @@ export class Auth {
     authorities.push(new UserAuthority(users, acls, config.authorizationEnabled))
     if (config.superUsersReadSecrets)
       host.log.warn({}, 'superUsersReadSecrets is on: super users can read the secrets of all users')
-    const modes = { isAuthorizing: config.authorizationEnabled, isReplicated: copies !== undefined }
-    this.accounts = { users, acls, authority: this.authority, ...modes }
+    const isAuthorizing = config.authorizationEnabled
+    this.accounts = { users, acls, authority: this.authority, copies, isAuthorizing }
     this.handlers = authAdminHandlers({
       secretReads: new SecretReads(host, config.superUsersReadSecrets),
       ...{ ...this.accounts, initialUser },

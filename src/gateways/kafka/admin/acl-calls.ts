@@ -27,6 +27,7 @@ import { withBindings, withoutBindings } from './acl-changes.ts'
 import { type AclOwner, bindingsOf, refusalOf } from './acl-meanings.ts'
 import {
   CHANGE,
+  changeAccounts,
   DESCRIBING,
   groupedBy,
   invalid,
@@ -116,7 +117,7 @@ class AclCall {
     limitItems(creations, CREATIONS_MAX)
     const groups = [...groupedBy(creations, ({ principal }) => principal)]
     const edits = new Map<string, (before: Policies) => Policies>()
-    const results = await resultsOf(this.#parts, groups, ([principal, acls]) => {
+    const results = await changeAccounts(this.#parts, groups, ([principal, acls]) => {
       const username = this.#requireUser(principal)
       const denial = acls.find(
         ({ operation, permission }) => operation === Op.Create && permission === Permission.Deny,
@@ -146,7 +147,7 @@ class AclCall {
     const matches = filters.map((): Binding[] => [])
     const indexOf = (acl: Binding): number => filters.findIndex((filter) => matchesFilter(filter, acl))
     const edits = new Map<string, (before: Policies) => Policies>()
-    const errors = await resultsOf(this.#parts, usernames, (username): undefined => {
+    const errors = await changeAccounts(this.#parts, usernames, (username): undefined => {
       const owner = this.#ownerOf(username)
       const found = this.#bindingsOf(username).filter((acl) => indexOf(acl) >= 0)
       for (const acl of found) matches[indexOf(acl)]?.push(acl)
@@ -175,10 +176,10 @@ class AclCall {
 
   /** Users with only hashes exist in one broker name. @returns the errors by user name */
   async #spread(edits: PolicyEdits): Promise<Map<string, ErrorFields | undefined>> {
-    const { isReplicated, users } = this.#accounts
+    const { copies, users } = this.#accounts
     const shared = new Map([...edits].filter(([username]) => !users.get(username)?.hashes))
     if (shared.size === 0) return new Map()
-    const miss = missOf(await this.#parts.server.others.changePolicies(shared, !isReplicated))
+    const miss = missOf(await this.#parts.server.others.changePolicies(shared, !copies))
     return new Map([...shared.keys()].map((username) => [username, miss]))
   }
 

@@ -8,6 +8,7 @@ import { ErrorCode } from '../codec/error-code.ts'
 import { array, int16, int32, nullable, string, struct } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { type ErrorFields, Refusal } from '../refusal.ts'
+import { resultsOf } from '../topics/each-item.ts'
 
 export const errorFields = { errorCode: int16, errorMessage: nullable(string) }
 export const topicPartitions = array(struct({ name: string, partitions: array(int32) }))
@@ -38,6 +39,17 @@ export function requireCluster(parts: GatewayParts, caller: KafkaCaller, anyOf: 
 export function limitItems({ length }: readonly unknown[], countMax: number): void {
   if (length > countMax)
     throw new Refusal(ErrorCode.POLICY_VIOLATION, `a request may have ${countMax} items: send them in parts`)
+}
+
+/** Like `resultsOf`, for changes of users or policies. Replicas get all users at once, so that happens at the end. */
+export function changeAccounts<Item, Result>(
+  parts: GatewayParts,
+  items: readonly Item[],
+  change: (item: Item) => Result,
+): Promise<(Result | ErrorFields)[]> {
+  const copies = parts.server.accounts?.copies
+  const work = copies ? (item: Item): Result => copies.hold(() => change(item)) : change
+  return resultsOf<Item, Result>(parts, items, work).finally(() => copies?.release())
 }
 
 export function invalid(reason: string): Refusal {

@@ -3,6 +3,7 @@ import { describe, it, type TestContext } from 'node:test'
 import { AclTable } from '../../../auth/acl-table.ts'
 import { UserAuthority } from '../../../auth/authority.ts'
 import { SecretBox } from '../../../auth/secret-box.ts'
+import { UserCopies } from '../../../auth/user-copies.ts'
 import { UserTable } from '../../../auth/user-table.ts'
 import { SeededRandom } from '../../../base/host/simulated/seeded-random.ts'
 import { RELEASE_0_2 } from '../../../base/release.ts'
@@ -75,7 +76,8 @@ async function secured(t: TestContext) {
     users.create(name, { password: 'pw', userType: name === 'root' ? 'Super' : 'Normal' })
   const authority = new UserAuthority(users, acls, true)
   const kafka = await TestKafka.open(t, { authority })
-  kafka.server.accounts = { users, acls, authority, isAuthorizing: true, isReplicated: true }
+  const copies = new UserCopies({ users, acls, secret: 'ha', clock: kafka.test.clock, random })
+  kafka.server.accounts = { users, acls, authority, copies, isAuthorizing: true }
   kafka.test.topic('a')
   const logIn = async (name: string, client = kafka.client) => {
     await kafka.settled(client.ask(SaslHandshake, { mechanism: 'PLAIN' }))
@@ -86,7 +88,7 @@ async function secured(t: TestContext) {
   const annsClient = await kafka.connect()
   const [asRoot, asAnn] = [await logIn('root'), await logIn('ann', annsClient)]
   const add = (...texts: string[]) => asRoot(CreateAcls, { creations: texts.map((text) => aclOf(text)) })
-  return { kafka, users, acls, asRoot, asAnn, annsClient, add }
+  return { kafka, users, acls, copies, asRoot, asAnn, annsClient, add }
 }
 
 describe('admin calls', () => {
@@ -103,6 +105,24 @@ describe('admin calls', () => {
     for (const [api, request, errors] of [...READS, ...CHANGES, ...refused])
       for (let version = 0; version <= api.versionMax; version++)
         assert.equal(errorsIn(await kafka.ask(api, request, version)), errors, `${api.name} v${version}`)
+  })
+
+  it('send the users to a Raft group once, before their response', async (t) => {
+    const { acls, asRoot, copies, users } = await secured(t)
+    const sent: string[] = []
+    copies.isAtOnce = true
+    copies.follow(() => sent.push(copies.digest()))
+    for (const table of [users, acls]) table.onChange = () => copies.changed()
+    const names = Array.from({ length: 40 }, (_, index) => `u${index}`)
+    const upsertion = upsertionOf('', 'pw')
+    const creations = names.map((name) => aclOf('Allow Write on Topic:a', name))
+    for (const ask of [
+      () => asRoot(AlterUserScramCredentials, { upsertions: names.map((name) => ({ ...upsertion, name })) }),
+      () => asRoot(CreateAcls, { creations }),
+      () => asRoot(DeleteAcls, { filters: [ALL_ACLS] }),
+      () => users.delete('u0') && '',
+    ])
+      assert.deepEqual([await ask(), sent.splice(0)], ['', [copies.digest()]])
   })
 
   it('require rights to the cluster, which DescribeCluster shows', async (t) => {

@@ -14,9 +14,9 @@ import { array, bytes, type Draft, int8, int32, nullable, string, struct } from 
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
 import { keyOfSalted, SCRAM_ITERATIONS } from '../sasl/scram-keys.ts'
-import { resultsOf } from '../topics/each-item.ts'
 import {
   CHANGE,
+  changeAccounts,
   DESCRIBING,
   errorFields,
   groupedBy,
@@ -103,7 +103,7 @@ export function scramUserHandlers(parts: GatewayParts): AnyHandler[] {
         limitItems(request.upsertions, CHANGES_MAX)
         const users = changesByUser(request)
         const by = call.connection.caller.user ?? ''
-        const errors = await resultsOf(parts, users, ([username, changes]) =>
+        const errors = await changeAccounts(parts, users, ([username, changes]) =>
           alter(parts, { by, username }, changes),
         )
         return { results: users.map(([name], index) => ({ name, ...errors[index] })) }
@@ -177,7 +177,7 @@ function alter(
       `${username} has a password, which other protocols need. Use ternmq acl update-user or delete-user`,
     )
   const hashes = changed(known?.hashes ?? {}, changes)
-  if (!accounts.isReplicated && cluster.nodes.length > 1 && changes.some(({ upsertion }) => upsertion))
+  if (!accounts.copies && cluster.nodes.length > 1 && changes.some(({ upsertion }) => upsertion))
     throw invalid('the replicas of this broker would not get the user: give them all the same haSecret')
   refusingWith(ErrorCode.UNSUPPORTED_VERSION, () => broker.store.features.use(HASHED_USERS))
   if (known) accounts.users.update(username, { hashes })
