@@ -4,6 +4,7 @@ import { RELEASE, ROCKETMQ } from '../../base/release.ts'
 import { runToEnd } from '../../base/steps.ts'
 import { decodeMessages } from '../../protocol/message/message-codec.ts'
 import { parseWholePopHandle } from '../../protocol/message/pop-handle.ts'
+import { SystemTopic } from '../../protocol/model/names.ts'
 import { markNameOf } from '../metadata/deletion-marks.ts'
 import { ONE_QUEUE } from '../pop/check-points/redelivery-copy.ts'
 import { GroupReports } from '../reports/group-reports.ts'
@@ -130,6 +131,26 @@ describe('owners of one retry topic', () => {
     assert.deepEqual(await teams.pulled(), ['delayed', 'sent', 'unknown'])
     assert.equal((await teams.pulled('tool')).length, 7)
     assert.deepEqual(teams.test.broker.retryOwners.untraceable, { count: 1, topic: SHARED })
+  })
+
+  it('do not get the old retries of pulls that a delay level has delivered', async (t) => {
+    const teams = new Teams(t)
+    const { copier, retryOwners, store } = teams.test.broker
+    teams.test.topic(SHARED, 1)
+    await teams.ab.pop()
+    const delayed = { DELAY: '1', REAL_TOPIC: SHARED, REAL_QID: '0', RETRY_TOPIC: 'd' }
+    // a producer has forwarded a retry with its properties
+    await teams.storeOld(await teams.passed('a', 'b_c', 'forwarded'), { ...POPPED, REAL_TOPIC: SHARED }, true)
+    for (const [body, more] of Object.entries({ pulled: {}, 'popped before': POPPED })) {
+      const record = scanned(Buffer.from(store.recordAt(await teams.passed('a_b_c', 'd', body)) ?? []))
+      assert.ok(record)
+      const set = new Map(Object.entries({ ...delayed, ...more }))
+      copier.copy(record, { topic: store.topic(SystemTopic.SCHEDULE), queueId: 0, set }, undefined, 0)
+    }
+    await teams.expire()
+    assert.deepEqual(await teams.pulled(), ['pulled', 'popped before'])
+    assert.deepEqual([await teams.a.bodies(), await teams.ab.bodies()], [['forwarded'], []])
+    assert.equal(retryOwners.untraceable, undefined)
   })
 
   it('get the copies that tools send to their own group', async (t) => {

@@ -10,7 +10,7 @@ import { DeletionMarks } from '../metadata/deletion-marks.ts'
 import type { SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
 import { propertiesOf, propertyOf, scanned } from './retry-record.ts'
-import { type TracerParts, traceRetry } from './retry-tracer.ts'
+import { isDelayedRetry, type TracerParts, traceRetry } from './retry-tracer.ts'
 
 /** Older releases read `%RETRY%group+topic` only with `enableRetryTopicV2`. */
 const SEPARATE_RETRIES: Feature = { name: 'separate-retries', level: 4 }
@@ -130,10 +130,7 @@ export class RetryOwners {
       const owner = ownerIn(name, group) ?? (this.#parts.offsets.find(group, name) && { group })
       if (owner) return owner
     }
-    // only the retries of pulls come from a delay queue
-    const wasDelayed =
-      record.preparedTransactionOffset === 0 && propertyOf(record, PropertyName.REAL_TOPIC) === name
-    return wasDelayed ? possibleOwnersOf(name)[0] : undefined
+    return isDelayedRetry(record, name) ? possibleOwnersOf(name)[0] : undefined
   }
 
   /** The candidates, and the owners that may have left retries when they were deleted. */

@@ -1,7 +1,7 @@
 import { COPIED_FROM } from '../../protocol/message/message-copy.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
-import { poppedTopicOf } from '../../protocol/model/names.ts'
+import { poppedTopicOf, SystemTopic } from '../../protocol/model/names.ts'
 import type { RetryOwner } from '../../protocol/model/retry-owner.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
@@ -31,13 +31,16 @@ export async function traceRetry(
   suspects: readonly RetryOwner[],
 ): Promise<RetryOwner[]> {
   const first = await firstCopyOf(store, retry)
+  const pullers = suspects.filter(({ topic }) => topic === undefined)
+  if (first.topic === SystemTopic.SCHEDULE || first.topic === SystemTopic.TIMER) return pullers
   if (first.topic !== retry.topic)
     return suspects.filter(({ group, topic }) => topic === poppedTopicOf(group, first.topic))
+  if (isDelayedRetry(first, retry.topic)) return pullers
   const isOfPop = first.preparedTransactionOffset > 0 || propertyOf(first, PropertyName.FIRST_POP_TIME)
   if (!isOfPop) {
     const origin = propertyOf(first, PropertyName.RETRY_TOPIC)
     const isRedriven = first.reconsumeTimes === 0 && propertyOf(first, COPIED_FROM) !== undefined
-    if (!isRedriven || origin === undefined) return suspects.filter(({ topic }) => topic === undefined)
+    if (!isRedriven || origin === undefined) return pullers
     return suspects.filter(({ group, topic = origin }) => topic === origin && offsets.find(group, origin))
   }
   const key = propertyOf(first, PropertyName.UNIQ_KEY)
@@ -47,6 +50,15 @@ export async function traceRetry(
     if (owner.topic && (await messages.byKey({ ...ANY_ONE, topic: owner.topic, key })).length > 0)
       found.push(owner)
   return found
+}
+
+/**
+ * Whether a record of the retry topic `name` shows that it comes from a delay queue, as only retries of pulls do.
+ * The redelivery of a pop can inherit REAL_TOPIC, but has both a link and the time of its first pop.
+ */
+export function isDelayedRetry(record: RecordScan, name: string): boolean {
+  if (propertyOf(record, PropertyName.REAL_TOPIC) !== name) return false
+  return record.preparedTransactionOffset === 0 || !propertyOf(record, PropertyName.FIRST_POP_TIME)
 }
 
 /** Follows the links of redeliveries until they leave the retry topic, or end. */
