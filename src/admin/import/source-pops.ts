@@ -47,7 +47,12 @@ export async function surveyPops(
 async function inFlightAt({ context }: ImportJob, source: SourceBroker): Promise<Map<string, number>> {
   const { clock, notify, warn } = context
   const survey = new Survey({ clock, notify, warn, cluster: source.servers })
-  const reports = await groupReportsAt(survey, source, { group: undefined, topic: undefined }, 'lags')
+  const reports = await groupReportsAt(
+    survey,
+    source,
+    { group: undefined, topic: undefined, needsAll: true },
+    'lags',
+  )
   return new Map(reports.flatMap(({ group, inFlight }) => (inFlight ? [[group, inFlight] as const] : [])))
 }
 

@@ -55,19 +55,22 @@ export class UserImport {
   /** @throws ClientError */
   async run({ sources, targets }: BrokerPairs): Promise<void> {
     const job = this.#job
-    const { cluster } = job.context
-    const servers = targets.map(({ address }) => address)
     for (const source of sources)
       await attempt(job, { what: 'user', name: `all of ${source.brokerName}` }, async () => {
         await this.#accounts(source, targets)
         const acl = await heldAcl(job.source, source.address)
-        if (!acl) return
-        // a user whom these do not know gets no routes
-        for (const address of cluster.client.admin.namesrvAddresses)
-          if (!servers.includes(address) && (await namesrvHasUsers(cluster, address))) servers.push(address)
-        for (const address of servers) await this.#copyAcl(source, acl, address)
-        if (!job.options.dryRun) for (const target of targets) await this.#reachSlaves(source, acl, target)
+        if (acl) await this.#copyToAll(source, acl, targets)
       })
+  }
+
+  async #copyToAll(source: BrokerAddress, acl: FileAcl, targets: readonly BrokerAddress[]): Promise<void> {
+    const { context, options } = this.#job
+    const servers = targets.map(({ address }) => address)
+    // a user whom these do not know gets no routes
+    for (const address of context.cluster.client.admin.namesrvAddresses)
+      if (await namesrvHasUsers(context.cluster, address)) servers.push(address)
+    for (const address of servers) await this.#copyAcl(source, acl, address)
+    if (!options.dryRun) for (const target of targets) await this.#reachSlaves(source, acl, target)
   }
 
   async #reachSlaves(source: BrokerAddress, acl: FileAcl, target: BrokerAddress): Promise<void> {

@@ -29,16 +29,16 @@ export async function topicReportsAt(
   }
 }
 
-/** The groups of a TernMQ or RocketMQ broker. */
+/** The groups of a TernMQ or RocketMQ broker. With `needsAll`, a user who may see only a part is refused. */
 export async function groupReportsAt(
   survey: Survey,
   broker: BrokerAddress,
-  { group, topic }: Scope,
+  { group, needsAll, topic }: Scope & { readonly needsAll?: boolean },
   detail: ReportDetail,
 ): Promise<GroupReport[]> {
   try {
     // the groups of one topic are all named, also those that the user may not see
-    const fields = { group, topic, detail, [VISIBLE_ONLY]: topic === undefined }
+    const fields = { group, topic, detail, [VISIBLE_ONLY]: topic === undefined && !needsAll }
     const request = { code: RequestCode.TERN_REPORT_GROUPS, fields }
     return await allPages(survey, broker, request, decodeGroupReports)
   } catch (error) {
