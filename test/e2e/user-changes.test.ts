@@ -8,6 +8,7 @@ import { ClientError } from '#ternmq/client/client-error.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { SlowRelay } from '../browser/scene/slow-relay.ts'
 import { eventually } from '../harness/eventually.ts'
+import { RaftGroup } from '../harness/raft-group.ts'
 import { TestCli } from '../harness/test-cli.ts'
 import { TestSystem, untilTopic } from '../harness/test-system.ts'
 import { GUARDED, ROOT } from './guarded.ts'
@@ -143,6 +144,66 @@ describe('a change of users or policies', () => {
       )
   })
 
+  it('can be repeated at the NameServer, as scripts for older releases do', async (t) => {
+    const { expect, system } = await start(t)
+    for (const line of CHANGES.filter((each) => each.startsWith('acl')))
+      for (const place of ['', ` --broker ${system.namesrv}`])
+        await expect(line.replace(' --if-exists', '') + place, 0)
+    for (const place of ['', ` --broker ${system.addressOf('rocketmq')}`]) {
+      await expect(`acl create-user root --password p${place}`, 1, /exist/)
+      await expect(`acl delete-user shop --yes${place}`, 1, /does not exist/)
+    }
+  })
+
+  it('prunes from a NameServer only what it prunes from a master', async (t) => {
+    const { expect, stateAt, system } = await start(t)
+    await expect('apply users.yaml', 0)
+    for (const line of [
+      'create-user far --password p',
+      'grant User:far Cluster:* All',
+      'grant User:till Topic:far Pub',
+    ])
+      await expect(`acl ${line} --broker ${system.namesrv}`, 0)
+    const before = await stateAt(system.namesrv)
+    await expect('acl create-user old --password p', 0)
+    await expect('acl grant User:till Topic:old Pub', 0)
+    await expect('apply users.yaml --prune --yes', 0, /may need them: far, till\./)
+    assert.equal(await stateAt(system.namesrv), before)
+  })
+
+  it('with --cluster leaves the users and routes of another cluster at the NameServer', async (t) => {
+    const { expect, registered, stateAt, system } = await start(t)
+    await system.addBroker('broker-b', { brokerClusterName: 'Other' })
+    await registered(2)
+    const own = '--cluster DefaultCluster'
+    await expect(`acl create-user ann --password p ${own}`, 0, /on broker-a, NameServer/)
+    await expect(`acl delete-user ann --yes ${own}`, 0, /on broker-a, NameServer/)
+    for (const user of ['shop', 'till']) {
+      await expect(`acl create-user ${user} --password other --cluster Other`, 0)
+      await expect(`acl grant User:${user} Topic:t Sub --cluster Other`, 0)
+    }
+    await expect('topic create t', 0)
+    await eventually(() => expect('topic route t', 0, /broker-b/))
+    const before = await stateAt(system.namesrv)
+    for (const line of [...CHANGES, 'apply users.yaml --set-passwords --prune --yes']) {
+      await expect(`${line} ${own}`, 0, /another cluster may need/)
+      assert.equal(await stateAt(system.namesrv), before, line)
+    }
+    for (const accessKey of ['shop', 'till'])
+      await (await system.client({ accessKey, secretKey: 'other' })).admin.route('t')
+    await expect(`acl delete-user till --yes ${own} --with-namesrv`, 0, /on broker-a, NameServer/)
+  })
+
+  it('succeeds while a member of a Raft group is down', async (t) => {
+    const group = await RaftGroup.start(t, 3, { ...GUARDED, ...SHARED })
+    const { cli } = group
+    cli.credentials = ROOT
+    cli.files.set('users.yaml', 'users: { till: { password: p } }')
+    await group.crashLeader()
+    await eventually(() => cli.json('acl', 'update-user', 'root', '--status', 'enable'))
+    for (const line of CHANGES) await cli.json(...line.split(' '))
+  })
+
   it('warns of a Deny that leaves access open, in either order', async (t) => {
     const { cli, expect } = await start(t)
     const grant = (words: string, text: RegExp) => expect(`acl grant User:shop ${words}`, 0, text)
@@ -188,6 +249,9 @@ it('a user without rights to the cluster manages its own topics and groups', asy
   ])
     await expect(line, 0)
   cli.credentials = { accessKey: 'shop', secretKey: 'p' }
+  cli.files.set('none.yaml', 'topics: {}')
+  for (const line of ['export', 'diff none.yaml', 'apply none.yaml --prune --yes'])
+    await expect(line, 1, /no permission/)
   for (const noun of ['topic', 'group']) {
     const names = async () => (await cli.json<Record<string, string>[]>(noun, 'list')).map((row) => row[noun])
     await expect(`${noun} create shop`, 0)

@@ -154,9 +154,15 @@ export class TestSystem {
    * Starts another broker with its own store.
    * @returns a function that stops it
    */
-  async addBroker(brokerName: string): Promise<() => Promise<void>> {
+  async addBroker(
+    brokerName: string,
+    given: Readonly<Record<string, string>> = {},
+  ): Promise<() => Promise<void>> {
     const settings = { brokerName, listenPort: String((await freePorts()).broker), namesrvAddr: this.namesrv }
-    const system = await this.#startPart({ ...settings, storePathRootDir: `/store-${brokerName}` }, 'broker')
+    const system = await this.#startPart(
+      { ...settings, ...given, storePathRootDir: `/store-${brokerName}` },
+      'broker',
+    )
     let stopping: Promise<void> | undefined
     const stop = (): Promise<void> => {
       stopping ??= system.close()

@@ -76,7 +76,7 @@ export function commandOf({ offer: { verb, words }, given, input }: Call): strin
     const text = given[name]
     if (text === undefined || verb.positional.includes(name)) return []
     if (SECRETS.has(name)) return [`--${flagOf(name)}-file -`]
-    if (form === '') return input[name] === Boolean(fallback) ? [] : [switchOf(name, !fallback)]
+    if (form === '') return input[name] === fallback ? [] : [switchOf(name, input[name] === true)]
     return [`--${flagOf(name)}${text.startsWith('-') ? '=' : ' '}${shellWord(text)}`]
   })
   const shown =

@@ -157,7 +157,8 @@ function addVerb(
   }
   for (const [name, option] of Object.entries(verb.options)) {
     if (!verb.positional.includes(name)) command.addOption(commandOption(name, option))
-    if (option.fallback === true) command.option(`--no-${flagOf(name)}`, `turn --${flagOf(name)} off`)
+    if (option.form === '' && option.fallback === undefined)
+      command.option(`--no-${flagOf(name)}`, `turn --${flagOf(name)} off`)
   }
   for (const option of sharedOptions()) command.addOption(option)
   command.showHelpAfterError(`(${usageOf(parent, command)}. See --help.)`)

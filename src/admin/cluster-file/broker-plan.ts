@@ -1,4 +1,4 @@
-import { subjectOf } from '../../auth/acl-table.ts'
+import { subjectOf, usernameOf } from '../../auth/acl-table.ts'
 import { pushAll } from '../../base/lists.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { encodeMessageRequestMode } from '../../protocol/body/message-request-mode.ts'
@@ -41,8 +41,8 @@ interface PlanParts {
   readonly caller: string | undefined
   /** Users that have only hashes. They stay within their broker name, so other servers need not have them. */
   readonly hashed: ReadonlySet<string>
-  /** True for a slave or a NameServer. */
-  readonly isUsersOnly?: boolean
+  /** Only for a slave or a NameServer: selects the changes of users and permissions. It gets no others. */
+  readonly accepts?: (change: Change, username: string) => boolean
 }
 
 /** The changes that a file means for one broker. */
@@ -74,10 +74,12 @@ export class BrokerPlan {
     const foreign = [...parts.hashed].filter((name) => !entryOf(acl?.users, name))
     const assumed = foreign.map((name) => [name, { type: 'Normal', status: 'enable' }] as const)
     const known = acl && { ...acl, users: { ...acl.users, ...Object.fromEntries(assumed) } }
-    const applies = ({ what, name }: Change): boolean =>
-      what === 'topic' || what === 'group'
-        ? !parts.isUsersOnly
-        : !foreign.some((user) => (what === 'user' ? name === user : partsOf(name)[0] === subjectOf(user)))
+    const applies = (change: Change): boolean => {
+      const { what, name } = change
+      if (what === 'topic' || what === 'group') return !this.isUsersOnly
+      const username = what === 'user' ? name : usernameOf(partsOf(name)[0])
+      return !foreign.includes(username) && (parts.accepts?.(change, username) ?? true)
+    }
     this.#wanted = parts.file.of(held, known, parts.rules.prune)
     this.broker = parts.broker
     const all = changesOf({ held, acl, wanted: this.#wanted }, parts.rules).filter(applies)
@@ -99,7 +101,7 @@ export class BrokerPlan {
   }
 
   get isUsersOnly(): boolean {
-    return this.#parts.isUsersOnly === true
+    return this.#parts.accepts !== undefined
   }
 
   /** The changes that `apply` has made so far. */
@@ -141,8 +143,8 @@ export class BrokerPlan {
   }
 
   /** Like `of`, for only the users and permissions of a slave or a NameServer. */
-  forUsersOf(broker: BrokerAddress, rules: ApplyRules): Promise<BrokerPlan> {
-    return BrokerPlan.of({ ...this.#parts, broker, rules, isUsersOnly: true }, this.#held)
+  forUsersOf(broker: BrokerAddress, accepts: NonNullable<PlanParts['accepts']>): Promise<BrokerPlan> {
+    return BrokerPlan.of({ ...this.#parts, broker, accepts }, this.#held)
   }
 
   /** Users whose password in the file has no effect: brokers do not return theirs for a comparison. */
@@ -211,7 +213,10 @@ export class BrokerPlan {
       await mapTogether(this.#names('topic', 'delete'), async (topic) => {
         await cluster.broker(this.broker.address, RequestCode.DELETE_TOPIC_IN_BROKER, { topic })
         this.#note('topic', topic)
-        routes.push([RequestCode.DELETE_TOPIC_IN_NAMESRV, { topic }])
+        routes.push([
+          RequestCode.DELETE_TOPIC_IN_NAMESRV,
+          { topic, clusterName: this.broker.cluster || undefined },
+        ])
       })
     } catch (error) {
       // another run would not find these topics

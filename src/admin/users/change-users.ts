@@ -4,6 +4,7 @@ import type { BrokerAddress } from '../cluster/cluster.ts'
 import { hashedUsersAt } from '../cluster-file/acl-file.ts'
 import { namesOf } from '../output/rows.ts'
 import type { VerbContext } from '../verb.ts'
+import { mayBeRepeated } from './repeated-change.ts'
 import { type UserPlaces, UserServers } from './user-servers.ts'
 
 /** Remarks of RocketMQ and TernMQ, which have no response codes of their own. */
@@ -31,10 +32,16 @@ export async function changeUsers(
   { isRemoval, make, username = '' }: UserChange,
 ): Promise<{ readonly names: string; readonly brokers: number }> {
   const servers = await UserServers.of(context, places)
-  const all = [...servers.masters, ...servers.others]
+  const kept = servers.others.filter((server) => servers.isForeign(server, username))
+  if (kept.length > 0)
+    context.warn(
+      `user ${username} stays unchanged on ${namesOf(kept)}, as another cluster may need it. --with-namesrv changes it there too`,
+    )
+  const all = [...servers.masters, ...servers.others.filter((server) => !kept.includes(server))]
   const { changed, errors } = await tryEach(all, (server) => make(server, servers.masters.includes(server)))
   const refusal = errors.size === all.length ? commonRefusal([...errors.values()], servers) : undefined
-  if (refusal) throw refusal
+  if (refusal && !(HAS_USER.test(refusal.message) && (await mayBeRepeated(context.cluster, places))))
+    throw refusal
   for (const [server, error] of errors)
     if (HAS_USER.test(error.message))
       context.warn(

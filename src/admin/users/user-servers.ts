@@ -1,10 +1,11 @@
 import { ClientError } from '../../client/client-error.ts'
 import { type BrokerAddress, type BrokerChoice, isMaster, slavesWithoutMaster } from '../cluster/cluster.ts'
 import { expectOption, missingBrokers } from '../cluster/expected-brokers.ts'
-import { flag } from '../option.ts'
+import { flag, optional } from '../option.ts'
 import { namesOf } from '../output/rows.ts'
 import { reportOf } from '../replication/replication-report.ts'
 import { pause, type VerbContext } from '../verb.ts'
+import { foreignUsers } from './foreign-users.ts'
 import { namesrvsWithUsers } from './namesrv-users.ts'
 import { copiesUsers, hasCopiedUsers } from './slave-users.ts'
 
@@ -15,17 +16,20 @@ const POLL_MS = 100
 /** Options of all commands that change users or policies. */
 export const userOptions = {
   withNamesrv: {
-    ...flag(
-      'also on NameServers that have their own users, unless --broker or --no-with-namesrv is given (default)',
+    ...optional(
+      flag(
+        'also on NameServers that have their own users (default, except for users of other clusters). No effect with --broker',
+      ),
     ),
-    fallback: true,
+    fallback: undefined,
   },
   expect: expectOption('fail after a change of users or policies'),
 }
 
 /** Selects the servers on which users or policies are changed. */
 export interface UserPlaces extends BrokerChoice {
-  readonly withNamesrv: boolean
+  /** Default: NameServers are changed, except for the users that another cluster may need. */
+  readonly withNamesrv: boolean | undefined
   readonly expect?: string | undefined
 }
 
@@ -37,7 +41,8 @@ export class UserServers {
   readonly #slaves = new Map<BrokerAddress, string>()
   readonly #copying = new Set<BrokerAddress>()
   readonly #misses: string[] = []
-  #namesrvs: readonly BrokerAddress[] = []
+  /** Each NameServer with the users that must stay as they are. */
+  readonly #namesrvs = new Map<BrokerAddress, ReadonlySet<string>>()
 
   private constructor(context: VerbContext, masters: readonly BrokerAddress[]) {
     this.#context = context
@@ -59,13 +64,23 @@ export class UserServers {
       servers.miss(brokerName, 'it has no running master')
     for (const text of missingBrokers(chosen, places.expect ?? '')) servers.miss('an expected broker', text)
     for (const master of servers.masters) await servers.#findSlaves(master, chosen)
-    if (places.withNamesrv && places.broker === undefined) await servers.#findNamesrvs()
+    if (places.withNamesrv !== false && places.broker === undefined)
+      await servers.#findNamesrvs(places.withNamesrv ? undefined : places.cluster)
     return servers
   }
 
   /** The slaves and NameServers that have users of their own. */
   get others(): BrokerAddress[] {
-    return [...this.#slaves.keys(), ...this.#namesrvs].filter((server) => !this.#copying.has(server))
+    return [...this.#slaves.keys(), ...this.#namesrvs.keys()].filter((server) => !this.#copying.has(server))
+  }
+
+  isNamesrv(server: BrokerAddress): boolean {
+    return this.#namesrvs.has(server)
+  }
+
+  /** Whether a server must keep a user and its policies, because another cluster may need them. */
+  isForeign(server: BrokerAddress, username: string): boolean {
+    return this.#namesrvs.get(server)?.has(username) === true
   }
 
   get hasMissed(): boolean {
@@ -126,16 +141,21 @@ export class UserServers {
     }
   }
 
-  async #findNamesrvs(): Promise<void> {
+  async #findNamesrvs(onlyCluster: string | undefined): Promise<void> {
     const { cluster, warn } = this.#context
     const failures = new Map<string, string>()
-    this.#namesrvs = await namesrvsWithUsers(cluster, (name, { message }) => failures.set(name, message))
+    const found = await namesrvsWithUsers(cluster, (name, { message }) => failures.set(name, message))
     // otherwise each change would fail while one machine of a group is down, together with its NameServer
-    const othersHaveNone =
-      this.#namesrvs.length === 0 && failures.size < cluster.client.admin.namesrvAddresses.length
+    const othersHaveNone = found.length === 0 && failures.size < cluster.client.admin.namesrvAddresses.length
     for (const [name, reason] of failures)
       if (othersHaveNone) warn(`${name} was left out: ${reason}`)
       else this.miss(name, reason)
+    for (const server of found)
+      await this.#ask(server, async () => {
+        const foreign =
+          onlyCluster === undefined ? [] : await foreignUsers(cluster, server.address, onlyCluster)
+        this.#namesrvs.set(server, new Set(foreign))
+      })
   }
 
   async #ask({ brokerName }: BrokerAddress, ask: () => Promise<void>): Promise<void> {

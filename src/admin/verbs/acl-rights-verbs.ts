@@ -9,17 +9,9 @@ import { objectsOf } from '../cluster-file/acl-file.ts'
 import { deletion } from '../deletion.ts'
 import { joined, oneOf, partsOf, required, text } from '../option.ts'
 import { changeUsers, LACKS_USER } from '../users/change-users.ts'
+import { nothingRemoved } from '../users/repeated-change.ts'
 import { weakDenials } from '../users/weak-denials.ts'
-import {
-  done,
-  NothingDeletedError,
-  type Output,
-  type Row,
-  table,
-  type Verb,
-  type VerbContext,
-  verb,
-} from '../verb.ts'
+import { done, type Output, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { brokerFlags, places } from './acl-common.ts'
 import { keptDefaultWarnings, type Rights, replacementWarnings } from './replaced-policies.ts'
 import { choice } from './topic-verbs.ts'
@@ -144,6 +136,7 @@ const revoke = deletion('acl', 'revoke', {
     const { cluster } = context
     const { resource, subject } = input
     const { brokers, names } = await changeUsers(context, input, {
+      username: subject.replace(/^User:/i, ''),
       isRemoval: true,
       async make(server) {
         const held = await heldRights(cluster, server, subject)
@@ -161,7 +154,7 @@ const revoke = deletion('acl', 'revoke', {
     })
     const which = resource === undefined ? '' : ` for ${resource}`
     if (names === '')
-      throw new NothingDeletedError('notFound', `${subject} has no permissions${which} to remove.`)
+      return nothingRemoved(cluster, input, `${subject} has no permissions${which} to remove.`)
     return done(`Removed permissions of ${subject} on ${names}.`, { brokers })
   },
 })

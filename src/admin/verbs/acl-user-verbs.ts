@@ -10,8 +10,9 @@ import { oneOf, optionalOneOf, required, text } from '../option.ts'
 import { namesOf } from '../output/rows.ts'
 import { givenPassword, typedPassword } from '../password.ts'
 import { changeUsers } from '../users/change-users.ts'
+import { nothingRemoved } from '../users/repeated-change.ts'
 import type { UserPlaces } from '../users/user-servers.ts'
-import { done, NothingDeletedError, type Output, table, type Verb, type VerbContext, verb } from '../verb.ts'
+import { done, type Output, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { brokerFlags, places } from './acl-common.ts'
 import { choice } from './topic-verbs.ts'
 
@@ -93,6 +94,7 @@ const deleteUser = deletion('acl', 'delete-user', {
     const fields = { username: input.username }
     const lacking: BrokerAddress[] = []
     const { brokers, names } = await changeUsers(context, input, {
+      ...fields,
       isRemoval: true,
       async make(server) {
         const { body } = await cluster.broker(server.address, RequestCode.AUTH_GET_USER, fields)
@@ -103,10 +105,7 @@ const deleteUser = deletion('acl', 'delete-user', {
       },
     })
     if (names === '')
-      throw new NothingDeletedError(
-        'notFound',
-        `User ${input.username} does not exist on ${namesOf(lacking)}.`,
-      )
+      return nothingRemoved(cluster, input, `User ${input.username} does not exist on ${namesOf(lacking)}.`)
     if (lacking.length > 0) context.warn(`only ${names} had this user`)
     warnIfOwn(context, input.username)
     return done(`Deleted user ${input.username} on ${names}.`, { brokers })
@@ -173,6 +172,7 @@ async function putOnAll(
       return true
     },
   })
+  if (names === '') return done(`User ${username} exists already. Nothing was changed.`, { brokers })
   return done(
     `${code === RequestCode.AUTH_CREATE_USER ? 'Created' : 'Changed'} user ${username} on ${names}.`,
     { brokers },

@@ -6,7 +6,7 @@ import { type BrokerAddress, isSilence } from '../cluster/cluster.ts'
 import { hashedUsersAt } from '../cluster-file/acl-file.ts'
 import { BrokerPlan } from '../cluster-file/broker-plan.ts'
 import { WantedCluster } from '../cluster-file/cluster-file.ts'
-import type { ApplyRules } from '../cluster-file/file-changes.ts'
+import type { ApplyRules, Change } from '../cluster-file/file-changes.ts'
 import { keepQueueLists } from '../topics/queue-lists.ts'
 import { type UserPlaces, UserServers } from '../users/user-servers.ts'
 import type { VerbContext } from '../verb.ts'
@@ -48,20 +48,33 @@ export class ClusterPlan {
         if (!isSilence(error)) throw error
         whole.#fail(broker, error)
       }
-    await whole.#planOthers(input)
+    if (servers && plans[0]) await whole.#planOthers(servers, plans[0])
     return whole
   }
 
-  async #planOthers(input: ApplyRules & UserPlaces): Promise<void> {
-    const [first] = this.plans
-    for (const server of this.#servers?.others ?? [])
+  /** A NameServer also has the users of other clusters and their brokers, so it loses only what a master loses. */
+  async #planOthers(servers: UserServers, first: BrokerPlan): Promise<void> {
+    const keyOf = ({ change, name, what }: Change): string => `${change} ${what} ${name}`
+    const atMasters = new Set(this.plans.flatMap(({ changes }) => changes.map(keyOf)))
+    for (const server of servers.others) {
+      const kept = new Set<string>()
+      const accepts = (change: Change, username: string): boolean => {
+        const isOwn = change.change === 'delete' && servers.isNamesrv(server) && !atMasters.has(keyOf(change))
+        if (!isOwn && !servers.isForeign(server, username)) return true
+        // masters keep these users too
+        if (!isOwn || ![this.#context.user, first.keptInitialUser].includes(username)) kept.add(username)
+        return false
+      }
       try {
-        // a NameServer also has the users of other clusters
-        const prune = input.prune && server.cluster === (input.cluster ?? server.cluster)
-        if (first) this.plans.push(await first.forUsersOf(server, { ...input, prune }))
+        this.plans.push(await first.forUsersOf(server, accepts))
       } catch (error) {
         this.#fail(server, error)
       }
+      if (kept.size > 0)
+        this.#context.warn(
+          `${server.brokerName} keeps users or permissions that differ from the file, as another cluster may need them: ${firstFew([...kept]).join(', ')}. To change them, use ternmq acl with --broker ${server.address}`,
+        )
+    }
   }
 
   /**

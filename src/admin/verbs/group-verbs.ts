@@ -299,7 +299,10 @@ export async function deleteGroup(
       })
   }
   if (kept.length > 0) return kept
-  return cluster.cleanNamesrvs(topics.map((topic) => [RequestCode.DELETE_TOPIC_IN_NAMESRV, { topic }]))
+  // another cluster may have a group with this name
+  const names = [...new Set(masters.map((master) => master.cluster || undefined))]
+  const routes = names.flatMap((clusterName) => topics.map((topic) => ({ topic, clusterName })))
+  return cluster.cleanNamesrvs(routes.map((fields) => [RequestCode.DELETE_TOPIC_IN_NAMESRV, fields]))
 }
 
 /**

@@ -70,7 +70,9 @@ function warningOf(
     ...(from ? ['--source-ips', String(from)] : []),
     ...(cluster === undefined ? [] : ['--cluster', cluster]),
     ...(broker === undefined ? [] : ['--broker', broker]),
-    ...(!withNamesrv && broker === undefined ? ['--no-with-namesrv'] : []),
+    ...(withNamesrv !== undefined && broker === undefined
+      ? [`--${withNamesrv ? '' : 'no-'}with-namesrv`]
+      : []),
   ]
   const command = ternmq('acl', 'change', subject, String(resource), String(actions), ...flags)
   const place = broker === undefined ? '' : ` on ${broker}`
