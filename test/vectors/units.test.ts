@@ -5,7 +5,13 @@ import { javaHashCode, javaHashCodeOfUtf8 } from '#ternmq/protocol/bytes/java-ha
 import { offsetMessageIdText, parseOffsetMessageId } from '#ternmq/protocol/message/message-id.ts'
 import { parseProperties, propertiesText } from '#ternmq/protocol/message/message-properties.ts'
 import { allocateStrategies } from '#ternmq/protocol/model/allocate-queues.ts'
-import { checkGroup, checkTopic, isForbiddenToSend, isSystemTopic } from '#ternmq/protocol/model/names.ts'
+import {
+  checkGroup,
+  checkTopic,
+  isForbiddenToSend,
+  isLongTopic,
+  isSystemTopic,
+} from '#ternmq/protocol/model/names.ts'
 import { parseTagExpression } from '#ternmq/protocol/model/tag-expression.ts'
 import { type VectorLine, vectorLines } from './vectors.ts'
 
@@ -42,7 +48,7 @@ const checks: Readonly<Record<string, (line: VectorLine) => void>> = {
   },
   validateTopic({ topic, valid, system, notAllowedSend }) {
     const name = String(topic)
-    assert.equal(passes(checkTopic, name), valid)
+    assert.equal(passes(checkTopic, name) && !isLongTopic(name), valid)
     assert.equal(isSystemTopic(name), system)
     assert.equal(isForbiddenToSend(name), notAllowedSend)
   },
