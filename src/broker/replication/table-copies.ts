@@ -8,6 +8,7 @@ import { JsonFields } from '../../protocol/json/json-fields.ts'
 import { LazyList, mapped } from '../../protocol/json/lazy-json.ts'
 import type { OwnCommit } from '../../protocol/model/own-commit.ts'
 import type { MessageStore } from '../../store/message-store.ts'
+import type { BrokerSettings } from '../broker-settings.ts'
 import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
 import type { Metadata } from '../metadata/metadata.ts'
 import type { SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
@@ -39,6 +40,7 @@ interface Parts {
   readonly offsets: ConsumerOffsets
   readonly ownCommits: OwnCommits
   readonly queries: OffsetQueries
+  readonly settings: BrokerSettings
   readonly store: MessageStore
   readonly groups: SubscriptionGroupTable
   readonly topics: TopicTable
@@ -67,12 +69,14 @@ export class TableCopies {
   contents(): (readonly [string, Buffer | FastJsonObject])[] {
     // otherwise, changes that the tables include would follow them
     this.#flush()
-    const { metadata, store } = this.#parts
+    const { metadata, settings, store } = this.#parts
     const deleted = new LazyList(mapped([...store.deletions.all], ([topic, logEnd]) => ({ topic, logEnd })))
     const timers = readFile(this.#parts.disk, this.#timerProgressPath)
     const tables = metadata.contents()
+    // a Raft member replays old snapshots, which lack its later deletions
+    const complete = settings.isRaftMember ? undefined : { logStart: store.log.minOffset }
     return [
-      [DELETED_TOPICS, { deleted, tables: tables.map(([name]) => name) }],
+      [DELETED_TOPICS, { deleted, ...complete, tables: tables.map(([name]) => name) }],
       ...(timers ? [[TIMER_PROGRESS, timers] as const] : []),
       ...tables,
     ]
@@ -150,8 +154,9 @@ export class TableCopies {
       const deletions = decodeDeletions(fields)
       // TernMQ 0.2.0 sends no names
       const names = fields.has('tables') ? fields.texts('tables') : undefined
+      const logStart = fields.has('logStart') ? fields.integer('logStart') : undefined
       return () => {
-        store.deletions.correct(deletions)
+        store.deletions.correct(deletions, logStart)
         this.#deleteQueues(deletions)
         if (names) metadata.clearExcept(names)
       }

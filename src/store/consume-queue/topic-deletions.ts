@@ -70,14 +70,15 @@ export class TopicDeletions {
   }
 
   /**
-   * Corrects deletions after the end of this log by those that the master knows when a slave connects:
-   * in a crash, it can lose the last ones together with the messages before them.
+   * Lowers deletions to those that the master knows when a slave connects. A master can lose the last ones in a crash,
+   * and a promoted slave may never have got them.
+   * @param knownFrom log offset from which `known` is complete. Default: the end of this log
    * @throws the disk's error
    */
-  correct(known: ReadonlyMap<string, number>): void {
+  correct(known: ReadonlyMap<string, number>, knownFrom = Number.POSITIVE_INFINITY): void {
     const { inventory, log } = this.#parts
     const corrected = [...this.all].flatMap(([topic, before]) => {
-      const end = Math.max(known.get(topic) ?? 0, log.end)
+      const end = Math.max(known.get(topic) ?? 0, Math.min(knownFrom, log.end))
       return before > end ? [[topic, end] as const] : []
     })
     if (corrected.length === 0) return
