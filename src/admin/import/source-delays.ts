@@ -7,8 +7,9 @@ import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { reviveTopicOf, SystemTopic } from '../../protocol/model/names.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import { unlessLacking } from './import-job.ts'
-import { rangeOf, readerOf, type SourceBroker, settingsOf } from './source-broker.ts'
+import { rangeOf, type SourceBroker, settingsOf } from './source-broker.ts'
 import { poppingGroupOf } from './source-pops.ts'
+import { readPart } from './source-reader.ts'
 
 /** TIMER_OUT_MS is up to this long before the time at which a message is due. */
 const TIMER_SECOND_MS = 1000
@@ -85,15 +86,16 @@ export class SourceDelays {
    */
   async *read(signal: AbortSignal): AsyncGenerator<SourceDelay> {
     for (const range of this.#ranges) {
-      const reader = readerOf(this.source, { topic: range.topic, queueId: range.queueId }, range.from)
+      const queue = { topic: range.topic, queueId: range.queueId }
       // most timers of the topic are over, and need not be read again
       let first: number | undefined
-      while (reader.offset < range.end && !signal.aborted) {
-        const messages = await reader.next(READ_COUNT)
+      for (let offset = range.from; offset < range.end && !signal.aborted; ) {
+        const { messages, next } = await readPart(this.source, queue, { offset, countMax: READ_COUNT })
         const waiting = messages.flatMap((message) => this.#delayOf(message, range) ?? [])
         first ??= waiting[0]?.message.queueOffset
         yield* waiting
-        if (messages.length === 0) break
+        if (next <= offset) break
+        offset = next
       }
       range.from = first ?? range.end
     }

@@ -21,7 +21,7 @@ export function readPart(
   return (source.held.knowsKafka ? committedPart : pulledPart)(source, queue, offset, countMax)
 }
 
-/** Transactions and compaction leave offsets without a message, so only the broker knows what is lost. */
+/** Transactions, compaction and deletions leave offsets without a message, so only the broker knows what is lost. */
 async function committedPart(
   { address, servers }: SourceBroker,
   queue: TopicQueue,

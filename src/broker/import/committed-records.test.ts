@@ -1,6 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { decodeMessages } from '../../protocol/message/message-codec.ts'
 import { recordsIn } from '../../protocol/message/record-scan.ts'
+import { SystemTopic } from '../../protocol/model/names.ts'
+import { BrokerFixture } from '../test-kit/broker-fixture.ts'
 import { FILE_BYTES, queueOf, TestRetention } from '../test-kit/test-retention.ts'
 import { CommittedRecords } from './committed-records.ts'
 
@@ -38,6 +41,29 @@ async function readAfterDamage(
 }
 
 describe('the source of an import', () => {
+  it('leaves out the timers, delayed messages and retries of a deleted topic, and reports no loss', async () => {
+    const test = BrokerFixture.open()
+    const { broker, clock } = test
+    const request = { group: 'g', delayLevel: 1, reconsumeTimesMax: 16, isUnitMode: false }
+    for (const body of ['old', 'new']) {
+      const topic = test.topic('orders').name
+      await test.send({ topic, body, properties: { TIMER_DELAY_SEC: '50' } })
+      await test.send({ topic, body, properties: { DELAY: '4' } })
+      const physicalOffset = await test.send({ topic, body })
+      await clock.advanceUntilSettled(broker.retry.sendBack({ ...request, physicalOffset }), 1000)
+      await clock.advance(2000)
+      if (body === 'old') broker.deletions.deleteTopic(topic)
+    }
+    const queueIds = { [SystemTopic.TIMER]: 0, [SystemTopic.SCHEDULE]: 3, '%RETRY%g': 0 }
+    for (const [topic, queueId] of Object.entries(queueIds)) {
+      const reading = new CommittedRecords(broker).read({ topic, queueId }, 0, 9)
+      const { first, next, records } = await clock.advanceUntilSettled(reading, 1000)
+      const bodies = decodeMessages(records).map(({ body }) => body.toString())
+      assert.deepEqual([first, next, bodies], [0, 2, ['new']], topic)
+    }
+    await test.close()
+  })
+
   it('names a damaged record, and returns all others', async () => {
     for (const offset of [0, 7]) {
       const kept = await compactedTopic()

@@ -10,6 +10,7 @@ import type { Broker } from '../broker.ts'
 import { hasAppendTimeAt } from '../retention/topic-policies.ts'
 import { shuttingDown } from '../shutting-down.ts'
 import type { QueueView } from '../view/queue-view.ts'
+import { liveRecordsOf } from './live-records.ts'
 
 /** The result of one read. */
 interface CommittedPart {
@@ -67,7 +68,10 @@ export class CommittedRecords {
       if (from >= view.end) return { records: NONE, first: from, next: from }
       const count = Math.min(Math.max(countMax, 1), IMPORT_ENTRIES_MAX)
       const loading = ranges.read(view, { from, countMax: count, bytesMax: Number.POSITIVE_INFINITY })
-      if (!loading) return this.#withAppendTimes(place, this.#partOf(view, from))
+      if (!loading) {
+        const part = this.#withAppendTimes(place, this.#partOf(view, from))
+        return { ...part, records: await liveRecordsOf(this.#broker, place.topic, part.records) }
+      }
       // the read may have skipped damaged records
       from = ranges.next
       await loading
