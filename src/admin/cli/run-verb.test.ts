@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Client } from '../../client/index.ts'
 import type { StoreTool } from '../store-tool.ts'
+import { ClusterPlan } from '../verbs/cluster-plan.ts'
 import { verbs } from '../verbs.ts'
 import type { CliEnvironment } from './environment.ts'
 import { ExitCode, runVerb } from './run-verb.ts'
@@ -64,7 +65,8 @@ describe('a verb that must be confirmed', () => {
     ],
   ]
   for (const [words, given, effect, name] of table) {
-    it(`shows its effect: ${words} ${Object.values(given).join(' ')}`, async () => {
+    it(`shows its effect: ${words} ${Object.values(given).join(' ')}`, async (t) => {
+      t.mock.method(ClusterPlan, 'of', async () => Object.create({ plans: [] }))
       assert.deepEqual(await refusals(words, given), [
         `ternmq: ${effect} Add --yes to confirm.\n`,
         `${effect} Type ${name} to confirm: `,

@@ -159,6 +159,7 @@ function contextOf(
   }
   const warn = notifier(environment)
   const cluster = client && new Cluster(client, { notify, warn })
+  let lastRead: WrittenFile | undefined
   return {
     ...parts,
     clock,
@@ -174,7 +175,11 @@ function contextOf(
       if (cluster) return cluster
       throw new MqError('internal', 'a local verb has no cluster')
     },
-    readFile: (path) => readNamed(path, environment),
+    readFile: (path) => {
+      // the question and the run must get the same content, also from a pipe
+      if (!lastRead || lastRead.path !== path) lastRead = readNamed(path, environment)
+      return lastRead
+    },
     writeFile: (path, content) => writeNamed(path, content, environment),
     readParts: (path) => readNamedParts(path, environment),
     askSecret: (question) => askSecret(environment, question),

@@ -11,6 +11,7 @@ import { userOptions } from '../users/user-servers.ts'
 import { done, JsonOnly, type Output, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { yamlLines } from '../yaml/yaml-text.ts'
 import { ClusterPlan } from './cluster-plan.ts'
+import { prunedPending } from './pruned-pending.ts'
 import { choice } from './topic-verbs.ts'
 
 const file = required('file', 'YAML file with topics, groups, users and permissions')
@@ -72,7 +73,7 @@ const diff = verb('', 'diff', {
   },
   positional: ['file'],
   async run(context, input) {
-    return changeTable((await ClusterPlan.of(context, input)).preview(), [], context)
+    return previewTable(await ClusterPlan.of(context, input), [], context)
   },
 })
 
@@ -89,7 +90,11 @@ const apply = verb('', 'apply', {
   },
   positional: ['file'],
   destroys: (input) => (input.prune && !input.dryRun ? input.file : undefined),
-  effect: (input) => `This deletes all topics, groups, users and permissions that are not in ${input.file}.`,
+  effect: pruneEffect,
+  async question(context, input) {
+    const { plans } = await ClusterPlan.of(context, input)
+    return [pruneEffect(input), ...(await prunedPending(context.cluster, plans))].join(' ')
+  },
   async run(context, input) {
     const plan = await ClusterPlan.of(context, input)
     const { plans } = plan
@@ -99,7 +104,7 @@ const apply = verb('', 'apply', {
       topics.flatMap((change) => entryChanges(context.dialects.all, change)),
     )
     const count = plans.reduce((sum, { changes }) => sum + changes.length, 0)
-    if (input.dryRun) return changeTable(plan.preview(), count > 0 ? ['Nothing was changed.'] : [], context)
+    if (input.dryRun) return previewTable(plan, count > 0 ? ['Nothing was changed.'] : [], context)
     const { failure, notes } = await plan.apply()
     if (failure === undefined)
       return changeTable(
@@ -115,6 +120,19 @@ const apply = verb('', 'apply', {
 })
 
 export const clusterFileVerbs: readonly Verb[] = [exporting, diff, apply]
+
+function pruneEffect(input: { readonly file: string }): string {
+  return `This deletes all topics, groups, users and permissions that are not in ${input.file}.`
+}
+
+async function previewTable(
+  plan: ClusterPlan,
+  notes: readonly string[],
+  context: VerbContext,
+): Promise<Output> {
+  const plans = plan.preview()
+  return changeTable(plans, [...(await prunedPending(context.cluster, plans)), ...notes], context)
+}
 
 type ShownPlan = Pick<BrokerPlan, 'broker' | 'changes'> &
   Partial<
