@@ -9,7 +9,15 @@ import { isLogicalQueue } from '../../protocol/model/queue-mapping.ts'
 import { type Cluster, isMaster, isSilence } from '../cluster/cluster.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 
-/** Reads messages of a queue without a consumer group, so that no offsets change. */
+interface ReadStart {
+  readonly queue: MessageQueue
+  readonly offset: number
+  readonly isSlave?: boolean
+  /** The group that pulls. Default: that of the tools. */
+  readonly group?: string
+}
+
+/** Reads messages of a queue, and commits no offsets. */
 export class QueueReader {
   readonly queue: MessageQueue
   /** Offset of the next message. */
@@ -18,14 +26,16 @@ export class QueueReader {
   address: string
   readonly #cluster: Cluster
   readonly #isSlave: boolean
+  readonly #group: string
 
   constructor(
     cluster: Cluster,
     address: string,
-    { queue, offset, isSlave = false }: { queue: MessageQueue; offset: number; isSlave?: boolean },
+    { queue, offset, isSlave = false, group = SystemGroup.TOOLS_CONSUMER }: ReadStart,
   ) {
     this.#cluster = cluster
     this.#isSlave = isSlave
+    this.#group = group
     this.address = address
     this.queue = queue
     this.offset = offset
@@ -47,7 +57,7 @@ export class QueueReader {
     const { topic, queueId } = this.queue
     try {
       const { body, extFields } = await this.#cluster.broker(this.address, RequestCode.PULL_MESSAGE, {
-        consumerGroup: SystemGroup.TOOLS_CONSUMER,
+        consumerGroup: this.#group,
         topic,
         queueId,
         queueOffset: this.offset,

@@ -17,6 +17,7 @@ import { counted } from '../output/rows.ts'
 import { holdsAmong, warnOfHolds } from '../queues/held-queues.ts'
 import { QueueReader } from '../queues/queue-reader.ts'
 import type { Row, VerbContext } from '../verb.ts'
+import { ownAmong } from './own-messages.ts'
 import { copyOf, Pace, resend } from './resend.ts'
 
 /** Messages that are moved before the offset of the group is committed. */
@@ -369,13 +370,14 @@ class BacklogMover {
       this.#isAtEnd = true
       return this.#backlog.end - before
     }
-    await this.#moveTogether(messages)
+    const own = await ownAmong(this.#context.cluster, this.#order.group, this.#reader, messages)
+    await this.#moveTogether(own)
     await this.#commit(last.queueOffset + 1)
     if (this.#committed === undefined) await this.#checkCommitted(last.queueOffset + 1)
     this.#committed = last.queueOffset + 1
     // a run that was killed may have moved any of the messages of a whole batch
     const isNearStart = last.queueOffset + 1 < this.#backlog.from + BATCH_COUNT
-    this.#mayBeCopied = isNearStart || this.#handled.size > this.#sent.size
+    if (own.length > 0) this.#mayBeCopied = isNearStart || this.#handled.size > this.#sent.size
     return last.queueOffset + 1 - before
   }
 

@@ -22,15 +22,16 @@ function recordOf(topic: string, queueOffset: number): Buffer {
   })
 }
 
-/** A queue of `END` messages, of which its broker shows only some. */
-function siteOf(topic: string, shown: readonly number[]) {
+/** A queue of `END` messages, of which its broker shows only some to tools, and `own` to the group. */
+function siteOf(topic: string, shown: readonly number[], own = shown) {
   const seen = { committed: 0, groupPulls: 0, isRefused: false }
   const broker = async (_: string, code: number, fields: Fields) => {
     if (code === RequestCode.UPDATE_CONSUMER_OFFSET) seen.committed = Number(fields.commitOffset)
     if (code === RequestCode.TERN_LIST_KAFKA_TRANSACTIONS)
       throw new ClientError('notSupported', '', { responseCode: ResponseCode.REQUEST_CODE_NOT_SUPPORTED })
+    const visible = fields.consumerGroup === 'g' ? own : shown
     const offsets =
-      code === RequestCode.PULL_MESSAGE ? shown.filter((at) => at >= Number(fields.queueOffset)) : []
+      code === RequestCode.PULL_MESSAGE ? visible.filter((at) => at >= Number(fields.queueOffset)) : []
     if (code === RequestCode.PULL_MESSAGE && fields.consumerGroup === 'g') seen.groupPulls++
     const body = Buffer.concat(offsets.map((at) => recordOf(topic, at)))
     return { code: 0, body, extFields: { nextBeginOffset: String(END) } }
@@ -65,19 +66,16 @@ function siteOf(topic: string, shown: readonly number[]) {
   return { context, seen, warnings }
 }
 
+function rescueAt(context: VerbContext, topic: string) {
+  const partitioning = Object.create({ indexOf: async () => 0 })
+  const order = { group: 'g', into: 'new', queueCount: 1, rate: undefined, isForced: false }
+  return rescue(context, { ...order, topic, partitioning })
+}
+
 async function rescued(topic: string, shown: readonly number[]) {
   const { context, seen } = siteOf(topic, shown)
-  const partitioning = Object.create({ indexOf: async () => 0 })
   try {
-    await rescue(context, {
-      group: 'g',
-      topic,
-      into: 'new',
-      queueCount: 1,
-      partitioning,
-      rate: undefined,
-      isForced: false,
-    })
+    await rescueAt(context, topic)
   } catch (error) {
     assert.match(String(error), /cannot be read/)
     seen.isRefused = true
@@ -86,13 +84,21 @@ async function rescued(topic: string, shown: readonly number[]) {
 }
 
 describe('a rescue', () => {
-  for (const topic of ['%RETRY%g', '%DLQ%other'])
+  for (const [topic, groupPulls] of Object.entries({ '%RETRY%g': 2, '%DLQ%other': 1 }))
     it(`moves ${topic} up to the first hidden copy, and then fails`, async () => {
-      assert.deepEqual(await rescued(topic, [0, 1, 2]), { committed: 3, groupPulls: 1, isRefused: false })
-      assert.deepEqual(await rescued(topic, [0, 2]), { committed: 1, groupPulls: 1, isRefused: true })
-      assert.deepEqual(await rescued(topic, [0, 1]), { committed: 2, groupPulls: 1, isRefused: true })
+      assert.deepEqual(await rescued(topic, [0, 1, 2]), { committed: 3, groupPulls, isRefused: false })
+      assert.deepEqual(await rescued(topic, [0, 2]), { committed: 1, groupPulls, isRefused: true })
+      assert.deepEqual(await rescued(topic, [0, 1]), { committed: 2, groupPulls, isRefused: true })
       assert.deepEqual(await rescued(topic, [1, 2]), { committed: 0, groupPulls: 0, isRefused: true })
     })
+
+  it('moves only the retries that the group would get, and passes the others', async () => {
+    for (const own of [[1], [0, 2], []]) {
+      const { context, seen } = siteOf('%RETRY%g_orders', [0, 1, 2], own)
+      const { rows } = await rescueAt(context, '%RETRY%g_orders')
+      assert.deepEqual([rows[0]?.moved, seen.committed], [own.length, END])
+    }
+  })
 
   it('passes the gaps of an ordinary topic', async () => {
     assert.deepEqual(await rescued('orders', [0, 2]), { committed: 3, groupPulls: 1, isRefused: false })
