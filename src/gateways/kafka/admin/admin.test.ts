@@ -14,6 +14,7 @@ import { ErrorCode, errorNameOf } from '../codec/error-code.ts'
 import type { Draft } from '../codec/schema.ts'
 import { Fetch } from '../fetch/fetch-api.ts'
 import { ListOffsets } from '../fetch/list-offsets-api.ts'
+import { OffsetCommit } from '../groups/offset-commit.ts'
 import { SaslAuthenticate, SaslHandshake } from '../sasl/sasl-api.ts'
 import { ALL_ACLS, aclOf, upsertionOf } from '../test-kit/test-admin.ts'
 import { fetchOf } from '../test-kit/test-fetches.ts'
@@ -301,4 +302,14 @@ describe('DescribeLogDirs', () => {
       for (const queue of queues) queue.flush()
     }
   })
+})
+
+it('a Deny of Read on a topic stops the offset commits that Update allows', async (t) => {
+  const { add, asAnn } = await secured(t)
+  const commit = () =>
+    asAnn(OffsetCommit, { groupId: 'g', topics: [{ name: 'a', partitions: [{ offset: 0 }] }] })
+  await add('Allow Read on Group:g', 'Allow Alter on Topic:a', 'Allow AlterConfigs on Topic:a')
+  assert.equal(await commit(), '')
+  assert.equal(await add('Deny Read on Topic:a'), '')
+  assert.equal(await commit(), 'TOPIC_AUTHORIZATION_FAILED')
 })
