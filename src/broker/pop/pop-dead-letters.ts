@@ -7,6 +7,7 @@ import type { MessageStore } from '../../store/message-store.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
 import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
 import type { MessageRetry } from '../retry/message-retry.ts'
+import type { RetryOwners } from '../retry/retry-owners.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import type { QueueViews } from '../view/queue-views.ts'
 import { redeliveryCopyOf } from './check-points/redelivery-copy.ts'
@@ -19,6 +20,7 @@ interface Parts {
   readonly offsets: ConsumerOffsets
   readonly stats: BrokerStats
   readonly retry: MessageRetry
+  readonly retryOwners: RetryOwners
   readonly acks: PopAcks
 }
 
@@ -37,7 +39,7 @@ export class PopDeadLetters {
    */
   async move(given: HeldMessage): Promise<void> {
     const message = withoutAlias(given)
-    const { acks, offsets, retry, settings, stats, store, views } = this.#parts
+    const { acks, offsets, retry, retryOwners, settings, stats, store, views } = this.#parts
     if (acks.visibleMs(message) === undefined) return
     const { group, queueOffset, topic } = message
     const view = views.at(message)
@@ -50,7 +52,7 @@ export class PopDeadLetters {
     const record = this.#recordOf(message, bytes)
     const { host: ip, port } = settings.storeHost
     const cause = message.reviveQueueId === ORDER_REVIVE_QUEUE_ID ? 'ordered' : 'rejected'
-    const changes = redeliveryCopyOf(record, message, { cause, storeHost: { ip, port } })
+    const changes = redeliveryCopyOf(record, message, { cause, retryOwners, storeHost: { ip, port } })
     await retry.storeCopy(record, { ...changes, topic: retry.deadLetterTopic(group).queues })
     stats.deadLettered(offsets.of(group, poppedTopicOf(group, topic)))
     if (!(await new Promise<boolean>((resolve) => acks.ack(message, resolve))))

@@ -7,11 +7,13 @@ import { tracedTopicsOf } from '../../protocol/message/trace-record.ts'
 import {
   isDlqTopic,
   isRetryTopic,
+  poppedTopicOf,
   RETAINED_TOPIC,
   reviveTopicOf,
   SystemTopic,
 } from '../../protocol/model/names.ts'
 import type { RetryOwner } from '../../protocol/model/retry-owner.ts'
+import type { RetryOwners } from './retry-owners.ts'
 import { propertyOf } from './retry-record.ts'
 
 /** Their records name their own topic in REAL_TOPIC. */
@@ -36,11 +38,17 @@ export function hasCopies(topic: string): boolean {
 }
 
 /**
- * Returns the RETRY_TOPIC for a retry or dead letter of a message in `topic`.
- * @param stated the message's own RETRY_TOPIC. In an ordinary topic it comes from the producer, and is ignored
+ * Returns the RETRY_TOPIC for a group's retry or dead letter of a record. In an ordinary topic and in the retry of a pop,
+ * the record's own RETRY_TOPIC comes from the producer, and is ignored.
  */
-export function firstTopicOf(topic: string, stated: string | undefined): string {
-  return isOfGroup(topic) ? (stated ?? topic) : topic
+export function originalTopicOf(retryOwners: RetryOwners, record: RecordScan, group: string): string {
+  const { topic } = record
+  const owners = isRetryTopic(topic) ? retryOwners.ownersOf(record) : []
+  const owner = owners.length === 1 ? owners[0] : owners.find((each) => each.group === group)
+  // a retry topic counts as an unknown origin
+  if (!owner && owners.length > 0) return topic
+  const source = owner ? (owner.topic ?? topic) : poppedTopicOf(group, topic)
+  return isOfGroup(source) ? (propertyOf(record, PropertyName.RETRY_TOPIC) ?? source) : source
 }
 
 /**

@@ -18,7 +18,6 @@ import {
   isDlqTopic,
   isForbiddenToSend,
   isRetryTopic,
-  poppedTopicOf,
   retryTopicOf,
 } from '../../protocol/model/names.ts'
 import { isWritable, PERMISSION_DEFAULT } from '../../protocol/model/permission.ts'
@@ -37,7 +36,7 @@ import type { Topic, TopicTable } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
 import type { CopyChanges, MessageCopier } from '../send/message-copier.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
-import { firstTopicOf } from './copy-origins.ts'
+import { originalTopicOf } from './copy-origins.ts'
 import { isRedriven, isRestored } from './redriven-letters.ts'
 import type { RetryOwners } from './retry-owners.ts'
 import { decideRetry, type RetryDecision } from './retry-rules.ts'
@@ -66,6 +65,11 @@ interface SendBackRequest {
   readonly reason?: string | undefined
   /** For a dead letter. Default: it follows from the other fields. */
   readonly cause?: DeadLetterCause | undefined
+}
+
+interface FailedMessage extends MessageExt {
+  /** See `originalTopicOf`. */
+  readonly originalTopic: string
 }
 
 /** Where the copy was stored. `ignored`: the group has no retry queues, or the message is obsolete. */
@@ -164,10 +168,16 @@ export class MessageRetry {
     if (!isWritable(retryTopic.config.perm))
       throw new MqError('noPermission', `topic ${retryTopic.name} is not writable`)
     const bytes = this.#store.recordAt(given.physicalOffset)
-    const message = bytes && decodeMessage(bytes)
+    const stored = bytes && decodeMessage(bytes)
     // consumers never receive internal messages such as half messages
-    if (!message || isForbiddenToSend(message.topic)) return 'notFound'
-    if (this.#owners.isGone(this.#scanned(bytes, given.physicalOffset), given.group)) return 'ignored'
+    if (!stored || isForbiddenToSend(stored.topic)) return 'notFound'
+    const record = this.#scanned(bytes, given.physicalOffset)
+    if (this.#owners.isGone(record, given.group)) return 'ignored'
+    if (isRetryTopic(stored.topic) && !this.#owners.knownOwnersOf(record)) {
+      await this.#owners.trace([record.physicalOffset])
+      return this.sendBack(given)
+    }
+    const message = { ...stored, originalTopic: originalTopicOf(this.#owners, record, given.group) }
     const { delayLevel, reconsumeTimesMax = group.retryMaxTimes } = given
     const decision = decideRetry({ reconsumeTimes: message.reconsumeTimes, reconsumeTimesMax, delayLevel })
     const retry = decision.isDead ? undefined : this.#retryChanges(message, retryTopic, group, decision)
@@ -177,8 +187,7 @@ export class MessageRetry {
       this.#scanned(bytes, given.physicalOffset),
       isDead ? this.#deadLetterChanges(message, given, decision) : retry,
     )
-    const topic = originalTopicOf(message, given.group)
-    const offsets = this.#offsets.of(given.group, topic)
+    const offsets = this.#offsets.of(given.group, message.originalTopic)
     this.#stats.sentBack(offsets)
     if (isDead) this.#stats.deadLettered(offsets)
     return isDead ? 'deadLetter' : 'retry'
@@ -242,7 +251,7 @@ export class MessageRetry {
   }
 
   #retryChanges(
-    message: MessageExt,
+    message: FailedMessage,
     topic: Topic,
     { groupName, retryQueueNums }: SubscriptionGroupConfig,
     { level, reconsumeTimes }: RetryDecision,
@@ -261,7 +270,7 @@ export class MessageRetry {
       preparedTransactionOffset: 0,
       drop: NOT_IN_RETRY,
       set: new Map([
-        ...historyOf(message, groupName),
+        ...historyOf(message),
         [PropertyName.DELAY, String(Math.min(level, levelMax))],
         [PropertyName.TERN_RETRY_GROUP, groupName],
         ...(isDetached ? [DETACHED] : []),
@@ -272,7 +281,7 @@ export class MessageRetry {
   }
 
   #deadLetterChanges(
-    message: MessageExt,
+    message: FailedMessage,
     given: SendBackRequest,
     { isDead, reconsumeTimes }: RetryDecision,
   ): CopyChanges {
@@ -287,11 +296,11 @@ export class MessageRetry {
       drop: OF_EARLIER_FAILURE,
       set: new Map([
         ...reasonProperties(isDead ? cause : 'tooLarge', given.reason),
-        ...historyOf(message, group),
+        ...historyOf(message),
         // a level left from an earlier delay must not delay the dead letter
         [PropertyName.DELAY, '0'],
         ...originOf({
-          topic: originalTopicOf(message, group),
+          topic: message.originalTopic,
           messageId: properties.get(PropertyName.UNIQ_KEY),
         }),
       ]),
@@ -328,17 +337,12 @@ function sentReasonOf({ scan }: StoredProperties, cause: DeadLetterCause): [stri
   return given ? reasonProperties(given, scan.optionalText(DLQ_REASON)) : reasonProperties(cause)
 }
 
-/** The retry of a pop has its original topic only in the name of its queue. */
-function originalTopicOf({ properties, topic }: MessageExt, group: string): string {
-  return firstTopicOf(poppedTopicOf(group, topic), properties.get(PropertyName.RETRY_TOPIC))
-}
-
 /** Properties with the original topic and message id, for consumers. */
-function historyOf(message: MessageExt, group: string): [string, string][] {
+function historyOf(message: FailedMessage): [string, string][] {
   const { properties } = message
   const ownId = offsetMessageIdText({ host: message.storeHost, offset: message.commitLogOffset })
   return [
-    [PropertyName.RETRY_TOPIC, originalTopicOf(message, group)],
+    [PropertyName.RETRY_TOPIC, message.originalTopic],
     [PropertyName.ORIGIN_MESSAGE_ID, properties.get(PropertyName.ORIGIN_MESSAGE_ID) ?? ownId],
     [PropertyName.WAIT, 'false'],
   ]

@@ -3,10 +3,11 @@ import { offsetMessageIdText } from '../../../protocol/message/message-id.ts'
 import { PropertyName } from '../../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../../protocol/message/property-scan.ts'
 import type { RecordScan } from '../../../protocol/message/record-scan.ts'
-import { poppedTopicOf } from '../../../protocol/model/names.ts'
+import { isRetryTopic, poppedTopicOf } from '../../../protocol/model/names.ts'
 import { PERMISSION_DEFAULT } from '../../../protocol/model/permission.ts'
 import { OF_EARLIER_FAILURE } from '../../message/added-properties.ts'
-import { firstTopicOf } from '../../retry/copy-origins.ts'
+import { originalTopicOf } from '../../retry/copy-origins.ts'
+import type { RetryOwners } from '../../retry/retry-owners.ts'
 import type { CopyChanges } from '../../send/message-copier.ts'
 import type { PopCheckPoint } from './check-point.ts'
 
@@ -27,6 +28,7 @@ export function redeliveryCopyOf(
   rules: {
     /** Set if the copy is a dead letter. */
     readonly cause: DeadLetterCause | undefined
+    readonly retryOwners: RetryOwners
     readonly storeHost: { readonly ip: string; readonly port: number }
   },
 ): Omit<CopyChanges, 'topic'> {
@@ -42,8 +44,11 @@ export function redeliveryCopyOf(
     const id = offsetMessageIdText({ host: rules.storeHost, offset: record.physicalOffset })
     set.set(PropertyName.DLQ_ORIGIN_TOPIC, origin)
     set.set(PropertyName.DLQ_ORIGIN_MESSAGE_ID, properties.optionalText(PropertyName.UNIQ_KEY) ?? id)
-    set.set(PropertyName.RETRY_TOPIC, firstTopicOf(origin, properties.optionalText(PropertyName.RETRY_TOPIC)))
+    set.set(PropertyName.RETRY_TOPIC, originalTopicOf(rules.retryOwners, record, group))
     setIfAbsent(set, PropertyName.ORIGIN_MESSAGE_ID, id)
+  } else if (isRetryTopic(origin)) {
+    // the copy gets another owner, whose name does not show the original topic
+    set.set(PropertyName.RETRY_TOPIC, originalTopicOf(rules.retryOwners, record, group))
   }
   return {
     drop: OF_EARLIER_FAILURE,

@@ -161,13 +161,13 @@ export class Redelivery {
 
   /** @throws MqError notWritable, busy */
   #copy(point: PopCheckPoint, record: RecordScan): void {
-    const { copier, groups, inFlight, reviveLog, settings, stats, topics } = this.#parts
+    const { copier, groups, inFlight, retryOwners, reviveLog, settings, stats, topics } = this.#parts
     const offset = record.queueOffset
     const retryMaxTimes = groups.get(point.group)?.retryMaxTimes ?? RETRY_TIMES_DEFAULT
     const { host: ip, port } = settings.storeHost
     const isDead = record.reconsumeTimes >= (retryMaxTimes < 0 ? RETRY_TIMES_DEFAULT : retryMaxTimes)
     const cause = isDead ? 'unacknowledged' : undefined
-    const changes = redeliveryCopyOf(record, point, { cause, storeHost: { ip, port } })
+    const changes = redeliveryCopyOf(record, point, { cause, retryOwners, storeHost: { ip, port } })
     const name = isDead ? dlqTopicOf(point.group) : this.#retryTopicOf(point)
     const topic = topics.ensure(name, ONE_QUEUE).queues
     let isRecordRefused = false
