@@ -144,6 +144,14 @@ export const toSend: Right = (request) => {
   return name === undefined ? undefined : [topicAccess(name, [isRetryTopic(name) ? 'Sub' : 'Pub'])]
 }
 
+const toNamedTopic = ifPresent('topic', onTopic('topic', 'Pub'))
+
+/** A check names the topic of half messages, and Java clients repeat it. Then only the message's topic counts. */
+export const toEndTransaction: Right = both(
+  (request) => (request.field('topic') === SystemTopic.TRANS_HALF ? [] : toNamedTopic(request)),
+  onRecord(offsetField('commitLogOffset'), 'Pub'),
+)
+
 export const toSeeRoute: Right = (request) => {
   const name = request.field('topic')
   if (name === undefined) return undefined

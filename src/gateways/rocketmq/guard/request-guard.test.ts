@@ -361,11 +361,14 @@ describe('the rights to requests', () => {
       extFields: { group: 'mine', originTopic: 'mine', offset: String(offset) },
     })
     assert.deepEqual([bench.mayDo('reader', back(4)), bench.mayDo('reader', back(5))], [true, false])
-    const end = (commitLogOffset: string) => ({
-      code: RequestCode.END_TRANSACTION,
-      extFields: { topic: 'mine', commitLogOffset },
-    })
-    assert.deepEqual([bench.mayDo('writer', end('6')), bench.mayDo('writer', end('7'))], [true, false])
+    // Java clients respond to a check with the second topic
+    for (const topic of ['mine', 'RMQ_SYS_TRANS_HALF_TOPIC']) {
+      const end = (commitLogOffset: string) => ({
+        code: RequestCode.END_TRANSACTION,
+        extFields: { topic, commitLogOffset },
+      })
+      assert.deepEqual([bench.mayDo('writer', end('6')), bench.mayDo('writer', end('7'))], [true, false])
+    }
   })
 
   it('depend on the group if a topic is its retry topic', () => {

@@ -1,5 +1,5 @@
 import { asChange, asTraffic, type Declarations } from '../../../auth/requests/declaration.ts'
-import { both, ifPresent, offsetField, onCluster, onRecord, onTopic } from '../../../auth/requests/rights.ts'
+import { onCluster, toEndTransaction } from '../../../auth/requests/rights.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { EndRequest } from '../../../broker/transaction/half-messages.ts'
@@ -13,10 +13,7 @@ import type { FastHandler } from '../../../remoting/request-dispatcher.ts'
 import { responseCodeOf } from '../../../remoting/response-code-of.ts'
 
 export const endTransactionRequests = {
-  END_TRANSACTION: asTraffic(
-    both(ifPresent('topic', onTopic('topic', 'Pub')), onRecord(offsetField('commitLogOffset'), 'Pub')),
-    { atSlave: 'change' },
-  ),
+  END_TRANSACTION: asTraffic(toEndTransaction, { atSlave: 'change' }),
   RESUME_CHECK_HALF_MESSAGE: asChange(onCluster('Update')),
 } satisfies Declarations
 
