@@ -7,13 +7,15 @@ import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import type { Credentials } from '#ternmq/protocol/frame/signature.ts'
 import { basic, GUARDED, ROOT } from '../e2e/guarded.ts'
 import { Agent, type Fields } from '../e2e/mcp-agent.ts'
+import { logIn } from '../harness/kafka-login.ts'
 import { ServerProcess } from '../harness/server-process.ts'
 import { TestCli } from '../harness/test-cli.ts'
 import { TestSystem, untilTopic } from '../harness/test-system.ts'
+import { type Changes, kafkaChanges, remotingChanges } from './drawn-changes.ts'
 import { Refused } from './drivers/driver.ts'
 import { drivers } from './drivers/drivers.ts'
 import { lineProtocol } from './line-protocol.ts'
-import { ACTIONS, drawPolicies, GROUPS, modelAllows, TOPICS } from './policy-model.ts'
+import { ACTIONS, drawPolicies, GROUPS, modelDecision, TOPICS } from './policy-model.ts'
 import { PORTS } from './sites.ts'
 
 const SEEDS = Number(process.env.POLICY_SEEDS ?? 10)
@@ -34,6 +36,7 @@ type Tool = (words: string, values?: Fields) => Promise<readonly Fields[] | unde
 interface Round {
   readonly user: Credentials
   readonly may: May
+  deniesUpdate(resource: string): boolean
   /** Compares the outcome of a call with the expected one. */
   check(call: string, about: string, hasPassed: boolean, expected: boolean): void
 }
@@ -70,13 +73,17 @@ it('acl test agrees with the calls of each gateway, the API and MCP [sweep]', as
       outcomes.set(call, (outcomes.get(call) ?? new Set<boolean>()).add(hasPassed))
       if (hasPassed !== expected) wrong.push(`${call} ${about} ${hasPassed ? 'passed' : 'was refused'}`)
     }
-    const may: May = (resource, ...anyOf) => anyOf.some((action) => modelAllows(policies, resource, action))
-    const round = { user, may, check }
+    const may: May = (resource, ...anyOf) =>
+      anyOf.some((action) => modelDecision(policies, resource, action) === 'Allow')
+    const deniesUpdate = (resource: string) => modelDecision(policies, resource, 'Update') === 'Deny'
+    const round = { user, may, deniesUpdate, check }
     await checkVerdicts(apiOf(api, ROOT), round)
     await checkGateways(system, round, (topic) => producer.send({ topic, body: 'm', keys: 'k' }))
-    await checkTool('API', apiOf(api, user), round)
-    await checkTool('MCP', await mcpOf(t, mcp, user), round)
+    const tools = Object.entries({ API: apiOf(api, user), MCP: await mcpOf(t, mcp, user) })
+    for (const [name, tool] of tools) await checkTool(name, tool, round)
     await checkCommands(system, round)
+    await checkChanges(t, system, tools, round)
+    for (const topic of TOPICS) await untilTopic(root, topic)
     assert.deepEqual(wrong, [], `seed ${seed}: ${wrong.join(', ')} with ${JSON.stringify(policies)}`)
   }
   for (const [call, seen] of outcomes) assert.equal(seen.size, 2, `${call} must both pass and be refused`)
@@ -169,6 +176,60 @@ async function checkTool(name: string, call: Tool, { check, may }: Round): Promi
   }
 }
 
+/** Updates, deletes and creates each topic and group in each way. The super user completes what is refused. */
+async function checkChanges(
+  t: TestContext,
+  system: TestSystem,
+  tools: readonly [string, Tool][],
+  round: Round,
+): Promise<void> {
+  const { check, deniesUpdate, may, user } = round
+  const [root, own, address] = [
+    await system.client(ROOT),
+    await system.client(user),
+    system.addressOf('rocketmq'),
+  ]
+  const kafka = kafkaChanges(await logIn(t, system.addressOf('kafka'), user))
+  for (const [kind, type, names] of LISTS) {
+    const asRoot = remotingChanges(root, address, kind)
+    const ways = new Map(tools.map(([name, tool]) => [name, toolChanges(tool, kind)]))
+    ways.set('rocketmq', remotingChanges(own, address, kind))
+    if (kind === 'topic') ways.set('kafka', kafka)
+    const checkWay = async (way: string, changes: Changes, name: string): Promise<void> => {
+      const resource = `${type}:${name}`
+      // tools read a topic before they change it
+      const isRead =
+        kind === 'group' ||
+        way === 'rocketmq' ||
+        way === 'kafka' ||
+        may(resource, 'Get') ||
+        may(CLUSTER, 'Get', 'List')
+      const allowed = {
+        update:
+          way === 'kafka' ? may(resource, 'Update') : may(resource, 'Create') && !deniesUpdate(resource),
+        delete: may(resource, 'Delete'),
+        create: may(resource, 'Create'),
+      }
+      for (const step of ['update', 'delete', 'create'] as const) {
+        const hasPassed = await changes[step](name)
+        check(`${way} ${kind} ${step}`, name, hasPassed, isRead && allowed[step])
+        if (!hasPassed) assert.ok(await asRoot[step](name))
+      }
+    }
+    for (const [way, changes] of ways) for (const name of names) await checkWay(way, changes, name)
+  }
+}
+
+function toolChanges(call: Tool, kind: 'topic' | 'group'): Changes {
+  const put = async (name: string): Promise<boolean> =>
+    (await call(`${kind} create`, { [kind]: name, ...(kind === 'topic' && { queues: 1 }) })) !== undefined
+  return {
+    create: put,
+    update: put,
+    delete: async (name) => (await call(`${kind} delete`, { [kind]: name })) !== undefined,
+  }
+}
+
 async function checkCommands(system: TestSystem, { check, may, user }: Round): Promise<void> {
   const cli = new TestCli(system)
   cli.credentials = user
@@ -191,7 +252,10 @@ function apiOf(address: string, { accessKey, secretKey }: Credentials): Tool {
     const response = await fetch(`http://${address}/api/v1/${words.replace(' ', '/')}`, {
       method: 'POST',
       headers: { 'content-type': 'application/json', ...basic(accessKey, secretKey) },
-      body: JSON.stringify(values),
+      body: JSON.stringify({
+        ...values,
+        confirm: words.endsWith('delete') ? (values.topic ?? values.group) : undefined,
+      }),
     })
     const result = (await response.json()) as { kind?: string; rows?: Fields[] }
     if (result.kind === 'noPermission') return undefined
@@ -210,7 +274,8 @@ async function mcpOf(t: TestContext, address: string, { accessKey, secretKey }: 
     const name = words.replace(' ', '_')
     try {
       return (
-        (await (name === 'message_send' ? agent.change(name, values) : agent.call(name, values))).rows ?? []
+        (await (/send|create|delete/.test(name) ? agent.change(name, values) : agent.call(name, values)))
+          .rows ?? []
       )
     } catch (error) {
       if (/has no permission/.test(String(error))) return undefined

@@ -46,7 +46,12 @@ export function drawPolicies(seed: number): Policy[] {
     .filter(({ entries }) => entries.length > 0)
 }
 
-export function modelAllows(policies: readonly Policy[], wanted: string, action: string): boolean {
+/** Undefined if no entry decides. */
+export function modelDecision(
+  policies: readonly Policy[],
+  wanted: string,
+  action: string,
+): string | undefined {
   const matching = RESOURCES.filter((each) =>
     each.endsWith('*') ? wanted.startsWith(each.slice(0, -1)) : each === wanted,
   )
@@ -56,5 +61,5 @@ export function modelAllows(policies: readonly Policy[], wanted: string, action:
       ({ actions, sourceIps }) =>
         (actions.includes('All') || actions.includes(action)) && !sourceIps.includes(ELSEWHERE),
     )
-  return deciding?.decision === 'Allow'
+  return deciding?.decision
 }
