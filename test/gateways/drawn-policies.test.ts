@@ -34,7 +34,7 @@ type May = (resource: string, ...anyOf: readonly string[]) => boolean
 type Tool = (words: string, values?: Fields) => Promise<readonly Fields[] | undefined>
 
 interface Round {
-  readonly user: Credentials
+  readonly user: Pick<Credentials, 'accessKey' | 'secretKey'>
   readonly may: May
   deniesUpdate(resource: string): boolean
   /** Compares the outcome of a call with the expected one. */
