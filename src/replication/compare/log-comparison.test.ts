@@ -49,6 +49,42 @@ describe('the comparison of two logs', () => {
       }
   })
 
+  it('reads a large last record only if the digests do not show that it is the same', async () => {
+    const record = { from: 5_000_000, end: 20_000_000 }
+    let reads = 0
+    // only the head of the record differs
+    const logWith = (crc: number): ComparedLog => ({
+      span: async () => ({ from: 0, end: record.end }),
+      digest: async ({ end, from }) => (from <= record.from && record.from < end ? crc : 0),
+      marks: async ({ end }) => {
+        reads++
+        return end > record.from ? [{ ...record, crc }] : []
+      },
+    })
+    const compare = async (own: ComparedLog, other: ComparedLog): Promise<unknown[]> => {
+      const comparison = new LogComparison({ own, other })
+      await comparison.run()
+      return [comparison.isTailSame, comparison.divergedAt]
+    }
+    assert.deepEqual(await compare(logWith(1), logWith(1)), [true, undefined])
+    assert.equal(reads, 0)
+    assert.deepEqual(await compare(logWith(1), logWith(2)), [false, record.from])
+    const unsummed = (crc: number): ComparedLog => ({ ...logWith(crc), digest: async () => undefined })
+    assert.deepEqual(await compare(unsummed(1), unsummed(2)), [false, record.from])
+  })
+
+  it('does not read a large record again for the marks after it', async (t) => {
+    const group = new TestGroup(1024 * 1024)
+    const test = group.alone(new MemoryDisk({ clock: group.clock }))
+    await test.send({ topic: 'orders', body: 'x'.repeat(300_000) })
+    const { log } = test.store
+    const from = log.end
+    await test.send({ topic: 'orders' })
+    const { mock } = t.mock.method(log.files, 'readSync')
+    assert.equal((await localLog(test.store).marks({ from, end: log.end }))[0]?.from, from)
+    assert.ok(mock.calls.reduce((sum, call) => sum + call.arguments[0].length, 0) < 100_000)
+  })
+
   it('finds a lasting divergence without digests', async () => {
     const { ends, test } = await logOf(usual)
     const other = await logOf((index) => (index < 37 ? usual() : 'y'.repeat(1000)))
@@ -90,7 +126,8 @@ describe('the comparison of two logs', () => {
     })
     const comparison = new LogComparison({ own: logWith(1, 0), other: logWith(2, 40 * step) })
     await comparison.run()
-    assert.equal(longDigests, 17)
+    // the tail, the whole span, and the rest after each of 16 gaps
+    assert.equal(longDigests, 18)
     await comparison.run()
     await comparison.run()
     assert.equal(comparison.divergedAt, oddAt)

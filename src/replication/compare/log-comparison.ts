@@ -1,11 +1,14 @@
 import { type ComparedLog, DIGEST_BYTES_MAX, MARKS_BYTES_MAX } from './compared-log.ts'
-import { firstConflict, type Span } from './record-marks.ts'
+import { firstConflict, SEARCH_BYTES_MAX, type Span } from './record-marks.ts'
 
 /** Pause between two runs of a comparison. */
 export const COMPARE_MS = 10_000
 
 /** The last records within this size are compared first. */
 const TAIL_BYTES = 1024
+
+/** A longer span can end with a record that is expensive to read. */
+const LONG_BYTES = 256 * 1024
 
 /** Each split at a gap costs another digest of the rest. After so many, the rest waits for the next run. */
 const SPLITS_PER_RUN = 16
@@ -44,7 +47,7 @@ export class LogComparison {
   async run(): Promise<void> {
     const [own, other] = await Promise.all([this.#own.span(), this.#other.span()])
     const [from, end] = [Math.max(own.from, other.from), Math.min(own.end, other.end)]
-    const inTail = await this.#conflictIn({ from: Math.max(from, this.comparedEnd, end - TAIL_BYTES), end })
+    const inTail = await this.#conflictInTail({ from: Math.max(from, this.comparedEnd), end })
     this.isTailSame = inTail === undefined
     const unknown: Span[] = []
     this.#splitsLeft = SPLITS_PER_RUN
@@ -57,6 +60,16 @@ export class LogComparison {
     this.divergedAt ??= inTail
     this.#unknown = unknown
     this.comparedEnd = end
+  }
+
+  /** Marks read whole records, and block the event loop meanwhile. Equal digests of these records save that. */
+  async #conflictInTail({ end, from }: Span): Promise<number | undefined> {
+    if (end - from > LONG_BYTES) {
+      const records = { from: Math.max(from, end - TAIL_BYTES - SEARCH_BYTES_MAX), end }
+      const [own, other] = await Promise.all([this.#own.digest(records), this.#other.digest(records)])
+      if (typeof own === 'number' && own === other) return undefined
+    }
+    return this.#conflictIn({ from: Math.max(from, end - TAIL_BYTES), end })
   }
 
   /** @returns the offset of the first conflict */

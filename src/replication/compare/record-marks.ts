@@ -7,7 +7,7 @@ import { lastWhole, nextWhole, wholeBytesAt } from '../../store/commit-log/whole
 import type { MessageStore } from '../../store/message-store.ts'
 
 /** More than the largest record. It limits the search for a record's start in a long damaged range. */
-const SEARCH_BYTES_MAX = 16 * 1024 * 1024
+export const SEARCH_BYTES_MAX = 16 * 1024 * 1024
 
 export interface Span {
   readonly from: number
@@ -27,7 +27,9 @@ export function marksIn(store: MessageStore, { end, from }: Span): Mark[] {
   const { files } = store.log
   const marks: Mark[] = []
   if (from >= end) return marks
-  const before = files.has(from) && lastWhole(files, from, Number.POSITIVE_INFINITY, from - SEARCH_BYTES_MAX)
+  // includes a record that begins at `from`, which saves reading the one before it
+  const limit = Math.min(from + 1, files.startOf(from) + files.fileBytes - 1)
+  const before = files.has(from) && lastWhole(files, limit, Number.POSITIVE_INFINITY, from - SEARCH_BYTES_MAX)
   let at = before ? before.at : from
   while (at < end) {
     const mark = markAt(store, at)
