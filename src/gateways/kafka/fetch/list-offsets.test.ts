@@ -33,6 +33,15 @@ async function sendAt(kafka: TestKafka, times: readonly number[], bytes = 1): Pr
 }
 
 describe('ListOffsets', () => {
+  it('has no latest record while all times are negative', async (t) => {
+    const kafka = await TestKafka.open(t)
+    kafka.test.topic('orders')
+    await sendAt(kafka, [-9, -5, -7])
+    assert.deepEqual(await list(kafka, [Wanted.MAX_TIMESTAMP]), [[-1, -1]])
+    await sendAt(kafka, [0])
+    assert.deepEqual(await list(kafka, [Wanted.MAX_TIMESTAMP]), [[3, 0]])
+  })
+
   it('has the start, the end, the latest record and the first one since a time, in each version', async (t) => {
     const kafka = await TestKafka.open(t)
     kafka.test.topic('orders')

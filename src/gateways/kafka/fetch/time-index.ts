@@ -73,7 +73,7 @@ export class TimeIndex {
   }
 
   /**
-   * Returns the first of the records before `end` that have the latest time.
+   * Returns the first of the records before `end` that have the latest time. As in Kafka, no negative time counts.
    * @throws the disk's error
    */
   async latest(end: number, search: TimeSearch): Promise<TimedOffset | undefined> {
@@ -90,7 +90,7 @@ export class TimeIndex {
       )
       if (found && isBetter(found, best)) best = found
     }
-    return best
+    return best && best.timestamp >= 0 ? best : undefined
   }
 
   #dropDeleted(): void {
