@@ -1,4 +1,4 @@
-import { int32At } from '../../protocol/bytes/big-endian.ts'
+import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
 import {
   BLANK_BYTES,
   MAGIC_AT,
@@ -10,6 +10,8 @@ import { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { FileSequence } from '../files/file-sequence.ts'
 
 const READ_BYTES = 4 * 1024 * 1024
+
+const OWN_OFFSET_AT = 28
 
 /** Files of a log, or a copy of a part of it. */
 export type LogBytes = Pick<FileSequence, 'fileBytes' | 'has' | 'readSync' | 'startOf'> &
@@ -92,10 +94,12 @@ export function isBlankAt(files: LogBytes, start: number): boolean {
 /** Size of the whole record that begins here; 0 if there is none. */
 export function wholeBytesAt(files: LogBytes, start: number): number {
   const fileEnd = files.startOf(start) + files.fileBytes
-  const head = Buffer.alloc(4)
+  const head = Buffer.alloc(OWN_OFFSET_AT + 8)
   if (start + RECORD_BYTES_MIN > fileEnd || files.readSync(head, start) < head.length) return 0
   const bytes = int32At(head, 0)
   if (bytes < RECORD_BYTES_MIN || start + bytes > fileEnd) return 0
+  // a body can contain the magic by chance, after a size of up to a whole file
+  if (int64At(head, OWN_OFFSET_AT) !== start) return 0
   const record = Buffer.allocUnsafe(bytes)
   files.readSync(record, start)
   if (files.isDamaged?.(start, start + bytes)) return 0
