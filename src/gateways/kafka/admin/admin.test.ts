@@ -304,12 +304,14 @@ describe('DescribeLogDirs', () => {
   })
 })
 
-it('a Deny of Read on a topic stops the offset commits that Update allows', async (t) => {
+it('an offset commit needs Sub or Update on the topic, and a Deny stops only its own action', async (t) => {
   const { add, asAnn } = await secured(t)
   const commit = () =>
     asAnn(OffsetCommit, { groupId: 'g', topics: [{ name: 'a', partitions: [{ offset: 0 }] }] })
   await add('Allow Read on Group:g', 'Allow Alter on Topic:a', 'Allow AlterConfigs on Topic:a')
   assert.equal(await commit(), '')
   assert.equal(await add('Deny Read on Topic:a'), '')
+  assert.equal(await commit(), '')
+  assert.equal(await add('Deny Alter on Topic:a', 'Deny AlterConfigs on Topic:a'), '')
   assert.equal(await commit(), 'TOPIC_AUTHORIZATION_FAILED')
 })

@@ -1,4 +1,3 @@
-import { topicAccess } from '../../../auth/accesses.ts'
 import type { Action } from '../../../auth/policy.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
 import { errorIn, groupSubject, offsetsText, topicSubject } from '../audit/audit-items.ts'
@@ -18,7 +17,6 @@ import {
   withDefault,
 } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
-import { storedTopicOf } from '../names.ts'
 import { findTopic, hasPartition, isTopic } from '../partitions.ts'
 import { Refusal } from '../refusal.ts'
 import { CONSUMER } from './consumer-protocol.ts'
@@ -171,7 +169,7 @@ function changeEach<Item extends { readonly partition: number }>(
   change: (topic: Topic, item: Item) => number,
 ): Named<Outcome>[] {
   return topics.map(({ name, partitions }) => {
-    const found = mayChangeOffsets(caller, name) ? findTopic(parts, name) : undefined
+    const found = caller.mayUseTopic(name, COMMITS) ? findTopic(parts, name) : undefined
     const codeOf = (item: Item): number => {
       if (!found) return ErrorCode.TOPIC_AUTHORIZATION_FAILED
       const exists = isTopic(found) && hasPartition(found, item.partition)
@@ -182,11 +180,4 @@ function changeEach<Item extends { readonly partition: number }>(
       partitions: partitions.map((item) => ({ partition: item.partition, errorCode: codeOf(item) })),
     }
   })
-}
-
-/** `Update` is also Kafka's Alter, which must not override a Deny of Read. */
-function mayChangeOffsets(caller: KafkaCaller, topic: string): boolean {
-  const stored = storedTopicOf(topic)
-  const isDenied = stored !== undefined && caller.connection.caller.isDenied(topicAccess(stored, ['Sub']))
-  return caller.mayUseTopic(topic, isDenied ? ['Sub'] : COMMITS)
 }
