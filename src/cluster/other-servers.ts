@@ -2,6 +2,7 @@ import { subjectOf } from '../auth/acl-table.ts'
 import { aclJson, decodeAcl, type Policies, policyText } from '../auth/policy.ts'
 import { resourcePatternText } from '../auth/resource.ts'
 import { messageOf } from '../base/errors.ts'
+import { firstFew } from '../base/written/first-few.ts'
 import type { Broker } from '../broker/broker.ts'
 import { decodeClusterInfo, OWN_USERS_SETTING } from '../protocol/body/cluster-info.ts'
 import { javaPropertiesText, parseJavaProperties } from '../protocol/bytes/java-properties.ts'
@@ -19,6 +20,14 @@ const MASTER_ID = 0
 /** Changes of policies by user name. A function may throw, and must be idempotent. */
 export type PolicyEdits = ReadonlyMap<string, (before: Policies) => Policies>
 
+interface UserServers {
+  /** Names by address. */
+  readonly servers: ReadonlyMap<string, string>
+  /** One address for each broker name of other clusters, if a NameServer has its own users. */
+  readonly foreign: readonly string[]
+  readonly missed: readonly string[]
+}
+
 /**
  * Repeats a change of this leader at the servers that do not copy it, for clients that know only one broker name.
  * Each method tries all servers, and returns a text for each one that it has missed.
@@ -34,14 +43,18 @@ export class OtherServers {
   }
 
   /**
-   * Edits policies at the other masters of the cluster, and at NameServers with their own users.
+   * Edits policies at the other masters of the cluster, and at NameServers with their own users. As with
+   * `ternmq acl --cluster`, NameServers keep the policies of a user that another cluster may need.
    * @param withSlaves whether slaves have their own users too
    */
   changePolicies(edits: PolicyEdits, withSlaves: boolean): Promise<string[]> {
     return this.#inOrder(async () => {
-      const { missed, servers } = await this.#serversWithUsers(withSlaves)
+      const { foreign, missed, servers } = await this.#serversWithUsers(withSlaves)
+      const shared = await this.#sharedUsers(foreign, [...edits.keys()])
       const failed = await tryEach(servers, async (address) => {
-        for (const [username, edit] of edits) await this.#editPolicies(address, username, edit)
+        const isNamesrv = this.#cluster.namesrvAddrs.includes(address)
+        for (const [username, edit] of edits)
+          if (!isNamesrv || !shared.has(username)) await this.#editPolicies(address, username, edit)
       })
       return [...missed, ...failed]
     })
@@ -77,9 +90,10 @@ export class OtherServers {
     return result
   }
 
-  async #serversWithUsers(withSlaves: boolean): Promise<{ servers: Map<string, string>; missed: string[] }> {
+  async #serversWithUsers(withSlaves: boolean): Promise<UserServers> {
     const { brokerClusterName, brokerName } = this.#broker.settings
     const servers = new Map<string, string>()
+    const foreign = new Map<string, string>()
     const brokers: { name: string; address: string; isMaster: boolean }[] = []
     const namesrvs = new Map(this.#cluster.namesrvAddrs.map((address) => [address, 'the NameServer']))
     const missed = await tryEach(namesrvs, async (namesrv) => {
@@ -88,7 +102,12 @@ export class OtherServers {
         for (const [id, address] of info.brokerAddrTable.get(name)?.brokerAddrs ?? [])
           brokers.push({ name, address, isMaster: id === MASTER_ID })
       const settings = await this.#settings(namesrv, RequestCode.GET_NAMESRV_CONFIG)
-      if (settings.get(OWN_USERS_SETTING) === 'true') servers.set(namesrv, 'the NameServer')
+      if (settings.get(OWN_USERS_SETTING) !== 'true') return
+      servers.set(namesrv, 'the NameServer')
+      for (const [name, { brokerAddrs, cluster }] of info.brokerAddrTable) {
+        const address = brokerAddrs.get(MASTER_ID) ?? [...brokerAddrs.values()][0]
+        if (address && cluster !== brokerClusterName) foreign.set(name, address)
+      }
     })
     const hasMaster = new Map([[brokerName, true]])
     for (const { address, isMaster, name } of brokers) {
@@ -96,7 +115,29 @@ export class OtherServers {
       if (isMaster ? name !== brokerName : withSlaves) servers.set(address, name)
     }
     for (const [name, has] of hasMaster) if (!has) missed.push(`${name} (it has no master)`)
-    return { servers, missed }
+    return { servers, foreign: [...foreign.values()], missed }
+  }
+
+  /** The users that a broker of another cluster has too. One that fails may have all. */
+  async #sharedUsers(addresses: readonly string[], usernames: readonly string[]): Promise<Set<string>> {
+    const found = new Set<string>()
+    const brokers = new Map(addresses.map((address) => [address, 'the broker']))
+    const failed = await tryEach(brokers, async (address) => {
+      try {
+        for (const username of usernames)
+          if (await this.#policies(address, subjectOf(username))) found.add(username)
+      } catch (error) {
+        // a broker without authentication has no users
+        if (!(error instanceof PeerRefusal && error.isUnsupported)) throw error
+      }
+    })
+    const shared = failed.length > 0 ? new Set(usernames) : found
+    if (shared.size > 0)
+      this.#broker.host.log.warn(
+        { users: firstFew([...shared]), failed },
+        'NameServers keep the policies of these users, as another cluster may need them. To change them, use ternmq acl with --broker NAMESERVER',
+      )
+    return shared
   }
 
   async #editPolicies(
@@ -105,7 +146,7 @@ export class OtherServers {
     edit: (before: Policies) => Policies,
   ): Promise<void> {
     const subject = subjectOf(username)
-    const before = await this.#policies(address, subject)
+    const before: Policies = (await this.#policies(address, subject)) ?? new Map()
     const policies = edit(before)
     // writing the other entries would undo a simultaneous change of them
     const changed = changedEntries(before, policies)
@@ -129,13 +170,13 @@ export class OtherServers {
       })
   }
 
-  /** An unknown user has none. */
-  async #policies(address: string, subject: string): Promise<Policies> {
+  /** Undefined for an unknown user. */
+  async #policies(address: string, subject: string): Promise<Policies | undefined> {
     try {
       const body = await this.#ask(address, { code: RequestCode.AUTH_GET_ACL, extFields: { subject } })
       return body.length > 0 ? decodeAcl(body, subject).policies : new Map()
     } catch (error) {
-      if (error instanceof PeerRefusal && /subject.* is not exist/.test(error.reason)) return new Map()
+      if (error instanceof PeerRefusal && /subject.* is not exist/.test(error.reason)) return undefined
       throw error
     }
   }
