@@ -5,14 +5,9 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
-import {
-  dlqTopicOf,
-  popRetryTopicOf,
-  popRetryTopicV2Of,
-  retryTopicOf,
-  SystemTopic,
-} from '../../protocol/model/names.ts'
+import { dlqTopicOf, retryTopicOf, SystemTopic } from '../../protocol/model/names.ts'
 import { isLogicalQueue } from '../../protocol/model/queue-mapping.ts'
+import { retryTopicsOf } from '../../protocol/model/retry-owner.ts'
 import { groupAt } from '../cluster/broker-tables.ts'
 import { type Cluster, isForbidden } from '../cluster/cluster.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
@@ -49,7 +44,7 @@ export async function groupFactsOf(
   // the offset is read first: a member commits it only after it has sent the message back
   const progress = await progressAt(cluster, found, group)
   let isSearched = progress.hasIndex !== false
-  const ofPops = [popRetryTopicOf(group, topic), popRetryTopicV2Of(group, topic)]
+  const ofPops = retryTopicsOf({ group, topic })
   const search = (name: string): Promise<MessageExt[]> =>
     withSameKey(cluster, message, {
       address,

@@ -2,7 +2,8 @@ import { ClientError } from '../../client/client-error.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
-import { popRetryTopicOf, popRetryTopicV2Of, retryTopicOf } from '../../protocol/model/names.ts'
+import { retryTopicOf } from '../../protocol/model/names.ts'
+import { retryTopicsOf } from '../../protocol/model/retry-owner.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { isOutage } from '../cluster/failover.ts'
 import { copyOf } from './resend.ts'
@@ -54,7 +55,7 @@ export class RedrivenCopies {
   /** The retry topics for pops that have messages. A TernMQ broker stores the copies there if the group pops. */
   #popTopicsOf(address: string, origin: string): Promise<string[]> {
     const key = `${address} ${origin}`
-    const names = [popRetryTopicOf(this.#group, origin), popRetryTopicV2Of(this.#group, origin)]
+    const names = retryTopicsOf({ group: this.#group, topic: origin })
     const found =
       this.#popTopics.get(key) ??
       Promise.all(names.map((name) => this.#isUsed(address, name))).then((used) =>

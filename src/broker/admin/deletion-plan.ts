@@ -1,5 +1,5 @@
-import { isRetryTopic, popRetryTopicOf, popRetryTopicV2Of, retryTopicOf } from '../../protocol/model/names.ts'
-import { possibleOwnersOf, type RetryOwner } from '../../protocol/model/retry-owner.ts'
+import { isRetryTopic, retryTopicOf } from '../../protocol/model/names.ts'
+import { possibleOwnersOf, type RetryOwner, retryTopicsOf } from '../../protocol/model/retry-owner.ts'
 import type { AbandonedParts } from '../leftovers/abandoned-topics.ts'
 import { DeletionMarks } from '../metadata/deletion-marks.ts'
 import type { RetryOwners } from '../retry/retry-owners.ts'
@@ -75,11 +75,4 @@ export function mayHaveRetries({ offsets, pops, topics }: AbandonedParts, owner:
     topic !== undefined &&
     (pops.hasPopped(group, topic) || offsets.find(group, topic)?.popRanges !== undefined)
   )
-}
-
-/** The topics in which an owner can have retries, whatever the settings are now. */
-export function retryTopicsOf({ group, topic }: RetryOwner): string[] {
-  return topic === undefined
-    ? [retryTopicOf(group)]
-    : [popRetryTopicOf(group, topic), popRetryTopicV2Of(group, topic)]
 }

@@ -1,5 +1,5 @@
 import { checkGroup, isRetryTopic, retryTopicOf } from '../../protocol/model/names.ts'
-import type { RetryOwner } from '../../protocol/model/retry-owner.ts'
+import { type RetryOwner, retryTopicsOf } from '../../protocol/model/retry-owner.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
 import type { GroupClaims } from '../clients/group-claims.ts'
 import { AbandonedTopics } from '../leftovers/abandoned-topics.ts'
@@ -9,7 +9,7 @@ import { isMarkName, markNameOf } from '../metadata/deletion-marks.ts'
 import type { DeletionListener, StoredTable } from '../metadata/metadata.ts'
 import type { Replication } from '../replication/replication.ts'
 import type { QueueMappings } from '../static-topics/queue-mappings.ts'
-import { DeletionPlan, mayHaveRetries, type PlanParts, retryTopicsOf } from './deletion-plan.ts'
+import { DeletionPlan, mayHaveRetries, type PlanParts } from './deletion-plan.ts'
 
 /** Tools delete the route after the topic. A topic that stays is registered again after this time. */
 const ROUTE_AFTER_MS = 5000

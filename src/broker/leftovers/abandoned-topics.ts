@@ -2,13 +2,8 @@ import { messageOf } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
 import type { Scope } from '../../base/scope.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
-import {
-  groupOfTopic,
-  isRetryTopic,
-  popRetryTopicOf,
-  popRetryTopicV2Of,
-  retryTopicOf,
-} from '../../protocol/model/names.ts'
+import { groupOfTopic, isRetryTopic, retryTopicOf } from '../../protocol/model/names.ts'
+import { retryTopicsOf } from '../../protocol/model/retry-owner.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import { UnreadableQueueError } from '../../store/consume-queue/unreadable-queues.ts'
 import type { MessageStore } from '../../store/message-store.ts'
@@ -60,9 +55,7 @@ export class AbandonedTopics {
     const { clients, offsets, topics } = this.#broker
     // the members' next heartbeat would create the group again
     if (clients.consumerGroup(group)) return []
-    const ofPops = offsets
-      .topicsOf(group)
-      .flatMap((topic) => [popRetryTopicOf(group, topic), popRetryTopicV2Of(group, topic)])
+    const ofPops = offsets.topicsOf(group).flatMap((topic) => retryTopicsOf({ group, topic }))
     return [retryTopicOf(group), ...ofPops].filter(
       (name) => topics.get(name) && this.#isAbandoned(name) && this.#isRead(name, group),
     )

@@ -1,10 +1,11 @@
 import type { Clock } from '../../base/host.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
-import { popRetryTopicOf, popRetryTopicV2Of, retryTopicOf } from '../../protocol/model/names.ts'
-import type { RetryOwner } from '../../protocol/model/retry-owner.ts'
+import { retryTopicOf } from '../../protocol/model/names.ts'
+import { type RetryOwner, retryTopicsOf } from '../../protocol/model/retry-owner.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { MessageFilter } from '../../store/read/message-reader.ts'
+import type { MarkScope } from '../metadata/deletion-marks.ts'
 import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
 import type { RetryOwners } from '../retry/retry-owners.ts'
 import { readRetries } from '../retry/retry-reader.ts'
@@ -47,10 +48,7 @@ export class PendingRetries {
   }
 
   /** Counts for a topic, a group or both. Retries that still wait for their delay are not included. */
-  async count(scope: {
-    readonly group?: string | undefined
-    readonly topic?: string | undefined
-  }): Promise<{ retries: number; held: number; isPartial: boolean }> {
+  async count(scope: MarkScope): Promise<{ retries: number; held: number; isPartial: boolean }> {
     const { clock, offsets, retryOwners } = this.#parts
     const tally = { retries: 0, lookedCount: 0, isPartial: false, slices: new WorkSlices(clock) }
     const filter = scope.topic === undefined ? undefined : originFilter(scope.topic)
@@ -81,11 +79,7 @@ export class PendingRetries {
   drop({ group, topic }: RetryOwner): void {
     const { offsets, store } = this.#parts
     if (topic !== undefined) this.#release(topic, group)
-    const names =
-      topic === undefined
-        ? [retryTopicOf(group)]
-        : [popRetryTopicOf(group, topic), popRetryTopicV2Of(group, topic)]
-    for (const name of names.filter((each) => store.queues.has(each))) {
+    for (const name of retryTopicsOf({ group, topic }).filter((each) => store.queues.has(each))) {
       for (const { maxOffset, queueId } of store.queues.allOf(name))
         offsets.of(group, name).commit(queueId, maxOffset)
       this.#release(name, group)

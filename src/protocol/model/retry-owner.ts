@@ -1,4 +1,11 @@
-import { isRetryTopic, poppedTopicOf, RETRY_TOPIC_PREFIX, retryTopicOf } from './names.ts'
+import {
+  isRetryTopic,
+  poppedTopicOf,
+  popRetryTopicOf,
+  popRetryTopicV2Of,
+  RETRY_TOPIC_PREFIX,
+  retryTopicOf,
+} from './names.ts'
 
 /** Whom a retry belongs to. */
 export interface RetryOwner {
@@ -21,4 +28,11 @@ export function possibleOwnersOf(name: string): RetryOwner[] {
   const cutAt = (at: number): RetryOwner => ({ group: rest.slice(0, at), topic: rest.slice(at + 1) })
   if (rest.includes('+')) return [cutAt(rest.indexOf('+'))]
   return [{ group: rest }, ...Array.from(rest.matchAll(/(?<=.)_(?=.)/g), ({ index }) => cutAt(index))]
+}
+
+/** The topics in which an owner can have retries, whatever the settings are now. */
+export function retryTopicsOf({ group, topic }: RetryOwner): string[] {
+  return topic === undefined
+    ? [retryTopicOf(group)]
+    : [popRetryTopicOf(group, topic), popRetryTopicV2Of(group, topic)]
 }
