@@ -301,7 +301,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a former leader keeps the tables that it has changed',
     part: 'raft',
-    seed: 20,
+    seed: 10,
     file: 'replication/raft/raft-tables.js',
     find: 'const changes = decodeChanges(snapshot.tables);',
     replace: 'const changes = [];',
@@ -357,7 +357,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'the new owner of a partition does not wait for pending offsets',
     part: 'kafka',
-    seed: 3,
+    seed: 6,
     file: 'gateways/kafka/state/pending-offsets.js',
     find: 'return this.#listOf(group, queue) !== undefined;',
     replace: 'return false;',
@@ -400,7 +400,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a member uses its own clock instead of the time of its group',
     part: 'raft',
-    seed: 12,
+    seed: 13,
     file: 'base/group-clock.js',
     find: 'return this.machine.nowMs() - this.#aheadMs;',
     replace: 'return this.machine.nowMs();',
