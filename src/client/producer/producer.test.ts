@@ -214,6 +214,20 @@ describe('Producer', () => {
     assert.equal((await cluster.result(producer.queues('fresh'))).length, 6)
   })
 
+  it('waits for the route of a new topic that has fewer queues than the template', async () => {
+    const cluster = await TestCluster.of('a')
+    const producer = await producerOf(cluster)
+    cluster.broker('a').intercept.set(SEND_MESSAGE_V2, (request) => {
+      cluster.topic('fresh', 1)
+      const queueId = request.integer('e')
+      const remark = `topic fresh has no queueId ${queueId}`
+      return queueId > 0 ? { code: ResponseCode.INVALID_PARAMETER, remark } : undefined
+    })
+    const sends = ['a', 'b', 'c', 'd'].map((body) => producer.send({ topic: 'fresh', body }))
+    const results = await cluster.result(Promise.all(sends))
+    assert.deepEqual(results.map(({ queueOffset }) => queueOffset).sort(), [0, 1, 2, 3])
+  })
+
   it('fails if a topic does not exist and cannot be created', async () => {
     const cluster = await TestCluster.of('a')
     cluster.broker('a').topics.delete('TBW102')

@@ -89,6 +89,8 @@ abstract class Operation<Value> implements GateEntry {
   protected readonly request: SendRequest
   protected deadlineMs = 0
   protected target: SendTarget | undefined
+  /** Whether the queue is from the template route. The topic may exist already, with fewer queues. */
+  protected isQueueGuessed = false
   protected isSettled = false
   #settle: Settle<Value>
   #abort: (() => void) | undefined
@@ -148,6 +150,7 @@ abstract class Operation<Value> implements GateEntry {
       return
     }
     this.target = target
+    this.isQueueGuessed = view.route.isTemplate
     const connection = this.port.remoting.connected(target.address)
     if (connection) this.write(connection)
     else this.#connect(target.address)
@@ -243,6 +246,8 @@ export class SendOperation extends Operation<SendResult> implements ResponseList
     const error = refusalOf({ code, remark }, `broker ${target.brokerName}`)
     // the queue of a static topic has moved
     if (error.code === 'notLeader') this.awaitMaster(error)
+    else if (this.isQueueGuessed && error.code === 'invalidParameter' && remark?.includes('queueId'))
+      this.awaitMaster(error)
     else if (retryOnOtherBroker.has(code)) {
       // RocketMQ's slaves refuse messages with the code of an overloaded broker
       this.#refreshRoute()
