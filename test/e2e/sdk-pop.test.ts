@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { type PopConsumer, type ReceivedMessage, Reject, Retry } from '#ternmq/client/index.ts'
+import { subscriptionGroupConfig } from '#ternmq/protocol/model/subscription-group-config.ts'
 import { createTestBroker, type TestBroker } from '#ternmq/testing/index.ts'
 import { until } from '../harness/eventually.ts'
 import { TestSystem } from '../harness/test-system.ts'
@@ -45,6 +46,22 @@ describe('a pop consumer', () => {
       await client.producer().send({ topic: 'popped', body: queue.brokerName }, { queue })
       assert.deepEqual(textsOf(await waiting), [queue.brokerName])
     }
+  })
+
+  it("stores the handler's error if the group's limit ends the retries", async (t) => {
+    const system = await TestSystem.start(t)
+    const { groups } = system.broker ?? assert.fail()
+    groups.put(subscriptionGroupConfig('g', { retryMaxTimes: 1 }))
+    const client = await system.client()
+    await client.admin.createTopic({ topic: 'popped', queueCount: 1 })
+    await client.producer().send({ topic: 'popped', body: 'x' })
+    void client.pop({ group: 'g', topic: 'popped' }).run(({ reconsumeTimes }) => {
+      throw reconsumeTimes === 0 ? new Retry({ ms: 1 }) : new Error('database down')
+    })
+    await until(async () => (await client.admin.queues('%DLQ%g').catch(() => [])).length > 0)
+    const [letter] = await client.pop({ group: 'reader', topic: '%DLQ%g' }).pull()
+    assert.equal(letter?.properties.get('TERN_DLQ_CAUSE'), 'exhausted')
+    assert.equal(letter?.properties.get('TERN_DLQ_REASON'), 'database down')
   })
 
   it('shares the messages of all queues, and does not receive acknowledged ones again', async () => {

@@ -30,6 +30,8 @@ const nothing: ReadonlySet<number> = new Set([
 export interface Popped {
   readonly message: ReceivedMessage
   readonly handle: PopHandle
+  /** Whether the group allows no further retry. Only TernMQ's brokers report that. */
+  readonly isLastAttempt?: boolean
 }
 
 export interface PopCall {
@@ -74,6 +76,7 @@ export class PopCalls {
       expType: data.expressionType,
       exp: data.subString,
       order: 'false',
+      withRetryLimit: 'true',
     }
     return new Promise((resolve, reject) => {
       connection.request({ code: RequestCode.POP_MESSAGE, extFields }, pollMs + RESPONSE_MS_MAX, {
@@ -160,14 +163,20 @@ function readPopped(
   const popTimeMs = header.requiredInteger('popTime')
   const invisibleMs = header.requiredInteger('invisibleTime')
   const reviveQueueId = header.requiredInteger('reviveQid')
+  const retryLimit = header.optionalInteger('retryLimit', Number.MAX_SAFE_INTEGER)
   return readQueues(header.buffer, range, brokerName, filter, onDamaged).map((message) => {
+    const isLastAttempt = message.reconsumeTimes >= retryLimit
     // a message that is delivered again carries its own handle
     const own = message.properties.get(PropertyName.POP_CK)
-    if (own !== undefined) return { message, handle: parseWholePopHandle(own) }
+    if (own !== undefined) return { message, isLastAttempt, handle: parseWholePopHandle(own) }
     const { queue, queueOffset } = message
     const origin = popOriginOf(queue.topic)
     const startOffset = starts.get(`${origin} ${queue.queueId}`) ?? queueOffset
     const place = { origin, brokerName, queueId: queue.queueId, queueOffset }
-    return { message, handle: { startOffset, popTimeMs, invisibleMs, reviveQueueId, ...place } }
+    return {
+      message,
+      isLastAttempt,
+      handle: { startOffset, popTimeMs, invisibleMs, reviveQueueId, ...place },
+    }
   })
 }

@@ -231,6 +231,17 @@ export class PopConsumer implements HeartbeatMember, GroupListener {
   }
 
   /**
+   * Whether the group allows no further retry of a message that is still hidden. Afterwards, the broker
+   * stores the dead letter itself.
+   * @internal
+   */
+  isLastAttempt(message: ReceivedMessage): boolean {
+    const held = this.#held.get(message)
+    if (!held?.popped.isLastAttempt) return false
+    return this.#instance.host.clock.monoMs() < held.untilMs - this.#invisibleMs
+  }
+
+  /**
    * Removes a message from the open ones without a request to the broker.
    * @internal
    */
@@ -248,7 +259,7 @@ export class PopConsumer implements HeartbeatMember, GroupListener {
     const signal = signalOf(options)
     const popped = this.#popped(message)
     const handle = await abortable(this.#requests.changeInvisible(this.group, popped, delayMs), signal)
-    this.#hold({ message, handle }, delayMs)
+    this.#hold({ ...popped, handle }, delayMs)
   }
 
   /**

@@ -27,6 +27,7 @@ export interface PopPort {
   pull(options: PullOptions): Promise<ReceivedMessage[]>
   ack(message: ReceivedMessage): Promise<void>
   postpone(message: ReceivedMessage, delayMs: number, options?: AbortOptions): Promise<void>
+  isLastAttempt(message: ReceivedMessage): boolean
   forget(message: ReceivedMessage): void
 }
 
@@ -138,7 +139,10 @@ export class PopWork {
 
   async #fail(message: ReceivedMessage, error: unknown): Promise<void> {
     const isHopeless = error instanceof Reject || isUnreadable(message, error)
-    const isDeadLetter = isHopeless || message.reconsumeTimes >= this.#settings.retriesMax
+    const isDeadLetter =
+      isHopeless ||
+      message.reconsumeTimes >= this.#settings.retriesMax ||
+      this.#consumer.isLastAttempt(message)
     const { group } = this.#consumer
     const { messageId } = message
     this.#settle(

@@ -22,6 +22,7 @@ import type { QueueViews } from '../../view/queue-views.ts'
 import type { PopCheckPoint } from './check-point.ts'
 import type { InFlight } from './in-flight.ts'
 import { ONE_QUEUE, redeliveryCopyOf } from './redelivery-copy.ts'
+import { retryLimitOf } from './retry-limit.ts'
 import type { ReviveLog } from './revive-log.ts'
 
 /** Maximum number of copies being written. */
@@ -29,9 +30,6 @@ const COPYING_MAX = 1024
 
 /** Delay before a retry after a failed write. */
 const RETRY_INTERVAL_MS = 1000
-
-/** Default for redeliveries before a message becomes a dead letter (SubscriptionGroupConfig). */
-const RETRY_TIMES_DEFAULT = 16
 
 interface Parts {
   readonly settings: BrokerSettings
@@ -163,9 +161,8 @@ export class Redelivery {
   #copy(point: PopCheckPoint, record: RecordScan): void {
     const { copier, groups, inFlight, retryOwners, reviveLog, settings, stats, topics } = this.#parts
     const offset = record.queueOffset
-    const retryMaxTimes = groups.get(point.group)?.retryMaxTimes ?? RETRY_TIMES_DEFAULT
     const { host: ip, port } = settings.storeHost
-    const isDead = record.reconsumeTimes >= (retryMaxTimes < 0 ? RETRY_TIMES_DEFAULT : retryMaxTimes)
+    const isDead = record.reconsumeTimes >= retryLimitOf(groups.get(point.group))
     const cause = isDead ? 'unacknowledged' : undefined
     const changes = redeliveryCopyOf(record, point, { cause, retryOwners, storeHost: { ip, port } })
     const name = isDead ? dlqTopicOf(point.group) : this.#retryTopicOf(point)

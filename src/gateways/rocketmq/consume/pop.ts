@@ -2,6 +2,8 @@ import { asTraffic, type Declarations } from '../../../auth/requests/declaration
 import { onConsumed } from '../../../auth/requests/rights.ts'
 import type { MqError } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
+import type { SubscriptionGroupTable } from '../../../broker/metadata/subscription-group-table.ts'
+import { retryLimitOf } from '../../../broker/pop/check-points/retry-limit.ts'
 import type { PopRequest, PopResult } from '../../../broker/pop/pop-request.ts'
 import type { PopWaiter } from '../../../broker/pop/pop-requests.ts'
 import type { ReadPermit } from '../../../broker/view/read-permit.ts'
@@ -23,19 +25,29 @@ export const popMessageRequests = {
  * client's clock, so a client whose clock is 16 s slow would never get a message.
  */
 export function popHandlers(
-  { popRequests }: Broker,
+  { groups, popRequests }: Broker,
   senders: Senders,
 ): Readonly<Record<number, FastHandler>> {
   const pop: FastHandler = (connection, header) => {
     const pollMs = header.requiredInteger('pollTime')
     const request = popRequestOf(header, connection.id)
+    const asked = {
+      opaque: header.opaque,
+      groups: header.optionalBoolean('withRetryLimit') ? groups : undefined,
+    }
     popRequests.pop(
       request,
       Math.max(pollMs, 0),
-      new PopResponse(connection, header.opaque, request, senders.permitOf(connection, header)),
+      new PopResponse(connection, asked, request, senders.permitOf(connection, header)),
     )
   }
   return { [RequestCode.POP_MESSAGE]: pop }
+}
+
+interface Asked {
+  readonly opaque: number
+  /** Set if the client has asked for the retry limit of its group. */
+  readonly groups: SubscriptionGroupTable | undefined
 }
 
 /** Writes the response to one pop. */
@@ -43,20 +55,31 @@ class PopResponse implements PopWaiter {
   readonly peer: RemotingConnection
   readonly permit: ReadPermit | undefined
   readonly #opaque: number
+  readonly #groups: Asked['groups']
   readonly #request: PopRequest
 
-  constructor(peer: RemotingConnection, opaque: number, request: PopRequest, permit: ReadPermit | undefined) {
+  constructor(
+    peer: RemotingConnection,
+    { groups, opaque }: Asked,
+    request: PopRequest,
+    permit: ReadPermit | undefined,
+  ) {
     this.peer = peer
     this.permit = permit
     this.#opaque = opaque
+    this.#groups = groups
     this.#request = request
   }
 
   popped(result: PopResult): void {
+    const extFields = popFieldsOf(this.#request, result)
+    const group = this.#groups?.get(this.#request.group)
+    // without retry queues, a message that the client sends back is dropped
+    if (group && group.retryQueueNums > 0) extFields.retryLimit = String(retryLimitOf(group))
     this.peer.respond(this.#opaque, {
       code: ResponseCode.SUCCESS,
       remark: 'FOUND',
-      extFields: popFieldsOf(this.#request, result),
+      extFields,
       body: Buffer.concat(result.bodies),
     })
   }
