@@ -97,3 +97,14 @@ describe('the cause of a dead letter', () => {
     assert.equal(cleanReason('\n'), undefined)
   })
 })
+
+describe('a rejected message', () => {
+  it('is marked for a redrive if its group pops', async (t) => {
+    const test = opened(t)
+    await sendBack(test, { delayLevel: -1 })
+    await new TestPops(test, { countMax: 1, invisibleMs: 60_000 }).pop()
+    await sendBack(test, { delayLevel: -1 })
+    const marks = (await test.messages(DLQ)).map(({ properties }) => properties.has('1ST_POP_TIME'))
+    assert.deepEqual(marks, [false, true])
+  })
+})

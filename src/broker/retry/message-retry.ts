@@ -24,6 +24,7 @@ import { isWritable, PERMISSION_DEFAULT } from '../../protocol/model/permission.
 import type { SubscriptionGroupConfig } from '../../protocol/model/subscription-group-config.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
+import type { ClientRegistry } from '../clients/client-registry.ts'
 import { levelQueue, TIMER_REQUESTS } from '../delay/delay-diversion.ts'
 import type { QueueLocks } from '../locks/queue-locks.ts'
 import { OF_EARLIER_FAILURE } from '../message/added-properties.ts'
@@ -86,6 +87,7 @@ export class MessageRetry {
   readonly #groups: SubscriptionGroupTable
   readonly #topics: TopicTable
   readonly #owners: RetryOwners
+  readonly #clients: ClientRegistry
   readonly #locks: QueueLocks
   readonly #copier: MessageCopier
   readonly #stats: BrokerStats
@@ -100,6 +102,7 @@ export class MessageRetry {
     groups: SubscriptionGroupTable
     topics: TopicTable
     retryOwners: RetryOwners
+    clients: ClientRegistry
     locks: QueueLocks
     copier: MessageCopier
     stats: BrokerStats
@@ -112,6 +115,7 @@ export class MessageRetry {
     this.#groups = parts.groups
     this.#topics = parts.topics
     this.#owners = parts.retryOwners
+    this.#clients = parts.clients
     this.#locks = parts.locks
     this.#copier = parts.copier
     this.#stats = parts.stats
@@ -297,6 +301,7 @@ export class MessageRetry {
       set: new Map([
         ...reasonProperties(isDead ? cause : 'tooLarge', given.reason),
         ...historyOf(message),
+        ...this.#popMarkOf(message, group),
         // a level left from an earlier delay must not delay the dead letter
         [PropertyName.DELAY, '0'],
         ...originOf({
@@ -305,6 +310,14 @@ export class MessageRetry {
         }),
       ]),
     }
+  }
+
+  /** After a restart, only this property tells a redrive that the group pops. */
+  #popMarkOf({ originalTopic, properties }: FailedMessage, group: string): [string, string][] {
+    const wasPopped = this.#offsets.find(group, originalTopic)?.activity.wasPopped
+    if (!wasPopped || this.#clients.consumerGroup(group)?.hasPullers) return []
+    const name = PropertyName.FIRST_POP_TIME
+    return [[name, properties.get(name) ?? String(this.#clock.nowMs())]]
   }
 
   #scanned(bytes: Buffer, physicalOffset: number): RecordScan {
