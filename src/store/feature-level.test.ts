@@ -98,7 +98,19 @@ describe('FeatureLevel', () => {
   })
 
   it('never adds a feature to an existing level, whose groups would use it before all replicas have it', () => {
-    const featuresByLevel: Record<number, string[]> = { 1: [], 2: [], 3: [] }
+    const featuresByLevel: Record<number, string[]> = {
+      1: [],
+      2: [],
+      3: [],
+      4: [
+        'client-pull-quotas',
+        'early-times',
+        'hashed-users',
+        'long-names',
+        'separate-retries',
+        'time-type-ranges',
+      ],
+    }
     assert.deepEqual(RELEASE.features, featuresByLevel[RELEASE.level])
   })
 
