@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { MqError } from '../../base/errors.ts'
 import type { Client } from '../../client/index.ts'
 import type { StoreTool } from '../store-tool.ts'
+import type { VerbContext } from '../verb.ts'
 import { ClusterPlan } from '../verbs/cluster-plan.ts'
 import { verbs } from '../verbs.ts'
 import type { CliEnvironment } from './environment.ts'
@@ -9,8 +11,12 @@ import { ExitCode, runVerb } from './run-verb.ts'
 
 const client = { close: async () => undefined } as Partial<Client> as Client
 
-/** Messages of a verb without confirmation: in a script, and on a terminal. */
-async function refusals(words: string, given: Readonly<Record<string, string>>): Promise<readonly string[]> {
+/** Messages of a verb that is refused: in a script, and on a terminal. */
+async function refusals(
+  words: string,
+  given: Readonly<Record<string, string>>,
+  answer = '',
+): Promise<readonly string[]> {
   const verb = verbs.find(({ noun, name }) => `${noun} ${name}`.trim() === words)
   assert(verb, words)
   const texts: string[] = []
@@ -26,7 +32,7 @@ async function refusals(words: string, given: Readonly<Record<string, string>>):
       writeError: (text: string) => texts.push(text),
       ask: async (question: string) => {
         texts.push(question)
-        return ''
+        return answer
       },
     } as Partial<CliEnvironment> as CliEnvironment
     const options = { namesrv: '', isJson: false, isSure: false }
@@ -74,6 +80,18 @@ describe('a verb that must be confirmed', () => {
       ])
     })
   }
+
+  it('does not repeat the warnings of its question', async (t) => {
+    let count = 0
+    t.mock.method(ClusterPlan, 'of', async ({ warn }: VerbContext) => {
+      warn('old')
+      if (count++ === 0) return Object.create({ plans: [] })
+      warn('new')
+      throw new MqError('invalidParameter', 'end')
+    })
+    const [, before, , ...after] = await refusals('apply', { file: 'f.yaml', prune: 'true' }, 'f.yaml')
+    assert.deepEqual([before, after], ['ternmq: old\n', ['ternmq: new\n', 'ternmq: end\n']])
+  })
 
   it('asks for y instead of a name if no data is lost', async () => {
     const [refused, question] = await refusals('store rebuild', { dir: 'data' })

@@ -72,7 +72,11 @@ export async function runVerb(
       const input = await spelling.storedInput(verb.options, typed)
       const printer = new Printer(environment, options, { progress, empty: verb.empty?.(typed) })
       const store = verb.noun === 'store' || !client ? await environment.storeTool() : undefined
-      const context = spelledContext(contextOf({ client, store, dialects, spelling }, environment, printer))
+      // the question and the run can find the same problems
+      const warn = name === undefined ? notifier(environment) : withoutRepeats(notifier(environment))
+      const context = spelledContext(
+        contextOf({ client, store, dialects, spelling, warn }, environment, printer),
+      )
       if (name !== undefined) await confirm(verb, name, { context, input, environment })
       const output = await runInStore(verb, input, { context, environment })
       printer.end(await shownOutput(spelling, output, options))
@@ -99,6 +103,14 @@ export async function runVerb(
 /** Prints messages beside the result on standard error. */
 function notifier(environment: CliEnvironment): (text: string) => void {
   return (text) => showError(environment, `ternmq: ${terminalMessage(text)}\n`)
+}
+
+function withoutRepeats(warn: (text: string) => void): (text: string) => void {
+  const shown = new Set<string>()
+  return (text) => {
+    if (!shown.has(text)) warn(text)
+    shown.add(text)
+  }
 }
 
 async function shownOutput(spelling: Spelling, output: Output, options: RunOptions): Promise<Output> {
@@ -145,10 +157,11 @@ function contextOf(
   {
     client,
     store,
+    warn,
     ...parts
   }: { client: Client | undefined; store: StoreTool | undefined } & Pick<
     VerbContext,
-    'dialects' | 'spelling'
+    'dialects' | 'spelling' | 'warn'
   >,
   environment: CliEnvironment,
   printer: Printer,
@@ -157,7 +170,6 @@ function contextOf(
   const notify = (text: string): void => {
     if (environment.isErrorTerminal) showError(environment, `${terminalMessage(text)}\n`)
   }
-  const warn = notifier(environment)
   const cluster = client && new Cluster(client, { notify, warn })
   let lastRead: WrittenFile | undefined
   return {
