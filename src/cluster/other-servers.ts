@@ -4,7 +4,7 @@ import { resourcePatternText } from '../auth/resource.ts'
 import { messageOf } from '../base/errors.ts'
 import { firstFew } from '../base/written/first-few.ts'
 import type { Broker } from '../broker/broker.ts'
-import { decodeClusterInfo, OWN_USERS_SETTING } from '../protocol/body/cluster-info.ts'
+import { type ClusterInfo, decodeClusterInfo, OWN_USERS_SETTING } from '../protocol/body/cluster-info.ts'
 import { javaPropertiesText, parseJavaProperties } from '../protocol/bytes/java-properties.ts'
 import { RequestCode } from '../protocol/frame/request-code.ts'
 import { ResponseCode } from '../protocol/frame/response-code.ts'
@@ -104,10 +104,7 @@ export class OtherServers {
       const settings = await this.#settings(namesrv, RequestCode.GET_NAMESRV_CONFIG)
       if (settings.get(OWN_USERS_SETTING) !== 'true') return
       servers.set(namesrv, 'the NameServer')
-      for (const [name, { brokerAddrs, cluster }] of info.brokerAddrTable) {
-        const address = brokerAddrs.get(MASTER_ID) ?? [...brokerAddrs.values()][0]
-        if (address && cluster !== brokerClusterName) foreign.set(name, address)
-      }
+      for (const [name, address] of foreignBrokers(info, brokerClusterName)) foreign.set(name, address)
     })
     const hasMaster = new Map([[brokerName, true]])
     for (const { address, isMaster, name } of brokers) {
@@ -212,4 +209,12 @@ async function tryEach(
     ),
   )
   return (await Promise.all(failures)).flat()
+}
+
+/** The name and one address of each broker of other clusters. The master is preferred. */
+function* foreignBrokers(info: ClusterInfo, ownCluster: string): Generator<[string, string]> {
+  for (const [name, { brokerAddrs, cluster }] of info.brokerAddrTable) {
+    const address = brokerAddrs.get(MASTER_ID) ?? [...brokerAddrs.values()][0]
+    if (address && cluster !== ownCluster) yield [name, address]
+  }
 }

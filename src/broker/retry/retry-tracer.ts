@@ -44,7 +44,15 @@ export async function traceRetry(
     return suspects.filter(({ group, topic = origin }) => topic === origin && offsets.find(group, origin))
   }
   const key = propertyOf(first, PropertyName.UNIQ_KEY)
-  if (key === undefined || !store.index) return []
+  return key === undefined || !store.index ? [] : await ownersWithKey(messages, suspects, key)
+}
+
+/** Returns those of `suspects` whose topic has a message with this key. */
+async function ownersWithKey(
+  messages: TracerParts['messages'],
+  suspects: readonly RetryOwner[],
+  key: string,
+): Promise<RetryOwner[]> {
   const found: RetryOwner[] = []
   for (const owner of suspects)
     if (owner.topic && (await messages.byKey({ ...ANY_ONE, topic: owner.topic, key })).length > 0)
