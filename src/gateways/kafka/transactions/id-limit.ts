@@ -96,7 +96,7 @@ export class IdLimit {
     })
     this.#postponedCount = postponedCount
     if (count > 0)
-      log.info({ count }, 'deleted the oldest unused transactional ids (kafkaTransactionalIdsMax)')
+      log.info({ ids: count }, 'deleted the oldest unused transactional ids (kafkaTransactionalIdsMax)')
     return count > 0 || postponedCount === wantedCount
   }
 }
