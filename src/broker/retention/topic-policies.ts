@@ -28,6 +28,8 @@ export interface TopicPolicy {
   readonly batchBytesMax: number | undefined
   /** A second limit of a batch. */
   readonly segmentBytes: number
+  /** Whether both limits also apply to a batch without its compression. */
+  readonly isUncompressed: boolean
   /** Whether the time of a new record is its store time. For stored records, use `hasAppendTimeAt`. */
   readonly hasAppendTime: boolean
   readonly timeSwitches: TimeSwitches
@@ -65,6 +67,7 @@ function policyOf(configs: ReadonlyMap<string, string>, timeSwitches: TimeSwitch
     compactionLagMs: numberOf('min.compaction.lag.ms') ?? 0,
     batchBytesMax: numberOf('max.message.bytes'),
     segmentBytes: Math.max(numberOf('segment.bytes') ?? Number.POSITIVE_INFINITY, SEGMENT_BYTES_MIN),
+    isUncompressed: configs.get('compression.type') === 'uncompressed',
     timeSwitches,
     hasAppendTime: configs.get('message.timestamp.type') === 'LogAppendTime',
     pastMsMax: numberOf('message.timestamp.before.max.ms') ?? differenceMs,

@@ -22,7 +22,10 @@ export const KAFKA_EFFECTS: ReadonlyMap<string, Effect> = new Map(
     'cleanup.policy': ENFORCED,
     'compression.gzip.level': UNCOMPRESSED,
     'compression.lz4.level': UNCOMPRESSED,
-    'compression.type': UNCOMPRESSED,
+    'compression.type': {
+      kind: 'none',
+      note: 'has no effect unless it is uncompressed: records are stored and fetched without compression',
+    },
     'compression.zstd.level': UNCOMPRESSED,
     'delete.retention.ms': ENFORCED,
     'file.delete.delay.ms': SHARED_LOG,
@@ -72,5 +75,6 @@ export function kafkaNoteOf(
 ): string | undefined {
   if (name === 'max.message.bytes' && Number(value) > bytesMax)
     return `counts as ${bytesMax}: a record must fit into one RocketMQ frame and one log file`
+  if (name === 'compression.type' && value === 'uncompressed') return undefined
   return value === KAFKA_SETTINGS.get(name)?.fallback ? undefined : KAFKA_EFFECTS.get(name)?.note
 }

@@ -43,23 +43,27 @@ export function admitted(parts: GatewayParts, sent: SentBatch): AdmittedBatch {
   return { sent, header, topic, policy }
 }
 
-/** As in Kafka, the limits apply to the compressed batch. @throws Refusal */
-function checkBatchBytes(
+/**
+ * @param subject what has this size, for the message
+ * @throws Refusal
+ */
+export function checkBatchBytes(
   { broker }: GatewayParts,
   { batchBytesMax, segmentBytes }: TopicPolicy,
   bytes: number,
+  subject = 'the batch',
 ): void {
   const bytesMax = Math.min(batchBytesMax ?? broker.settings.maxMessageSize, sizeCeilingOf(broker))
   if (bytes > bytesMax) {
     const limit = batchBytesMax === undefined ? 'maxMessageSize' : 'max.message.bytes'
     throw new Refusal(
       ErrorCode.MESSAGE_TOO_LARGE,
-      `the batch has ${bytes} bytes, more than ${limit} ${bytesMax}`,
+      `${subject} has ${bytes} bytes, more than ${limit} ${bytesMax}`,
     )
   }
   if (bytes > segmentBytes)
     throw new Refusal(
       ErrorCode.RECORD_LIST_TOO_LARGE,
-      `the batch has ${bytes} bytes, more than segment.bytes ${segmentBytes}`,
+      `${subject} has ${bytes} bytes, more than segment.bytes ${segmentBytes}`,
     )
 }

@@ -11,10 +11,12 @@ import { ErrorCode } from '../codec/error-code.ts'
 import type { KafkaConnection } from '../kafka-connection.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { minInsyncOf } from '../min-insync.ts'
+import { BatchAt } from '../records/batch-layout.ts'
 import { NO_TIME, TIME_MS_MAX, TIME_MS_MIN } from '../records/record-time.ts'
 import { RecordWalk } from '../records/record-walk.ts'
 import { StoredForm, storedBytesMax } from '../records/stored-form.ts'
 import { Refusal } from '../refusal.ts'
+import { checkBatchBytes } from './admission.ts'
 import type { AdmittedBatch } from './sent-batch.ts'
 import { verifyTransactional } from './verification.ts'
 
@@ -101,7 +103,7 @@ export class BatchAppender {
   /**
    * Checks the next records.
    * @returns whether all are checked
-   * @throws Refusal INVALID_RECORD, INVALID_TIMESTAMP, MESSAGE_TOO_LARGE
+   * @throws Refusal INVALID_RECORD, INVALID_TIMESTAMP, MESSAGE_TOO_LARGE, RECORD_LIST_TOO_LARGE
    */
   check(stepsMax: number): boolean {
     const { header, policy } = this.#present
@@ -276,6 +278,9 @@ export class BatchAppender {
   }
 
   #checkSize(): true {
+    const { policy } = this.#present
+    if (policy.isUncompressed)
+      checkBatchBytes(this.#parts, policy, BatchAt.RECORDS + this.#records.length, 'the uncompressed batch')
     const bytesMax = Math.min(this.#sender.bytesMax, STORED_BYTES_MAX)
     if (this.#bytesMax <= bytesMax) return true
     const advice = bytesMax < STORED_BYTES_MAX ? ', or use a store with a larger mappedFileSizeCommitLog' : ''

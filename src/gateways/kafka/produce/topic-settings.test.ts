@@ -13,6 +13,7 @@ import { batchOf, produceOf } from '../test-kit/test-batches.ts'
 import { fetchedRecords, fetchOf, partitionsOf } from '../test-kit/test-fetches.ts'
 import { TestKafka } from '../test-kit/test-kafka.ts'
 import { firstCodeOf } from '../test-kit/test-transactions.ts'
+import { IncrementalAlterConfigs } from '../topics/alter-configs.ts'
 import { CreateTopics } from '../topics/create-topics.ts'
 import { DescribeConfigs } from '../topics/describe-configs.ts'
 import { PRODUCE } from './produce-api.ts'
@@ -71,6 +72,9 @@ describe('the settings of a topic', () => {
     const cases = [
       [{}, 2000, 'none', MESSAGE_TOO_LARGE],
       [{}, 2000, 'gzip', NONE],
+      [{ 'compression.type': 'uncompressed' }, 930, 'gzip', NONE],
+      [{ 'compression.type': 'uncompressed' }, 931, 'gzip', MESSAGE_TOO_LARGE],
+      [{ 'compression.type': 'uncompressed', 'max.message.bytes': '9000' }, MIB, 'gzip', MESSAGE_TOO_LARGE],
       [{ 'max.message.bytes': '3000', 'segment.bytes': '100' }, 2000, 'none', NONE],
       [{ 'max.message.bytes': '3000' }, 3000, 'none', MESSAGE_TOO_LARGE],
       [{ 'max.message.bytes': '20000000' }, 2 * MIB - 10_000, 'none', MESSAGE_TOO_LARGE],
@@ -145,6 +149,24 @@ describe('the settings of a topic', () => {
 
   it('cannot allow batches above the ceiling', async (t) => {
     assert.equal((await topicWith(t, 'max.message.bytes', 20_000_000)).errorCode, ErrorCode.INVALID_CONFIG)
+  })
+
+  it('take a compression level outside the range of Kafka only if it is stored', async (t) => {
+    const { kafka, errorCode } = await topicWith(t, 'compression.gzip.level', 10)
+    assert.equal(errorCode, ErrorCode.INVALID_CONFIG)
+    kafka.test.topic('T')
+    kafka.test.broker.policies.set('T', new Map([['compression.zstd.level', '99']]))
+    const levels = { gzip: [-1, 0, 9, 10], lz4: [17, 18], zstd: [99, 22, 23] }
+    const refused: number[] = []
+    for (const [codec, values] of Object.entries(levels))
+      for (const value of values) {
+        const configs = [{ name: `compression.${codec}.level`, value: String(value) }]
+        const { resources } = await kafka.ask(IncrementalAlterConfigs, {
+          resources: [{ type: 2, name: 'T', configs }],
+        })
+        if (resources[0]?.errorCode !== NONE) refused.push(value)
+      }
+    assert.deepEqual(refused, [0, 10, 18, 23])
   })
 
   it('cause a warning if they ask for more copies than there are replicas', async (t) => {

@@ -74,6 +74,14 @@ describe('a cluster', () => {
     assert.equal(Number(hours.value) * 3_600_000, Number(ms.value))
   })
 
+  it('describes a group as having no settings', async (t) => {
+    const kafka = await TestKafka.open(t)
+    const asked = ['g', ''].map((name) => ({ type: ResourceType.GROUP, name }))
+    const [valid, invalid] = (await kafka.ask(DescribeConfigs, { resources: asked })).resources
+    assert.deepEqual([valid?.errorCode, valid?.configs], [ErrorCode.NONE, []])
+    assert.equal(invalid?.errorCode, ErrorCode.INVALID_GROUP_ID)
+  })
+
   it('creates no topic that a request names twice', async (t) => {
     const kafka = await TestKafka.open(t)
     const { topics } = await kafka.ask(CreateTopics, { topics: ['a', 'a', 'b'].map((name) => ({ name })) })

@@ -4,6 +4,7 @@ import { defineApi } from '../codec/api.ts'
 import { encode, orEncoded } from '../codec/encoded.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { array, bool, int8, int16, int32, nullable, since, string, struct, until } from '../codec/schema.ts'
+import { READS, requireGroup } from '../groups/group-access.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
 import { ResponseBudget } from '../response-budget.ts'
@@ -12,7 +13,7 @@ import { requireRight, requireTopic, resultsOf } from './each-item.ts'
 import { SEEING } from './metadata.ts'
 import { allConfigsOf, type ConfigEntry, ConfigSource, configOf, documentationOf } from './topic-configs.ts'
 
-export const ResourceType = { TOPIC: 2, BROKER: 4 } as const
+export const ResourceType = { TOPIC: 2, BROKER: 4, GROUP: 32 } as const
 
 const described = struct({
   errorCode: int16,
@@ -88,6 +89,11 @@ function entriesOf(parts: GatewayParts, type: number, name: string, caller: Kafk
   const { broker } = parts
   // the empty name asks for settings that were changed for all brokers
   if (type === ResourceType.BROKER) return name === '' ? [] : brokerConfigsOf(parts)
+  if (type === ResourceType.GROUP) {
+    requireGroup(caller, name, READS)
+    // Kafka's settings of groups do not apply to the classic protocol
+    return []
+  }
   if (type !== ResourceType.TOPIC)
     throw new Refusal(ErrorCode.INVALID_REQUEST, 'only topics and brokers have settings')
   requireRight(caller, name, SEEING)

@@ -9,6 +9,13 @@ import { sizeCeilingOf } from '../size-ceiling.ts'
 /** Kafka's numbers for the origins of values. */
 export const ConfigSource = { TOPIC: 1, BROKER: 4, DEFAULT: 5 } as const
 
+/** Kafka's ranges. `checkedConfig` accepts more, because stores and files of older releases may have other levels. */
+const LEVEL_RANGES = [
+  ['compression.gzip.level', 1, 9],
+  ['compression.lz4.level', 1, 17],
+  ['compression.zstd.level', -131_072, 22],
+] as const
+
 export interface ConfigEntry {
   readonly name: string
   readonly value: string
@@ -54,7 +61,8 @@ export function configOf(
 }
 
 /**
- * Refuses a new value that this broker would not fulfil. A stored one may stay, so that other settings can change.
+ * Refuses a new value that this broker would not fulfil, or that Kafka refuses. A stored one may stay, so that other
+ * settings can change.
  * @throws Refusal
  */
 export function checkFulfilled(
@@ -69,6 +77,13 @@ export function checkFulfilled(
       ErrorCode.INVALID_CONFIG,
       `max.message.bytes must be at most ${bytesMax}, got ${value}. A record must fit into one RocketMQ frame and one log file`,
     )
+  for (const [name, min, max] of LEVEL_RANGES) {
+    const level = next.get(name)
+    // the default of gzip is outside its range
+    if (level === before?.get(name) || level === kafkaRuleOf(name).fallback) continue
+    if (Number(level) < min || Number(level) > max)
+      throw new Refusal(ErrorCode.INVALID_CONFIG, `${name} must be from ${min} to ${max}, got ${level}`)
+  }
 }
 
 /** Null for a value that is enforced. */
