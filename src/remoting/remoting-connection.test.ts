@@ -1,9 +1,11 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { MqError } from '../base/errors.ts'
+import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
 import type { Connection } from '../base/host.ts'
 import { decodeCommand, encodeCommand } from '../protocol/frame/remoting-command.ts'
 import { ResponseCode } from '../protocol/frame/response-code.ts'
+import { CONNECTION_CAPS, ConnectionBudget } from '../transport/connection-budget.ts'
 import { CONNECTION_LIMITS, type RemotingConnection } from './remoting-connection.ts'
 import { SERVER_ADDRESS, SERVER_IP, TestEnds } from './test-kit/test-ends.ts'
 
@@ -20,6 +22,12 @@ async function echoEnds(options: ConstructorParameters<typeof TestEnds>[0] = {})
   })
   await ends.listen()
   return ends
+}
+
+/** All requests of the next second get their responses in one turn. */
+function respondTogether({ clock, dispatcher }: TestEnds, bytes: number): void {
+  const ready = new Promise<void>((resolve) => clock.after(1000, resolve))
+  dispatcher.add({ [NOTE]: () => ready.then(() => ({ body: Buffer.alloc(bytes) })) })
 }
 
 function serverSide(ends: TestEnds): RemotingConnection {
@@ -271,6 +279,28 @@ describe('RemotingConnection with invalid input', () => {
     await ends.clock.advance(100)
     assert.deepEqual([sizes, ends.server.connections.size], [[], 1])
     assert(serverSide(ends).unsentBytes > 2_000_000)
+  })
+
+  it('sends large responses that are ready together one after the other', async () => {
+    const ends = await echoEnds({ limits: { ...CONNECTION_LIMITS, unreadBytesMax: 100_000 } })
+    respondTogether(ends, 190_000)
+    const client = ends.client()
+    const requests = Array.from({ length: 8 }, () => client.invoke(SERVER_ADDRESS, { code: NOTE }, 60_000))
+    for (const { body } of await ends.result(Promise.all(requests))) assert.equal(body.length, 190_000)
+    await ends.clock.advance(100)
+    assert.equal(serverSide(ends).heldBytes, 0)
+  })
+
+  it('closes if the responses that wait exceed the memory budget', async () => {
+    const budget = new ConnectionBudget(new VirtualClock(0), {
+      ...CONNECTION_CAPS,
+      memoryBytesMax: 1_000_000,
+    })
+    const ends = await echoEnds({ budget, limits: { ...CONNECTION_LIMITS, unreadBytesMax: 100_000 } })
+    respondTogether(ends, 190_000)
+    sendMany(await ends.rawConnection(), 20, 0)
+    await ends.clock.advance(2000)
+    assert.deepEqual([budget.memory.evictedCount, budget.memory.usedBytes], [1, 0])
   })
 
   it('closes at twice the limit if no large response is unread', async () => {

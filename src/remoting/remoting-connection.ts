@@ -14,6 +14,7 @@ import type { Response } from '../protocol/frame/request.ts'
 import { RequestCode } from '../protocol/frame/request-code.ts'
 import { ResponseCode } from '../protocol/frame/response-code.ts'
 import type { RequestSigner } from '../protocol/frame/signature.ts'
+import { SMALL_ITEM_BYTES } from '../transport/memory-budget.ts'
 import { PeerConnection } from '../transport/peer-connection.ts'
 import { PEER_LIMITS, type PeerLimits, type PeerLink, type PeerParts } from '../transport/peer-link.ts'
 import { PendingRequests, type ResponseListener } from './pending-requests.ts'
@@ -107,6 +108,14 @@ export class RemotingConnection extends PeerConnection {
       ...(extFields && { extFields }),
       ...(body && { body }),
     })
+  }
+
+  /** Whether a large body must wait for the peer to read, because sending it now could close the connection. */
+  lacksRoomFor(bytes: number): boolean {
+    // without a budget, nothing would limit the bodies that wait
+    if (bytes <= SMALL_ITEM_BYTES || !this.room || this.isClosed) return false
+    const { unreadBytesMax } = this.#parts.limits
+    return this.unsentBytes > Math.max(unreadBytesMax, 2 * unreadBytesMax - bytes)
   }
 
   /** Sends a command in the header format of the peer. */

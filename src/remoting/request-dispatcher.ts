@@ -192,7 +192,15 @@ export class RequestDispatcher implements RequestSink {
     connection.began()
     try {
       const reply = await result
-      if (!origin.isOneway) connection.respond(origin.opaque, reply)
+      if (origin.isOneway) return
+      const bytes = reply.body?.length ?? 0
+      // concurrent requests can end together, before the peer could read anything
+      while (connection.lacksRoomFor(bytes)) {
+        connection.countMemory(bytes)
+        await new Promise<void>((resolve) => connection.whenWritten(resolve))
+        connection.countMemory(-bytes)
+      }
+      connection.respond(origin.opaque, reply)
     } catch (error) {
       this.refuse(connection, code, origin, error)
     } finally {

@@ -33,6 +33,9 @@ const COUNT = { min: 1, max: 1_000_000_000 }
 /** Dead letters of a list whose copies are searched together. */
 const LOOKUPS_TOGETHER = 8
 
+/** A search returns whole messages, so a larger letter ends its part. */
+const TOGETHER_BODY_BYTES_MAX = 1024 * 1024
+
 const RATE = { min: 1, max: 1_000_000 }
 
 const letters = {
@@ -152,7 +155,8 @@ async function* listedLetters(
     if (!found) break
     if (!isSelected(context, found.message, choice)) continue
     count++
-    if (part.push(found) === LOOKUPS_TOGETHER) yield part.splice(0)
+    if (part.push(found) === LOOKUPS_TOGETHER || found.message.body.length > TOGETHER_BODY_BYTES_MAX)
+      yield part.splice(0)
   }
   yield part
 }
