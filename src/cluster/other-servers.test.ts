@@ -1,10 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import type { Broker } from '../broker/broker.ts'
 import { encodeClusterInfo, OWN_USERS_SETTING } from '../protocol/body/cluster-info.ts'
 import { RequestCode } from '../protocol/frame/request-code.ts'
 import { ResponseCode } from '../protocol/frame/response-code.ts'
-import type { Cluster } from './cluster.ts'
 import { OtherServers } from './other-servers.ts'
 
 const INFO = encodeClusterInfo({
@@ -32,8 +30,8 @@ async function removeWith(foreign: { code: number; remark?: string }) {
   }
   const settings = { brokerClusterName: 'Own', brokerName: 'self' }
   const others = new OtherServers(
-    { settings, host: { log: { warn: () => result.warnings++ } } } as unknown as Broker,
-    { client: { invoke }, namesrvAddrs: ['namesrv'] } as unknown as Cluster,
+    Object.create({ settings, host: { log: { warn: () => result.warnings++ } } }),
+    Object.create({ client: { invoke }, namesrvAddrs: ['namesrv'] }),
   )
   assert.deepEqual(await others.changePolicies(new Map([['ann', () => new Map()]]), false), [])
   return result
