@@ -32,7 +32,7 @@ final class ErrorChecks {
 
     private static void topicName(Context context) throws Exception {
         var producer = context.producer();
-        for (var name : List.of("a.b", "bad topic", "täglich", "t".repeat(128))) {
+        for (var name : List.of("a.b", "bad topic", "täglich", "t".repeat(250))) {
             Expect.failsWith(
                     "send to " + name, -1, () -> producer.send(new Message(name, new byte[] {1})));
             Raw.expectCode(
