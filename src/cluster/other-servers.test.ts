@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { SILENT_LOG } from '../base/silent-log.ts'
 import { encodeClusterInfo, OWN_USERS_SETTING } from '../protocol/body/cluster-info.ts'
+import { decodeCommand, EMPTY_BODY, encodeCommand } from '../protocol/frame/remoting-command.ts'
 import { RequestCode } from '../protocol/frame/request-code.ts'
 import { ResponseCode } from '../protocol/frame/response-code.ts'
 import { OtherServers } from './other-servers.ts'
@@ -26,12 +28,13 @@ async function removeWith(foreign: { code: number; remark?: string }) {
   const result = { changed: [] as string[], warnings: 0 }
   const invoke = async (address: string, { code }: { code: number }) => {
     if (code === RequestCode.AUTH_DELETE_ACL) result.changed.push(address)
-    return { code: ResponseCode.SUCCESS, body: BODIES[code], ...(address === 'foreign' ? foreign : {}) }
+    const response = { code: ResponseCode.SUCCESS, opaque: 0, body: BODIES[code] ?? EMPTY_BODY }
+    return decodeCommand(encodeCommand({ ...response, ...(address === 'foreign' ? foreign : {}) }))
   }
   const settings = { brokerClusterName: 'Own', brokerName: 'self' }
   const others = new OtherServers(
-    Object.create({ settings, host: { log: { warn: () => result.warnings++ } } }),
-    Object.create({ client: { invoke }, namesrvAddrs: ['namesrv'] }),
+    { settings, host: { log: { ...SILENT_LOG, warn: () => result.warnings++ } } },
+    { client: { invoke }, namesrvAddrs: ['namesrv'], memberChanges: undefined, nodes: () => [] },
   )
   assert.deepEqual(await others.changePolicies(new Map([['ann', () => new Map()]]), false), [])
   return result

@@ -20,6 +20,15 @@ const MASTER_ID = 0
 /** Changes of policies by user name. A function may throw, and must be idempotent. */
 export type PolicyEdits = ReadonlyMap<string, (before: Policies) => Policies>
 
+interface Own {
+  readonly settings: Pick<Broker['settings'], 'brokerClusterName' | 'brokerName'>
+  readonly host: Pick<Broker['host'], 'log'>
+}
+
+interface Peers extends Pick<Cluster, 'memberChanges' | 'namesrvAddrs' | 'nodes'> {
+  readonly client: Pick<RemotingClient, 'invoke'>
+}
+
 interface UserServers {
   /** Names by address. */
   readonly servers: ReadonlyMap<string, string>
@@ -33,11 +42,11 @@ interface UserServers {
  * Each method tries all servers, and returns a text for each one that it has missed.
  */
 export class OtherServers {
-  readonly #broker: Broker
-  readonly #cluster: Cluster
+  readonly #broker: Own
+  readonly #cluster: Peers
   #last: Promise<unknown> = Promise.resolve()
 
-  constructor(broker: Broker, cluster: Cluster) {
+  constructor(broker: Own, cluster: Peers) {
     this.#broker = broker
     this.#cluster = cluster
   }
