@@ -89,7 +89,7 @@ function LetterRows({
         { title: t('Topic'), key: 'origin' },
         { title: t('Keys'), key: 'keys' },
         { title: t('Attempts'), key: 'retries', kind: 'number' },
-        { title: t('Reason'), key: 'cause', kind: 'long', cell: reasonOf },
+        { title: t('Reason'), key: 'cause', cell: reasonOf },
         bodyColumn(),
         {
           title: t('Actions'),
