@@ -85,11 +85,10 @@ function LetterRows({
       keyOf={({ offsetId }) => offsetId}
       columns={[
         storedColumn(),
-        { title: t('State'), key: 'isRedriven', cell: stateOf },
+        { title: t('State'), key: 'isRedriven', cell: stateAndReasonOf },
         { title: t('Topic'), key: 'origin' },
         { title: t('Keys'), key: 'keys' },
         { title: t('Attempts'), key: 'retries', kind: 'number' },
-        { title: t('Reason'), key: 'cause', cell: reasonOf },
         bodyColumn(),
         {
           title: t('Actions'),
@@ -98,6 +97,17 @@ function LetterRows({
         },
       ]}
     />
+  )
+}
+
+function stateAndReasonOf(letter: Letter): ReactNode {
+  return (
+    <>
+      {stateOf(letter)}
+      <div title={t('Reason')} style={{ overflowWrap: 'anywhere' }}>
+        {reasonOf(letter)}
+      </div>
+    </>
   )
 }
 
