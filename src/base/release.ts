@@ -17,15 +17,17 @@ export interface Release {
 
 /** This program. A test compares the version with package.json. */
 export const RELEASE: Release = {
-  version: '0.5.0',
-  level: 4,
+  version: '0.6.0',
+  level: 5,
   features: [
     'client-pull-quotas',
     'early-times',
     'hashed-users',
     'long-names',
+    'segments',
     'separate-retries',
     'time-type-ranges',
+    'whole-batches',
   ],
 }
 
@@ -42,6 +44,7 @@ export const FIRST_VERSIONS: Readonly<Record<number, string>> = {
   2: '0.3.0',
   3: '0.4.0',
   4: '0.5.0',
+  5: '0.6.0',
 }
 
 /** Returns `TernMQ 0.2.0` or `RocketMQ`. */

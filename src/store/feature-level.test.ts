@@ -110,8 +110,10 @@ describe('FeatureLevel', () => {
         'separate-retries',
         'time-type-ranges',
       ],
+      5: ['segments', 'whole-batches'],
     }
-    assert.deepEqual(RELEASE.features, featuresByLevel[RELEASE.level])
+    assert.equal(Object.keys(featuresByLevel).length, RELEASE.level)
+    assert.deepEqual(RELEASE.features, Object.values(featuresByLevel).flat().sort())
   })
 
   it('keeps a used feature whatever a master says, and refuses what it does not support', () => {
