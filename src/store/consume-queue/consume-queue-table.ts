@@ -163,7 +163,7 @@ export class ConsumeQueueTable {
    */
   continueAt(queue: ConsumeQueue, { lastRecordAt, queueOffset }: QueueEnd): boolean {
     const { maxOffset, nextOffset } = queue
-    if (maxOffset >= queueOffset || queue.localStart < Math.max(maxOffset, nextOffset)) return false
+    if (maxOffset >= queueOffset || queue.logStart < Math.max(maxOffset, nextOffset)) return false
     queue.appendAgain(queueOffset - 1, lastRecordAt, EXPIRED_SIZE, 0)
     this.markDirty(queue)
     return true

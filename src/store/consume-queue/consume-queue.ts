@@ -121,9 +121,9 @@ export class ConsumeQueue implements ArrivalSource {
   readonly #log: QueueLog
   #isOpen = false
   #isDeleted = false
-  #localStart = 0
-  /** Start of the log for which `#localStart` was computed. */
-  #localStartOf = -1
+  #logStart = 0
+  /** Start of the log for which `#logStart` was computed. */
+  #logStartOf = -1
   /**
    * Log offset of the last entry's record, while no entry is in memory; -1 if there is none, or if
    * it is unknown.
@@ -257,16 +257,21 @@ export class ConsumeQueue implements ArrivalSource {
     return this.maxOffset > this.tail.from ? this.tail.recordAt(this.maxOffset - 1) : this.#lastRecordAt
   }
 
-  /** First offset whose message is still in the log, else `maxOffset`. Clients begin at `QueueView.start`. */
+  /** First offset on this machine, in segments or in the log. Clients begin at `QueueView.start`. */
   get localStart(): number {
+    return this.logStart
+  }
+
+  /** First offset whose message is still in the log, else `maxOffset`. */
+  get logStart(): number {
     this.open()
     if (!this.#isStartChecked && !this.#log.isRecovering) this.#checkStart()
     const logMin = this.#log.minOffset
-    if (this.#localStartOf !== logMin) {
-      this.#localStart = findStart(this, this.#log)
-      this.#localStartOf = logMin
+    if (this.#logStartOf !== logMin) {
+      this.#logStart = findStart(this, this.#log)
+      this.#logStartOf = logMin
     }
-    return this.#localStart
+    return this.#logStart
   }
 
   /**
@@ -315,7 +320,7 @@ export class ConsumeQueue implements ArrivalSource {
     else if (queueOffset < this.maxOffset) this.#cutTo(queueOffset)
     this.append(queueOffset, physicalOffset, bytes, tagsCode)
     this.nextOffset = this.maxOffset
-    if (bytes === EXPIRED_SIZE) this.#localStartOf = -1
+    if (bytes === EXPIRED_SIZE) this.#logStartOf = -1
   }
 
   /**
@@ -364,7 +369,7 @@ export class ConsumeQueue implements ArrivalSource {
     putEntry(viewOf(entry), 0, physicalOffset, bytes, tagsCode)
     this.#noteUnsynced(start)
     writeAll(this.files.fileAt(position), entry, position - start)
-    this.#localStartOf = -1
+    this.#logStartOf = -1
   }
 
   /** Removes the entries of records at or after the end of the log, in memory and in the files. */
@@ -499,7 +504,7 @@ export class ConsumeQueue implements ArrivalSource {
    */
   entrySync(queueOffset: number): QueueEntry | undefined {
     this.open()
-    if (queueOffset < this.localStart || queueOffset >= this.maxOffset) return undefined
+    if (queueOffset < this.logStart || queueOffset >= this.maxOffset) return undefined
     return entryOf(this, queueOffset)
   }
 
@@ -508,7 +513,7 @@ export class ConsumeQueue implements ArrivalSource {
    * along the queue; `maxOffset` when none does. Reads log2(n) entries synchronously.
    */
   firstWhere(fulfils: (entry: QueueEntry) => boolean): number {
-    return firstIndex(this.localStart, this.maxOffset, (index) => {
+    return firstIndex(this.logStart, this.maxOffset, (index) => {
       const entry = this.entrySync(index)
       return entry === undefined || fulfils(entry)
     })
@@ -543,7 +548,7 @@ export class ConsumeQueue implements ArrivalSource {
     this.#syncedOffset = end
     this.#isInDoubt = false
     this.tail.clear(end)
-    this.#localStartOf = -1
+    this.#logStartOf = -1
     this.#lastRecordAt = -1
   }
 
@@ -683,7 +688,7 @@ export class ConsumeQueue implements ArrivalSource {
     this.tail.from = Math.min(this.tail.from, end)
     this.maxOffset = end
     this.nextOffset = end
-    this.#localStartOf = -1
+    this.#logStartOf = -1
     this.#lastRecordAt = -1
     this.#syncedOffset = Math.min(this.#syncedOffset, end)
     if (this.#flushedOffset <= end) return

@@ -53,7 +53,7 @@ export class QueueReads {
       if (isLost && queueOffset >= queue.syncedOffset) this.#onLost(queue)
     } catch (error) {
       // the file has expired, or the queue was deleted, in the meantime: the next read reports that
-      const isGone = queue.isDeleted || queueOffset < queue.localStart
+      const isGone = queue.isDeleted || queueOffset < queue.logStart
       if (errnoOf(error) !== 'ENOENT' || !isGone) throw error
     }
   }

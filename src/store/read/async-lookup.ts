@@ -35,7 +35,7 @@ export class AsyncLookup {
 
   /** @returns undefined when there is none */
   async entry(queue: ConsumeQueue, queueOffset: number): Promise<QueueEntry | undefined> {
-    if (queueOffset < queue.localStart || queueOffset >= queue.tail.from) return queue.entrySync(queueOffset)
+    if (queueOffset < queue.logStart || queueOffset >= queue.tail.from) return queue.entrySync(queueOffset)
     const at = queueOffset * CQ_ENTRY_BYTES
     const bytes = await this.#read(queue.files, at, CQ_ENTRY_BYTES, Math.max(queue.lastRecordAt, 0))
     return bytes && entryAt(bytes, 0)
@@ -94,20 +94,20 @@ export class AsyncLookup {
   async offsetByTime(queue: ConsumeQueue, timestampMs: number, boundary: TimeBoundary): Promise<number> {
     if (boundary === 'LOWER') return this.#firstStored(queue, (storedMs) => storedMs >= timestampMs)
     const last = (await this.#firstStored(queue, (storedMs) => storedMs > timestampMs)) - 1
-    const isBeforeAll = last < queue.localStart && queue.localStart < queue.maxOffset
+    const isBeforeAll = last < queue.logStart && queue.logStart < queue.maxOffset
     return isBeforeAll ? 0 : Math.max(last, 0)
   }
 
   /** Store times never decrease along a queue, even if the wall clock was set back. */
   async #firstStored(queue: ConsumeQueue, fulfils: (storedMs: number) => boolean): Promise<number> {
-    const first = await firstIndexAsync(queue.localStart, queue.maxOffset, async (index) => {
+    const first = await firstIndexAsync(queue.logStart, queue.maxOffset, async (index) => {
       const entry = await this.entry(queue, index)
-      if (!entry) return index >= queue.localStart
+      if (!entry) return index >= queue.logStart
       const storedMs = await this.storedMs(entry.physicalOffset, entry.bytes)
       return storedMs !== undefined && fulfils(storedMs)
     })
     // messages may have expired during the search
-    return Math.min(Math.max(first, queue.localStart), queue.maxOffset)
+    return Math.min(Math.max(first, queue.logStart), queue.maxOffset)
   }
 
   /** @returns undefined unless the range is to be read from the files of the log */

@@ -139,7 +139,7 @@ export class EntryRepair {
     }
     // a disk loses whole sectors, so the entries next to this one may be damaged too
     let first = queueOffset
-    for (; first > queue.localStart && !lookup.pointsToRecord(queue, first - 1); first--) yield
+    for (; first > queue.logStart && !lookup.pointsToRecord(queue, first - 1); first--) yield
     let end = queueOffset + 1
     for (; end < queue.maxOffset && !lookup.pointsToRecord(queue, end); end++) yield
     yield* this.#repairBetween(queue, first, end)
@@ -171,7 +171,7 @@ export class EntryRepair {
   /** Writes the entries between two intact ones again, if the log has their whole records. */
   *#repairBetween(queue: ConsumeQueue, first: number, end: number): Generator<void> {
     const { confirmedEnd, deletedEnd, log, queues, redispatch } = this.#parts
-    const before = first > queue.localStart ? queue.entrySync(first - 1) : undefined
+    const before = first > queue.logStart ? queue.entrySync(first - 1) : undefined
     const from = before
       ? before.physicalOffset + before.bytes
       : Math.max(log.minOffset, deletedEnd(queue.topic))

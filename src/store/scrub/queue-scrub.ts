@@ -78,7 +78,7 @@ export class QueueScrub implements ScrubCheck {
   async *#checkQueue(queue: ConsumeQueue): AsyncGenerator<ScrubStep> {
     const { files, syncedOffset } = queue
     const fileEntries = files.fileBytes / CQ_ENTRY_BYTES
-    for (let next = queue.localStart; next < syncedOffset && files.has(next * CQ_ENTRY_BYTES); ) {
+    for (let next = queue.logStart; next < syncedOffset && files.has(next * CQ_ENTRY_BYTES); ) {
       const from = groupStart(next, fileEntries)
       const count = Math.min(READ_ENTRIES, syncedOffset - from, fileEntries - (from % fileEntries))
       const read = Buffer.alloc(count * CQ_ENTRY_BYTES)
@@ -92,7 +92,7 @@ export class QueueScrub implements ScrubCheck {
         }
         if (!this.#parts.entryChecksums.has(group)) yield* this.#compare(queue, group)
       }
-      next = Math.max(from + count, queue.localStart)
+      next = Math.max(from + count, queue.logStart)
     }
   }
 
@@ -101,11 +101,11 @@ export class QueueScrub implements ScrubCheck {
     for (let at = 0; at < group.entries.length; at += CQ_ENTRY_BYTES) {
       const entry = entryAt(group.entries, at)
       const queueOffset = group.first + at / CQ_ENTRY_BYTES
-      if (queueOffset < queue.localStart) continue
+      if (queueOffset < queue.logStart) continue
       const record = await this.#parts.search.recordAt(entry.physicalOffset)
       yield { bytes: Math.max(record?.length ?? 0, SEEK_BYTES) }
       if (queueOffset >= queue.maxOffset) return
-      if (queueOffset < queue.localStart || this.#matches(queue, queueOffset, entry, record)) continue
+      if (queueOffset < queue.logStart || this.#matches(queue, queueOffset, entry, record)) continue
       isRight = false
       await this.#repair(queue, queueOffset).catch((error) => {
         if (!(error instanceof AwaitsRepair)) throw error

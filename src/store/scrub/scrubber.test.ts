@@ -93,7 +93,7 @@ describe('The checks of queues and key index', () => {
     const test = new TaggedStore(stopped)
     const failing = test.store.queues.queue(test.store.topic('A'), 0)
     test.disk.mkdirSync('/store/consumequeue/A/0')
-    Object.defineProperty(failing, 'localStart', { get: () => assert.fail('no disk'), configurable: true })
+    Object.defineProperty(failing, 'logStart', { get: () => assert.fail('no disk'), configurable: true })
     const intact = contentOf(test.disk, QUEUE)
     test.disk.corrupt(`${QUEUE}/${offsetName(0)}`, 219, 4)
     await test.host.clock.advanceUntilSettled(test.store.scrubber.runPass(), 60_000)
