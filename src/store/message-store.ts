@@ -723,6 +723,11 @@ export class MessageStore {
     return this.#retention.run(true)
   }
 
+  /** Log offset from which on the records of topics without a retention setting exist. At most `log.minOffset`. */
+  get expiredEnd(): number {
+    return this.log.minOffset
+  }
+
   /** See `Retention.needsSpace`. */
   get needsSpace(): boolean {
     return this.#retention.needsSpace
