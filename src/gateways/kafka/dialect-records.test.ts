@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
+import { RecordWalk } from '../../protocol/batch/record-walk.ts'
+import { StoredForm } from '../../protocol/batch/stored-form.ts'
 import { parseProperties } from '../../protocol/message/message-properties.ts'
 import type { StoredMessage } from '../../protocol/model/dialect.ts'
 import { contentOf, propertiesOfKey } from './dialect-records.ts'
-import { RecordWalk } from './records/record-walk.ts'
-import { StoredForm } from './records/stored-form.ts'
 import { recordBytesOf, type TestRecord } from './test-kit/test-batches.ts'
 
 const RUNS = { seed: 1, numRuns: 200 }

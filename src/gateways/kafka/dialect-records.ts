@@ -1,13 +1,13 @@
 // Keys, values and headers for the tools. Fetches use `RecordContent`, which allocates nothing.
 import { pushAll } from '../../base/lists.ts'
+import { isPlainKey } from '../../protocol/batch/header-choice.ts'
+import { isSystemName, nameHashOf } from '../../protocol/batch/header-names.ts'
+import { HEADER_ORDER } from '../../protocol/batch/header-order.ts'
 import { putVarint, VarintReader, varintBytes } from '../../protocol/bytes/varint.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { EXTRAS, RecordExtras } from '../../protocol/message/record-extras.ts'
 import type { Content, StoredMessage } from '../../protocol/model/dialect.ts'
-import { isPlainKey } from './records/header-choice.ts'
-import { isSystemName, nameHashOf } from './records/header-names.ts'
-import { HEADER_ORDER } from './records/header-order.ts'
 
 type Header = Content['headers'][number]
 

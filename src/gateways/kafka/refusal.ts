@@ -1,4 +1,5 @@
 import { type ErrorKind, MqError, messageOf } from '../../base/errors.ts'
+import { BatchFault } from '../../protocol/batch/batch-fault.ts'
 import { ErrorCode } from './codec/error-code.ts'
 
 /** What a call needs the broker to be. Clients repeat a call only for the error codes of its role. */
@@ -82,6 +83,12 @@ const CODES: Readonly<Record<ErrorKind, number | ByRole>> = {
   internal: ErrorCode.UNKNOWN_SERVER_ERROR,
 }
 
+const BATCH_CODES: Readonly<Record<BatchFault['fault'], number>> = {
+  invalid: ErrorCode.INVALID_RECORD,
+  tooLarge: ErrorCode.MESSAGE_TOO_LARGE,
+  noCodec: ErrorCode.UNSUPPORTED_COMPRESSION_TYPE,
+}
+
 /** The two fields with which most responses report an error. */
 export interface ErrorFields {
   readonly errorCode: number
@@ -91,6 +98,7 @@ export interface ErrorFields {
 export function errorFieldsOf(error: unknown, role: Role): ErrorFields {
   const errorMessage = messageOf(error)
   if (error instanceof Refusal) return { errorCode: error.code, errorMessage }
+  if (error instanceof BatchFault) return { errorCode: BATCH_CODES[error.fault], errorMessage }
   const code = CODES[error instanceof MqError ? error.kind : 'internal']
   return { errorCode: typeof code === 'number' ? code : code[role], errorMessage }
 }

@@ -1,8 +1,9 @@
 import { STEPS_PER_READING, WorkSlices } from '../../../base/work-slices.ts'
+import { inflated, inflatedLater, isReadyFor } from '../../../protocol/batch/batch-compression.ts'
+import { BatchFault } from '../../../protocol/batch/batch-fault.ts'
+import { BatchAt } from '../../../protocol/batch/batch-layout.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
-import { inflated, inflatedLater, isReadyFor } from '../records/batch-compression.ts'
-import { BatchAt } from '../records/batch-layout.ts'
 import { Refusal } from '../refusal.ts'
 import { BatchAppender } from './batch-appender.ts'
 import type { AdmittedBatch } from './sent-batch.ts'
@@ -125,7 +126,7 @@ function smallRecordsOf(batch: AdmittedBatch): Buffer | undefined {
   try {
     return inflated(batch.header.compression, bytes, SMALL_BYTES_MAX)
   } catch (error) {
-    if (error instanceof Refusal && error.code === ErrorCode.MESSAGE_TOO_LARGE) return undefined
+    if (error instanceof BatchFault && error.fault === 'tooLarge') return undefined
     throw error
   }
 }

@@ -1,8 +1,8 @@
 import { keepNewest } from '../../../base/newest.ts'
+import { BatchAt } from '../../../protocol/batch/batch-layout.ts'
 import { int32At, int64At } from '../../../protocol/bytes/big-endian.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { KafkaConnection } from '../kafka-connection.ts'
-import { BatchAt } from '../records/batch-layout.ts'
 import { Refusal } from '../refusal.ts'
 import { type AdmittedBatch, NAME_LENGTH_MAX, type SentBatch } from './sent-batch.ts'
 

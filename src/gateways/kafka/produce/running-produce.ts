@@ -223,13 +223,14 @@ export class RunningProduce implements BatchOwner {
         { err: error, topic: sent.topicName },
         'could not store a batch of a Kafka client',
       )
+    const fields = errorFieldsOf(error, 'leader')
     // librdkafka shows only the code, which does not say which limit applies
-    if (error instanceof Refusal && error.code === ErrorCode.MESSAGE_TOO_LARGE)
+    if (fields.errorCode === ErrorCode.MESSAGE_TOO_LARGE)
       this.#parts.log.warn(
-        { topic: sent.topicName, reason: error.message },
+        { topic: sent.topicName, reason: fields.errorMessage },
         'refused a batch of a Kafka client as too large',
       )
     this.#parts.firstBatches.refused(sent)
-    sent.refuse(errorFieldsOf(error, 'leader'))
+    sent.refuse(fields)
   }
 }

@@ -1,9 +1,15 @@
+import {
+  BATCH_MAGIC,
+  BatchAt,
+  type BatchCompression,
+  BatchFlag,
+  COMPRESSIONS,
+} from '../../../protocol/batch/batch-layout.ts'
+import { crc32c } from '../../../protocol/batch/crc32c.ts'
 import { int32At, int64At } from '../../../protocol/bytes/big-endian.ts'
 import type { ProducerBatch } from '../../../protocol/message/producer-mark.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { Refusal } from '../refusal.ts'
-import { BATCH_MAGIC, BatchAt, type BatchCompression, BatchFlag, COMPRESSIONS } from './batch-layout.ts'
-import { crc32c } from './crc32c.ts'
 
 /** The header of a batch. If its producer is not idempotent, `producerId` is -1, and epoch and sequence mean nothing. */
 export interface RecordBatch extends ProducerBatch {

@@ -1,5 +1,8 @@
 import { MqError } from '../../../base/errors.ts'
 import { loadZstd, mayLoadZstd } from '../../../base/host/real/optional-codecs.ts'
+import { CANDIDATES_MAX } from '../../../protocol/batch/header-choice.ts'
+import { isSystemName, nameHashOf } from '../../../protocol/batch/header-names.ts'
+import { HEADER_ORDER, isOrderMark } from '../../../protocol/batch/header-order.ts'
 import { int32At } from '../../../protocol/bytes/big-endian.ts'
 import { ByteView, copyBytes } from '../../../protocol/bytes/byte-view.ts'
 import { putVarint, VarintReader, varintBytes } from '../../../protocol/bytes/varint.ts'
@@ -9,9 +12,6 @@ import { RecordExtras } from '../../../protocol/message/record-extras.ts'
 import type { RecordScan } from '../../../protocol/message/record-scan.ts'
 import { compressionOf, MessageSysFlag } from '../../../protocol/message/sys-flag.ts'
 import { PLAIN_BODY_BYTES_MAX } from '../../../protocol/model/body-limits.ts'
-import { CANDIDATES_MAX } from './header-choice.ts'
-import { isSystemName, nameHashOf } from './header-names.ts'
-import { HEADER_ORDER, isOrderMark } from './header-order.ts'
 
 const NULL = -1
 

@@ -2,6 +2,9 @@ import assert from 'node:assert/strict'
 import { isUtf8 } from 'node:buffer'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
+import { BatchFault } from '../../../protocol/batch/batch-fault.ts'
+import { RecordWalk } from '../../../protocol/batch/record-walk.ts'
+import { StoredForm, storedBytesMax } from '../../../protocol/batch/stored-form.ts'
 import { COMPRESSION_FLAGS, compressBody } from '../../../protocol/message/message-body.ts'
 import {
   PropertyName,
@@ -11,11 +14,8 @@ import {
 import { RecordDraft } from '../../../protocol/message/record-draft.ts'
 import { RecordScan } from '../../../protocol/message/record-scan.ts'
 import { PLAIN_BODY_BYTES_MAX } from '../../../protocol/model/body-limits.ts'
-import { Refusal } from '../refusal.ts'
 import { contentOf, recordBytesOf, type TestRecord } from '../test-kit/test-batches.ts'
 import { RecordContent } from './record-content.ts'
-import { RecordWalk } from './record-walk.ts'
-import { StoredForm, storedBytesMax } from './stored-form.ts'
 
 interface Message {
   readonly body: Buffer
@@ -231,7 +231,7 @@ describe('RecordWalk', () => {
   it('refuses records that are cut at any byte, or have another number', () => {
     assert.deepEqual(walked(bytes, 2), [-70_000, 0])
     for (let end = 0; end < bytes.length; end++)
-      assert.throws(() => walked(bytes.subarray(0, end), 2), Refusal)
+      assert.throws(() => walked(bytes.subarray(0, end), 2), BatchFault)
     assert.throws(() => walked(bytes, 1), /more than the 1 records/)
     assert.throws(() => walked(bytes, 3), /states 3 records, but has 2/)
     assert.throws(

@@ -1,16 +1,16 @@
 import { gzipSync } from 'node:zlib'
-import { putVarint } from '../../../protocol/bytes/varint.ts'
-import { requiredCodec } from '../../../protocol/message/message-body.ts'
-import type { Draft } from '../codec/schema.ts'
-import type { ProduceRequest } from '../produce/produce-api.ts'
 import {
   BATCH_MAGIC,
   BatchAt,
   type BatchCompression,
   BatchFlag,
   COMPRESSIONS,
-} from '../records/batch-layout.ts'
-import { crc32c } from '../records/crc32c.ts'
+} from '../../../protocol/batch/batch-layout.ts'
+import { crc32c } from '../../../protocol/batch/crc32c.ts'
+import { putVarint } from '../../../protocol/bytes/varint.ts'
+import { requiredCodec } from '../../../protocol/message/message-body.ts'
+import type { Draft } from '../codec/schema.ts'
+import type { ProduceRequest } from '../produce/produce-api.ts'
 
 type Bytes = Buffer | string | null
 

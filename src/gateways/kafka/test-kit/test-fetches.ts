@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
+import { BATCH_MAGIC, BatchAt } from '../../../protocol/batch/batch-layout.ts'
+import { crc32c } from '../../../protocol/batch/crc32c.ts'
 import { VarintReader } from '../../../protocol/bytes/varint.ts'
 import type { Draft } from '../codec/schema.ts'
 import type { FetchRequest, FetchResponse, PartitionResponse } from '../fetch/fetch-api.ts'
-import { BATCH_MAGIC, BatchAt } from '../records/batch-layout.ts'
-import { crc32c } from '../records/crc32c.ts'
 
 export interface FetchedRecord {
   readonly offset: number

@@ -1,6 +1,6 @@
-import { nativeChecksums } from '../../../base/host/real/native-checksums.ts'
-import { ByteView } from '../../../protocol/bytes/byte-view.ts'
-import { fillCrcTable, useForLongCopies } from '../../../protocol/bytes/crc32.ts'
+import { nativeChecksums } from '../../base/host/real/native-checksums.ts'
+import { ByteView } from '../bytes/byte-view.ts'
+import { fillCrcTable, useForLongCopies } from '../bytes/crc32.ts'
 
 const CASTAGNOLI = 0x82f63b78
 

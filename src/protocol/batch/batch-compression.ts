@@ -1,10 +1,9 @@
 import { promisify } from 'node:util'
 import { gunzip, gunzipSync } from 'node:zlib'
-import { MqError, messageOf } from '../../../base/errors.ts'
-import { isBeyondLimit, loadZstd, mayLoadZstd } from '../../../base/host/real/optional-codecs.ts'
-import { requiredCodec } from '../../../protocol/message/message-body.ts'
-import { ErrorCode } from '../codec/error-code.ts'
-import { Refusal } from '../refusal.ts'
+import { MqError, messageOf } from '../../base/errors.ts'
+import { isBeyondLimit, loadZstd, mayLoadZstd } from '../../base/host/real/optional-codecs.ts'
+import { requiredCodec } from '../message/message-body.ts'
+import { BatchFault } from './batch-fault.ts'
 import type { BatchCompression } from './batch-layout.ts'
 
 /**
@@ -19,7 +18,7 @@ const BLOCK_BYTES_MIN = 1024
 
 /**
  * Returns the records of a batch without their compression.
- * @throws Refusal MESSAGE_TOO_LARGE if they have more than `bytesMax`; INVALID_RECORD, UNSUPPORTED_COMPRESSION_TYPE
+ * @throws BatchFault tooLarge if they have more than `bytesMax`; invalid, noCodec
  */
 export function inflated(compression: BatchCompression, bytes: Buffer, bytesMax: number): Buffer {
   if (compression === 'none') return bytes
@@ -28,7 +27,7 @@ export function inflated(compression: BatchCompression, bytes: Buffer, bytesMax:
     if (compression === 'snappy' && isXerial(bytes)) return ofXerial(bytes, bytesMax)
     return requiredCodec(compression).decompress(bytes, bytesMax)
   } catch (error) {
-    throw refusalOf(error, compression, bytesMax)
+    throw faultOf(error, compression, bytesMax)
   }
 }
 
@@ -48,7 +47,7 @@ export async function inflatedLater(
   try {
     return await promisify(gunzip)(bytes, { maxOutputLength: bytesMax, chunkSize: 256 * 1024 })
   } catch (error) {
-    throw refusalOf(error, compression, bytesMax)
+    throw faultOf(error, compression, bytesMax)
   }
 }
 
@@ -79,13 +78,13 @@ function ofXerial(bytes: Buffer, bytesMax: number): Buffer {
   return blocks.length === 1 ? (blocks[0] as Buffer) : Buffer.concat(blocks)
 }
 
-function refusalOf(error: unknown, compression: BatchCompression, bytesMax: number): Refusal {
-  if (error instanceof MqError) return new Refusal(ErrorCode.UNSUPPORTED_COMPRESSION_TYPE, error.message)
+function faultOf(error: unknown, compression: BatchCompression, bytesMax: number): BatchFault {
+  if (error instanceof MqError) return new BatchFault('noCodec', error.message)
   if (isBeyondLimit(error))
-    return new Refusal(
-      ErrorCode.MESSAGE_TOO_LARGE,
+    return new BatchFault(
+      'tooLarge',
       `the batch has more than ${bytesMax} bytes without its compression: send it in parts`,
     )
   // the CRC is right, so the client would send the same again
-  return new Refusal(ErrorCode.INVALID_RECORD, `the batch is not valid ${compression}: ${messageOf(error)}`)
+  return new BatchFault('invalid', `the batch is not valid ${compression}: ${messageOf(error)}`)
 }

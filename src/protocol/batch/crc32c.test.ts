@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { crc32 } from 'node:zlib'
-import { ByteView } from '../../../protocol/bytes/byte-view.ts'
-import { copyWithCrc } from '../../../protocol/bytes/crc32.ts'
+import { ByteView } from '../bytes/byte-view.ts'
+import { copyWithCrc } from '../bytes/crc32.ts'
 import { crc32c } from './crc32c.ts'
 
 function bitByBit(bytes: Buffer): number {

@@ -1,6 +1,6 @@
-import { javaHashCode } from '../../../protocol/bytes/java-hash.ts'
-import { COPIED_FROM, COPIED_TIMES } from '../../../protocol/message/message-copy.ts'
-import { PRIORITY_PROPERTY, PropertyName } from '../../../protocol/message/message-properties.ts'
+import { javaHashCode } from '../bytes/java-hash.ts'
+import { COPIED_FROM, COPIED_TIMES } from '../message/message-copy.ts'
+import { PRIORITY_PROPERTY, PropertyName } from '../message/message-properties.ts'
 
 /** All properties of TernMQ itself begin with this. */
 const OWN_PREFIX = 'TERN_'

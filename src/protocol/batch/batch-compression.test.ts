@@ -1,9 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { gzipSync } from 'node:zlib'
-import { loadZstd } from '../../../base/host/real/optional-codecs.ts'
-import { requiredCodec } from '../../../protocol/message/message-body.ts'
-import { ErrorCode } from '../codec/error-code.ts'
+import { loadZstd } from '../../base/host/real/optional-codecs.ts'
+import { requiredCodec } from '../message/message-body.ts'
 import { inflated, inflatedLater } from './batch-compression.ts'
 import type { BatchCompression } from './batch-layout.ts'
 
@@ -40,7 +39,7 @@ async function samples(): Promise<[BatchCompression, Buffer][]> {
 
 describe('the compression of a batch', () => {
   it('is removed up to the limit, and not beyond it', async () => {
-    const tooLarge = { code: ErrorCode.MESSAGE_TOO_LARGE }
+    const tooLarge = { fault: 'tooLarge' }
     for (const [name, bytes] of await samples()) {
       assert.deepEqual(inflated(name, bytes, CONTENT.length), CONTENT, name)
       assert.deepEqual(await inflatedLater(name, bytes, CONTENT.length), CONTENT, name)
@@ -54,7 +53,7 @@ describe('the compression of a batch', () => {
   })
 
   it('may have several frames or streams, which share the limit', async () => {
-    const tooLarge = { code: ErrorCode.MESSAGE_TOO_LARGE }
+    const tooLarge = { fault: 'tooLarge' }
     const skippable = Buffer.from('532a4d18020000000102', 'hex')
     const half = Buffer.alloc(20_000, 'a')
     await loadZstd()
@@ -79,11 +78,7 @@ describe('the compression of a batch', () => {
         try {
           assert.ok(inflated(name, bytes.subarray(0, end), 100_000).length < CONTENT.length)
         } catch (error) {
-          assert.equal(
-            (error as { code: unknown }).code,
-            ErrorCode.INVALID_RECORD,
-            `${name} ${end}: ${error}`,
-          )
+          assert.equal((error as { fault: unknown }).fault, 'invalid', `${name} ${end}: ${error}`)
         }
       }
     }

@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer'
-import { VarintReader } from '../../../protocol/bytes/varint.ts'
+import { VarintReader } from '../bytes/varint.ts'
 import { isSystemName, nameHashOf } from './header-names.ts'
 import type { RecordWalk } from './record-walk.ts'
 

@@ -1,6 +1,5 @@
-import { VarintReader } from '../../../protocol/bytes/varint.ts'
-import { ErrorCode } from '../codec/error-code.ts'
-import { Refusal } from '../refusal.ts'
+import { VarintReader } from '../bytes/varint.ts'
+import { BatchFault } from './batch-fault.ts'
 
 const NULL = -1
 
@@ -38,7 +37,7 @@ export class RecordWalk {
 
   /**
    * @returns whether there is another record
-   * @throws Refusal INVALID_RECORD
+   * @throws BatchFault invalid
    */
   next(): boolean {
     const at = this.end
@@ -79,6 +78,6 @@ export class RecordWalk {
   }
 }
 
-function invalid(problem: string): Refusal {
-  return new Refusal(ErrorCode.INVALID_RECORD, problem)
+function invalid(problem: string): BatchFault {
+  return new BatchFault('invalid', problem)
 }

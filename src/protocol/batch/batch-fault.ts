@@ -1,0 +1,15 @@
+import { MqError } from '../../base/errors.ts'
+
+/** Why the records of a batch cannot be read. */
+export class BatchFault extends MqError {
+  readonly fault: 'invalid' | 'tooLarge' | 'noCodec'
+
+  constructor(fault: BatchFault['fault'], message: string) {
+    // each batch of a request can be refused, and a stack trace is most of that cost
+    const { stackTraceLimit } = Error
+    Error.stackTraceLimit = 0
+    super(fault === 'noCodec' ? 'notSupported' : 'messageIllegal', message)
+    Error.stackTraceLimit = stackTraceLimit
+    this.fault = fault
+  }
+}
