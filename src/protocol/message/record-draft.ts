@@ -1,6 +1,8 @@
 import { int32At } from '../bytes/big-endian.ts'
 import { ByteView, copyBytes, setInt64 } from '../bytes/byte-view.ts'
 import { bodyCrc, copyWithCrc } from '../bytes/crc32.ts'
+import { batchCountIn } from './batch-count.ts'
+import { MessageSysFlag } from './sys-flag.ts'
 
 /**
  * Magic codes in the commit log: a message with a 1-byte topic length, one with a 2-byte topic
@@ -84,6 +86,16 @@ export class RecordDraft {
   readonly #front = new ByteView()
   readonly #properties = new ByteView()
 
+  /** Whether the record has the flag INNER_BATCH and a valid property INNER_NUM. */
+  get isBatch(): boolean {
+    return this.#batchCount() > 0
+  }
+
+  /** Number of queue offsets that the record covers. Read from its bytes, so that a recovery finds the same. */
+  get count(): number {
+    return this.#batchCount() || 1
+  }
+
   /** Size of the whole record. */
   get bytes(): number {
     const topicLengthBytes = this.topic.length > TOPIC_BYTES_MAX_V1 ? 2 : 1
@@ -151,6 +163,12 @@ export class RecordDraft {
     const isOpen = propertiesEnd > propertiesAt && properties[propertiesEnd - 1] !== SEPARATOR
     const bytes = CRC_PROPERTY_BYTES + (isOpen ? 1 : 0)
     return this.#propertiesBytes() + bytes > PROPERTIES_BYTES_MAX ? 0 : bytes
+  }
+
+  #batchCount(): number {
+    if ((this.sysFlag & MessageSysFlag.INNER_BATCH) === 0) return 0
+    const inFront = batchCountIn(this.front, this.frontAt, this.frontEnd)
+    return inFront ?? batchCountIn(this.properties, this.propertiesAt, this.propertiesEnd) ?? 0
   }
 
   #propertiesBytes(): number {

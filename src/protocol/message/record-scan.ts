@@ -1,7 +1,9 @@
 import { byteAt, int32At, int64At, uint16At } from '../bytes/big-endian.ts'
 import { bodyCrc } from '../bytes/crc32.ts'
 import { RepeatedTexts } from '../bytes/repeated-text.ts'
+import { batchCountIn } from './batch-count.ts'
 import { CRC_PROPERTY, crcPropertyAt, RECORD_BYTES_MIN, RecordMagic } from './record-draft.ts'
+import { MessageSysFlag } from './sys-flag.ts'
 
 /**
  * Result of reading a position in the commit log. `message`: a valid message. `blank`: the end of a
@@ -37,6 +39,10 @@ export class RecordScan {
   queueId = 0
   flag = 0
   queueOffset = 0
+  /** Whether the body is a batch of messages (docs/protocol/storage.md#batches). */
+  isBatch = false
+  /** Number of queue offsets that the record covers, from `queueOffset` on. */
+  count = 1
   physicalOffset = 0
   sysFlag = 0
   bornTimestampMs = 0
@@ -117,6 +123,10 @@ export class RecordScan {
     if (this.propertiesAt > recordEnd) return this.#fail('the topic exceeds the record')
     this.propertiesEnd = this.propertiesAt + uint16At(buffer, this.topicEnd)
     if (this.propertiesEnd !== recordEnd) return this.#fail('the lengths do not match the record size')
+    const hasFlag = (this.sysFlag & MessageSysFlag.INNER_BATCH) !== 0
+    const count = hasFlag ? (batchCountIn(buffer, this.propertiesAt, recordEnd) ?? 0) : 0
+    this.isBatch = count > 0
+    this.count = count || 1
     return true
   }
 
