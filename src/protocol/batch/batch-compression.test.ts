@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { gzipSync } from 'node:zlib'
-import { loadZstd } from '../../base/host/real/optional-codecs.ts'
 import { requiredCodec } from '../message/message-body.ts'
 import { inflated, inflatedLater } from './batch-compression.ts'
 import type { BatchCompression } from './batch-layout.ts'
@@ -25,8 +24,7 @@ function zstdRunOf(bytes: number): Buffer {
   return frame
 }
 
-async function samples(): Promise<[BatchCompression, Buffer][]> {
-  await loadZstd()
+function samples(): [BatchCompression, Buffer][] {
   return [
     ['gzip', gzipSync(CONTENT)],
     ['snappy', xerialOf([CONTENT.subarray(0, 4000), CONTENT.subarray(4000)])],
@@ -40,7 +38,7 @@ async function samples(): Promise<[BatchCompression, Buffer][]> {
 describe('the compression of a batch', () => {
   it('is removed up to the limit, and not beyond it', async () => {
     const tooLarge = { fault: 'tooLarge' }
-    for (const [name, bytes] of await samples()) {
+    for (const [name, bytes] of samples()) {
       assert.deepEqual(inflated(name, bytes, CONTENT.length), CONTENT, name)
       assert.deepEqual(await inflatedLater(name, bytes, CONTENT.length), CONTENT, name)
       assert.throws(() => inflated(name, bytes, CONTENT.length - 1), tooLarge, name)
@@ -52,11 +50,10 @@ describe('the compression of a batch', () => {
     assert.throws(() => inflated('snappy', empties, 5000), tooLarge)
   })
 
-  it('may have several frames or streams, which share the limit', async () => {
+  it('may have several frames or streams, which share the limit', () => {
     const tooLarge = { fault: 'tooLarge' }
     const skippable = Buffer.from('532a4d18020000000102', 'hex')
     const half = Buffer.alloc(20_000, 'a')
-    await loadZstd()
     const cases = [
       ['gzip', [gzipSync(half)]],
       ['snappy', [xerialOf([half])]],
@@ -72,8 +69,8 @@ describe('the compression of a batch', () => {
     assert.throws(() => inflated('zstd', Buffer.concat(Array(9).fill(zstdRunOf(1))), 40_000), tooLarge)
   })
 
-  it('never gives the whole content for data that is cut', async () => {
-    for (const [name, bytes] of await samples()) {
+  it('never gives the whole content for data that is cut', () => {
+    for (const [name, bytes] of samples()) {
       for (let end = 1; end < bytes.length; end++) {
         try {
           assert.ok(inflated(name, bytes.subarray(0, end), 100_000).length < CONTENT.length)

@@ -1,7 +1,7 @@
 import { promisify } from 'node:util'
-import { gunzip, gunzipSync } from 'node:zlib'
+import { gunzip, gunzipSync, gzipSync } from 'node:zlib'
 import { MqError, messageOf } from '../../base/errors.ts'
-import { isBeyondLimit, loadZstd, mayLoadZstd } from '../../base/host/real/optional-codecs.ts'
+import { isBeyondLimit } from '../../base/host/real/optional-codecs.ts'
 import { requiredCodec } from '../message/message-body.ts'
 import { BatchFault } from './batch-fault.ts'
 import type { BatchCompression } from './batch-layout.ts'
@@ -31,9 +31,13 @@ export function inflated(compression: BatchCompression, bytes: Buffer, bytesMax:
   }
 }
 
-/** Whether `inflated` has what it needs. If not, `inflatedLater` loads it. */
-export function isReadyFor(compression: BatchCompression): boolean {
-  return compression !== 'zstd' || !mayLoadZstd()
+/**
+ * The reverse of `inflated`. All clients read Snappy without a framing.
+ * @throws MqError notSupported if the codec is not installed
+ */
+export function compressed(compression: BatchCompression, bytes: Buffer): Buffer {
+  if (compression === 'none') return bytes
+  return compression === 'gzip' ? gzipSync(bytes) : requiredCodec(compression).compress(bytes)
 }
 
 /** Like `inflated`, for a large batch. gzip is several times slower than the others, so it runs off the event loop. */
@@ -42,7 +46,6 @@ export async function inflatedLater(
   bytes: Buffer,
   bytesMax: number,
 ): Promise<Buffer> {
-  if (!isReadyFor(compression)) await loadZstd()
   if (compression !== 'gzip') return inflated(compression, bytes, bytesMax)
   try {
     return await promisify(gunzip)(bytes, { maxOutputLength: bytesMax, chunkSize: 256 * 1024 })

@@ -1,4 +1,5 @@
 import { isUtf8 } from 'node:buffer'
+import { int32At } from '../bytes/big-endian.ts'
 import { VarintReader } from '../bytes/varint.ts'
 import { isSystemName, nameHashOf } from './header-names.ts'
 import type { RecordWalk } from './record-walk.ts'
@@ -11,6 +12,8 @@ const PLAIN_BYTES_MAX = 24 * 1024
 
 /** A longer key is not KEYS. */
 const KEYS_BYTES_MAX = 1024
+
+const TAGS_WORD = Buffer.from('TAGS').readInt32BE()
 
 const [TAB, CARRIAGE_RETURN, SPACE, DELETE] = [9, 13, 32, 127]
 
@@ -56,6 +59,20 @@ export class HeaderChoice {
       bytes += pairBytes
       this.plainCount++
     }
+  }
+
+  /** Returns the candidate that becomes the tag; -1 if none does. */
+  findTag(record: RecordWalk): number {
+    const { buffer, end, headerCount, headersAt } = record
+    const reader = this.#reader.begin(buffer, headersAt, end)
+    let last = -1
+    for (let index = 0; index < headerCount; index++) {
+      if (reader.field(0) === 4 && int32At(buffer, reader.at - 4) === TAGS_WORD) last = index
+      reader.field(-1)
+    }
+    if (last < 0) return -1
+    this.choose(record)
+    return this.isPlain[last - this.skipped] === 1 ? last - this.skipped : -1
   }
 
   #locate({ buffer, end, headerCount, headersAt }: RecordWalk): void {

@@ -11,6 +11,7 @@ export class RecordWalk {
   /** Size of the record. */
   bytes = 0
   timeDelta = 0
+  offsetDelta = -1
   keyAt = 0
   /** -1 for null. */
   keyBytes = NULL
@@ -24,11 +25,18 @@ export class RecordWalk {
   readonly #reader = new VarintReader()
   #recordsEnd = 0
   #count = 0
+  readonly #allowsGaps: boolean
+
+  /** @param allowsGaps whether compaction may have removed records */
+  constructor(allowsGaps = false) {
+    this.#allowsGaps = allowsGaps
+  }
 
   /** @param buffer has `count` records between `at` and `end`, not compressed */
   begin(buffer: Buffer, at: number, end: number, count: number): this {
     this.buffer = buffer
     this.index = -1
+    this.offsetDelta = -1
     this.end = at
     this.#recordsEnd = end
     this.#count = count
@@ -60,7 +68,9 @@ export class RecordWalk {
     this.#readContent(reader)
     if (reader.isDamaged || reader.at !== this.end || this.headerCount < 0)
       throw invalid(`the fields of record ${index} do not match its length`)
-    if (offsetDelta !== index) throw invalid(`record ${index} has the offset delta ${offsetDelta}`)
+    if (offsetDelta !== this.offsetDelta + 1 && !(this.#allowsGaps && offsetDelta > this.offsetDelta))
+      throw invalid(`record ${index} has the offset delta ${offsetDelta}`)
+    this.offsetDelta = offsetDelta
     return true
   }
 

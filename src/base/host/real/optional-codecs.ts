@@ -3,6 +3,7 @@ import { errnoOf, messageOf } from '../../errors.ts'
 import { installed } from './installed-package.ts'
 import { lz4Frames } from './lz4-frame.ts'
 import { zstdFrames, zstdStatedBytes } from './zstd-frame.ts'
+import { zstdPackage } from './zstd-package.ts'
 
 /** A compression that is not always available. Both methods throw the errors of their library. */
 export interface OptionalCodec {
@@ -15,7 +16,7 @@ export interface OptionalCodec {
 export const CODEC_SOURCES = {
   lz4: 'the package lz4-napi',
   snappy: 'the package snappy',
-  zstd: 'Node.js 22.15 or 23.8 or later',
+  zstd: 'Node.js 22.15 or the package @bokuweb/zstd-wasm',
 } as const
 
 /** The code with which node:zlib reports that `maxOutputLength` is exceeded. */
@@ -40,13 +41,6 @@ interface SnappyPackage {
   uncompressSync(bytes: Buffer): Buffer
 }
 
-interface ZstdPackage {
-  init(): Promise<void>
-  compress(bytes: Buffer, level: number): Uint8Array
-  /** @param options `defaultHeapSize`: the limit for a frame that does not state its size */
-  decompress(bytes: Buffer, options: { readonly defaultHeapSize: number }): Uint8Array
-}
-
 interface ZlibWithZstd {
   zstdCompressSync(bytes: Buffer): Buffer
   zstdDecompressSync(bytes: Buffer, options: { readonly maxOutputLength: number }): Buffer
@@ -59,32 +53,6 @@ const found = new Map<keyof typeof CODEC_SOURCES, OptionalCodec | undefined>()
 export function optionalCodec(name: keyof typeof CODEC_SOURCES): OptionalCodec | undefined {
   if (!found.has(name)) found.set(name, { lz4: lz4Codec, snappy: snappyCodec, zstd: zstdCodec }[name]())
   return found.get(name)
-}
-
-let zstdLoading: Promise<void> | undefined
-let wasZstdSought = false
-
-/** Whether `loadZstd` may still provide the codec. */
-export function mayLoadZstd(): boolean {
-  return !wasZstdSought && !optionalCodec('zstd')
-}
-
-/**
- * Provides zstd also in a Node.js that lacks it, by the reference library as WebAssembly. That cannot be
- * loaded synchronously.
- */
-export function loadZstd(): Promise<void> {
-  zstdLoading ??= loadZstdPackage().then(
-    () => {
-      wasZstdSought = true
-    },
-    (error: unknown) => {
-      // the process may have had no free file handle
-      zstdLoading = undefined
-      throw error
-    },
-  )
-  return zstdLoading
 }
 
 /** Whether a codec or node:zlib has refused data because of the size of its content. */
@@ -130,7 +98,7 @@ function snappyCodec(): OptionalCodec | undefined {
 /** Zstandard frames in the format of zstd-jni's ZstdOutputStream. */
 function zstdCodec(): OptionalCodec | undefined {
   const zlib: object = createRequire(import.meta.url)('node:zlib')
-  if (!hasZstd(zlib)) return undefined
+  if (!hasZstd(zlib)) return zstdOfPackage()
   const { zstdCompressSync, zstdDecompressSync } = zlib
   return {
     compress: (bytes) => zstdCompressSync(bytes),
@@ -140,12 +108,10 @@ function zstdCodec(): OptionalCodec | undefined {
   }
 }
 
-async function loadZstdPackage(): Promise<void> {
-  if (optionalCodec('zstd')) return
-  const zstd = installed('@bokuweb/zstd-wasm') as ZstdPackage | undefined
-  if (!zstd) return
-  await zstd.init()
-  found.set('zstd', {
+function zstdOfPackage(): OptionalCodec | undefined {
+  const zstd = zstdPackage()
+  if (!zstd) return undefined
+  return {
     compress: (bytes) => bufferOf(zstd.compress(bytes, ZSTD_LEVEL)),
     decompress: frameByFrame(zstdFrames, (bytes, bytesMax) => {
       const stated = zstdStatedBytes(bytes)
@@ -158,7 +124,7 @@ async function loadZstdPackage(): Promise<void> {
         throw new Error('invalid Zstandard data', { cause })
       }
     }),
-  })
+  }
 }
 
 /** Returns a `decompress` that joins the contents of all frames, within one limit. */

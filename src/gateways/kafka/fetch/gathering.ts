@@ -6,7 +6,6 @@ import { SMALL_ITEM_BYTES } from '../../../transport/memory-budget.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { KafkaConnection } from '../kafka-connection.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
-import { codecsFor } from '../records/record-content.ts'
 import { BatchMemory } from './batch-memory.ts'
 import type { BatchWriter } from './batch-writer.ts'
 import type { FetchRequest } from './fetch-api.ts'
@@ -165,8 +164,6 @@ export class Gathering {
       const { next } = ranges
       return loading.then(() => partition.continueAt(next))
     }
-    const codecs = codecsFor(ranges)
-    if (codecs) return codecs
     writer.write(ranges, partition, this.#memory, {
       bytesMax: Math.min(allowedBytes, this.#bytesMax - this.bytes),
       // a consumer must get past a record that is larger than its limits

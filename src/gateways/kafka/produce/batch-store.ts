@@ -1,7 +1,8 @@
 import { STEPS_PER_READING, WorkSlices } from '../../../base/work-slices.ts'
-import { inflated, inflatedLater, isReadyFor } from '../../../protocol/batch/batch-compression.ts'
+import { inflated, inflatedLater } from '../../../protocol/batch/batch-compression.ts'
 import { BatchFault } from '../../../protocol/batch/batch-fault.ts'
 import { BatchAt } from '../../../protocol/batch/batch-layout.ts'
+import { BATCH_COUNT_MAX, INFLATED_BYTES_MAX } from '../../../protocol/batch/stored-batch.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
@@ -11,12 +12,6 @@ import type { AdmittedBatch } from './sent-batch.ts'
 /** A batch with more records, or more bytes of them, is large. */
 const SMALL_COUNT_MAX = 1024
 const SMALL_BYTES_MAX = 1024 * 1024
-
-/** All records of a batch enter their queue in one turn. No batch of 1 MiB has more, unless it is compressed. */
-const COUNT_MAX = 131_072
-
-/** Limit of the records of a batch without their compression. */
-const INFLATED_BYTES_MAX = 16 * 1024 * 1024
 
 /** Steps of a large batch between two readings of the clock, and in one slice. */
 const STEPS_AT_ONCE = 128
@@ -69,10 +64,10 @@ export class BatchStore {
   /** Like `storeSmall`, for any batch. Its bytes must not change meanwhile. */
   async storeLarge(batch: AdmittedBatch): Promise<number> {
     const { count } = batch.header
-    if (count > COUNT_MAX)
+    if (count > BATCH_COUNT_MAX)
       throw new Refusal(
         ErrorCode.MESSAGE_TOO_LARGE,
-        `the batch has ${count} records, more than ${COUNT_MAX}: send it in parts`,
+        `the batch has ${count} records, more than ${BATCH_COUNT_MAX}: send it in parts`,
       )
     // wait outside the queue of large batches, so that this batch does not block the others
     await this.#whenKnown(batch)
@@ -119,10 +114,10 @@ function sentRecordsOf({ sent }: AdmittedBatch): Buffer {
   return sent.bytes.subarray(BatchAt.RECORDS)
 }
 
-/** Undefined if they are too large, or their codec is not loaded yet. */
+/** Undefined if they are too large. */
 function smallRecordsOf(batch: AdmittedBatch): Buffer | undefined {
   const bytes = sentRecordsOf(batch)
-  if (bytes.length > SMALL_BYTES_MAX || !isReadyFor(batch.header.compression)) return undefined
+  if (bytes.length > SMALL_BYTES_MAX) return undefined
   try {
     return inflated(batch.header.compression, bytes, SMALL_BYTES_MAX)
   } catch (error) {

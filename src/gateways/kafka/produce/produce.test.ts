@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { MqError } from '../../../base/errors.ts'
-import { loadZstd } from '../../../base/host/real/optional-codecs.ts'
 import { testHost } from '../../../broker/test-kit/broker-fixture.ts'
 import { BatchAt, BatchFlag, COMPRESSIONS } from '../../../protocol/batch/batch-layout.ts'
 import { COMPRESSION_FLAGS, compressBody } from '../../../protocol/message/message-body.ts'
@@ -89,7 +88,6 @@ describe('Produce', () => {
   })
 
   it('stores batches of each compression, and a fetch inflates the bodies of RocketMQ', async (t) => {
-    await loadZstd()
     const kafka = await opened(t)
     const batches = COMPRESSIONS.map((compression) => batchOf([compression], { compression }))
     assert.deepEqual(await sendAll(kafka, batches), [0, 1, 2, 3, 4])

@@ -1,36 +1,17 @@
 import { MqError } from '../../../base/errors.ts'
-import { loadZstd, mayLoadZstd } from '../../../base/host/real/optional-codecs.ts'
 import { CANDIDATES_MAX } from '../../../protocol/batch/header-choice.ts'
 import { isSystemName, nameHashOf } from '../../../protocol/batch/header-names.ts'
 import { HEADER_ORDER, isOrderMark } from '../../../protocol/batch/header-order.ts'
-import { int32At } from '../../../protocol/bytes/big-endian.ts'
 import { ByteView, copyBytes } from '../../../protocol/bytes/byte-view.ts'
 import { putVarint, VarintReader, varintBytes } from '../../../protocol/bytes/varint.ts'
 import { decompressBody } from '../../../protocol/message/message-body.ts'
 import { PROPERTIES_MAX, PropertyScan } from '../../../protocol/message/property-scan.ts'
 import { RecordExtras } from '../../../protocol/message/record-extras.ts'
 import type { RecordScan } from '../../../protocol/message/record-scan.ts'
-import { compressionOf, MessageSysFlag } from '../../../protocol/message/sys-flag.ts'
+import { MessageSysFlag } from '../../../protocol/message/sys-flag.ts'
 import { PLAIN_BODY_BYTES_MAX } from '../../../protocol/model/body-limits.ts'
 
 const NULL = -1
-
-/** Position of sysFlag in a record of the log, which begins with its size. */
-const SYS_FLAG_AT = 36
-
-/** Returns a promise if a codec must be loaded before `RecordContent` can read these messages. */
-export function codecsFor({
-  buffer,
-  bytes,
-}: {
-  readonly buffer: Buffer
-  readonly bytes: number
-}): Promise<void> | undefined {
-  if (!mayLoadZstd()) return undefined
-  for (let at = 0; at < bytes; at += int32At(buffer, at))
-    if (compressionOf(int32At(buffer, at + SYS_FLAG_AT)) === 'zstd') return loadZstd()
-  return undefined
-}
 
 /**
  * The key, value and headers of a stored message, as a record of Kafka has them. It is the reverse of `StoredForm`,
