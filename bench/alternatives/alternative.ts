@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { freePorts } from '../../test/harness/free-ports.ts'
 import { benchDir } from '../measure/paths.ts'
 import { mavenPackage } from '../peer/maven.ts'
+import { type Properties, writeProperties } from '../peer/properties.ts'
 import { Remoting } from '../peer/remoting.ts'
 import { type PlansOptions, plansOf } from '../peer/server-plans.ts'
 import { type ServerCommand, ServerProcesses } from '../peer/server-processes.ts'
@@ -141,6 +142,7 @@ export function kafkaClasspath(): string {
 /** Kafka with one node. Its topics have `KAFKA_PARTITIONS`, and its command has the port for clients. */
 export async function kafka(
   options: Pick<PlansOptions, 'flushDiskType' | 'storeParent'>,
+  more: Properties = {},
 ): Promise<Alternative> {
   const classpath = kafkaClasspath()
   const processes = new ServerProcesses(options.storeParent, 'kafka')
@@ -150,8 +152,11 @@ export async function kafka(
   const settings = {
     'process.roles': 'broker,controller',
     'node.id': 1,
-    listeners: `PLAINTEXT://127.0.0.1:${port},CONTROLLER://127.0.0.1:${controllerPort}`,
-    'advertised.listeners': `PLAINTEXT://127.0.0.1:${port}`,
+    listeners: `CLIENTS://127.0.0.1:${port},CONTROLLER://127.0.0.1:${controllerPort}`,
+    'advertised.listeners': `CLIENTS://127.0.0.1:${port}`,
+    'listener.security.protocol.map': 'CLIENTS:PLAINTEXT,CONTROLLER:PLAINTEXT',
+    'inter.broker.listener.name': 'CLIENTS',
+    'group.initial.rebalance.delay.ms': 0,
     'controller.listener.names': 'CONTROLLER',
     'controller.quorum.voters': `1@127.0.0.1:${controllerPort}`,
     'log.dirs': join(processes.dir, 'log'),
@@ -162,8 +167,7 @@ export async function kafka(
     'auto.create.topics.enable': true,
     ...(sync && { 'log.flush.interval.messages': 1 }),
   }
-  const lines = Object.entries(settings).map(([name, value]) => `${name}=${value}\n`)
-  writeFileSync(file, lines.join(''))
+  writeProperties(file, { ...settings, ...more })
   const jvm = [
     'java',
     '-Xms1g',

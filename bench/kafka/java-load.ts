@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { kafkaClasspath } from '../alternatives/alternative.ts'
@@ -12,6 +13,8 @@ import { interrupted } from '../peer/interruption.ts'
 export interface LoadedServer {
   readonly port: number
   readonly pids: readonly number[]
+  /** Contains its store. */
+  readonly dir: string
 }
 
 /** Figures of one window. */
@@ -22,6 +25,8 @@ export interface WindowFigures {
   readonly clientCpuUsPerMessage: number
   /** CPU time that neither client nor server has used, in seconds. */
   readonly otherCpuS: number
+  /** Growth of the store with all its indexes, per record. 0 unless the load has asked for it. */
+  readonly diskBytes: number
   /** Of the server, at the end of the window. */
   readonly rssMiB: number
 }
@@ -31,6 +36,9 @@ interface Line {
   readonly begin?: string
   readonly end?: string
   readonly result?: string
+  /** Whether the load continues only after a byte on its input. */
+  readonly waits?: boolean
+  readonly isOfDisk?: boolean
   readonly count: number
   readonly seconds: number
 }
@@ -40,6 +48,7 @@ interface Reading {
   readonly jitS: number
   readonly clientS: number
   readonly machineS: number
+  readonly diskBytes: number
   readonly rssMiB: number
 }
 
@@ -51,7 +60,7 @@ interface Reading {
  */
 export async function javaLoad<Own>(
   file: string,
-  { pids, port }: LoadedServer,
+  { dir, pids, port }: LoadedServer,
   words: readonly (string | number)[],
 ): Promise<(window: string) => WindowFigures & Own> {
   const jvm = ['-Xms512m', '-Xmx512m', '-XX:+UseParallelGC', '-cp', kafkaClasspath()]
@@ -59,12 +68,13 @@ export async function javaLoad<Own>(
     'java',
     [...jvm, join(benchDir, 'kafka', file), `127.0.0.1:${port}`, ...words.map(String)],
     {
-      stdio: ['ignore', 'pipe', 'inherit'],
+      stdio: ['pipe', 'pipe', 'inherit'],
       signal: interrupted,
-      timeout: 600_000,
+      timeout: 1_800_000,
     },
   )
-  const read = (): Reading => ({
+  const read = ({ isOfDisk }: Line): Reading => ({
+    diskBytes: isOfDisk ? allocatedBytes(dir) : 0,
     serverS: cpuS(pids),
     clientS: cpuS([child.pid ?? 0]),
     machineS: machineBusyS(),
@@ -72,12 +82,15 @@ export async function javaLoad<Own>(
     rssMiB: memoryMiB(pids, 'VmRSS'),
   })
   const windows = new Map<string, WindowFigures & Own>()
-  let [first, last] = [read(), read()]
+  // windows can contain others
+  const readings: Reading[] = []
   createInterface(child.stdout).on('line', (text) => {
     const line = JSON.parse(text) as Line & Own
-    if (line.begin) first = read()
-    else if (line.end) last = read()
-    else if (line.result) windows.set(line.result, { ...line, ...figuresOf(line, first, last) })
+    if (line.result) {
+      const [first, last] = readings.splice(-2) as [Reading, Reading]
+      windows.set(line.result, { ...line, ...figuresOf(line, first, last) })
+    } else readings.push(read(line))
+    if (line.waits) child.stdin.write('\n')
   })
   const [code] = await once(child, 'close')
   if (code !== 0) throw new Error(`${file} has ended with the code ${code}`)
@@ -91,6 +104,16 @@ function figuresOf({ count, seconds }: Line, first: Reading, last: Reading): Win
     cpuUsPerMessage: ((serverS - (last.jitS - first.jitS)) / count) * 1e6,
     clientCpuUsPerMessage: (clientS / count) * 1e6,
     otherCpuS: last.machineS - first.machineS - serverS - clientS,
+    diskBytes: (last.diskBytes - first.diskBytes) / count,
     rssMiB: last.rssMiB,
   }
+}
+
+/** Counts blocks, because both servers have sparse files. */
+function allocatedBytes(dir: string): number {
+  const names = readdirSync(dir, { recursive: true, encoding: 'utf8' })
+  return names.reduce(
+    (sum, name) => sum + 512 * (statSync(join(dir, name), { throwIfNoEntry: false })?.blocks ?? 0),
+    0,
+  )
 }

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { freePorts } from '../../test/harness/free-ports.ts'
 import { MAIN } from '../../test/harness/server-process.ts'
-import { writeProperties } from './properties.ts'
+import { type Properties, writeProperties } from './properties.ts'
 import { groupCommands, raftMembers } from './raft-members.ts'
 import type { PlanOptions, ServerPlan } from './server-plan.ts'
 import { type ServerCommand, ServerProcesses } from './server-processes.ts'
@@ -54,9 +54,13 @@ export function withGrpcPort(plan: ServerPlan, port: number): ServerPlan {
 }
 
 /** The plan of `ternmqPlan` without a slave, with this port for Kafka's clients. */
-export function withKafkaPort(plan: ServerPlan, port: number, partitions: number): ServerPlan {
+export function withKafkaPort(plan: ServerPlan, port: number, settings: Properties): ServerPlan {
   const [command] = plan.commands
-  const flags = ['--kafka-listen-port', String(port), `kafkaNumPartitions=${partitions}`]
+  const flags = [
+    '--kafka-listen-port',
+    String(port),
+    ...Object.entries(settings).map((each) => each.join('=')),
+  ]
   return { ...plan, commands: [{ ...command, argv: [...command.argv, ...flags] }] }
 }
 

@@ -1,0 +1,46 @@
+import { javaLoad, type WindowFigures } from './java-load.ts'
+import type { LoadOptions } from './producer-load.ts'
+import { CA_FILE } from './secure-settings.ts'
+import type { Shape } from './shapes.ts'
+
+interface Fetched {
+  /** What a consumer has received over the network, per record. */
+  readonly fetchedBytes: number
+}
+
+export interface ShapeFigures {
+  readonly name: string
+  readonly diskBytes: number
+  readonly produce: WindowFigures
+  /** Per delivery. */
+  readonly backlog: WindowFigures & Fetched
+  /** The CPU time is per record, with its producer and all its deliveries. */
+  readonly live: (WindowFigures & Fetched) | undefined
+}
+
+/**
+ * Runs ShapeLoad.java.
+ * @param shapes all or none must be secure, like the server
+ * @throws Error if a record is refused, or a consumer does not get what was sent
+ */
+export async function shapeLoad(
+  options: LoadOptions,
+  shapes: readonly Shape[],
+  isTernmq: boolean,
+): Promise<ShapeFigures[]> {
+  const words = shapes.map((shape) => {
+    const { batchBytes, codec, groups, livePerS, name, partitions, sizeBytes, topics } = shape
+    const config = isTernmq && !shape.hasKeyIndex ? 'ternmq.key.index=false' : ''
+    return [name, topics, partitions, sizeBytes, codec, batchBytes, groups, livePerS, config].join(';')
+  })
+  const ca = shapes.some(({ isSecure }) => isSecure) ? CA_FILE : ''
+  const times = [options.warmS, options.laterWarmS, options.windowS]
+  const window = await javaLoad<Fetched>('ShapeLoad.java', options, [ca, ...times, ...words])
+  return shapes.map(({ livePerS, name }) => ({
+    name,
+    diskBytes: window(`${name}: disk`).diskBytes,
+    produce: window(`${name}: produce`),
+    backlog: window(`${name}: backlog`),
+    live: livePerS > 0 ? window(`${name}: live`) : undefined,
+  }))
+}
