@@ -261,6 +261,7 @@ describe('ternmq namesrv and ternmq broker', () => {
     const folder = ['--store-path-root-dir', join(dir, 'namesrv')]
     const namesrv = new ServerProcess(t, ['namesrv', '--namesrv-port', String(port), ...folder])
     await until(async () => (await ask()).status === 200)
+    assert.equal((await broker.logged('ready')).registrationProblem, undefined)
     // clients still have its routes
     await namesrv.stop('SIGTERM')
     assert.equal((await ask()).status, 200)

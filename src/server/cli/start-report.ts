@@ -1,10 +1,29 @@
-import type { Endpoint, Logger } from '../../base/host.ts'
+import type { Clock, Endpoint, Logger } from '../../base/host.ts'
 import { dialText } from '../config/addresses.ts'
 import type { LogOutput } from './log-output.ts'
 import { dashboardAddress, type Started, type StartedPort, startupBanner } from './startup-banner.ts'
 
-/** Prints what has been started: a banner for people, or a line of the log for programs. */
-export function reportStart(started: Started, log: Logger, output: LogOutput): void {
+const READY_POLL_MS = 250
+
+interface Parts {
+  readonly clock: Clock
+  readonly log: Logger
+  readonly output: LogOutput
+  readonly isReady: () => Promise<boolean>
+}
+
+/** Prints what has been started. Scripts wait for `ready`, so a broker that registers later prints it again then. */
+export function reportStart(started: Started, parts: Parts): void {
+  const check = async (): Promise<void> => {
+    if (await parts.isReady()) print({ ...started, registrationProblem: undefined }, parts)
+    else parts.clock.after(READY_POLL_MS, () => void check())
+  }
+  print(started, parts)
+  if (started.registrationProblem !== undefined) void check()
+}
+
+/** A banner for people, or a line of the log for programs. */
+function print(started: Started, { log, output }: Parts): void {
   if (output.isText) {
     output.print(startupBanner(started))
     return

@@ -262,7 +262,7 @@ function handshakesOf({ clock, log }: Host, { tls }: System): TlsHandshakes | un
 
 /** Tells the user or the supervisor what has been started. */
 async function announceStart(
-  { config: { protocols, values }, log, output, running }: Starting,
+  { config: { protocols, values }, host, log, output, running }: Starting,
   system: System,
   plans: readonly BrokerPlan[],
 ): Promise<void> {
@@ -280,7 +280,11 @@ async function announceStart(
   // a member is not ready before its group has a leader, which its supervisor waits for
   if (process.connected && values.enableDLegerCommitLog)
     log.info({ broker, ...endpointsOf(ports), http }, 'listening')
-  else reportStart(started, log, output)
+  else {
+    const isReady = async (): Promise<boolean> =>
+      (members.length > 0 ? await problemOfBrokers(running) : problemOf(system)) === undefined
+    reportStart(started, { clock: host.clock, log, output, isReady })
+  }
   const addresses = Object.fromEntries(ports.map((port) => [port.protocol.name, port.addresses]))
   if (process.connected) process.send?.({ addresses } satisfies BrokerStarted)
 }
