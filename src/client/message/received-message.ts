@@ -90,7 +90,7 @@ export class ReceivedMessage {
   /**
    * The body as it was sent.
    * @throws ClientError badRecord when it cannot be decompressed, notSupported when the codec is
-   *   missing: lz4 requires the package lz4-napi, zstd requires Node.js 22.15
+   *   missing: lz4 requires the package lz4-napi, zstd requires Node.js 22.15 or @bokuweb/zstd-wasm
    */
   get body(): Buffer {
     this.#body ??= this.#decompressed()

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test'
 import { optionalCodec } from '../../base/host/real/optional-codecs.ts'
 import { COMPRESSION_FLAGS, compressBody, decompressBody } from './message-body.ts'
 
-/** Zstandard requires Node.js 22.15. */
+/** Zstandard requires Node.js 22.15 or a package. */
 const here = (['zlib', 'lz4', 'zstd'] as const).filter((name) => name !== 'zstd' || optionalCodec('zstd'))
 
 const TEXT = 'RocketMQ '.repeat(60)
@@ -41,7 +41,7 @@ describe('message body', () => {
   it('names the missing package for an unavailable codec', { skip: here.includes('zstd') }, () => {
     assert.throws(() => compressBody(Buffer.alloc(10_000), 'zstd'), {
       kind: 'notSupported',
-      message: 'zstd compression requires Node.js 22.15 or 23.8 or later',
+      message: 'zstd compression requires Node.js 22.15 or the package @bokuweb/zstd-wasm',
     })
   })
 })

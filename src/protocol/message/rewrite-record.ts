@@ -19,7 +19,7 @@ export function rewriteRecord(
 ): Buffer {
   const { buffer, propertiesAt } = record
   const propertiesEnd = crcPropertyAt(buffer, propertiesAt, record.propertiesEnd)
-  draft.hasCrc = propertiesEnd < record.propertiesEnd
+  draftHeader(draft, record)
   const isOpenEnded = property !== '' && propertiesEnd > propertiesAt && buffer[propertiesEnd - 1] !== 2
   draft.properties = Buffer.concat([
     buffer.subarray(propertiesAt, propertiesEnd),
@@ -28,18 +28,42 @@ export function rewriteRecord(
   draft.propertiesEnd = draft.properties.length
   draft.topic = topic
   draft.queueId = queueId
-  draft.flag = record.flag
-  draft.queueOffset = record.queueOffset
-  draft.sysFlag = record.sysFlag & ~HOST_BITS
-  draft.bornTimestampMs = record.bornTimestampMs
-  draft.bornHost = hostOf(buffer, record.bornHostAt, record.sysFlag & MessageSysFlag.BORN_HOST_V6)
-  draft.storeTimestampMs = record.storeTimestampMs
-  draft.storeHost = hostOf(buffer, record.storeHostAt, record.sysFlag & MessageSysFlag.STORE_HOST_V6)
-  draft.reconsumeTimes = record.reconsumeTimes
-  draft.preparedTransactionOffset = record.preparedTransactionOffset
   draft.body = buffer
   draft.bodyAt = record.bodyAt
   draft.bodyEnd = record.bodyEnd
+  return drafted(record)
+}
+
+/** Returns a copy of a record with another body. */
+export function recordWithBody(record: RecordScan, body: Buffer): Buffer {
+  const { buffer, propertiesAt, propertiesEnd } = record
+  draftHeader(draft, record)
+  draft.topic = buffer.subarray(record.topicAt, record.topicEnd)
+  draft.properties = buffer.subarray(propertiesAt, crcPropertyAt(buffer, propertiesAt, propertiesEnd))
+  draft.propertiesEnd = draft.properties.length
+  draft.body = body
+  draft.bodyAt = 0
+  draft.bodyEnd = body.length
+  return drafted(record)
+}
+
+/** Gives a draft all fields of a record but body, topic and properties. Its hosts are views of the record. */
+export function draftHeader(target: RecordDraft, record: RecordScan): void {
+  const { buffer, propertiesAt, propertiesEnd } = record
+  target.hasCrc = crcPropertyAt(buffer, propertiesAt, propertiesEnd) < propertiesEnd
+  target.queueId = record.queueId
+  target.flag = record.flag
+  target.queueOffset = record.queueOffset
+  target.sysFlag = record.sysFlag & ~HOST_BITS
+  target.bornTimestampMs = record.bornTimestampMs
+  target.bornHost = hostOf(buffer, record.bornHostAt, record.sysFlag & MessageSysFlag.BORN_HOST_V6)
+  target.storeTimestampMs = record.storeTimestampMs
+  target.storeHost = hostOf(buffer, record.storeHostAt, record.sysFlag & MessageSysFlag.STORE_HOST_V6)
+  target.reconsumeTimes = record.reconsumeTimes
+  target.preparedTransactionOffset = record.preparedTransactionOffset
+}
+
+function drafted(record: RecordScan): Buffer {
   const rewritten = Buffer.allocUnsafe(draft.bytes)
   draft.put(rewritten, 0, record.physicalOffset)
   return rewritten

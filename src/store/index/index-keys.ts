@@ -1,14 +1,26 @@
+import { MqError } from '../../base/errors.ts'
+import { BatchAt } from '../../protocol/batch/batch-layout.ts'
 import { HeaderChoice, isPlainKey } from '../../protocol/batch/header-choice.ts'
-import type { RecordWalk } from '../../protocol/batch/record-walk.ts'
-import { byteAt } from '../../protocol/bytes/big-endian.ts'
+import { RecordWalk } from '../../protocol/batch/record-walk.ts'
+import {
+  INDEXED,
+  INFLATED_BYTES_MAX,
+  kafkaBatchOf,
+  recordsOf,
+  rocketmqBatchOf,
+} from '../../protocol/batch/stored-batch.ts'
+import { byteAt, int32At } from '../../protocol/bytes/big-endian.ts'
 import { javaHashCode, javaHashCodeOfUtf8 } from '../../protocol/bytes/java-hash.ts'
-import type { PropertyScan } from '../../protocol/message/property-scan.ts'
+import { BatchWalk } from '../../protocol/message/message-batch.ts'
+import { PropertyScan } from '../../protocol/message/property-scan.ts'
+import type { RecordScan } from '../../protocol/message/record-scan.ts'
 
 const SPACE = 32
 const LETTER_T = 84
 const NUMBER_SIGN = 35
 
 const headers = new HeaderChoice()
+const ofEntry = new PropertyScan()
 
 /** Where in `hashes` a hash with these low bits was added last. Only a hint, so all instances share it. */
 const lastPlaces = new Int32Array(1024)
@@ -48,6 +60,46 @@ export class IndexKeys {
    */
   collect(topicHash: number, properties: PropertyScan, others = properties, tagged = properties): void {
     this.count = 0
+    this.#addAll(topicHash, properties, others, tagged)
+  }
+
+  /**
+   * Like `collect`, for a record of the log, which may be a batch.
+   * @param properties those of the record
+   */
+  collectStored(topicHash: number, record: RecordScan, properties: PropertyScan): void {
+    this.collect(topicHash, properties)
+    if (!record.isBatch) return
+    try {
+      const entries = rocketmqBatchOf(record)
+      if (entries) this.#addEntries(topicHash, entries)
+      const batch = properties.find(INDEXED) < 0 ? undefined : kafkaBatchOf(record)
+      if (batch) this.#addRecords(topicHash, batch)
+    } catch (error) {
+      // a machine that lacks a codec must still recover and copy its log. Readers of the batch report the error
+      if (!(error instanceof MqError)) throw error
+    }
+  }
+
+  /** Adds the keys of a message of a RocketMQ batch, whose properties are in `[at, end)`. */
+  addEntry(topicHash: number, buffer: Buffer, at: number, end: number): void {
+    ofEntry.read(buffer, at, end)
+    this.#addAll(topicHash, ofEntry, ofEntry, ofEntry)
+  }
+
+  #addEntries(topicHash: number, entries: Buffer): void {
+    const walk = new BatchWalk()
+    walk.begin(entries)
+    while (walk.next()) this.addEntry(topicHash, entries, walk.propertiesAt, walk.propertiesEnd)
+  }
+
+  #addRecords(topicHash: number, batch: Buffer): void {
+    const records = recordsOf(batch, INFLATED_BYTES_MAX)
+    const walk = new RecordWalk(true).begin(records, 0, records.length, int32At(batch, BatchAt.COUNT))
+    while (walk.next()) this.addRecord(topicHash, walk)
+  }
+
+  #addAll(topicHash: number, properties: PropertyScan, others: PropertyScan, tagged: PropertyScan): void {
     const unique = properties.find('UNIQ_KEY')
     if (unique >= 0)
       this.#add(topicHash, properties.buffer, properties.valueAt(unique), properties.valueEnd(unique))

@@ -53,7 +53,7 @@ export const sending = {
   },
 
   async compression() {
-    const codecs = process.versions.node.startsWith('20.') ? ['zlib', 'lz4'] : ['zlib', 'lz4', 'zstd']
+    const codecs = ['zlib', 'lz4', 'zstd']
     const [there, back] = [await newTopic('sdk-compressed', 1), await newTopic('sdk-compressed-back', 1)]
     const { seen } = collect({ group: 'sdk-compressed-back', topic: back })
     for (const compression of codecs) {
@@ -66,8 +66,6 @@ export const sending = {
     const kinds = new Map(seen.map(({ tag, text, sysFlag }) => [tag, [text, (sysFlag >> 8) & 7]]))
     for (const [index, compression] of codecs.entries())
       assert.deepEqual(kinds.get(compression), [`${compression} `.repeat(3000), [3, 1, 2][index]])
-    if (codecs.length === 2)
-      assert.throws(() => client.producer({ compression: 'zstd' }), { code: 'notSupported' })
   },
 
   async delay() {

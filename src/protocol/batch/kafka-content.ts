@@ -1,0 +1,59 @@
+import { int32At, int64At, uint16At } from '../bytes/big-endian.ts'
+import { ProducerMark, ProducerMarkWriter } from '../message/producer-mark.ts'
+import type { PropertyScan } from '../message/property-scan.ts'
+import type { RecordDraft } from '../message/record-draft.ts'
+import type { BatchContent } from './batch-content.ts'
+import { BatchAt, BatchFlag } from './batch-layout.ts'
+import { RecordWalk } from './record-walk.ts'
+import { StoredForm } from './stored-form.ts'
+
+const walk = new RecordWalk(true)
+const mark = new ProducerMark()
+let form: StoredForm | undefined
+
+/** The records of a Kafka batch, as the messages that a topic without whole batches stores for them. */
+export class KafkaContent implements BatchContent {
+  readonly bytes: number
+  readonly #records: Buffer
+  /** Position of each record; -1 if it was removed. */
+  readonly #starts: Int32Array
+  readonly #hasAppendTime: boolean
+  readonly #timeMs: number
+  readonly #marks: ProducerMarkWriter | undefined
+
+  /**
+   * @param records those of the batch without their compression, in memory that does not change
+   * @param properties those of the stored batch
+   * @throws BatchFault
+   */
+  constructor(batch: Buffer, properties: PropertyScan, records: Buffer) {
+    const count = int32At(batch, BatchAt.LAST_OFFSET_DELTA) + 1
+    this.#records = records
+    this.#starts = new Int32Array(count).fill(-1)
+    this.bytes = records.buffer.byteLength + this.#starts.byteLength
+    walk.begin(records, 0, records.length, int32At(batch, BatchAt.COUNT))
+    while (walk.next()) this.#starts[walk.offsetDelta] = walk.end - walk.bytes
+    this.#hasAppendTime = (uint16At(batch, BatchAt.ATTRIBUTES) & BatchFlag.APPEND_TIME) !== 0
+    this.#timeMs = int64At(batch, this.#hasAppendTime ? BatchAt.MAX_TIME : BatchAt.BASE_TIME)
+    if (!mark.read(properties)) return
+    const { epoch, kind, producerId, sequence: firstSequence } = mark
+    this.#marks = new ProducerMarkWriter()
+    this.#marks.begin({ count, epoch, firstSequence, producerId, isTransactional: kind === 'transactional' })
+  }
+
+  has(index: number): boolean {
+    return (this.#starts[index] ?? -1) >= 0
+  }
+
+  fill(draft: RecordDraft, index: number): void {
+    walk.begin(this.#records, this.#starts[index] as number, this.#records.length, 1).next()
+    form ??= new StoredForm()
+    form.set(walk)
+    draft.bornTimestampMs = this.#timeMs + (this.#hasAppendTime ? 0 : walk.timeDelta)
+    draft.body = form.body
+    draft.bodyAt = form.bodyAt
+    draft.bodyEnd = form.bodyEnd
+    draft.properties = form.properties
+    draft.propertiesEnd = this.#marks?.put(form.properties, form.propertiesEnd, index) ?? form.propertiesEnd
+  }
+}

@@ -1,0 +1,69 @@
+import { BATCH_ENTRY_BYTES_MIN, BatchWalk } from '../message/message-batch.ts'
+import { PropertyName } from '../message/message-properties.ts'
+import { PropertyScan } from '../message/property-scan.ts'
+import { PROPERTIES_BYTES_MAX, type RecordDraft } from '../message/record-draft.ts'
+import type { BatchContent } from './batch-content.ts'
+
+const SEPARATOR = 2
+const OF_BATCH = [PropertyName.INNER_NUM, PropertyName.INNER_BASE, PropertyName.CRC32]
+
+const walk = new BatchWalk()
+const own = new PropertyScan()
+let joined: Buffer | undefined
+
+/**
+ * The messages of a RocketMQ batch. Each gets those properties of the batch that it lacks. Compaction leaves an
+ * entry without body and properties in the place of a message.
+ */
+export class RocketmqContent implements BatchContent {
+  readonly bytes: number
+  readonly #entries: Buffer
+  /** Position of each entry; -1 if it was removed. */
+  readonly #starts: number[] = []
+  readonly #shared = new Map<string, Buffer>()
+
+  /**
+   * @param entries in the format of `BatchWalk`, in memory that does not change
+   * @param properties those of the stored batch
+   * @throws MqError messageIllegal
+   */
+  constructor(entries: Buffer, properties: PropertyScan) {
+    this.#entries = entries
+    walk.begin(entries)
+    for (let at = 0; walk.next(); at = walk.propertiesEnd)
+      this.#starts.push(walk.propertiesEnd - at > BATCH_ENTRY_BYTES_MIN ? at : -1)
+    this.bytes = entries.length + 8 * this.#starts.length
+    for (let index = 0; index < properties.count; index++) {
+      if (properties.isAnyOf(index, OF_BATCH)) continue
+      const pair = properties.buffer.subarray(properties.pairAt(index), properties.valueEnd(index))
+      this.#shared.set(pair.toString('latin1', 0, pair.indexOf(1)), Buffer.from(pair))
+      this.bytes += pair.length
+    }
+  }
+
+  has(index: number): boolean {
+    return (this.#starts[index] ?? -1) >= 0
+  }
+
+  fill(draft: RecordDraft, index: number): void {
+    const entries = this.#entries
+    walk.begin(entries, this.#starts[index])
+    walk.next()
+    own.read(entries, walk.propertiesAt, walk.propertiesEnd)
+    joined ??= Buffer.allocUnsafeSlow(PROPERTIES_BYTES_MAX)
+    let end = entries.copy(joined, 0, walk.propertiesAt, walk.propertiesEnd)
+    for (const [name, pair] of this.#shared) {
+      // only RocketMQ stores a batch without checking for this room
+      if (own.find(name) >= 0 || end + pair.length + 2 > joined.length) continue
+      if (end > 0 && joined[end - 1] !== SEPARATOR) joined[end++] = SEPARATOR
+      end += pair.copy(joined, end)
+      joined[end++] = SEPARATOR
+    }
+    draft.flag = walk.flag
+    draft.body = entries
+    draft.bodyAt = walk.bodyAt
+    draft.bodyEnd = walk.bodyEnd
+    draft.properties = joined
+    draft.propertiesEnd = end
+  }
+}
