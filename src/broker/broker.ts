@@ -58,6 +58,8 @@ import { RetainedRecords } from './retention/retained-records.ts'
 import { StartMover } from './retention/start-mover.ts'
 import { timeSwitches } from './retention/time-switches.ts'
 import { TopicPolicies } from './retention/topic-policies.ts'
+import { TopicRetention } from './retention/topic-retention.ts'
+import { TopicSizes } from './retention/topic-sizes.ts'
 import { MessageRetry } from './retry/message-retry.ts'
 import { RetryOwners } from './retry/retry-owners.ts'
 import { BatchSender } from './send/batch-sender.ts'
@@ -92,7 +94,7 @@ interface BrokerParts extends LifecycleParts {
 export class Broker extends Lifecycle {
   readonly topics = new TopicTable(this.settings, this.role, this.store, this.host)
   readonly mappings = new QueueMappings(this.host.clock)
-  readonly policies = new TopicPolicies()
+  readonly policies = new TopicPolicies(() => this.store.features.state.level)
   readonly groups = new SubscriptionGroupTable(this.settings, this.host.clock)
   readonly offsets = new ConsumerOffsets(this.host.clock, this.addWork)
   readonly offsetChanges = new OffsetChanges(this.host.clock)
@@ -114,7 +116,10 @@ export class Broker extends Lifecycle {
   readonly stats: BrokerStats
   readonly producers: Producers
   readonly retained: RetainedRecords
+  readonly topicRetention: TopicRetention
   readonly views: QueueViews
+  readonly sizes: TopicSizes
+  readonly startMover: StartMover
   readonly sender: MessageSender
   readonly dedup: Deduplication
   readonly copier: MessageCopier
@@ -172,16 +177,20 @@ export class Broker extends Lifecycle {
     this.producers = new Producers({ ...base, storeHost: () => this.sender.storeHost })
     this.retained = new RetainedRecords({ ...base, log: new SparseLog(log, clock) })
     const { retained, producers, stats } = this
+    this.topicRetention = new TopicRetention({ topics, policies, starts: retained.starts })
     this.views = new QueueViews({
       store,
       transactions: producers,
       topicStarts: retained.starts,
+      hasOneScope: this.topicRetention.hasOneScope,
       sources: [retained],
       scopeOf: (group) => claims.scopeOf(group),
     })
     this.messages = new MessageQuery(store, this.producers)
     this.retryOwners = new RetryOwners({ ...base, messages: this.messages, log: new SparseLog(log, clock) })
     const core = { ...base, retained, producers, stats, views: this.views, retryOwners: this.retryOwners }
+    this.sizes = new TopicSizes(core)
+    this.startMover = new StartMover({ ...core, sizes: this.sizes })
 
     this.sender = new MessageSender({ ...core, random: random.fork('sender'), processId: parts.processId })
     this.dedup = new Deduplication(core)
@@ -235,7 +244,7 @@ export class Broker extends Lifecycle {
     // replicas get the tables in this order, and features start and stop in it
     this.register({ tables: [topics, policies.table, retained.starts.table, mappings, groups, offsets] })
     this.register({ tables: [this.offsetChanges] }, new Leftovers({ ...core, pops: this.pops }))
-    this.register(this.tableCopies.feature, new StartMover(core), compactor, offsetsAhead(core))
+    this.register(this.tableCopies.feature, this.startMover, compactor, offsetsAhead(core))
     this.register(timeSwitches(core), systemNames(core), this.closingQueues, this.stats)
     this.register(this.delays, this.timers, this.transactions, this.dedup, consumerFilters)
     this.register(this.pulls, this.pops, this.popRequests, this.popNotifications, this.requestModes)

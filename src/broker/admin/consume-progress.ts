@@ -5,6 +5,7 @@ import type { QueueTimeSpan } from '../../protocol/body/consume-time-span.ts'
 import type { QueueMove } from '../../protocol/body/offset-moves.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import { poppedTopicOf } from '../../protocol/model/names.ts'
+import { reservedMsOf } from '../../store/retention/retention-plan.ts'
 import type { Broker } from '../broker.ts'
 import { sortedInSlices } from '../metadata/metadata-page.ts'
 import type { Topic } from '../metadata/topic-table.ts'
@@ -12,7 +13,7 @@ import type { VisibleNames } from '../metadata/visible-names.ts'
 import type { GroupTopicState } from '../offsets/consumer-offsets.ts'
 import { storedMsAt } from '../offsets/stored-time.ts'
 import { isSubscribed } from '../offsets/unread.ts'
-import { hasOwnRetention, ownRetentionMs } from '../retention/retained-records.ts'
+import { keptMsOf } from '../retention/retention-rule.ts'
 
 /**
  * Higher than all offsets. Means that a group needs no correction (RocketMQ returns Java's
@@ -191,9 +192,10 @@ export class ConsumeProgress {
 
   /** How long a group can read the records of a topic. Undefined: as long as the log has them. */
   retentionMs(group: string, topic: string): number | undefined {
-    const { policies, views } = this.#broker
+    const { policies, store, views } = this.#broker
     const policy = policies.of(topic)
-    return hasOwnRetention(policy) && views.scopeOf(group) === 'topic' ? ownRetentionMs(policy) : undefined
+    const applies = policy.ownsExpiry && (policy.isAdopted || views.scopeOf(group) === 'topic')
+    return applies ? keptMsOf(policy, reservedMsOf(store.settings.retention)) : undefined
   }
 
   /**

@@ -7,9 +7,11 @@ import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import { isDlqTopic, isRetryTopic, SystemTopic } from '../../protocol/model/names.ts'
 import { isValidPermission } from '../../protocol/model/permission.ts'
 import { physicalQueueCount, type QueueMapping } from '../../protocol/model/queue-mapping.ts'
+import { RESERVE_TIME, RETENTION_MS } from '../../protocol/model/reserve-time.ts'
 import { TOPIC_QUEUES_MAX, type TopicConfig } from '../../protocol/model/topic-config.ts'
 import type { Broker } from '../broker.ts'
 import { storedMsAt } from '../offsets/stored-time.ts'
+import type { NamedSettings, SettingsChange } from '../retention/topic-retention.ts'
 import { shuttingDown } from '../shutting-down.ts'
 import { nextMapping } from '../static-topics/mapping-rules.ts'
 
@@ -21,10 +23,7 @@ const END_QUEUES_PER_SLICE = 16_384
 
 const UNUSED_QUEUE: TopicOffset = { minOffset: 0, maxOffset: 0, lastUpdateTimestamp: 0 }
 
-export interface TopicChange extends TopicConfig {
-  /** Replaces all settings of its `TopicPolicy`. The caller has checked the values. */
-  readonly policy?: ReadonlyMap<string, string> | undefined
-}
+export interface TopicChange extends TopicConfig, SettingsChange {}
 
 /** Operations of admins on topics (docs/protocol/requests.md#administration). */
 export class TopicAdmin {
@@ -41,24 +40,23 @@ export class TopicAdmin {
    * @throws MqError invalidParameter
    */
   *putting(wanted: readonly TopicChange[]): Steps {
-    const { policies, topics } = this.#broker
-    let reserving: TopicConfig | undefined
+    const { policies, topicRetention, topics } = this.#broker
     yield* forPartsInSteps(yield* this.checking(wanted), (part) => {
       // another admin may have changed them since the check
       const changed = part.flatMap((each) => this.#changeOf(each) ?? [])
       // the policies first: a compacted topic must never exist without its own
+      const timed: string[] = []
       for (const each of part) {
         const settings = this.#policyChangeOf(each)
-        if (settings) policies.set(each.topicName, settings)
+        if (!settings) continue
+        const before = policies.of(each.topicName).configs.get(RETENTION_MS)
+        policies.set(each.topicName, settings.configs, settings.named)
+        if (settings.named.includes(RETENTION_MS) || settings.configs.get(RETENTION_MS) !== before)
+          timed.push(each.topicName)
       }
       if (changed.length > 0) topics.putAll(changed)
-      reserving ??= changed.find(({ attributes }) => attributes.has('reserve.time'))
+      for (const topic of timed) topicRetention.dropOutdatedAttribute(topic)
     })
-    if (reserving)
-      this.#broker.host.log.warn(
-        { topic: reserving.topicName },
-        'the attribute reserve.time has no effect: all topics keep their messages for fileReservedTime',
-      )
   }
 
   /**
@@ -93,8 +91,11 @@ export class TopicAdmin {
       throw new MqError('invalidParameter', `topic ${topicName} belongs to a group, and cannot be static`)
     const before = mappings.get(topicName)
     const next = nextMapping(before?.mapping, mapping, isForced)
+    const [config, policy] = [this.#configOf(wanted, next), this.#policyChangeOf(wanted)]
+    topics.checkName(topicName)
+    if (policy) this.#broker.policies.set(topicName, policy.configs, policy.named)
     // the registration that follows the change of the topic includes the mapping
-    topics.put(this.#configOf(wanted, next))
+    topics.put(config)
     mappings.put(next)
     for (const { id, physical } of before?.led ?? []) {
       if (mappings.get(topicName)?.find(id)?.newest.queueId === physical.queueId) continue
@@ -214,11 +215,18 @@ export class TopicAdmin {
   }
 
   /** Returns the new policy of a topic; undefined if it stays. */
-  #policyChangeOf({ policy, topicName }: TopicChange): ReadonlyMap<string, string> | undefined {
-    return policy && !isSameTable(policy, this.#broker.policies.of(topicName).configs) ? policy : undefined
+  #policyChangeOf(wanted: TopicChange): NamedSettings | undefined {
+    const { policies, topicRetention } = this.#broker
+    const next = topicRetention.settingsAfter(wanted)
+    return next.named.length === 0 && isSameTable(next.configs, policies.of(wanted.topicName).configs)
+      ? undefined
+      : next
   }
 
-  #configOf({ policy: _, ...wanted }: TopicChange, mapping: QueueMapping | undefined): TopicConfig {
+  #configOf(
+    { named: _named, policy: _policy, ...wanted }: TopicChange,
+    mapping: QueueMapping | undefined,
+  ): TopicConfig {
     const { perm, readQueueNums, topicName, writeQueueNums } = wanted
     // a static topic needs the queues of its segments, and may have none on a broker
     const needed = mapping && physicalQueueCount(mapping)
@@ -236,7 +244,10 @@ export class TopicAdmin {
         'invalidParameter',
         'MIXED message type is not supported: enableMixedMessageType is off',
       )
-    const current = this.#broker.topics.get(topicName)?.config.attributes
+    const known = this.#broker.topics.get(topicName)?.config
+    // a tool can remove the time that it was shown
+    const isShown = known && wanted.attributes.has(`-${RESERVE_TIME}`)
+    const current = (isShown ? this.#broker.topicRetention.withReserveTime(known) : known)?.attributes
     return { ...wanted, attributes: alterAttributes(topicAttributeRules, current, wanted.attributes) }
   }
 }

@@ -114,7 +114,8 @@ export class OffsetQueries {
    * (docs/protocol/requests.md#offsets-and-messages).
    */
   isYoung({ topic, queueId }: TopicQueue): boolean {
-    const entry = this.#store.queues.existing(topic, queueId)?.entrySync(0)
+    const view = this.#views.at({ topic, queueId })
+    const entry = view?.start === 0 ? view.queue.entrySync(0) : undefined
     const { hotDistanceBytes } = this.#store.settings.readLimits
     return entry !== undefined && this.#store.confirmedEnd - entry.physicalOffset <= hotDistanceBytes
   }

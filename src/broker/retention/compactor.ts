@@ -16,7 +16,7 @@ import { type Carry, CompactionJob, type JobParts } from './compaction-job.ts'
 import { RecordForm } from './record-form.ts'
 import type { Part } from './retained-format.ts'
 import { usedQueuesOf } from './retained-queues.ts'
-import { hasOwnRetention, type RetainedRecords } from './retained-records.ts'
+import type { RetainedRecords } from './retained-records.ts'
 import type { TopicPolicies } from './topic-policies.ts'
 
 /** How long the deletion of files waits for a run. A longer run continues in the background. */
@@ -147,8 +147,8 @@ export class Compactor implements BrokerFeature {
     const { retained, policies } = this.#parts
     const survey: Survey = { due: new Map(), at: minOffset, topic: '', keptBytes: 0 }
     yield* retained.parts.updating()
-    for (const [topic, policy] of policies.table.all) {
-      for (const queue of hasOwnRetention(policy) ? usedQueuesOf(this.#parts, topic) : []) {
+    for (const topic of policies.topics()) {
+      for (const queue of policies.of(topic).ownsExpiry ? usedQueuesOf(this.#parts, topic) : []) {
         const at = this.#neededFrom(queue)
         if (at < minOffset) survey.due.set(queue, at)
         if (at < survey.at) Object.assign(survey, { at, topic })

@@ -4,6 +4,7 @@ import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { RecordBlock } from '../../store/read/message-reader.ts'
 import { reservedMsOf } from '../../store/retention/retention-plan.ts'
+import type { SizedRange } from '../../store/sizes/queue-bytes.ts'
 import type { OffsetRange, QueueSource } from '../view/queue-source.ts'
 import { type Block, BlockReader } from './block-reader.ts'
 import type { Part, Reach } from './retained-format.ts'
@@ -14,17 +15,7 @@ import type { TopicPolicies, TopicPolicy } from './topic-policies.ts'
 const NO_PARTS: readonly Part[] = []
 const NO_RECORDS = Buffer.alloc(0)
 
-/** Whether the settings of a topic decide how long its records live. */
-export function hasOwnRetention({ isCompacted, retentionMs }: TopicPolicy): boolean {
-  return isCompacted || retentionMs !== undefined
-}
-
-/** The age at which these settings delete records. Infinity for no limit. */
-export function ownRetentionMs({ isDeleting, retentionMs }: TopicPolicy): number {
-  return (isDeleting ? retentionMs : undefined) ?? Number.POSITIVE_INFINITY
-}
-
-/** The records that topics have kept when their log files were deleted (docs/kafka/retention.md). */
+/** The records that topics have kept when their log files were deleted (docs/operations/retention.md). */
 export class RetainedRecords implements QueueSource {
   readonly scope = 'topic'
   readonly starts = new StartOffsets()
@@ -43,8 +34,8 @@ export class RetainedRecords implements QueueSource {
   }
 
   /** Whether the records of a topic must outlive their files. */
-  isKeeping({ isCompacted, retentionMs = 0 }: TopicPolicy): boolean {
-    return isCompacted || retentionMs > reservedMsOf(this.#store.settings.retention)
+  isKeeping({ isCompacted, isProtected, retentionMs = 0 }: TopicPolicy): boolean {
+    return isProtected || isCompacted || retentionMs > reservedMsOf(this.#store.settings.retention)
   }
 
   /** @throws the disk's error */
@@ -58,7 +49,7 @@ export class RetainedRecords implements QueueSource {
    */
   partsOf(queue: ConsumeQueue): readonly Part[] {
     const policy = this.#policies.of(queue.topic)
-    if (!hasOwnRetention(policy) || queue.isDeleted) return NO_PARTS
+    if (!policy.ownsExpiry || queue.isDeleted) return NO_PARTS
     const parts = this.parts.of(queue)
     // fileReservedTime was raised, and a full disk has then taken records that are younger than these
     if (!this.isKeeping(policy) && (parts.at(-1)?.end ?? 0) < queue.localStart) return NO_PARTS
@@ -66,8 +57,8 @@ export class RetainedRecords implements QueueSource {
     return (parts[0]?.end ?? 0) > start ? parts : parts.filter(({ end }) => end > start)
   }
 
-  sizeBytesOf(queue: ConsumeQueue): number {
-    return this.partsOf(queue).reduce((sum, { logBytes }) => sum + logBytes, 0)
+  sizesOf(queue: ConsumeQueue): SizedRange[] {
+    return this.partsOf(queue).map(({ end, from, logBytes }) => ({ from, end, bytes: logBytes }))
   }
 
   async offsetAt(queue: ConsumeQueue, timeMs: number): Promise<number | undefined> {

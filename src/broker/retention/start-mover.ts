@@ -6,13 +6,16 @@ import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import { UnreadableQueueError } from '../../store/consume-queue/unreadable-queues.ts'
 import type { MessageStore } from '../../store/message-store.ts'
+import { reservedMsOf } from '../../store/retention/retention-plan.ts'
 import type { BrokerFeature, ReplicaKind, Takeover } from '../lifecycle/broker-feature.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
 import type { QueueViews } from '../view/queue-views.ts'
 import { usedQueuesOf } from './retained-queues.ts'
-import { hasOwnRetention, ownRetentionMs, type RetainedRecords } from './retained-records.ts'
+import type { RetainedRecords } from './retained-records.ts'
+import { keptMsOf } from './retention-rule.ts'
 import { settleQueues } from './settle-queues.ts'
 import type { TopicPolicies } from './topic-policies.ts'
+import type { TopicSizes } from './topic-sizes.ts'
 
 const INTERVAL_MS = 30_000
 
@@ -25,10 +28,11 @@ interface Parts {
   readonly policies: TopicPolicies
   readonly retained: RetainedRecords
   readonly views: QueueViews
+  readonly sizes: TopicSizes
 }
 
 /**
- * Moves the start offsets of a master past the records that are older than `retention.ms`. It also notes
+ * Moves the start offsets of a master past the records that the settings of their topics delete. It also notes
  * starts that deleted files have moved, so that slaves hold no file for records that are gone here.
  */
 export class StartMover implements BrokerFeature {
@@ -37,6 +41,9 @@ export class StartMover implements BrokerFeature {
   /** Store time of the first record of each queue, when it was last looked up. */
   readonly #firstMs = new WeakMap<ConsumeQueue, number>()
   #timer: Timer | undefined
+  #isActive = false
+  #lastPass: Promise<void> = Promise.resolve()
+  #isPassWaiting = false
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -51,6 +58,7 @@ export class StartMover implements BrokerFeature {
 
   /** Only in a Raft group are log and tables known to belong together. */
   start({ isElected: isWhole }: Takeover): void {
+    this.#isActive = true
     this.#parts.policies.onSet = () => this.#arm()
     if (!this.#isUsed) return
     try {
@@ -64,26 +72,38 @@ export class StartMover implements BrokerFeature {
     this.#arm()
   }
 
+  /** Resolves after a pass over all topics that has begun after this call. A replica moves nothing. */
+  moveNow(): Promise<void> {
+    if (!this.#isActive || !this.#isUsed || this.#isPassWaiting) return this.#lastPass
+    this.#isPassWaiting = true
+    this.#lastPass = this.#lastPass.then(() => {
+      this.#isPassWaiting = false
+      return this.#moveAll().catch((error) => this.#failed(error))
+    })
+    return this.#lastPass
+  }
+
   get #isUsed(): boolean {
     const { retained, policies } = this.#parts
-    return policies.table.all.size > 0 || retained.starts.table.all.size > 0
+    return policies.isUsed || retained.starts.table.all.size > 0
   }
 
   #arm(): void {
     if (this.#timer) return
     this.#timer = this.#parts.scope.after(INTERVAL_MS, () => {
-      void this.#moveAll().finally(() => {
+      void this.moveNow().finally(() => {
         this.#timer = undefined
-        if (this.#parts.policies.table.all.size > 0) this.#arm()
+        if (this.#parts.policies.isUsed) this.#arm()
       })
     })
   }
 
   async #moveAll(): Promise<void> {
     const { clock, retained, policies } = this.#parts
+    if (this.#parts.scope.isClosed) return
     const slices = new WorkSlices(clock)
-    const own = [...policies.table.all].filter(([, policy]) => hasOwnRetention(policy))
-    for (const topic of new Set([...own.map(([name]) => name), ...retained.parts.topics])) {
+    const own = [...policies.topics()].filter((topic) => policies.of(topic).ownsExpiry)
+    for (const topic of new Set([...own, ...retained.parts.topics])) {
       if (slices.isDue(STEPS_PER_READING)) await slices.pause()
       if (this.#parts.scope.isClosed) return
       await this.#move(topic, slices).catch((error) => this.#failed(error))
@@ -91,12 +111,18 @@ export class StartMover implements BrokerFeature {
   }
 
   async #move(name: string, slices: WorkSlices): Promise<void> {
-    const { retained, policies, topics } = this.#parts
+    const { retained, policies, sizes, store, topics } = this.#parts
     const [topic, policy] = [topics.get(name), policies.of(name)]
-    const retentionMs = ownRetentionMs(policy)
+    const { ownsExpiry, retentionBytes } = policy
+    const retentionMs = keptMsOf(
+      policy,
+      ownsExpiry ? reservedMsOf(store.settings.retention) : Number.POSITIVE_INFINITY,
+    )
     const starts = new Map<number, number>()
     for (const queue of usedQueuesOf(this.#parts, name)) {
-      starts.set(queue.queueId, await this.#startOf(queue, retentionMs))
+      const byTime = await this.#startOf(queue, retentionMs)
+      const bySize = Number.isFinite(retentionBytes) ? await sizes.startKeeping(queue, retentionBytes) : 0
+      starts.set(queue.queueId, Math.max(byTime, bySize))
       if (slices.isDue(STEPS_PER_READING)) await slices.pause()
       if (this.#parts.scope.isClosed) return
     }

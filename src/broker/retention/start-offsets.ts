@@ -3,7 +3,7 @@ import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import { KeyedTable } from '../metadata/keyed-table.ts'
 import { jsonEntries } from '../metadata/table-codec.ts'
 
-/** The offsets before which Kafka clients get no records, although the log may still have them. */
+/** The offsets before which records count as deleted, although the store may still have them. */
 export class StartOffsets {
   /** By topic and queue id. */
   readonly table = new KeyedTable<ReadonlyMap<number, number>>({

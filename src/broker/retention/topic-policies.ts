@@ -1,6 +1,7 @@
 import { readInteger, readText } from '../../protocol/json/json-fields.ts'
 import { KeyedTable } from '../metadata/keyed-table.ts'
 import { jsonEntries } from '../metadata/table-codec.ts'
+import { ADOPTABLE, ADOPTION_LEVEL, type RetentionRule, retentionRuleOf } from './retention-rule.ts'
 
 const DAY_MS = 86_400_000
 
@@ -10,20 +11,22 @@ const SEGMENT_BYTES_MIN = 1024 * 1024
 /** By queue id: the ascending offsets whose records have another timestamp type than the record before them. */
 export type TimeSwitches = ReadonlyMap<number, readonly number[]>
 
-/** The settings that a Kafka client has given to a topic. */
-export interface TopicPolicy {
+/** The settings of a topic. */
+export interface TopicPolicy extends RetentionRule {
   /** All that were given, by Kafka's names. */
   readonly configs: ReadonlyMap<string, string>
-  /** Whether the last record of each key is kept. */
-  readonly isCompacted: boolean
-  /** Whether records are deleted by their age. */
-  readonly isDeleting: boolean
-  /** Age at which records are deleted; Infinity for no limit. Undefined: they expire with their log files. */
-  readonly retentionMs: number | undefined
+  /** The part of `ADOPTABLE` that was set by TernMQ 0.6.0 or later. Older programs drop this list. */
+  readonly adopted: readonly string[]
   /** How long a compacted topic keeps a key whose last value is null. */
   readonly tombstoneMs: number
   /** How long it keeps each record, whatever follows. */
   readonly compactionLagMs: number
+  /** Age from which a record makes its queue due for compaction. */
+  readonly compactionLagMsMax: number
+  /** Share of uncompacted bytes from which a queue is due. */
+  readonly dirtyRatioMin: number
+  /** How long the newest records of a queue are left out of a compaction. */
+  readonly segmentMs: number
   /** Largest batch of a Kafka producer. Undefined: maxMessageSize. */
   readonly batchBytesMax: number | undefined
   /** A second limit of a batch. */
@@ -52,19 +55,23 @@ export function hasAppendTimeAt(policy: TopicPolicy, queueId: number, offset: nu
 }
 
 /** @param configs their values must be valid */
-function policyOf(configs: ReadonlyMap<string, string>, timeSwitches: TimeSwitches): TopicPolicy {
+function policyOf(
+  configs: ReadonlyMap<string, string>,
+  timeSwitches: TimeSwitches,
+  adopted: readonly string[],
+): TopicPolicy {
   const numberOf = (name: string): number | undefined =>
     configs.has(name) ? Number(configs.get(name)) : undefined
-  const cleanup = configs.get('cleanup.policy') ?? 'delete'
-  const retentionMs = numberOf('retention.ms')
   const differenceMs = numberOf('message.timestamp.difference.max.ms') ?? Number.POSITIVE_INFINITY
   return {
     configs,
-    isCompacted: cleanup.includes('compact'),
-    isDeleting: cleanup.includes('delete'),
-    retentionMs: retentionMs === -1 ? Number.POSITIVE_INFINITY : retentionMs,
+    adopted,
+    ...retentionRuleOf(configs, adopted),
     tombstoneMs: numberOf('delete.retention.ms') ?? DAY_MS,
     compactionLagMs: numberOf('min.compaction.lag.ms') ?? 0,
+    compactionLagMsMax: numberOf('max.compaction.lag.ms') ?? Number.POSITIVE_INFINITY,
+    dirtyRatioMin: numberOf('min.cleanable.dirty.ratio') ?? 0.5,
+    segmentMs: numberOf('segment.ms') ?? 7 * DAY_MS,
     batchBytesMax: numberOf('max.message.bytes'),
     segmentBytes: Math.max(numberOf('segment.bytes') ?? Number.POSITIVE_INFINITY, SEGMENT_BYTES_MIN),
     isUncompressed: configs.get('compression.type') === 'uncompressed',
@@ -78,11 +85,12 @@ function policyOf(configs: ReadonlyMap<string, string>, timeSwitches: TimeSwitch
   }
 }
 
-const DEFAULT_POLICY = policyOf(new Map(), new Map())
+const DEFAULT_POLICY = policyOf(new Map(), new Map(), [])
+const ADOPTED_DEFAULT = policyOf(new Map(), new Map(), ADOPTABLE)
 
 /** The policies of topics, by their stored names. */
 export class TopicPolicies {
-  /** Has only the topics with settings of their own, or with time switches. */
+  /** Has only the topics with settings, time switches or adoptions. For the effect of an entry, use `of`. */
   readonly table = new KeyedTable<TopicPolicy>({
     fileName: 'topicPolicies.json',
     about: 'retention and compaction of topics',
@@ -99,8 +107,10 @@ export class TopicPolicies {
               (each) => [each.integer('queueId'), each.list('offsets', readInteger)] as const,
             ),
           ),
+          fields.texts('adopted'),
         ),
-      write: ({ configs, timeSwitches }) => ({
+      write: ({ adopted, configs, timeSwitches }) => ({
+        adopted: adopted.length > 0 ? adopted : undefined,
         configs,
         timeSwitches:
           timeSwitches.size > 0
@@ -116,20 +126,62 @@ export class TopicPolicies {
   onValue: (topic: string, name: string, value: string) => void = () => undefined
   /** Called before the timestamp type of a topic changes. @returns its switches, including this one */
   switchTimeType: (topic: string) => TimeSwitches = () => new Map()
+  /** Called after a setting of `ADOPTABLE` was set or removed. */
+  onRetentionSet: (topic: string, name: string) => void = () => undefined
+  readonly #level: () => number
+  readonly #adoptedForms = new WeakMap<TopicPolicy, TopicPolicy>()
 
-  of(topic: string): TopicPolicy {
-    return this.table.get(topic) ?? DEFAULT_POLICY
+  /** @param level returns the feature level */
+  constructor(level: () => number = () => 1) {
+    this.#level = level
   }
 
-  /** Replaces all settings of a topic. Their values must be valid. */
-  set(topic: string, configs: ReadonlyMap<string, string>): void {
-    const before = this.of(topic)
-    let next = policyOf(configs, before.timeSwitches)
-    if (next.hasAppendTime !== before.hasAppendTime) next = policyOf(configs, this.switchTimeType(topic))
-    if (configs.size === 0 && next.timeSwitches.size === 0) this.delete(topic)
+  get isUsed(): boolean {
+    return this.table.all.size > 0
+  }
+
+  /** The topics that may have settings. */
+  topics(): Set<string> {
+    return new Set(this.table.all.keys())
+  }
+
+  /** Returns the same object until the policy changes. */
+  of(topic: string): TopicPolicy {
+    const stored = this.table.get(topic)
+    if (this.#level() < ADOPTION_LEVEL) return stored ?? DEFAULT_POLICY
+    if (!stored) return ADOPTED_DEFAULT
+    const known = this.#adoptedForms.get(stored)
+    if (known) return known
+    const policy = policyOf(stored.configs, stored.timeSwitches, ADOPTABLE)
+    this.#adoptedForms.set(stored, policy)
+    return policy
+  }
+
+  /** Gives a setting of `ADOPTABLE` its full effect. */
+  adopt(topic: string, name: string): void {
+    const { adopted, configs, timeSwitches } = this.table.get(topic) ?? DEFAULT_POLICY
+    if (!adopted.includes(name)) this.table.set(topic, policyOf(configs, timeSwitches, [...adopted, name]))
+  }
+
+  /**
+   * Replaces all settings of a topic, and adopts those with a new value. The values must be valid.
+   * @param named the settings that the user has named. They are adopted also with their present value
+   */
+  set(topic: string, configs: ReadonlyMap<string, string>, named: readonly string[] = []): void {
+    const before = this.table.get(topic) ?? DEFAULT_POLICY
+    const given = ADOPTABLE.filter(
+      (name) => named.includes(name) || configs.get(name) !== before.configs.get(name),
+    )
+    // an adoption outlives its setting, as the start offsets do
+    const adopted = [...new Set([...before.adopted, ...given.filter((name) => configs.has(name))])]
+    let next = policyOf(configs, before.timeSwitches, adopted)
+    if (next.hasAppendTime !== before.hasAppendTime)
+      next = policyOf(configs, this.switchTimeType(topic), adopted)
+    if (configs.size + next.timeSwitches.size + adopted.length === 0) this.delete(topic)
     else this.table.set(topic, next)
     for (const [name, value] of configs)
       if (value !== before.configs.get(name)) this.onValue(topic, name, value)
+    for (const name of given) this.onRetentionSet(topic, name)
     if (configs.size > 0) this.onSet()
   }
 

@@ -4,8 +4,8 @@ import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { RecordBlock } from '../../store/read/message-reader.ts'
 
 /**
- * Which retention applies to a reader (docs/kafka/retention.md).
- * - `log`: that of the log. The topic's settings neither hide nor add records.
+ * Which retention applies to a reader (docs/operations/retention.md).
+ * - `log`: that of the log, until the topic's settings are adopted. From then on, the same as `topic`.
  * - `topic`: the topic's own, which can end sooner or later.
  */
 export type RetentionScope = 'log' | 'topic'
@@ -32,8 +32,6 @@ export interface QueueSource {
   load(queue: ConsumeQueue, range: OffsetRange): Promise<RecordBlock>
   /** Offset of its first record that was stored at this time or later; undefined if it has none. */
   offsetAt(queue: ConsumeQueue, timeMs: number): Promise<number | undefined>
-  /** Bytes that its records of a queue take on this broker's disk. Default: 0. */
-  sizeBytesOf?(queue: ConsumeQueue): number
   /** For a source that skips damaged records: the offset after those at the start of a range, else `from`. */
   afterDamage?(queue: ConsumeQueue, range: OffsetRange): Promise<number>
 }

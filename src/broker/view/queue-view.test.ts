@@ -5,6 +5,7 @@ import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
 import { decodeMessages } from '../../protocol/message/message-codec.ts'
 import { popRetryTopicOf } from '../../protocol/model/names.ts'
 import { messagesOf } from '../pull/pulls.ts'
+import { asOlderSettings } from '../test-kit/older-settings.ts'
 import { TestPops } from '../test-kit/test-pops.ts'
 import { TestRetention } from '../test-kit/test-retention.ts'
 import { TestSource } from '../test-kit/test-source.ts'
@@ -18,6 +19,7 @@ async function setUp(t: TestContext, { isExpired = true } = {}) {
   const { broker, clock, test } = kept
   t.after(() => test.close())
   const queue = kept.topic('orders', { 'retention.ms': '-1' })
+  asOlderSettings(broker)
   const times: number[] = []
   const send = async (count: number): Promise<void> => {
     for (let i = 0; i < count; i++) {

@@ -6,7 +6,6 @@ import type { TimeBoundary } from '../../store/read/async-lookup.ts'
 import type { MessageReader, ReadRequest, ReadStatus } from '../../store/read/message-reader.ts'
 import { whenReadable } from './held-reads.ts'
 import type { LoadedBlocks } from './loaded-blocks.ts'
-import { localSizeBytes } from './queue-size.ts'
 import {
   askSource,
   loadBlock,
@@ -46,6 +45,8 @@ export interface ViewParts {
   readonly transactions: TransactionResults
   /** The offsets before which the scope `topic` has no records. */
   readonly topicStarts: { of(queue: TopicQueue): number }
+  /** Whether a topic has a retention or start offsets that apply to all readers. */
+  readonly hasOneScope: (topic: string) => boolean
   /** The sources that each scope reads, oldest records first. The local log follows the last source. */
   readonly sources: Readonly<Record<RetentionScope, readonly QueueSource[]>>
   readonly blocks: LoadedBlocks
@@ -59,14 +60,19 @@ export interface ViewParts {
 export class QueueView {
   readonly queue: ConsumeQueue
   readonly #parts: ViewParts
-  readonly #scope: ViewScope
+  readonly #askedScope: ViewScope
   readonly #isolation: Isolation
 
   constructor(parts: ViewParts, queue: ConsumeQueue, scope: ViewScope, isolation: Isolation) {
     this.queue = queue
     this.#parts = parts
-    this.#scope = scope
+    this.#askedScope = scope
     this.#isolation = isolation
+  }
+
+  get #scope(): ViewScope {
+    const asked = this.#askedScope
+    return asked === 'topic' || this.#parts.hasOneScope(this.queue.topic) ? 'topic' : asked
   }
 
   /** First offset that can be read. */
@@ -86,7 +92,7 @@ export class QueueView {
   get stableEnd(): number {
     const end = this.#parts.transactions.stableEnd(this.queue)
     // the first records of an open transaction may have been deleted
-    return this.#scope === 'topic' && end < this.queue.maxOffset ? this.#fromTopicStart(end) : end
+    return end < this.queue.maxOffset && this.#scope === 'topic' ? this.#fromTopicStart(end) : end
   }
 
   /** False for a while after a start, when `end` is still too low. */
@@ -164,15 +170,6 @@ export class QueueView {
     const record = entry && (await search.recordAt(entry.physicalOffset))
     // the record may have left the log meanwhile
     return record || this.isLocal(offset) ? record : this.recordAt(offset)
-  }
-
-  /** Bytes of its records on this broker's disk, whatever the isolation. See `localSizeBytes` for the precision. */
-  async sizeBytes(): Promise<number> {
-    const { sources, store } = this.#parts
-    let bytes = await localSizeBytes(store.search, this.queue, this.start)
-    for (const source of sources[this.#scope === 'log' ? 'log' : 'topic'])
-      bytes += source.sizeBytesOf?.(this.queue) ?? 0
-    return bytes
   }
 
   /** Store time of the first record from an offset on. Undefined if there is none. */

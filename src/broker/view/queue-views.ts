@@ -19,12 +19,12 @@ export class QueueViews {
   readonly #parts: ViewParts
   readonly #sources: Record<RetentionScope, QueueSource[]> = { log: [], topic: [] }
 
-  constructor({ scopeOf, sources, store, topicStarts, transactions }: Parts) {
+  constructor({ hasOneScope, scopeOf, sources, store, topicStarts, transactions }: Parts) {
     this.ranges = new RangeReader(store)
     this.scopeOf = scopeOf
     for (const source of sources) this.addSource(source)
     const blocks = new LoadedBlocks(store.clock)
-    this.#parts = { store, transactions, topicStarts, sources: this.#sources, blocks }
+    this.#parts = { store, transactions, topicStarts, hasOneScope, sources: this.#sources, blocks }
   }
 
   /** Adds a source between the others and the local log. Call it before the broker serves clients. */
@@ -46,7 +46,7 @@ export class QueueViews {
     return queue && this.of(queue, scope, isolation)
   }
 
-  /** The scope of a group's lag. Records that a topic hides from the group count while the log has them. */
+  /** The scope of a group's lag. Records that only this group's protocol cannot get count while the log has them. */
   lagScopeOf(group: string | undefined): ViewScope {
     return group !== undefined && this.scopeOf(group) === 'topic' ? 'all' : 'log'
   }

@@ -26,7 +26,6 @@ export const topicAttributeRules: AttributeRules = {
       ['LITE'],
     ),
   },
-  // without effect, as in RocketMQ without tiered storage: all topics share one log
   'reserve.time': changeable(integerFault(-1)),
   'lite.topic.expiration': changeable(integerFault(-1, 43_200)),
 }

@@ -51,7 +51,7 @@ export const KAFKA_EFFECTS: ReadonlyMap<string, Effect> = new Map(
     'remote.log.copy.disable': NO_TIERS,
     'remote.log.delete.on.disable': NO_TIERS,
     'remote.storage.enable': ENFORCED,
-    'retention.bytes': none('records are deleted by their age, not by the size of their partition'),
+    'retention.bytes': ENFORCED,
     'retention.ms': ENFORCED,
     'segment.bytes': {
       kind: 'partial',

@@ -55,8 +55,9 @@ const RULES = {
   'cleanup.policy': {
     type: ConfigType.LIST,
     fallback: 'delete',
-    expected: 'delete, compact or compact,delete',
-    isValid: (value: string) => itemsOf(value).every((each) => each === 'delete' || each === 'compact'),
+    expected: 'delete, compact or compact,delete, or empty',
+    isValid: (value: string) =>
+      value === '' || itemsOf(value).every((each) => each === 'delete' || each === 'compact'),
   },
   'compression.gzip.level': int('-1', -1),
   'compression.lz4.level': int('9', 1),

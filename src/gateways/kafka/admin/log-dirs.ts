@@ -110,7 +110,8 @@ async function sizesOf(
   const sizeOf = async (topic: string, queueId: number): Promise<number> => {
     if (slices.isDue(STEPS_PER_READING)) await slices.pause()
     if (!broker.store.isOpen) throw new MqError('shuttingDown', 'the broker is shutting down')
-    return broker.views.at({ topic, queueId }, 'topic')?.sizeBytes() ?? 0
+    const queue = broker.store.queues.existing(topic, queueId)
+    return queue ? (await broker.sizes.ofQueue(queue)).liveBytes : 0
   }
   const sized: SizedTopic[] = []
   for (const topic of broker.topics.all().filter(isVisible)) {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { ConsumeProgress } from '../../../broker/admin/consume-progress.ts'
+import { asOlderSettings } from '../../../broker/test-kit/older-settings.ts'
 import { TestProducers } from '../../../broker/test-kit/test-producers.ts'
 import { putMany, restart, TestRetention } from '../../../broker/test-kit/test-retention.ts'
 import { kafkaState } from './kafka-state.ts'
@@ -43,11 +44,12 @@ describe('records that outlive their log files', () => {
     assert.deepEqual([span?.minTimeStamp, span?.delayTime], [firstMs, kept.clock.nowMs() - firstMs - 1000])
   })
 
-  it('count as unread for a group of Kafka, and as missed for one of RocketMQ', async () => {
+  it('count as unread for a group of Kafka, and as missed for one of RocketMQ, until the settings are adopted', async () => {
     const kept = new TestRetention({ features: [kafkaState] })
     const { groups, offsets } = kept.broker
     const { kafkaGroups, kafkaOffsets } = kept.broker.feature(kafkaState)
     putMany(kept, kept.topic('T', COMPACT), 9, 9)
+    asOlderSettings(kept.broker)
     const empty = { protocolType: 'consumer', generation: 1, isAutoCreated: true, sessionMs: 0, members: '' }
     kafkaGroups.table.set('kafka', empty)
     for (const group of ['kafka', 'rocket']) {

@@ -93,17 +93,25 @@ export function alterConfigsHandlers(parts: GatewayParts): AnyHandler[] {
       permissions: 'perItem',
       audit: alteredItems,
       handle: (request, call) =>
-        alter(parts, request, call, (changes, before) => changed(parts, before, changes)),
+        alter(
+          parts,
+          request,
+          call,
+          (changes, before) => changed(parts, before, changes),
+          ({ name }) => name,
+        ),
       refuse,
     }),
   ]
 }
 
+/** @param nameOf not for a request that has all settings, which repeats those that the user has not touched */
 async function alter<Config>(
   parts: GatewayParts,
   { resources, validateOnly }: Request<Config>,
   caller: KafkaCaller,
   nextOf: (configs: readonly Config[], before: Configs) => Configs,
+  nameOf?: (config: Config) => string,
 ): Promise<Response> {
   const { policies } = parts.broker
   const errors = await resultsOf(parts, resources, ({ configs, name, type }): undefined => {
@@ -117,7 +125,7 @@ async function alter<Config>(
     const before = policies.of(topic.name).configs
     const next = nextOf(configs, before)
     checkFulfilled(parts, next, before)
-    if (!validateOnly) policies.set(topic.name, next)
+    if (!validateOnly) policies.set(topic.name, next, nameOf && configs.map(nameOf))
   })
   return { resources: resources.map(({ name, type }, index) => ({ name, type, ...errors[index] })) }
 }

@@ -33,7 +33,7 @@ export const DeleteRecords = defineApi({
 /** As an offset: the end of the partition. */
 const END = -1
 
-/** Moves start offsets. The messages stay in the log until their files expire. */
+/** Moves start offsets. The space of the records is freed later. */
 export function deleteRecordsHandler(parts: GatewayParts): AnyHandler {
   const { broker } = parts
   return defineHandler({
@@ -59,7 +59,7 @@ export function deleteRecordsHandler(parts: GatewayParts): AnyHandler {
         return { lowWatermark }
       })
       for (const [topic, starts] of moved)
-        if (!topic.isDeleted) broker.retained.starts.raise(topic.name, starts)
+        if (!topic.isDeleted) broker.topicRetention.deleteRecords(topic.name, starts)
       let index = 0
       return {
         topics: topics.map(({ name, partitions }) => ({
@@ -85,7 +85,8 @@ export function deleteRecordsHandler(parts: GatewayParts): AnyHandler {
 function startAfter({ broker }: GatewayParts, topic: Topic, partition: number, offset: number): number {
   if (!hasPartition(topic, partition))
     throw new Refusal(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `the topic has no partition ${partition}`)
-  if (!broker.policies.of(topic.name).isDeleting)
+  const { isCompacted, isDeleting } = broker.policies.of(topic.name)
+  if (isCompacted && !isDeleting)
     throw new Refusal(ErrorCode.POLICY_VIOLATION, 'the cleanup.policy of the topic lacks delete')
   const { queue, start } = broker.views.of(broker.store.queues.queue(topic.queues, partition), 'topic')
   if (offset < END || offset > queue.maxOffset)

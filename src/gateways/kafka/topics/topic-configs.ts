@@ -48,8 +48,8 @@ export function configOf(
   const { fallback, type } = asInvalidConfig(() => kafkaRuleOf(name))
   const value = own.get(name)
   if (value !== undefined) return { name, value, type, source: ConfigSource.TOPIC }
-  // the files of the log do not limit the records of a compacted topic
-  if (name === 'retention.ms' && own.get('cleanup.policy')?.includes('compact'))
+  // the broker's time does not limit a topic that is compacted, or is never cleaned
+  if (name === 'retention.ms' && /compact|^$/.test(own.get('cleanup.policy') ?? 'delete'))
     return { name, value: '-1', type, source: ConfigSource.DEFAULT }
   const [{ maxMessageSize }, { fileReservedHours }] = [broker.settings, broker.store.settings.retention]
   const { kafkaMinInsyncReplicas } = settings

@@ -53,8 +53,10 @@ export function topicHandlers(broker: Broker, senders: Senders): HandlerFamily {
       yield* admin.putting([topicOf(request)])
       return {}
     }),
-    [RequestCode.UPDATE_AND_CREATE_TOPIC_LIST]: inSteps(broker, function* ({ body }) {
-      yield* admin.putting(yield* readingChanges(body))
+    [RequestCode.UPDATE_AND_CREATE_TOPIC_LIST]: inSteps(broker, function* (request) {
+      yield* admin.putting(
+        yield* readingChanges(request.body, request.optionalText('namedSettings')?.split(',')),
+      )
       return {}
     }),
     [RequestCode.TERN_CHECK_TOPIC_LIST]: inSteps(broker, function* ({ body }) {
@@ -76,7 +78,7 @@ export function topicHandlers(broker: Broker, senders: Senders): HandlerFamily {
     [RequestCode.GET_TOPIC_CONFIG]: (request) => {
       const { config, name } = broker.topics.require(request.text('topic'))
       const mapping = request.boolean('lo') ? broker.mappings.get(name)?.mapping : undefined
-      const shown = request.boolean(WITH_KAFKA) ? withKafka(broker, config) : config
+      const shown = shownTopic(broker, config, request.boolean(WITH_KAFKA))
       return { body: encodeMappedTopic({ config: shown, mapping }) }
     },
     [RequestCode.GET_TOPIC_STATS_INFO]: async (request) => {
@@ -123,7 +125,7 @@ function tableHandler(broker: Broker, senders: Senders): HandlerFamily {
       topicQueueMappingDetailMap: mappings.details(names),
     })
   const shown = (configs: readonly TopicConfig[], hasKafka: boolean): readonly TopicConfig[] =>
-    hasKafka ? configs.map((config) => withKafka(broker, config)) : configs
+    configs.map((config) => shownTopic(broker, config, hasKafka))
   const wholeOf = (hasKafka: boolean): WholeTable =>
     new WholeTable(host.clock, words, () => jsonOf(shown(topics.configs(), hasKafka), topics.dataVersion))
   const [whole, wholeWithKafka] = [wholeOf(false), wholeOf(true)]
@@ -154,8 +156,10 @@ function tableHandler(broker: Broker, senders: Senders): HandlerFamily {
   }
 }
 
-function withKafka({ policies }: Broker, config: TopicConfig): TopicConfig {
-  return { ...config, kafka: policies.of(config.topicName).configs }
+function shownTopic({ topicRetention }: Broker, config: TopicConfig, hasKafka: boolean): TopicConfig {
+  return hasKafka
+    ? { ...config, kafka: topicRetention.givenSettingsOf(config.topicName) }
+    : topicRetention.withReserveTime(config)
 }
 
 function staticTopicsOf({ mappings, topics }: Broker): PagedTable<TopicConfig> {
@@ -190,11 +194,12 @@ function filterTypeOf(request: Request): TopicFilterType {
 }
 
 /** @throws MqError badBody, invalidParameter */
-function* readingChanges(body: Buffer): Steps<TopicChange[]> {
+function* readingChanges(body: Buffer, named?: readonly string[]): Steps<TopicChange[]> {
   return yield* mapInSteps(yield* readingTopicConfigList(body), ({ kafka, ...config }) => {
     if (!kafka) return config
     return {
       ...config,
+      named,
       policy: new Map([...kafka].map(([name, value]) => [name, checkedKafkaSetting(name, value)])),
     }
   })

@@ -1,0 +1,65 @@
+import { RETENTION_MS } from '../../protocol/model/reserve-time.ts'
+
+/** From this feature level on, all stored settings count as adopted. */
+export const ADOPTION_LEVEL = 5
+
+/** Stands for requests that delete records, which are adopted like a setting. */
+export const DELETED_RECORDS = 'deleted records'
+
+/** The settings whose effect was smaller before TernMQ 0.6.0. Each keeps that effect until it is adopted. */
+export const ADOPTABLE: readonly string[] = [
+  'cleanup.policy',
+  'retention.bytes',
+  RETENTION_MS,
+  DELETED_RECORDS,
+]
+
+/** Which records of a topic are kept (docs/operations/retention.md). */
+export interface RetentionRule {
+  /** Whether the last record of each key is kept. */
+  readonly isCompacted: boolean
+  /** Whether records are deleted by their age, and by the size of their queue. */
+  readonly isDeleting: boolean
+  /** Age at which records are deleted; Infinity for no limit. Undefined: the topic has no such setting. */
+  readonly retentionMs: number | undefined
+  /** Size of a queue beyond which its oldest records are deleted; Infinity for no limit. */
+  readonly retentionBytes: number
+  /** Whether the rule and the start offsets apply to the consumers of all protocols. */
+  readonly isAdopted: boolean
+  /** Whether the records live from the start offsets on, whatever the expiry of the log is. */
+  readonly ownsExpiry: boolean
+  /** Whether a full disk must leave all of those records. */
+  readonly isProtected: boolean
+}
+
+/** @param adopted a part of `ADOPTABLE` */
+export function retentionRuleOf(
+  configs: ReadonlyMap<string, string>,
+  adopted: readonly string[],
+): RetentionRule {
+  const cleanup = configs.get('cleanup.policy') ?? 'delete'
+  const [isCompacted, isDeleting] = [cleanup.includes('compact'), cleanup.includes('delete')]
+  const retentionMs = configs.has(RETENTION_MS) ? limitOf(configs.get(RETENTION_MS)) : undefined
+  const retentionBytes = limitOf(
+    isDeleting && adopted.includes('retention.bytes') ? configs.get('retention.bytes') : undefined,
+  )
+  const ownsExpiry =
+    isCompacted || !isDeleting || retentionMs !== undefined || Number.isFinite(retentionBytes)
+  // all settings move the same start offsets, so an older time must not take effect along with another setting
+  const isAdopted = retentionMs === undefined ? adopted.length > 0 : adopted.includes(RETENTION_MS)
+  const isProtected = ownsExpiry && (isAdopted || !isDeleting)
+  return { isCompacted, isDeleting, retentionMs, retentionBytes, isAdopted, ownsExpiry, isProtected }
+}
+
+/**
+ * The age at which a topic loses its records; Infinity for no limit.
+ * @param brokerMs fileReservedTime
+ */
+export function keptMsOf({ isCompacted, isDeleting, retentionMs }: RetentionRule, brokerMs: number): number {
+  if (!isDeleting) return Number.POSITIVE_INFINITY
+  return retentionMs ?? (isCompacted ? Number.POSITIVE_INFINITY : brokerMs)
+}
+
+function limitOf(value: string | undefined): number {
+  return Number(value) >= 0 ? Number(value) : Number.POSITIVE_INFINITY
+}

@@ -1,0 +1,158 @@
+import {
+  longerRetention,
+  RESERVE_TIME,
+  RETENTION_MS,
+  reserveTimeOf,
+  retentionOfHours,
+} from '../../protocol/model/reserve-time.ts'
+import type { TopicConfig } from '../../protocol/model/topic-config.ts'
+import type { TopicTable } from '../metadata/topic-table.ts'
+import { ADOPTABLE, DELETED_RECORDS } from './retention-rule.ts'
+import type { StartOffsets } from './start-offsets.ts'
+import type { TopicPolicies } from './topic-policies.ts'
+
+type Settings = ReadonlyMap<string, string>
+
+/** What a request says about the settings of a topic. */
+export interface SettingsChange {
+  readonly topicName: string
+  /** Changes, as `+name` and `-name`. */
+  readonly attributes: Settings
+  /** Replaces all of `givenSettingsOf`. The caller has checked the values. */
+  readonly policy?: Settings | undefined
+  /** The settings that the user has named, with a new value or not. */
+  readonly named?: readonly string[] | undefined
+}
+
+/** The arguments of `TopicPolicies.set`. */
+export interface NamedSettings {
+  readonly configs: Settings
+  readonly named: readonly string[]
+}
+
+interface Parts {
+  readonly topics: TopicTable
+  readonly policies: TopicPolicies
+  readonly starts: StartOffsets
+}
+
+/**
+ * Makes one retention of what the protocols set. Only `retention.ms` has an effect, and `reserve.time` sets it. So an
+ * attribute that an older program has stored does nothing until it is adopted.
+ */
+export class TopicRetention {
+  readonly #parts: Parts
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+    parts.policies.onRetentionSet = (topic, name) => {
+      if (name === RETENTION_MS) this.dropOutdatedAttribute(topic)
+    }
+  }
+
+  /** See `ViewParts`. */
+  readonly hasOneScope = (topic: string): boolean => {
+    const { isAdopted, ownsExpiry } = this.#parts.policies.of(topic)
+    return isAdopted && (ownsExpiry || this.#parts.starts.table.get(topic) !== undefined)
+  }
+
+  /** Deletes the records before these offsets, by queue id. */
+  deleteRecords(topic: string, offsets: ReadonlyMap<number, number>): void {
+    this.#parts.policies.adopt(topic, DELETED_RECORDS)
+    this.#parts.starts.raise(topic, offsets)
+  }
+
+  /** The settings without a time that the attribute gives. A cluster file then has that time once, as it was set. */
+  givenSettingsOf(topic: string): Settings {
+    const { configs } = this.#parts.policies.of(topic)
+    return this.#isTimeOfAttribute(topic) ? withValue(configs, RETENTION_MS, undefined) : configs
+  }
+
+  /** A topic for RocketMQ's tools, which know only the attribute. */
+  withReserveTime(config: TopicConfig): TopicConfig {
+    const { isAdopted, retentionMs } = this.#parts.policies.of(config.topicName)
+    if (!isAdopted || retentionMs === undefined) return config
+    return { ...config, attributes: withValue(config.attributes, RESERVE_TIME, reserveTimeOf(retentionMs)) }
+  }
+
+  /** The settings after a request. If it sets both times, the longer one applies. */
+  settingsAfter(change: SettingsChange): NamedSettings {
+    const { attributes, named = [], policy, topicName } = change
+    const before = this.#parts.policies.of(topicName)
+    const configs = policy ?? before.configs
+    const [stated, present] = [policy?.get(RETENTION_MS), before.configs.get(RETENTION_MS)]
+    const time = retentionOfHours(attributes.get(`+${RESERVE_TIME}`))
+    if (time !== undefined)
+      return {
+        configs: withValue(configs, RETENTION_MS, longerRetention(time, stated)),
+        named: [...named, RETENTION_MS],
+      }
+    const isRemoved = attributes.has(`-${RESERVE_TIME}`)
+    // a stored attribute without effect can go, and leave the time that has one
+    const isReset = this.#isTimeOfAttribute(topicName)
+      ? isRemoved || attributes.has(`+${RESERVE_TIME}`)
+      : isRemoved && this.#attributeOf(topicName) === undefined
+    if (isReset) return { configs: withValue(configs, RETENTION_MS, stated), named }
+    const isKept = this.#isTimeOfAttribute(topicName) && !named.includes(RETENTION_MS)
+    return { configs: isKept ? withValue(configs, RETENTION_MS, stated ?? present) : configs, named }
+  }
+
+  /** Removes `reserve.time` if another time has replaced it. */
+  dropOutdatedAttribute(topic: string): void {
+    if (!this.#hasOutdatedAttribute(topic)) return
+    const { config } = this.#parts.topics.require(topic)
+    this.#parts.topics.put({ ...config, attributes: withValue(config.attributes, RESERVE_TIME, undefined) })
+  }
+
+  /** The settings that still have the effect of an older release, as `name=value`. */
+  unadoptedOf(topic: string): string[] {
+    const { policies, starts } = this.#parts
+    const { adopted, configs, isAdopted, ownsExpiry } = policies.of(topic)
+    const found = ADOPTABLE.filter((name) => configs.has(name) && !adopted.includes(name))
+      .map((name) => `${name}=${configs.get(name)}`)
+      .filter((setting) => setting !== 'retention.bytes=-1' && setting !== 'cleanup.policy=delete')
+    if (this.#hasOutdatedAttribute(topic)) found.push(`${RESERVE_TIME}=${this.#attributeOf(topic)}`)
+    if (!isAdopted && !ownsExpiry && starts.table.get(topic)) found.push(DELETED_RECORDS)
+    return found
+  }
+
+  /** The settings after `adopt`. Of two stored times, the longer one applies. */
+  adoptedSettingsOf(topic: string): Settings {
+    const { configs } = this.#parts.policies.of(topic)
+    const time = retentionOfHours(this.#attributeOf(topic))
+    return time === undefined
+      ? configs
+      : withValue(configs, RETENTION_MS, longerRetention(time, configs.get(RETENTION_MS)))
+  }
+
+  /** Gives all that is stored for a topic its full effect. */
+  adopt(topic: string): void {
+    const { policies } = this.#parts
+    policies.set(topic, this.adoptedSettingsOf(topic), ADOPTABLE)
+    if (!policies.of(topic).isAdopted) policies.adopt(topic, DELETED_RECORDS)
+  }
+
+  #attributeOf(topic: string): string | undefined {
+    return this.#parts.topics.get(topic)?.config.attributes.get(RESERVE_TIME)
+  }
+
+  #isTimeOfAttribute(topic: string): boolean {
+    const { configs, isAdopted } = this.#parts.policies.of(topic)
+    return (
+      isAdopted &&
+      configs.has(RETENTION_MS) &&
+      configs.get(RETENTION_MS) === retentionOfHours(this.#attributeOf(topic))
+    )
+  }
+
+  #hasOutdatedAttribute(topic: string): boolean {
+    return retentionOfHours(this.#attributeOf(topic)) !== undefined && !this.#isTimeOfAttribute(topic)
+  }
+}
+
+function withValue(settings: Settings, name: string, value: string | undefined): Settings {
+  const changed = new Map(settings)
+  if (value === undefined) changed.delete(name)
+  else changed.set(name, value)
+  return changed
+}

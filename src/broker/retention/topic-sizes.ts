@@ -1,0 +1,150 @@
+import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
+import { RETAINED_TOPIC } from '../../protocol/model/names.ts'
+import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
+import type { TopicQueues } from '../../store/consume-queue/consume-queue-table.ts'
+import { orIfUnreadable } from '../../store/consume-queue/unreadable-queues.ts'
+import type { MessageStore } from '../../store/message-store.ts'
+import { QueueBytes, type SizedRange } from '../../store/sizes/queue-bytes.ts'
+import { shuttingDown } from '../shutting-down.ts'
+import type { QueueViews } from '../view/queue-views.ts'
+
+/** Bytes of records on this broker's disk, without queue files and the key index. */
+export interface Size {
+  /** Of the records that some consumer can get. */
+  readonly liveBytes: number
+  /** Of deleted records whose space is not free yet. */
+  readonly deadBytes: number
+}
+
+/** Its dead bytes include those of deleted topics. */
+export interface StoreSize extends Size {
+  /** The topics that have any bytes. */
+  readonly topics: ReadonlyMap<string, Size>
+}
+
+interface Parts {
+  readonly store: MessageStore
+  readonly views: QueueViews
+  readonly retained: { sizesOf(queue: ConsumeQueue): readonly SizedRange[] }
+}
+
+/** The sizes of queues, topics and the store, in any role. `QueueBytes` describes their precision and errors. */
+export class TopicSizes {
+  /** The last result of `ofStore`. */
+  last: StoreSize | undefined
+  readonly #parts: Parts
+  readonly #live: QueueBytes
+  readonly #dead: QueueBytes
+  readonly #slices: WorkSlices
+  /** A list stays valid, because only a queue in memory creates its folder. */
+  readonly #idsOnDisk = new WeakMap<TopicQueues, readonly number[]>()
+  #running: Promise<StoreSize> | undefined
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+    this.#live = new QueueBytes(parts.store)
+    this.#dead = new QueueBytes(parts.store)
+    this.#slices = new WorkSlices(parts.store.clock, 16_384)
+  }
+
+  async ofQueue(queue: ConsumeQueue): Promise<Size> {
+    const { start } = this.#parts.views.of(queue, 'all')
+    const { logFrom, older } = this.#placesOf(queue, start)
+    let liveBytes = await this.#live.between(queue, logFrom, queue.maxOffset)
+    let deadBytes = await this.#dead.between(queue, queue.logStart, logFrom)
+    for (const { bytes, end, from } of older) {
+      const dead = start <= from ? 0 : Math.round(bytes * Math.min((start - from) / (end - from), 1))
+      deadBytes += dead
+      liveBytes += bytes - dead
+    }
+    return { liveBytes, deadBytes }
+  }
+
+  /** Leaves out unreadable queues, which the store reports. */
+  async ofTopic(name: string): Promise<Size> {
+    const { store } = this.#parts
+    const topic = store.topic(name)
+    const size = { liveBytes: 0, deadBytes: 0 }
+    for (const queueId of orIfUnreadable([], () => this.#idsOf(topic))) {
+      await this.#step()
+      if (topic.isForgotten) break
+      const queue = orIfUnreadable(undefined, () => store.queues.queue(topic, queueId))
+      if (!queue?.maxOffset) continue
+      const { deadBytes, liveBytes } = await this.ofQueue(queue)
+      size.liveBytes += liveBytes
+      size.deadBytes += deadBytes
+    }
+    return size
+  }
+
+  /** Calls that overlap share one result. The first one opens all queues. */
+  ofStore(): Promise<StoreSize> {
+    this.#running ??= this.#survey().finally(() => {
+      this.#running = undefined
+    })
+    return this.#running
+  }
+
+  /** The topics with the most live bytes at the last `ofStore`. */
+  largest(count: number): { topic: string; liveBytes: number }[] {
+    const all = Array.from(this.last?.topics ?? [], ([topic, { liveBytes }]) => ({ topic, liveBytes }))
+    return all.sort((one, other) => other.liveBytes - one.liveBytes).slice(0, count)
+  }
+
+  /** The highest start that leaves a queue `bytesMin`. Outside the log it passes only whole runs. */
+  async startKeeping(queue: ConsumeQueue, bytesMin: number): Promise<number> {
+    const { start } = this.#parts.views.of(queue, 'topic')
+    const { logFrom, older } = this.#placesOf(queue, start)
+    let { bytes, from } = await this.#live.newest(queue, logFrom, bytesMin)
+    for (const range of older.toReversed()) {
+      if (bytes >= bytesMin) break
+      // a carried part can have records that are also elsewhere
+      if (range.end <= from) bytes += range.bytes
+      from = Math.min(from, range.from)
+    }
+    return bytes >= bytesMin ? Math.max(from, start) : start
+  }
+
+  /** The offset from which the log has the live records of a queue, and its ranges elsewhere, oldest first. */
+  #placesOf(queue: ConsumeQueue, start: number): { logFrom: number; older: readonly SizedRange[] } {
+    const { retained } = this.#parts
+    return { logFrom: Math.max(start, queue.logStart), older: retained.sizesOf(queue) }
+  }
+
+  #idsOf(topic: TopicQueues): number[] {
+    const onDisk = this.#idsOnDisk.get(topic) ?? this.#parts.store.queues.idsOf(topic.topic)
+    this.#idsOnDisk.set(topic, onDisk)
+    const open = Object.values(topic.queues).flatMap((queue) => queue?.queueId ?? [])
+    return [...new Set([...onDisk, ...open])]
+  }
+
+  async #survey(): Promise<StoreSize> {
+    const { store } = this.#parts
+    const { log, queues } = store
+    // taken first, so that records which arrive meanwhile do not count as dead
+    const storedBytes = store.confirmedEnd - log.minOffset
+    // some system topics are in no table
+    for (const name of this.last ? [] : await queues.folders.listNames(this.#slices)) {
+      await this.#step()
+      if (queues.folders.hasFolder(name)) store.topic(name)
+    }
+    const topics = new Map<string, Size>()
+    let liveBytes = 0
+    await this.#step()
+    for (const name of queues.namesInMemory()) {
+      // carried parts count for their own topics
+      if (name === RETAINED_TOPIC) continue
+      const size = await this.ofTopic(name)
+      if (size.liveBytes + size.deadBytes > 0) topics.set(name, size)
+      liveBytes += size.liveBytes
+      await this.#step()
+    }
+    this.last = { liveBytes, deadBytes: Math.max(storedBytes - liveBytes, 0), topics }
+    return this.last
+  }
+
+  async #step(): Promise<void> {
+    if (this.#slices.isDue(STEPS_PER_READING)) await this.#slices.pause()
+    if (!this.#parts.store.isOpen) throw shuttingDown()
+  }
+}

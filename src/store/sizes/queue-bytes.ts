@@ -1,0 +1,127 @@
+import { MqError } from '../../base/errors.ts'
+import type { Clock } from '../../base/host.ts'
+import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
+import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
+import type { AsyncLookup } from '../read/async-lookup.ts'
+
+/** Offsets whose entries are read at once, and whose sum is remembered. */
+const PIECE_OFFSETS = 8192
+
+/** A size that may be estimated reads about so many new pieces. */
+const SAMPLES = 8
+
+/** The size of the records with the offsets from `from` up to `end`. */
+export interface SizedRange {
+  readonly from: number
+  readonly end: number
+  readonly bytes: number
+}
+
+interface Store {
+  readonly clock: Clock
+  readonly isOpen: boolean
+  readonly search: Pick<AsyncLookup, 'entry' | 'recordBytes'>
+}
+
+/** The sums of one queue, by the index of their piece. */
+type Pieces = Map<number, SizedRange>
+
+/**
+ * Measures the records that queues have in the log. It sums their entries on demand, so appends count nothing, and
+ * replicas and restarts need no state. It remembers the sums from the last asked offset on, so use one instance for
+ * each kind of range. Methods reject with the disk's error, or with MqError shuttingDown.
+ */
+export class QueueBytes {
+  readonly #store: Store
+  readonly #slices: WorkSlices
+  readonly #known = new WeakMap<ConsumeQueue, Pieces>()
+
+  constructor(store: Store) {
+    this.#store = store
+    this.#slices = new WorkSlices(store.clock, 4096)
+  }
+
+  /** The bytes of a range. A long one that is new is estimated from samples, and becomes exact with further calls. */
+  async between(queue: ConsumeQueue, from: number, end: number): Promise<number> {
+    if (from >= end) {
+      this.#known.delete(queue)
+      return 0
+    }
+    const pieces = this.#piecesFrom(queue, from)
+    const [first, last] = [indexOf(from), indexOf(end - 1)]
+    const stride = Math.max(Math.ceil((last - first - pieces.size) / SAMPLES), 1)
+    let [bytes, sampleBytes, newCount] = [0, 0, 0]
+    for (let index = first; index <= last; index++) {
+      if (this.#slices.isDue()) await this.#slices.pause()
+      const isNew = index > first && index < last && !pieces.has(index)
+      if (isNew && newCount++ % stride > 0) {
+        bytes += sampleBytes
+        continue
+      }
+      const piece = await this.#measure(queue, pieces, pieceOf(index, from, end))
+      if (isNew) sampleBytes = piece.bytes
+      bytes += piece.bytes
+    }
+    return bytes
+  }
+
+  /** Finds the fewest newest records that have `bytesMin`, or else all from an offset on. It estimates nothing. */
+  async newest(queue: ConsumeQueue, from: number, bytesMin: number): Promise<SizedRange> {
+    const end = queue.maxOffset
+    if (from >= end || bytesMin === 0) return { from: end, end, bytes: 0 }
+    const pieces = this.#piecesFrom(queue, from)
+    let bytes = 0
+    for (let index = indexOf(end - 1); index >= indexOf(from); index--) {
+      if (this.#slices.isDue()) await this.#slices.pause()
+      const piece = await this.#measure(queue, pieces, pieceOf(index, from, end))
+      if (bytes + piece.bytes >= bytesMin) {
+        const rest = await this.#shortened(queue, piece, bytesMin - bytes)
+        return { from: rest.from, end, bytes: bytes + rest.bytes }
+      }
+      bytes += piece.bytes
+    }
+    return { from, end, bytes }
+  }
+
+  /** Leaves out the first records of a piece, as long as `bytesMin` remain. */
+  async #shortened(queue: ConsumeQueue, piece: SizedRange, bytesMin: number): Promise<SizedRange> {
+    let { bytes, end, from } = piece
+    // the first step ends the search in a queue that has not grown
+    for (let next = from + 1; end - from > 1; next = Math.floor((from + end) / 2)) {
+      const rest = bytes - (await this.#sum(queue, from, next))
+      if (rest >= bytesMin) [from, bytes] = [next, rest]
+      else end = next
+    }
+    return { from, end: piece.end, bytes }
+  }
+
+  #piecesFrom(queue: ConsumeQueue, from: number): Pieces {
+    const pieces: Pieces = this.#known.get(queue) ?? new Map()
+    this.#known.set(queue, pieces)
+    for (const index of pieces.keys()) if (index < indexOf(from)) pieces.delete(index)
+    return pieces
+  }
+
+  async #measure(queue: ConsumeQueue, pieces: Pieces, [from, end]: [number, number]): Promise<SizedRange> {
+    const known = pieces.get(indexOf(from))
+    const begun = known?.from === from && known.end <= end ? known : { from, end: from, bytes: 0 }
+    if (begun.end === end) return begun
+    const piece = { from, end, bytes: begun.bytes + (await this.#sum(queue, begun.end, end)) }
+    pieces.set(indexOf(from), piece)
+    return piece
+  }
+
+  async #sum(queue: ConsumeQueue, from: number, end: number): Promise<number> {
+    if (this.#slices.isDue(STEPS_PER_READING)) await this.#slices.pause()
+    if (!this.#store.isOpen) throw new MqError('shuttingDown', 'the broker is shutting down')
+    return this.#store.search.recordBytes(queue, { from, count: end - from })
+  }
+}
+
+function indexOf(offset: number): number {
+  return Math.floor(offset / PIECE_OFFSETS)
+}
+
+function pieceOf(index: number, from: number, end: number): [from: number, end: number] {
+  return [Math.max(from, index * PIECE_OFFSETS), Math.min(end, (index + 1) * PIECE_OFFSETS)]
+}
