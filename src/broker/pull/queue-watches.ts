@@ -21,6 +21,12 @@ export interface QueueWatch {
   ended(): void
 }
 
+/** Follows a queue also between requests. */
+export interface QueueFollower {
+  /** Called when the queue has more to read, or its topic is deleted. It must not throw. */
+  changed(): void
+}
+
 interface Parts {
   readonly clock: Clock
   readonly arrivals: Arrivals
@@ -33,6 +39,7 @@ interface Parts {
 export class QueueWatches {
   readonly #clock: Clock
   readonly #byQueue = new SetTable<ConsumeQueue, QueueWatch>()
+  readonly #followers = new SetTable<ConsumeQueue, QueueFollower>()
   readonly #deadlines = new DueTicks<QueueWatch>(TICK_MS)
   readonly #timer: DeadlineTimer
   /** Topics that were deleted in this turn. */
@@ -43,8 +50,10 @@ export class QueueWatches {
     this.#timer = new DeadlineTimer(parts.clock, this.#expire)
     parts.arrivals.listen((queue) => {
       if (this.#deadlines.count > 0) for (const watch of this.#byQueue.of(queue)) watch.arrived()
+      this.#notify(queue)
     })
-    parts.topics.followRemovals(({ name }) => {
+    parts.topics.followRemovals(({ name, queues }) => {
+      for (const queue of queues.queues) if (queue) this.#notify(queue)
       if (this.#deleted.size === 0) parts.addWork(this.#endDeleted)
       this.#deleted.add(name)
     })
@@ -68,10 +77,25 @@ export class QueueWatches {
     }
   }
 
+  follow(queue: ConsumeQueue, follower: QueueFollower): void {
+    queue.waiterCount++
+    this.#followers.add(queue, follower)
+  }
+
+  unfollow(queue: ConsumeQueue, follower: QueueFollower): void {
+    queue.waiterCount--
+    this.#followers.delete(queue, follower)
+  }
+
   /** Ends all watches, because the broker is shutting down. */
   stop(): void {
     this.#timer.cancel()
     this.#end(this.#deadlines.items())
+  }
+
+  #notify(queue: ConsumeQueue): void {
+    if (this.#followers.countOf(queue) > 0)
+      for (const follower of this.#followers.of(queue)) follower.changed()
   }
 
   #end(watches: Iterable<QueueWatch>): void {

@@ -83,4 +83,6 @@ export const Fetch = defineApi({
 
 export type FetchRequest = RequestOf<typeof Fetch>
 export type FetchResponse = ResponseOf<typeof Fetch>
+export type TopicReference = Pick<FetchRequest['topics'][number], 'topic' | 'topicId'>
+export type WantedPartition = FetchRequest['topics'][number]['partitions'][number]
 export type PartitionResponse = FetchResponse['topics'][number]['partitions'][number]

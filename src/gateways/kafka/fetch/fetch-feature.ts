@@ -2,11 +2,13 @@ import { QueueWatches } from '../../../broker/pull/queue-watches.ts'
 import { BufferPool } from '../../../transport/buffer-pool.ts'
 import { defineHandler, type Feature } from '../call.ts'
 import { ErrorCode } from '../codec/error-code.ts'
+import type { Draft } from '../codec/schema.ts'
 import type { GroupCoordinator } from '../groups/group-coordinator.ts'
 import type { KafkaConnection } from '../kafka-connection.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { BatchWriter } from './batch-writer.ts'
-import { Fetch } from './fetch-api.ts'
+import { Fetch, type FetchRequest, type FetchResponse } from './fetch-api.ts'
+import { FetchSessions, isIncremental } from './fetch-sessions.ts'
 import { offsetForLeaderEpoch } from './leader-epochs.ts'
 import { OffsetLister } from './list-offsets.ts'
 import { type FetchParts, RunningFetch } from './running-fetch.ts'
@@ -24,6 +26,7 @@ export function fetchFeature(given: GatewayParts, coordinator: GroupCoordinator)
     pool: new BufferPool(),
     random: host.random.fork('kafka-fetch'),
   }
+  const sessions = new FetchSessions(host, parts.watches)
   const lister = new OffsetLister(given)
   /** A connection has one request at a time. */
   const running = new Map<KafkaConnection, RunningFetch>()
@@ -37,34 +40,45 @@ export function fetchFeature(given: GatewayParts, coordinator: GroupCoordinator)
     skipsBarrier: true,
     handle: (request, call) => {
       call.connection.fetchesAs ??= call.clientId
-      // each response has the session id 0, with which clients keep sending all their partitions
-      if (request.sessionEpoch > 0) return { errorCode: ErrorCode.FETCH_SESSION_ID_NOT_FOUND }
-      const fetch = new RunningFetch(parts, request, call)
+      const session = sessions.begin(request, call)
+      if (typeof session === 'number') return { errorCode: session }
+      const fetch = new RunningFetch(parts, request, call, session)
       running.set(call.connection, fetch)
       if (isStopped) fetch.cancel()
       void fetch.run().then(() => running.get(call.connection) === fetch && running.delete(call.connection))
       return undefined
     },
-    refuse: ({ topics }, { errorCode }) => ({
-      topics: topics.map(({ partitions, topic, topicId }) => ({
-        topic,
-        topicId,
-        partitions: partitions.map(({ partition }) => ({ partition, errorCode })),
-      })),
-    }),
+    refuse: (request, { errorCode }, { connection }) => {
+      sessions.close(connection)
+      return refusalOf(request, errorCode)
+    },
   })
   return {
     handlers: [fetchHandler, lister.handler, offsetForLeaderEpoch(given)],
     connectionClosed: (connection) => {
       running.get(connection)?.cancel()
       running.delete(connection)
+      sessions.close(connection)
       parts.groups.connectionClosed(connection)
     },
     stop: () => {
       isStopped = true
       for (const fetch of running.values()) fetch.cancel()
+      sessions.closeAll()
       parts.watches.stop()
       lister.stop()
     },
+  }
+}
+
+function refusalOf(request: FetchRequest, errorCode: number): Draft<FetchResponse> {
+  // the client then sends a full fetch, which gets the error for all its partitions
+  if (isIncremental(request)) return { errorCode: ErrorCode.FETCH_SESSION_ID_NOT_FOUND }
+  return {
+    topics: request.topics.map(({ partitions, topic, topicId }) => ({
+      topic,
+      topicId,
+      partitions: partitions.map(({ partition }) => ({ partition, errorCode })),
+    })),
   }
 }

@@ -14,11 +14,16 @@ import {
   type FetchRequest,
   type FetchResponse,
   type PartitionResponse,
+  type TopicReference,
+  type WantedPartition,
 } from './fetch-api.ts'
+import type { FetchSession } from './fetch-session.ts'
 import { FetchedPartition, type FetchedTopic } from './fetched-partition.ts'
 import { Gathering, type GatheringParts } from './gathering.ts'
 import { epochErrorOf } from './leader-epochs.ts'
 import { partitionView, permittedTopic, READ_COMMITTED, unreadableCode } from './readable.ts'
+import type { SessionPartition } from './session-partition.ts'
+import { stampOf } from './topic-stamp.ts'
 
 /** The same limit as for pulls. */
 const WAIT_MS_MAX = 60_000
@@ -34,10 +39,18 @@ export interface FetchParts extends GatheringParts {
   readonly groups: FetchingGroups
 }
 
-type WantedPartition = FetchRequest['topics'][number]['partitions'][number]
-
 /** A partition that is read, or the response for one that is refused. */
 type Entry = FetchedPartition | Draft<PartitionResponse>
+
+/** The partitions of one topic that a fetch looks at. */
+interface TopicEntries {
+  readonly name: string
+  /** The topic, or the code of an error. */
+  readonly found: FetchedTopic | number
+  readonly entries: Entry[]
+  /** In a session, one for each entry. */
+  readonly cached: SessionPartition[]
+}
 
 /** One Fetch, from its checks over reading and waiting to its response. */
 export class RunningFetch {
@@ -46,35 +59,39 @@ export class RunningFetch {
   readonly #call: Call<FetchResponse>
   readonly #gathering: Gathering
   readonly #deadlineMs: number
-  /** In the order of the request. */
-  readonly #topics: {
-    readonly topic: string
-    readonly topicId: Buffer
-    readonly entries: readonly Entry[]
-  }[] = []
+  readonly #session: FetchSession | undefined
+  readonly #slices: WorkSlices
+  /** In the order of the request or the session. */
+  readonly #topics = new Map<TopicReference, TopicEntries>()
   readonly #partitions: FetchedPartition[] = []
   #watch: QueueWatch | undefined
   #wake: (() => void) | undefined
   #isCancelled = false
+  #countedBytes = 0
 
-  constructor(parts: FetchParts, request: FetchRequest, call: Call<FetchResponse>) {
+  constructor(
+    parts: FetchParts,
+    request: FetchRequest,
+    call: Call<FetchResponse>,
+    session: FetchSession | undefined,
+  ) {
     this.#parts = parts
     this.#request = request
     this.#call = call
+    this.#session = session
+    this.#slices = new WorkSlices(parts.broker.host.clock, 4096)
     this.#gathering = new Gathering(parts, call.connection, request)
     this.#deadlineMs = parts.broker.host.clock.monoMs() + Math.min(request.maxWaitMs, WAIT_MS_MAX)
   }
 
   /** Ends the call. It does not reject. */
   async run(): Promise<void> {
-    const { connection } = this.#call
-    const count = this.#request.topics.reduce((sum, { partitions }) => sum + 1 + partitions.length, 0)
-    connection.countMemory(count * PARTITION_BYTES)
+    const session = this.#session
     try {
       const { ids } = this.#parts.broker.topics
       if (this.#isById && !ids.isComplete) await ids.complete()
-      await this.#findPartitions()
-      if (this.#request.isolationLevel === READ_COMMITTED) await this.#whenStable()
+      session?.review((topic) => stampOf(this.#parts, this.#call, topic))
+      await (session ? this.#addActive(session) : this.#addRequested())
       await this.#gather()
       this.#call.respond(this.#response())
     } catch (error) {
@@ -82,7 +99,7 @@ export class RunningFetch {
     } finally {
       this.#endWatch()
       this.#gathering.release()
-      connection.countMemory(-count * PARTITION_BYTES)
+      this.#call.connection.countMemory(-this.#countedBytes)
     }
   }
 
@@ -97,22 +114,60 @@ export class RunningFetch {
     return this.#call.version >= FETCH_BY_ID_SINCE
   }
 
-  async #findPartitions(): Promise<void> {
-    const slices = new WorkSlices(this.#parts.broker.host.clock, 4096)
-    for (const { partitions, topic, topicId } of this.#request.topics) {
-      const name = this.#isById ? nameWithId(this.#parts, topicId) : topic
-      const found = name === undefined ? ErrorCode.UNKNOWN_TOPIC_ID : this.#findTopic(name, partitions[0])
-      const entries: Entry[] = []
-      for (const wanted of partitions) {
-        const entry = this.#findPartition(found, wanted)
-        entries.push(entry)
-        if (entry instanceof FetchedPartition) this.#partitions.push(entry)
-        else this.#gathering.isComplete = true
+  async #addRequested(): Promise<void> {
+    const { topics } = this.#request
+    const slices = this.#slices
+    this.#countMemory(topics.reduce((sum, { partitions }) => sum + 1 + partitions.length, 0))
+    for (const given of topics) {
+      const topic = this.#addTopic(given, given.partitions[0])
+      for (const wanted of given.partitions) {
+        this.#addPartition(topic, wanted)
         if (slices.isDue()) await slices.pause()
       }
-      this.#topics.push({ topic: name ?? '', topicId, entries })
       if (slices.isDue()) await slices.pause()
     }
+    if (this.#request.isolationLevel === READ_COMMITTED) await this.#whenStable()
+  }
+
+  async #addActive(session: FetchSession): Promise<void> {
+    const taken = session.take()
+    this.#countMemory(taken.length)
+    for (const cached of taken) {
+      // a session that was closed meanwhile must not follow queues again
+      if (session.isEmpty) return
+      const { of, wanted } = cached
+      const topic = this.#topics.get(of) ?? this.#addTopic(of, wanted)
+      const entry = this.#addPartition(topic, wanted)
+      topic.cached.push(cached)
+      if (entry instanceof FetchedPartition) {
+        cached.follow(this.#parts.watches, entry.queue)
+        of.found = entry.of
+        of.stamp ??= stampOf(this.#parts, this.#call, entry.of.topic)
+      }
+      if (this.#slices.isDue()) await this.#slices.pause()
+    }
+    if (this.#request.isolationLevel === READ_COMMITTED) await this.#whenStable()
+  }
+
+  #countMemory(partitionCount: number): void {
+    this.#countedBytes += partitionCount * PARTITION_BYTES
+    this.#call.connection.countMemory(partitionCount * PARTITION_BYTES)
+  }
+
+  #addTopic(reference: TopicReference, first: WantedPartition | undefined): TopicEntries {
+    const name = this.#isById ? nameWithId(this.#parts, reference.topicId) : reference.topic
+    const found = name === undefined ? ErrorCode.UNKNOWN_TOPIC_ID : this.#findTopic(name, first)
+    const topic: TopicEntries = { name: name ?? '', found, entries: [], cached: [] }
+    this.#topics.set(reference, topic)
+    return topic
+  }
+
+  #addPartition({ entries, found }: TopicEntries, wanted: WantedPartition): Entry {
+    const entry = this.#findPartition(found, wanted)
+    entries.push(entry)
+    if (entry instanceof FetchedPartition) this.#partitions.push(entry)
+    else this.#gathering.isComplete = true
+    return entry
   }
 
   /** After a start the last stable offset is too low for a while. A client would take it for the end. */
@@ -145,6 +200,7 @@ export class RunningFetch {
     const { partition } = wanted
     if (typeof found === 'number') return { partition, errorCode: found }
     const { topic } = found
+    if (topic.isDeleted && this.#isById) return { partition, errorCode: ErrorCode.UNKNOWN_TOPIC_ID }
     if (topic.isDeleted || !hasPartition(topic, partition))
       return { partition, errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }
     const errorCode = epochErrorOf(this.#parts, wanted.currentLeaderEpoch)
@@ -161,19 +217,24 @@ export class RunningFetch {
   async #gather(): Promise<void> {
     const { broker } = this.#parts
     const gathering = this.#gathering
+    const session = this.#session
     for (let hasRead = false; !this.#isCancelled; hasRead = true) {
       const { ready, quotaWaitMs } = this.#survey()
       const nowMs = broker.host.clock.monoMs()
       const isOver = nowMs >= this.#deadlineMs || this.#hasEnough()
       if (isOver && (hasRead || ready.length === 0)) return
       if (ready.length > 0) await gathering.read(ready)
-      else await this.#wait(Math.min(this.#deadlineMs, nowMs + quotaWaitMs))
+      else {
+        if (!session?.hasUntaken) await this.#wait(Math.min(this.#deadlineMs, nowMs + quotaWaitMs))
+        if (session?.hasUntaken) await this.#addActive(session)
+      }
     }
   }
 
   #hasEnough(): boolean {
     const { bytes, isComplete } = this.#gathering
-    if (isComplete || bytes >= this.#request.minBytes || this.#partitions.length === 0) return true
+    if (isComplete || bytes >= this.#request.minBytes) return true
+    if (this.#session?.isEmpty ?? this.#partitions.length === 0) return true
     return bytes > 0 && this.#call.connection.room?.isTight === true
   }
 
@@ -198,7 +259,8 @@ export class RunningFetch {
     if (this.#watch?.deadlineMs !== deadlineMs) {
       this.#endWatch()
       this.#watch = {
-        queues: [...new Set(this.#partitions.map(({ queue }) => queue))],
+        // a session follows its queues itself
+        queues: this.#session ? [] : [...new Set(this.#partitions.map(({ queue }) => queue))],
         deadlineMs,
         arrived: () => this.#wake?.(),
         ended: () => {
@@ -210,6 +272,7 @@ export class RunningFetch {
     }
     return new Promise((resolve) => {
       this.#wake = resolve
+      if (this.#session) this.#session.onChange = resolve
     })
   }
 
@@ -225,12 +288,18 @@ export class RunningFetch {
     if (!cluster.isLeader) throw new MqError('notLeader', 'this broker is no longer the leader')
     if (this.#gathering.bytes > 0) broker.counters.pullsFound++
     else broker.counters.pullsMissed++
-    const topics = this.#topics.map(({ entries, topic, topicId }) => {
+    const session = this.#session
+    const topics: (TopicReference & { partitions: Draft<PartitionResponse>[] })[] = []
+    for (const [{ topicId }, { cached, entries, name }] of this.#topics) {
       // the user may have lost the permission while it waited
-      const isAllowed = this.#call.mayUseTopic(topic, ['Sub'], true)
-      return { topic, topicId, partitions: entries.map((entry) => this.#responseOf(entry, isAllowed)) }
-    })
-    return { throttleTimeMs: this.#throttleMs(), topics }
+      const isAllowed = this.#call.mayUseTopic(name, ['Sub'], true)
+      const all = entries.map((entry) => this.#responseOf(entry, isAllowed))
+      const partitions = session
+        ? all.filter((each, index) => session.settle(cached[index] as SessionPartition, each))
+        : all
+      if (!session || partitions.length > 0) topics.push({ topic: name, topicId, partitions })
+    }
+    return { throttleTimeMs: this.#throttleMs(), sessionId: session?.id ?? 0, topics }
   }
 
   #responseOf(entry: Entry, isAllowed: boolean): Draft<PartitionResponse> {
@@ -242,10 +311,12 @@ export class RunningFetch {
 
   /** A client sends nothing to this broker during that time. So it is 0 while one of the topics may be read. */
   #throttleMs(): number {
-    if (this.#partitions.length === 0 || !this.#call.connection.caller.isLimited('pull')) return 0
-    let throttleMs = THROTTLE_MS_MAX
-    for (const topic of new Set(this.#partitions.map(({ of }) => of)))
-      throttleMs = Math.min(throttleMs, this.#gathering.quotaWaitMs(topic))
-    return throttleMs
+    if (!this.#call.connection.caller.isLimited('pull')) return 0
+    let throttleMs: number | undefined
+    for (const topic of this.#session?.foundTopics() ?? new Set(this.#partitions.map(({ of }) => of))) {
+      throttleMs = Math.min(throttleMs ?? THROTTLE_MS_MAX, this.#gathering.quotaWaitMs(topic))
+      if (throttleMs === 0) break
+    }
+    return throttleMs ?? 0
   }
 }
