@@ -3,6 +3,12 @@ import { StateFile } from '../../base/store-file.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import type { Range } from '../files/range-set.ts'
 
+/** Offsets of a queue whose records are in segments. */
+export interface SortedRange extends Range {
+  readonly topic: string
+  readonly queueId: number
+}
+
 /** See `LogDamage` for the fields. */
 export interface DamageNote {
   readonly waiting: readonly Range[]
@@ -12,6 +18,8 @@ export interface DamageNote {
   readonly expiredEnd: number
   readonly isNeeded: boolean
   readonly isEndOpen: boolean
+  readonly lacksSorted: boolean
+  readonly neededSorted: readonly SortedRange[]
 }
 
 export const DAMAGE_FILE = new StateFile<DamageNote>('ternmq/damage.json', {
@@ -34,7 +42,14 @@ function decode(content: Buffer): DamageNote {
     expiredEnd: fields.integer('expiredEnd'),
     isNeeded: fields.flag('isNeeded'),
     isEndOpen: fields.flag('isEndOpen'),
+    lacksSorted: fields.flag('lacksSorted', false),
+    neededSorted: fields.objects('neededSorted', readSortedRange),
   }
+}
+
+/** @throws MqError badBody */
+export function readSortedRange(fields: JsonFields): SortedRange {
+  return { topic: fields.text('topic'), queueId: fields.integer('queueId'), ...readRange(fields) }
 }
 
 /** @throws MqError badBody */

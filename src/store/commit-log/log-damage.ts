@@ -3,7 +3,7 @@ import type { Host } from '../../base/host.ts'
 import type { SavedState } from '../../base/saved-state.ts'
 import { type Range, RangeSet } from '../files/range-set.ts'
 import type { CommitLog } from './commit-log.ts'
-import { DAMAGE_FILE, type DamageNote } from './damage-file.ts'
+import { DAMAGE_FILE, type DamageNote, type SortedRange } from './damage-file.ts'
 
 /** Thrown at a reader of damaged data that another replica may have. It must try again. */
 export class AwaitsRepair extends MqError {
@@ -22,8 +22,16 @@ export class LogDamage {
   readonly waiting = new RangeSet()
   /** No replica has these. Readers skip their damaged records. */
   readonly lost = new RangeSet()
-  /** The log before this offset has expired at another replica, so its absence is no loss. */
+  /** The log before this offset has expired at another replica, or is in segments here. Its absence is no loss. */
   expiredEnd = 0
+  /** Whether other replicas may have records from before the start of this log that its segments lack. */
+  lacksSorted = false
+  /** Returns the damaged parts of segments that another replica may have. Set by their repairer. */
+  waitingSorted: () => readonly SortedRange[] = () => []
+  /** Those of them that the state of a master depends on. */
+  neededSorted: readonly SortedRange[] = []
+  /** Like `obstacle`, for segments. */
+  sortedObstacle: string | undefined
   /** Whether the log may have been longer than this store knows. */
   isEndOpen = false
   /** Whether a master without a sign of a loss waits for one slave, because its store may be an old copy. Not saved. */
@@ -41,6 +49,8 @@ export class LogDamage {
   readonly #rewritten = new RangeSet()
   readonly #suspects: RangeSet
   #isNeeded = false
+  /** Whether the file has `lacksSorted`, which counts without replicas too. */
+  #hasLacked = false
   #sinceMs = 0
   #saved: string
 
@@ -80,6 +90,11 @@ export class LogDamage {
     return this.#isNeeded && this.isWaiting
   }
 
+  /** Whether this store must not serve as a master or leader before a repair of its log or segments. */
+  get holdsMaster(): boolean {
+    return this.isNeeded || this.lacksSorted || this.neededSorted.length > 0
+  }
+
   get ranges(): readonly Range[] {
     return [...this.waiting.ranges, ...this.lost.ranges]
   }
@@ -87,11 +102,21 @@ export class LogDamage {
   /** What this replica lacks, and what to do; undefined if nothing waits. */
   get problem(): string | undefined {
     const [first] = this.waiting.ranges
-    if (!first && !this.isEndInDoubt) return undefined
+    if (!first && !this.isEndInDoubt) return this.#sortedProblem
     const what = first
       ? `${this.waiting.size} bytes of its log are damaged or missing, from offset ${first.from} on`
       : 'the end of its log may be missing'
-    return `${what}${this.obstacle === undefined ? '. Wait until it has them from another replica' : `, and ${this.obstacle}`}`
+    return withObstacle(what, this.obstacle)
+  }
+
+  get #sortedProblem(): string | undefined {
+    if (this.lacksSorted)
+      return withObstacle('it lacks older messages that are in segments', this.sortedObstacle)
+    const first = this.neededSorted[0] ?? this.waitingSorted()[0]
+    return (
+      first &&
+      withObstacle(`messages of ${first.topic} in its segments are damaged or missing`, this.sortedObstacle)
+    )
   }
 
   overlaps(from: number, end: number): boolean {
@@ -121,9 +146,12 @@ export class LogDamage {
     }
   }
 
-  /** Sets `isNeeded` until nothing waits. */
+  /** Sets `holdsMaster` until nothing waits. */
   need(): void {
     this.#isNeeded = true
+    const sorted = this.waitingSorted()
+    if (sorted.length > 0)
+      this.neededSorted = sorted.map(({ topic, queueId, from, end }) => ({ topic, queueId, from, end }))
     this.tryToSave()
   }
 
@@ -158,7 +186,10 @@ export class LogDamage {
     if (!note) return
     for (const range of note.rewritten) this.#rewritten.add(range)
     for (const range of note.suspects) this.#suspects.add(range)
+    this.lacksSorted ||= note.lacksSorted
+    this.#hasLacked = note.lacksSorted
     if (!this.hasReplicas()) return
+    this.neededSorted = note.neededSorted
     for (const range of note.lost) this.lost.add(range)
     for (const range of note.waiting) this.add(range)
     this.expiredEnd = note.expiredEnd
@@ -177,8 +208,9 @@ export class LogDamage {
     const note = this.#note
     const text = JSON.stringify(note)
     const isWanted = this.hasReplicas() || !this.#rewritten.isEmpty || !this.#suspects.isEmpty
-    if (text === this.#saved || !isWanted) return
+    if ((text === this.#saved || !isWanted) && this.lacksSorted === this.#hasLacked) return
     this.#file.replaceSync(note)
+    this.#hasLacked = this.lacksSorted
     this.#saved = text
   }
 
@@ -201,6 +233,14 @@ export class LogDamage {
       expiredEnd,
       isNeeded,
       isEndOpen,
+      lacksSorted: this.lacksSorted,
+      neededSorted: this.neededSorted,
     }
   }
+}
+
+function withObstacle(what: string, obstacle: string | undefined): string {
+  return obstacle === undefined
+    ? `${what}. Wait until it has them from another replica`
+    : `${what}, and ${obstacle}`
 }
