@@ -15,7 +15,7 @@ export interface ReplayedPart {
   readonly isLoading: boolean
 }
 
-/** Finds the marks in a queue. It is a filter that rejects everything, so that no record is copied. */
+/** Finds the marks in a queue. It is a filter that rejects everything, so that no record is copied or unpacked. */
 export class MarkReplay implements MessageFilter {
   readonly #marks = new MarkReader()
   #runs: GrowingRun[] = []
@@ -25,7 +25,7 @@ export class MarkReplay implements MessageFilter {
   read(reader: MessageReader, queue: ConsumeQueue, queueOffset: number): ReplayedPart {
     this.#runs = []
     this.#next = queueOffset
-    const status = reader.read(queue, { queueOffset, countMax: 1, bytesMax: 0, filter: this })
+    const status = reader.read(queue, { queueOffset, countMax: 1, bytesMax: 0, filter: this, isWhole: true })
     return { runs: this.#runs, next: reader.nextBeginOffset, isLoading: status === 'loading' }
   }
 
@@ -37,15 +37,17 @@ export class MarkReplay implements MessageFilter {
     const { mark, record } = this.#marks
     // the entries of lost records repeat the record before them
     if (!this.#marks.read(source, at) || record.queueOffset < this.#next) return false
-    this.#next = record.queueOffset + 1
+    this.#next = record.queueOffset + record.count
     const last = this.#runs.at(-1)
     if (last && this.#continues(last)) {
-      last.count++
-      last.restCount--
+      last.count += record.count
+      last.restCount -= record.count
     } else {
-      const { epoch, kind, producerId, restCount, sequence } = mark
-      const { queueOffset: offset, storeTimestampMs: storedMs } = record
-      this.#runs.push({ kind, producerId, epoch, sequence, offset, count: 1, restCount, storedMs })
+      const { epoch, kind, producerId, sequence } = mark
+      const { count, queueOffset: offset, storeTimestampMs: storedMs } = record
+      // a whole batch has the mark of its first message
+      const restCount = mark.restCount - (count - 1)
+      this.#runs.push({ kind, producerId, epoch, sequence, offset, count, restCount, storedMs })
     }
     return false
   }

@@ -1,6 +1,15 @@
 import { MqError } from '../../base/errors.ts'
+import type { RecordWalk } from '../../protocol/batch/record-walk.ts'
+import { INDEXED_PROPERTY, padded, WHOLE_BATCHES } from '../../protocol/batch/stored-batch.ts'
+import { PropertyName } from '../../protocol/message/message-properties.ts'
+import {
+  PRODUCER_MARK_BYTES_MAX,
+  type ProducerBatch,
+  ProducerMarkWriter,
+} from '../../protocol/message/producer-mark.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { BLANK_BYTES, CRC_PROPERTY_BYTES, RECORD_BYTES_MIN } from '../../protocol/message/record-draft.ts'
+import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
 import { MessageDraft } from '../../store/append/message-draft.ts'
 import type { AppendWaiter } from '../../store/append/pending-appends.ts'
 import type { StagedRecords } from '../../store/append/staged-records.ts'
@@ -12,6 +21,9 @@ import { type MessageSender, tagHashOf } from './message-sender.ts'
 
 /** What two IPv6 addresses add to a record. */
 const V6_BYTES = 24
+
+/** Of a whole batch: its count, whether it is indexed, and its mark. */
+export const BATCH_PROPERTIES_BYTES_MAX = 32 + PRODUCER_MARK_BYTES_MAX
 
 /** The body and all properties of a message. */
 export interface MessageContent {
@@ -35,12 +47,15 @@ interface Parts {
  * Stores a batch in one queue, completely or not at all. Unlike `MessageSender` it adds no property, and no
  * feature sees the messages, so the caller must not pass a property that requests one.
  *
- * Call `begin`, then `reserve` or `stage`, then `add` for each message, then `commit`.
+ * Call `begin`, then `reserve` or `stage`, then `add` for each message, then `commit`. For a whole batch, call
+ * `begin`, then `addKeys` for each record if it is indexed, then `sendWhole`.
  */
 export class RecordSender {
   readonly #parts: Parts
   readonly #draft = new MessageDraft()
   readonly #scan = new PropertyScan()
+  readonly #marks = new ProducerMarkWriter()
+  readonly #batchProperties = Buffer.alloc(BATCH_PROPERTIES_BYTES_MAX)
   #topic: Topic | undefined
   #staged: StagedRecords | undefined
   #waiter: AppendWaiter | undefined
@@ -78,6 +93,8 @@ export class RecordSender {
     draft.keyHash = topic.queues.keyHash
     draft.bornHost = bornHost
     draft.storeHost = sender.storeHost
+    draft.sysFlag = 0
+    draft.keys.count = 0
   }
 
   /**
@@ -147,10 +164,45 @@ export class RecordSender {
     this.release()
   }
 
+  addKeys(record: RecordWalk): void {
+    this.#draft.keys.addRecord(this.#draft.keyHash, record)
+  }
+
+  /**
+   * Stores a valid batch as one record, which has the mark of its first message.
+   * @param header has a negative `producerId` for a batch without a mark
+   * @throws as `reserve`
+   */
+  sendWhole(batch: Buffer, header: ProducerBatch, latestMs: number, waiter: AppendWaiter): void {
+    const { stats, store } = this.#parts
+    const draft = this.#draft
+    draft.sysFlag = MessageSysFlag.INNER_BATCH
+    draft.bornTimestampMs = latestMs
+    draft.body = padded(batch, header.count)
+    draft.bodyAt = 0
+    draft.bodyEnd = draft.body.length
+    draft.properties = this.#batchProperties
+    draft.propertiesEnd = this.#putBatchProperties(header)
+    store.features.use(WHOLE_BATCHES)
+    this.reserve(header.count, this.overheadBytes + draft.bodyEnd + draft.propertiesEnd, waiter)
+    store.append(draft, stats.timed(waiter, this.#topic as Topic), 0)
+    this.commit()
+  }
+
   release(): void {
     this.#staged?.release()
     this.#staged = undefined
     this.#waiter = undefined
+  }
+
+  /** @returns their size */
+  #putBatchProperties(header: ProducerBatch): number {
+    const target = this.#batchProperties
+    let end = target.write(`${PropertyName.INNER_NUM}\u0001${header.count}\u0002`, 'latin1')
+    if (this.#draft.keys.count > 0) end += INDEXED_PROPERTY.copy(target, end)
+    if (header.producerId < 0) return end
+    this.#marks.begin(header)
+    return this.#marks.put(target, end, 0)
   }
 
   #counted(error: unknown): unknown {

@@ -1,6 +1,8 @@
+import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { MessageFilter, MessageReader } from '../../store/read/message-reader.ts'
 import type { QueueView } from './queue-view.ts'
+import { RecordCursor } from './record-cursor.ts'
 
 /** Maximum size of one read, unless its first message is larger. It fits into the caches of a CPU. */
 const READ_BYTES_MAX = 256 * 1024
@@ -18,6 +20,8 @@ export interface WantedRange {
   readonly countMax?: number | undefined
   /** Default: none. */
   readonly filter?: MessageFilter | undefined
+  /** Whether batches stay as they are stored. The first one may then begin before `from`. Default: false. */
+  readonly isWhole?: boolean
 }
 
 /**
@@ -32,6 +36,7 @@ export class RangeReader {
   next = 0
   readonly #store: MessageStore
   #reader: MessageReader | undefined
+  #cursor: RecordCursor | undefined
   #memory: Buffer | undefined
 
   constructor(store: MessageStore) {
@@ -42,7 +47,19 @@ export class RangeReader {
    * Reads the first messages of a range that is not empty, and inside the view.
    * @returns a promise if they are not in memory: read again after it. It rejects if the disk or a source fails
    */
-  read(view: QueueView, { bytesMax, countMax, end, filter, from }: WantedRange): Promise<void> | undefined {
+  read(view: QueueView, range: WantedRange): Promise<void> | undefined {
+    const loading = this.locate(view, range)
+    const { slices } = this.#reader as MessageReader
+    this.#memory ??= Buffer.allocUnsafeSlow(READ_BYTES_MAX)
+    this.buffer = this.bytes <= READ_BYTES_MAX ? this.#memory : Buffer.allocUnsafeSlow(this.bytes)
+    slices.copyTo(this.buffer, 0)
+    slices.clear()
+    return loading
+  }
+
+  /** Like `read`, without the copy to `buffer`. Call `scanNext` before anything else reads from the store. */
+  locate(view: QueueView, range: WantedRange): Promise<void> | undefined {
+    const { bytesMax, countMax, end, filter, from, isWhole = false } = range
     this.#reader ??= this.#store.makeReader(READ_COUNT_MAX, true)
     const reader = this.#reader
     const request = {
@@ -50,14 +67,18 @@ export class RangeReader {
       countMax: countMax ?? READ_COUNT_MAX,
       bytesMax: Math.min(bytesMax, READ_BYTES_MAX),
       filter,
+      isWhole,
     }
     const status = view.read(request, reader, end)
     this.next = reader.nextBeginOffset
     this.bytes = reader.slices.bytes
-    this.#memory ??= Buffer.allocUnsafeSlow(READ_BYTES_MAX)
-    this.buffer = this.bytes <= READ_BYTES_MAX ? this.#memory : Buffer.allocUnsafeSlow(this.bytes)
-    reader.slices.copyTo(this.buffer, 0)
-    reader.slices.clear()
+    this.#cursor ??= new RecordCursor(reader.slices)
+    this.#cursor.rewind()
     return status === 'loading' ? reader.load() : undefined
+  }
+
+  /** Reads the next of the records that `locate` has found. Their sizes add up to `bytes`. */
+  scanNext(record: RecordScan): void {
+    this.#cursor?.next(record)
   }
 }

@@ -10,9 +10,10 @@ import type { ConnectionBudget } from '../../transport/connection-budget.ts'
 import type { BrokerConfigPort } from '../contract/management.ts'
 import type { AnyApi } from './codec/api.ts'
 import type { KafkaState } from './state/kafka-state.ts'
+import type { FormSettings } from './state/topic-forms.ts'
 
 /** Settings of the gateway. They are read at each use. */
-export interface KafkaSettings {
+export interface KafkaSettings extends FormSettings {
   /** Partitions of a topic that is created without a number. */
   readonly kafkaNumPartitions: number
   /** The default of `min.insync.replicas`. */

@@ -1,9 +1,10 @@
-import { dialedAddress, dynamic, flag, integer } from '../../base/setting.ts'
+import { dialedAddress, dynamic, flag, integer, word } from '../../base/setting.ts'
 import type { Protocol } from '../contract/protocol.ts'
 import { kafkaDialect } from './dialect.ts'
 import { KafkaService } from './service.ts'
 import { kafkaState } from './state/kafka-state.ts'
 import { ID_EXPIRATION_MS } from './state/producer-transactions.ts'
+import { WHOLE_BATCH_TOPICS } from './state/topic-forms.ts'
 
 const settings = {
   advertisedKafkaAddress: dialedAddress(
@@ -35,6 +36,12 @@ const settings = {
       'how long an empty group of Kafka clients waits for more members after each new one',
     ),
   ),
+  kafkaKeyIndex: dynamic(
+    flag(
+      true,
+      'ternmq.key.index of topics that do not set it: whether records in whole batches can be found by key or tag',
+    ),
+  ),
   kafkaMinInsyncReplicas: dynamic(
     integer(
       1,
@@ -64,6 +71,13 @@ const settings = {
       900_000,
       { min: 1, max: 2 ** 31 - 1, unit: 'ms' },
       'highest transaction.timeout.ms of a Kafka producer',
+    ),
+  ),
+  kafkaWholeBatches: dynamic(
+    word(
+      'NONE',
+      WHOLE_BATCH_TOPICS,
+      'which topics without ternmq.whole.batches store Kafka batches as they came. NEW: those that Kafka clients create at feature level 5',
     ),
   ),
 }

@@ -2,6 +2,10 @@
 // (`message-batch.ts`) if it has the flag NEED_UNWRAP, and otherwise a Kafka batch (`batch-layout.ts`). The message with
 // the offset `queueOffset + i` has the log position `physicalOffset + i`, which no other record can have.
 
+import type { Feature } from '../../base/release.ts'
+
+export const WHOLE_BATCHES: Feature = { name: 'whole-batches', level: 5 }
+
 import { byteAt, int32At, uint16At } from '../bytes/big-endian.ts'
 import { BATCH_ENTRY_BYTES_MIN } from '../message/message-batch.ts'
 import type { RecordScan } from '../message/record-scan.ts'

@@ -9,7 +9,7 @@ type Effect =
 const none = (reason: string): Effect => ({ kind: 'none', note: `has no effect: ${reason}` })
 
 const ENFORCED: Effect = { kind: 'enforced' }
-const UNCOMPRESSED = none('records are stored and fetched without compression')
+const ONE_LEVEL = none('the broker compresses at the default level')
 const SHARED_LOG = none('all topics share the log files')
 const LATE_COMPACTION = none('records are compacted when their log file expires')
 const ONE_FORMAT = none('all batches have format 2')
@@ -20,13 +20,13 @@ const NO_TIERS = none('there is no tiered storage')
 export const KAFKA_EFFECTS: ReadonlyMap<string, Effect> = new Map(
   Object.entries({
     'cleanup.policy': ENFORCED,
-    'compression.gzip.level': UNCOMPRESSED,
-    'compression.lz4.level': UNCOMPRESSED,
+    'compression.gzip.level': ENFORCED,
+    'compression.lz4.level': ONE_LEVEL,
     'compression.type': {
-      kind: 'none',
-      note: 'has no effect unless it is uncompressed: records are stored and fetched without compression',
+      kind: 'partial',
+      note: 'compresses only in a topic with ternmq.whole.batches: single records have no compression',
     },
-    'compression.zstd.level': UNCOMPRESSED,
+    'compression.zstd.level': ONE_LEVEL,
     'delete.retention.ms': ENFORCED,
     'file.delete.delay.ms': SHARED_LOG,
     'flush.messages': ENFORCED,
@@ -60,6 +60,8 @@ export const KAFKA_EFFECTS: ReadonlyMap<string, Effect> = new Map(
     'segment.index.bytes': SHARED_LOG,
     'segment.jitter.ms': SHARED_LOG,
     'segment.ms': SHARED_LOG,
+    'ternmq.key.index': ENFORCED,
+    'ternmq.whole.batches': ENFORCED,
     'unclean.leader.election.enable': none('only an operator promotes a replica that may lack records'),
   } satisfies Record<KafkaSettingName, Effect>),
 )

@@ -103,6 +103,9 @@ const RULES = {
   'segment.index.bytes': int('10485760', 4),
   'segment.jitter.ms': long('0'),
   'segment.ms': long('604800000', 1),
+  // Kafka does not have these two
+  'ternmq.key.index': flag('true', 'false'),
+  'ternmq.whole.batches': flag('false', 'true'),
   'unclean.leader.election.enable': flag('false', 'true'),
 } satisfies Record<string, Rule>
 

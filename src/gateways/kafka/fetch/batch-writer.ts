@@ -1,12 +1,15 @@
 import { hasAppendTimeAt, type TopicPolicy } from '../../../broker/retention/topic-policies.ts'
+import type { RangeReader } from '../../../broker/view/range-reader.ts'
 import { BATCH_MAGIC, BatchAt, BatchFlag } from '../../../protocol/batch/batch-layout.ts'
 import { crc32c } from '../../../protocol/batch/crc32c.ts'
+import { int64At } from '../../../protocol/bytes/big-endian.ts'
 import { ByteView, setInt64, viewOf } from '../../../protocol/bytes/byte-view.ts'
 import { putVarint, varintBytes } from '../../../protocol/bytes/varint.ts'
 import { ProducerMark } from '../../../protocol/message/producer-mark.ts'
 import { RecordScan } from '../../../protocol/message/record-scan.ts'
 import { RecordContent } from '../records/record-content.ts'
 import { timeOf } from '../records/record-time.ts'
+import { batchBytesOf, hasZstd, isKafkaBatch } from '../records/whole-batch.ts'
 import type { BatchMemory } from './batch-memory.ts'
 
 /** A record that is further from the first one of its batch begins another. So all deltas have 32 bits. */
@@ -40,6 +43,8 @@ export interface BatchLimits {
   readonly bytesMax: number
   /** Applies instead while no record is written. */
   readonly firstBytesMax: number
+  /** Whether the client can read such a batch. */
+  readonly allowsZstd: boolean
 }
 
 /** The fields of a batch that are not computed from its bytes. */
@@ -84,14 +89,18 @@ export function emptyBatchBefore(offset: number, leaderEpoch: number): Buffer {
 }
 
 /**
- * Writes stored messages as batches without compression. A batch has consecutive records of one producer, whatever
- * the batches were in which it has sent them. One instance is reused, and creates no object for a record.
+ * Writes stored records as batches. A whole batch is copied. Consecutive single messages of one producer become a batch
+ * without compression. One instance is reused, and creates no object for a message.
  */
 export class BatchWriter {
   /** Number of records of the last `write`, without the markers of transactions. */
   count = 0
   /** Size of the messages that it has written, as they are stored. */
   takenBytes = 0
+  /** Size of the last record if that was a whole batch; otherwise 0. */
+  wholeBytes = 0
+  /** Whether it has stopped before a batch that the client can get only as single messages. */
+  needsSingles = false
   readonly #scan = new RecordScan()
   readonly #mark = new ProducerMark()
   readonly #content = new RecordContent()
@@ -104,39 +113,80 @@ export class BatchWriter {
   #control: Buffer | undefined
   #batchAt = 0
   #pieceAt = 0
+  /** What the limits allow for the next record, and the memory that all further ones may need. */
+  #allowedBytes = 0
+  #expectedBytes = 0
 
   /** Adds messages to `target`, until one does not fit into the limits, or cannot follow its records. */
-  write(
-    messages: { readonly buffer: Buffer; readonly bytes: number },
-    target: BatchTarget,
-    memory: BatchMemory,
-    limits: BatchLimits,
-  ): void {
+  write(records: RangeReader, target: BatchTarget, memory: BatchMemory, limits: BatchLimits): void {
     const scan = this.#scan
     const { policy } = target
-    let writtenBytes = 0
+    let leftBytes = limits.bytesMax
     this.count = 0
+    this.wholeBytes = 0
+    this.needsSingles = false
     this.#header.count = 0
     this.#pieceAt = memory.at
-    for (this.takenBytes = 0; this.takenBytes < messages.bytes; this.takenBytes += scan.bytes) {
-      scan.readChecked(messages.buffer, this.takenBytes)
+    for (this.takenBytes = 0; this.takenBytes < records.bytes; this.takenBytes += scan.bytes) {
+      records.scanNext(scan)
       if (!target.canContinueAt(scan.queueOffset)) break
-      const contentBytes = this.#read(policy)
-      this.#own.leaderEpoch = target.leaderEpochOf(scan.queueOffset, scan.physicalOffset)
-      const joinedBytes = this.#joinedBytes(contentBytes)
-      const isJoining = joinedBytes > 0 && memory.has(joinedBytes)
-      const bytes = isJoining ? joinedBytes : BatchAt.RECORDS + recordBytes(contentBytes, 0, 0)
-      writtenBytes += bytes
-      if (writtenBytes > (this.takenBytes === 0 ? limits.firstBytesMax : limits.bytesMax)) break
-      if (!isJoining) this.#endBatch(memory)
+      this.#allowedBytes = this.takenBytes === 0 ? limits.firstBytesMax : leftBytes
       // most records are smaller than their messages
-      this.#makeRoom(target, memory, bytes, Math.min(messages.bytes - this.takenBytes, limits.bytesMax))
-      if (!isJoining) this.#beginBatch(target, memory)
-      this.#putRecord(memory, contentBytes)
-      target.writtenEnd = scan.queueOffset + 1
+      this.#expectedBytes = Math.min(records.bytes - this.takenBytes, limits.bytesMax)
+      const bytes = scan.isBatch
+        ? this.#addWhole(target, memory, limits)
+        : this.#addMessage(target, memory, policy)
+      if (bytes === 0) break
+      leftBytes -= bytes
+      this.wholeBytes = scan.isBatch ? bytes : 0
+      target.writtenEnd = scan.queueOffset + scan.count
     }
     this.#endBatch(memory)
     this.#endPiece(target, memory)
+  }
+
+  /**
+   * As in Kafka, clients skip the records before their offset. The CRC does not cover the two fields that are set.
+   * @returns the written size; 0 if it is left out
+   */
+  #addWhole(target: BatchTarget, memory: BatchMemory, { allowsZstd }: BatchLimits): number {
+    const scan = this.#scan
+    const { bodyAt, count, queueOffset } = scan
+    this.needsSingles = !isKafkaBatch(scan) || (!allowsZstd && hasZstd(scan))
+    if (this.needsSingles) return 0
+    const bytes = batchBytesOf(scan)
+    if (bytes > this.#allowedBytes) return 0
+    this.#endBatch(memory)
+    this.#makeRoom(target, memory, bytes)
+    const { at, buffer } = memory
+    const view = this.#view.of(buffer)
+    memory.at += scan.buffer.copy(buffer, at, bodyAt, bodyAt + bytes)
+    setInt64(view, at + BatchAt.BASE_OFFSET, queueOffset)
+    view.setInt32(
+      at + BatchAt.LEADER_EPOCH,
+      target.leaderEpochOf(queueOffset + count - 1, scan.physicalOffset),
+    )
+    if ((view.getInt16(at + BatchAt.ATTRIBUTES) & BatchFlag.TRANSACTIONAL) !== 0)
+      target.noteTransactional(int64At(buffer, at + BatchAt.PRODUCER_ID), queueOffset)
+    this.count += Math.min(view.getInt32(at + BatchAt.COUNT), queueOffset + count - target.writtenEnd)
+    return bytes
+  }
+
+  /** @returns as `#addWhole` */
+  #addMessage(target: BatchTarget, memory: BatchMemory, policy: TopicPolicy): number {
+    const contentBytes = this.#read(policy)
+    this.#own.leaderEpoch = target.leaderEpochOf(this.#scan.queueOffset, this.#scan.physicalOffset)
+    const joinedBytes = this.#joinedBytes(contentBytes)
+    const isJoining = joinedBytes > 0 && memory.has(joinedBytes)
+    const bytes = isJoining ? joinedBytes : BatchAt.RECORDS + recordBytes(contentBytes, 0, 0)
+    if (bytes > this.#allowedBytes) return 0
+    if (!isJoining) {
+      this.#endBatch(memory)
+      this.#makeRoom(target, memory, bytes)
+      this.#beginBatch(target, memory)
+    }
+    this.#putRecord(memory, contentBytes)
+    return bytes
   }
 
   /** Reads the present message. @returns the size of its key, value and headers */
@@ -219,10 +269,10 @@ export class BatchWriter {
   }
 
   /** Begins another piece if the present one has no room for `bytes`. */
-  #makeRoom(target: BatchTarget, memory: BatchMemory, bytes: number, expectedBytes: number): void {
+  #makeRoom(target: BatchTarget, memory: BatchMemory, bytes: number): void {
     if (memory.has(bytes)) return
     this.#endPiece(target, memory)
-    memory.renew(Math.max(bytes, expectedBytes))
+    memory.renew(Math.max(bytes, this.#expectedBytes))
     this.#pieceAt = 0
   }
 

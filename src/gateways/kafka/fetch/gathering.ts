@@ -21,6 +21,9 @@ const READ_BYTES_MIN = 16 * 1024
 /** While there are quotas, a read has at most as many messages as a pull of RocketMQ's clients. */
 const QUOTA_COUNT_MAX = 32
 
+/** Clients that use an older version of Fetch do not know zstd. */
+const ZSTD_VERSION_MIN = 10
+
 /** What all fetches of a gateway share. */
 export interface GatheringParts extends GatewayParts {
   readonly writer: BatchWriter
@@ -39,10 +42,14 @@ export class Gathering {
   readonly #request: FetchRequest
   readonly #memory: BatchMemory
   readonly #slices: WorkSlices
+  readonly #allowsZstd: boolean
+  /** The partitions with a batch that the client cannot read as it is stored. */
+  #unpacked: Set<FetchedPartition> | undefined
   /** Size of the messages that were read, but did not fit. */
   #wastedBytes = 0
 
-  constructor(parts: GatheringParts, connection: KafkaConnection, request: FetchRequest) {
+  constructor(parts: GatheringParts, connection: KafkaConnection, request: FetchRequest, version: number) {
+    this.#allowsZstd = version >= ZSTD_VERSION_MIN
     this.#parts = parts
     this.#connection = connection
     this.#request = request
@@ -151,14 +158,16 @@ export class Gathering {
     const { maxBytes } = this.#request
     const { bytes: bytesBefore, view } = partition
     const allowedBytes = Math.min(partition.bytesMax - bytesBefore, maxBytes - this.bytes)
-    const loading = ranges.read(view, {
+    const filter = copyFilterOf(broker.retryOwners, this.#connection.caller, {
+      topic: view.queue.topic,
+      use: 'consume',
+    })
+    const loading = ranges.locate(view, {
       from: partition.next,
       bytesMax: Math.max(Math.min(allowedBytes, shareBytes), READ_BYTES_MIN),
       countMax: quotas.has('pull') ? QUOTA_COUNT_MAX : undefined,
-      filter: copyFilterOf(broker.retryOwners, this.#connection.caller, {
-        topic: view.queue.topic,
-        use: 'consume',
-      }),
+      filter,
+      isWhole: !filter && !this.#unpacked?.has(partition),
     })
     if (loading) {
       const { next } = ranges
@@ -168,13 +177,29 @@ export class Gathering {
       bytesMax: Math.min(allowedBytes, this.#bytesMax - this.bytes),
       // a consumer must get past a record that is larger than its limits
       firstBytesMax: this.bytes === 0 ? Number.POSITIVE_INFINITY : allowedBytes,
+      allowsZstd: this.#allowsZstd,
     })
     this.bytes += partition.bytes - bytesBefore
     this.#wastedBytes += ranges.bytes - writer.takenBytes
     this.#count(partition)
-    partition.isFull = writer.takenBytes < ranges.bytes
-    partition.continueAt(partition.isFull ? partition.writtenEnd : ranges.next)
+    this.#advance(partition)
     return undefined
+  }
+
+  /** Moves a partition behind the records that were just written. */
+  #advance(partition: FetchedPartition): void {
+    const { broker, writer } = this.#parts
+    const { bytes, next } = broker.views.ranges
+    const isCut = writer.takenBytes < bytes
+    partition.continueAt(isCut ? partition.writtenEnd : next)
+    if (writer.needsSingles) {
+      this.#unpacked ??= new Set()
+      this.#unpacked.add(partition)
+      return
+    }
+    // the next batch is probably as large as the last one, and would be read in vain
+    const isNearlyFull = partition.bytes + writer.wholeBytes > partition.bytesMax && writer.wholeBytes > 0
+    partition.isFull = isCut || (isNearlyFull && this.hasMore(partition))
   }
 
   #count({ from, of: { offsets, topic }, queue }: FetchedPartition): void {

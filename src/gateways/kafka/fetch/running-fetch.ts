@@ -80,7 +80,7 @@ export class RunningFetch {
     this.#call = call
     this.#session = session
     this.#slices = new WorkSlices(parts.broker.host.clock, 4096)
-    this.#gathering = new Gathering(parts, call.connection, request)
+    this.#gathering = new Gathering(parts, call.connection, request, call.version)
     this.#deadlineMs = parts.broker.host.clock.monoMs() + Math.min(request.maxWaitMs, WAIT_MS_MAX)
   }
 

@@ -1,11 +1,15 @@
 import { STEPS_PER_READING, type WorkSlices } from '../../../base/work-slices.ts'
 import type { TopicPolicy } from '../../../broker/retention/topic-policies.ts'
+import type { OffsetRange } from '../../../broker/view/queue-source.ts'
 import type { QueueView } from '../../../broker/view/queue-view.ts'
 import type { RangeReader } from '../../../broker/view/range-reader.ts'
+import { BatchAt } from '../../../protocol/batch/batch-layout.ts'
+import { int64At } from '../../../protocol/bytes/big-endian.ts'
 import { ProducerMark } from '../../../protocol/message/producer-mark.ts'
 import { PropertyScan } from '../../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../../protocol/message/record-scan.ts'
 import { timeOf } from '../records/record-time.ts'
+import { isKafkaBatch } from '../records/whole-batch.ts'
 
 /** A block is complete when its messages have this size. A search reads about so much. */
 const BLOCK_BYTES = 2 * 1024 * 1024
@@ -14,6 +18,11 @@ const BLOCK_BYTES = 2 * 1024 * 1024
 export interface TimedOffset {
   readonly offset: number
   readonly timestamp: number
+}
+
+/** A stored record. A batch has its first offset and its latest time. */
+interface TimedRecord extends TimedOffset {
+  readonly isBatch: boolean
 }
 
 /** The request that searches. */
@@ -108,7 +117,7 @@ export class TimeIndex {
     while (this.#goesOn(search)) {
       this.#end = Math.max(this.#end, this.#view.start)
       if (this.#end >= end) return
-      const loading = this.#read(this.#end, end)
+      const loading = this.#read(this.#end, end, true)
       const block = this.#addRead()
       await loading
       if (search.slices.isDue(STEPS_PER_READING)) await search.slices.pause()
@@ -133,15 +142,31 @@ export class TimeIndex {
 
   /** Returns the first record of a range that has the time `enoughMs` or a later one, or else its latest. */
   async #latestIn(
-    range: { readonly from: number; readonly end: number },
+    range: OffsetRange,
     enoughMs: number,
     search: TimeSearch,
   ): Promise<TimedOffset | undefined> {
-    let latest: TimedOffset | undefined
+    const stored = await this.#scan(range, enoughMs, search, true)
+    if (!stored?.isBatch) return stored
+    const rest = { from: Math.max(stored.offset, range.from), end: range.end }
+    const wantedMs = Math.min(stored.timestamp, enoughMs)
+    const found = await this.#scan(rest, wantedMs, search, false)
+    // the latest record of the batch can be outside the range, or deleted
+    return found && found.timestamp >= wantedMs ? found : this.#scan(range, enoughMs, search, false)
+  }
+
+  /** Like `#latestIn`. With `isWhole` it unpacks no batch. */
+  async #scan(
+    range: OffsetRange,
+    enoughMs: number,
+    search: TimeSearch,
+    isWhole: boolean,
+  ): Promise<TimedRecord | undefined> {
+    let latest: TimedRecord | undefined
     for (let next = range.from; this.#goesOn(search); ) {
       next = Math.max(next, this.#view.start)
       if (next >= range.end || (latest && latest.timestamp >= enoughMs)) break
-      const loading = this.#read(next, range.end)
+      const loading = this.#read(next, range.end, isWhole)
       next = this.#ranges.next
       latest = this.#latestRead(latest?.timestamp ?? Number.NEGATIVE_INFINITY, enoughMs) ?? latest
       await loading
@@ -150,23 +175,26 @@ export class TimeIndex {
     return latest
   }
 
-  #read(from: number, end: number): Promise<void> | undefined {
-    return this.#ranges.read(this.#view, { from, end, bytesMax: BLOCK_BYTES })
+  #read(from: number, end: number, isWhole: boolean): Promise<void> | undefined {
+    return this.#ranges.locate(this.#view, { from, end, bytesMax: BLOCK_BYTES, isWhole })
   }
 
   /** Like `#latestIn`, for the records of the last read that are later than `afterMs`. */
-  #latestRead(afterMs: number, enoughMs: number): TimedOffset | undefined {
-    const { buffer, bytes } = this.#ranges
-    let [offset, timestamp] = [-1, afterMs]
+  #latestRead(afterMs: number, enoughMs: number): TimedRecord | undefined {
+    const { bytes } = this.#ranges
+    let [offset, timestamp, isBatch] = [-1, afterMs, false]
     for (let at = 0; at < bytes && timestamp < enoughMs; at += scan.bytes) {
-      scan.readChecked(buffer, at)
-      const timeMs = timeOf(scan, this.policy)
+      this.#ranges.scanNext(scan)
+      const timeMs = isKafkaBatch(scan)
+        ? int64At(scan.buffer, scan.bodyAt + BatchAt.MAX_TIME)
+        : timeOf(scan, this.policy)
       // the marker of a transaction has the broker's time, and no consumer sees it
       if (timeMs <= timestamp || isMarker(scan)) continue
       offset = scan.queueOffset
       timestamp = timeMs
+      isBatch = scan.isBatch
     }
-    return offset < 0 ? undefined : { offset, timestamp }
+    return offset < 0 ? undefined : { offset, timestamp, isBatch }
   }
 }
 

@@ -1,29 +1,26 @@
 import { MqError } from '../../../base/errors.ts'
 import { remoteOf } from '../../../base/peer.ts'
-import type { Feature } from '../../../base/release.ts'
 import type { Broker } from '../../../broker/broker.ts'
-import { hasAppendTimeAt, type TopicPolicy } from '../../../broker/retention/topic-policies.ts'
-import { RecordSender } from '../../../broker/send/record-sender.ts'
+import { hasAppendTimeAt } from '../../../broker/retention/topic-policies.ts'
+import { BATCH_PROPERTIES_BYTES_MAX, RecordSender } from '../../../broker/send/record-sender.ts'
 import { BatchAt } from '../../../protocol/batch/batch-layout.ts'
 import { RecordWalk } from '../../../protocol/batch/record-walk.ts'
-import { StoredForm, storedBytesMax } from '../../../protocol/batch/stored-form.ts'
+import { StoredForm } from '../../../protocol/batch/stored-form.ts'
 import { hostBytes } from '../../../protocol/message/message-codec.ts'
 import { PRODUCER_MARK_BYTES_MAX, ProducerMarkWriter } from '../../../protocol/message/producer-mark.ts'
-import { STORED_BODY_BYTES_MAX } from '../../../protocol/model/body-limits.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { KafkaConnection } from '../kafka-connection.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { minInsyncOf } from '../min-insync.ts'
-import { NO_TIME, TIME_MS_MAX, TIME_MS_MIN } from '../records/record-time.ts'
+import { NO_TIME } from '../records/record-time.ts'
 import { Refusal } from '../refusal.ts'
 import { checkBatchBytes } from './admission.ts'
+import { setBatchTime } from './batch-time.ts'
+import { EARLY_TIMES, RecordCheck } from './record-check.ts'
 import type { AdmittedBatch } from './sent-batch.ts'
 import { verifyTransactional } from './verification.ts'
 
-/** Times before 1970. Older programs return them as `NO_TIME`. */
-const EARLY_TIMES: Feature = { name: 'early-times', level: 4 }
-
-/** Limit of a batch in the log, where each record has more than 100 bytes of its own. */
+/** Limit of a batch as single messages, of which each has more than 100 bytes of its own. */
 const STORED_BYTES_MAX = 64 * 1024 * 1024
 
 /** A record is one step of work, and so are these bytes. */
@@ -37,33 +34,35 @@ export function stepsOf(count: number, bytes: number): number {
 const bornHosts = new WeakMap<KafkaConnection, Buffer>()
 
 /**
- * Turns the records of one batch at a time into messages of its queue. The order of the calls is `begin`, `check`
- * until it is done, `judge`, `open`, `write` until it is done, `commit`. After a pause, `resume` must come first.
+ * Appends one batch at a time to its queue. The order of the calls is `begin`, `check` until it is done, and `judge`.
+ * Then comes `appendWhole` if it `isWhole`; otherwise `open`, `write` until it is done, and `commit`. After a pause,
+ * `resume` must come first.
  */
 export class BatchAppender {
   readonly #parts: GatewayParts
   readonly #broker: Broker
   readonly #sender: RecordSender
+  readonly #check: RecordCheck
   readonly #walk = new RecordWalk()
   readonly #form = new StoredForm()
   readonly #marks = new ProducerMarkWriter()
   #batch: AdmittedBatch | undefined
   #records: Buffer = Buffer.alloc(0)
-  /** Upper limit for the size of the checked records in the log. */
-  #bytesMax = 0
+  #whole: Buffer | undefined
+  #isIndexed = false
   /** Number of records at the start of the batch that the queue has from before a crash, and their offset. */
   #storedCount = 0
   #storedOffset = 0
   /** Offset in the queue of the first record that is written. */
   #offset = 0
   #isStaged = false
-  #hasEarlyTime = false
 
   constructor(parts: GatewayParts) {
     const { broker } = parts
     this.#parts = parts
     this.#broker = broker
     this.#sender = new RecordSender(broker)
+    this.#check = new RecordCheck(broker)
   }
 
   /** Whether the sequences of the batch's queue are known. */
@@ -71,11 +70,17 @@ export class BatchAppender {
     return this.#present.header.producerId < 0 || this.#broker.producers.isKnown(this.#sender.queue)
   }
 
+  /** The rest of a batch that was stored singly before a crash is not whole. A pause can lower the feature level. */
+  get isWhole(): boolean {
+    return this.#whole !== undefined && this.#storedCount === 0 && this.#parts.state.topicForms.isAllowed
+  }
+
   /**
    * @param records those of the batch, not compressed
+   * @param whole the batch as it is to be stored; undefined for single messages. Its header may be changed
    * @throws MqError notWritable, topicNotExist
    */
-  begin(batch: AdmittedBatch, records: Buffer): void {
+  begin(batch: AdmittedBatch, records: Buffer, whole: Buffer | undefined): void {
     const { header, sent, topic } = batch
     const { connection } = sent.owner.call
     let bornHost = bornHosts.get(connection)
@@ -89,10 +94,12 @@ export class BatchAppender {
     // the settings may have changed while the batch has waited
     const policy = this.#broker.policies.of(topic.name)
     this.#batch = policy === batch.policy ? batch : { ...batch, policy }
-    this.#hasEarlyTime = false
+    this.#whole = whole
+    this.#isIndexed =
+      whole !== undefined && this.#parts.state.topicForms.isIndexed(topic.name, this.#parts.settings)
     this.#records = records
     this.#walk.begin(records, 0, records.length, header.count)
-    this.#bytesMax = header.count * (this.#sender.overheadBytes + PRODUCER_MARK_BYTES_MAX)
+    this.#check.begin()
   }
 
   /** @throws MqError notWritable, topicNotExist */
@@ -106,23 +113,12 @@ export class BatchAppender {
    * @throws Refusal INVALID_RECORD, INVALID_TIMESTAMP, MESSAGE_TOO_LARGE, RECORD_LIST_TOO_LARGE
    */
   check(stepsMax: number): boolean {
-    const { header, policy } = this.#present
-    const { maxMessageSize } = this.#broker.settings
-    const nowMs = this.#broker.host.clock.nowMs()
+    const batch = this.#present
     const walk = this.#walk
     for (let steps = 0; steps < stepsMax; steps += stepsOf(1, walk.bytes)) {
       if (!walk.next()) return this.#checkSize()
-      const { bytes, index } = walk
-      if (!policy.hasAppendTime) this.#checkTime(index, header.baseTimeMs + walk.timeDelta, nowMs)
-      if (walk.keyBytes < 0 && policy.isCompacted)
-        throw new Refusal(ErrorCode.INVALID_RECORD, `record ${index} has no key, but the topic is compacted`)
-      const storedBytes = storedBytesMax(walk)
-      if (storedBytes > STORED_BODY_BYTES_MAX && bytes > maxMessageSize)
-        throw new Refusal(
-          ErrorCode.MESSAGE_TOO_LARGE,
-          `record ${index} may take ${storedBytes} bytes of the log, more than ${STORED_BODY_BYTES_MAX}`,
-        )
-      this.#bytesMax += storedBytes
+      this.#check.add(walk, batch)
+      if (this.#isIndexed) this.#sender.addKeys(walk)
     }
     return false
   }
@@ -161,32 +157,33 @@ export class BatchAppender {
   }
 
   /**
+   * Afterwards the store gives the batch its result.
+   * @throws as `open`
+   */
+  appendWhole(): void {
+    const { header, policy, sent } = this.#present
+    const whole = this.#whole as Buffer
+    this.#admit()
+    this.#place()
+    const latestMs = policy.hasAppendTime ? sent.logAppendTimeMs : this.#check.latestMs
+    setBatchTime(whole, latestMs, policy.hasAppendTime)
+    this.#sender.sendWhole(whole, header, latestMs, sent)
+    this.#noteAppended()
+  }
+
+  /**
    * @param isStaged whether `write` may pause
-   * @throws Refusal NOT_ENOUGH_REPLICAS, MqError notMaster, notWritable, busy
+   * @throws Refusal MESSAGE_TOO_LARGE, NOT_ENOUGH_REPLICAS, MqError notMaster, notWritable, busy
    */
   open(isStaged: boolean): void {
-    const { header, policy, sent } = this.#present
-    const { refusal } = this.#broker.confirmations
-    // this code tells the client that nothing of the batch is stored
-    if (this.#storedCount === 0 && refusal !== undefined)
-      throw new Refusal(ErrorCode.NOT_ENOUGH_REPLICAS, refusal)
-    if (this.#storedCount === 0 && this.#broker.confirmations.lacks(sent.copies))
-      throw new Refusal(
-        ErrorCode.NOT_ENOUGH_REPLICAS,
-        `the batch is not stored, because fewer than ${sent.copies} replicas are in sync (min.insync.replicas, inSyncReplicas)`,
-      )
-    if (this.#storedCount === 0 && !this.#broker.confirmations.reaches(sent.quorum))
-      throw new Refusal(
-        ErrorCode.NOT_ENOUGH_REPLICAS,
-        'the batch is not stored, because a slave that its transaction needs is away',
-      )
-    if (this.#hasEarlyTime) this.#broker.store.features.use(EARLY_TIMES)
+    const { header, sent } = this.#present
+    this.#checkFits(this.#singlesBytesMax, this.#sender.bytesMax)
+    this.#admit()
     const count = header.count - this.#storedCount
     this.#isStaged = isStaged
-    if (isStaged) this.#sender.stage(count, this.#bytesMax, sent)
-    else this.#sender.reserve(count, this.#bytesMax, sent)
-    this.#offset = this.#sender.queue.nextOffset
-    if (policy.hasAppendTime) sent.logAppendTimeMs = this.#broker.store.nextStoreTimestampMs
+    if (isStaged) this.#sender.stage(count, this.#singlesBytesMax, sent)
+    else this.#sender.reserve(count, this.#singlesBytesMax, sent)
+    this.#place()
     if (header.producerId >= 0) this.#marks.begin(header)
     this.#walk.begin(this.#records, 0, this.#records.length, header.count)
   }
@@ -212,34 +209,74 @@ export class BatchAppender {
    * @throws for a staged batch: as `judge` and `open`
    */
   commit(): void {
-    const { header, policy, sent, topic } = this.#present
-    const { queue } = this.#sender
     const storedCount = this.#storedCount
     if (this.#isStaged) {
       // another connection of the producer may have sent it meanwhile
       if (!this.judge()) return
       if (this.#storedCount !== storedCount) throw new MqError('busy', 'the queue has changed. Try again')
-      if (this.#broker.policies.of(topic.name).hasAppendTime !== policy.hasAppendTime)
-        throw new MqError('busy', 'message.timestamp.type has changed. Try again')
-      if (policy.hasAppendTime) sent.logAppendTimeMs = this.#broker.store.nextStoreTimestampMs
-      this.#offset = queue.nextOffset
+      this.#place()
     }
     this.#sender.commit()
-    if (header.producerId >= 0) this.#broker.producers.note(queue, header, this.#offset, storedCount)
-    sent.baseOffset = storedCount > 0 ? this.#storedOffset : this.#offset
-    sent.logEnd = this.#broker.store.log.end
-    this.#noteSync()
-    sent.logStartOffset = this.#broker.views.of(queue, 'topic').start
+    this.#noteAppended()
   }
 
   /** Must be called at the end, also after an error. */
   release(): void {
     this.#sender.release()
     this.#batch = undefined
+    this.#whole = undefined
   }
 
   get #present(): AdmittedBatch {
     return this.#batch as AdmittedBatch
+  }
+
+  /** Upper limit for the size of the checked records as single messages. */
+  get #singlesBytesMax(): number {
+    return (
+      this.#check.bytesMax +
+      this.#present.header.count * (this.#sender.overheadBytes + PRODUCER_MARK_BYTES_MAX)
+    )
+  }
+
+  /** @throws Refusal NOT_ENOUGH_REPLICAS */
+  #admit(): void {
+    const { sent } = this.#present
+    const { refusal } = this.#broker.confirmations
+    // this code tells the client that nothing of the batch is stored
+    if (this.#storedCount === 0 && refusal !== undefined)
+      throw new Refusal(ErrorCode.NOT_ENOUGH_REPLICAS, refusal)
+    if (this.#storedCount === 0 && this.#broker.confirmations.lacks(sent.copies))
+      throw new Refusal(
+        ErrorCode.NOT_ENOUGH_REPLICAS,
+        `the batch is not stored, because fewer than ${sent.copies} replicas are in sync (min.insync.replicas, inSyncReplicas)`,
+      )
+    if (this.#storedCount === 0 && !this.#broker.confirmations.reaches(sent.quorum))
+      throw new Refusal(
+        ErrorCode.NOT_ENOUGH_REPLICAS,
+        'the batch is not stored, because a slave that its transaction needs is away',
+      )
+    if (this.#check.hasEarlyTime) this.#broker.store.features.use(EARLY_TIMES)
+  }
+
+  /** Notes the offset and the append time that the batch would get now. */
+  #place(): void {
+    const { policy, sent, topic } = this.#present
+    if (this.#broker.policies.of(topic.name).hasAppendTime !== policy.hasAppendTime)
+      throw new MqError('busy', 'message.timestamp.type has changed. Try again')
+    if (policy.hasAppendTime) sent.logAppendTimeMs = this.#broker.store.nextStoreTimestampMs
+    this.#offset = this.#sender.queue.nextOffset
+  }
+
+  #noteAppended(): void {
+    const { header, sent } = this.#present
+    const { queue } = this.#sender
+    const storedCount = this.#storedCount
+    if (header.producerId >= 0) this.#broker.producers.note(queue, header, this.#offset, storedCount)
+    sent.baseOffset = storedCount > 0 ? this.#storedOffset : this.#offset
+    sent.logEnd = this.#broker.store.log.end
+    this.#noteSync()
+    sent.logStartOffset = this.#broker.views.of(queue, 'topic').start
   }
 
   /** Gives a repeated batch the append time of its original, which is readable when it is confirmed. */
@@ -256,18 +293,6 @@ export class BatchAppender {
     })
   }
 
-  /** @throws Refusal INVALID_TIMESTAMP */
-  #checkTime(index: number, timeMs: number, nowMs: number): void {
-    checkTimeLimits(index, timeMs, this.#present.policy, nowMs)
-    if (timeMs >= NO_TIME) return
-    if (!this.#broker.store.features.allows(EARLY_TIMES))
-      throw new Refusal(
-        ErrorCode.INVALID_TIMESTAMP,
-        `record ${index} has a time before 1970, which needs feature level ${EARLY_TIMES.level}. Run: ternmq cluster upgrade`,
-      )
-    this.#hasEarlyTime = true
-  }
-
   /** `flush.messages` counts by offsets. A `flush.ms` that the broker's own interval does not meet syncs each batch. */
   #noteSync(): void {
     const { header, policy, sent } = this.#present
@@ -278,32 +303,31 @@ export class BatchAppender {
   }
 
   #checkSize(): true {
-    const { policy } = this.#present
+    const { header, policy, sent } = this.#present
     if (policy.isUncompressed)
       checkBatchBytes(this.#parts, policy, BatchAt.RECORDS + this.#records.length, 'the uncompressed batch')
-    const bytesMax = Math.min(this.#sender.bytesMax, STORED_BYTES_MAX)
-    if (this.#bytesMax <= bytesMax) return true
+    // readers that need single messages unpack all of a whole batch
+    this.#checkFits(this.#singlesBytesMax, STORED_BYTES_MAX)
+    const whole = this.#whole
+    if (!whole) return true
+    if (whole !== sent.bytes) checkBatchBytes(this.#parts, policy, whole.length, 'the recompressed batch')
+    // a retry stores its record singly
+    const bodyBytes = Math.max(whole.length, header.count, this.#check.largestBytesMax)
+    this.#checkFits(
+      bodyBytes + this.#sender.overheadBytes + BATCH_PROPERTIES_BYTES_MAX,
+      this.#sender.bytesMax,
+    )
+    return true
+  }
+
+  #checkFits(bytes: number, bytesMax: number): void {
+    if (bytes <= bytesMax) return
     const advice = bytesMax < STORED_BYTES_MAX ? ', or use a store with a larger mappedFileSizeCommitLog' : ''
     throw new Refusal(
       ErrorCode.MESSAGE_TOO_LARGE,
-      `the batch may take ${this.#bytesMax} bytes of the log, more than ${bytesMax}: send it in parts${advice}`,
+      `the batch may take ${bytes} bytes of the log, more than ${bytesMax}: send it in parts${advice}`,
     )
   }
-}
-
-/** @throws Refusal INVALID_TIMESTAMP */
-function checkTimeLimits(index: number, timeMs: number, policy: TopicPolicy, nowMs: number): void {
-  if (timeMs < TIME_MS_MIN || timeMs > TIME_MS_MAX)
-    throw new Refusal(
-      ErrorCode.INVALID_TIMESTAMP,
-      `record ${index} has the time ${timeMs}. Give it milliseconds since 1970`,
-    )
-  const isOutside = nowMs - timeMs > policy.pastMsMax || timeMs - nowMs > policy.futureMsMax
-  if (isOutside && timeMs !== NO_TIME)
-    throw new Refusal(
-      ErrorCode.INVALID_TIMESTAMP,
-      `record ${index} has the time ${timeMs}, further from ${nowMs} than message.timestamp.${timeMs < nowMs ? 'before' : 'after'}.max.ms allows`,
-    )
 }
 
 function refusalOf(

@@ -1,17 +1,23 @@
 import { STEPS_PER_READING, WorkSlices } from '../../../base/work-slices.ts'
-import { inflated, inflatedLater } from '../../../protocol/batch/batch-compression.ts'
+import { inflatedLater } from '../../../protocol/batch/batch-compression.ts'
 import { BatchFault } from '../../../protocol/batch/batch-fault.ts'
 import { BatchAt } from '../../../protocol/batch/batch-layout.ts'
+import { Inflater } from '../../../protocol/batch/inflater.ts'
 import { BATCH_COUNT_MAX, INFLATED_BYTES_MAX } from '../../../protocol/batch/stored-batch.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
 import { BatchAppender } from './batch-appender.ts'
+import { newCompressionOf, recompressed, recompressedLater } from './recompression.ts'
 import type { AdmittedBatch } from './sent-batch.ts'
 
 /** A batch with more records, or more bytes of them, is large. */
 const SMALL_COUNT_MAX = 1024
 const SMALL_BYTES_MAX = 1024 * 1024
+
+/** The records of a whole batch are only checked, so it may have more. Recompression lowers its limit of bytes. */
+const SMALL_WHOLE_COUNT_MAX = 16 * 1024
+const SMALL_RECOMPRESSED_BYTES_MAX = 64 * 1024
 
 /** Steps of a large batch between two readings of the clock, and in one slice. */
 const STEPS_AT_ONCE = 128
@@ -27,6 +33,7 @@ export class BatchStore {
   readonly #parts: GatewayParts
   readonly #slices: WorkSlices
   readonly #small: BatchAppender
+  readonly #inflater = new Inflater(SMALL_BYTES_MAX)
   #large: BatchAppender | undefined
   /** Resolves when all large batches so far have ended. */
   #ended: Promise<unknown> = Promise.resolve()
@@ -43,14 +50,21 @@ export class BatchStore {
    * @throws Refusal, MqError
    */
   storeSmall(batch: AdmittedBatch): number | undefined {
-    const records = batch.header.count > SMALL_COUNT_MAX ? undefined : smallRecordsOf(batch)
+    const isWhole = this.#isWhole(batch)
+    if (batch.header.count > (isWhole ? SMALL_WHOLE_COUNT_MAX : SMALL_COUNT_MAX)) return undefined
+    const records = this.#smallRecordsOf(batch)
     if (!records) return undefined
+    const compression = isWhole && newCompressionOf(batch)
+    if (compression && records.length > SMALL_RECOMPRESSED_BYTES_MAX) return undefined
+    const bytes = compression ? recompressed(batch, records, compression) : batch.sent.bytes
     const appender = this.#small
     try {
-      appender.begin(batch, records)
+      appender.begin(batch, records, isWhole ? bytes : undefined)
       if (!appender.isKnown) return undefined
       appender.check(ALL)
-      if (appender.judge()) {
+      if (!appender.judge()) return records.length
+      if (appender.isWhole) appender.appendWhole()
+      else {
         appender.open(false)
         appender.write(ALL)
         appender.commit()
@@ -76,6 +90,22 @@ export class BatchStore {
     return stored
   }
 
+  #isWhole({ topic }: AdmittedBatch): boolean {
+    return this.#parts.state.topicForms.isWhole(topic.name, this.#parts.settings)
+  }
+
+  /** Undefined if they are too large. */
+  #smallRecordsOf(batch: AdmittedBatch): Buffer | undefined {
+    const bytes = sentRecordsOf(batch)
+    if (bytes.length > SMALL_BYTES_MAX) return undefined
+    try {
+      return this.#inflater.inflate(batch.header.compression, bytes)
+    } catch (error) {
+      if (error instanceof BatchFault && error.fault === 'tooLarge') return undefined
+      throw error
+    }
+  }
+
   #whenKnown({ header, sent, topic }: AdmittedBatch): Promise<void> | undefined {
     const { producers, store } = this.#parts.broker
     const queue = header.producerId < 0 ? undefined : store.queues.existing(topic.name, sent.index)
@@ -85,23 +115,31 @@ export class BatchStore {
   async #store(batch: AdmittedBatch): Promise<number> {
     await this.#slices.pause()
     const records = await inflatedLater(batch.header.compression, sentRecordsOf(batch), INFLATED_BYTES_MAX)
+    const isWhole = this.#isWhole(batch)
+    const compression = isWhole && newCompressionOf(batch)
+    const bytes = compression ? await recompressedLater(batch, records, compression) : batch.sent.bytes
     this.#large ??= new BatchAppender(this.#parts)
     const appender = this.#large
     try {
-      appender.begin(batch, records)
+      appender.begin(batch, records, isWhole ? bytes : undefined)
       while (!appender.check(STEPS_AT_ONCE))
         if (this.#slices.isDue(STEPS_PER_READING)) await this.#pause(appender)
       if (!appender.judge()) return records.length
-      appender.open(true)
-      while (!appender.write(STEPS_AT_ONCE))
-        if (this.#slices.isDue(STEPS_PER_READING)) await this.#pause(appender)
-      await this.#slices.pause()
-      appender.resume()
-      appender.commit()
+      if (appender.isWhole) appender.appendWhole()
+      else await this.#stage(appender)
       return records.length
     } finally {
       appender.release()
     }
+  }
+
+  async #stage(appender: BatchAppender): Promise<void> {
+    appender.open(true)
+    while (!appender.write(STEPS_AT_ONCE))
+      if (this.#slices.isDue(STEPS_PER_READING)) await this.#pause(appender)
+    await this.#slices.pause()
+    appender.resume()
+    appender.commit()
   }
 
   async #pause(appender: BatchAppender): Promise<void> {
@@ -112,16 +150,4 @@ export class BatchStore {
 
 function sentRecordsOf({ sent }: AdmittedBatch): Buffer {
   return sent.bytes.subarray(BatchAt.RECORDS)
-}
-
-/** Undefined if they are too large. */
-function smallRecordsOf(batch: AdmittedBatch): Buffer | undefined {
-  const bytes = sentRecordsOf(batch)
-  if (bytes.length > SMALL_BYTES_MAX) return undefined
-  try {
-    return inflated(batch.header.compression, bytes, SMALL_BYTES_MAX)
-  } catch (error) {
-    if (error instanceof BatchFault && error.fault === 'tooLarge') return undefined
-    throw error
-  }
 }

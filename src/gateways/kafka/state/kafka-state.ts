@@ -9,6 +9,7 @@ import { KafkaGroups } from './kafka-groups.ts'
 import { KafkaOffsets } from './kafka-offsets.ts'
 import { ProducerIds } from './producer-ids.ts'
 import { ProducerTransactions } from './producer-transactions.ts'
+import { TopicForms } from './topic-forms.ts'
 
 /** Clusters that were created at this feature level or later get a random id. */
 const RANDOM_ID_LEVEL = 4
@@ -22,6 +23,7 @@ export class KafkaState implements BrokerFeature {
   readonly kafkaOffsets: KafkaOffsets
   readonly producerIds: ProducerIds
   readonly producerTransactions: ProducerTransactions
+  readonly topicForms: TopicForms
   readonly tables: readonly StoredTable[]
   readonly #broker: Broker
 
@@ -43,7 +45,14 @@ export class KafkaState implements BrokerFeature {
     this.kafkaOffsets = kafkaOffsets
     this.producerIds = ids
     this.producerTransactions = transactions
-    this.tables = [kafkaGroups.table, kafkaOffsets.table, ids.table, ...transactions.tables]
+    this.topicForms = new TopicForms(broker)
+    this.tables = [
+      kafkaGroups.table,
+      kafkaOffsets.table,
+      ids.table,
+      ...transactions.tables,
+      this.topicForms.table,
+    ]
     claims.add(kafkaGroups)
     offsets.metadata = kafkaOffsets
     producers.transactionOwners = () =>

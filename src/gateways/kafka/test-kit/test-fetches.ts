@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
-import { BATCH_MAGIC, BatchAt } from '../../../protocol/batch/batch-layout.ts'
+import { inflated } from '../../../protocol/batch/batch-compression.ts'
+import { BATCH_MAGIC, BatchAt, BatchFlag, COMPRESSIONS } from '../../../protocol/batch/batch-layout.ts'
 import { crc32c } from '../../../protocol/batch/crc32c.ts'
+import { INFLATED_BYTES_MAX } from '../../../protocol/batch/stored-batch.ts'
 import { VarintReader } from '../../../protocol/bytes/varint.ts'
 import type { Draft } from '../codec/schema.ts'
 import type { FetchRequest, FetchResponse, PartitionResponse } from '../fetch/fetch-api.ts'
@@ -63,26 +65,30 @@ function batchIn(batch: Buffer): FetchedBatch {
   assert.equal(batch[BatchAt.MAGIC], BATCH_MAGIC)
   assert.equal(batch.readUInt32BE(BatchAt.CRC), crc32c(batch, BatchAt.ATTRIBUTES))
   const baseOffset = int64(BatchAt.BASE_OFFSET)
-  const reader = new VarintReader().begin(batch, BatchAt.RECORDS, batch.length)
+  const attributes = batch.readInt16BE(BatchAt.ATTRIBUTES)
+  const compression = COMPRESSIONS[attributes & BatchFlag.COMPRESSION_MASK] ?? assert.fail()
+  const plain = inflated(compression, batch.subarray(BatchAt.RECORDS), INFLATED_BYTES_MAX)
+  const reader = new VarintReader().begin(plain, 0, plain.length)
   const field = (): Buffer | null => {
     const length = reader.field(-1)
-    return length < 0 ? null : batch.subarray(reader.at - length, reader.at)
+    return length < 0 ? null : plain.subarray(reader.at - length, reader.at)
   }
   const records = Array.from({ length: batch.readInt32BE(BatchAt.COUNT) }, () => {
     const end = reader.varint() + reader.at++
-    const timeMs = int64(BatchAt.BASE_TIME) + reader.varlong()
+    const ownMs = int64(BatchAt.BASE_TIME) + reader.varlong()
+    const timeMs = attributes & BatchFlag.APPEND_TIME ? int64(BatchAt.MAX_TIME) : ownMs
     const offset = baseOffset + reader.varint()
     const [key, value] = [field(), field()]
     const headers = Array.from({ length: reader.varint() }, () => [String(field()), field()] as const)
     assert.equal(reader.at, end)
     return { offset, timeMs, key, value, headers }
   })
-  assert.ok(!reader.isDamaged && reader.at === batch.length)
+  assert.ok(!reader.isDamaged && reader.at === plain.length)
   return {
     baseOffset,
     nextOffset: baseOffset + batch.readInt32BE(BatchAt.LAST_OFFSET_DELTA) + 1,
     leaderEpoch: batch.readInt32BE(BatchAt.LEADER_EPOCH),
-    attributes: batch.readInt16BE(BatchAt.ATTRIBUTES),
+    attributes,
     maxMs: int64(BatchAt.MAX_TIME),
     producerId: int64(BatchAt.PRODUCER_ID),
     epoch: batch.readInt16BE(BatchAt.PRODUCER_EPOCH),

@@ -18,12 +18,19 @@ const ADDRESS = { host: '10.0.0.1', port: 9092 }
 /** Virtual milliseconds after which `until` fails. */
 const WAIT_MS_MAX = 20_000
 
+/** How a topic can store batches. */
+export const FORMS = ['single', 'whole'] as const
+
+export type StoredForm = (typeof FORMS)[number]
+
 type Changeable<Value> = { -readonly [Name in keyof Value]: Value[Name] }
 
 interface Options
   extends NonNullable<Parameters<typeof BrokerFixture.open>[0]>,
     Partial<Pick<AccessParts, 'authority' | 'barrier'>> {
   readonly memoryBytesMax?: number
+  /** Of all topics. Default: whole in those that the client creates. */
+  readonly form?: StoredForm
 }
 
 /** The Kafka gateway of a test broker with one client, on a simulated network and in virtual time. */
@@ -34,6 +41,8 @@ export class TestKafka {
   readonly budget: ConnectionBudget
   readonly settings: Changeable<KafkaSettings> = {
     kafkaMinInsyncReplicas: 1,
+    kafkaWholeBatches: 'NONE',
+    kafkaKeyIndex: true,
     kafkaNumPartitions: 1,
     kafkaTransactionTimeoutMsMax: 900_000,
     kafkaTransactionalIdExpirationMs: 7 * 86_400_000,
@@ -53,7 +62,8 @@ export class TestKafka {
   #listener: Listener | undefined
   #closing: Promise<void> | undefined
 
-  private constructor({ authority, barrier, memoryBytesMax, ...options }: Options) {
+  private constructor({ authority, barrier, form, memoryBytesMax, ...options }: Options) {
+    if (form) this.settings.kafkaWholeBatches = form === 'whole' ? 'ALL' : 'NONE'
     this.test = BrokerFixture.open({ ...options, features: [kafkaState] })
     const { broker, clock, turn } = this.test
     this.budget = new ConnectionBudget(clock, {

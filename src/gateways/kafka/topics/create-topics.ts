@@ -188,6 +188,7 @@ function create(parts: GatewayParts, wanted: Wanted, validateOnly: boolean, call
   if (validateOnly) return created
   // the policy first: a compacted topic must never exist without it
   broker.policies.set(stored, own)
+  parts.state.topicForms.created(stored, parts.settings)
   broker.topics.put(topicConfig(stored, { readQueueNums: partitionCount, writeQueueNums: partitionCount }))
   return { ...created, topicId: topicIdOf(parts, broker.topics.require(stored)) }
 }

@@ -65,10 +65,9 @@ export function describeConfigsHandler(parts: GatewayParts): AnyHandler {
       const results = await resultsOf(parts, resources, ({ keys, name, type }) => {
         const wanted = keys?.length ? new Set(keys) : undefined
         const entries = entriesOf(parts, type, name, call).filter((entry) => wanted?.has(entry.name) ?? true)
-        const isReadOnly = type === ResourceType.BROKER
         const configs = entries.map((entry) => ({
           ...entry,
-          isReadOnly,
+          isReadOnly: entry.isReadOnly ?? type === ResourceType.BROKER,
           isDefault: entry.source === ConfigSource.DEFAULT,
           synonyms: includeSynonyms ? [entry] : [],
           documentation: includeDocumentation ? documentationOf(parts, entry) : null,
@@ -97,7 +96,8 @@ function entriesOf(parts: GatewayParts, type: number, name: string, caller: Kafk
   if (type !== ResourceType.TOPIC)
     throw new Refusal(ErrorCode.INVALID_REQUEST, 'only topics and brokers have settings')
   requireRight(caller, name, SEEING)
-  return allConfigsOf(parts, broker.policies.of(requireTopic(parts, name).name).configs)
+  const stored = requireTopic(parts, name).name
+  return allConfigsOf(parts, broker.policies.of(stored).configs, stored)
 }
 
 /** The defaults for topics, under the names that Kafka's brokers have for them. Each user may know them. */

@@ -243,6 +243,7 @@ class TopicLists {
     try {
       topics.checkName(stored)
       const topic = topics.forSend(stored, SystemTopic.AUTO_CREATE, count)
+      this.#parts.state.topicForms.created(stored, settings)
       // the template has a limit of its own
       if (topic.readQueueNums < count)
         topics.put({ ...topic.config, readQueueNums: count, writeQueueNums: count })

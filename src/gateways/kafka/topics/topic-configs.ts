@@ -21,6 +21,7 @@ export interface ConfigEntry {
   readonly value: string
   readonly source: number
   readonly type: number
+  readonly isReadOnly?: boolean
 }
 
 function asInvalidConfig<Result>(check: () => Result): Result {
@@ -92,9 +93,26 @@ export function documentationOf({ broker }: GatewayParts, { name, value }: Confi
   return note ? `In TernMQ, ${name} ${note}.` : null
 }
 
-/** Returns all settings of a topic that has these of its own. */
-export function allConfigsOf(parts: GatewayParts, own: ReadonlyMap<string, string>): ConfigEntry[] {
-  return Array.from(KAFKA_SETTINGS.keys(), (name) => configOf(parts, own, name))
+/**
+ * Returns all settings of a topic that has these of its own.
+ * @param topic its stored name; undefined if it is about to be created
+ */
+export function allConfigsOf(
+  parts: GatewayParts,
+  own: ReadonlyMap<string, string>,
+  topic?: string,
+): ConfigEntry[] {
+  const { settings, state } = parts
+  const added = new Map([
+    ['ternmq.key.index', settings.kafkaKeyIndex],
+    ['ternmq.whole.batches', state.topicForms.defaultOf(topic, settings)],
+  ])
+  return Array.from(KAFKA_SETTINGS.keys(), (name) => {
+    const entry = configOf(parts, own, name)
+    if (!added.has(name)) return entry
+    // Kafka refuses these names, and MirrorMaker copies each setting that is not read-only
+    return { ...entry, value: own.get(name) ?? String(added.get(name)), isReadOnly: true }
+  })
 }
 
 /**

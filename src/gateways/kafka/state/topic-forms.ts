@@ -1,0 +1,66 @@
+import type { Broker } from '../../../broker/broker.ts'
+import { KeyedTable } from '../../../broker/metadata/keyed-table.ts'
+import { jsonEntries } from '../../../broker/metadata/table-codec.ts'
+import { WHOLE_BATCHES } from '../../../protocol/batch/stored-batch.ts'
+
+/** `NEW`: the topics that Kafka clients have created since their group has the feature level. */
+export const WHOLE_BATCH_TOPICS = ['NEW', 'ALL', 'NONE'] as const
+
+/** The defaults of a broker for the form of its topics. */
+export interface FormSettings {
+  readonly kafkaWholeBatches: (typeof WHOLE_BATCH_TOPICS)[number]
+  readonly kafkaKeyIndex: boolean
+}
+
+/** Decides which topics store batches whole. Topics have their stored names here. */
+export class TopicForms {
+  /** It is no topic setting, because AlterConfigs and `ternmq apply` replace all of those. */
+  readonly table = new KeyedTable<true>({
+    fileName: 'kafkaTopics.json',
+    about: 'topics that Kafka clients have created with whole batches',
+    journalKind: 'K',
+    syncsAtOnce: true,
+    topicOf: 'key',
+    requires: WHOLE_BATCHES,
+    codec: jsonEntries({ read: () => true, write: () => ({}) }),
+  })
+  readonly #broker: Broker
+
+  constructor(broker: Broker) {
+    this.#broker = broker
+  }
+
+  /** Whether all replicas can read whole batches. */
+  get isAllowed(): boolean {
+    return this.#broker.store.features.allows(WHOLE_BATCHES)
+  }
+
+  /** Called when a Kafka client creates a topic, after its settings are stored. */
+  created(topic: string, settings: FormSettings): void {
+    if (this.#isWhole(topic, this.defaultOf(undefined, settings))) this.table.set(topic, true)
+  }
+
+  /** @param topic undefined for one that a Kafka client is about to create */
+  defaultOf(topic: string | undefined, { kafkaWholeBatches }: FormSettings): boolean {
+    if (kafkaWholeBatches === 'NONE' || !this.isAllowed) return false
+    return kafkaWholeBatches === 'ALL' || topic === undefined || this.table.get(topic) === true
+  }
+
+  isWhole(topic: string, settings: FormSettings): boolean {
+    return this.#isWhole(topic, this.defaultOf(topic, settings))
+  }
+
+  /** Whether the key index gets the keys and tags of whole batches. */
+  isIndexed(topic: string, { kafkaKeyIndex }: FormSettings): boolean {
+    return this.#flagOf(topic, 'ternmq.key.index') ?? kafkaKeyIndex
+  }
+
+  #isWhole(topic: string, byDefault: boolean): boolean {
+    return this.isAllowed && (this.#flagOf(topic, 'ternmq.whole.batches') ?? byDefault)
+  }
+
+  #flagOf(topic: string, name: string): boolean | undefined {
+    const value = this.#broker.policies.of(topic).configs.get(name)
+    return value === undefined ? undefined : value.toLowerCase() === 'true'
+  }
+}
