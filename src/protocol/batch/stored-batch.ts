@@ -3,9 +3,6 @@
 // the offset `queueOffset + i` has the log position `physicalOffset + i`, which no other record can have.
 
 import type { Feature } from '../../base/release.ts'
-
-export const WHOLE_BATCHES: Feature = { name: 'whole-batches', level: 5 }
-
 import { byteAt, int32At, uint16At } from '../bytes/big-endian.ts'
 import { BATCH_ENTRY_BYTES_MIN } from '../message/message-batch.ts'
 import type { RecordScan } from '../message/record-scan.ts'
@@ -14,6 +11,8 @@ import { inflated } from './batch-compression.ts'
 import { BATCH_MAGIC, BatchAt, type BatchCompression, BatchFlag, COMPRESSIONS } from './batch-layout.ts'
 
 const SYS_FLAG_AT = 36
+
+export const WHOLE_BATCHES: Feature = { name: 'whole-batches', level: 5 }
 
 /** No batch of 1 MiB has more records, unless it is compressed. */
 export const BATCH_COUNT_MAX = 131_072

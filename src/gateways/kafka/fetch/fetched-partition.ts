@@ -64,6 +64,8 @@ export class FetchedPartition implements BatchTarget {
 
   /** A gap may have been an abort marker. Without it, clients would drop the producer's later records. */
   canContinueAt(offset: number): boolean {
+    // only the first batch may begin earlier. Compaction can change the bounds of batches between two reads
+    if (offset < this.writtenEnd) return this.writtenEnd === this.from
     return offset === this.writtenEnd || this.#firstOffsets === undefined
   }
 
