@@ -22,6 +22,8 @@ const properties = new PropertyScan()
  * can take many times its size. It does not refer to the memory of the stored batch.
  */
 export class BatchMessages {
+  readonly topic: string
+  readonly queueId: number
   readonly physicalOffset: number
   /** First offset in the queue, and the number of offsets. */
   readonly queueOffset: number
@@ -35,6 +37,8 @@ export class BatchMessages {
    * @throws BatchFault
    */
   constructor(record: RecordScan, inflated?: Buffer) {
+    this.topic = record.topic
+    this.queueId = record.queueId
     this.physicalOffset = record.physicalOffset
     this.queueOffset = record.queueOffset
     this.count = record.count

@@ -3,7 +3,7 @@ import { type BatchEntry, decodeBatch, encodeBatch } from '../message/message-ba
 import type { RecordScan } from '../message/record-scan.ts'
 import { recordWithBody } from '../message/rewrite-record.ts'
 import { compressed } from './batch-compression.ts'
-import { BatchAt, type BatchCompression, BatchFlag, COMPRESSIONS } from './batch-layout.ts'
+import { BatchAt, BatchFlag } from './batch-layout.ts'
 import { crc32c } from './crc32c.ts'
 import { RecordWalk } from './record-walk.ts'
 import {
@@ -17,54 +17,10 @@ import {
 
 const REMOVED: BatchEntry = { flag: 0, body: Buffer.alloc(0), propertiesBytes: Buffer.alloc(0) }
 
-interface BatchChange {
-  /** Default: all records stay. */
-  readonly keeps?: (offsetDelta: number) => boolean
-  /** Default: that of the batch. */
-  readonly compression?: BatchCompression
-}
-
-/**
- * Returns a Kafka batch with fewer records or another compression. As in Kafka's compaction, the records keep their
- * offsets and sequences, and the batch its last offset.
- * @returns the batch itself if nothing changes; undefined if no record is left
- * @throws BatchFault; MqError notSupported if the codec is not installed
- */
-export function rewriteBatch(
-  batch: Buffer,
-  { compression = batchCompressionOf(batch), keeps }: BatchChange,
-): Buffer | undefined {
-  const records = recordsOf(batch, INFLATED_BYTES_MAX)
-  const countBefore = int32At(batch, BatchAt.COUNT)
-  const walk = new RecordWalk(true).begin(records, 0, records.length, countBefore)
-  const kept = Buffer.allocUnsafe(records.length)
-  let [count, end, timeDeltaMax] = [0, 0, Number.NEGATIVE_INFINITY]
-  while (walk.next()) {
-    if (keeps && !keeps(walk.offsetDelta)) continue
-    count++
-    end += records.copy(kept, end, walk.end - walk.bytes, walk.end)
-    timeDeltaMax = Math.max(timeDeltaMax, walk.timeDelta)
-  }
-  if (count === 0) return undefined
-  if (count === countBefore && compression === batchCompressionOf(batch)) return batch
-  const result = Buffer.concat([
-    batch.subarray(0, BatchAt.RECORDS),
-    compressed(compression, kept.subarray(0, end)),
-  ])
-  const flags = uint16At(batch, BatchAt.ATTRIBUTES) & ~BatchFlag.COMPRESSION_MASK
-  result.writeInt32BE(result.length - BatchAt.LEADER_EPOCH, BatchAt.LENGTH)
-  result.writeUInt16BE(flags | COMPRESSIONS.indexOf(compression), BatchAt.ATTRIBUTES)
-  result.writeInt32BE(count, BatchAt.COUNT)
-  if ((flags & BatchFlag.APPEND_TIME) === 0)
-    putInt64(result, BatchAt.MAX_TIME, int64At(batch, BatchAt.BASE_TIME) + timeDeltaMax)
-  result.writeUInt32BE(crc32c(result, BatchAt.ATTRIBUTES), BatchAt.CRC)
-  return result
-}
-
 /**
  * Returns a copy of a stored batch with only some of its messages. They keep their offsets and positions.
  * @returns undefined if none is left
- * @throws as `rewriteBatch`
+ * @throws BatchFault
  */
 export function thinnedRecord(
   record: RecordScan,
@@ -77,7 +33,7 @@ export function thinnedRecord(
 function thinnedBody(record: RecordScan, keeps: (index: number) => boolean): Buffer | undefined {
   const batch = kafkaBatchOf(record)
   if (batch) {
-    const thinned = rewriteBatch(batch, { keeps })
+    const thinned = thinnedBatch(batch, keeps)
     return thinned && padded(thinned, record.count)
   }
   const entries = rocketmqBatchOf(record)
@@ -86,4 +42,35 @@ function thinnedBody(record: RecordScan, keeps: (index: number) => boolean): Buf
     entry.body.length + entry.propertiesBytes.length > 0 && keeps(index) ? entry : REMOVED,
   )
   return left.some((entry) => entry !== REMOVED) ? encodeBatch(left) : undefined
+}
+
+/**
+ * Returns a Kafka batch with fewer records, compressed again. As in Kafka's compaction, the records keep their
+ * offsets and sequences, and the batch its last offset.
+ * @returns the batch itself if nothing changes; undefined if no record is left
+ */
+function thinnedBatch(batch: Buffer, keeps: (offsetDelta: number) => boolean): Buffer | undefined {
+  const records = recordsOf(batch, INFLATED_BYTES_MAX)
+  const countBefore = int32At(batch, BatchAt.COUNT)
+  const walk = new RecordWalk(true).begin(records, 0, records.length, countBefore)
+  const kept = Buffer.allocUnsafe(records.length)
+  let [count, end, timeDeltaMax] = [0, 0, Number.NEGATIVE_INFINITY]
+  while (walk.next()) {
+    if (!keeps(walk.offsetDelta)) continue
+    count++
+    end += records.copy(kept, end, walk.end - walk.bytes, walk.end)
+    timeDeltaMax = Math.max(timeDeltaMax, walk.timeDelta)
+  }
+  if (count === 0) return undefined
+  if (count === countBefore) return batch
+  const result = Buffer.concat([
+    batch.subarray(0, BatchAt.RECORDS),
+    compressed(batchCompressionOf(batch), kept.subarray(0, end)),
+  ])
+  result.writeInt32BE(result.length - BatchAt.LEADER_EPOCH, BatchAt.LENGTH)
+  result.writeInt32BE(count, BatchAt.COUNT)
+  if ((uint16At(batch, BatchAt.ATTRIBUTES) & BatchFlag.APPEND_TIME) === 0)
+    putInt64(result, BatchAt.MAX_TIME, int64At(batch, BatchAt.BASE_TIME) + timeDeltaMax)
+  result.writeUInt32BE(crc32c(result, BatchAt.ATTRIBUTES), BatchAt.CRC)
+  return result
 }

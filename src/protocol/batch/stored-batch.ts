@@ -39,6 +39,7 @@ export function kafkaBatchOf({ bodyAt, bodyEnd, buffer, count, sysFlag }: Record
   if ((sysFlag & MessageSysFlag.NEED_UNWRAP) !== 0 || bodyEnd - bodyAt < BatchAt.RECORDS) return undefined
   const end = bodyAt + BatchAt.LEADER_EPOCH + int32At(buffer, bodyAt + BatchAt.LENGTH)
   const fits =
+    count <= BATCH_COUNT_MAX &&
     byteAt(buffer, bodyAt + BatchAt.MAGIC) === BATCH_MAGIC &&
     int32At(buffer, bodyAt + BatchAt.LAST_OFFSET_DELTA) === count - 1
   return fits && end >= bodyAt + BatchAt.RECORDS && end <= bodyEnd ? buffer.subarray(bodyAt, end) : undefined

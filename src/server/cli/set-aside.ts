@@ -1,6 +1,7 @@
 import type { SetAsideMessage } from '../../admin/store-tool.ts'
 import { WornDisk } from '../../base/host/worn/worn-disk.ts'
 import type { Disk, File, Host } from '../../base/host.ts'
+import { messagesOf } from '../../protocol/batch/batch-messages.ts'
 import { decodeMessage } from '../../protocol/message/message-codec.ts'
 import { CUT_FOLDER } from '../../store/commit-log/cut-tail.ts'
 import { passAll } from '../../store/commit-log/log-gap.ts'
@@ -28,12 +29,17 @@ export function* setAsideMessages(
     const file = worn.openSync(path, 'read')
     try {
       const copy = new CutCopy(file, Number(name.split('-')[0]))
-      const walk = new LogWalk(copy, Math.max(copy.begin, restoredIn(disk, path)), passAll(copy.fileBytes))
+      const restoredEnd = restoredIn(disk, path)
+      // the note can point into a batch, so the walk cannot begin there
+      const walk = new LogWalk(copy, copy.begin, passAll(copy.fileBytes))
       while (walk.next()) {
         const { end, record } = walk
-        yield {
-          message: decodeMessage(record.buffer, record.at),
-          restored: () => noteRestored(disk, path, end),
+        const lastAt = record.physicalOffset + record.count - 1
+        for (const bytes of end > restoredEnd ? messagesOf(record) : []) {
+          const message = decodeMessage(bytes, 0)
+          const at = message.commitLogOffset
+          if (at >= restoredEnd)
+            yield { message, restored: () => noteRestored(disk, path, at < lastAt ? at + 1 : end) }
         }
       }
     } finally {

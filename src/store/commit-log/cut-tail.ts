@@ -105,9 +105,10 @@ export function endOfData(files: FileSequence, from: number, isCached = false): 
   return from
 }
 
-/** Counts the whole records that are stored at their own offsets, and skips any other data. */
+/** Counts the messages of the whole records that are stored at their own offsets, and skips any other data. */
 export function countRecords(files: FileSequence, from: number, end: number): number {
   const walk = new LogWalk(files, nextWhole(files, from, end), passAll(end))
-  while (walk.end < end && walk.next());
-  return walk.recordCount
+  let count = 0
+  while (walk.end < end && walk.next()) count += walk.record.count
+  return count
 }
