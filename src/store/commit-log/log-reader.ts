@@ -4,6 +4,9 @@ import type { QuickReads } from '../files/quick-reads.ts'
 import { CHECKED_BYTES } from '../files/read-check.ts'
 import type { SliceList } from '../files/slice-list.ts'
 import type { CommitLog } from './commit-log.ts'
+import { LoadedRanges, type LoadLimits, type Pages, pagesOf } from './loaded-ranges.ts'
+import { ReadDensity } from './read-density.ts'
+import { UpcomingRecords } from './upcoming-records.ts'
 
 /** Bytes read at once from a part of the log that is no longer in the tail's memory. */
 export const LOG_BLOCK_BYTES = 128 * 1024
@@ -17,29 +20,30 @@ const QUICK_BLOCKS_MAX = 16
  */
 const RUN_BYTES_MIN = 8 * 1024
 
-/** Maximum total size of such ranges per read. */
-const RUNS_BYTES_MAX = 384 * 1024
+/** Maximum total size of the ranges that one read loads synchronously. It has room for a body of 1 MiB. */
+const RUNS_BYTES_MAX = 1152 * 1024
 
-/** Maximum number of records larger than a block that are kept in memory until they are taken. */
-const LARGE_RECORDS_MAX = 8
+/** Maximum number of such ranges. */
+const RUNS_MAX = 48
 
 /**
  * Reads records without copying them: from the tail's memory, or from blocks of the files. Blocks
  * are read synchronously where that is fast, otherwise asynchronously and ahead of the reader.
+ * Of large and scattered records, only their own pages are read.
  * Files are never read beyond the durable end: the rest is in memory, and after a failed datasync
  * only there. Cached blocks are compared with their checksums page by page, when a page is first used.
  */
 export class LogReader {
+  /** Set by the caller before it locates the records of these entries. */
+  readonly upcoming = new UpcomingRecords()
   readonly #log: CommitLog
   readonly #cache: BlockCache
   readonly #quick: QuickReads
   readonly #settings: { readonly readsAhead?: boolean }
   readonly #blocksPerFile: number
-  /**
-   * Records larger than a block, by offset. They bypass the cache: concurrent readers of several
-   * such records would evict each other's blocks before any of them is complete.
-   */
-  readonly #large = new Map<number, Buffer>()
+  readonly #density = new ReadDensity(this.upcoming, LOG_BLOCK_BYTES)
+  readonly #loaded: LoadedRanges
+  #runsLeft = 0
   #quickBlocksLeft = 0
   /**
    * Memory of the ranges that this read has loaded on their own. Allocated with the first one, and
@@ -72,6 +76,7 @@ export class LogReader {
     this.#log = log
     this.#cache = cache
     this.#quick = quick
+    this.#loaded = new LoadedRanges(log, cache)
     this.#blocksPerFile = Math.ceil(log.files.fileBytes / LOG_BLOCK_BYTES)
   }
 
@@ -83,6 +88,7 @@ export class LogReader {
   begin(): void {
     this.#quickBlocksLeft = QUICK_BLOCKS_MAX
     this.#runsEnd = 0
+    this.#runsLeft = RUNS_MAX
     this.#near = undefined
     this.#cache.begin()
   }
@@ -91,7 +97,7 @@ export class LogReader {
    * Adds a range to `slices`, of one record or several consecutive ones, if it is in memory or can
    * be read quickly.
    * @param bytes at most the size of a block, or of one record
-   * @returns false if the range is not available; call `load` then, record by record
+   * @returns false if the range is not available; use `loaderOf` then, for its first record
    */
   locate(offset: number, bytes: number, slices: SliceList): boolean {
     if (this.#near && offset >= this.#nearFrom && offset + bytes <= this.#nearEnd) {
@@ -112,11 +118,35 @@ export class LogReader {
       this.#setNear(chunk.buffer, chunk.base, chunk.base + chunk.used, undefined)
       return true
     }
-    if (bytes > LOG_BLOCK_BYTES) return this.#takeLarge(offset, slices)
-    const run = bytes >= RUN_BYTES_MIN ? this.#readRun(offset, bytes) : undefined
-    if (!run) return this.#takeBlocks(offset, bytes, slices)
-    slices.add(run, 0, bytes)
+    if (!this.#usesBlocks(offset, bytes)) return this.#takeAlone(offset, bytes, slices)
+    if (this.#takeLoaded(offset, bytes, slices)) return true
+    const isRun = bytes >= RUN_BYTES_MIN && !this.#cache.find(this.#blockOf(offset))
+    if (isRun && this.#takeRun(offset, bytes, slices)) return true
+    if (!this.#takeBlocks(offset, bytes, slices)) return false
+    this.#readAhead(offset + bytes)
     return true
+  }
+
+  #usesBlocks(offset: number, bytes: number): boolean {
+    if (bytes > LOG_BLOCK_BYTES) return false
+    if (this.#log.files.fileBytes < LOG_BLOCK_BYTES) return true
+    return (
+      !this.#density.isScattered(offset, this.#log.writtenEnd) ||
+      this.#density.isShared(this.#blockOf(offset))
+    )
+  }
+
+  /** Takes a range without loading its blocks. */
+  #takeAlone(offset: number, bytes: number, slices: SliceList): boolean {
+    const isCached = bytes <= LOG_BLOCK_BYTES && this.#isCached(offset) && this.#isCached(offset + bytes - 1)
+    if (isCached && this.#takeBlocks(offset, bytes, slices)) return true
+    if (!this.#takeLoaded(offset, bytes, slices) && !this.#takeRun(offset, bytes, slices)) return false
+    if (bytes < RUN_BYTES_MIN) this.#density.noteRead(this.#blockOf(offset))
+    return true
+  }
+
+  #isCached(offset: number): boolean {
+    return this.#cache.find(this.#blockOf(offset)) !== undefined
   }
 
   #takeBlocks(offset: number, bytes: number, slices: SliceList): boolean {
@@ -137,7 +167,6 @@ export class LogReader {
       this.#nearBlock(cached, blockStart, end)
       at = partEnd
     }
-    this.#readAhead(end)
     return true
   }
 
@@ -147,13 +176,20 @@ export class LogReader {
   }
 
   /**
-   * Loads the blocks of the range into memory.
-   * @throws the disk's error
+   * Returns a function that loads a record into memory: with its blocks, or with the upcoming records within the
+   * limits. It rejects with the disk's error.
    */
-  async load(offset: number, bytes: number): Promise<void> {
+  loaderOf(offset: number, bytes: number, limits: LoadLimits): () => Promise<void> {
+    const planned = this.#usesBlocks(offset, bytes)
+      ? undefined
+      : this.#loaded.plan(offset, bytes, this.upcoming, limits)
+    return () => this.#load(offset, bytes, planned)
+  }
+
+  async #load(offset: number, bytes: number, planned: readonly Pages[] | undefined): Promise<void> {
     const last = this.#blockOf(offset + bytes - 1)
     try {
-      if (bytes > LOG_BLOCK_BYTES) await this.#loadLarge(offset, bytes)
+      if (planned) await this.#loaded.load(planned)
       else for (let block = this.#blockOf(offset); block <= last; block++) await this.#loadBlock(block)
     } catch (error) {
       // the file has expired in the meantime: the next read reports that
@@ -206,6 +242,7 @@ export class LogReader {
     const block = this.#blockOf(offset)
     this.#cache.drop(block)
     this.#cache.drop(block + 1)
+    this.#loaded.forget(offset)
   }
 
   /** Ends the range at the middle of the block, because the next block is requested there. */
@@ -256,55 +293,40 @@ export class LogReader {
       )
       return read.bytes >= bytes ? read : undefined
     } catch {
-      // `load` meets the same error and reports it
+      // the load meets the same error and reports it
       return undefined
     }
   }
 
-  /**
-   * Reads a range into the memory of this read. Returns undefined if the block of its start is
-   * cached, or if it cannot be read quickly.
-   */
-  #readRun(offset: number, bytes: number): Buffer | undefined {
-    const { files, durableEnd } = this.#log
-    // whole pages, so that the check need not read their rest
-    const before = (offset - files.startOf(offset)) % CHECKED_BYTES
-    const from = offset - before
-    const pagesBytes = Math.ceil((before + bytes) / CHECKED_BYTES) * CHECKED_BYTES
-    const end = this.#runsEnd + Math.min(pagesBytes, durableEnd - from)
-    if (end > RUNS_BYTES_MAX || offset + bytes > durableEnd) return undefined
-    if (this.#cache.find(this.#blockOf(offset)) || !this.#quick.allows(this.#log.writtenEnd - offset))
-      return undefined
+  /** Reads a range into the memory of this read, if that can be done quickly. */
+  #takeRun(offset: number, bytes: number, slices: SliceList): boolean {
+    const { files, writtenEnd } = this.#log
+    const { end, from } = pagesOf(this.#log, offset, bytes)
+    const at = this.#runsEnd
+    if (this.#runsLeft === 0 || at + end - from > RUNS_BYTES_MAX || offset + bytes > end) return false
+    if (!this.#quick.allows(writtenEnd - offset)) return false
     this.#runs ??= Buffer.allocUnsafeSlow(RUNS_BYTES_MAX)
-    const run = this.#runs.subarray(this.#runsEnd, end)
+    const run = this.#runs.subarray(at, at + end - from)
     try {
-      if (this.#quick.run(() => files.readRawSync(run, from)) < run.length) return undefined
+      if (this.#quick.run(() => files.readRawSync(run, from)) < run.length) return false
     } catch {
-      // `load` meets the same error and reports it
-      return undefined
+      // the load meets the same error and reports it
+      return false
     }
-    this.#runsEnd = end
+    this.#runsLeft--
+    this.#runsEnd += run.length
     this.isVerified = this.#verify(run, from)
-    return run.subarray(before)
-  }
-
-  #takeLarge(offset: number, slices: SliceList): boolean {
-    const record = this.#large.get(offset)
-    if (!record) return false
-    this.#large.delete(offset)
-    this.isVerified = this.#verify(record, offset)
-    slices.add(record, 0, record.length)
+    slices.add(run, offset - from, offset - from + bytes)
     return true
   }
 
-  async #loadLarge(offset: number, bytes: number): Promise<void> {
-    const record = Buffer.allocUnsafeSlow(bytes)
-    if ((await this.#log.files.readRaw(record, offset)) < bytes) return
-    this.#large.set(offset, record)
-    for (const oldest of this.#large.keys()) {
-      if (this.#large.size <= LARGE_RECORDS_MAX) break
-      this.#large.delete(oldest)
-    }
+  #takeLoaded(offset: number, bytes: number, slices: SliceList): boolean {
+    const range = this.#loaded.find(offset, bytes)
+    if (!range) return false
+    range.isVerified ??= this.#verify(range.buffer, range.from)
+    this.isVerified = range.isVerified
+    slices.add(range.buffer, offset - range.from, offset - range.from + bytes)
+    return true
   }
 
   /**

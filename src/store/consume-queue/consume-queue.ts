@@ -98,7 +98,7 @@ export class ConsumeQueue implements ArrivalSource {
   readonly files: FileSequence
   readonly tail = new QueueTail()
   /** All queues of its topic. */
-  readonly ofTopic: ArrivalSource
+  readonly ofTopic: ArrivalSource & { readonly queues: readonly (ConsumeQueue | undefined)[] }
   waiterCount = 0
   /** Set by dispatch from a new entry until it is reported. */
   isTouched = false
@@ -151,7 +151,7 @@ export class ConsumeQueue implements ArrivalSource {
 
   constructor(parts: {
     topic: string
-    ofTopic: ArrivalSource
+    ofTopic: ConsumeQueue['ofTopic']
     queueId: number
     id: number
     files: FileSequence

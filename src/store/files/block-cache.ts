@@ -27,6 +27,8 @@ const DROPPED_MAX = 32
  * faults, garbage collection).
  */
 export class BlockCache {
+  /** Number of calls of `clear`, for those who keep other copies of the files. */
+  clearCount = 0
   readonly #bytesMax: number
   /** In order of use, least recently used first. */
   readonly #blocks = new Map<number, Block>()
@@ -101,6 +103,7 @@ export class BlockCache {
   }
 
   clear(): void {
+    this.clearCount++
     this.#blocks.clear()
     this.#bytes = 0
     this.#lastKey = -1

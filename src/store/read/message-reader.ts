@@ -283,6 +283,7 @@ export class MessageReader {
     const { filter } = request
     const buffer = this.#entries.foundBuffer
     const holes = this.#holes.isNone ? undefined : this.#holes
+    this.#log.upcoming.set(queue, this.#entries, CQ_ENTRY_BYTES)
     let at = this.#entries.foundAt
     for (let offset = from; offset < end; offset++, at += CQ_ENTRY_BYTES) {
       const bytes = int32At(buffer, at + 8)
@@ -407,7 +408,7 @@ export class MessageReader {
     const { count, bytes: bytesBefore } = slices
     const endBefore = slices.lastEnd
     if (!this.#log.locate(physicalOffset, bytes, slices)) {
-      this.#load ??= () => this.#log.load(physicalOffset, bytes)
+      if (this.count === 0) this.#loadRecords(physicalOffset, bytes, request)
       return false
     }
     if (this.#failsChecksum(physicalOffset, bytes)) {
@@ -488,6 +489,15 @@ export class MessageReader {
     const { buffer, at } = this.slices.lastRange(bytes)
     if (budget) return budget.matches(filter, buffer, at, at + bytes)
     return filter.matchesRecord(buffer, at, at + bytes)
+  }
+
+  #loadRecords(physicalOffset: number, bytes: number, request: ReadRequest): void {
+    this.#noteLimits(request)
+    const isHot = physicalOffset >= this.#hotFrom
+    this.#load ??= this.#log.loaderOf(physicalOffset, bytes, {
+      countMax: isHot ? this.#hotCountMax : this.#coldCountMax,
+      bytesMax: isHot ? this.#hotBytesMax : this.#coldBytesMax,
+    })
   }
 
   #loadEntries(queue: ConsumeQueue, offset: number): void {
