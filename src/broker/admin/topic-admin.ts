@@ -14,6 +14,7 @@ import { storedMsAt } from '../offsets/stored-time.ts'
 import type { NamedSettings, SettingsChange } from '../retention/topic-retention.ts'
 import { shuttingDown } from '../shutting-down.ts'
 import { nextMapping } from '../static-topics/mapping-rules.ts'
+import { withSafeQueueType } from './queue-type.ts'
 
 /** Few enough for a response in time, also if all their queues must be opened. */
 const ENDS_PER_PAGE = 2000
@@ -54,7 +55,7 @@ export class TopicAdmin {
         if (settings.named.includes(RETENTION_MS) || settings.configs.get(RETENTION_MS) !== before)
           timed.push(each.topicName)
       }
-      if (changed.length > 0) topics.putAll(changed)
+      if (changed.length > 0) topics.putAll(changed.map((config) => this.#toStore(config)))
       for (const topic of timed) topicRetention.dropOutdatedAttribute(topic)
     })
   }
@@ -95,7 +96,7 @@ export class TopicAdmin {
     topics.checkName(topicName)
     if (policy) this.#broker.policies.set(topicName, policy.configs, policy.named)
     // the registration that follows the change of the topic includes the mapping
-    topics.put(config)
+    topics.put(this.#toStore(config))
     mappings.put(next)
     for (const { id, physical } of before?.led ?? []) {
       if (mappings.get(topicName)?.find(id)?.newest.queueId === physical.queueId) continue
@@ -249,6 +250,11 @@ export class TopicAdmin {
     const isShown = known && wanted.attributes.has(`-${RESERVE_TIME}`)
     const current = (isShown ? this.#broker.topicRetention.withReserveTime(known) : known)?.attributes
     return { ...wanted, attributes: alterAttributes(topicAttributeRules, current, wanted.attributes) }
+  }
+
+  #toStore(config: TopicConfig): TopicConfig {
+    const { host, store, topics } = this.#broker
+    return topics.get(config.topicName) ? config : withSafeQueueType(config, store.features, host.log)
   }
 }
 

@@ -6,6 +6,7 @@ import { DEDUP_KEY } from '../dedup/dedup-scope.ts'
 import type { IncomingMessage } from '../message/incoming-message.ts'
 import { BatchCheck } from './batch-check.ts'
 import { type BatchWaiter, KeyedBatch, WholeBatch } from './batch-waiters.ts'
+import { InnerBatch } from './inner-batch.ts'
 import { LargeBatches, type LargeBatchParts } from './large-batches.ts'
 import type { MessageSender } from './message-sender.ts'
 
@@ -14,12 +15,14 @@ export const SMALL_BATCH_COUNT_MAX = 1024
 
 /** Stores batches of messages in one queue, either completely or not at all. */
 export class BatchSender {
+  readonly #parts: LargeBatchParts
   readonly #settings: BrokerSettings
   readonly #sender: MessageSender
   readonly #large: LargeBatches
   readonly #walk = new BatchWalk()
 
   constructor(parts: LargeBatchParts & { settings: BrokerSettings }) {
+    this.#parts = parts
     this.#settings = parts.settings
     this.#sender = parts.sender
     this.#large = new LargeBatches(parts)
@@ -47,6 +50,8 @@ export class BatchSender {
       if (!hasKeys) return this.#large.send(message, at, end, waiter)
       check.next(Number.POSITIVE_INFINITY)
     }
+    const inner = InnerBatch.of(this.#parts, message, at, end)
+    if (inner?.next(Number.POSITIVE_INFINITY) && inner.append(waiter)) return undefined
     sender.beginBatch(message, check.count, check.bytesMax)
     this.#walk.begin(message.body, at, end)
     this.#append(message, check.count, waiter)

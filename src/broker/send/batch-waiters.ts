@@ -11,6 +11,8 @@ export interface BatchResult {
   readonly physicalOffsets: readonly number[]
   /** Unique key that all messages share; undefined if each has its own. */
   readonly uniqueKey: string | undefined
+  /** Whether it is stored as one record. Its messages then keep their own unique keys. */
+  readonly isInner?: boolean
 }
 
 /** Called once per batch, when all messages are stored or none is. */

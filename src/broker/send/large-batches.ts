@@ -4,23 +4,20 @@ import { WorkSlices } from '../../base/work-slices.ts'
 import { BatchWalk } from '../../protocol/message/message-batch.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import type { StagedRecords } from '../../store/append/staged-records.ts'
-import type { MessageStore } from '../../store/message-store.ts'
 import { IncomingMessage } from '../message/incoming-message.ts'
 import type { Topic } from '../metadata/topic-table.ts'
 import type { QueueMappings } from '../static-topics/queue-mappings.ts'
 import type { StaticTopic } from '../static-topics/static-topic.ts'
 import { BatchCheck } from './batch-check.ts'
 import { type BatchWaiter, WholeBatch } from './batch-waiters.ts'
-import type { MessageSender } from './message-sender.ts'
+import { InnerBatch, type InnerBatchParts } from './inner-batch.ts'
 
 const MESSAGES_PER_STEP = 64
 const MESSAGES_PER_SLICE = 4096
 
-export interface LargeBatchParts {
+export interface LargeBatchParts extends InnerBatchParts {
   readonly clock: Clock
-  readonly store: MessageStore
   readonly mappings: QueueMappings
-  readonly sender: MessageSender
 }
 
 /** The copy of a request. The gateway reuses its buffers. */
@@ -69,6 +66,12 @@ export class LargeBatches {
     const { sender, store } = this.#parts
     const { check, message, topic } = batch
     await this.#inSlices(batch, () => check.next(MESSAGES_PER_STEP))
+    const inner = InnerBatch.of(this.#parts, message, 0, message.body.length)
+    if (inner) {
+      await this.#inSlices(batch, () => inner.next(MESSAGES_PER_STEP))
+      this.#resume(batch)
+      if (inner.append(waiter)) return
+    }
     const queue = store.queues.queue(topic.queues, message.queueId)
     const staged = store.stage({ queue, count: check.count, bytesMax: check.bytesMax })
     try {

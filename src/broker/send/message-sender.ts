@@ -37,7 +37,7 @@ import { checkBatched, refuseBatched } from './batched-requests.ts'
 import { mayBeOversized } from './oversized-copies.ts'
 
 /** Bits of sysFlag that clients may set. The broker sets the others. */
-const CLIENT_SYS_FLAGS =
+export const CLIENT_SYS_FLAGS =
   MessageSysFlag.COMPRESSED |
   MessageSysFlag.MULTI_TAGS |
   MessageSysFlag.COMPRESSION_MASK |

@@ -60,7 +60,7 @@ describe('alterAttributes', () => {
       [undefined, '+no.such=1', /no\.such does not exist/],
       [undefined, '+message.type=ODD', /must be one of UNSPECIFIED, NORMAL/],
       [undefined, '+message.type=LITE', /LITE is not supported/],
-      [undefined, '+queue.type=BatchCQ', /BatchCQ is not supported/],
+      [undefined, '+queue.type=Batch', /must be one of SimpleCQ, BatchCQ/],
       [undefined, '+reserve.time=long', /must be an integer of -1 or more/],
       [undefined, '-message.type', /is not set and cannot be removed/],
       [current, '+queue.type=SimpleCQ', /can only be set when the topic is created/],

@@ -17,7 +17,7 @@ export type AttributeRules = Readonly<Record<string, AttributeRule>>
  * support.
  */
 export const topicAttributeRules: AttributeRules = {
-  'queue.type': { isChangeable: false, faultOf: wordFault(['SimpleCQ'], ['BatchCQ']) },
+  'queue.type': { isChangeable: false, faultOf: wordFault(['SimpleCQ', 'BatchCQ'], []) },
   'cleanup.policy': { isChangeable: false, faultOf: wordFault(['DELETE'], ['COMPACTION']) },
   'message.type': {
     isChangeable: true,

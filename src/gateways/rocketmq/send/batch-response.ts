@@ -20,7 +20,7 @@ export class BatchResponse implements BatchWaiter {
     this.#opaque = opaque
   }
 
-  batchAppended({ outcome, physicalOffsets, queueId, queueOffset, uniqueKey }: BatchResult): void {
+  batchAppended({ isInner, outcome, physicalOffsets, queueId, queueOffset, uniqueKey }: BatchResult): void {
     const connection = this.#connection
     connection.ended()
     if (connection.isClosed) return
@@ -29,11 +29,15 @@ export class BatchResponse implements BatchWaiter {
       refuseSend(connection, this.#opaque, writer)
       return
     }
-    const { length: count } = physicalOffsets
-    const idBytes = UNIQUE_KEY_BYTES_MAX + count * MESSAGE_ID_BYTES_MAX
+    let count = physicalOffsets.length
+    const idBytes = 2 * UNIQUE_KEY_BYTES_MAX + count * MESSAGE_ID_BYTES_MAX
     writer.begin(connection, { outcome, opaque: this.#opaque, queueId }, idBytes)
     const key = uniqueKey === undefined ? undefined : Buffer.from(uniqueKey)
-    if (key && key.length <= UNIQUE_KEY_BYTES_MAX) writer.transactionId(key, 0, key.length)
+    if (key && key.length <= UNIQUE_KEY_BYTES_MAX) {
+      writer.transactionId(key, 0, key.length)
+      // as in RocketMQ, an inner batch with a key has one id of each kind
+      if (isInner && writer.batchUniqueId(key)) count = 1
+    }
     writer.beginMessageIds()
     for (let i = 0; i < count; i++) {
       if (i > 0) writer.header.target.view.setUint8(writer.header.at++, COMMA)

@@ -61,11 +61,21 @@ export class SendResponseWriter {
 
   /** Adds the unique key as transaction id. Omits it if JSON would have to escape it. */
   transactionId(source: Buffer, at: number, end: number): void {
+    this.#putKey(TRANSACTION_ID, source, at, end)
+  }
+
+  /** Adds the unique key of an inner batch. Returns false if it is omitted. */
+  batchUniqueId(key: Buffer): boolean {
+    return this.#putKey(BATCH_UNIQUE_ID, key, 0, key.length)
+  }
+
+  #putKey(name: typeof TRANSACTION_ID, source: Buffer, at: number, end: number): boolean {
     const { header } = this
-    if (!isPlain(this.#keySource.of(source), at, end)) return
-    header.beginField(TRANSACTION_ID)
+    if (!isPlain(this.#keySource.of(source), at, end)) return false
+    header.beginField(name)
     header.at = copyBytes(header.target, header.at, this.#keySource, at, end)
     header.endField()
+    return true
   }
 
   beginMessageIds(): void {
@@ -165,6 +175,7 @@ export function sendErrorFields({ settings }: Broker): Readonly<Record<string, s
 }
 
 const QUEUE_ID = fieldName('queueId')
+const BATCH_UNIQUE_ID = fieldName('batchUniqId')
 const TRANSACTION_ID = fieldName('transactionId')
 const MESSAGE_ID = fieldName('msgId')
 const QUEUE_OFFSET = fieldName('queueOffset')

@@ -29,6 +29,7 @@ final class Versions {
     static List<Check> features() {
         var checks = new ArrayList<>(TimerChecks.all());
         checks.addAll(BrokerChecks.all());
+        checks.addAll(BatchQueueChecks.all());
         return checks;
     }
 

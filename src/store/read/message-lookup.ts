@@ -1,0 +1,126 @@
+import type { BatchMessages } from '../../protocol/batch/batch-messages.ts'
+import { hasBatchFlag, WHOLE_BATCHES } from '../../protocol/batch/stored-batch.ts'
+import { RecordScan } from '../../protocol/message/record-scan.ts'
+import type { CommitLog } from '../commit-log/commit-log.ts'
+import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
+import { isFolderName } from '../consume-queue/queue-folders.ts'
+import type { FeatureLevel } from '../feature-level.ts'
+import type { BatchCache } from './batch-cache.ts'
+import { batchHeadsBefore } from './batch-heads.ts'
+import type { RecordLookup } from './record-lookup.ts'
+
+export interface MessageLookupParts {
+  readonly log: CommitLog
+  readonly queues: ConsumeQueueTable
+  readonly lookup: RecordLookup
+  readonly features: FeatureLevel
+  readonly confirmedEnd: () => number
+  /** Log offset before which the records of a topic are deleted. */
+  readonly deletedEnd: (topic: string) => number
+}
+
+/** Finds single messages in stored records, which may be batches. All methods can throw BatchFault and the disk's error. */
+export class MessageLookup {
+  readonly #parts: MessageLookupParts
+  readonly #batches: BatchCache
+  readonly #scan = new RecordScan()
+
+  constructor(parts: MessageLookupParts, batches: BatchCache) {
+    this.#parts = parts
+    this.#batches = batches
+  }
+
+  /**
+   * Returns the message with a log position, which may come from a client.
+   * @throws AwaitsRepair
+   */
+  at(position: number): Buffer | undefined {
+    const stored = this.#parts.lookup.neededAt(position)
+    const isSingle = stored !== undefined && !this.#isBatch(stored)
+    if (isSingle && (!this.#hasBatches || this.#isGenuine(stored))) return stored
+    const batch = this.#unpacked(stored) ?? this.#batchAround(position)
+    if (batch) return batch.recordOf(position - batch.physicalOffset)
+    // not each record has a queue entry
+    return isSingle ? stored : undefined
+  }
+
+  /**
+   * Like `at`, without blocking for a large batch.
+   * @param storedAt reads a stored record into memory that does not change
+   */
+  async loadAt(
+    position: number,
+    storedAt: (position: number) => Promise<Buffer | undefined>,
+  ): Promise<Buffer | undefined> {
+    const stored = await storedAt(position)
+    if (stored && !this.#isBatch(stored)) return stored
+    let batch = await this.load(stored)
+    for (const { at, bytes } of batch ? [] : this.#headsBefore(position)) {
+      batch = this.#batches.find(at, bytes) ?? (await this.load(await storedAt(at)))
+      if (batch) break
+    }
+    return batch?.recordOf(position - batch.physicalOffset)
+  }
+
+  /** Returns the message with a queue offset from the checked record that covers it. */
+  within(stored: Buffer, queueOffset: number): Buffer | undefined {
+    if (!this.#isBatch(stored)) return stored
+    const batch = this.#batches.unpack(this.#scanned(stored))
+    return batch.recordOf(queueOffset - batch.queueOffset)
+  }
+
+  /**
+   * Unpacks a valid record, which must not change meanwhile.
+   * @returns undefined if it is no batch of this store
+   */
+  async load(stored: Buffer | undefined): Promise<BatchMessages | undefined> {
+    if (!stored || !this.#isBatch(stored) || !this.#isGenuine(stored)) return undefined
+    return this.#batches.unpackQuickly(this.#scanned(stored)) ?? this.#batches.load(stored)
+  }
+
+  get #hasBatches(): boolean {
+    return this.#parts.features.state.used.includes(WHOLE_BATCHES.name)
+  }
+
+  #batchAround(position: number): BatchMessages | undefined {
+    for (const { at, bytes } of this.#headsBefore(position)) {
+      const batch = this.#batches.find(at, bytes) ?? this.#unpacked(this.#parts.lookup.neededAt(at))
+      if (batch) return batch
+    }
+    return undefined
+  }
+
+  #headsBefore(position: number): Iterable<{ at: number; bytes: number }> {
+    const { confirmedEnd, log } = this.#parts
+    // the batches of a RocketMQ master come without the feature
+    const mayBeInBatch = this.#hasBatches || this.#batches.bytes > 0
+    return mayBeInBatch && position > log.minOffset && position < confirmedEnd()
+      ? batchHeadsBefore(log, position)
+      : []
+  }
+
+  #unpacked(stored: Buffer | undefined): BatchMessages | undefined {
+    return stored && this.#isBatch(stored) && this.#isGenuine(stored)
+      ? this.#batches.unpack(this.#scanned(stored))
+      : undefined
+  }
+
+  #isBatch(stored: Buffer): boolean {
+    return hasBatchFlag(stored) && this.#scanned(stored).isBatch
+  }
+
+  /** False for a record within the body of another. Callers deliver no record of a deleted topic, so that needs no proof. */
+  #isGenuine(stored: Buffer): boolean {
+    const { deletedEnd, log, queues } = this.#parts
+    const { physicalOffset, queueId, queueOffset, count, topic } = this.#scanned(stored)
+    if (physicalOffset < Math.max(log.minOffset, deletedEnd(topic))) return true
+    const queue = isFolderName(topic) ? queues.existing(topic, queueId) : undefined
+    // the start of a queue can be within a batch
+    return queue?.entrySync(queueOffset + count - 1)?.physicalOffset === physicalOffset
+  }
+
+  #scanned(stored: Buffer): RecordScan {
+    this.#scan.readChecked(stored, 0)
+    return this.#scan
+  }
+}
