@@ -1,0 +1,77 @@
+import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
+import type { QueueStart } from './manifest.ts'
+import type { Run, Segment } from './run.ts'
+import type { IsDeleted } from './segment-directory.ts'
+
+/** What the manifest has of a queue. A deletion of the topic hides all of it. */
+export interface SealedQueue extends TopicQueue {
+  /** Ascending and disjoint. */
+  readonly runs: Run[]
+  start: QueueStart | undefined
+}
+
+const NO_RUNS: readonly Run[] = []
+
+/** The runs of a store by queue. */
+export class RunTable {
+  segments: readonly Segment[] = []
+  readonly topics = new Map<string, Map<number, SealedQueue>>()
+  readonly isDeleted: IsDeleted
+
+  constructor(isDeleted: IsDeleted) {
+    this.isDeleted = isDeleted
+  }
+
+  /** Replaces everything. */
+  fill(segments: readonly Segment[], starts: readonly QueueStart[]): void {
+    for (const segment of this.segments) segment.named = []
+    this.segments = segments
+    this.topics.clear()
+    const queueOf = ({ queueId, topic }: TopicQueue): SealedQueue =>
+      this.named({ topic, queueId }) ?? this.#set({ topic, queueId, runs: [], start: undefined })
+    for (const { named } of segments) for (const run of named) queueOf(run).runs.push(run)
+    for (const start of starts) queueOf(start).start = start
+    for (const { runs } of this.queues()) runs.sort((one, other) => one.from - other.from)
+  }
+
+  /** Takes the result of a `RunChange`. */
+  update(segments: ReadonlyMap<Segment, readonly Run[]>, queues: Iterable<SealedQueue>): void {
+    for (const [segment, runs] of segments) segment.named = runs
+    this.segments = [...segments.keys()].filter(({ named }) => named.length > 0)
+    for (const queue of queues) {
+      const ofTopic = this.topics.get(queue.topic)
+      if (queue.runs.length > 0 || queue.start) this.#set(queue)
+      else if (ofTopic?.delete(queue.queueId) && ofTopic.size === 0) this.topics.delete(queue.topic)
+    }
+  }
+
+  /** Also those of deleted topics. */
+  *queues(): Generator<SealedQueue> {
+    for (const queues of this.topics.values()) yield* queues.values()
+  }
+
+  /** Also finds a queue of a deleted topic. */
+  named(queue: TopicQueue): SealedQueue | undefined {
+    return this.topics.size === 0 ? undefined : this.topics.get(queue.topic)?.get(queue.queueId)
+  }
+
+  visible(queue: TopicQueue): SealedQueue | undefined {
+    const named = this.named(queue)
+    return named && !this.isHidden(named) ? named : undefined
+  }
+
+  isHidden({ runs, start }: SealedQueue): boolean {
+    const first = runs[0] ?? start
+    return first !== undefined && this.isDeleted(first)
+  }
+
+  runsOf(queue: TopicQueue): readonly Run[] {
+    return this.visible(queue)?.runs ?? NO_RUNS
+  }
+
+  #set(queue: SealedQueue): SealedQueue {
+    const { queueId, topic } = queue
+    this.topics.set(topic, (this.topics.get(topic) ?? new Map<number, SealedQueue>()).set(queueId, queue))
+    return queue
+  }
+}

@@ -1,0 +1,66 @@
+import { firstIndex } from '../../base/first-index.ts'
+import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
+import type { SegmentLayout } from './segment-format.ts'
+
+/** The offsets `[from, end)` of a queue. */
+export interface QueueRange extends TopicQueue {
+  readonly from: number
+  readonly end: number
+}
+
+/** A run as the directory of its file describes it. Offsets without a record are gaps. */
+export interface WrittenRun extends QueueRange {
+  /** Size of its records; 0 if it has none. */
+  readonly bytes: number
+  /** Log positions of its first and last message. Without records: the position before `logEnd`. */
+  readonly firstPosition: number
+  readonly lastPosition: number
+  readonly firstStoredMs: number
+  readonly lastStoredMs: number
+  /** Belongs to the writer. */
+  readonly note: string
+  /** Its rows in the block table. */
+  readonly firstBlock: number
+  readonly endBlock: number
+}
+
+/** The records of one queue in one segment. */
+export interface Run extends WrittenRun {
+  readonly segment: Segment
+  /** Its place in the directory. */
+  readonly index: number
+  /** Whether only a part is left. Then `bytes` is an estimate, and positions and times are bounds. */
+  readonly isCut: boolean
+}
+
+/** An immutable file with runs. */
+export interface Segment {
+  readonly name: string
+  /** Size of the file. */
+  readonly bytes: number
+  /** Size of the records that were written. */
+  readonly recordBytes: number
+  /** Its content depends on the log before this position. */
+  readonly logEnd: number
+  /** Belongs to the writer. */
+  readonly label: string
+  readonly layout: SegmentLayout
+  /** The runs that the manifest names, in the order of the directory. Set by `RunTable`. */
+  named: readonly Run[]
+  /** Those of them whose topic was not deleted. */
+  readonly runs: readonly Run[]
+}
+
+/** Returns the part of a run within `[from, end)`, if there is one. */
+export function partOf(run: Run, from: number, end: number): Run[] {
+  if (from <= run.from && end >= run.end) return [run]
+  const part = { from: Math.max(from, run.from), end: Math.min(end, run.end) }
+  if (part.from >= part.end) return []
+  const bytes = Math.ceil((run.bytes * (part.end - part.from)) / (run.end - run.from))
+  return [{ ...run, ...part, bytes, isCut: true }]
+}
+
+/** Index of the first of a queue's runs that ends after an offset. */
+export function runIndexFrom(runs: readonly Run[], offset: number): number {
+  return firstIndex(0, runs.length, (index) => (runs[index] as Run).end > offset)
+}

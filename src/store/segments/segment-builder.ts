@@ -1,0 +1,191 @@
+import type { File } from '../../base/host.ts'
+import type { WorkSlices } from '../../base/work-slices.ts'
+import { RecordScan } from '../../protocol/message/record-scan.ts'
+import { bulkCrc } from '../files/bulk-crc.ts'
+import { writeFully } from './file-writes.ts'
+import type { QueueRange, WrittenRun } from './run.ts'
+import { sealJson } from './sealed-json.ts'
+import { type Directory, directoryOf } from './segment-directory.ts'
+import {
+  BLOCKS_MAX,
+  CELL_BYTES,
+  encodePage,
+  PAGE_VALUES,
+  pageSeed,
+  positionKey,
+  ROW_VALUES,
+  rowValues,
+} from './segment-format.ts'
+import { sortedSet } from './sliced-sort.ts'
+
+const WRITE_BYTES = 1024 * 1024
+
+/** These limit the memory for the tables of a file. */
+const FILE_BLOCKS_MAX = BLOCKS_MAX / 4
+const FILE_LOOKUPS_MAX = 1_000_000
+
+/** Returns the hashes under which the key index has the messages of a stored record. */
+export type KeysOf = (record: RecordScan) => { readonly hashes: Int32Array; readonly count: number }
+
+/** A run whose blocks are being written. */
+export type GrowingRun = { -readonly [Name in keyof WrittenRun]: WrittenRun[Name] } & {
+  /** Numbers in the order of the file. */
+  readonly blocks: number[]
+}
+
+interface Parts {
+  readonly file: File
+  readonly head: Pick<Directory, 'name' | 'logEnd' | 'label'>
+  readonly slices: WorkSlices
+  readonly keysOf: KeysOf | undefined
+}
+
+/** Writes one segment from its first byte to its last. */
+export class SegmentBuilder {
+  readonly file: File
+  bytes = 0
+  readonly #parts: Parts
+  readonly #runs: GrowingRun[] = []
+  readonly #rows: number[] = []
+  readonly #record = new RecordScan()
+  #lookups = new Float64Array(256)
+  #lookupCount = 0
+  #unwritten: Buffer[] = []
+  #writtenBytes = 0
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+    this.file = parts.file
+  }
+
+  get areTablesFull(): boolean {
+    return this.#rows.length >= FILE_BLOCKS_MAX * ROW_VALUES || this.#lookupCount >= FILE_LOOKUPS_MAX
+  }
+
+  get isWriteDue(): boolean {
+    return this.bytes - this.#writtenBytes >= WRITE_BYTES
+  }
+
+  addRun({ end, from, queueId, topic }: QueueRange, note: string): GrowingRun {
+    const position = this.#parts.head.logEnd - 1
+    const run: GrowingRun = {
+      topic,
+      queueId,
+      from,
+      end,
+      note,
+      bytes: 0,
+      firstPosition: position,
+      lastPosition: position,
+      firstStoredMs: 0,
+      lastStoredMs: 0,
+      firstBlock: 0,
+      endBlock: 0,
+      blocks: [],
+    }
+    this.#runs.push(run)
+    return run
+  }
+
+  addBlock(run: GrowingRun, records: Buffer): void {
+    const record = this.#record
+    const block = this.#rows.length / ROW_VALUES
+    record.readChecked(records, 0)
+    const from = record.queueOffset
+    if (run.bytes === 0) {
+      run.firstStoredMs = record.storeTimestampMs
+      run.lastPosition = 0
+    }
+    for (let at = 0; at < records.length; at += record.bytes) {
+      record.readChecked(records, at)
+      run.firstPosition = Math.min(run.firstPosition, record.physicalOffset)
+      run.lastPosition = Math.max(run.lastPosition, record.physicalOffset + record.count - 1)
+      run.lastStoredMs = Math.max(run.lastStoredMs, record.storeTimestampMs)
+      this.#index(record, block)
+    }
+    run.end = record.queueOffset + record.count
+    run.bytes += records.length
+    run.blocks.push(block)
+    const place = { at: this.bytes, bytes: records.length, crc: bulkCrc(records, 0, records.length) }
+    this.#rows.push(...rowValues({ from, end: run.end, lastStoredMs: run.lastStoredMs, ...place }))
+    this.#append(records)
+  }
+
+  async write(): Promise<void> {
+    await writeFully(this.file, Buffer.concat(this.#unwritten), this.#writtenBytes)
+    this.#unwritten = []
+    this.#writtenBytes = this.bytes
+  }
+
+  /** Writes the tables and the directory, and syncs the content. */
+  async finish(): Promise<{ directory: Directory; sealed: Buffer }> {
+    const { head, slices } = this.#parts
+    const recordBytes = this.bytes
+    const rows = await this.#orderBlocks()
+    const lookups = await sortedSet(this.#lookups.subarray(0, this.#lookupCount), slices)
+    for (const table of [rows, lookups, rows]) {
+      for (let first = 0; first < table.length; first += PAGE_VALUES) {
+        this.#append(encodePage(table.subarray(first, first + PAGE_VALUES), pageSeed(head.name, this.bytes)))
+        if (this.isWriteDue) await this.write()
+      }
+    }
+    const directory = directoryOf({ ...head, recordBytes, lookupCount: lookups.length }, this.#runs)
+    const sealed = sealJson(directory)
+    this.#append(sealed)
+    this.#append(sealed)
+    await this.write()
+    await this.file.datasync()
+    return { directory, sealed }
+  }
+
+  #append(content: Buffer): void {
+    this.#unwritten.push(content)
+    this.bytes += content.length
+  }
+
+  #index(record: RecordScan, block: number): void {
+    const { count, physicalOffset } = record
+    for (
+      let cell = physicalOffset - (physicalOffset % CELL_BYTES);
+      cell < physicalOffset + count;
+      cell += CELL_BYTES
+    )
+      this.#addLookup(positionKey(cell), block)
+    const keys = this.#parts.keysOf?.(record)
+    for (let index = 0; keys && index < keys.count; index++)
+      this.#addLookup(keys.hashes[index] as number, block)
+  }
+
+  #addLookup(key: number, block: number): void {
+    if (this.#lookupCount === this.#lookups.length) {
+      const grown = new Float64Array(this.#lookupCount * 2)
+      grown.set(this.#lookups)
+      this.#lookups = grown
+    }
+    this.#lookups[this.#lookupCount++] = key * BLOCKS_MAX + block
+  }
+
+  /** Numbers the blocks run by run, and returns the block table. */
+  async #orderBlocks(): Promise<Float64Array> {
+    const { slices } = this.#parts
+    const rows = new Float64Array(this.#rows.length)
+    const numbers = new Int32Array(rows.length / ROW_VALUES)
+    let next = 0
+    for (const run of this.#runs) {
+      run.firstBlock = next
+      for (const block of run.blocks) {
+        rows.set(this.#rows.slice(block * ROW_VALUES, (block + 1) * ROW_VALUES), next * ROW_VALUES)
+        numbers[block] = next++
+      }
+      run.endBlock = next
+      if (slices.isDue()) await slices.pause()
+    }
+    for (let index = 0; index < this.#lookupCount; index++) {
+      const value = this.#lookups[index] as number
+      const block = value % BLOCKS_MAX
+      this.#lookups[index] = value - block + (numbers[block] as number)
+      if (index % PAGE_VALUES === 0 && slices.isDue()) await slices.pause()
+    }
+    return rows
+  }
+}

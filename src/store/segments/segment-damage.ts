@@ -1,0 +1,121 @@
+import type { Logger } from '../../base/host.ts'
+import { RangeSet } from '../files/range-set.ts'
+import type { QueueRange, Run, Segment } from './run.ts'
+
+type Offsets = Pick<QueueRange, 'from' | 'end'>
+type State = 'waiting' | 'lost'
+
+/**
+ * The offsets whose blocks are damaged or missing. This is not saved: starts, reads and the scrubber find them again.
+ * Damage ends when its run is replaced or dropped.
+ */
+export class SegmentDamage {
+  /** Called when a range begins to wait. */
+  onWaiting: () => void = () => undefined
+  readonly #logger: Logger
+  readonly #hasReplicas: () => boolean
+  /** By the index of the run. */
+  readonly #segments = new Map<Segment, Map<number, Record<State, RangeSet>>>()
+  readonly #worn = new Set<Segment>()
+
+  constructor(logger: Logger, hasReplicas: () => boolean) {
+    this.#logger = logger
+    this.#hasReplicas = hasReplicas
+  }
+
+  /** Another replica may have these. Their readers wait. */
+  get waiting(): QueueRange[] {
+    return [...this.#ranges('waiting')]
+  }
+
+  /** No replica has these. Readers skip them. */
+  get lost(): QueueRange[] {
+    return [...this.#ranges('lost')]
+  }
+
+  get isWaiting(): boolean {
+    return this.#segments.size > 0 && !this.#ranges('waiting').next().done
+  }
+
+  /** Segments with a damaged table or directory. They should be written again. */
+  get worn(): Segment[] {
+    return [...this.#worn]
+  }
+
+  overlaps(range: QueueRange): boolean {
+    return [...this.waiting, ...this.lost].some((each) => overlap(each, range))
+  }
+
+  /** Called when no replica has a range. */
+  giveUp(range: QueueRange): void {
+    for (const [run, { lost, waiting }] of this.#runs()) {
+      for (const part of waiting.ranges.filter((each) => overlap({ ...run, ...each }, range))) {
+        waiting.delete(part)
+        lost.add(part)
+      }
+    }
+  }
+
+  stateOf({ index, segment }: Run, { end, from }: Offsets): State | undefined {
+    const sets = this.#segments.get(segment)?.get(index)
+    if (sets?.waiting.overlaps(from, end)) return 'waiting'
+    return sets?.lost.overlaps(from, end) ? 'lost' : undefined
+  }
+
+  add({ index, queueId, segment, topic }: Run, { end, from }: Offsets): void {
+    if (!this.#segments.has(segment))
+      this.#logger.error(
+        { segment: segment.name, topic, queueId, from, end },
+        'a segment is damaged or missing; see ternmq doctor',
+      )
+    const runs = this.#segments.get(segment) ?? new Map<number, Record<State, RangeSet>>()
+    const sets = runs.get(index) ?? { waiting: new RangeSet(), lost: new RangeSet() }
+    this.#segments.set(segment, runs.set(index, sets))
+    const { size } = sets.waiting
+    for (const part of sets.lost.outside({ from, end }))
+      sets[this.#hasReplicas() ? 'waiting' : 'lost'].add(part)
+    if (sets.waiting.size > size) this.onWaiting()
+  }
+
+  /** Called for offsets that were read intact. */
+  delete({ index, segment }: Run, offsets: Offsets): void {
+    const sets = this.#segments.get(segment)?.get(index)
+    sets?.waiting.delete(offsets)
+    sets?.lost.delete(offsets)
+  }
+
+  addWorn(segment: Segment): void {
+    if (this.#worn.has(segment) || segment.named.length === 0) return
+    this.#worn.add(segment)
+    this.#logger.warn({ segment: segment.name }, 'an index of a segment is damaged')
+  }
+
+  forget(segment: Segment): void {
+    this.#segments.delete(segment)
+    this.#worn.delete(segment)
+  }
+
+  *#runs(): Generator<[Run, Record<State, RangeSet>]> {
+    for (const [segment, runs] of this.#segments) {
+      for (const run of segment.runs) {
+        const sets = runs.get(run.index)
+        if (sets) yield [run, sets]
+      }
+    }
+  }
+
+  *#ranges(state: State): Generator<QueueRange> {
+    for (const [run, sets] of this.#runs()) {
+      for (const range of sets[state].ranges) {
+        const [from, end] = [Math.max(range.from, run.from), Math.min(range.end, run.end)]
+        if (from < end) yield { topic: run.topic, queueId: run.queueId, from, end }
+      }
+    }
+  }
+}
+
+function overlap(one: QueueRange, other: QueueRange): boolean {
+  return (
+    one.topic === other.topic && one.queueId === other.queueId && one.from < other.end && other.from < one.end
+  )
+}

@@ -1,0 +1,113 @@
+import type { Run, Segment, WrittenRun } from './run.ts'
+import { tableEnd, tablesOf } from './segment-format.ts'
+
+type RunRow = readonly [
+  topicIndex: number,
+  queueId: number,
+  from: number,
+  end: number,
+  bytes: number,
+  firstPosition: number,
+  lastPosition: number,
+  firstStoredMs: number,
+  lastStoredMs: number,
+  endBlock: number,
+  note: string,
+]
+
+/** What a segment says about itself. */
+export interface Directory {
+  readonly name: string
+  readonly logEnd: number
+  readonly label: string
+  readonly recordBytes: number
+  readonly lookupCount: number
+  readonly topics: readonly string[]
+  readonly runs: readonly RunRow[]
+}
+
+/** Whether something of a topic at a log position is from before the topic's deletion. */
+export type IsDeleted = (what: Pick<Run, 'topic' | 'lastPosition'>) => boolean
+
+export function directoryOf(
+  head: Omit<Directory, 'topics' | 'runs'>,
+  written: readonly WrittenRun[],
+): Directory {
+  const topics = new Map<string, number>()
+  const runs = written.map((run): RunRow => {
+    const topicIndex = topics.get(run.topic) ?? topics.size
+    topics.set(run.topic, topicIndex)
+    const positions = [run.firstPosition, run.lastPosition] as const
+    const times = [run.firstStoredMs, run.lastStoredMs] as const
+    return [
+      topicIndex,
+      run.queueId,
+      run.from,
+      run.end,
+      run.bytes,
+      ...positions,
+      ...times,
+      run.endBlock,
+      run.note,
+    ]
+  })
+  return { ...head, topics: [...topics.keys()], runs }
+}
+
+/** A segment as its directory describes it. At first, all runs are named. */
+export class DescribedSegment implements Segment {
+  readonly name: string
+  readonly bytes: number
+  readonly logEnd: number
+  readonly label: string
+  readonly layout: Segment['layout']
+  named: readonly Run[]
+  readonly #isDeleted: IsDeleted
+
+  constructor(directory: Directory, directoryBytes: number, isDeleted: IsDeleted) {
+    this.name = directory.name
+    this.logEnd = directory.logEnd
+    this.label = directory.label
+    this.#isDeleted = isDeleted
+    const runs = runsIn(directory, this)
+    this.named = runs
+    this.layout = {
+      recordBytes: directory.recordBytes,
+      lookupCount: directory.lookupCount,
+      blockCount: runs.at(-1)?.endBlock ?? 0,
+      runCount: runs.length,
+      directoryBytes,
+      firstPosition: runs.reduce((min, run) => Math.min(min, run.firstPosition), this.logEnd),
+      lastPosition: runs.reduce((max, run) => Math.max(max, run.lastPosition), 0),
+    }
+    this.bytes = tableEnd(tablesOf(this.layout).blocksCopy) + 2 * directoryBytes
+  }
+
+  get recordBytes(): number {
+    return this.layout.recordBytes
+  }
+
+  get runs(): readonly Run[] {
+    return this.named.some(this.#isDeleted) ? this.named.filter((run) => !this.#isDeleted(run)) : this.named
+  }
+}
+
+function runsIn({ runs, topics }: Directory, segment: Segment): Run[] {
+  return runs.map((row, index) => ({
+    topic: topics[row[0]] as string,
+    queueId: row[1],
+    from: row[2],
+    end: row[3],
+    bytes: row[4],
+    firstPosition: row[5],
+    lastPosition: row[6],
+    firstStoredMs: row[7],
+    lastStoredMs: row[8],
+    firstBlock: runs[index - 1]?.[9] ?? 0,
+    endBlock: row[9],
+    note: row[10],
+    segment,
+    index,
+    isCut: false,
+  }))
+}

@@ -1,0 +1,212 @@
+import { dirname } from 'node:path'
+import { errnoOf, MqError, messageOf } from '../../base/errors.ts'
+import type { File, Host } from '../../base/host.ts'
+import { readWorn } from '../../base/twin.ts'
+import { offsetName } from '../files/file-sequence.ts'
+import type { HandlePool } from '../files/handle-pool.ts'
+import { overwrite, overwriteSync } from './file-writes.ts'
+import type { ManifestEntry } from './manifest.ts'
+import { isSealed, unsealJson } from './sealed-json.ts'
+import type { Directory } from './segment-directory.ts'
+import {
+  isSegmentName,
+  MANIFEST_FOLDER,
+  RUNS_FOLDER,
+  runsPath,
+  SEGMENTS_FOLDER,
+  segmentPath,
+} from './segment-files.ts'
+
+export type SegmentHost = Pick<Host, 'clock' | 'disk' | 'fileRepairs' | 'log' | 'random'>
+
+/** The files of segments, and the copies of their directories. Methods throw the disk's errors. */
+export class SegmentFolder {
+  isClosed = false
+  /** Files that belong to a writer. */
+  readonly drafts = new Set<string>()
+  /** Files that no manifest on the disk names, until they are deleted. */
+  readonly obsolete = new Set<string>()
+  /** For each copy under way, the files that must stay. */
+  readonly pins = new Set<ReadonlySet<string>>()
+  readonly #host: SegmentHost
+  readonly #rootDir: string
+  readonly #handles: HandlePool
+
+  constructor(host: SegmentHost, rootDir: string, handles: HandlePool) {
+    this.#host = host
+    this.#rootDir = rootDir
+    this.#handles = handles
+  }
+
+  refuseClosed(): void {
+    if (this.isClosed) throw new MqError('shuttingDown', 'the store is being closed')
+  }
+
+  pathOf(name: string): string {
+    return segmentPath(this.#rootDir, name)
+  }
+
+  /** Names in either folder. */
+  list(): Set<string> {
+    return new Set(this.#dirs.flatMap((dir) => this.#host.disk.listSync(dir)).filter(isSegmentName))
+  }
+
+  /** 0 if the file is missing. */
+  sizeOf(name: string): number {
+    return this.#host.disk.statSync(this.pathOf(name))?.sizeBytes ?? 0
+  }
+
+  makeDirs(): void {
+    const { disk } = this.#host
+    const dirs = [...this.#dirs, MANIFEST_FOLDER.pathIn(this.#rootDir)]
+    for (const dir of dirs) if (!disk.statSync(dir)) disk.mkdirSync(dir)
+    for (const parent of new Set(dirs.map((dir) => dirname(dir)))) disk.syncDirSync(parent)
+  }
+
+  create(logEnd: number): { name: string; file: File } {
+    const { disk, random } = this.#host
+    if (this.#dirs.some((dir) => !disk.statSync(dir))) this.makeDirs()
+    const name = `${offsetName(logEnd)}-${random.bytes(8).toString('hex')}`
+    if (this.#pathsOf(name).some((path) => disk.statSync(path))) return this.create(logEnd)
+    const file = disk.openSync(this.pathOf(name), 'create')
+    this.drafts.add(name)
+    return { name, file }
+  }
+
+  /** Moves files here durably. Those that the other folder lacks must be here already. */
+  moveIn(entries: readonly ManifestEntry[], fromDir: string): void {
+    const { disk } = this.#host
+    for (const { name } of entries) {
+      const [from, to] = [`${fromDir}/${name}`, this.pathOf(name)]
+      this.obsolete.delete(name)
+      this.#handles.close(to)
+      if (from !== to && disk.statSync(from)) disk.renameSync(from, to)
+      else if (!disk.statSync(to)) throw new MqError('storeUnreadable', `the segment ${from} is missing`)
+    }
+    disk.syncDirSync(SEGMENTS_FOLDER.pathIn(this.#rootDir))
+  }
+
+  async syncNames(): Promise<void> {
+    for (const dir of this.#dirs) await this.#host.disk.syncDir(dir)
+  }
+
+  /** @returns the number of bytes; 0 if the file is missing */
+  readSync(name: string, target: Buffer, at: number): number {
+    this.refuseClosed()
+    try {
+      return this.#handles.use(this.pathOf(name), 'read').readSync(target, at)
+    } catch (error) {
+      if (errnoOf(error) !== 'ENOENT') throw error
+      return 0
+    }
+  }
+
+  /** Like `readSync`. */
+  async read(name: string, target: Buffer, at: number): Promise<number> {
+    this.refuseClosed()
+    try {
+      const { file, release } = this.#handles.pin(this.pathOf(name), 'read')
+      return await file.read(target, at).finally(release)
+    } catch (error) {
+      if (errnoOf(error) !== 'ENOENT') throw error
+      return 0
+    }
+  }
+
+  /** An open handle hides that its file was deleted or replaced. */
+  reopen(name: string): void {
+    this.#handles.close(this.pathOf(name))
+  }
+
+  saveDirectory(name: string, sealed: Buffer): Promise<void> {
+    this.refuseClosed()
+    return overwrite(this.#host.disk, runsPath(this.#rootDir, name), sealed)
+  }
+
+  /** @throws MqError storeUnreadable if all three copies are damaged */
+  directoryOf(entry: ManifestEntry): { directory: Directory; isCopied: boolean } {
+    const { name } = entry
+    const copy = unsealJson<Directory>(readWorn(this.#host.disk, runsPath(this.#rootDir, name)))
+    const directory = copy?.name === name ? copy : unsealJson<Directory>(this.#directoryInFile(entry))
+    if (directory?.name === name) return { directory, isCopied: directory === copy }
+    throw new MqError(
+      'storeUnreadable',
+      `${this.#pathsOf(name).join(' and ')} are both damaged or missing. Put one of them back, restore a backup, or start this replica with an empty store`,
+    )
+  }
+
+  /** @returns whether the copy of the directory had to be written */
+  copyDirectory(entry: ManifestEntry): boolean {
+    const { disk } = this.#host
+    const path = runsPath(this.#rootDir, entry.name)
+    const sealed = this.#directoryInFile(entry)
+    if (!sealed || readWorn(disk, path)?.subarray(0, sealed.length).equals(sealed)) return false
+    if (unsealJson<Directory>(sealed)?.name !== entry.name) return false
+    if (!disk.statSync(dirname(path))) this.makeDirs()
+    overwriteSync(disk, path, sealed)
+    disk.syncDirSync(dirname(path))
+    return true
+  }
+
+  /** Deletes those of these files that still belong to their writer. Never throws. */
+  async discard(names: readonly string[], open: File | undefined): Promise<void> {
+    for (const name of names) if (this.drafts.delete(name)) this.obsolete.add(name)
+    try {
+      open?.closeSync()
+    } catch (error) {
+      this.#host.log.warn({ error: messageOf(error) }, 'could not close an unfinished segment')
+    }
+    await this.sweep()
+  }
+
+  /** Deletes the obsolete files that are not pinned. Never throws: the next sweep tries again. */
+  async sweep(): Promise<void> {
+    const { disk } = this.#host
+    for (const name of this.#takeObsolete()) {
+      try {
+        this.reopen(name)
+        for (const path of this.#pathsOf(name)) if (disk.statSync(path)) await disk.unlink(path)
+      } catch (error) {
+        this.#sweepFailed(name, error)
+      }
+    }
+  }
+
+  sweepSync(): void {
+    const { disk } = this.#host
+    for (const name of this.#takeObsolete()) {
+      try {
+        this.reopen(name)
+        for (const path of this.#pathsOf(name)) if (disk.statSync(path)) disk.unlinkSync(path)
+      } catch (error) {
+        this.#sweepFailed(name, error)
+      }
+    }
+  }
+
+  *#takeObsolete(): Generator<string> {
+    for (const name of [...this.obsolete]) {
+      const isKept = this.isClosed || [...this.pins].some((names) => names.has(name))
+      if (!isKept && this.obsolete.delete(name)) yield name
+    }
+  }
+
+  #sweepFailed(name: string, error: unknown): void {
+    this.obsolete.add(name)
+    this.#host.log.warn({ name, error: messageOf(error) }, 'could not delete a segment; retrying later')
+  }
+
+  #directoryInFile({ bytes, directoryBytes, name }: ManifestEntry): Buffer | undefined {
+    const both = Buffer.alloc(2 * directoryBytes)
+    this.readSync(name, both, bytes - both.length)
+    return [both.subarray(0, directoryBytes), both.subarray(directoryBytes)].find(isSealed)
+  }
+
+  #pathsOf(name: string): string[] {
+    return this.#dirs.map((dir) => `${dir}/${name}`)
+  }
+
+  get #dirs(): string[] {
+    return [SEGMENTS_FOLDER.pathIn(this.#rootDir), RUNS_FOLDER.pathIn(this.#rootDir)]
+  }
+}

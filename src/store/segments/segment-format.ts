@@ -1,0 +1,107 @@
+// blocks | block table | lookup table | block table | directory | directory (docs/internals/segments.md)
+import { bulkCrc } from '../files/bulk-crc.ts'
+
+export interface SegmentLayout {
+  /** Size of all blocks. */
+  readonly recordBytes: number
+  readonly blockCount: number
+  readonly lookupCount: number
+  readonly runCount: number
+  readonly directoryBytes: number
+  /** The lowest and highest log position of its messages. */
+  readonly firstPosition: number
+  readonly lastPosition: number
+}
+
+/** A row of the block table. */
+export interface BlockRow {
+  /** The queue offsets of its records. */
+  readonly from: number
+  readonly end: number
+  readonly lastStoredMs: number
+  /** Its place in the file. */
+  readonly at: number
+  readonly bytes: number
+  readonly crc: number
+}
+
+/** A table of float64 values, in pages that end with a checksum. */
+export interface Table {
+  readonly at: number
+  readonly valueCount: number
+}
+
+export const ROW_VALUES = 6
+export const PAGE_VALUES = 85 * ROW_VALUES
+const VALUE_BYTES = 8
+const CRC_BYTES = 4
+
+/** A value of the lookup table is `key * BLOCKS_MAX + block`. */
+export const BLOCKS_MAX = 2 ** 20
+
+/** Log positions share a key in cells of this size. No record is as small, so a cell has at most one head. */
+export const CELL_BYTES = 64
+
+/** The keys of positions follow the hashes of the key index. */
+export function positionKey(position: number): number {
+  return 2 ** 32 + (Math.floor(position / CELL_BYTES) % 2 ** 32)
+}
+
+export function rowValues({ at, bytes, crc, end, from, lastStoredMs }: BlockRow): number[] {
+  return [from, end, lastStoredMs, at, bytes, crc]
+}
+
+/** Reads the row of a block from the page that has it. */
+export function rowIn(page: Buffer, block: number): BlockRow {
+  const value = (index: number): number => valueIn(page, block * ROW_VALUES + index)
+  return {
+    from: value(0),
+    end: value(1),
+    lastStoredMs: value(2),
+    at: value(3),
+    bytes: value(4),
+    crc: value(5),
+  }
+}
+
+/** Reads a value of a table from the page that has it. */
+export function valueIn(page: Buffer, index: number): number {
+  return page.readDoubleBE((index % PAGE_VALUES) * VALUE_BYTES)
+}
+
+export function tablesOf(layout: SegmentLayout): Record<'blocks' | 'lookups' | 'blocksCopy', Table> {
+  const blocks = { at: layout.recordBytes, valueCount: layout.blockCount * ROW_VALUES }
+  const lookups = { at: tableEnd(blocks), valueCount: layout.lookupCount }
+  return { blocks, lookups, blocksCopy: { at: tableEnd(lookups), valueCount: blocks.valueCount } }
+}
+
+export function tableEnd({ at, valueCount }: Table): number {
+  return at + valueCount * VALUE_BYTES + Math.ceil(valueCount / PAGE_VALUES) * CRC_BYTES
+}
+
+/** Place of the page that has a value. */
+export function pageOf({ at, valueCount }: Table, index: number): { at: number; bytes: number } {
+  const first = index - (index % PAGE_VALUES)
+  const bytes = Math.min(valueCount - first, PAGE_VALUES) * VALUE_BYTES + CRC_BYTES
+  return { at: tableEnd({ at, valueCount: first }), bytes }
+}
+
+/** @param seed see `pageSeed` */
+export function encodePage(values: Float64Array, seed: number): Buffer {
+  const end = values.length * VALUE_BYTES
+  const page = Buffer.allocUnsafe(end + CRC_BYTES)
+  for (let index = 0; index < values.length; index++)
+    page.writeDoubleBE(values[index] as number, index * VALUE_BYTES)
+  page.writeInt32BE(bulkCrc(page, 0, end, seed), end)
+  return page
+}
+
+export function isPageIntact(page: Buffer, seed: number): boolean {
+  const end = page.length - CRC_BYTES
+  return page.readInt32BE(end) === bulkCrc(page, 0, end, seed)
+}
+
+/** Makes a page invalid at another place, or in another file. */
+export function pageSeed(name: string, at: number): number {
+  return (Number.parseInt(name.slice(-8), 16) ^ at) >>> 1
+}

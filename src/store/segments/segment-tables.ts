@@ -1,0 +1,117 @@
+import { bulkCrc } from '../files/bulk-crc.ts'
+import type { Run, Segment } from './run.ts'
+import type { SegmentDamage } from './segment-damage.ts'
+import {
+  BLOCKS_MAX,
+  type BlockRow,
+  isPageIntact,
+  PAGE_VALUES,
+  pageOf,
+  pageSeed,
+  ROW_VALUES,
+  rowIn,
+  type Table,
+  tablesOf,
+  valueIn,
+} from './segment-format.ts'
+import type { Piece, Search } from './segment-pieces.ts'
+
+/** Searches the tables of one segment. It keeps the last page, so an instance serves one search. */
+export class SegmentTables {
+  readonly #segment: Segment
+  readonly #damage: SegmentDamage
+  readonly #tables: ReturnType<typeof tablesOf>
+  #last: { readonly table: Table; readonly number: number; readonly page: Buffer | undefined } | undefined
+
+  constructor(segment: Segment, damage: SegmentDamage) {
+    this.#segment = segment
+    this.#damage = damage
+    this.#tables = tablesOf(segment.layout)
+  }
+
+  /** @returns undefined if both copies are damaged */
+  *row(block: number): Search<BlockRow | undefined> {
+    const { blocks, blocksCopy } = this.#tables
+    const index = block * ROW_VALUES
+    const page = (yield* this.#page(blocks, index)) ?? (yield* this.#page(blocksCopy, index))
+    return page && rowIn(page, block)
+  }
+
+  /** The first block of a run that may fulfil a condition which changes from false to true once; else `endBlock`. */
+  *firstBlock(run: Run, fulfils: (row: BlockRow) => boolean): Search<number> {
+    let [low, high] = [run.firstBlock, run.endBlock]
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      const row = yield* this.#nearest(run, middle, 1)
+      if (!row || fulfils(row)) high = middle
+      else low = middle + 1
+    }
+    return low
+  }
+
+  /** The offsets between the intact rows around a damaged one. */
+  *offsetsAround(run: Run, block: number): Search<{ from: number; end: number }> {
+    const from = (yield* this.#nearest(run, block, -1))?.end ?? run.from
+    return { from, end: (yield* this.#nearest(run, block, 1))?.from ?? run.end }
+  }
+
+  /** The blocks that may have a key, in ascending order. If the lookup table is damaged, these are all blocks. */
+  *blocksWith(key: number): Search<number[]> {
+    const { lookups } = this.#tables
+    const first = key * BLOCKS_MAX
+    let [low, high] = [0, lookups.valueCount]
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      const page = yield* this.#page(lookups, middle)
+      if (!page) return this.#allBlocks()
+      if (valueIn(page, middle) >= first) high = middle
+      else low = middle + 1
+    }
+    const blocks: number[] = []
+    for (; low < lookups.valueCount; low++) {
+      const page = yield* this.#page(lookups, low)
+      if (!page) return this.#allBlocks()
+      const block = valueIn(page, low) - first
+      if (block >= BLOCKS_MAX) break
+      blocks.push(block)
+    }
+    return blocks
+  }
+
+  #allBlocks(): number[] {
+    return Array.from({ length: this.#segment.layout.blockCount }, (_, block) => block)
+  }
+
+  *#nearest(run: Run, from: number, step: 1 | -1): Search<BlockRow | undefined> {
+    for (let block = from; block >= run.firstBlock && block < run.endBlock; block += step) {
+      const row = yield* this.row(block)
+      if (row) return row
+    }
+    return undefined
+  }
+
+  *#page(table: Table, index: number): Search<Buffer | undefined> {
+    const number = Math.floor(index / PAGE_VALUES)
+    if (this.#last?.table === table && this.#last.number === number) return this.#last.page
+    const page = yield pagePiece(this.#segment, table, index)
+    if (!page) this.#damage.addWorn(this.#segment)
+    this.#last = { table, number, page }
+    return page
+  }
+}
+
+/** The page that has a value of a table. */
+export function pagePiece(segment: Segment, table: Table, index: number): Piece {
+  const { at, bytes } = pageOf(table, index)
+  return {
+    segment,
+    kind: 'page',
+    at,
+    bytes,
+    isIntact: (page) => isPageIntact(page, pageSeed(segment.name, at)),
+  }
+}
+
+export function blockPiece(segment: Segment, { at, bytes, crc }: BlockRow): Piece {
+  return { segment, kind: 'block', at, bytes, isIntact: (block) => bulkCrc(block, 0, bytes) === crc }
+}

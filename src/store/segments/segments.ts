@@ -1,0 +1,418 @@
+import { MqError, messageOf } from '../../base/errors.ts'
+import { runToEnd, type Steps } from '../../base/steps.ts'
+import { WorkSlices } from '../../base/work-slices.ts'
+import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
+import { HandlePool } from '../files/handle-pool.ts'
+import {
+  EMPTY_MANIFEST,
+  entryOf,
+  type Manifest,
+  type ManifestEntry,
+  namedRuns,
+  type QueueStart,
+} from './manifest.ts'
+import { ManifestFile } from './manifest-file.ts'
+import type { Run, Segment } from './run.ts'
+import { RunChange, type SegmentChange } from './run-change.ts'
+import { RunTable } from './run-table.ts'
+import { sealJson, unsealJson } from './sealed-json.ts'
+import type { KeysOf } from './segment-builder.ts'
+import { SegmentDamage } from './segment-damage.ts'
+import { DescribedSegment } from './segment-directory.ts'
+import { isSegmentName, runsPath } from './segment-files.ts'
+import { SegmentFolder, type SegmentHost } from './segment-folder.ts'
+import { SegmentPieces } from './segment-pieces.ts'
+import { SegmentReads } from './segment-reads.ts'
+import { SegmentWriter, type WriterOptions } from './segment-writer.ts'
+
+/** Tools that work without a running store need only the first two. */
+interface Parts {
+  readonly host: SegmentHost
+  readonly rootDir: string
+  readonly handles?: HandlePool
+  readonly log?: { readonly minOffset: number; readonly end: number }
+  /** End of the log when a topic was last deleted. */
+  readonly deletedEnd?: (topic: string) => number | undefined
+  /** Whether a queue has come as far as an offset. */
+  readonly reaches?: (queue: TopicQueue, offset: number) => boolean
+  readonly hasReplicas?: () => boolean
+  readonly keysOf?: KeysOf | undefined
+  /** Called before anything is written. */
+  readonly beforeUse?: () => void
+}
+
+/** The segments of one moment. Their files stay until `release`. */
+export interface SegmentPin {
+  /** For `install`. */
+  readonly manifest: Buffer
+  readonly files: readonly Pick<Segment, 'name' | 'bytes' | 'logEnd'>[]
+  release(): void
+}
+
+const RUNS_PER_SLICE = 4096
+
+/** The records of a store that were sorted by queue (docs/internals/segments.md). */
+export class Segments {
+  readonly reads: SegmentReads
+  readonly damage: SegmentDamage
+  readonly #parts: Parts
+  readonly #handles: HandlePool
+  readonly #folder: SegmentFolder
+  readonly #file: ManifestFile
+  readonly #table: RunTable
+  readonly #pieces: SegmentPieces
+  /** Files of failed commits. The disk may name them until another commit succeeds. */
+  readonly #doubted = new Set<string>()
+  /** Segments whose directory has no intact copy. */
+  #uncopied: Segment[] = []
+  #manifest: Manifest | undefined
+  #lastJob: Promise<unknown> | undefined
+  #lastCommit: Promise<unknown> | undefined
+  #commitCount = 0
+
+  constructor(parts: Parts) {
+    const { deletedEnd, hasReplicas = () => false, host, rootDir } = parts
+    this.#parts = parts
+    this.#handles = parts.handles ?? new HandlePool(host.disk)
+    this.#folder = new SegmentFolder(host, rootDir, this.#handles)
+    this.#file = new ManifestFile(host.disk, rootDir)
+    this.#table = new RunTable(({ lastPosition, topic }) => lastPosition < (deletedEnd?.(topic) ?? -1))
+    this.#pieces = new SegmentPieces(this.#folder)
+    this.damage = new SegmentDamage(host.log, hasReplicas)
+    this.reads = new SegmentReads({
+      clock: host.clock,
+      table: this.#table,
+      folder: this.#folder,
+      pieces: this.#pieces,
+      damage: this.damage,
+    })
+  }
+
+  get all(): readonly Segment[] {
+    return this.#table.segments
+  }
+
+  get isEmpty(): boolean {
+    return this.all.length === 0
+  }
+
+  get bytes(): number {
+    return this.all.reduce((sum, { bytes }) => sum + bytes, 0)
+  }
+
+  get expiredEnd(): number | undefined {
+    return this.#manifest?.expiredEnd
+  }
+
+  get notes(): Manifest['notes'] {
+    return (this.#manifest ?? EMPTY_MANIFEST).notes
+  }
+
+  get isPinned(): boolean {
+    return this.#folder.pins.size > 0
+  }
+
+  get isClosed(): boolean {
+    return this.#folder.isClosed
+  }
+
+  /** The runs of each queue that has some. */
+  *queues(): Generator<readonly Run[]> {
+    for (const queue of this.#table.queues()) if (this.runsOf(queue).length > 0) yield queue.runs
+  }
+
+  topics(): string[] {
+    return [...this.#table.topics.keys()].filter((topic) => this.queueIdsOf(topic).length > 0)
+  }
+
+  queueIdsOf(topic: string): number[] {
+    const queueIds = [...(this.#table.topics.get(topic)?.keys() ?? [])]
+    return queueIds.filter((queueId) => this.sealedEnd({ topic, queueId }) > 0)
+  }
+
+  /** Ascending and disjoint. */
+  runsOf(queue: TopicQueue): readonly Run[] {
+    return this.#table.runsOf(queue)
+  }
+
+  /** Segments serve the offsets before this one, also if the log has them. 0 if the queue has no run. */
+  sealedEnd(queue: TopicQueue): number {
+    return this.runsOf(queue).at(-1)?.end ?? 0
+  }
+
+  /** First offset of a queue on this machine. */
+  startOf(queue: TopicQueue & { readonly maxOffset: number }, logStart: number): number {
+    const sealed = this.#table.visible(queue)
+    if (!sealed) return logStart
+    return Math.min(sealed.runs[0]?.from ?? Math.max(sealed.start?.offset ?? 0, logStart), queue.maxOffset)
+  }
+
+  /** Deletions of topics after this log position still hide something, and must not be forgotten. */
+  deletionsNeededFrom(): number {
+    const { deletedEnd, log } = this.#parts
+    let from = log?.minOffset ?? 0
+    for (const queue of this.#table.queues())
+      if (this.#table.isHidden(queue)) from = Math.min(from, (deletedEnd?.(queue.topic) ?? 0) - 1)
+    return from
+  }
+
+  /**
+   * Reads the manifest and the directories. Writes nothing.
+   * @throws MqError storeUnreadable
+   */
+  load(): void {
+    runToEnd(this.#loading())
+  }
+
+  /** Like `load`, for the owner of the store. Also completes what a crash has interrupted. */
+  *opening(): Steps {
+    yield* this.#loading()
+    if (!this.#manifest) return
+    const { fileRepairs, log } = this.#parts.host
+    try {
+      this.#folder.makeDirs()
+      this.#file.syncFound()
+      const damaged = this.#file.findDamaged()
+      // also if the copies look equal: after a failed sync, the device may have other content
+      this.#file.writeSync(this.#manifest)
+      for (const path of damaged) fileRepairs?.add(path)
+      this.#sweepUnnamed()
+      for (const segment of this.#uncopied.splice(0)) yield this.mendDirectory(segment)
+    } catch (error) {
+      log.warn({ error: messageOf(error) }, 'could not write the manifest of the segments; retrying later')
+      for (const name of this.#folder.list()) this.#doubted.add(name)
+    }
+  }
+
+  /** Resolves when no commit is under way. */
+  async settled(): Promise<void> {
+    while (this.#commitCount > 0) await this.#lastCommit
+  }
+
+  close(): void {
+    this.#folder.isClosed = true
+    if (!this.#parts.handles) this.#handles.closeAll()
+  }
+
+  /** Runs a job after the earlier ones, so that the runs that it has read are still valid at its commit. */
+  exclusive<Result>(job: () => Promise<Result>): Promise<Result> {
+    const result = Promise.resolve(this.#lastJob).then(job)
+    this.#lastJob = Promise.allSettled([result])
+    return result
+  }
+
+  writer(options: WriterOptions): SegmentWriter {
+    const { host, keysOf } = this.#parts
+    const slices = new WorkSlices(host.clock, RUNS_PER_SLICE)
+    const { isDeleted } = this.#table
+    return new SegmentWriter(
+      { folder: this.#folder, slices, keysOf, isDeleted, prepare: () => this.#prepare() },
+      options,
+    )
+  }
+
+  /**
+   * Makes a change durable, shows it to readers, and deletes the files without runs.
+   * @throws the disk's error. Readers see no change then, but the next start may find all of it
+   */
+  async commit(change: SegmentChange): Promise<void> {
+    const steps = this.#planning(change, this.#startsOf(change))
+    await this.#inOrder(async () => {
+      const slices = new WorkSlices(this.#parts.host.clock, RUNS_PER_SLICE)
+      let step = steps.next()
+      for (; !step.done; step = steps.next()) if (slices.isDue()) await slices.pause()
+      const { manifest, runs } = step.value
+      this.#prepareFor(change)
+      await this.#file.write(manifest)
+      this.#committed(manifest, runs.apply())
+    })
+    await this.#folder.sweep()
+  }
+
+  /** Like `commit`, while no other is under way. */
+  commitSync(change: SegmentChange): void {
+    this.#refuseBusy()
+    const { manifest, runs } = runToEnd(this.#planning(change, this.#startsOf(change)))
+    this.#prepareFor(change)
+    this.#file.writeSync(manifest)
+    this.#committed(manifest, runs.apply())
+    this.#folder.sweepSync()
+  }
+
+  /** Leaves out incomplete files whose records are all lost, because nobody can copy them. */
+  pin(): SegmentPin {
+    const folder = this.#folder
+    const isLost = (run: Run): boolean => run.bytes === 0 || this.damage.stateOf(run, run) === 'lost'
+    const dropSegments = this.all.filter(
+      ({ bytes, name, runs }) => runs.every(isLost) && folder.sizeOf(name) < bytes,
+    )
+    const { manifest } = runToEnd(this.#planning({ dropSegments }, []))
+    const names = new Set(manifest.segments.map(({ name }) => name))
+    folder.pins.add(names)
+    return {
+      manifest: sealJson(manifest),
+      files: this.all.flatMap(({ bytes, logEnd, name }) => (names.has(name) ? { name, bytes, logEnd } : [])),
+      release: () => {
+        if (folder.pins.delete(names)) void folder.sweep()
+      },
+    }
+  }
+
+  /** Reads bytes of a pinned file without a check, and returns their number. */
+  async readRaw(name: string, target: Buffer, position: number): Promise<number> {
+    if (!isSegmentName(name)) throw new MqError('invalidParameter', `"${name}" is not the name of a segment`)
+    return this.#folder.read(name, target, position)
+  }
+
+  /**
+   * Replaces all segments with those of another store's `pin`. It can be repeated after a crash.
+   * @param fromDir has their durable files, on the same file system
+   * @throws MqError storeUnreadable; the disk's error
+   */
+  install(sealed: Buffer, fromDir: string): void {
+    this.#refuseBusy()
+    const manifest = unsealJson<Manifest>(sealed)
+    if (!manifest?.segments.every(({ name }) => isSegmentName(name)))
+      throw new MqError('storeUnreadable', 'the manifest of the copied segments is damaged')
+    this.#manifest ??= this.#file.read()
+    this.#prepare()
+    this.#folder.makeDirs()
+    this.#folder.moveIn(manifest.segments, fromDir)
+    for (const entry of manifest.segments) this.#folder.copyDirectory(entry)
+    const segments = manifest.segments.map((entry) => this.#segmentOf(entry))
+    this.#file.writeSync(manifest)
+    this.#fill(manifest, segments)
+    this.#sweepUnnamed()
+  }
+
+  /** Writes the manifest again if a copy is damaged. */
+  async mendManifest(): Promise<void> {
+    await this.#inOrder(async () => {
+      const manifest = this.#manifest
+      const damaged = manifest ? this.#file.findDamaged() : []
+      if (!manifest || damaged.length === 0) return
+      this.#folder.makeDirs()
+      await this.#file.write(manifest)
+      for (const path of damaged) this.#repaired(path)
+    })
+  }
+
+  /** Writes the copy of a directory again if it is damaged. */
+  mendDirectory(segment: Segment): void {
+    if (segment.named.length > 0 && this.#folder.copyDirectory(entryOf(segment)))
+      this.#repaired(runsPath(this.#parts.rootDir, segment.name))
+  }
+
+  #repaired(path: string): void {
+    const { fileRepairs, log } = this.#parts.host
+    log.warn({ path }, 'the file was damaged or missing; restored it from its copy')
+    fileRepairs?.add(path)
+  }
+
+  *#loading(): Steps {
+    const manifest = this.#file.read()
+    // the first manifest is durable before the first segment is created
+    if (!manifest && this.#folder.list().size > 0) throw this.#file.lostError()
+    if (!manifest) return
+    const segments: Segment[] = []
+    this.#uncopied = []
+    for (const entry of manifest.segments) {
+      segments.push(this.#segmentOf(entry))
+      yield
+    }
+    this.#fill(manifest, segments)
+  }
+
+  #segmentOf(entry: ManifestEntry): Segment {
+    const { directory, isCopied } = this.#folder.directoryOf(entry)
+    const segment = new DescribedSegment(directory, entry.directoryBytes, this.#table.isDeleted)
+    segment.named = namedRuns(segment.named, entry)
+    if (!isCopied) this.#uncopied.push(segment)
+    return segment
+  }
+
+  #fill(manifest: Manifest, segments: readonly Segment[]): void {
+    const dropped = this.all
+    this.#table.fill(segments, manifest.starts)
+    this.#committed(manifest, dropped)
+    for (const segment of segments) {
+      const bytes = this.#folder.sizeOf(segment.name)
+      if (bytes < segment.bytes) this.damage.addWorn(segment)
+      // no table is left
+      if (bytes <= segment.layout.recordBytes)
+        for (const run of segment.named) if (run.bytes > 0) this.damage.add(run, run)
+    }
+  }
+
+  #startsOf({ starts = [] }: SegmentChange): QueueStart[] {
+    const { deletedEnd, log, reaches } = this.#parts
+    const lastPosition = (log?.end ?? Number.MAX_SAFE_INTEGER) - 1
+    // the start of a topic that was deleted meanwhile must not hide the messages of its successor
+    const reached = starts.filter(
+      (start) => deletedEnd?.(start.topic) === undefined || reaches?.(start, start.offset),
+    )
+    return reached.map(({ offset, queueId, topic }) => ({ topic, queueId, offset, lastPosition }))
+  }
+
+  *#planning(
+    change: SegmentChange,
+    starts: readonly QueueStart[],
+  ): Steps<{ manifest: Manifest; runs: RunChange }> {
+    const runs = new RunChange(this.#table)
+    yield* runs.forgetBefore(this.#parts.log?.minOffset ?? 0)
+    yield* runs.take(change, starts)
+    const { expiredEnd = this.expiredEnd, notes } = change
+    return { runs, manifest: { ...(yield* runs.result()), expiredEnd, notes: { ...this.notes, ...notes } } }
+  }
+
+  #prepare(): void {
+    this.#folder.refuseClosed()
+    this.#parts.beforeUse?.()
+    if (this.#manifest) return
+    if (this.#file.read()?.segments.length)
+      throw new MqError('internal', `${this.#file.dir} names segments that were not loaded`)
+    this.#folder.makeDirs()
+    this.#file.writeSync(EMPTY_MANIFEST)
+    this.#manifest = EMPTY_MANIFEST
+  }
+
+  #prepareFor({ add = [] }: SegmentChange): void {
+    this.#prepare()
+    for (const { name } of add) {
+      if (!this.#folder.drafts.delete(name) && !this.#doubted.has(name))
+        throw new MqError('internal', `the segment ${name} was committed or deleted before`)
+      this.#doubted.add(name)
+    }
+  }
+
+  #committed(manifest: Manifest, dropped: readonly Segment[]): void {
+    const { obsolete } = this.#folder
+    this.#manifest = manifest
+    this.#pieces.changed(dropped)
+    for (const segment of dropped) this.damage.forget(segment)
+    for (const name of [...this.#doubted, ...dropped.map((segment) => segment.name)]) obsolete.add(name)
+    for (const { name } of this.all) obsolete.delete(name)
+    this.#doubted.clear()
+  }
+
+  #sweepUnnamed(): void {
+    const folder = this.#folder
+    const named = new Set(this.all.map(({ name }) => name))
+    for (const name of folder.list())
+      if (!named.has(name) && !folder.drafts.has(name)) folder.obsolete.add(name)
+    folder.sweepSync()
+  }
+
+  #inOrder(write: () => Promise<void>): Promise<void> {
+    this.#commitCount++
+    const done = Promise.resolve(this.#lastCommit)
+      .then(write)
+      .finally(() => this.#commitCount--)
+    this.#lastCommit = Promise.allSettled([done])
+    return done
+  }
+
+  #refuseBusy(): void {
+    if (this.#commitCount > 0) throw new MqError('busy', 'the manifest of the segments is being written')
+  }
+}
