@@ -21,12 +21,14 @@ import { alertMetrics } from './alert-metrics.ts'
 import { groupLabels, type Lag, lagsOf, retryLabels } from './consumer-lags.ts'
 import { raftMetrics } from './raft-metrics.ts'
 import { replicationMetrics } from './replication-metrics.ts'
+import { type Sizes, sizeMetrics, sizesOf } from './size-metrics.ts'
 
 /** One reading of all metrics. Shares what several metrics need. */
 export class Scrape {
   readonly broker: Broker
   readonly replication: ReplicationStatus | undefined
   #lags: Promise<readonly Lag[]> | undefined
+  #sizes: Promise<Sizes> | undefined
 
   constructor(broker: Broker) {
     this.broker = broker
@@ -37,6 +39,11 @@ export class Scrape {
   get isMaster(): boolean {
     const { raft, waitsFor } = this.replication ?? {}
     return !this.broker.role.isSlave && !waitsFor && raft?.leader === raft?.name
+  }
+
+  get sizes(): Promise<Sizes> {
+    this.#sizes ??= sizesOf(this.broker)
+    return this.#sizes
   }
 
   get lags(): Promise<readonly Lag[]> {
@@ -352,6 +359,7 @@ export const brokerMetrics: readonly Metric<Scrape>[] = [
   gauge('ternmq_is_master', '1 for a master or leader, 0 for a slave or follower', [], ({ isMaster }) =>
     one(Number(isMaster)),
   ),
+  ...sizeMetrics,
   ...replicationMetrics,
   ...alertMetrics,
   ...raftMetrics,

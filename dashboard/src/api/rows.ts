@@ -34,6 +34,12 @@ export interface TopicRow {
   readonly writeQueues?: Maybe<number>
   readonly perm?: Maybe<string>
   readonly messages?: Maybe<number>
+  readonly sizeBytes?: Maybe<number>
+  /** In English. The other fields about it are unknown if the brokers differ. */
+  readonly retention?: Maybe<string>
+  readonly retentionMs?: Maybe<number>
+  readonly retentionBytes?: Maybe<number>
+  readonly isCompacted?: Maybe<boolean>
   readonly inPerSecond?: Maybe<number>
   readonly lag?: Maybe<number>
   readonly groupList?: Maybe<readonly { readonly group: string; readonly lag: Maybe<number> }[]>

@@ -70,6 +70,7 @@ export const chinese = {
   Cluster: '集群',
   Colours: '配色',
   'Committed offset': '消费位点',
+  Compacted: '按键压缩',
   'Connected producers and consumers': '在线的生产者和消费者',
   Consumed: '已消费',
   Consumer: '消费者',
@@ -105,6 +106,7 @@ export const chinese = {
   Denied: '拒绝',
   'Denied or failed': '被拒绝或失败',
   Details: '详情',
+  Differs: '不一致',
   Disabled: '已禁用',
   Disk: '磁盘',
   Disks: '磁盘',
@@ -152,6 +154,7 @@ export const chinese = {
   'In sync': '已同步',
   'In this browser': '本浏览器的偏好',
   'Inspect and redrive': '查看并重投',
+  'Keep for': '保留时长',
   Key: 'Key',
   Keys: 'Key',
   Lag: '堆积量',
@@ -247,6 +250,8 @@ export const chinese = {
   'Not in sync': '未同步',
   'Only messages with a message group, a sharding key or a Kafka key keep their order.':
     '只有带消息组、分区键或 Kafka Key 的消息保持顺序。',
+  Retention: '保留策略',
+  'Size limit per queue': '每个队列的大小上限',
   'The value is null: a tombstone. In a compacted topic, it deletes its key.':
     '值为 null，即墓碑消息。在压实的主题中，它会删除对应的 Key。',
   'What you change here is saved on all brokers that run.': '此处的更改会保存到所有运行中的 Broker。',
@@ -473,5 +478,6 @@ export const chinese = {
   '{count} of {total}': '{count} / {total}',
   '{count} s': '{count} 秒',
   '{count} times': '{count} 次',
+  '{size}/queue': '{size}/队列',
   '{percent} used, {free} free': '已用 {percent}，剩余 {free}',
 } as const

@@ -2,6 +2,12 @@ import { topicAttributeRules } from '../../protocol/model/attributes.ts'
 import type { Dialect } from '../../protocol/model/dialect.ts'
 import { permissionOf } from '../../protocol/model/permission.ts'
 import {
+  longerRetention,
+  RESERVE_TIME,
+  RETENTION_MS,
+  retentionOfHours,
+} from '../../protocol/model/reserve-time.ts'
+import {
   TOPIC_QUEUES_MAX,
   type TopicConfig,
   type TopicFilterType,
@@ -70,7 +76,8 @@ export function readTopic(entry: YamlValue, known: FileTopic | undefined, rules:
   const fields = entry.fields([...KEYS, ...prefixes]) as Record<(typeof KEYS)[number], YamlValue>
   const queues = (key: 'readQueues' | 'writeQueues', min: number): number =>
     known && !fields[key].given ? known[key] : fields[key].integer({ min, max: TOPIC_QUEUES_MAX })
-  return {
+  const settings = readSettings(fields, rules)
+  const wanted: FileTopic = {
     // RocketMQ accepts a topic without read queues
     readQueues: queues('readQueues', isTernmq ? 1 : 0),
     writeQueues: queues('writeQueues', 0),
@@ -83,8 +90,31 @@ export function readTopic(entry: YamlValue, known: FileTopic | undefined, rules:
       known?.attributes,
       isTernmq ? topicAttributeRules : undefined,
     ),
-    ...kafkaPart([...(readSettings(fields, rules).kafka ?? Object.entries(now.kafka ?? {}))]),
+    ...kafkaPart([...(settings.kafka ?? Object.entries(now.kafka ?? {}))]),
   }
+  return withOneTime(wanted, now, {
+    hasHours: fields.attributes.whole !== undefined,
+    hasMs: settings.kafka !== undefined,
+  })
+}
+
+/**
+ * A broker keeps one retention time, in the form in which it was set. If a file states both forms, the longer time
+ * applies. Two times that an older release has stored stay until one of them changes.
+ */
+function withOneTime(
+  wanted: FileTopic,
+  now: FileTopic,
+  stated: { hasHours: boolean; hasMs: boolean },
+): FileTopic {
+  const { kafka = {}, ...rest } = wanted
+  const { [RESERVE_TIME]: hours, ...attributes } = wanted.attributes
+  const { [RETENTION_MS]: ms, ...settings } = kafka
+  const time = retentionOfHours(hours)
+  if (time === undefined || ms === undefined) return wanted
+  if (hours === now.attributes[RESERVE_TIME] && ms === now.kafka?.[RETENTION_MS]) return wanted
+  const isInHours = stated.hasHours && (!stated.hasMs || longerRetention(time, ms) === time)
+  return isInHours ? { ...rest, ...kafkaPart(Object.entries(settings)) } : { ...wanted, attributes }
 }
 
 /** The request for an entry. Its attributes are changes. */

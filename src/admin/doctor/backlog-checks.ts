@@ -50,7 +50,7 @@ export async function checkBacklogs(
     const longer =
       retentionMs === undefined
         ? 'ternmq broker set fileReservedTime HOURS'
-        : 'raise retention.ms of the topic'
+        : ternmq('topic', 'create', topic, '--retention', 'TIME')
     const when = oldestMs < keptMs ? `in ${spanText(keptMs - oldestMs)}` : 'now'
     report(
       `backlog of group ${group}`,

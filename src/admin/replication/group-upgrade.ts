@@ -1,7 +1,8 @@
-import { highestOf } from '../../base/lists.ts'
+import { highestOf, pushAll } from '../../base/lists.ts'
 import { RELEASE, ROCKETMQ } from '../../base/release.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { isInRoster, type ReplicationStatus } from '../../protocol/body/replication-status.ts'
+import { type Adoption, decodeAdoptions } from '../../protocol/body/topic-retention.ts'
 import { type Upgrade, upgradeObstacles } from '../../protocol/body/upgrade-obstacles.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { awaitChange } from '../cluster/awaited-change.ts'
@@ -21,6 +22,7 @@ export interface UpgradePlan extends Upgrade {
   /** `host:port` of the master or leader. */
   readonly address: string
   readonly obstacles: readonly string[]
+  readonly adoptions: readonly Adoption[]
 }
 
 /** Asks the brokers for their releases, and returns a plan for each broker name. */
@@ -31,28 +33,36 @@ export async function planUpgrades(
 ): Promise<UpgradePlan[]> {
   const reports = await Promise.all(brokers.map((broker) => reportOf(cluster, clock, broker)))
   const plans = [...new Set(reports.map(({ brokerName }) => brokerName))].map((brokerName) => ({
-    ...{ brokerName, ignoresAbsent },
+    ...{ brokerName, ignoresAbsent, adoptions: [] },
     ...planOf(
       reports.filter((each) => each.brokerName === brokerName),
       ignoresAbsent,
     ),
   }))
-  return Promise.all(plans.map((plan) => (plan.state === 'ready' ? checked(cluster, plan) : plan)))
+  return Promise.all(
+    plans.map((plan) => (plan.state === 'ready' || plan.state === 'current' ? checked(cluster, plan) : plan)),
+  )
 }
 
-/** Asks the master or leader whether it would accept the request of this user. */
+/** Asks the master or leader whether it would accept the request of this user, and which topics would change. */
 async function checked(cluster: Cluster, plan: UpgradePlan): Promise<UpgradePlan> {
   const { address, ignoresAbsent, level } = plan
+  const fields = { level, ignoresAbsent, isDryRun: true, adoptsRetention: true }
+  const adoptions: Adoption[] = []
   try {
-    await cluster.broker(address, RequestCode.TERN_RAISE_FEATURE_LEVEL, {
-      level,
-      ignoresAbsent,
-      isDryRun: true,
-    })
-    return plan
+    for (;;) {
+      const afterTopic = adoptions.at(-1)?.topic
+      const { body } = await cluster.broker(address, RequestCode.TERN_RAISE_FEATURE_LEVEL, {
+        ...fields,
+        afterTopic,
+      })
+      const page = decodeAdoptions(body)
+      if (page.length === 0) return adoptions.length === 0 ? plan : { ...plan, state: 'ready', adoptions }
+      pushAll(adoptions, page)
+    }
   } catch (error) {
     if (!(error instanceof ClientError)) throw error
-    return { ...plan, state: 'blocked', obstacles: [error.message] }
+    return plan.state === 'current' ? plan : { ...plan, state: 'blocked', obstacles: [error.message] }
   }
 }
 
@@ -67,6 +77,7 @@ export async function upgradeGroup(context: VerbContext, plan: UpgradePlan): Pro
     level,
     ignoresAbsent,
     isDryRun: false,
+    adoptsRetention: plan.adoptions.length > 0,
   })
   const isSaved = async (): Promise<boolean> => {
     const status = await statusAt(cluster, address)
@@ -87,7 +98,7 @@ export async function upgradeGroup(context: VerbContext, plan: UpgradePlan): Pro
 function planOf(
   group: readonly Registered[],
   ignoresAbsent: boolean,
-): Omit<UpgradePlan, 'brokerName' | 'ignoresAbsent'> {
+): Omit<UpgradePlan, 'brokerName' | 'ignoresAbsent' | 'adoptions'> {
   const releases = group.flatMap(({ status }) => status?.self.release ?? [])
   const level = highestOf([RELEASE, ...releases].map((release) => release.level))
   const master = group.find(({ status }) => status && status.role !== 'SLAVE')

@@ -7,7 +7,7 @@ import {
   type TopicReport,
 } from '../../protocol/body/reports.ts'
 import { RequestCode, VISIBLE_ONLY } from '../../protocol/frame/request-code.ts'
-import { type BrokerAddress, type Fields, isForbidden } from '../cluster/cluster.ts'
+import { type BrokerAddress, type Cluster, type Fields, isForbidden } from '../cluster/cluster.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 import { groupsOfTopic } from '../groups/topic-groups.ts'
 import { rocketmqGroups, unknownGroup } from './rocketmq-groups.ts'
@@ -26,6 +26,24 @@ export async function topicReportsAt(
   } catch (error) {
     if (!isLacking(error)) throw error
     return rocketmqTopics(survey, broker, wanted)
+  }
+}
+
+/** Empty for a RocketMQ broker, which knows no sizes, and for a user who may not see them. */
+export async function topicSizesAt(
+  cluster: Cluster,
+  broker: BrokerAddress,
+  topic?: string,
+): Promise<TopicReport[]> {
+  const request = {
+    code: RequestCode.TERN_REPORT_TOPICS,
+    fields: { topic, withSystem: true, [VISIBLE_ONLY]: true },
+  }
+  try {
+    return await allPages(cluster, broker, request, decodeTopicReports)
+  } catch (error) {
+    if (!isLacking(error) && !isForbidden(error)) throw error
+    return []
   }
 }
 
@@ -68,14 +86,14 @@ async function groupsOneByOne(
 }
 
 async function allPages<Report>(
-  survey: Survey,
+  cluster: Cluster,
   { address }: BrokerAddress,
   { code, fields }: { readonly code: number; readonly fields: Fields },
   decode: (body: Buffer) => Report[],
 ): Promise<Report[]> {
   const reports: Report[] = []
   for (let seq = 0; ; ) {
-    const { body, extFields } = await survey.broker(address, code, { ...fields, seq })
+    const { body, extFields } = await cluster.broker(address, code, { ...fields, seq })
     pushAll(reports, decode(body))
     const next = Number(extFields.nextSeq)
     if (!(next > seq)) return reports

@@ -7,6 +7,7 @@ import { JsonOnly, type Row } from '../verb.ts'
 import { groupReportsAt, topicReportsAt } from './broker-reports.ts'
 import { byName, byTopic, maxOf, type Placed, sumOf } from './merge.ts'
 import type { Part, Scope, Survey } from './survey.ts'
+import { storageCells } from './topic-storage.ts'
 
 /** An entry of `groupList`. */
 export interface GroupLag {
@@ -76,6 +77,7 @@ function rowOf({ clock }: Survey, topic: string, parts: readonly Placed<TopicRep
     isStatic: first.staticQueues !== undefined,
     brokers: parts.map(({ broker }) => broker.brokerName).join(', '),
     messages,
+    ...storageCells(parts),
     inPerSecond,
     groups: groupList.length,
     lag: maxOf(groupList.map(({ lag }) => lag)),

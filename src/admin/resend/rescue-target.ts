@@ -1,5 +1,6 @@
 import { ClientError } from '../../client/client-error.ts'
 import { checkTopic } from '../../protocol/model/names.ts'
+import { RESERVE_TIME, RETENTION_MS, retentionOfHours } from '../../protocol/model/reserve-time.ts'
 import { topicAt } from '../cluster/broker-tables.ts'
 import { type BrokerAddress, type Cluster, isForbidden } from '../cluster/cluster.ts'
 import { isOutage } from '../cluster/failover.ts'
@@ -70,7 +71,12 @@ async function kafkaSettingsOf(
 ): Promise<string[]> {
   if (!broker) return []
   return topicAt(cluster, broker.address, topic, { withKafka: true }).then(
-    (found) => ['cleanup.policy', 'retention.ms'].filter((name) => found?.config.kafka?.has(name)),
+    (found) =>
+      ['cleanup.policy', 'retention.bytes', RETENTION_MS].filter(
+        (name) =>
+          found?.config.kafka?.has(name) ||
+          (name === RETENTION_MS && retentionOfHours(found?.config.attributes.get(RESERVE_TIME))),
+      ),
     noneIfUnavailable,
   )
 }

@@ -131,7 +131,13 @@ export async function changeSettings(
     if (value === '') values.delete(name)
     Object.assign(config, dialect.topicSettings?.changes?.replacing(values))
   }
-  await cluster.broker(address, RequestCode.UPDATE_AND_CREATE_TOPIC_LIST, {}, encodeTopicConfigList([config]))
+  const namedSettings = changes.map(({ name }) => name).join(',')
+  await cluster.broker(
+    address,
+    RequestCode.UPDATE_AND_CREATE_TOPIC_LIST,
+    { namedSettings },
+    encodeTopicConfigList([config]),
+  )
 }
 
 /** Warns if the name or the settings of a topic are those of a protocol whose clients cannot use it on these brokers. */

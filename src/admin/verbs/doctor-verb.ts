@@ -19,6 +19,7 @@ import { checkPortCoverage, checkPorts, type InformedBroker, isSteady } from '..
 import { checkRefusedTopics } from '../doctor/refused-topics.ts'
 import { checkReplication } from '../doctor/replication-checks.ts'
 import { OUTSIDE_ONLY, type Report, SKIPPED } from '../doctor/report.ts'
+import { checkRetention } from '../doctor/retention-checks.ts'
 import { checkRoundTrips, DOCTOR_TOPIC } from '../doctor/round-trip.ts'
 import { checkStaticTopics } from '../doctor/static-checks.ts'
 import { checkUsers } from '../doctor/user-checks.ts'
@@ -152,6 +153,7 @@ async function checkListed(
     await checkPorts(context, { ...broker, info, lacksLeader, isUnsteady }, name, report)
     await checkRefusedTopics(context, { ...broker, info }, report)
     if (isMaster(broker)) await checkKafkaTransactions(cluster, broker, report)
+    if (isMaster(broker)) await checkRetention(cluster, broker, report)
     return true
   } catch (error) {
     if (isForbidden(error)) {

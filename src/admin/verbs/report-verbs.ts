@@ -16,6 +16,7 @@ import {
 } from '../reports/group-health.ts'
 import { type GroupSummary, groupSummaries, queuesOf } from '../reports/group-summaries.ts'
 import { type Scope, Survey } from '../reports/survey.ts'
+import { STORAGE_SHOWN } from '../reports/topic-storage.ts'
 import { topicRows } from '../reports/topic-summaries.ts'
 import { JsonOnly, type Row, table, type Value, type Verb, type VerbContext, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
@@ -41,7 +42,7 @@ const brokerSummary = verb('broker', 'summary', {
 })
 
 const topicSummary = verb('topic', 'summary', {
-  about: 'show queues, messages, rate and largest lag of all topics',
+  about: 'show queues, messages, rate, largest lag, size and retention of all topics',
   empty: 'No topics exist. Create one with ternmq topic create.',
   options: {
     topic: text('topic', 'only this topic'),
@@ -61,9 +62,11 @@ const topicSummary = verb('topic', 'summary', {
         'groups',
         'lag',
         'lastStored',
+        'sizeBytes',
+        'retention',
       ]),
-      shown: { inPerSecond: { heading: 'in/s' } },
-      spare: ['perm', 'type', 'lastStored'],
+      shown: { inPerSecond: { heading: 'in/s' }, ...STORAGE_SHOWN },
+      spare: ['perm', 'type', 'lastStored', 'retention', 'sizeBytes'],
     }
   },
 })

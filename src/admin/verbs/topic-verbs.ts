@@ -29,6 +29,8 @@ import {
 } from '../option.ts'
 import { byBrokerAndQueue, counted, namesOf, timeCells } from '../output/rows.ts'
 import { topicLosses } from '../reports/losses.ts'
+import { Survey } from '../reports/survey.ts'
+import { STORAGE_SHOWN, storageOfAll, storageRows } from '../reports/topic-storage.ts'
 import { mastersForTopic } from '../topics/kafka-topics.ts'
 import {
   keepQueueLists,
@@ -38,6 +40,7 @@ import {
   putQueueList,
   queueListOf,
 } from '../topics/queue-lists.ts'
+import { retentionConfig, retentionOptions } from '../topics/retention-options.ts'
 import { refuseStaticQueues } from '../topics/static-mappings.ts'
 import { leftoversOf, partOf, routeOf } from '../topics/topic-part.ts'
 import {
@@ -73,6 +76,7 @@ const create = verb('topic', 'create', {
     ),
     perm: optional(permission(`${PERM_ABOUT} (default for a new topic: 6)`)),
     order: optionalBoolean('whether clients use a fixed list of queues, for ordered messages'),
+    ...retentionOptions,
     attributes: joined(',', 'attributes', 'attributes, such as +message.type=FIFO,-cleanup.policy'),
     config: joined(
       ',',
@@ -100,6 +104,7 @@ const create = verb('topic', 'create', {
     const { cluster, dialects } = context
     const { topic, queues, readQueues, writeQueues, perm, attributes } = input
     const changes = settingChanges(dialects.all, input.config)
+    const limits = settingChanges(dialects.all, retentionConfig(input))
     const { masters, notes } = await mastersForTopic(context, input)
     await refuseStaticQueues(cluster, masters, input)
     const ordered: OrderedTopic[] = []
@@ -135,7 +140,7 @@ const create = verb('topic', 'create', {
         }
         pushAll(notes, await reduceReadQueues(cluster, master, { ...change, put }))
       }
-      await changeSettings(cluster, master, topic, changes)
+      await changeSettings(cluster, master, topic, [...changes, ...limits])
     }
     warnOfNotes(context, changes)
     warnIfSpread(context, { topic, changes }, masters)
@@ -292,33 +297,34 @@ const list = verb('topic', 'list', {
     cluster: text('cluster', 'only topics of this cluster'),
     groups: flag('add the groups that consume each topic'),
     system: flag('add the system topics of the brokers'),
+    sizes: flag('add the size and the retention of each topic'),
   },
   mqadmin: { name: 'topicList', flags: { 'c,clusterModel': 'groups' } },
-  async run({ cluster }, { cluster: name, groups, system }) {
+  async run(context, { cluster: name, groups, sizes, system }) {
+    const { cluster } = context
     const all = await topicNames(cluster, name)
     const hidden = system ? new Set<string>() : await systemTopics(cluster)
     const topics = all.filter((topic) => !hidden.has(topic)).toSorted()
     // a cluster that does not exist is an error
     if (topics.length === 0 && name !== undefined) await cluster.chosen({ cluster: name })
-    if (!groups)
-      return table(
-        topics.map((topic) => ({ topic })),
-        ['topic'],
-      )
+    const storage = sizes ? await storageOfAll(new Survey(context), { cluster: name }) : undefined
+    const rowOf = (topic: string): Row => ({ topic, ...storage?.get(topic) })
+    const columns = sizes ? ['topic', 'sizeBytes', 'retention'] : ['topic']
+    if (!groups) return { ...table(topics.map(rowOf), columns), shown: STORAGE_SHOWN }
     const rows = await mapTogether(topics, async (topic) => {
       try {
-        return { topic, groups: (await groupsOf(cluster, topic)).join(' ') }
+        return { ...rowOf(topic), groups: (await groupsOf(cluster, topic)).join(' ') }
       } catch (error) {
-        if (isForbidden(error)) return { topic, groups: undefined }
+        if (isForbidden(error)) return rowOf(topic)
         throw error
       }
     })
-    return table(rows, ['topic', 'groups'])
+    return { ...table(rows, [...columns, 'groups']), shown: STORAGE_SHOWN }
   },
 })
 
 const describe = verb('topic', 'describe', {
-  about: 'show the settings of a topic on each broker, with its attributes and those of Kafka clients',
+  about: 'show the settings, the retention and the size of a topic on each broker',
   options: {
     topic: required('topic', 'name of the topic'),
     unset: flag('add the usual settings that the topic does not have'),
@@ -328,11 +334,13 @@ const describe = verb('topic', 'describe', {
     const { cluster, dialects } = context
     const offered = (unset && (await dialects.served())) || []
     const brokers = await cluster.readableOf(topic)
-    const { items, failure } = await listOfAll(context, brokers, async ({ address, brokerName }) => {
-      const found = await topicAt(cluster, address, topic, { withKafka: true })
-      return found
-        ? settingRows(found.config, dialects.all, offered).map((row): Row => ({ broker: brokerName, ...row }))
-        : []
+    const { items, failure } = await listOfAll(context, brokers, async (broker) => {
+      const found = await topicAt(cluster, broker.address, topic, { withKafka: true })
+      if (!found) return []
+      const storage = await storageRows(cluster, broker, topic)
+      return [...settingRows(found.config, dialects.all, offered), ...storage].map(
+        (row): Row => ({ broker: broker.brokerName, ...row }),
+      )
     })
     const more = items.some((row) => 'note' in row) ? ['note'] : []
     return { ...table(items, ['broker', 'setting', 'value', ...more]), failure }

@@ -43,7 +43,7 @@ export class DeletedUnread {
       log.warn(
         { group, topic, messages },
         `unread messages were deleted: group ${group} has missed ${messages} of topic ${topic}. ` +
-          'Start its consumers or raise fileReservedTime. Delete the group if it is no longer used',
+          "Start its consumers or raise fileReservedTime, or the topic's own retention. Delete the group if it is no longer used",
       )
     }
   }

@@ -1,9 +1,11 @@
 import type { TopicReport } from '../../protocol/body/reports.ts'
 import { groupOfTopic } from '../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
+import { reservedMsOf } from '../../store/retention/retention-plan.ts'
 import type { Broker } from '../broker.ts'
 import type { Topic } from '../metadata/topic-table.ts'
 import type { VisibleNames } from '../metadata/visible-names.ts'
+import { shownRetention } from '../retention/retention-rule.ts'
 import { type ReportPage, type ReportSlices, rateOf, reportPage } from './report-page.ts'
 import { StoredTimes } from './stored-times.ts'
 
@@ -41,10 +43,10 @@ export class TopicReports {
   }
 
   async #reportOf(topic: Topic, slices: ReportSlices): Promise<TopicReport> {
-    const { host, mappings, store, views } = this.#broker
+    const { host, mappings, policies, sizes, store, topicRetention, views } = this.#broker
     const { config, isSystem, name, puts, readQueueNums } = topic
     const existing = store.queues.finderOf(name)
-    let [messages, keptOffsets] = [0, 0]
+    let [messages, keptOffsets, sizeBytes, deadBytes] = [0, 0, 0, 0]
     let newest: ConsumeQueue | undefined
     for (let queueId = 0; queueId < Math.max(readQueueNums, config.writeQueueNums); queueId++) {
       if (slices.isDue()) await slices.pause()
@@ -52,6 +54,9 @@ export class TopicReports {
       if (!queue) continue
       const { start } = views.of(queue)
       keptOffsets += start - views.of(queue, 'all').start
+      const size = await sizes.ofQueue(queue)
+      sizeBytes += size.liveBytes
+      deadBytes += size.deadBytes
       if (queue.maxOffset <= start) continue
       messages += queue.maxOffset - start
       if (!newest || queue.lastRecordAt > newest.lastRecordAt) newest = queue
@@ -68,6 +73,10 @@ export class TopicReports {
       staticQueues: mappings.get(name)?.mapping.totalQueues,
       messages,
       keptOffsets: keptOffsets || undefined,
+      sizeBytes,
+      deadBytes,
+      retention: shownRetention(policies.of(name), reservedMsOf(store.settings.retention)),
+      unadopted: topicRetention.unadoptedOf(name).join(' ') || undefined,
       inPerSecond: rateOf(puts.tps(host.clock.monoMs())),
       lastStoredMs:
         newest && (this.#times.known(topic, newest, last) ?? (await this.#times.read(topic, newest, last))),

@@ -1,3 +1,4 @@
+import type { Retention } from '../../protocol/body/topic-retention.ts'
 import { RETENTION_MS } from '../../protocol/model/reserve-time.ts'
 
 /** From this feature level on, all stored settings count as adopted. */
@@ -58,6 +59,19 @@ export function retentionRuleOf(
 export function keptMsOf({ isCompacted, isDeleting, retentionMs }: RetentionRule, brokerMs: number): number {
   if (!isDeleting) return Number.POSITIVE_INFINITY
   return retentionMs ?? (isCompacted ? Number.POSITIVE_INFINITY : brokerMs)
+}
+
+/** The retention that all consumers of a topic have, for tools. */
+export function shownRetention(rule: RetentionRule, brokerMs: number): Retention {
+  const { isAdopted, isCompacted, ownsExpiry, retentionBytes } = rule
+  const isOwn = isAdopted && ownsExpiry
+  const ms = Math.round(isOwn ? keptMsOf(rule, brokerMs) : brokerMs)
+  return {
+    ms: Number.isSafeInteger(ms) ? ms : -1,
+    bytes: isOwn && Number.isSafeInteger(retentionBytes) ? retentionBytes : undefined,
+    isCompacted: isOwn && isCompacted,
+    isOwn,
+  }
 }
 
 function limitOf(value: string | undefined): number {

@@ -141,12 +141,25 @@ const messageShapes = {
   ResumedTransaction: objectOf({ id: offsetId }),
 }
 
+const storage = {
+  sizeBytes: count('of its messages, on one replica of each broker'),
+  deadBytes: count('of deleted messages whose space is not free yet'),
+  retention: text('for people. The other fields about it are left out if the brokers differ'),
+  retentionMs: count('how long messages are kept; -1 without a limit'),
+  retentionBytes: count('how much each queue keeps; left out without a limit'),
+  isCompacted: yesOrNo('whether older records of a key are deleted'),
+  hasOwnRetention: yesOrNo(
+    'whether a setting of the topic decides, so that a full disk deletes nothing early',
+  ),
+}
+
 const topicShapes = {
   ChangedTopic: objectOf({ display, topic: text(), ...changedBrokers, notes, pending: dropped }),
   ChangedPerm: objectOf({ broker: text(), before: perm, now: perm }),
-  TopicName: objectOf({ display, topic: text(), groups: text('names, separated by spaces') }),
+  TopicName: objectOf({ display, topic: text(), groups: text('names, separated by spaces'), ...storage }),
   TopicSummary: objectOf({
     display,
+    ...storage,
     ...{ topic: text(), perm, brokers: brokerNames, messages: count('stored now'), ...lastStored },
     type: text('NORMAL, FIFO, DELAY, TRANSACTION, MIXED, UNSPECIFIED, RETRY, DLQ or SYSTEM'),
     queues: count('on all brokers'),

@@ -2,6 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import type { Steps } from '../../base/steps.ts'
 import { JsonFields, readText } from '../json/json-fields.ts'
 import { type Contradiction, readContradiction } from './consumer-connection.ts'
+import { type Retention, readRetention } from './topic-retention.ts'
 
 /**
  * How much TERN_REPORT_GROUPS returns for each group. Each level includes those before it: the members, the
@@ -31,6 +32,12 @@ export interface TopicReport {
   readonly messages: number | undefined
   /** Only if it has retained records: the number of their offsets, of which compaction may have emptied some. */
   readonly keptOffsets?: number | undefined
+  /** Bytes of its messages, and of deleted ones that still take space. Since TernMQ 0.6.0, as is the retention. */
+  readonly sizeBytes?: number | undefined
+  readonly deadBytes?: number | undefined
+  readonly retention?: Retention | undefined
+  /** Only if it has settings with the effect of an older release: these, as `name=value`. */
+  readonly unadopted?: string | undefined
   readonly inPerSecond: number | undefined
   readonly lastStoredMs: number | undefined
 }
@@ -176,6 +183,10 @@ export function decodeTopicReports(body: Buffer): TopicReport[] {
     staticQueues: fields.optionalInteger('staticQueues'),
     messages: fields.optionalInteger('messages'),
     keptOffsets: fields.optionalInteger('keptOffsets'),
+    sizeBytes: fields.optionalInteger('sizeBytes'),
+    deadBytes: fields.optionalInteger('deadBytes'),
+    retention: fields.has('retention') ? readRetention(fields.object('retention')) : undefined,
+    unadopted: fields.optionalText('unadopted'),
     inPerSecond: fields.number('inPerSecond'),
     lastStoredMs: fields.optionalInteger('lastStoredMs'),
   }))

@@ -26,6 +26,8 @@ export function TopicForm({ topic }: { readonly topic?: TopicRow }): ReactNode {
     queues: topic && values.queues === first.queues ? undefined : values.queues,
     perm: values.perm === first.perm ? undefined : values.perm,
     attributes: values.type === first.type ? undefined : `+message.type=${values.type}`,
+    retention: values.retention.trim() || undefined,
+    retentionSize: values.retentionSize.trim() || undefined,
     config: Object.entries(changes.values)
       .map(([name, value]) => `${name}=${value.trim()}`)
       .join(','),
@@ -58,6 +60,12 @@ export function TopicForm({ topic }: { readonly topic?: TopicRow }): ReactNode {
           data={[{ value: '', label: t('All brokers') }, ...new Set(brokers.map(({ broker }) => broker))]}
           {...text('broker')}
         />
+        <TextInput label={t('Keep for')} placeholder="30d, forever, default" {...text('retention')} />
+        <TextInput
+          label={t('Size limit per queue')}
+          placeholder="10GiB, unlimited"
+          {...text('retentionSize')}
+        />
         {topic && <SettingInputs broker={values.broker} topic={topic.topic} changes={changes} />}
       </SimpleGrid>
       {topic && values.queues !== '' && Number(values.queues) < Number(first.queues) && (
@@ -71,12 +79,14 @@ export function TopicForm({ topic }: { readonly topic?: TopicRow }): ReactNode {
 
 function fieldsOf(
   topic: TopicRow | undefined,
-): Record<'topic' | 'queues' | 'type' | 'perm' | 'broker', string> {
+): Record<'topic' | 'queues' | 'type' | 'perm' | 'broker' | 'retention' | 'retentionSize', string> {
   return {
     topic: topic?.topic ?? '',
     queues: String(topic ? (topic.writeQueues ?? '') : 8),
     type: topic?.type ?? 'UNSPECIFIED',
     perm: topic?.perm ?? 'RW',
     broker: '',
+    retention: '',
+    retentionSize: '',
   }
 }

@@ -12,10 +12,11 @@ import { ErrorNotice, Notice, Pill } from '../../parts/notice.tsx'
 import { Figures, Page } from '../../parts/page.tsx'
 import { VerbPanel } from '../../parts/panel.tsx'
 import { go, hrefOf, useRoute } from '../../shell/route.ts'
-import { numberText, UNKNOWN } from '../../text/format.ts'
+import { bytesText, numberText, UNKNOWN } from '../../text/format.ts'
 import { t } from '../../text/language.ts'
 import { groupColumns } from '../groups/group-columns.tsx'
 import { SendButton } from '../messages/send-form.tsx'
+import { retentionTexts } from './retention-text.ts'
 import { TopicForm } from './topic-form.tsx'
 import { TopicSettings, useTopicSettings } from './topic-settings.tsx'
 
@@ -52,6 +53,8 @@ export function TopicPage(): ReactNode {
       <Figures
         figures={[
           [t('Messages'), numberText(summary?.messages)],
+          [t('Size'), bytesText(summary?.sizeBytes)],
+          [t('Retention'), retentionTexts(summary).join(', ')],
           [t('In per second'), numberText(summary?.inPerSecond)],
           [t('Queues'), numberText(summary?.queues)],
           [t('Permissions'), summary?.perm ?? UNKNOWN],

@@ -1,4 +1,4 @@
-import { Checkbox, Loader } from '@mantine/core'
+import { Checkbox, Loader, Text } from '@mantine/core'
 import { type ReactNode, useState } from 'react'
 import { useVerb } from '../../api/queries.ts'
 import type { TopicRow } from '../../api/rows.ts'
@@ -7,8 +7,9 @@ import { ChangeButton } from '../../parts/dialog.tsx'
 import { NameLink, NameLinks } from '../../parts/links.tsx'
 import { Page } from '../../parts/page.tsx'
 import { VerbPanel } from '../../parts/panel.tsx'
-import { numberText } from '../../text/format.ts'
+import { bytesText, numberText } from '../../text/format.ts'
 import { t } from '../../text/language.ts'
+import { retentionTexts } from './retention-text.ts'
 import { TopicForm } from './topic-form.tsx'
 
 export function TopicsPage(): ReactNode {
@@ -53,6 +54,7 @@ export function TopicsPage(): ReactNode {
               { title: t('Type'), key: 'type' },
               { title: t('Queues'), key: 'queues', kind: 'number' },
               { title: t('Messages'), key: 'messages', kind: 'number' },
+              { title: t('Size'), key: 'sizeBytes', kind: 'bytes', cell: sizeOf },
               { title: t('In per second'), key: 'inPerSecond', kind: 'number' },
               { title: t('Groups and their lag'), key: 'lag', cell: groupsOf },
               { title: t('Last message'), key: 'lastStoredMs', kind: 'time' },
@@ -66,6 +68,21 @@ export function TopicsPage(): ReactNode {
 
 function isOrdinary({ topic }: TopicRow): boolean {
   return !/^%(RETRY|DLQ)%/.test(topic)
+}
+
+/** The retention is below the size, because the table has no width for another column. */
+function sizeOf(row: TopicRow): ReactNode {
+  const limits = row.retention ? retentionTexts(row) : []
+  return (
+    <>
+      {bytesText(row.sizeBytes)}
+      {limits.map((limit) => (
+        <Text key={limit} size="xs" title={t('Retention')}>
+          {limit}
+        </Text>
+      ))}
+    </>
+  )
 }
 
 function groupsOf({ groupList }: TopicRow): ReactNode {

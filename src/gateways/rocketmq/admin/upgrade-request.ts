@@ -1,8 +1,11 @@
 import { asChange, type Declarations } from '../../../auth/requests/declaration.ts'
 import { onCluster } from '../../../auth/requests/rights.ts'
 import { MqError } from '../../../base/errors.ts'
+import { RetentionAdoption } from '../../../broker/admin/retention-adoption.ts'
 import type { Broker } from '../../../broker/broker.ts'
-import { upgradeObstacles } from '../../../protocol/body/upgrade-obstacles.ts'
+import { ADOPTION_LEVEL } from '../../../broker/retention/retention-rule.ts'
+import { encodeAdoptions } from '../../../protocol/body/topic-retention.ts'
+import { type Upgrade, upgradeObstacles } from '../../../protocol/body/upgrade-obstacles.ts'
 import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 
@@ -15,18 +18,28 @@ export const upgradeRequests = {
  * command has looked.
  * @param check throws if the sender may not change the group
  */
-export function upgradeHandlers(
-  broker: Pick<Broker, 'replication' | 'store'>,
-  check: (request: Request) => void,
-): HandlerFamily {
+export function upgradeHandlers(broker: Broker, check: (request: Request) => void): HandlerFamily {
   return {
-    [RequestCode.TERN_RAISE_FEATURE_LEVEL]: (request) => {
+    [RequestCode.TERN_RAISE_FEATURE_LEVEL]: async (request) => {
       check(request)
       const upgrade = { level: request.integer('level'), ignoresAbsent: request.boolean('ignoresAbsent') }
-      const [obstacle] = broker.replication ? upgradeObstacles(broker.replication.status(), upgrade) : []
-      if (obstacle !== undefined) throw new MqError('refused', obstacle)
-      if (!request.boolean('isDryRun')) broker.store.features.upgrade(upgrade.level)
+      const [isDryRun, adopts] = [request.boolean('isDryRun'), request.boolean('adoptsRetention')]
+      checkReplicas(broker, upgrade)
+      if (upgrade.level >= ADOPTION_LEVEL) {
+        const adoption = new RetentionAdoption(broker)
+        if (!adopts) await adoption.requireNone()
+        else if (isDryRun)
+          return { body: encodeAdoptions(await adoption.page(request.optionalText('afterTopic') ?? '')) }
+        else await adoption.adoptAll()
+        checkReplicas(broker, upgrade)
+      }
+      if (!isDryRun) broker.store.features.upgrade(upgrade.level)
       return {}
     },
   }
+}
+
+function checkReplicas({ replication }: Broker, upgrade: Upgrade): void {
+  const [obstacle] = replication ? upgradeObstacles(replication.status(), upgrade) : []
+  if (obstacle !== undefined) throw new MqError('refused', obstacle)
 }

@@ -1,0 +1,26 @@
+import { firstFew } from '../../base/written/first-few.ts'
+import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
+import { retentionText, sizeText } from '../output/retention-text.ts'
+import { topicSizesAt } from '../reports/broker-reports.ts'
+import type { Report } from './report.ts'
+
+/** Names the largest topics that a full disk leaves, and settings that still have the effect of an older release. */
+export async function checkRetention(cluster: Cluster, master: BrokerAddress, report: Report): Promise<void> {
+  const topics = await topicSizesAt(cluster, master)
+  const own = topics
+    .sort((one, other) => (other.sizeBytes ?? 0) - (one.sizeBytes ?? 0))
+    .flatMap(({ retention, sizeBytes = 0, topic }) =>
+      retention?.isOwn ? `${topic} ${sizeText(sizeBytes)} (${retentionText(retention)})` : [],
+    )
+  if (own.length > 0)
+    report(
+      `retention on ${master.brokerName}`,
+      `a full disk deletes nothing of these topics: ${firstFew(own).join(', ')}`,
+    )
+  const older = topics.flatMap(({ topic, unadopted }) => (unadopted ? `${topic} (${unadopted})` : []))
+  if (older.length > 0)
+    report(
+      `older settings on ${master.brokerName}`,
+      `these have no full effect until they are set again, or ternmq cluster upgrade adopts them: ${firstFew(older).join(', ')}`,
+    )
+}

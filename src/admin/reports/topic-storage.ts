@@ -1,0 +1,49 @@
+import type { TopicReport } from '../../protocol/body/reports.ts'
+import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
+import { retentionText, sizeText } from '../output/retention-text.ts'
+import type { Row, Value } from '../verb.ts'
+import { topicSizesAt } from './broker-reports.ts'
+import { byName, type Placed, sumOf } from './merge.ts'
+import type { Scope, Survey } from './survey.ts'
+
+/** How tables show `storageCells`. */
+export const STORAGE_SHOWN = {
+  sizeBytes: { heading: 'size', text: (bytes: Value): string => sizeText(Number(bytes)) },
+}
+
+/** Size and retention of a topic on all its brokers. The limits are left out if the brokers differ. */
+export function storageCells(parts: readonly Placed<TopicReport>[]): Row {
+  const retentions = parts.flatMap(({ report }) => report.retention ?? [])
+  const texts = new Set(retentions.map(retentionText))
+  const common = texts.size === 1 ? retentions[0] : undefined
+  return {
+    sizeBytes: sumOf(parts.map(({ report }) => report.sizeBytes)),
+    deadBytes: sumOf(parts.map(({ report }) => report.deadBytes)),
+    retention: [...texts].join('; ') || undefined,
+    retentionMs: common?.ms,
+    retentionBytes: common?.bytes,
+    isCompacted: common?.isCompacted,
+    hasOwnRetention: common?.isOwn,
+  }
+}
+
+/** `storageCells` by topic. */
+export async function storageOfAll(survey: Survey, scope: Scope): Promise<Map<string, Row>> {
+  const parts = await survey.collect(scope, (broker) => topicSizesAt(survey, broker))
+  return new Map(byName(parts, ({ topic }) => topic).map(([topic, each]) => [topic, storageCells(each)]))
+}
+
+/** The rows of `topic describe`. None if the broker does not report them. */
+export async function storageRows(cluster: Cluster, broker: BrokerAddress, topic: string): Promise<Row[]> {
+  const [report] = await topicSizesAt(cluster, broker, topic)
+  if (!report?.retention) return []
+  const { deadBytes, retention, sizeBytes = 0, unadopted } = report
+  const note = `${unadopted}: no full effect until set again, or until ternmq cluster upgrade`
+  return [
+    { setting: 'retention', value: retentionText(retention), ...(unadopted !== undefined && { note }) },
+    {
+      setting: 'size',
+      value: `${sizeText(sizeBytes)}${deadBytes ? `, and ${sizeText(deadBytes)} to be freed` : ''}`,
+    },
+  ]
+}

@@ -1,0 +1,82 @@
+import { messageOf } from '../base/errors.ts'
+import { distinct, gauge, type Metric, one, type Samples } from '../base/metric.ts'
+import type { Broker } from '../broker/broker.ts'
+import { shownRetention } from '../broker/retention/retention-rule.ts'
+import type { Size, StoreSize } from '../broker/retention/topic-sizes.ts'
+import type { Retention } from '../protocol/body/topic-retention.ts'
+import { reservedMsOf } from '../store/retention/retention-plan.ts'
+
+/** After this time a scrape takes the sizes of the one before. The measurement continues. */
+const WAIT_MS_MAX = 1000
+
+/** Only so many topics get series: the largest ones. */
+const TOPICS_MAX = 1000
+
+/** The sizes for one scrape. */
+export interface Sizes {
+  readonly store: StoreSize | undefined
+  readonly topics: readonly (readonly [string, Size])[]
+}
+
+interface Source {
+  readonly broker: Broker
+  readonly sizes: Promise<Sizes>
+}
+
+export async function sizesOf({ host, scope, sizes }: Broker): Promise<Sizes> {
+  const measuring = sizes.ofStore().then(
+    () => undefined,
+    (error) => {
+      if (!scope.isClosed) host.log.warn({ error: messageOf(error) }, 'could not measure the sizes of topics')
+    },
+  )
+  await scope.sleep(WAIT_MS_MAX, measuring)
+  const bytesOf = ([, size]: readonly [string, Size]): number => size.liveBytes + size.deadBytes
+  const topics = [...(sizes.last?.topics ?? [])].sort((first, other) => bytesOf(other) - bytesOf(first))
+  return { store: sizes.last, topics: topics.slice(0, TOPICS_MAX) }
+}
+
+export const sizeMetrics: readonly Metric<Source>[] = [
+  ofStore('ternmq_store_live_bytes', 'Bytes of the messages that are kept', 'liveBytes'),
+  ofStore(
+    'ternmq_store_dead_bytes',
+    'Bytes of deleted messages and topics that are not free yet',
+    'deadBytes',
+  ),
+  ofTopics('ternmq_topic_size_bytes', 'Bytes of the messages', ({ liveBytes }) => liveBytes),
+  ofTopics(
+    'ternmq_topic_dead_bytes',
+    'Bytes of deleted messages that are not free yet',
+    ({ deadBytes }) => deadBytes,
+  ),
+  ofTopics('ternmq_topic_retention_seconds', 'Time for which messages are kept, or -1', (_, { ms }) =>
+    ms < 0 ? -1 : ms / 1000,
+  ),
+  ofTopics(
+    'ternmq_topic_retention_bytes',
+    'Bytes that each queue keeps, or -1',
+    (_, { bytes }) => bytes ?? -1,
+  ),
+]
+
+function ofStore(name: string, help: string, field: keyof Size): Metric<Source> {
+  return gauge(name, help, [], async ({ sizes }) => {
+    const { store } = await sizes
+    return store ? one(store[field]) : []
+  })
+}
+
+function ofTopics(
+  name: string,
+  help: string,
+  value: (size: Size, retention: Retention) => number,
+): Metric<Source> {
+  const samples = async ({ broker: { policies, store }, sizes }: Source): Promise<Samples> => {
+    const brokerMs = reservedMsOf(store.settings.retention)
+    return (await sizes).topics.map(([topic, size]) => ({
+      labels: { topic },
+      value: value(size, shownRetention(policies.of(topic), brokerMs)),
+    }))
+  }
+  return distinct(gauge(name, `${help}, for the ${TOPICS_MAX} largest topics`, ['topic'], samples))
+}
