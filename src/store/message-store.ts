@@ -380,7 +380,7 @@ export class MessageStore {
     this.#lock = disk.lockSync(LOCK_FILE.pathIn(rootDir))
     try {
       this.#watch.prepareStart()
-      const report = yield* this.#start.recover(lostLog)
+      const report = yield* this.#start.recover(lostLog, format?.used)
       this.damaged.settled = SETTLED_DAMAGE_FILE.in(disk, rootDir).read() ?? []
       yield* this.checksums.open(report.scannedFrom, this.settings.committedEnd === undefined)
       this.features.open(format, this.log.end)
@@ -492,8 +492,8 @@ export class MessageStore {
       pipeline: this.#pipeline,
       redispatch: this.#redispatch,
       isDeleted: (record) => this.deletions.isDeleted(record),
-      onDamaged: ({ bytes, physicalOffset, queueId, queueOffset, reason, topic }) =>
-        damaged.note({ topic, queueId, queueOffset, physicalOffset, bytes, reason }),
+      onDamaged: ({ bytes, count, physicalOffset, queueId, queueOffset, reason, topic }) =>
+        damaged.note({ topic, queueId, queueOffset, count, physicalOffset, bytes, reason }),
     })
   }
 
@@ -868,7 +868,7 @@ export class MessageStore {
       },
       entryChecksums: store.entryChecksums,
       lostBetween: (from, end) => store.#holes.between(from, end),
-      holds: (queue, entry, queueOffset, isNoted) => store.#lookup.holds(queue, entry, queueOffset, isNoted),
+      holds: (queue, entry, isNoted) => store.#lookup.holds(queue, entry, isNoted),
       notedEnd: ({ topic, queueId }) => store.#checkpointer.queueEnds.of(topic, queueId),
       dispatchAgain: (queue, from, end) => {
         store.#missing.complete(queue, from, end)

@@ -162,13 +162,16 @@ export class AppendPipeline {
     if (this.#log.end >= this.#reservedEnd) this.#checkAccepting(draft.bodyEnd - draft.bodyAt)
     const queue = draft.queue as ConsumeQueue
     if (queue.isDeleted) throw new MqError('topicNotExist', `topic ${queue.topic} was deleted`)
-    const { isQueued } = draft
+    const { count, isQueued } = draft
     draft.queueId = queue.queueId
     draft.queueOffset = isQueued ? queue.nextOffset : 0
     draft.storeTimestampMs = this.nextStoreMs
     draft.hasCrc = this.#appendsCrc
+    // each message of a batch needs a position of its own in the log
+    if (count > 1 && count > draft.bytes)
+      throw new MqError('messageIllegal', `a batch of ${count} messages has only ${draft.bytes} bytes`)
     const physicalOffset = this.#appendToLog(draft)
-    if (isQueued) queue.nextOffset++
+    if (isQueued) queue.nextOffset += count
     const pending = this.#pending
     const index = pending.add(draft, this.#log.end, this.#log.end - physicalOffset)
     pending.waiters[index] = waiter
@@ -236,6 +239,7 @@ export class AppendPipeline {
     pending.queues[index] = queue
     pending.queueIds[index] = record.queueId
     pending.queueOffsets[index] = record.queueOffset
+    pending.counts[index] = record.count
     pending.tagsCodes[index] = tagsCode
     pending.storedMs[index] = record.storeTimestampMs
     pending.waiters[index] = undefined
@@ -469,9 +473,11 @@ export class AppendPipeline {
     if (queue && !queue.isDeleted) {
       const queueOffset = pending.queueOffsets[index] as number
       const tagsCode = pending.tagsCodes[index] as number
+      const count = pending.counts[index] as number
+      if (count > 1) this.#queues.hasBatches = true
       // the queue of a copy may begin later, or again after the topic was deleted
-      if (this.isCopy) queue.appendAgain(queueOffset, physicalOffset, bytes, tagsCode)
-      else queue.append(queueOffset, physicalOffset, bytes, tagsCode)
+      if (this.isCopy) queue.appendAgain(queueOffset, physicalOffset, bytes, tagsCode, count)
+      else queue.append(queueOffset, physicalOffset, bytes, tagsCode, count)
       queue.lastStoreTimestampMs = storedMs
       if (!queue.isTouched) {
         queue.isTouched = true
@@ -543,7 +549,7 @@ export class AppendPipeline {
     for (let index = first; index < pending.tail; index++) {
       const queue = pending.queues[index]
       // copies count only when they are confirmed
-      if (queue && !queue.isDeleted && !this.isCopy) queue.nextOffset--
+      if (queue && !queue.isDeleted && !this.isCopy) queue.nextOffset -= pending.counts[index] as number
       this.#answer(index, 'notWritable')
     }
     while (pending.tail > first) pending.pop()

@@ -1,4 +1,5 @@
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
+import { ANY_TAG } from '../consume-queue/queue-entry.ts'
 import type { MessageDraft } from './message-draft.ts'
 
 /** Result of storing a message. */
@@ -49,6 +50,8 @@ export class PendingAppends {
   ends = new Float64Array(CAPACITY_MIN)
   bytes = new Int32Array(CAPACITY_MIN)
   queueOffsets = new Float64Array(CAPACITY_MIN)
+  /** Number of queue offsets of the record. */
+  counts = new Int32Array(CAPACITY_MIN)
   tagsCodes = new Float64Array(CAPACITY_MIN)
   storedMs = new Float64Array(CAPACITY_MIN)
   tokens = new Float64Array(CAPACITY_MIN)
@@ -95,7 +98,8 @@ export class PendingAppends {
     this.queues[index] = draft.isQueued ? draft.queue : undefined
     this.queueIds[index] = draft.queueId
     this.queueOffsets[index] = draft.queueOffset
-    this.tagsCodes[index] = draft.tagsCode
+    this.counts[index] = draft.count
+    this.tagsCodes[index] = draft.isBatch ? ANY_TAG : draft.tagsCode
     this.storedMs[index] = draft.storeTimestampMs
     this.skipsSync[index] = draft.waitsForDisk ? 0 : 1
     this.keysAt[index] = this.keysEnd
@@ -169,6 +173,7 @@ export class PendingAppends {
     this.ends = grown(this.ends, new Float64Array(capacity))
     this.bytes = grown(this.bytes, new Int32Array(capacity))
     this.queueOffsets = grown(this.queueOffsets, new Float64Array(capacity))
+    this.counts = grown(this.counts, new Int32Array(capacity))
     this.tagsCodes = grown(this.tagsCodes, new Float64Array(capacity))
     this.storedMs = grown(this.storedMs, new Float64Array(capacity))
     this.tokens = grown(this.tokens, new Float64Array(capacity))
@@ -188,6 +193,7 @@ export class PendingAppends {
       this.ends,
       this.bytes,
       this.queueOffsets,
+      this.counts,
       this.tagsCodes,
       this.storedMs,
       this.tokens,

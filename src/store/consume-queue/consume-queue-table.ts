@@ -1,6 +1,7 @@
 import { MqError } from '../../base/errors.ts'
 import type { Disk } from '../../base/host.ts'
 import { keptBytes } from '../../base/own-memory.ts'
+import { RECORD_BYTES_MIN } from '../../protocol/message/record-draft.ts'
 import { isInSequence } from '../files/file-folders.ts'
 import { topicKeyHash } from '../index/index-keys.ts'
 import { type ArrivalSource, ConsumeQueue, type QueueLog } from './consume-queue.ts'
@@ -46,6 +47,8 @@ export class ConsumeQueueTable {
   readonly reads: QueueReads
   readonly writes: QueueWrites
   readonly removal: QueueRemoval
+  /** Whether the log may have batches. Set by the start and by dispatch. */
+  hasBatches = false
   readonly #disk: Disk
   readonly #log: QueueLog
   readonly #topics = new Map<string, TopicQueues>()
@@ -69,6 +72,11 @@ export class ConsumeQueueTable {
     })
     this.#disk = disk
     this.#log = log
+  }
+
+  /** The fewest bytes of the log that one queue offset takes. */
+  get offsetBytesMin(): number {
+    return this.hasBatches ? 1 : RECORD_BYTES_MIN
   }
 
   topic(topic: string): TopicQueues {

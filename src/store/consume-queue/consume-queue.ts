@@ -1,19 +1,12 @@
 import { isOutOfFiles, MqError } from '../../base/errors.ts'
 import { firstIndex } from '../../base/first-index.ts'
-import { viewOf } from '../../protocol/bytes/byte-view.ts'
 import { BLANK_BYTES } from '../../protocol/message/record-draft.ts'
-import { type EntryChecksums, groupEnd, type OpenGroup } from '../files/entry-checksums.ts'
-import { type FileSequence, type HoleRule, writeAll } from '../files/file-sequence.ts'
+import type { EntryChecksums } from '../files/entry-checksums.ts'
+import type { FileSequence, HoleRule } from '../files/file-sequence.ts'
+import { EntryFiles } from './entry-files.ts'
 import type { QueueEnd } from './queue-ends.ts'
-import {
-  CQ_ENTRY_BYTES,
-  EXPIRED_SIZE,
-  FILLER_SIZE,
-  fillerEntries,
-  putEntry,
-  type QueueEntry,
-} from './queue-entry.ts'
-import { beginOf, entryInFile, entryOf, findEnd, findStart, isPossible } from './queue-search.ts'
+import { ANY_TAG, CQ_ENTRY_BYTES, EXPIRED_SIZE, endOf, FILLER_SIZE, type QueueEntry } from './queue-entry.ts'
+import { beginOf, entryOf, findEnd, findStart, isPossible } from './queue-search.ts'
 import { QueueTail } from './queue-tail.ts'
 
 /**
@@ -49,7 +42,7 @@ export interface QueueLog {
   /** Start of the first lost file of the log between two offsets; undefined if there is none. */
   lostBetween(from: number, end: number): number | undefined
   /** See `RecordLookup.holds`. */
-  holds(queue: ConsumeQueue, entry: QueueEntry, queueOffset: number, isNoted: boolean): boolean
+  holds(queue: ConsumeQueue, entry: QueueEntry, isNoted: boolean): boolean
   /** End of the queue at the last checkpoint; undefined if unknown. */
   notedEnd(queue: { readonly topic: string; readonly queueId: number }): QueueEnd | undefined
   /**
@@ -64,7 +57,7 @@ export interface QueueLog {
    * @throws MqError when that is too much to read
    */
   recall(queue: ConsumeQueue, range: EntryRange): void
-  /** Restores the entries before the first file, whose first record is at log offset `to`, if the log has any. */
+  /** Restores the entries before the first file, if the log has such records before the offset `to`. */
   restoreStart(queue: ConsumeQueue, to: number): void
 }
 
@@ -86,7 +79,7 @@ export interface ArrivalSource {
 }
 
 /**
- * One queue of one topic: an entry for each message with its position in the CommitLog, in files of
+ * One queue of one topic: an entry for each record with its position in the CommitLog, in files of
  * RocketMQ's format. The newest entries are also in memory. Files are opened when first needed, so
  * that an idle queue uses very little memory.
  */
@@ -96,6 +89,7 @@ export class ConsumeQueue implements ArrivalSource {
   /** Number of the queue in its store, used for the cache keys of its blocks. */
   readonly id: number
   readonly files: FileSequence
+  readonly entries: EntryFiles
   readonly tail = new QueueTail()
   /** All queues of its topic. */
   readonly ofTopic: ArrivalSource & { readonly queues: readonly (ConsumeQueue | undefined)[] }
@@ -107,8 +101,6 @@ export class ConsumeQueue implements ArrivalSource {
    * table.
    */
   isUsed = false
-  /** Whether the queue has created its first file since the table last checked. */
-  isNew = false
   /**
    * Queue offset of the next appended message. Ahead of `maxOffset` until that message is
    * confirmed.
@@ -138,15 +130,10 @@ export class ConsumeQueue implements ArrivalSource {
    * any time.
    */
   #isInDoubt = false
-  /** Start offsets of files with entries that no datasync has confirmed. */
-  #unsynced: Set<number> | undefined
   /**
    * Whether the files have entries after the end of the queue, for records that are not in the log.
    */
   #isEndStale = false
-  /** Entries below this offset may stand for damaged records, and have any tags code. */
-  #doubtedEnd = 0
-  #group: OpenGroup | undefined
   #isStartChecked = false
 
   constructor(parts: {
@@ -162,6 +149,7 @@ export class ConsumeQueue implements ArrivalSource {
     this.queueId = parts.queueId
     this.id = parts.id
     this.files = parts.files
+    this.entries = new EntryFiles(parts.files, parts.log.entryChecksums)
     this.#log = parts.log
   }
 
@@ -184,20 +172,16 @@ export class ConsumeQueue implements ArrivalSource {
 
   /** Entries from this offset on are in memory, and were made from whole records. */
   get trustedFrom(): number {
-    return Math.max(this.tail.from, this.#doubtedEnd)
+    return Math.max(this.tail.from, this.entries.doubtedEnd)
   }
 
   /** Called before an entry is made without its whole record. */
   doubt(queueOffset: number): void {
-    this.#doubtedEnd = Math.max(this.#doubtedEnd, queueOffset + 1)
+    this.entries.doubtedEnd = Math.max(this.entries.doubtedEnd, queueOffset + 1)
   }
 
   get hasUnflushed(): boolean {
     return this.#flushedOffset < this.maxOffset
-  }
-
-  get hasUnsynced(): boolean {
-    return this.#unsynced !== undefined && this.#unsynced.size > 0
   }
 
   /**
@@ -210,15 +194,14 @@ export class ConsumeQueue implements ArrivalSource {
   open(): void {
     if (this.#isOpen) return
     this.#load()
-    const endFound = findEnd(this, this.#log, (index) => this.#isHeld(index))
+    const endFound = findEnd(this, this.#log, (entry) => this.#isHeld(entry))
     const endNoted = this.#log.notedEnd(this)?.queueOffset ?? 0
     // a damaged entry looks like the end
     const endInFiles = endNoted > endFound && this.#isEntry(endNoted - 1) ? endNoted : endFound
-    let end = endInFiles
-    while (end > beginOf(this) && !this.#isHeld(end - 1)) end--
+    const end = this.#heldEnd(endInFiles)
     this.#isEndStale = end < endInFiles
     this.#setEnd(end)
-    const last = end > beginOf(this) ? entryInFile(this, end - 1) : undefined
+    const last = end > beginOf(this) ? this.entries.at(end - 1) : undefined
     if (last && last.bytes !== FILLER_SIZE) this.#lastRecordAt = last.physicalOffset
     this.#isOpen = true
     // data lost by the device looks like the end, and there may be more entries than at any clean
@@ -276,18 +259,19 @@ export class ConsumeQueue implements ArrivalSource {
 
   /**
    * Appends the entry of offset `maxOffset`.
+   * @param count offsets of a batch, whose tags code is `ANY_TAG`
    * @throws MqError internal for any other offset: entries are never appended after a gap (R2)
    */
-  append(queueOffset: number, physicalOffset: number, bytes: number, tagsCode: number): void {
+  append(queueOffset: number, physicalOffset: number, bytes: number, tagsCode: number, count = 1): void {
     if (queueOffset !== this.maxOffset) {
       throw new MqError(
         'internal',
         `entry ${queueOffset} does not follow the end of ${this.topic}/${this.queueId} at ${this.maxOffset}`,
       )
     }
-    if (this.maxOffset - this.tail.from === this.tail.capacity) this.#makeRoom()
-    this.tail.put(queueOffset, physicalOffset, bytes, tagsCode)
-    this.maxOffset = queueOffset + 1
+    if (this.tail.isFull) this.#makeRoom()
+    this.tail.push(queueOffset, physicalOffset, bytes, tagsCode, count)
+    this.maxOffset = queueOffset + count
   }
 
   /**
@@ -297,15 +281,14 @@ export class ConsumeQueue implements ArrivalSource {
   openAt(queueOffset: number): void {
     if (this.#isOpen) return
     this.#load()
-    const isJoint =
-      queueOffset > beginOf(this) ? this.#isValid(queueOffset - 1) : queueOffset === beginOf(this)
+    const isJoint = queueOffset > beginOf(this) ? this.#isJoint(queueOffset) : queueOffset === beginOf(this)
     if (!isJoint) {
       this.open()
       return
     }
-    const before = queueOffset > beginOf(this) ? entryInFile(this, queueOffset - 1) : undefined
+    const before = queueOffset > beginOf(this) ? this.entries.at(queueOffset - 1) : undefined
     // the filler entries of the first file may not be durable either
-    if (before?.bytes === FILLER_SIZE) this.files.clear()
+    if (before?.bytes === FILLER_SIZE) this.entries.clear()
     this.#isEndStale = this.files.has(queueOffset * CQ_ENTRY_BYTES)
     this.#setEnd(queueOffset)
     this.#isOpen = true
@@ -315,10 +298,10 @@ export class ConsumeQueue implements ArrivalSource {
    * Like `append`, for records that are dispatched again. If the queue extends beyond this offset,
    * it is cut first. A queue whose older entries are missing begins here.
    */
-  appendAgain(queueOffset: number, physicalOffset: number, bytes: number, tagsCode: number): void {
+  appendAgain(queueOffset: number, physicalOffset: number, bytes: number, tagsCode: number, count = 1): void {
     if (queueOffset > this.maxOffset && !this.#bridge(queueOffset, physicalOffset)) this.#beginAt(queueOffset)
-    else if (queueOffset < this.maxOffset) this.#cutTo(queueOffset)
-    this.append(queueOffset, physicalOffset, bytes, tagsCode)
+    else if (queueOffset < this.maxOffset) this.#cutBefore(queueOffset)
+    this.append(queueOffset, physicalOffset, bytes, tagsCode, count)
     this.nextOffset = this.maxOffset
     if (bytes === EXPIRED_SIZE) this.#logStartOf = -1
   }
@@ -332,12 +315,17 @@ export class ConsumeQueue implements ArrivalSource {
   keepDamaged(gaps: readonly { readonly from: number; readonly end: number }[]): boolean {
     const before = this.maxOffset
     for (;;) {
-      const entry = this.files.has(this.maxOffset * CQ_ENTRY_BYTES) && entryInFile(this, this.maxOffset)
-      if (!entry || entry.bytes <= 0) break
-      const { physicalOffset, bytes, tagsCode } = entry
+      const entry = this.entries.searchSync(this.maxOffset).found
+      if (!entry) break
+      const { physicalOffset, bytes, count, queueOffset, tagsCode } = entry
       if (!gaps.some(({ from, end }) => physicalOffset >= from && physicalOffset + bytes <= end)) break
-      this.doubt(this.maxOffset)
-      this.append(this.maxOffset, physicalOffset, bytes, tagsCode)
+      if (queueOffset < this.maxOffset) {
+        // the damaged record has shown too few offsets
+        if (physicalOffset !== this.lastRecordAt) break
+        this.#cutBefore(queueOffset)
+      }
+      this.doubt(endOf(entry) - 1)
+      this.append(queueOffset, physicalOffset, bytes, tagsCode, count)
     }
     const noted = this.#log.notedEnd(this)
     if (noted && gaps.some(({ from, end }) => noted.lastRecordAt >= from && noted.lastRecordAt < end))
@@ -360,15 +348,9 @@ export class ConsumeQueue implements ArrivalSource {
    * Rewrites an entry that the disk has damaged, or that points to a wrong record.
    * @throws the disk's error
    */
-  repair(queueOffset: number, { physicalOffset, bytes, tagsCode }: QueueEntry): void {
-    const position = queueOffset * CQ_ENTRY_BYTES
-    if (queueOffset >= this.tail.from) this.tail.put(queueOffset, physicalOffset, bytes, tagsCode)
-    if (!this.files.has(position)) return
-    const start = this.files.startOf(position)
-    const entry = Buffer.alloc(CQ_ENTRY_BYTES)
-    putEntry(viewOf(entry), 0, physicalOffset, bytes, tagsCode)
-    this.#noteUnsynced(start)
-    writeAll(this.files.fileAt(position), entry, position - start)
+  repair(entry: QueueEntry): void {
+    this.tail.replace(entry)
+    this.entries.replace(entry, this.#flushedOffset)
     this.#logStartOf = -1
   }
 
@@ -380,11 +362,7 @@ export class ConsumeQueue implements ArrivalSource {
     })
     if (end < this.maxOffset) {
       // entries that repeat the last message only fill the gap before the first removed one
-      while (
-        end > beginOf(this) + 1 &&
-        entryOf(this, end - 1)?.physicalOffset === entryOf(this, end - 2)?.physicalOffset
-      )
-        end--
+      while (end > beginOf(this) + 1 && this.#isRepetition(end - 1)) end--
       this.#cutTo(end)
     }
     if (this.#isEndStale) this.#wipeEnd()
@@ -400,29 +378,10 @@ export class ConsumeQueue implements ArrivalSource {
     if (this.#isDeleted) return false
     if (this.#isInDoubt) this.reloadUnsynced()
     const durableOffset = this.#durableOffset()
-    const end = Math.min(durableOffset, this.#flushedOffset + countMax)
+    const end = Math.min(durableOffset, this.tail.endAfter(this.#flushedOffset, countMax))
     if (this.#isEndStale && this.#flushedOffset < end) this.#wipeEnd()
-    while (this.#flushedOffset < end) {
-      const from = this.#flushedOffset
-      const position = from * CQ_ENTRY_BYTES
-      const fileEntries = this.files.fileBytes / CQ_ENTRY_BYTES
-      const { buffer, capacity } = this.tail
-      const count = Math.min(end - from, capacity - (from % capacity), fileEntries - (from % fileEntries))
-      const start = this.files.startOf(position)
-      if (position >= this.files.endOffset) this.#beginFile(start, position)
-      const at = this.tail.byteOf(from)
-      this.#noteUnsynced(start)
-      const file = this.files.fileAt(position)
-      const written = file.writeSync([buffer.subarray(at, at + count * CQ_ENTRY_BYTES)], position - start)
-      // After a short write, its whole entries count, and the rest is written again. If it ends
-      // within the first entry, that entry is completed here: a full disk accepts bytes up to the
-      // end of a block each time, and reports that it is full only after that.
-      if (written < CQ_ENTRY_BYTES) {
-        writeAll(file, buffer.subarray(at + written, at + CQ_ENTRY_BYTES), position - start + written)
-      }
-      this.#flushedOffset = from + Math.max(Math.floor(written / CQ_ENTRY_BYTES), 1)
-      this.#addChecksums(from, fileEntries)
-    }
+    while (this.#flushedOffset < end)
+      this.#flushedOffset = this.entries.append(this.tail, this.#flushedOffset, end)
     return end < durableOffset
   }
 
@@ -432,11 +391,11 @@ export class ConsumeQueue implements ArrivalSource {
    */
   async sync(): Promise<void> {
     const flushedOffset = this.#flushedOffset
-    for (const start of this.#startsToSync()) {
+    for (const start of this.entries.startsToSync()) {
       try {
         await this.files.datasync(start)
       } catch (error) {
-        this.#noteUnsynced(start)
+        this.entries.noteUnsynced(start)
         this.#isInDoubt = true
         throw error
       }
@@ -461,7 +420,7 @@ export class ConsumeQueue implements ArrivalSource {
     const { tail } = this
     const [synced, end] = [this.#syncedOffset, tail.from]
     const isBegun = synced > beginOf(this)
-    const last = isBegun ? entryInFile(this, synced - 1) : undefined
+    const last = isBegun ? this.entries.at(synced - 1) : undefined
     const hasRecord = last !== undefined && last.bytes > 0 && last.bytes !== FILLER_SIZE
     if (synced < end) {
       const recordAt = end < this.maxOffset ? tail.recordAt(end) : this.#log.durableEnd
@@ -473,7 +432,7 @@ export class ConsumeQueue implements ArrivalSource {
       })
     }
     // the filler entries of the first file may be lost too
-    if (isBegun && !hasRecord) this.files.clear()
+    if (isBegun && !hasRecord) this.entries.clear()
     this.#flushedOffset = synced
     this.#isEndStale = true
     this.#isInDoubt = false
@@ -499,7 +458,7 @@ export class ConsumeQueue implements ArrivalSource {
   }
 
   /**
-   * Reads one entry synchronously, from memory or file.
+   * Reads the entry that covers an offset synchronously, from memory or file.
    * @returns undefined when there is none
    */
   entrySync(queueOffset: number): QueueEntry | undefined {
@@ -523,21 +482,14 @@ export class ConsumeQueue implements ArrivalSource {
     this.files.load(this.#log.isRecovering ? 0 : undefined, ANY_HOLES)
   }
 
-  /** Passes on the entries from this offset on, which one write has taken from memory. */
-  #addChecksums(from: number, fileEntries: number): void {
-    const first = from < this.#doubtedEnd ? groupEnd(this.#doubtedEnd - 1, fileEntries) : from
-    if (first >= this.#flushedOffset) return
-    const at = this.tail.byteOf(first)
-    const entries = this.tail.buffer.subarray(at, at + (this.#flushedOffset - first) * CQ_ENTRY_BYTES)
-    this.#group ??= { crc: 0, next: -1 }
-    this.#log.entryChecksums.extend(this.#group, { entries, first, offsetAt: 0 }, fileEntries)
-  }
-
   /** The first file usually begins with offset 0, with fillers or with expired entries. If not, files may be lost. */
   #checkStart(): void {
-    const first = this.files.firstOffset > 0 ? entryInFile(this, beginOf(this)) : undefined
-    if (first && isPossible(first, this.#log) && first.physicalOffset > this.#log.minOffset)
-      this.#log.restoreStart(this, first.physicalOffset)
+    const first = this.files.firstOffset > 0 ? this.entries.at(beginOf(this)) : undefined
+    if (first && isPossible(first, this.#log)) {
+      // a batch can begin in the file before
+      const to = first.physicalOffset + (first.queueOffset < beginOf(this) ? first.bytes : 0)
+      if (to > this.#log.minOffset) this.#log.restoreStart(this, to)
+    }
     this.#isStartChecked = true
   }
 
@@ -576,22 +528,41 @@ export class ConsumeQueue implements ArrivalSource {
     }
   }
 
-  /** Whether the files have an entry at this index whose record is, or was, in the log. */
-  #isValid(index: number): boolean {
-    return this.#isEntry(index) && this.#isHeld(index)
+  /** Whether an entry in the files ends at this offset, and its record is, or was, in the log. */
+  #isJoint(end: number): boolean {
+    const entry = this.entries.at(end - 1)
+    return entry !== undefined && endOf(entry) === end && isPossible(entry, this.#log) && this.#isHeld(entry)
   }
 
-  #isHeld(index: number): boolean {
-    const entry = entryInFile(this, index)
-    if (!entry) return false
+  /** The last offset up to `endMax` at which an entry ends whose record is, or was, in the log. */
+  #heldEnd(endMax: number): number {
+    let end = endMax
+    while (end > beginOf(this)) {
+      const entry = this.entries.at(end - 1)
+      if (entry && endOf(entry) === end && this.#isHeld(entry)) break
+      end = Math.max(entry?.queueOffset ?? end - 1, beginOf(this))
+    }
+    return end
+  }
+
+  #isHeld(entry: QueueEntry | undefined): boolean {
+    if (!entry || entry.bytes <= 0) return false
     if (entry.bytes === FILLER_SIZE) return true
     const noted = this.#log.notedEnd(this)
-    const isNoted = noted?.queueOffset === index + 1 && noted.lastRecordAt === entry.physicalOffset
-    return this.#log.holds(this, entry, index, isNoted)
+    const notedEnd = noted?.lastRecordAt === entry.physicalOffset ? noted.queueOffset : undefined
+    // only the saved end can contradict the numbers in the entry of an expired batch
+    if (entry.tagsCode === ANY_TAG && notedEnd !== undefined && notedEnd < endOf(entry)) return false
+    return this.#log.holds(this, entry, notedEnd === endOf(entry))
+  }
+
+  /** Whether an entry begins at this offset that points to the record of the entry before. */
+  #isRepetition(index: number): boolean {
+    const entry = entryOf(this, index)
+    return entry?.queueOffset === index && entry.physicalOffset === entryOf(this, index - 1)?.physicalOffset
   }
 
   #isEntry(index: number): boolean {
-    return isPossible(entryInFile(this, index), this.#log)
+    return isPossible(this.entries.at(index), this.#log)
   }
 
   /** End offset of the last entry whose record is durable. */
@@ -605,33 +576,7 @@ export class ConsumeQueue implements ArrivalSource {
   }
 
   /**
-   * Creates the file that begins at `start`. The first file of a queue gets filler entries up to
-   * `position`.
-   */
-  #beginFile(start: number, position: number): void {
-    const isFirst = this.files.isEmpty
-    const file = this.files.create(start)
-    if (!isFirst) return
-    this.isNew = true
-    writeAll(file, fillerEntries(position - start), 0)
-  }
-
-  #noteUnsynced(start: number): void {
-    this.#unsynced ??= new Set()
-    this.#unsynced.add(start)
-  }
-
-  /** Iterates over the files to sync and removes each from the list. */
-  *#startsToSync(): Generator<number> {
-    for (const start of [...(this.#unsynced ?? [])]) {
-      this.#unsynced?.delete(start)
-      if (this.files.has(start)) yield start
-    }
-    if (!this.hasUnsynced) this.#unsynced = undefined
-  }
-
-  /**
-   * Makes room for one more entry in memory. Enlarges the ring while it is small, or if it has
+   * Makes room for one more entry in memory. The ring grows while it is small, or if it has
    * entries newer than the last checkpoint. Otherwise drops the older half, which is in the files.
    * Above a certain size, the files need not be durable: if they lose entries, the log still has
    * the records.
@@ -641,10 +586,9 @@ export class ConsumeQueue implements ArrivalSource {
     if (tail.capacity >= TAIL_ENTRIES_MAX) this.#tryToFlush()
     const isKept = tail.capacity < UNSYNCED_ENTRIES_MAX && !this.#log.isRecovering
     const savedOffset = isKept ? this.#syncedOffset : this.#flushedOffset
-    const isHalfSaved = this.maxOffset - savedOffset < tail.capacity / 2
-    if (tail.capacity < TAIL_ENTRIES_KEPT || !isHalfSaved) tail.grow(this.maxOffset)
+    const isHalfSaved = tail.countFrom(savedOffset) < tail.capacity / 2
     // keeps the newer half: most readers are close to the end
-    else tail.from = this.maxOffset - tail.capacity / 2
+    if (tail.capacity >= TAIL_ENTRIES_KEPT && isHalfSaved) tail.keepLast(tail.capacity / 2)
   }
 
   /**
@@ -674,18 +618,28 @@ export class ConsumeQueue implements ArrivalSource {
     const { bytes, tagsCode } = lost === undefined ? last : { bytes: BLANK_BYTES, tagsCode: 0 }
     this.doubt(queueOffset - 1)
     while (this.maxOffset < queueOffset)
-      this.append(this.maxOffset, lost ?? last.physicalOffset, bytes, tagsCode)
+      this.append(this.maxOffset, lost ?? last.physicalOffset, bytes, tagsCode === ANY_TAG ? 0 : tagsCode)
     return true
   }
 
   /** Restarts the queue at an offset beyond its end. */
   #beginAt(queueOffset: number): void {
-    this.files.clear()
+    this.entries.clear()
     this.#setEnd(queueOffset)
   }
 
+  /** Like `cutTo`, for any offset. A batch that reaches beyond it has a damaged count, and is shortened. */
+  #cutBefore(end: number): void {
+    const last = end > beginOf(this) ? entryOf(this, end - 1) : undefined
+    const first = last && endOf(last) > end ? Math.max(last.queueOffset, beginOf(this)) : end
+    this.#cutTo(first)
+    if (!last || first === end) return
+    this.doubt(end - 1)
+    this.append(first, last.physicalOffset, last.bytes, ANY_TAG, end - first)
+  }
+
   #cutTo(end: number): void {
-    this.tail.from = Math.min(this.tail.from, end)
+    this.tail.cutTo(end)
     this.maxOffset = end
     this.nextOffset = end
     this.#logStartOf = -1
@@ -698,9 +652,7 @@ export class ConsumeQueue implements ArrivalSource {
 
   /** Replaces everything after the last flushed entry in the files with zeros. */
   #wipeEnd(): void {
-    const position = this.#flushedOffset * CQ_ENTRY_BYTES
-    this.files.truncate(position)
+    this.entries.truncate(this.#flushedOffset)
     this.#isEndStale = false
-    if (this.files.has(position)) this.#noteUnsynced(this.files.startOf(position))
   }
 }

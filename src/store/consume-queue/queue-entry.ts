@@ -10,14 +10,44 @@ export const CQ_ENTRY_BYTES = 20
  */
 export const FILLER_SIZE = 0x7fffffff
 
-/** Position of a message of a queue in the CommitLog. */
-export interface QueueEntry {
+/** The tags code of a batch, whose messages have their own tags. No hash or due time has this value. */
+export const ANY_TAG = -(2 ** 32)
+
+/** The fields of an entry in RocketMQ's format. */
+export interface EntryFields {
   readonly physicalOffset: number
   readonly bytes: number
   readonly tagsCode: number
 }
 
-export function entryAt(buffer: Buffer, at: number): QueueEntry {
+/** Position of a record of a queue in the CommitLog, and the queue offsets that it covers. */
+export interface QueueEntry extends EntryFields {
+  /** The first of these offsets. */
+  readonly queueOffset: number
+  readonly count: number
+}
+
+/** Queue offset after an entry or a record. */
+export function endOf({ count, queueOffset }: Pick<QueueEntry, 'count' | 'queueOffset'>): number {
+  return queueOffset + count
+}
+
+export function covers(entry: QueueEntry, queueOffset: number): boolean {
+  return queueOffset >= entry.queueOffset && queueOffset < endOf(entry)
+}
+
+export function entryFor(record: Omit<QueueEntry, 'tagsCode'>, tagsCode: number): QueueEntry {
+  const { bytes, count, physicalOffset, queueOffset } = record
+  return { physicalOffset, bytes, tagsCode, queueOffset, count }
+}
+
+/** Stands for an entry that the disk has lost. */
+export function lostEntry(queueOffset: number): QueueEntry {
+  return { physicalOffset: 0, bytes: 0, tagsCode: 0, queueOffset, count: 1 }
+}
+
+/** Use `entryInSlot` for the tags code or the offsets of an entry in a file. */
+export function entryAt(buffer: Buffer, at: number): EntryFields {
   return {
     physicalOffset: int64At(buffer, at),
     bytes: int32At(buffer, at + 8),

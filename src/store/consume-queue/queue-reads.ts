@@ -1,9 +1,21 @@
 import { errnoOf } from '../../base/errors.ts'
+import { firstIndex } from '../../base/first-index.ts'
+import { int32At } from '../../protocol/bytes/big-endian.ts'
+import { viewOf } from '../../protocol/bytes/byte-view.ts'
 import type { Block, BlockCache } from '../files/block-cache.ts'
 import { GROUP_ENTRIES, groupEnd, groupStart } from '../files/entry-checksums.ts'
 import type { QuickReads } from '../files/quick-reads.ts'
 import type { ConsumeQueue, QueueLog } from './consume-queue.ts'
-import { CQ_ENTRY_BYTES, entryAt } from './queue-entry.ts'
+import { isNumbered, plainCount } from './entry-slots.ts'
+import {
+  CQ_ENTRY_BYTES,
+  covers,
+  endOf,
+  entryAt,
+  lostEntry,
+  putEntry,
+  type QueueEntry,
+} from './queue-entry.ts'
 
 /** Entries of a queue read at once from its files. */
 const BLOCK_ENTRIES = 4 * GROUP_ENTRIES
@@ -17,12 +29,36 @@ export interface QueueReadParts {
   readonly quick: QuickReads
 }
 
+/** Consecutive slots of a cached block whose entries cover the queue offsets from `from` to `end`. */
+interface Stretch {
+  readonly key: number
+  readonly from: number
+  readonly end: number
+  readonly firstSlot: number
+  readonly endSlot: number
+  /** The slot that a sequential reader needs next. */
+  nextSlot: number
+}
+
+type FoundEntries = Pick<QueueReads, 'foundAt' | 'foundBuffer' | 'foundCount'>
+
+/** Per queue. Readers at more places search more often. */
+const STRETCHES_MAX = 64
+
+const NO_STRETCHES: readonly Stretch[] = []
+
 /** Finds the entries of queues in memory, and loads blocks of older ones into the cache. */
 export class QueueReads {
   /** Results of `find`. */
   foundBuffer: Buffer = Buffer.alloc(0)
   foundAt = 0
   foundCount = 0
+  /** The found entry, if it is a batch or follows one. `foundCount` is then 1. */
+  foundSpan: QueueEntry | undefined
+  readonly #span = Buffer.alloc(CQ_ENTRY_BYTES)
+  readonly #spanView = viewOf(this.#span)
+  readonly #spans: FoundEntries = { foundBuffer: this.#span, foundAt: 0, foundCount: 0 }
+  readonly #stretches = new WeakMap<ConsumeQueue, readonly Stretch[]>()
   #foundBlock: Block | undefined
   readonly #log: QueueLog
   readonly #cache: BlockCache
@@ -37,20 +73,29 @@ export class QueueReads {
     this.#onLost = onLost
   }
 
+  /** The found entry and those after it in memory, of which only the positions and sizes may be used. */
+  get following(): FoundEntries {
+    return this.foundSpan ? this.#spans : this
+  }
+
   /**
    * Reads entries from `queueOffset` on into the cache.
    * @throws the disk's error
    */
   async load(queue: ConsumeQueue, queueOffset: number): Promise<void> {
-    const { key, start, bytes, flushedEnd } = this.#blockOf(queue, queueOffset)
+    const { entries, files } = queue
+    const read = async (position: number): Promise<Buffer> => {
+      const content = Buffer.alloc(CQ_ENTRY_BYTES)
+      await files.read(content, position)
+      return content
+    }
     try {
-      const block = await this.#cache.load(key, bytes, async (target) => {
-        return Math.min(await queue.files.read(target, start), flushedEnd - start)
-      })
-      const at = queueOffset * CQ_ENTRY_BYTES - start
-      const isLost = at + CQ_ENTRY_BYTES <= block.bytes && entryAt(block.buffer, at).bytes === 0
+      if (!entries.hasNumbered && (await this.#loadBlock(queue, queueOffset, queueOffset))) return
+      const { found, slot } = await entries.search(queueOffset, read, this.#slotNear(queue, queueOffset))
+      if (found) await this.#loadBlock(queue, slot, queueOffset)
       // the disk has lost data without reporting an error yet
-      if (isLost && queueOffset >= queue.syncedOffset) this.#onLost(queue)
+      else if (queueOffset >= queue.syncedOffset) this.#onLost(queue)
+      else await this.#loadBlock(queue, entries.slotOf(queueOffset), queueOffset)
     } catch (error) {
       // the file has expired, or the queue was deleted, in the meantime: the next read reports that
       const isGone = queue.isDeleted || queueOffset < queue.logStart
@@ -66,11 +111,19 @@ export class QueueReads {
     if (queueOffset === 0 || !this.find(queue, queueOffset - 1)) return false
     const { physicalOffset } = entryAt(this.foundBuffer, this.foundAt)
     if (!this.#quick.allows(this.#log.confirmedEnd - physicalOffset)) return false
-    const { key, start, bytes, flushedEnd } = this.#blockOf(queue, queueOffset)
+    const { entries, files } = queue
     try {
-      this.#cache.loadSync(key, bytes, (target) =>
-        this.#quick.run(() => Math.min(queue.files.readSync(target, start), flushedEnd - start)),
-      )
+      this.#quick.run(() => {
+        const near = this.#slotNear(queue, queueOffset)
+        const slot = entries.hasNumbered ? entries.searchSync(queueOffset, near).slot : queueOffset
+        const { key, start, bytes, flushedEnd } = this.#blockOf(queue, slot)
+        const block = this.#cache.loadSync(key, bytes, (target) =>
+          Math.min(files.readSync(target, start), flushedEnd - start),
+        )
+        entries.hasNumbered ||= hasNumbered(block.buffer, block.bytes)
+        this.#noteBlock(queue, block, slot, queue.tail.from)
+        return block.bytes
+      })
     } catch {
       // `load` meets the same error and reports it
       return false
@@ -84,22 +137,33 @@ export class QueueReads {
    * @returns false if the entry must be loaded first
    */
   find(queue: ConsumeQueue, queueOffset: number): boolean {
-    const { tail } = queue
+    const { entries, tail } = queue
+    this.foundSpan = undefined
     if (queueOffset >= tail.from) {
       this.foundBuffer = tail.buffer
       this.foundAt = tail.byteOf(queueOffset)
       const toRingEnd = (tail.buffer.length - this.foundAt) / CQ_ENTRY_BYTES
-      this.foundCount = Math.min(toRingEnd, queue.maxOffset - queueOffset)
-      return true
+      this.foundCount = Math.min(toRingEnd, tail.countFrom(queueOffset))
+      return (
+        !tail.hasBatches || this.#setSpan(tail.entry(queueOffset), tail.buffer, this.foundAt, this.foundCount)
+      )
     }
+    if (entries.hasNumbered && this.#findInStretches(queue, queueOffset)) return true
     const first = blockStart(queue, queueOffset)
     const cached = this.#cache.find(this.#keyOf(queue, first))
     const at = (queueOffset - first) * CQ_ENTRY_BYTES
     if (!cached || cached.bytes < at + CQ_ENTRY_BYTES) return false
+    if (isNumbered(cached.buffer, at) || int32At(cached.buffer, at + 8) <= 0) {
+      const entry = entries.decode(cached.buffer, at, queueOffset)
+      if (entry.bytes > 0 && covers(entry, queueOffset)) return this.#setSpan(entry)
+      return entries.isSpread(queueOffset) && this.#setSpan(lostEntry(queueOffset))
+    }
     this.#foundBlock = cached
     this.foundBuffer = cached.buffer
     this.foundAt = at
-    this.foundCount = Math.floor((cached.bytes - at) / CQ_ENTRY_BYTES)
+    this.foundCount = entries.hasNumbered
+      ? plainCount(cached.buffer, at, cached.bytes)
+      : Math.floor((cached.bytes - at) / CQ_ENTRY_BYTES)
     return true
   }
 
@@ -127,18 +191,90 @@ export class QueueReads {
     return entryAt(this.foundBuffer, this.foundAt + index * CQ_ENTRY_BYTES).tagsCode
   }
 
-  /** Drops the cached block of an entry, so that the next read loads it from disk again. */
-  forgetRead(queue: ConsumeQueue, queueOffset: number): void {
-    this.#cache.drop(this.#keyOf(queue, blockStart(queue, queueOffset)))
+  /** Drops the cached entries between two offsets, so that the next read loads them from disk again. */
+  forgetRead(queue: ConsumeQueue, from: number, end = from + 1): void {
+    const { fileSlots } = queue.entries
+    this.#stretches.delete(queue)
+    for (
+      let at = blockStart(queue, from);
+      at < end;
+      at += Math.min(BLOCK_ENTRIES, fileSlots - (at % fileSlots))
+    )
+      this.#cache.drop(this.#keyOf(queue, at))
   }
 
   /** Drops the cached blocks with entries that no datasync has confirmed. */
   forgetUnsynced(queue: ConsumeQueue): void {
-    const fileEntries = queue.files.fileBytes / CQ_ENTRY_BYTES
-    for (let at = blockStart(queue, queue.syncedOffset); at < queue.tail.from; ) {
-      this.#cache.drop(this.#keyOf(queue, at))
-      at += Math.min(BLOCK_ENTRIES, fileEntries - (at % fileEntries))
+    this.forgetRead(queue, queue.syncedOffset, queue.tail.from)
+  }
+
+  /** @returns whether that slot has the entry of the offset */
+  async #loadBlock(queue: ConsumeQueue, slot: number, queueOffset: number): Promise<boolean> {
+    const { key, start, bytes, flushedEnd } = this.#blockOf(queue, slot)
+    const block = await this.#cache.load(key, bytes, async (target) => {
+      const read = Math.min(await queue.files.read(target, start), flushedEnd - start)
+      // before a reader can find the block
+      queue.entries.hasNumbered ||= hasNumbered(target, read)
+      return read
+    })
+    this.#noteBlock(queue, block, slot, flushedEnd / CQ_ENTRY_BYTES)
+    const entry = entryIn(queue, block, slot)
+    return entry !== undefined && covers(entry, queueOffset)
+  }
+
+  /** Notes which offsets before `endMax` a loaded block has from a slot on, unless that slot has a plain entry. */
+  #noteBlock(queue: ConsumeQueue, block: Block, firstSlot: number, endMax: number): void {
+    const start = blockStart(queue, firstSlot)
+    const first = entryIn(queue, block, firstSlot)
+    if (!first || !isNumbered(block.buffer, (firstSlot - start) * CQ_ENTRY_BYTES)) return
+    const from = first.queueOffset
+    let [end, endSlot] = [from, firstSlot]
+    for (; end < endMax && blockStart(queue, endSlot) === start; endSlot++) {
+      const entry = entryIn(queue, block, endSlot)
+      if (entry?.queueOffset !== end) break
+      end = endOf(entry)
     }
+    const others = (this.#stretches.get(queue) ?? NO_STRETCHES).filter(
+      (other) => this.#cache.has(other.key) && (other.from < from || other.end > end),
+    )
+    const key = this.#keyOf(queue, start)
+    const added = { key, from, end, firstSlot, endSlot, nextSlot: firstSlot }
+    this.#stretches.set(queue, [added, ...others.slice(0, STRETCHES_MAX - 1)])
+  }
+
+  #findInStretches(queue: ConsumeQueue, queueOffset: number): boolean {
+    for (const stretch of this.#stretches.get(queue) ?? NO_STRETCHES) {
+      const block = queueOffset >= stretch.from && queueOffset < stretch.end && this.#cache.find(stretch.key)
+      const entry = block && takeFrom(queue, block, stretch, queueOffset)
+      if (!block || !entry) continue
+      const slot = stretch.nextSlot - 1
+      return this.#setSpan(
+        entry,
+        block.buffer,
+        (slot - blockStart(queue, slot)) * CQ_ENTRY_BYTES,
+        stretch.endSlot - slot,
+      )
+    }
+    return false
+  }
+
+  /** The slot at which a sequential reader continues. */
+  #slotNear(queue: ConsumeQueue, queueOffset: number): number | undefined {
+    return this.#stretches.get(queue)?.find(({ end }) => end === queueOffset)?.endSlot
+  }
+
+  /** The other parameters are for `following`. */
+  #setSpan(entry: QueueEntry, buffer: Buffer = this.#span, at = 0, count = 1): true {
+    this.#spans.foundBuffer = buffer
+    this.#spans.foundAt = at
+    this.#spans.foundCount = count
+    putEntry(this.#spanView, 0, entry.physicalOffset, entry.bytes, entry.tagsCode)
+    this.foundSpan = entry
+    this.#foundBlock = undefined
+    this.foundBuffer = this.#span
+    this.foundAt = 0
+    this.foundCount = 1
+    return true
   }
 
   /**
@@ -147,9 +283,9 @@ export class QueueReads {
    */
   #blockOf(
     queue: ConsumeQueue,
-    queueOffset: number,
+    slot: number,
   ): { key: number; start: number; bytes: number; flushedEnd: number } {
-    const first = blockStart(queue, queueOffset)
+    const first = blockStart(queue, slot)
     const start = first * CQ_ENTRY_BYTES
     const toFileEnd = queue.files.startOf(start) + queue.files.fileBytes - start
     const bytes = Math.min(BLOCK_ENTRIES * CQ_ENTRY_BYTES, toFileEnd)
@@ -161,9 +297,38 @@ export class QueueReads {
   }
 }
 
-/** First entry of the block that contains an entry. Each file begins with a new block. */
-function blockStart(queue: ConsumeQueue, queueOffset: number): number {
-  const fileEntries = queue.files.fileBytes / CQ_ENTRY_BYTES
-  const within = queueOffset % fileEntries
-  return queueOffset - (within % BLOCK_ENTRIES)
+/** First slot of the block that contains a slot. Each file begins with a new block. */
+function blockStart(queue: ConsumeQueue, slot: number): number {
+  return slot - ((slot % queue.entries.fileSlots) % BLOCK_ENTRIES)
+}
+
+function hasNumbered(buffer: Buffer, bytes: number): boolean {
+  return plainCount(buffer, 0, bytes) < Math.floor(bytes / CQ_ENTRY_BYTES)
+}
+
+/** @returns undefined for an empty slot */
+function entryIn(queue: ConsumeQueue, { buffer, bytes }: Block, slot: number): QueueEntry | undefined {
+  const at = (slot - blockStart(queue, slot)) * CQ_ENTRY_BYTES
+  const isThere = at + CQ_ENTRY_BYTES <= bytes && int32At(buffer, at + 8) > 0
+  return isThere ? queue.entries.decode(buffer, at, slot) : undefined
+}
+
+/** @returns undefined if the block was loaded again with other entries */
+function takeFrom(
+  queue: ConsumeQueue,
+  block: Block,
+  stretch: Stretch,
+  queueOffset: number,
+): QueueEntry | undefined {
+  let slot = Math.min(stretch.nextSlot, stretch.endSlot - 1)
+  let entry = entryIn(queue, block, slot)
+  if (!entry || !covers(entry, queueOffset)) {
+    slot = firstIndex(stretch.firstSlot, stretch.endSlot - 1, (each) => {
+      const other = entryIn(queue, block, each)
+      return !other || endOf(other) > queueOffset
+    })
+    entry = entryIn(queue, block, slot)
+  }
+  stretch.nextSlot = slot + 1
+  return entry && covers(entry, queueOffset) ? entry : undefined
 }

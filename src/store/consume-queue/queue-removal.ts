@@ -6,7 +6,8 @@ import { isInSequence } from '../files/file-folders.ts'
 import type { FileSequence } from '../files/file-sequence.ts'
 import type { HandlePool } from '../files/handle-pool.ts'
 import type { ConsumeQueue, QueueLog } from './consume-queue.ts'
-import { CQ_ENTRY_BYTES, entryAt, FILLER_SIZE, type QueueEntry } from './queue-entry.ts'
+import { isNumbered } from './entry-slots.ts'
+import { CQ_ENTRY_BYTES, type EntryFields, entryAt, FILLER_SIZE } from './queue-entry.ts'
 import type { QueueFolders } from './queue-folders.ts'
 import { UnreadableQueueError } from './unreadable-queues.ts'
 
@@ -119,7 +120,7 @@ export class QueueRemoval {
     if (name === undefined) return true
     const file = this.#handles.use(`${dir}/${name}`)
     const buffer = Buffer.alloc(CQ_ENTRY_BYTES)
-    const entryOf = (index: number): QueueEntry => {
+    const entryOf = (index: number): EntryFields => {
       file.readSync(buffer, index * CQ_ENTRY_BYTES)
       return entryAt(buffer, 0)
     }
@@ -201,7 +202,9 @@ function hasExpiredFile(files: FileSequence, logMinOffset: number): boolean {
   const entries = Buffer.alloc(2 * CQ_ENTRY_BYTES)
   files.readSync(entries, files.firstOffset + files.fileBytes - CQ_ENTRY_BYTES)
   const [last, next] = [entryAt(entries, 0), entryAt(entries, CQ_ENTRY_BYTES)]
-  // an entry of zeros is damaged, so the other one decides
+  // a batch can begin in the first file
+  if (isNumbered(entries, CQ_ENTRY_BYTES) && next.physicalOffset >= logMinOffset) return false
+  // a slot of zeros is damaged or unused, so the other one decides
   if (last.bytes <= 0 && next.bytes <= 0) return false
   const isLastExpired = last.bytes <= 0 || last.physicalOffset + last.bytes <= logMinOffset
   return isLastExpired && (next.bytes <= 0 || next.physicalOffset <= logMinOffset)

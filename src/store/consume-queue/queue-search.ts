@@ -1,19 +1,27 @@
 /** Reads single entries of a queue, and finds its start and its end among entries that may be damaged. */
 import { firstIndex } from '../../base/first-index.ts'
 import type { FileSequence } from '../files/file-sequence.ts'
-import { CQ_ENTRY_BYTES, EXPIRED_SIZE, entryAt, FILLER_SIZE, type QueueEntry } from './queue-entry.ts'
+import type { EntryFiles } from './entry-files.ts'
+import {
+  CQ_ENTRY_BYTES,
+  type EntryFields,
+  EXPIRED_SIZE,
+  endOf,
+  entryAt,
+  FILLER_SIZE,
+  type QueueEntry,
+} from './queue-entry.ts'
 import type { QueueTail } from './queue-tail.ts'
 
 /** Number of entries read to look beyond a lost page. More than a page of a file has. */
 const PAGE_ENTRIES = 256
-
-const scratch = Buffer.alloc(CQ_ENTRY_BYTES)
 
 /** Larger than the sectors that a disk typically loses at once. */
 const nearby = Buffer.alloc(1024 * CQ_ENTRY_BYTES)
 
 interface Queue {
   readonly files: FileSequence
+  readonly entries: EntryFiles
   readonly tail: QueueTail
   readonly maxOffset: number
 }
@@ -28,19 +36,13 @@ export function beginOf({ files, tail }: Queue): number {
   return files.isEmpty ? tail.from : files.firstOffset / CQ_ENTRY_BYTES
 }
 
-export function entryInFile({ files }: Queue, index: number): QueueEntry | undefined {
-  return files.readSync(scratch, index * CQ_ENTRY_BYTES) === CQ_ENTRY_BYTES ? entryAt(scratch, 0) : undefined
-}
-
 /** Reads an entry from memory or file. */
 export function entryOf(queue: Queue, index: number): QueueEntry | undefined {
-  if (index < queue.tail.from) return entryInFile(queue, index)
-  queue.tail.copyTo(scratch, index)
-  return entryAt(scratch, 0)
+  return index < queue.tail.from ? queue.entries.at(index) : queue.tail.entry(index)
 }
 
 /** Whether this is a filler, or an entry that points before the end of the log. */
-export function isPossible(entry: QueueEntry | undefined, log: Log): boolean {
+export function isPossible(entry: EntryFields | undefined, log: Log): boolean {
   if (!entry || entry.bytes <= 0 || entry.physicalOffset < 0) return false
   return entry.bytes === FILLER_SIZE || entry.physicalOffset + entry.bytes <= log.confirmedEnd
 }
@@ -49,11 +51,11 @@ export function isPossible(entry: QueueEntry | undefined, log: Log): boolean {
  * End offset of the last entry in the files that points into the log. There are no gaps between
  * entries, except where a power loss has damaged them: these come after all durable ones and are
  * dispatched again.
- * @param isHeld whether the record of the entry at an index is, or was, in the log
+ * @param isHeld whether the record of an entry is, or was, in the log
  */
-export function findEnd(queue: Queue, log: Log, isHeld: (index: number) => boolean): number {
-  const { files } = queue
-  const isEnd = (index: number): boolean => !isPossible(entryInFile(queue, index), log)
+export function findEnd(queue: Queue, log: Log, isHeld: (entry: QueueEntry | undefined) => boolean): number {
+  const { entries, files } = queue
+  const isEnd = (slot: number): boolean => !isPossible(entries.inSlot(slot), log)
   for (let i = files.fileCount - 1; i >= 0; i--) {
     const first = (files.starts[i] as number) / CQ_ENTRY_BYTES
     const fileEnd = first + files.fileBytes / CQ_ENTRY_BYTES
@@ -61,10 +63,10 @@ export function findEnd(queue: Queue, log: Log, isHeld: (index: number) => boole
     // entries that the disk has replaced with zeros look like the end
     while (end < fileEnd) {
       const next = nextInPage(queue, log, end, fileEnd)
-      if (next === undefined || !isHeld(next)) break
+      if (next === undefined || !isHeld(entries.inSlot(next))) break
       end = firstIndex(next, fileEnd, isEnd)
     }
-    if (end > first) return end
+    if (end > first) return Math.min(offsetAfter(queue, first, end), fileEnd)
   }
   return files.firstOffset / CQ_ENTRY_BYTES
 }
@@ -72,7 +74,7 @@ export function findEnd(queue: Queue, log: Log, isHeld: (index: number) => boole
 /** First offset whose message is still in the log, else `maxOffset`. */
 export function findStart(queue: Queue, log: Log): number {
   const begin = beginOf(queue)
-  const isKept = (entry: QueueEntry | undefined): boolean =>
+  const isKept = (entry: EntryFields | undefined): boolean =>
     entry !== undefined && entry.bytes !== FILLER_SIZE && entry.physicalOffset >= log.minOffset
   const firstKept = (end: number): number => firstIndex(begin, end, (index) => isKept(entryOf(queue, index)))
   let min = firstKept(queue.maxOffset)
@@ -87,6 +89,16 @@ export function findStart(queue: Queue, log: Log): number {
   })
 }
 
+/** Queue offset after these slots of a file. If the last entry is out of order, it counts for one offset. */
+function offsetAfter({ entries, files }: Queue, first: number, end: number): number {
+  const from = Math.max(first, end - 2)
+  const read = nearby.subarray(0, (end - from) * CQ_ENTRY_BYTES).fill(0)
+  files.readSync(read, from * CQ_ENTRY_BYTES)
+  const before = endOf(entries.decode(read, 0, from))
+  const last = endOf(entries.decode(read, read.length - CQ_ENTRY_BYTES, end - 1))
+  return last < before ? before + 1 : last
+}
+
 /** Index of the next possible entry after this one, before `end` and within a page. */
 function nextInPage({ files }: Queue, log: Log, index: number, end: number): number | undefined {
   // queues are opened often, and a lost page is the usual damage, so that reading more is not
@@ -99,7 +111,7 @@ function nextInPage({ files }: Queue, log: Log, index: number, end: number): num
 }
 
 /** Returns the entry at this index, or the next possible one if the disk has damaged it. */
-function entryNear(queue: Queue, log: Log, index: number): QueueEntry | undefined {
+function entryNear(queue: Queue, log: Log, index: number): EntryFields | undefined {
   const { files, tail } = queue
   const entry = entryOf(queue, index)
   if (!entry || isPossible(entry, log)) return entry
@@ -116,6 +128,6 @@ function entryNear(queue: Queue, log: Log, index: number): QueueEntry | undefine
 function isOutOfOrder(queue: Queue, log: Log, index: number): boolean {
   const entry = entryOf(queue, index)
   if (!entry || entry.bytes <= EXPIRED_SIZE || entry.bytes === FILLER_SIZE) return false
-  const before = entryOf(queue, index - 1)
+  const before = entryOf(queue, entry.queueOffset - 1)
   return before !== undefined && isPossible(before, log) && before.physicalOffset > entry.physicalOffset
 }

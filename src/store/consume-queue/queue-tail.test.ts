@@ -9,9 +9,8 @@ function filled(from: number): QueueTail {
   const tail = new QueueTail()
   tail.clear(from)
   for (let end = from; end < from + 300; end++) {
-    if (end - tail.from === tail.capacity) tail.grow(end)
-    tail.put(end, 1000 + end, 100, 7)
-    if (end % 23 === 0) tail.from = Math.max(tail.from, end - 5)
+    tail.push(end, 1000 + end, 100, 7, 1)
+    if (end % 23 === 0) tail.keepLast(6)
   }
   return tail
 }

@@ -1,12 +1,20 @@
 import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
 import { viewOf } from '../../protocol/bytes/byte-view.ts'
-import { CQ_ENTRY_BYTES, FILLER_SIZE, putEntry } from './queue-entry.ts'
+import {
+  ANY_TAG,
+  CQ_ENTRY_BYTES,
+  endOf,
+  FILLER_SIZE,
+  lostEntry,
+  putEntry,
+  type QueueEntry,
+} from './queue-entry.ts'
 
 const ENTRIES_MIN = 16
 
 /**
- * The newest entries of a queue in memory: a ring in which entry i is at position (i modulo
- * capacity). Uses no memory when empty.
+ * The newest entries of a queue in memory: a ring in which entry i is at position (i modulo capacity). Until the first
+ * batch, the index of an entry is its queue offset. Uses no memory when empty.
  */
 export class QueueTail {
   /** Memory of the ring; `byteOf` returns the position of an entry. */
@@ -14,20 +22,36 @@ export class QueueTail {
   #view = EMPTY_VIEW
   /** Number of entries that fit. */
   capacity = 0
-  /** Queue offset of the first entry in the ring. */
+  /** First queue offset in the ring. */
   from = 0
+  /** Indexes of the first entry, and after the last one. */
+  #head = 0
+  #next = 0
+  /** The first offset and the end offset of each entry, from the first batch on. */
+  #spans: Float64Array | undefined
+
+  get hasBatches(): boolean {
+    return this.#spans !== undefined
+  }
+
+  get isFull(): boolean {
+    return this.#next - this.#head === this.capacity
+  }
 
   byteOf(queueOffset: number): number {
-    return (queueOffset % this.capacity) * CQ_ENTRY_BYTES
+    return (this.#indexOf(queueOffset) % this.capacity) * CQ_ENTRY_BYTES
   }
 
-  put(queueOffset: number, physicalOffset: number, bytes: number, tagsCode: number): void {
-    putEntry(this.#view, this.byteOf(queueOffset), physicalOffset, bytes, tagsCode)
+  /** Adds an entry after the last one. */
+  push(queueOffset: number, physicalOffset: number, bytes: number, tagsCode: number, count: number): void {
+    if (this.isFull) this.#grow()
+    this.#put(this.#next, queueOffset, physicalOffset, bytes, tagsCode, count)
+    this.#next++
   }
 
-  copyTo(target: Buffer, queueOffset: number): void {
-    const at = this.byteOf(queueOffset)
-    this.buffer.copy(target, 0, at, at + CQ_ENTRY_BYTES)
+  /** Returns the entry that covers an offset. */
+  entry(queueOffset: number): QueueEntry {
+    return this.#entryAt(this.#indexOf(queueOffset))
   }
 
   /** Log offset of the record of an entry. */
@@ -41,37 +65,177 @@ export class QueueTail {
     return int64At(this.buffer, at) + int32At(this.buffer, at + 8)
   }
 
+  /** Number of entries from an offset on. */
+  countFrom(queueOffset: number): number {
+    return this.#next - this.#indexOf(queueOffset)
+  }
+
+  /** Queue offset after at most `countMax` entries from an offset on. */
+  endAfter(queueOffset: number, countMax: number): number {
+    return this.#endAt(Math.min(this.#indexOf(queueOffset) + countMax, this.#next) - 1)
+  }
+
+  /** Drops all but the newest entries. */
+  keepLast(count: number): void {
+    this.#head = Math.max(this.#head, this.#next - count)
+    this.from = Math.max(this.from, this.#entryAt(this.#head).queueOffset)
+  }
+
+  /** Drops the entries that end after this offset. */
+  cutTo(end: number): void {
+    if (end <= this.from) this.clear(end)
+    else this.#next = this.#indexOf(end)
+  }
+
+  /** Overwrites the entries of the offsets that `entry` covers. */
+  replace(entry: QueueEntry): void {
+    const { bytes, count, physicalOffset, queueOffset, tagsCode } = entry
+    const from = Math.max(queueOffset, this.from)
+    const end = Math.min(endOf(entry), this.#end)
+    if (from >= end) return
+    if (this.entry(from).queueOffset < queueOffset) this.#split(from)
+    if (endOf(this.entry(end - 1)) > end) this.#split(end - 1)
+    const after = this.#indexOf(end)
+    for (let index = this.#indexOf(from); index < after; index++)
+      this.#put(index, queueOffset, physicalOffset, bytes, tagsCode, count)
+  }
+
   /**
-   * Enlarges the ring and keeps its entries.
-   * @param end queue offset after the last entry
-   * @param from first offset to make room for. Default: that of the first entry. Offsets in between
-   *   get filler entries, which the caller replaces
+   * Lets the ring begin at an earlier offset. Offsets without an entry get fillers.
+   * @param entries a later one replaces an earlier one with the same offsets
    */
-  grow(end: number, from: number = this.from): void {
-    let capacity = Math.max(ENTRIES_MIN, this.capacity * 4)
-    while (capacity <= end - from) capacity *= 4
-    const grown = Buffer.allocUnsafeSlow(capacity * CQ_ENTRY_BYTES)
-    // copies ranges that are contiguous in both rings
-    for (let index = this.from; index < end; ) {
-      const before = index % this.capacity
-      const count = Math.min(end - index, this.capacity - before, capacity - (index % capacity))
-      const at = before * CQ_ENTRY_BYTES
-      this.buffer.copy(grown, (index % capacity) * CQ_ENTRY_BYTES, at, at + count * CQ_ENTRY_BYTES)
-      index += count
-    }
-    this.buffer = grown
-    this.#view = viewOf(grown)
-    this.capacity = capacity
-    for (let index = from; index < this.from; index++) this.put(index, 0, FILLER_SIZE, 0)
-    this.from = from
+  extendBack(from: number, entries: Iterable<QueueEntry>): void {
+    const longer = new QueueTail()
+    longer.clear(from)
+    for (const entry of entries) longer.#set(entry)
+    longer.#fillTo(this.from)
+    for (let index = this.#head; index < this.#next; index++) longer.#set(this.#entryAt(index))
+    this.#adopt(longer)
   }
 
   /** Frees the memory. The next entry will be `from`. */
   clear(from: number): void {
     this.buffer = EMPTY
     this.#view = EMPTY_VIEW
+    this.#spans = undefined
     this.capacity = 0
     this.from = from
+    this.#head = from
+    this.#next = from
+  }
+
+  get #end(): number {
+    return this.#endAt(this.#next - 1)
+  }
+
+  #endAt(index: number): number {
+    if (index < this.#head) return this.from
+    return this.#spans ? (this.#spans[2 * (index % this.capacity) + 1] as number) : index + 1
+  }
+
+  /** Index of the first entry that ends after an offset. */
+  #indexOf(queueOffset: number): number {
+    if (!this.#spans) return queueOffset
+    let low = this.#head
+    let high = this.#next
+    // most readers are at the last entry
+    for (let middle = Math.max(low, high - 2); low < high; middle = Math.floor((low + high) / 2)) {
+      if (this.#endAt(middle) > queueOffset) high = middle
+      else low = middle + 1
+    }
+    return low
+  }
+
+  #entryAt(index: number): QueueEntry {
+    const { buffer } = this
+    const place = index % this.capacity
+    const at = place * CQ_ENTRY_BYTES
+    const queueOffset = this.#spans?.[2 * place] ?? index
+    return {
+      physicalOffset: int64At(buffer, at),
+      bytes: int32At(buffer, at + 8),
+      tagsCode: int64At(buffer, at + 12),
+      queueOffset,
+      count: this.#endAt(index) - queueOffset,
+    }
+  }
+
+  #put(
+    index: number,
+    first: number,
+    physicalOffset: number,
+    bytes: number,
+    tagsCode: number,
+    count: number,
+  ): void {
+    const place = index % this.capacity
+    if (tagsCode === ANY_TAG) this.#spans ??= this.#spansFor(this.capacity)
+    putEntry(this.#view, place * CQ_ENTRY_BYTES, physicalOffset, bytes, tagsCode)
+    if (!this.#spans) return
+    this.#spans[2 * place] = first
+    this.#spans[2 * place + 1] = first + count
+  }
+
+  #spansFor(capacity: number): Float64Array {
+    const spans = new Float64Array(2 * capacity)
+    for (let index = this.#head; index < this.#next; index++) {
+      spans[2 * (index % capacity)] = this.#spans?.[2 * (index % this.capacity)] ?? index
+      spans[2 * (index % capacity) + 1] = this.#endAt(index)
+    }
+    return spans
+  }
+
+  #grow(): void {
+    const capacity = Math.max(ENTRIES_MIN, this.capacity * 4)
+    const grown = Buffer.allocUnsafeSlow(capacity * CQ_ENTRY_BYTES)
+    // copies ranges that are contiguous in both rings
+    for (let index = this.#head; index < this.#next; ) {
+      const before = index % this.capacity
+      const count = Math.min(this.#next - index, this.capacity - before, capacity - (index % capacity))
+      const at = before * CQ_ENTRY_BYTES
+      this.buffer.copy(grown, (index % capacity) * CQ_ENTRY_BYTES, at, at + count * CQ_ENTRY_BYTES)
+      index += count
+    }
+    this.#spans &&= this.#spansFor(capacity)
+    this.buffer = grown
+    this.#view = viewOf(grown)
+    this.capacity = capacity
+  }
+
+  #fillTo(end: number): void {
+    while (this.#end < end) this.push(this.#end, 0, FILLER_SIZE, 0, 1)
+  }
+
+  #set(entry: QueueEntry): void {
+    const { bytes, count, physicalOffset, queueOffset, tagsCode } = entry
+    this.#fillTo(queueOffset)
+    if (queueOffset === this.#end) this.push(queueOffset, physicalOffset, bytes, tagsCode, count)
+    else {
+      this.#fillTo(endOf(entry))
+      this.replace(entry)
+    }
+  }
+
+  /** Replaces the wrong entry of a batch with a lost entry for each of its offsets. */
+  #split(queueOffset: number): void {
+    const wrongEnd = endOf(this.entry(queueOffset))
+    const split = new QueueTail()
+    split.clear(this.from)
+    while (split.#end < this.#end) {
+      const entry = this.entry(split.#end)
+      split.#set(endOf(entry) === wrongEnd ? lostEntry(split.#end) : entry)
+    }
+    this.#adopt(split)
+  }
+
+  #adopt(other: QueueTail): void {
+    this.buffer = other.buffer
+    this.#view = other.#view
+    this.#spans = other.#spans
+    this.capacity = other.capacity
+    this.from = other.from
+    this.#head = other.#head
+    this.#next = other.#next
   }
 }
 

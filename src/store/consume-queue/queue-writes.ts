@@ -2,7 +2,7 @@ import { errnoOf } from '../../base/errors.ts'
 import type { Disk } from '../../base/host.ts'
 import type { WorkSlices } from '../../base/work-slices.ts'
 import type { ConsumeQueue } from './consume-queue.ts'
-import type { QueueEntry } from './queue-entry.ts'
+import { endOf, type QueueEntry } from './queue-entry.ts'
 import type { QueueFolders } from './queue-folders.ts'
 import type { QueueReads } from './queue-reads.ts'
 
@@ -77,12 +77,12 @@ export class QueueWrites {
       return queue.flush(countMax)
     } finally {
       if (queue.hasUnflushed && !queue.isDeleted) this.#dirty.add(queue)
-      if (queue.isNew) {
-        queue.isNew = false
+      if (queue.entries.isNew) {
+        queue.entries.isNew = false
         this.#newQueues.push(queue)
         this.noteDir(queue)
       }
-      if (queue.hasUnsynced) this.#unsynced.add(queue)
+      if (queue.entries.hasUnsynced) this.#unsynced.add(queue)
     }
   }
 
@@ -144,17 +144,17 @@ export class QueueWrites {
       }
       throw error
     }
-    if (!queue.hasUnsynced) this.#unsynced.delete(queue)
+    if (!queue.entries.hasUnsynced) this.#unsynced.delete(queue)
   }
 
   /**
    * Rewrites an entry that the disk has damaged.
    * @throws the disk's error
    */
-  repair(queue: ConsumeQueue, queueOffset: number, entry: QueueEntry): void {
+  repair(queue: ConsumeQueue, entry: QueueEntry): void {
     if (queue.isDeleted) return
-    queue.repair(queueOffset, entry)
-    this.#reads.forgetRead(queue, queueOffset)
+    queue.repair(entry)
+    this.#reads.forgetRead(queue, entry.queueOffset, endOf(entry))
     this.#unsynced.add(queue)
   }
 

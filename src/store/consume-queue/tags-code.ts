@@ -1,7 +1,9 @@
 import { javaHashCodeOfUtf8 } from '../../protocol/bytes/java-hash.ts'
 import type { PropertyScan } from '../../protocol/message/property-scan.ts'
+import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
 import type { DelayLevels } from './delay-levels.ts'
+import { ANY_TAG } from './queue-entry.ts'
 
 /** Computes the third field of a queue entry (docs/protocol/storage.md#queue-entry). */
 export class TagsCode {
@@ -20,6 +22,11 @@ export class TagsCode {
       if (level > 0) return storedMs + this.#delayLevels.delayMs(level)
     }
     return tagsHashOf(properties)
+  }
+
+  /** Like `of`, for a stored record, which may be a batch. */
+  ofRecord(topic: string, properties: PropertyScan, record: RecordScan): number {
+    return record.isBatch ? ANY_TAG : this.of(topic, properties, record.storeTimestampMs)
   }
 }
 

@@ -8,6 +8,7 @@ import type { LogHoles } from '../commit-log/log-holes.ts'
 import { LogWalk } from '../commit-log/log-walk.ts'
 import { lastWhole } from '../commit-log/whole-records.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
+import { entryFor } from '../consume-queue/queue-entry.ts'
 import type { TopicDeletions } from '../consume-queue/topic-deletions.ts'
 import type { Redispatch } from '../dispatch/redispatch.ts'
 import type { BlockCache } from '../files/block-cache.ts'
@@ -158,11 +159,10 @@ export class LogMender {
     const first = lastWhole(files, from, Number.POSITIVE_INFINITY)?.at ?? files.startOf(from)
     const walk = new LogWalk(files, first, passAll(end), PATCH_BYTES)
     while (walk.end < end && walk.next() && walk.record.physicalOffset < end) {
-      const { bytes, physicalOffset, queueOffset, storeTimestampMs } = walk.record
+      const { physicalOffset, storeTimestampMs } = walk.record
       const isDeleted = physicalOffset < (deletions.all.get(walk.record.topic) ?? 0)
       const { queue, tagsCode } = redispatch.copied(walk.record, isDeleted)
-      if (queue && restoreEntry(queues, queue, queueOffset, { physicalOffset, bytes, tagsCode }))
-        this.#hasNewEntries = true
+      if (queue && restoreEntry(queues, queue, entryFor(walk.record, tagsCode))) this.#hasNewEntries = true
       pipeline.confirmedMs = Math.max(pipeline.confirmedMs, storeTimestampMs)
       if (walk.end === pipeline.confirmedEnd) pipeline.confirmedRecordAt = physicalOffset
     }

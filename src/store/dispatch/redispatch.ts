@@ -1,13 +1,12 @@
 import { PRODUCER_MARK } from '../../protocol/message/producer-mark.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
-import { RECORD_BYTES_MIN } from '../../protocol/message/record-draft.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import { TOPIC_QUEUES_MAX } from '../../protocol/model/topic-config.ts'
 import { type LogGap, passAll } from '../commit-log/log-gap.ts'
 import { LogWalk } from '../commit-log/log-walk.ts'
 import type { ConsumeQueue, EntryRange } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
-import type { QueueEntry } from '../consume-queue/queue-entry.ts'
+import { endOf, entryFor, type QueueEntry } from '../consume-queue/queue-entry.ts'
 import { isFolderName } from '../consume-queue/queue-folders.ts'
 import type { TagsCode } from '../consume-queue/tags-code.ts'
 import type { FileSequence } from '../files/file-sequence.ts'
@@ -39,14 +38,6 @@ export interface CopiedEntry {
   queue: ConsumeQueue | undefined
   tagsCode: number
   readonly keys: IndexKeys
-}
-
-/**
- * Maximum number of records between two offsets of the log. A queue offset that is further ahead of
- * its queue is considered damaged.
- */
-function mostBetween(lastRecordAt: number, physicalOffset: number): number {
-  return (physicalOffset - Math.max(lastRecordAt, 0)) / RECORD_BYTES_MIN
 }
 
 const NONE_DELETED: ReadonlyMap<string, number> = new Map()
@@ -102,6 +93,7 @@ export class Redispatch {
     if (record.physicalOffset < (rules.deletedTopics.get(name) ?? 0)) return
     const { queueId, queueOffset } = record
     const tagsCode = this.#tagsCodeOf(record, name)
+    if (record.isBatch) this.#queues.hasBatches = true
     const isPossible = this.#canHaveQueues && queueId >= 0 && queueId < TOPIC_QUEUES_MAX
     if (!isPossible || rules.misplaced.has(record.physicalOffset)) {
       this.#strays.add(placed(undefined, record, tagsCode))
@@ -121,10 +113,13 @@ export class Redispatch {
    */
   #isTurnOf(queue: ConsumeQueue, record: Placed, rules: RedispatchRules): boolean {
     const { physicalOffset, queueOffset } = record
-    const before = this.#strays.follow(queue, record, rules.gaps)
+    const { offsetBytesMin } = this.#queues
+    const before = this.#strays.follow(queue, record, rules.gaps, offsetBytesMin)
     if (before) this.#append(queue, before, before.tagsCode, rules)
     const ahead = queueOffset - queue.maxOffset
-    if (ahead > 0 && ahead > mostBetween(queue.lastRecordAt, physicalOffset)) this.#strays.add(record)
+    // the queue offset is damaged if the log has no room for the missing messages
+    const aheadMax = (physicalOffset - Math.max(queue.lastRecordAt, 0)) / offsetBytesMin
+    if (ahead > 0 && ahead > aheadMax) this.#strays.add(record)
     else if (ahead !== 0) this.#strays.wait(queue, record)
     return ahead === 0
   }
@@ -132,7 +127,7 @@ export class Redispatch {
   /** @throws QueueGap */
   #append(
     queue: ConsumeQueue,
-    { bytes, physicalOffset, queueOffset, storeTimestampMs }: Omit<Placed, 'queue' | 'tagsCode'>,
+    { bytes, count, physicalOffset, queueOffset, storeTimestampMs }: Omit<Placed, 'queue' | 'tagsCode'>,
     tagsCode: number,
     { gaps, isWholeLog, onJump }: RedispatchRules,
   ): void {
@@ -150,15 +145,16 @@ export class Redispatch {
         })
     }
     // two records claim this offset, and the queue continues after the second
-    const other = queueOffset > 0 && queueOffset === maxOffset - 1 ? queue.entrySync(queueOffset) : undefined
+    const other = queueOffset > 0 && queueOffset < maxOffset ? queue.entrySync(queueOffset) : undefined
     if (
-      other &&
+      other?.queueOffset === queueOffset &&
+      endOf(other) === maxOffset &&
       other.physicalOffset > this.#firstRecordAt &&
       other.physicalOffset !== physicalOffset &&
       !isIn(gaps, other)
     )
-      this.#strays.add({ queue, queueOffset, storeTimestampMs, ...other })
-    queue.appendAgain(queueOffset, physicalOffset, bytes, tagsCode)
+      this.#strays.add({ queue, storeTimestampMs, ...other })
+    queue.appendAgain(queueOffset, physicalOffset, bytes, tagsCode, count)
     queue.lastStoreTimestampMs = storeTimestampMs
     this.#queues.markDirty(queue)
   }
@@ -174,9 +170,10 @@ export class Redispatch {
       const entry = queueOffset < end ? queue?.entrySync(queueOffset) : undefined
       const isThere = entry?.physicalOffset === physicalOffset
       // a queue that was completed from the log already has this record and later ones
-      if (isThere && queueOffset + 1 < end) continue
+      if (isThere && endOf(record) < end) continue
+      const isLast = endOf(record) === end || (entry !== undefined && endOf(entry) === end)
       // a topic that was deleted and created again begins at 0; a damaged record is replaced
-      const isFree = isThere || queueOffset === 0 || (queueOffset + 1 === end && isIn(rules.gaps, entry))
+      const isFree = isThere || queueOffset === 0 || (isLast && isIn(rules.gaps, entry))
       if (!queue || (queueOffset < end && !isFree)) this.#strays.add(record)
       else this.#append(queue, record, record.tagsCode, rules)
     }
@@ -188,9 +185,9 @@ export class Redispatch {
    * @returns the places of misplaced records
    */
   #settleStrays({ fileBytes, gaps }: RedispatchRules): LogGap[] {
-    for (const { queue, queueOffset, ...entry } of this.#strays.fillings(gaps, fileBytes)) {
-      queue.doubt(queueOffset)
-      this.#queues.writes.repair(queue, queueOffset, entry)
+    for (const { queue, ...entry } of this.#strays.fillings(gaps, fileBytes)) {
+      queue.doubt(entry.queueOffset)
+      this.#queues.writes.repair(queue, entry)
     }
     return this.#strays.found.map(({ bytes, physicalOffset, queue, queueOffset }) => {
       if (queue) this.#queues.discard(queue)
@@ -211,7 +208,7 @@ export class Redispatch {
     const queue = this.#canHaveQueues ? this.#queues.existing(topic, record.queueId) : undefined
     if (!queue) return
     if (queue.maxOffset !== record.queueOffset && !this.#strays.isExpected(queue, record.queueOffset)) return
-    queue.doubt(record.queueOffset)
+    queue.doubt(endOf(record) - 1)
     this.queue(record, rules)
   }
 
@@ -260,24 +257,30 @@ export class Redispatch {
   }
 
   /** Loads entries that a queue has dropped back into its memory. */
-  recall(queue: ConsumeQueue, files: FileSequence, { first, end, from, to }: EntryRange): void {
-    queue.tail.grow(queue.maxOffset, first)
+  recall(queue: ConsumeQueue, files: FileSequence, range: EntryRange): void {
+    // if the topic was deleted since, newer records replace older ones
+    queue.tail.extendBack(range.first, this.#entriesIn(queue, files, range))
+  }
+
+  *#entriesIn(
+    queue: ConsumeQueue,
+    files: FileSequence,
+    { first, end, from, to }: EntryRange,
+  ): Generator<QueueEntry> {
     const walk = new LogWalk(files, Math.max(from, files.firstOffset), passAll(to))
     while (walk.end < to && walk.next()) {
-      const { queueOffset, physicalOffset, bytes } = walk.record
-      if (queueOffset < first || queueOffset >= end) continue
-      const tagsCode = this.tagsCodeIn(queue, walk.record)
-      // if the topic was deleted since, newer records replace older ones
-      if (tagsCode !== undefined) queue.tail.put(queueOffset, physicalOffset, bytes, tagsCode)
+      const entry =
+        endOf(walk.record) > first && endOf(walk.record) <= end && this.entryIn(queue, walk.record)
+      if (entry) yield entry
     }
   }
 
-  /** Tags code of a record's entry in a queue; undefined if the record does not belong to it. */
-  tagsCodeIn(queue: ConsumeQueue, record: RecordScan): number | undefined {
+  /** A record's entry in a queue; undefined if the record does not belong to it. */
+  entryIn(queue: ConsumeQueue, record: RecordScan): QueueEntry | undefined {
     const transaction = record.sysFlag & TRANSACTION_BITS
     if (record.queueId !== queue.queueId || transaction === PREPARED || transaction === ROLLED_BACK)
       return undefined
-    return record.topic === queue.topic ? this.#tagsCodeOf(record, queue.topic) : undefined
+    return record.topic === queue.topic ? entryFor(record, this.#tagsCodeOf(record, queue.topic)) : undefined
   }
 
   /**
@@ -299,14 +302,14 @@ export class Redispatch {
     const { queueId } = record
     if (isDeleted || transaction === PREPARED || queueId < 0 || queueId >= TOPIC_QUEUES_MAX) return entry
     entry.queue = this.#queues.queue(topic, queueId)
-    entry.tagsCode = this.#tagsCode.of(name, this.#properties, record.storeTimestampMs)
+    entry.tagsCode = this.#tagsCode.ofRecord(name, this.#properties, record)
     if (this.#properties.find(PRODUCER_MARK) >= 0) this.#onCopiedMark?.(entry.queue, record.queueOffset)
     return entry
   }
 
   #tagsCodeOf(record: RecordScan, topic: string): number {
     this.#properties.read(record.buffer, record.propertiesAt, record.propertiesEnd)
-    return this.#tagsCode.of(topic, this.#properties, record.storeTimestampMs)
+    return this.#tagsCode.ofRecord(topic, this.#properties, record)
   }
 
   /** Keys of the record. Valid until the next call. */
@@ -334,10 +337,10 @@ export class Redispatch {
 
 function placed(
   queue: ConsumeQueue | undefined,
-  { bytes, physicalOffset, queueOffset, storeTimestampMs }: RecordScan,
+  { bytes, count, physicalOffset, queueOffset, storeTimestampMs }: RecordScan,
   tagsCode: number,
 ): Placed {
-  return { queue, queueOffset, physicalOffset, bytes, storeTimestampMs, tagsCode }
+  return { queue, queueOffset, count, physicalOffset, bytes, storeTimestampMs, tagsCode }
 }
 
 /** Whether `[at, end)` of a buffer has these bytes. For a few bytes faster than `Buffer.compare`. */

@@ -1,25 +1,19 @@
 import { firstIndex } from '../../base/first-index.ts'
 import { pushAll } from '../../base/lists.ts'
-import { RECORD_BYTES_MIN } from '../../protocol/message/record-draft.ts'
 import type { LogGap } from '../commit-log/log-gap.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
-import type { QueueEntry } from '../consume-queue/queue-entry.ts'
+import { endOf, type QueueEntry } from '../consume-queue/queue-entry.ts'
 
 /** A record of the log, and the place that it claims. */
-export interface Placed {
+export interface Placed extends QueueEntry {
   /** Undefined if no such queue can exist. */
   readonly queue: ConsumeQueue | undefined
-  readonly queueOffset: number
-  readonly physicalOffset: number
-  readonly bytes: number
   readonly storeTimestampMs: number
-  readonly tagsCode: number
 }
 
 /** An entry for an offset of a queue without a message. */
 interface Filling extends QueueEntry {
   readonly queue: ConsumeQueue
-  readonly queueOffset: number
 }
 
 /**
@@ -59,29 +53,32 @@ export class Strays {
   /**
    * Called with the next record of a queue.
    * @param gaps damaged parts of the log so far: missing messages may have been there
+   * @param offsetBytesMin see `ConsumeQueueTable`
    * @returns the record that waited for it, if both belong to the queue
    */
   follow(
     queue: ConsumeQueue,
     { physicalOffset, queueOffset }: Pick<Placed, 'physicalOffset' | 'queueOffset'>,
     gaps: readonly LogGap[],
+    offsetBytesMin: number,
   ): Placed | undefined {
     const before = this.#waiting.get(queue)
     if (!before) return undefined
     this.#waiting.delete(queue)
-    const missing = queueOffset - before.queueOffset - 1
+    const missing = queueOffset - endOf(before)
     if (missing === 0) return before
     const lostBytes = gaps
       .filter(({ from }) => from > before.physicalOffset && from < physicalOffset)
       .reduce((sum, { from, end }) => sum + end - from, 0)
-    if (missing > 0 && missing <= lostBytes / RECORD_BYTES_MIN) return before
+    if (missing > 0 && missing <= lostBytes / offsetBytesMin) return before
     this.add(before)
     return undefined
   }
 
   /** Whether a record waits for the one with this offset. */
   isExpected(queue: ConsumeQueue, queueOffset: number): boolean {
-    return this.#waiting.get(queue)?.queueOffset === queueOffset - 1
+    const waiting = this.#waiting.get(queue)
+    return waiting !== undefined && endOf(waiting) === queueOffset
   }
 
   add(stray: Placed): void {
@@ -121,12 +118,16 @@ export class Strays {
       const next = gaps[firstIndex(0, gaps.length, (index) => (gaps[index]?.from ?? 0) > hole.from)]
       const damaged = next && next.end <= hole.to ? fillingOf(next, fileBytes) : undefined
       const strays = strayHoles.filter((each) => each.hole === hole).map(({ stray }) => stray)
-      for (let queueOffset = hole.first; queueOffset < hole.end; queueOffset++) {
+      for (let queueOffset = hole.first; queueOffset < hole.end; ) {
         const own = strays.findIndex((stray) => stray.queueOffset === queueOffset)
         const [stray] = strays.splice(Math.max(own, 0), 1)
-        const { bytes, physicalOffset } = stray ?? damaged ?? {}
-        if (physicalOffset === undefined || bytes === undefined) continue
-        yield { queue: hole.queue, queueOffset, physicalOffset, bytes, tagsCode: 0 }
+        const place = stray ?? damaged
+        for (
+          const end = Math.min(queueOffset + (stray?.count ?? 1), hole.end);
+          queueOffset < end;
+          queueOffset++
+        )
+          if (place) yield { ...place, queue: hole.queue, queueOffset, count: 1, tagsCode: 0 }
       }
     }
   }

@@ -81,8 +81,11 @@ export class EntryChecksums {
     this.#add(this.#startOf(group, group.entries.length), crcOf(group))
   }
 
-  /** Continues a group with entries from memory, and lists the groups that they complete. */
-  extend(open: OpenGroup, run: EntryRun, fileEntries: number): void {
+  /**
+   * Continues a group with entries from memory, and lists the groups that they complete.
+   * @param endsFile whether their file gets no further entries, even if it has room
+   */
+  extend(open: OpenGroup, run: EntryRun, fileEntries: number, endsFile = false): void {
     const { entries, first } = run
     const runEnd = first + entries.length / ENTRY_BYTES
     for (let from = first; from < runEnd; from = groupEnd(from, fileEntries)) {
@@ -91,7 +94,7 @@ export class EntryChecksums {
       open.next = Math.min(groupEnd(from, fileEntries), runEnd)
       const end = (open.next - first) * ENTRY_BYTES
       open.crc = bulkCrc(entries, (from - first) * ENTRY_BYTES, end, open.crc)
-      if (open.next === groupEnd(from, fileEntries)) this.#add(this.#startOf(run, end), open.crc)
+      if (endsFile || open.next === groupEnd(from, fileEntries)) this.#add(this.#startOf(run, end), open.crc)
     }
   }
 

@@ -4,7 +4,8 @@ import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { LogHoles } from '../commit-log/log-holes.ts'
 import type { LogReader } from '../commit-log/log-reader.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
-import { CQ_ENTRY_BYTES, entryAt, FILLER_SIZE, type QueueEntry } from '../consume-queue/queue-entry.ts'
+import { plainCount } from '../consume-queue/entry-slots.ts'
+import { CQ_ENTRY_BYTES, endOf, entryAt, FILLER_SIZE, type QueueEntry } from '../consume-queue/queue-entry.ts'
 import type { QuickReads } from '../files/quick-reads.ts'
 import { HEAD_BYTES, type RecordLookup, storedMsIn } from './record-lookup.ts'
 
@@ -36,28 +37,33 @@ export class AsyncLookup {
   /** @returns undefined when there is none */
   async entry(queue: ConsumeQueue, queueOffset: number): Promise<QueueEntry | undefined> {
     if (queueOffset < queue.logStart || queueOffset >= queue.tail.from) return queue.entrySync(queueOffset)
-    const at = queueOffset * CQ_ENTRY_BYTES
-    const bytes = await this.#read(queue.files, at, CQ_ENTRY_BYTES, Math.max(queue.lastRecordAt, 0))
-    return bytes && entryAt(bytes, 0)
+    const { found } = await queue.entries.search(queueOffset, (at) =>
+      this.#read(queue.files, at, CQ_ENTRY_BYTES, Math.max(queue.lastRecordAt, 0)),
+    )
+    return found ?? queue.entrySync(queueOffset)
   }
 
-  /** Sums the sizes of a few hundred records of a queue. It reads only their entries. */
+  /** Sums the sizes of a few hundred messages of a queue, with equal shares of a batch. It reads only entries. */
   async recordBytes(queue: ConsumeQueue, { count, from }: { from: number; count: number }): Promise<number> {
     const flushedBytes = Math.min(count, queue.tail.from - from) * CQ_ENTRY_BYTES
     const block =
       flushedBytes > 0
         ? await this.#read(queue.files, from * CQ_ENTRY_BYTES, flushedBytes, Math.max(queue.lastRecordAt, 0))
         : undefined
-    let sum = 0
-    for (let index = 0; index < count; index++) {
-      const at = index * CQ_ENTRY_BYTES
-      const offset = from + index
-      let found: QueueEntry | undefined
-      if (block && at < block.length) found = entryAt(block, at)
-      else if (offset >= queue.tail.from) found = queue.entrySync(offset)
-      // there is no block if the entries are in two files
-      else found = await this.entry(queue, offset)
-      if (found && found.bytes !== FILLER_SIZE) sum += found.bytes
+    const plainEnd = from + (block ? plainCount(block, 0, block.length) : 0)
+    let [sum, offset] = [0, from]
+    for (; block && offset < plainEnd; offset++) {
+      const { bytes } = entryAt(block, (offset - from) * CQ_ENTRY_BYTES)
+      if (bytes <= 0) break
+      if (bytes !== FILLER_SIZE) sum += bytes
+    }
+    // there is no block if the entries are in two files
+    while (offset < from + count) {
+      const found = offset >= queue.tail.from ? queue.entrySync(offset) : await this.entry(queue, offset)
+      const end = found ? Math.min(endOf(found), from + count) : offset + 1
+      if (found && found.bytes !== FILLER_SIZE)
+        sum += Math.round((found.bytes * (end - offset)) / found.count)
+      offset = end
     }
     return sum
   }

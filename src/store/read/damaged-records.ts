@@ -2,16 +2,14 @@ import type { Logger } from '../../base/host.ts'
 import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
 import { RecordCheck } from '../../protocol/message/record-check.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
+import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import { lacksSector } from '../commit-log/lacks-sector.ts'
-import { CQ_ENTRY_BYTES } from '../consume-queue/queue-entry.ts'
+import { CQ_ENTRY_BYTES, endOf, type QueueEntry } from '../consume-queue/queue-entry.ts'
+import { RangeSet } from '../files/range-set.ts'
 
 /** Place of a record, according to its queue entry. */
-interface RecordPlace {
-  readonly queueOffset: number
-  readonly physicalOffset: number
-  readonly bytes: number
-}
+export type RecordPlace = Omit<QueueEntry, 'tagsCode'>
 
 /** A record that was changed or lost on disk. */
 export interface DamagedRecord extends TopicQueue, RecordPlace {
@@ -30,11 +28,15 @@ const KNOWN_MAX = 100_000
  */
 const LINES_MAX = 1000
 
+const SYS_FLAG_AT = 36
+
 /**
  * Checks records read from the log's files, where a disk may have changed them. Readers skip
  * damaged records. Each is counted and logged once, however many readers meet it.
  */
 export class DamagedRecords {
+  /** Number of messages in the damaged records that readers have met since the start. */
+  count = 0
   /** Why the last `isWhole` returned false. */
   reason = ''
   /** The last record noted. */
@@ -47,8 +49,9 @@ export class DamagedRecords {
   readonly #log: Logger
   readonly #scan = new RecordScan()
   /** By queue and offset, because several entries may point to the same record. */
-  readonly #known = new Set<string>()
-  #settledCount = 0
+  readonly #known = new Map<string, RangeSet>()
+  #notedCount = 0
+  #lineCount = 0
   readonly #check = new RecordCheck()
   #topic = ''
 
@@ -56,14 +59,10 @@ export class DamagedRecords {
     this.#log = log
   }
 
-  /** Number of damaged records that readers have met since the start. */
-  get count(): number {
-    return this.#known.size - this.#settledCount
-  }
-
   /** Whether a record was noted. Also true once so many were noted that no more are. */
   isKnown({ topic, queueId }: TopicQueue, queueOffset: number): boolean {
-    return this.#known.has(`${queueOffset}/${queueId}/${topic}`) || this.#known.size === KNOWN_MAX
+    if (this.#notedCount === KNOWN_MAX) return true
+    return this.#known.get(`${queueId}/${topic}`)?.overlaps(queueOffset, queueOffset + 1) === true
   }
 
   /**
@@ -74,7 +73,8 @@ export class DamagedRecords {
     this.#check.skipsBodies = isVerified
     const { bytes, physicalOffset, queueOffset } = place
     this.#setTopic(queue.topic)
-    if (this.#check.isWhole(buffer, at, bytes, physicalOffset, queue.queueId, queueOffset)) return true
+    if (this.#check.isWhole(buffer, at, bytes, physicalOffset, queue.queueId, queueOffset))
+      return this.#hasCount(buffer, at, place.count)
     // records that the quick check does not recognise are checked in full
     const scan = this.#scan
     const kind = scan.read(buffer, at, at + bytes, physicalOffset)
@@ -82,7 +82,7 @@ export class DamagedRecords {
       const isOfQueue = scan.queueId === queue.queueId && scan.queueOffset === queueOffset
       if (isOfQueue && scan.bytes === bytes && scan.topic === queue.topic) {
         // files of the log begin at multiples of a sector
-        if (!lacksSector(scan, physicalOffset)) return true
+        if (!lacksSector(scan, physicalOffset)) return this.#hasCount(buffer, at, place.count)
         this.reason = 'a part of it is lost'
       } else this.reason = `it claims to be offset ${scan.queueOffset} of ${scan.topic}/${scan.queueId}`
     } else this.reason = kind === 'empty' || kind === 'blank' ? 'there is no record' : scan.reason
@@ -109,6 +109,7 @@ export class DamagedRecords {
     for (let index = 0; index < entries.count; index++) {
       const bytes = int32At(entries.buffer, entries.at + index * CQ_ENTRY_BYTES + 8)
       if (!this.#check.isWhole(buffer, at, bytes, physicalOffset, queueId, queueOffset + index)) return false
+      if (!this.#hasCount(buffer, at, 1)) return false
       at += bytes
       physicalOffset += bytes
     }
@@ -119,17 +120,28 @@ export class DamagedRecords {
   note(record: DamagedRecord): void {
     const { topic, queueId, queueOffset, physicalOffset } = record
     if (this.isKnown(record, queueOffset)) return
-    this.#known.add(`${queueOffset}/${queueId}/${topic}`)
-    if (this.settled.some(({ from, end }) => physicalOffset >= from && physicalOffset < end)) {
-      this.#settledCount++
-      return
-    }
+    const known = this.#known.get(`${queueId}/${topic}`) ?? new RangeSet()
+    const added = new RangeSet(known.outside({ from: queueOffset, end: endOf(record) }))
+    known.add({ from: queueOffset, end: endOf(record) })
+    this.#known.set(`${queueId}/${topic}`, known)
+    this.#notedCount++
+    if (this.settled.some(({ from, end }) => physicalOffset >= from && physicalOffset < end)) return
+    this.count += added.size
     this.newest = record
-    if (this.count <= LINES_MAX)
+    if (++this.#lineCount <= LINES_MAX)
       this.#log.error(
         record,
         'skipped a message that is damaged on disk; check the whole store with ternmq store check',
       )
+  }
+
+  /** Whether the whole record at `at` covers this many offsets. */
+  #hasCount(buffer: Buffer, at: number, count: number): boolean {
+    if (count === 1 && (int32At(buffer, at + SYS_FLAG_AT) & MessageSysFlag.INNER_BATCH) === 0) return true
+    this.#scan.readChecked(buffer, at)
+    if (this.#scan.count === count) return true
+    this.reason = `it claims to have ${this.#scan.count} messages instead of ${count}`
+    return false
   }
 
   #setTopic(topic: string): void {

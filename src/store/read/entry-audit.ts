@@ -1,13 +1,13 @@
 import { messageOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
-import { ownOffsetOf, RecordScan } from '../../protocol/message/record-scan.ts'
+import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
 import { AwaitsRepair } from '../commit-log/log-damage.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
 import { delaySecondsOf } from '../consume-queue/delay-levels.ts'
-import type { QueueEntry } from '../consume-queue/queue-entry.ts'
+import { entryFor, type QueueEntry } from '../consume-queue/queue-entry.ts'
 import type { TagsCode } from '../consume-queue/tags-code.ts'
 
 /** Maximum number of log lines about single entries. */
@@ -40,7 +40,7 @@ export class EntryAudit {
     const record = this.#recordOf(queue, queueOffset)
     if (!record) return found
     const tagsCode = this.tagsCodeOf(queue, (queue.entrySync(queueOffset) ?? found).tagsCode, record, 0)
-    return { physicalOffset: ownOffsetOf(record), bytes: record.length, tagsCode }
+    return entryFor(this.#record, tagsCode)
   }
 
   /**
@@ -50,13 +50,13 @@ export class EntryAudit {
   tagsCodeOf(queue: ConsumeQueue, found: number, buffer: Buffer, at: number): number {
     const record = this.#record
     record.readChecked(buffer, at)
-    const { bytes, physicalOffset, queueOffset, storeTimestampMs } = record
+    const { storeTimestampMs } = record
     // the delays may have been others when the entry was written
     if (queue.topic === SystemTopic.SCHEDULE && delaySecondsOf(found, storeTimestampMs) !== undefined)
       return found
     this.#properties.read(buffer, record.propertiesAt, record.propertiesEnd)
-    const tagsCode = this.#parts.tagsCode.of(queue.topic, this.#properties, storeTimestampMs)
-    if (tagsCode !== found) this.#repair(queue, queueOffset, { physicalOffset, bytes, tagsCode })
+    const tagsCode = this.#parts.tagsCode.ofRecord(queue.topic, this.#properties, record)
+    if (tagsCode !== found) this.#repair(queue, entryFor(record, tagsCode))
     return tagsCode
   }
 
@@ -69,11 +69,11 @@ export class EntryAudit {
     }
   }
 
-  #repair(queue: ConsumeQueue, queueOffset: number, entry: QueueEntry): void {
+  #repair(queue: ConsumeQueue, entry: QueueEntry): void {
     const { logger, queues } = this.#parts
-    const place = { topic: queue.topic, queueId: queue.queueId, queueOffset }
+    const place = { topic: queue.topic, queueId: queue.queueId, queueOffset: entry.queueOffset }
     try {
-      queues.writes.repair(queue, queueOffset, entry)
+      queues.writes.repair(queue, entry)
       if (++this.repairedCount <= LINES_MAX)
         logger.warn(place, 'repaired the tag hash or due time of a queue entry')
     } catch (error) {

@@ -8,6 +8,7 @@ import type { LogReader } from '../commit-log/log-reader.ts'
 import { LogWalk } from '../commit-log/log-walk.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
+import { endOf, type QueueEntry } from '../consume-queue/queue-entry.ts'
 import type { Redispatch } from '../dispatch/redispatch.ts'
 import { RangeSet } from '../files/range-set.ts'
 import type { DamagedRecords } from './damaged-records.ts'
@@ -134,20 +135,23 @@ export class EntryRepair {
     }
     const { reason } = damaged
     if (lookup.isGapAt(queue, queueOffset)) {
-      this.markLost(queue, queueOffset, reason)
+      this.markLost(queue, queueOffset, reason, yield* lastAlike(queue, queueOffset, 1))
       return
     }
     // a disk loses whole sectors, so the entries next to this one may be damaged too
     let first = queueOffset
-    for (; first > queue.logStart && !lookup.pointsToRecord(queue, first - 1); first--) yield
+    while (first > queue.logStart && !lookup.pointsToRecord(queue, first - 1))
+      first = yield* lastAlike(queue, first - 1, -1)
     let end = queueOffset + 1
-    for (; end < queue.maxOffset && !lookup.pointsToRecord(queue, end); end++) yield
+    while (end < queue.maxOffset && !lookup.pointsToRecord(queue, end))
+      end = (yield* lastAlike(queue, end, 1)) + 1
     yield* this.#repairBetween(queue, first, end)
     let repaired = 0
-    for (let offset = first; offset < end; offset++) {
-      if (lookup.pointsToRecord(queue, offset)) repaired++
-      else this.markLost(queue, offset, 'the log has no whole record of it')
-      yield
+    for (let offset = first; offset < end; ) {
+      const last = yield* lastAlike(queue, offset, 1)
+      if (lookup.pointsToRecord(queue, offset)) repaired += last + 1 - offset
+      else this.markLost(queue, offset, 'the log has no whole record of it', last)
+      offset = last + 1
     }
     const { topic, queueId } = queue
     const what = { topic, queueId, first, end, repaired }
@@ -159,8 +163,8 @@ export class EntryRepair {
    * temporary fault of the disk. Drops the cached data, so that the next read loads it again.
    */
   #readAgain(queue: ConsumeQueue, queueOffset: number): void {
-    const isSame = this.#lastIntact?.queue === queue && this.#lastIntact.queueOffset === queueOffset
-    const count = isSame && this.#lastIntact ? this.#lastIntact.count + 1 : 1
+    const isAgain = this.#lastIntact?.queue === queue && this.#lastIntact.queueOffset === queueOffset
+    const count = isAgain && this.#lastIntact ? this.#lastIntact.count + 1 : 1
     this.#lastIntact = { queue, queueOffset, count }
     if (count > READS_MAX)
       this.markLost(queue, queueOffset, 'each read from disk returns something different')
@@ -172,26 +176,29 @@ export class EntryRepair {
   *#repairBetween(queue: ConsumeQueue, first: number, end: number): Generator<void> {
     const { confirmedEnd, deletedEnd, log, queues, redispatch } = this.#parts
     const before = first > queue.logStart ? queue.entrySync(first - 1) : undefined
+    // the intact entries can be those of the same batch, in other slots
     const from = before
-      ? before.physicalOffset + before.bytes
+      ? before.physicalOffset + (endOf(before) > first ? 0 : before.bytes)
       : Math.max(log.minOffset, deletedEnd(queue.topic))
-    const to = end < queue.maxOffset ? queue.entrySync(end)?.physicalOffset : undefined
+    const after = end < queue.maxOffset ? queue.entrySync(end) : undefined
+    const to = after && after.physicalOffset + (after.queueOffset < end ? after.bytes : 0)
     const walk = new LogWalk(log.files, from, passAll(to ?? confirmedEnd()))
     while (walk.end < (to ?? confirmedEnd()) && walk.next()) {
-      const { bytes, physicalOffset, queueOffset } = walk.record
-      const isMissing = queueOffset >= first && queueOffset < end
-      const tagsCode = isMissing ? redispatch.tagsCodeIn(queue, walk.record) : undefined
-      if (tagsCode !== undefined)
-        queues.writes.repair(queue, queueOffset, { physicalOffset, bytes, tagsCode })
+      const entry = redispatch.entryIn(queue, walk.record)
+      // a record with a damaged count or offset must not replace intact entries
+      const isInside = entry && entry.queueOffset >= first && endOf(entry) <= end
+      if (entry && (isInside || isSame(entry, before) || isSame(entry, after)))
+        queues.writes.repair(queue, entry)
       yield
     }
   }
 
   /**
    * Lets readers skip a record.
+   * @param last the last offset to skip
    * @throws AwaitsRepair while another replica may have it
    */
-  markLost(queue: ConsumeQueue, queueOffset: number, reason: string): void {
+  markLost(queue: ConsumeQueue, queueOffset: number, reason: string, last = queueOffset): void {
     const { topic, queueId } = queue
     const { physicalOffset, bytes } = queue.entrySync(queueOffset) ?? { physicalOffset: -1, bytes: 0 }
     const { damage, damaged, lookup } = this.#parts
@@ -206,6 +213,40 @@ export class EntryRepair {
     damage.refuseWaiting(range.from, range.end)
     // an entry that only fills a gap does not show where its record was
     if (damage.isWaiting && !damage.lost.overlaps(range.from, range.end)) throw new AwaitsRepair()
-    damaged.note({ topic, queueId, queueOffset, physicalOffset, bytes, reason })
+    damaged.note({
+      topic,
+      queueId,
+      queueOffset,
+      count: last + 1 - queueOffset,
+      physicalOffset,
+      bytes,
+      reason,
+    })
   }
+}
+
+function isSame(entry: QueueEntry, other: QueueEntry | undefined): boolean {
+  return entry.physicalOffset === other?.physicalOffset && entry.count === other.count
+}
+
+/**
+ * Finds the farthest offset in a direction that needs no check of its own, because it has the same entry. So a batch is
+ * read once, also if each of its offsets has a placeholder.
+ */
+function* lastAlike(queue: ConsumeQueue, from: number, step: 1 | -1): Generator<void, number> {
+  const entry = queue.entrySync(from)
+  yield
+  if (!entry || (!queue.entries.hasNumbered && !queue.tail.hasBatches)) return from
+  const isAlike = (offset: number): boolean => {
+    const other = queue.entrySync(offset)
+    if (!other || !isSame(entry, other) || other.bytes !== entry.bytes) return false
+    return entry.count === 1 || other.queueOffset === entry.queueOffset
+  }
+  // placeholders can repeat the entry before them, which is intact
+  const isRepetition = (offset: number): boolean =>
+    isAlike(offset) && (entry.count > 1 || isAlike(offset - 1))
+  if (!isRepetition(from)) return from
+  let last = from
+  for (; isRepetition(last + step); last += step) yield
+  return last
 }

@@ -43,7 +43,7 @@ export class FoundRecords {
     const offset = Number(this.#bytes.readBigInt64BE(this.#at + 28))
     if (record.read(this.#bytes, this.#at, this.#bytes.length, offset) !== 'message') return 'damaged'
     if (record.queueId !== this.#queue?.queueId || !this.#isInPlace(record)) return 'damaged'
-    this.#next = record.queueOffset + 1
+    this.#next = record.queueOffset + record.count
     this.#at += record.bytes
     return 'message'
   }
@@ -52,8 +52,10 @@ export class FoundRecords {
    * Whether the record is at its place in the queue. The reader may have skipped others before it;
    * otherwise its queue offset is damaged, and may be that of another message.
    */
-  #isInPlace({ physicalOffset, queueOffset }: RecordScan): boolean {
+  #isInPlace({ count, physicalOffset, queueOffset }: RecordScan): boolean {
     if (queueOffset === this.#next) return true
-    return queueOffset > this.#next && this.#queue?.entrySync(queueOffset)?.physicalOffset === physicalOffset
+    const entry = queueOffset + count > this.#next ? this.#queue?.entrySync(queueOffset) : undefined
+    // the messages of a batch have consecutive positions
+    return entry !== undefined && entry.physicalOffset + queueOffset - entry.queueOffset === physicalOffset
   }
 }

@@ -6,11 +6,11 @@ import type { LogHoles } from '../commit-log/log-holes.ts'
 import { LOG_BLOCK_BYTES, type LogReader } from '../commit-log/log-reader.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
-import { CQ_ENTRY_BYTES, FILLER_SIZE } from '../consume-queue/queue-entry.ts'
+import { ANY_TAG, CQ_ENTRY_BYTES, endOf, FILLER_SIZE } from '../consume-queue/queue-entry.ts'
 import type { QueueReads } from '../consume-queue/queue-reads.ts'
 import { tagsHashOf } from '../consume-queue/tags-code.ts'
 import { SliceList } from '../files/slice-list.ts'
-import type { DamagedRecords } from './damaged-records.ts'
+import type { DamagedRecords, RecordPlace } from './damaged-records.ts'
 import type { EntryAudit } from './entry-audit.ts'
 import type { EntryRepair } from './entry-repair.ts'
 
@@ -122,6 +122,8 @@ export class MessageReader {
   #runBytes = 0
   /** Whether this read has found a damaged record in a run. It then reads records one by one. */
   #isCareful = false
+  /** Log offset of the last record that has failed its check in this read. All offsets of a lost batch may point there. */
+  #failedAt = -1
   /** Whether the entries just found may have wrong tags codes. The filter then gets those of their records. */
   #isDoubted = false
 
@@ -208,6 +210,7 @@ export class MessageReader {
     this.slices.clear()
     this.#load = undefined
     this.#isCareful = false
+    this.#failedAt = -1
     this.#seenAt = -1
     this.minOffset = start
     this.maxOffset = end
@@ -253,24 +256,22 @@ export class MessageReader {
   }
 
   #collect(queue: ConsumeQueue, request: ReadRequest): void {
-    const scanEnd = Math.min(
-      this.maxOffset,
-      request.queueOffset + Math.max(SCAN_ENTRIES_MIN, request.countMax),
-    )
+    let entriesLeft = Math.max(SCAN_ENTRIES_MIN, request.countMax)
     let offset = request.queueOffset
     let isOpen = true
-    while (isOpen && offset < scanEnd) {
+    while (isOpen && entriesLeft > 0 && offset < this.maxOffset) {
       if (!this.#entries.find(queue, offset) && !this.#entries.findQuickly(queue, offset)) {
         this.#loadEntries(queue, offset)
         break
       }
       this.#isDoubted = request.filter !== undefined && !this.#entries.verifyFound(queue, offset)
-      const end = Math.min(scanEnd, offset + this.#entries.foundCount)
-      const { foundAt, foundBuffer } = this.#entries
+      const end = Math.min(this.maxOffset, offset + Math.min(entriesLeft, this.#entries.foundCount))
+      const { foundAt, foundBuffer, foundSpan } = this.#entries
       const taken = this.#takeFound(queue, offset, end, request)
       if (taken > offset) this.#seenAt = int64At(foundBuffer, foundAt + (taken - offset - 1) * CQ_ENTRY_BYTES)
       isOpen = taken === end
-      offset = taken
+      entriesLeft -= taken - offset
+      offset = foundSpan && isOpen ? Math.min(endOf(foundSpan), this.maxOffset) : taken
     }
     this.#finish(offset)
   }
@@ -283,13 +284,13 @@ export class MessageReader {
     const { filter } = request
     const buffer = this.#entries.foundBuffer
     const holes = this.#holes.isNone ? undefined : this.#holes
-    this.#log.upcoming.set(queue, this.#entries, CQ_ENTRY_BYTES)
+    this.#log.upcoming.set(queue, this.#entries.following, CQ_ENTRY_BYTES)
     let at = this.#entries.foundAt
     for (let offset = from; offset < end; offset++, at += CQ_ENTRY_BYTES) {
       const bytes = int32At(buffer, at + 8)
       if (bytes === FILLER_SIZE) continue
       const physicalOffset = int64At(buffer, at)
-      const isOther = filter && !this.#isDoubted && !filter.mayMatch(int64At(buffer, at + 12))
+      const isOther = filter && !this.#isDoubted && !mayHave(filter, int64At(buffer, at + 12))
       if (isOther && this.#isInLog(physicalOffset, bytes)) continue
       if (holes?.isLost(physicalOffset)) continue
       const more = this.#takeRun(queue, offset, at, end - offset, request) - 1
@@ -401,6 +402,7 @@ export class MessageReader {
     request: ReadRequest,
   ): boolean {
     if (!this.#isInLog(physicalOffset, bytes)) return this.#isRecordLost(queue, queueOffset)
+    if (physicalOffset === this.#failedAt && this.#entryRepair.isRecordLost(queue, queueOffset)) return true
     if (this.count === 1) this.#noteLimits(request)
     if (this.count > 0 && !this.#hasRoom(physicalOffset, bytes)) return false
     if (isOutOfTime(request)) return false
@@ -418,11 +420,14 @@ export class MessageReader {
     }
     // an entry and a record that this process has written and still has in memory need no check
     const isKnown = this.#isAsWritten && queueOffset >= queue.trustedFrom
-    const isWhole = isKnown || this.#isLastWhole(queue, { queueOffset, physicalOffset, bytes })
+    const isWhole =
+      isKnown ||
+      this.#isLastWhole(queue, this.#entries.foundSpan ?? { queueOffset, count: 1, physicalOffset, bytes })
     const isOther =
-      isWhole && this.#isDoubted && !request.filter?.mayMatch(this.#lastTagsCode(queue, bytes, entryAt))
+      isWhole && this.#isDoubted && !mayHave(request.filter, this.#lastTagsCode(queue, bytes, entryAt))
     if (isWhole && !isOther && this.#lastPasses(request, bytes)) this.count++
     else slices.cutTo(count, endBefore, bytesBefore)
+    if (!isWhole) this.#failedAt = physicalOffset
     return isWhole || this.#isRecordLost(queue, queueOffset)
   }
 
@@ -462,10 +467,7 @@ export class MessageReader {
   }
 
   /** Whether the last record added is whole. */
-  #isLastWhole(
-    queue: ConsumeQueue,
-    place: { readonly queueOffset: number; readonly physicalOffset: number; readonly bytes: number },
-  ): boolean {
+  #isLastWhole(queue: ConsumeQueue, place: RecordPlace): boolean {
     const damaged = this.#damaged
     if (!damaged) return true
     const { buffer, at } = this.slices.lastRange(place.bytes)
@@ -520,6 +522,11 @@ function mayMatch({ filter }: ReadRequest, { buffer, propertiesAt, propertiesEnd
   if (!filter) return true
   properties.read(buffer, propertiesAt, propertiesEnd)
   return filter.mayMatch(tagsHashOf(properties))
+}
+
+/** The entry of a batch does not show the tags of its messages. */
+function mayHave(filter: MessageFilter | undefined, tagsCode: number): boolean {
+  return tagsCode === ANY_TAG || !filter || filter.mayMatch(tagsCode)
 }
 
 function isOutOfTime({ budget, filter }: ReadRequest): boolean {

@@ -7,7 +7,7 @@ import type { LogHoles } from '../commit-log/log-holes.ts'
 import type { LogReader } from '../commit-log/log-reader.ts'
 import { endOfWholeBefore, isBlankAt, nextWhole } from '../commit-log/whole-records.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
-import type { QueueEntry } from '../consume-queue/queue-entry.ts'
+import type { EntryFields, QueueEntry } from '../consume-queue/queue-entry.ts'
 import { WRONG_CHECKSUM } from '../files/read-check.ts'
 import type { DamagedRecords } from './damaged-records.ts'
 
@@ -90,7 +90,7 @@ export class RecordLookup {
     const entry = queue.entrySync(queueOffset)
     const record = entry && this.#isInLog(entry) ? this.#recordIn(entry) : undefined
     if (entry && record) {
-      if (this.#damaged.isWhole(queue, { queueOffset, ...entry }, record, 0)) return record
+      if (this.#damaged.isWhole(queue, entry, record, 0)) return record
       if (this.#reader.isDamaged(entry.physicalOffset, entry.bytes)) this.#damaged.reason = WRONG_CHECKSUM
       return undefined
     }
@@ -131,7 +131,7 @@ export class RecordLookup {
   }
 
   /** Store time of the record of a queue entry; undefined when the log does not have it. */
-  storedMsOf(entry: QueueEntry): number | undefined {
+  storedMsOf(entry: EntryFields): number | undefined {
     const { physicalOffset, bytes } = entry
     if (physicalOffset < this.#log.minOffset || physicalOffset + bytes > this.#log.writtenEnd)
       return undefined
@@ -178,8 +178,7 @@ export class RecordLookup {
    */
   holds(
     queue: ConsumeQueue,
-    { physicalOffset, bytes }: QueueEntry,
-    queueOffset: number,
+    { physicalOffset, bytes, count, queueOffset }: QueueEntry,
     isNoted: boolean,
   ): boolean {
     // nothing can contradict the entry of an expired record, so it is accepted
@@ -190,7 +189,7 @@ export class RecordLookup {
     if (scan.read(record, 0, bytes, physicalOffset) !== 'message') return this.#isGap(physicalOffset, bytes)
     const isOfQueue =
       scan.queueId === queue.queueId && scan.queueOffset === queueOffset && scan.topic === queue.topic
-    return scan.bytes === bytes && (isNoted || isOfQueue)
+    return scan.bytes === bytes && (isNoted || (isOfQueue && scan.count === count))
   }
 
   /**

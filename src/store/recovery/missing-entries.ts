@@ -1,6 +1,6 @@
 import { MqError } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
-import { BLANK_BYTES, RECORD_BYTES_MIN } from '../../protocol/message/record-draft.ts'
+import { BLANK_BYTES } from '../../protocol/message/record-draft.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { LogDamage } from '../commit-log/log-damage.ts'
 import { passAll } from '../commit-log/log-gap.ts'
@@ -26,10 +26,6 @@ interface Parts {
   readonly logger: Logger
   readonly redispatch: Redispatch
   readonly queues: ConsumeQueueTable
-}
-
-interface NumberedEntry extends QueueEntry {
-  readonly queueOffset: number
 }
 
 /**
@@ -80,7 +76,7 @@ export class MissingEntries {
     files.extendBack(position)
     files.writeSync(fillerEntries(position - files.firstOffset), files.firstOffset)
     if (first !== found) queue.doubt(queueOffset)
-    queues.writes.repair(queue, queueOffset, first)
+    queues.writes.repair(queue, first)
     logger.warn(
       { topic, queueId, queueOffset },
       'the first files of a queue were missing; rebuilding them from the log',
@@ -107,14 +103,13 @@ export class MissingEntries {
   }
 
   /** Finds the first whole record before the files of a queue, and collects the gaps before it. */
-  #firstMissing(queue: ConsumeQueue, { from, end }: Range, gaps: Range[]): NumberedEntry | undefined {
+  #firstMissing(queue: ConsumeQueue, { from, end }: Range, gaps: Range[]): QueueEntry | undefined {
     const { log, redispatch } = this.#parts
     const walk = new LogWalk(log.files, from, { ...passAll(end, (gap) => gaps.push(gap)), knownEnd: end })
     while (walk.end < end && walk.next()) {
-      const { bytes, physicalOffset, queueOffset } = walk.record
-      const isMissing = queueOffset * CQ_ENTRY_BYTES < queue.files.firstOffset
-      const tagsCode = isMissing ? redispatch.tagsCodeIn(queue, walk.record) : undefined
-      if (tagsCode !== undefined) return { queueOffset, physicalOffset, bytes, tagsCode }
+      const isMissing = walk.record.queueOffset * CQ_ENTRY_BYTES < queue.files.firstOffset
+      const entry = isMissing && redispatch.entryIn(queue, walk.record)
+      if (entry) return entry
     }
     return undefined
   }
@@ -129,7 +124,7 @@ export class MissingEntries {
     // after the checkpoint, a torn record may be in the place of one that a power loss has taken
     if (from >= checkpointedEnd()) return
     // a log that was cut has other records there, or none
-    if (!queueLog.holds(queue, placeholderAt(from), queueOffset - 1, false)) return
+    if (!queueLog.holds(queue, placeholderAt(from, queueOffset - 1), false)) return
     const end = from + BLANK_BYTES
     this.#prepareJump(queue, queueOffset, end, [{ from, end }])
     queue.keepUpTo(queueOffset)
@@ -152,20 +147,20 @@ export class MissingEntries {
    * Asks the replicas for the gaps in a part of the log.
    * @returns a placeholder for the lowest of the missing queue offsets whose record can wait there
    */
-  #firstAwaited(missing: Range, part: Range, gaps: readonly Range[]): NumberedEntry | undefined {
-    const { damage } = this.#parts
+  #firstAwaited(missing: Range, part: Range, gaps: readonly Range[]): QueueEntry | undefined {
+    const { damage, queues } = this.#parts
     if (!damage.hasReplicas() || missing.from >= missing.end) return undefined
     for (const gap of new RangeSet(gaps).inside(part)) damage.add(gap)
     const waiting = new RangeSet(damage.waiting.inside(part))
     const [first] = waiting.ranges
     // the repair of a needed part writes the entries itself
     if (!first || damage.isNeeded) return undefined
-    const countMax = Math.ceil(waiting.size / RECORD_BYTES_MIN) + waiting.ranges.length
-    return { ...placeholderAt(first.from), queueOffset: Math.max(missing.from, missing.end - countMax) }
+    const countMax = Math.ceil(waiting.size / queues.offsetBytesMin) + waiting.ranges.length
+    return placeholderAt(first.from, Math.max(missing.from, missing.end - countMax))
   }
 }
 
 /** No record is this short. */
-function placeholderAt(physicalOffset: number): QueueEntry {
-  return { physicalOffset, bytes: BLANK_BYTES, tagsCode: 0 }
+function placeholderAt(physicalOffset: number, queueOffset: number): QueueEntry {
+  return { physicalOffset, bytes: BLANK_BYTES, tagsCode: 0, queueOffset, count: 1 }
 }

@@ -1,6 +1,7 @@
 import { bootMarkOf } from '../../base/boot-mark.ts'
 import type { Host } from '../../base/host.ts'
 import type { Steps } from '../../base/steps.ts'
+import { WHOLE_BATCHES } from '../../protocol/batch/stored-batch.ts'
 import type { AppendPipeline } from '../append/append-pipeline.ts'
 import type { LogChecksums } from '../checksums/log-checksums.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
@@ -12,7 +13,6 @@ import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
 import { QUEUE_ENDS_FILE, QueueEnds } from '../consume-queue/queue-ends.ts'
 import { adoptQueueFileSize } from '../consume-queue/queue-file-size.ts'
-import { entryInFile } from '../consume-queue/queue-search.ts'
 import type { TagsCode } from '../consume-queue/tags-code.ts'
 import { orIfUnreadable } from '../consume-queue/unreadable-queues.ts'
 import { type MarkListener, NONE_MISPLACED } from '../dispatch/redispatch.ts'
@@ -62,11 +62,12 @@ export class StoreStart {
     return damage.hasReplicas() && mayFetchFiles(host.disk, settings)
   }
 
-  *recover(lostLog: LostLog | undefined): Steps<RecoveryReport> {
+  *recover(lostLog: LostLog | undefined, usedFeatures: readonly string[] = []): Steps<RecoveryReport> {
     const { abort, checkpointer, host, index, log, pipeline, queues, settings, tagsCode } = this.#parts
     const { disk, clock, log: logger } = host
     const { endsAt, rootDir } = settings
     const { inventory } = checkpointer
+    queues.hasBatches = usedFeatures.includes(WHOLE_BATCHES.name)
     // the end of the log is checked and removed as after a crash
     const wasCleanStop = !abort.isThere && endsAt === undefined
     const { mayBeTorn } = abort
@@ -162,7 +163,7 @@ export class StoreStart {
     const { checkpointer, log } = this.#parts
     const saved = checkpointer.queueEnds.beforeCut(queue.topic, queue.queueId)
     if (!saved || saved.lastRecordAt < log.end || saved.queueOffset <= queue.maxOffset) return false
-    return (entryInFile(queue, queue.maxOffset)?.physicalOffset ?? 0) < log.end
+    return (queue.entries.searchSync(queue.maxOffset).found?.physicalOffset ?? 0) < log.end
   }
 
   /** Whether this is a master or slave that must find the end of its log in its own files. */
@@ -246,9 +247,11 @@ export class StoreStart {
     if (positions) this.#loadQueueEnds(positions)
     const finding = wasCleanStop ? this.#parts.watchedTopics() : undefined
     const watched = finding && (yield* finding)
-    const areQueuesMissing = yield* checkpointer.areQueuesMissing(
-      (topic) => watched?.has(topic) ?? !wasCleanStop,
-    )
+    const hasLostFiles = yield* checkpointer.areQueuesMissing((topic) => watched?.has(topic) ?? !wasCleanStop)
+    const isTakenOver = !positions && !this.#parts.log.files.isEmpty
+    // RocketMQ has the queues of BatchCQ topics in a format of their own
+    const areQueuesMissing =
+      hasLostFiles || (isTakenOver && disk.listSync(`${settings.rootDir}/batchconsumequeue`).length > 0)
     if (settings.endsAt !== undefined) checkpointer.queueEnds.forgetFrom(settings.endsAt)
     this.isRecovering = !wasCleanStop || areQueuesMissing
     for (const [topic, offset] of inventory.deletedTopics) {

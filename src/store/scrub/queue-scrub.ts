@@ -3,7 +3,7 @@ import { WorkSlices } from '../../base/work-slices.ts'
 import { AwaitsRepair } from '../commit-log/log-damage.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
-import { CQ_ENTRY_BYTES, entryAt, type QueueEntry } from '../consume-queue/queue-entry.ts'
+import { CQ_ENTRY_BYTES, type QueueEntry } from '../consume-queue/queue-entry.ts'
 import { orIfUnreadable } from '../consume-queue/unreadable-queues.ts'
 import { type EntryChecksums, type EntryRun, GROUP_ENTRIES, groupStart } from '../files/entry-checksums.ts'
 import type { AsyncLookup } from '../read/async-lookup.ts'
@@ -76,11 +76,23 @@ export class QueueScrub implements ScrubCheck {
   }
 
   async *#checkQueue(queue: ConsumeQueue): AsyncGenerator<ScrubStep> {
-    const { files, syncedOffset } = queue
-    const fileEntries = files.fileBytes / CQ_ENTRY_BYTES
+    const { entries, files, syncedOffset } = queue
     for (let next = queue.logStart; next < syncedOffset && files.has(next * CQ_ENTRY_BYTES); ) {
-      const from = groupStart(next, fileEntries)
-      const count = Math.min(READ_ENTRIES, syncedOffset - from, fileEntries - (from % fileEntries))
+      const end = Math.min(syncedOffset, entries.fileFirst(next) + entries.fileSlots)
+      const wasSpread = entries.isSpread(next)
+      const endSlot = entries.slotAfter(end)
+      yield* this.#checkSlots(queue, groupStart(entries.slotOf(next), entries.fileSlots), endSlot)
+      // a repair has moved the entries to other slots
+      const isMoved = !wasSpread && end <= queue.syncedOffset && entries.slotAfter(end) > endSlot
+      next = Math.max(isMoved ? next : end, queue.logStart)
+    }
+  }
+
+  /** Checks slots of one file. */
+  async *#checkSlots(queue: ConsumeQueue, first: number, end: number): AsyncGenerator<ScrubStep> {
+    const { files } = queue
+    for (let from = first; from < end && files.has(from * CQ_ENTRY_BYTES); from += READ_ENTRIES) {
+      const count = Math.min(READ_ENTRIES, end - from)
       const read = Buffer.alloc(count * CQ_ENTRY_BYTES)
       await files.read(read, from * CQ_ENTRY_BYTES)
       yield { bytes: read.length }
@@ -92,21 +104,30 @@ export class QueueScrub implements ScrubCheck {
         }
         if (!this.#parts.entryChecksums.has(group)) yield* this.#compare(queue, group)
       }
-      next = Math.max(from + count, queue.logStart)
     }
   }
 
   async *#compare(queue: ConsumeQueue, group: EntryRun): AsyncGenerator<ScrubStep> {
+    const { entries, logStart, syncedOffset } = queue
+    if (logStart >= syncedOffset) return
+    const startSlot = group.first < logStart ? entries.slotOf(logStart) : logStart
     let isRight = true
     for (let at = 0; at < group.entries.length; at += CQ_ENTRY_BYTES) {
-      const entry = entryAt(group.entries, at)
-      const queueOffset = group.first + at / CQ_ENTRY_BYTES
-      if (queueOffset < queue.logStart) continue
+      const slot = group.first + at / CQ_ENTRY_BYTES
+      const entry = entries.decode(group.entries, at, slot)
+      const queueOffset = Math.max(slot, entry.queueOffset)
+      // a spread file repeats the entry of a batch
+      if (isRight && entry.count > 1 && isRepetition(group.entries, at)) continue
+      if (slot < startSlot) continue
       const record = await this.#parts.search.recordAt(entry.physicalOffset)
       yield { bytes: Math.max(record?.length ?? 0, SEEK_BYTES) }
-      if (queueOffset >= queue.maxOffset) return
-      if (queueOffset < queue.logStart || this.#matches(queue, queueOffset, entry, record)) continue
+      if (slot >= queue.maxOffset) return
+      const hasExpired = queueOffset >= logStart && queueOffset < queue.logStart
+      if (hasExpired || this.#matches(queue, entry, record)) continue
       isRight = false
+      // a wrong entry does not show its offsets reliably
+      entries.spread(slot)
+      if (queueOffset < queue.logStart || queueOffset >= queue.maxOffset) continue
       await this.#repair(queue, queueOffset).catch((error) => {
         if (!(error instanceof AwaitsRepair)) throw error
       })
@@ -114,10 +135,9 @@ export class QueueScrub implements ScrubCheck {
     if (isRight) this.#parts.entryChecksums.add(group)
   }
 
-  #matches(queue: ConsumeQueue, queueOffset: number, entry: QueueEntry, record: Buffer | undefined): boolean {
+  #matches(queue: ConsumeQueue, entry: QueueEntry, record: Buffer | undefined): boolean {
     const { damaged, entryAudit } = this.#parts
-    if (record?.length !== entry.bytes || !damaged.isWhole(queue, { queueOffset, ...entry }, record, 0))
-      return false
+    if (record?.length !== entry.bytes || !damaged.isWhole(queue, entry, record, 0)) return false
     return entryAudit.tagsCodeOf(queue, entry.tagsCode, record, 0) === entry.tagsCode
   }
 
@@ -125,10 +145,14 @@ export class QueueScrub implements ScrubCheck {
     const { entryRepair, lookup, queues } = this.#parts
     // memory may still have the right entry
     const known = lookup.recordOf(queue, queueOffset) && this.#parts.entryAudit.entry(queue, queueOffset)
-    if (known) queues.writes.repair(queue, queueOffset, known)
+    if (known) queues.writes.repair(queue, known)
     // the check of the log reports damaged records
     else if (!lookup.pointsToRecord(queue, queueOffset) && !lookup.isGapAt(queue, queueOffset)) {
       if (!entryRepair.isRecordLost(queue, queueOffset)) await entryRepair.repair(queue, queueOffset)
     }
   }
+}
+
+function isRepetition(entries: Buffer, at: number): boolean {
+  return at > 0 && entries.compare(entries, at - CQ_ENTRY_BYTES, at, at, at + CQ_ENTRY_BYTES) === 0
 }

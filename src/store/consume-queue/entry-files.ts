@@ -1,0 +1,297 @@
+import { viewOf } from '../../protocol/bytes/byte-view.ts'
+import { type EntryChecksums, groupEnd, type OpenGroup } from '../files/entry-checksums.ts'
+import { type FileSequence, writeAll } from '../files/file-sequence.ts'
+import { entryInSlot, isNumbered, putInSlot, SlotSearch, spreadSlots } from './entry-slots.ts'
+import { CQ_ENTRY_BYTES, covers, endOf, fillerEntries, lostEntry, type QueueEntry } from './queue-entry.ts'
+import type { QueueTail } from './queue-tail.ts'
+
+const scratch = Buffer.alloc(CQ_ENTRY_BYTES)
+const encoded = Buffer.alloc(1024 * CQ_ENTRY_BYTES)
+const encodedView = viewOf(encoded)
+
+/**
+ * The entries in the files of a queue, by queue offset. It hides in which slots they are. A file is spread (see
+ * `spreadSlots`) at the first sign of damage, so that recovery and repair are the same with and without batches.
+ * All methods can throw the disk's error.
+ */
+export class EntryFiles {
+  /** Whether a numbered entry was read or written. */
+  hasNumbered = false
+  /** Whether the first file was created since the table last checked. */
+  isNew = false
+  /** Entries below this offset may stand for damaged records, and have any tags code. */
+  doubtedEnd = 0
+  readonly #files: FileSequence
+  readonly #checksums: EntryChecksums
+  /** Slot of the entry that was found last. */
+  #foundSlot = 0
+  /** The last result of `slotAfter` for the end of the queue. */
+  #endOffset = -1
+  #endSlot = -1
+  /** Whether only zeros follow the last entry. */
+  #isWiped = false
+  /** First slots of the files that are known to be spread. */
+  #spread: Set<number> | undefined
+  /** Start offsets of files with entries that no datasync has confirmed. */
+  #unsynced: Set<number> | undefined
+  #group: OpenGroup | undefined
+
+  constructor(files: FileSequence, checksums: EntryChecksums) {
+    this.#files = files
+    this.#checksums = checksums
+  }
+
+  get hasUnsynced(): boolean {
+    return this.#unsynced !== undefined && this.#unsynced.size > 0
+  }
+
+  /** Number of slots in a file. */
+  get fileSlots(): number {
+    return this.#files.fileBytes / CQ_ENTRY_BYTES
+  }
+
+  /** First slot of the file with this slot or queue offset. */
+  fileFirst(slot: number): number {
+    return slot - (slot % this.fileSlots)
+  }
+
+  isSpread(queueOffset: number): boolean {
+    return this.#spread?.has(this.fileFirst(queueOffset)) === true
+  }
+
+  /** Decodes the content of a slot. */
+  decode(buffer: Buffer, at: number, slot: number): QueueEntry {
+    this.hasNumbered ||= isNumbered(buffer, at)
+    return entryInSlot(buffer, at, slot, this.fileFirst(slot))
+  }
+
+  /** @returns undefined beyond the files */
+  inSlot(slot: number): QueueEntry | undefined {
+    const isRead = this.#files.readSync(scratch, slot * CQ_ENTRY_BYTES) === CQ_ENTRY_BYTES
+    return isRead ? this.decode(scratch, 0, slot) : undefined
+  }
+
+  /** Searches for an entry that need not exist. */
+  searchSync(queueOffset: number, near = this.#foundSlot): SlotSearch {
+    const search = new SlotSearch(queueOffset, this.fileFirst(queueOffset), near)
+    while (!search.isDone) search.take(this.inSlot(search.slot))
+    this.#foundSlot = search.slot
+    return search
+  }
+
+  /**
+   * Like `searchSync`.
+   * @param read returns the content of the slot at a position of the files
+   */
+  async search(
+    queueOffset: number,
+    read: (position: number) => Promise<Buffer | undefined>,
+    near = this.#foundSlot,
+  ): Promise<SlotSearch> {
+    const search = new SlotSearch(queueOffset, this.fileFirst(queueOffset), near)
+    while (!search.isDone) {
+      const content = await read(search.slot * CQ_ENTRY_BYTES)
+      search.take(content && this.decode(content, 0, search.slot))
+    }
+    this.#foundSlot = search.slot
+    return search
+  }
+
+  /** Returns the entry that covers an offset, which may be damaged; undefined beyond the files. */
+  at(queueOffset: number): QueueEntry | undefined {
+    if (!this.#files.has(queueOffset * CQ_ENTRY_BYTES)) return undefined
+    const found = this.isSpread(queueOffset) ? undefined : this.searchSync(queueOffset).found
+    const entry = found ?? this.#inOwnSlot(queueOffset)
+    if (queueOffset >= this.#endOffset) this.#noteEnd(queueOffset + 1, this.#foundSlot + 1)
+    return entry
+  }
+
+  /** The slot after the entry that ends at this offset, in the file of that entry's last offset. */
+  slotAfter(end: number): number {
+    if (!this.#files.has((end - 1) * CQ_ENTRY_BYTES)) return end
+    return end === this.#endOffset ? this.#endSlot : this.slotOf(end - 1) + 1
+  }
+
+  /** The slot in which `at` finds an entry. */
+  slotOf(queueOffset: number): number {
+    return this.at(queueOffset) ? this.#foundSlot : queueOffset
+  }
+
+  /**
+   * Appends at least one of the entries between two offsets.
+   * @returns the offset after the last one written
+   */
+  append(tail: QueueTail, from: number, end: number): number {
+    if (!tail.hasBatches && this.#slotFor(from) === from) return this.#appendPlain(tail, from, end)
+    // numbered entries do not overwrite what an earlier life of the queue has left in the slots of their offsets
+    if (!this.#isWiped && !this.#files.isEmpty) this.truncate(from)
+    this.#isWiped = true
+    this.hasNumbered = true
+    let next = from
+    do next = this.#appendEncoded(tail, next, end)
+    while (next < end && tail.entry(next).queueOffset < next)
+    return next
+  }
+
+  /** Overwrites the entries of the offsets that `entry` covers, before `end`. */
+  replace(entry: QueueEntry, end: number): void {
+    const files = this.#files
+    const to = Math.min(endOf(entry), end, files.endOffset / CQ_ENTRY_BYTES)
+    for (let from = Math.max(entry.queueOffset, files.firstOffset / CQ_ENTRY_BYTES); from < to; ) {
+      const fileFirst = this.fileFirst(from)
+      const count = Math.min(to, fileFirst + this.fileSlots) - from
+      this.spread(fileFirst)
+      putInSlot(viewOf(scratch), 0, entry, from, fileFirst)
+      this.#write(Buffer.alloc(count * CQ_ENTRY_BYTES, scratch), from)
+      from += count
+    }
+  }
+
+  /** Replaces the entries from this offset on with zeros. */
+  truncate(queueOffset: number): void {
+    const position = this.#slotFor(queueOffset) * CQ_ENTRY_BYTES
+    if (queueOffset !== this.#endOffset) this.#noteEnd(-1, -1)
+    this.#files.truncate(position)
+    this.#isWiped = true
+    if (this.#files.has(position)) this.noteUnsynced(this.#files.startOf(position))
+  }
+
+  /** Deletes all files. */
+  clear(): void {
+    this.#noteEnd(-1, -1)
+    this.#files.clear()
+  }
+
+  noteUnsynced(start: number): void {
+    this.#unsynced ??= new Set()
+    this.#unsynced.add(start)
+  }
+
+  /** Iterates over the files to sync and removes each from the list. */
+  *startsToSync(): Generator<number> {
+    for (const start of [...(this.#unsynced ?? [])]) {
+      this.#unsynced?.delete(start)
+      if (this.#files.has(start)) yield start
+    }
+    if (!this.hasUnsynced) this.#unsynced = undefined
+  }
+
+  #noteEnd(queueOffset: number, slot: number): void {
+    this.#endOffset = queueOffset
+    this.#endSlot = slot
+  }
+
+  /** The slot for an entry that is appended at this offset. */
+  #slotFor(queueOffset: number): number {
+    return queueOffset === this.fileFirst(queueOffset) ? queueOffset : this.slotAfter(queueOffset)
+  }
+
+  #inOwnSlot(queueOffset: number): QueueEntry | undefined {
+    this.spread(queueOffset)
+    this.#foundSlot = queueOffset
+    const entry = this.inSlot(queueOffset)
+    return !entry || covers(entry, queueOffset) ? entry : lostEntry(queueOffset)
+  }
+
+  /**
+   * Spreads the file with this slot or offset. A crash can leave a mix of both forms. That is damage like any other,
+   * and the log has the records.
+   */
+  spread(slot: number): void {
+    if (this.isSpread(slot) || !this.#files.has(slot * CQ_ENTRY_BYTES)) return
+    const fileFirst = this.fileFirst(slot)
+    const content = Buffer.alloc(this.#files.fileBytes)
+    this.#files.readSync(content, fileFirst * CQ_ENTRY_BYTES)
+    const spread = spreadSlots(content, fileFirst)
+    if (!spread.equals(content)) {
+      this.#noteEnd(-1, -1)
+      this.#isWiped = false
+      const used = usedBytes(content)
+      const freeSlot = fileFirst + used / CQ_ENTRY_BYTES
+      try {
+        this.#write(spread.subarray(used, usedBytes(spread)), freeSlot)
+      } catch (error) {
+        // a full disk leaves the file as it was
+        this.#files.wipeFrom(freeSlot * CQ_ENTRY_BYTES)
+        throw error
+      }
+      this.#write(spread.subarray(0, used), fileFirst)
+    }
+    this.#spread ??= new Set()
+    this.#spread.add(fileFirst)
+  }
+
+  #appendPlain(tail: QueueTail, from: number, end: number): number {
+    const { buffer, capacity } = tail
+    const fileFirst = this.fileFirst(from)
+    const count = Math.min(end - from, capacity - (from % capacity), fileFirst + this.fileSlots - from)
+    this.#provideFile(from)
+    const at = tail.byteOf(from)
+    const within = (from - fileFirst) * CQ_ENTRY_BYTES
+    this.noteUnsynced(fileFirst * CQ_ENTRY_BYTES)
+    const file = this.#files.fileAt(from * CQ_ENTRY_BYTES)
+    const written = file.writeSync([buffer.subarray(at, at + count * CQ_ENTRY_BYTES)], within)
+    // After a short write, its whole entries count, and the rest is written again. If it ends
+    // within the first entry, that entry is completed here: a full disk accepts bytes up to the
+    // end of a block each time, and reports that it is full only after that.
+    if (written < CQ_ENTRY_BYTES)
+      writeAll(file, buffer.subarray(at + written, at + CQ_ENTRY_BYTES), within + written)
+    const next = from + Math.max(Math.floor(written / CQ_ENTRY_BYTES), 1)
+    this.#noteEnd(next, next)
+    this.#addChecksums(buffer.subarray(at, at + (next - from) * CQ_ENTRY_BYTES), from, this.doubtedEnd)
+    return next
+  }
+
+  /** Writes to one file. A batch has an entry in each file with some of its offsets. */
+  #appendEncoded(tail: QueueTail, from: number, end: number): number {
+    const fileFirst = this.fileFirst(from)
+    const fileEnd = fileFirst + this.fileSlots
+    const firstSlot = this.#slotFor(from)
+    let [next, slot, doubtedSlot, bytes] = [from, firstSlot, 0, 0]
+    for (; next < Math.min(end, fileEnd) && bytes < encoded.length; bytes += CQ_ENTRY_BYTES) {
+      const entry = tail.entry(next)
+      putInSlot(encodedView, bytes, entry, slot++, fileFirst)
+      if (next < this.doubtedEnd) doubtedSlot = slot
+      next = Math.min(endOf(entry), fileEnd)
+    }
+    const entries = encoded.subarray(0, bytes)
+    this.#provideFile(firstSlot)
+    this.#spread?.delete(fileFirst)
+    this.#write(entries, firstSlot)
+    this.#noteEnd(next, slot)
+    this.#addChecksums(entries, firstSlot, doubtedSlot, next === fileEnd)
+    return next
+  }
+
+  #write(entries: Buffer, slot: number): void {
+    if (entries.length === 0) return
+    this.noteUnsynced(this.fileFirst(slot) * CQ_ENTRY_BYTES)
+    this.#files.writeSync(entries, slot * CQ_ENTRY_BYTES)
+  }
+
+  /** Creates the file of a slot if needed. The first file of a queue gets filler entries before that slot. */
+  #provideFile(slot: number): void {
+    if (slot * CQ_ENTRY_BYTES < this.#files.endOffset) return
+    const isFirst = this.#files.isEmpty
+    const file = this.#files.create(this.fileFirst(slot) * CQ_ENTRY_BYTES)
+    if (!isFirst) return
+    this.isNew = true
+    writeAll(file, fillerEntries((slot % this.fileSlots) * CQ_ENTRY_BYTES), 0)
+  }
+
+  /** Passes on the entries of one write, except for groups with slots below `doubtedSlot`. */
+  #addChecksums(written: Buffer, slot: number, doubtedSlot: number, endsFile = false): void {
+    const first = slot < doubtedSlot ? groupEnd(doubtedSlot - 1, this.fileSlots) : slot
+    const entries = written.subarray((first - slot) * CQ_ENTRY_BYTES)
+    if (entries.length === 0) return
+    this.#group ??= { crc: 0, next: -1 }
+    this.#checksums.extend(this.#group, { entries, first, offsetAt: 0 }, this.fileSlots, endsFile)
+  }
+}
+
+/** Size up to the end of the last slot that is not empty. */
+function usedBytes(content: Buffer): number {
+  let end = content.length
+  while (end > 0 && content[end - 1] === 0) end--
+  return Math.ceil(end / CQ_ENTRY_BYTES) * CQ_ENTRY_BYTES
+}

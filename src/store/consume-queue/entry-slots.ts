@@ -1,0 +1,131 @@
+/**
+ * The slots of queue files (docs/protocol/storage.md#batches). A file has one slot for each of its queue offsets, and
+ * a plain entry is in the slot of its offset. A batch takes only one slot, so later entries of that file are in earlier
+ * slots. They and the batch are numbered entries, which have this in place of the tags code:
+ *
+ *     4 bits   5: a batch, 6: a single record. One flipped bit cannot make these from a tags code
+ *     28 bits  queue offset after the entry, counted from the first one of the file
+ *     32 bits  the count of a batch, or the tag hash of a single record
+ */
+import { byteAt, int32At, int64At } from '../../protocol/bytes/big-endian.ts'
+import { ANY_TAG, CQ_ENTRY_BYTES, covers, endOf, putEntry, type QueueEntry } from './queue-entry.ts'
+
+const [BATCH, SINGLE] = [5, 6]
+const END_BITS = 28
+
+/** Steps of a search that assume batches of equal size. Later steps halve the range. */
+const GUESSES_MAX = 6
+
+export function isNumbered(buffer: Buffer, at: number): boolean {
+  const kind = byteAt(buffer, at + 12) >> 4
+  return kind === BATCH || kind === SINGLE
+}
+
+/** Number of plain entries from `at` on, before `end`. */
+export function plainCount(buffer: Buffer, at: number, end: number): number {
+  let next = at
+  while (next + CQ_ENTRY_BYTES <= end && !isNumbered(buffer, next)) next += CQ_ENTRY_BYTES
+  return (next - at) / CQ_ENTRY_BYTES
+}
+
+/**
+ * Decodes an entry. One with impossible numbers counts as plain, with a wrong tags code.
+ * @param slot counted from the start of the queue, as offsets are
+ * @param fileFirst first slot of its file
+ */
+export function entryInSlot(buffer: Buffer, at: number, slot: number, fileFirst: number): QueueEntry {
+  const physicalOffset = int64At(buffer, at)
+  const bytes = int32At(buffer, at + 8)
+  if (isNumbered(buffer, at)) {
+    const high = int32At(buffer, at + 12)
+    const low = int32At(buffer, at + 16)
+    const isBatch = high >> END_BITS === BATCH
+    const end = fileFirst + (high & ((1 << END_BITS) - 1))
+    const count = isBatch ? low : 1
+    if (end > slot && count > 0 && count <= Math.min(end, bytes))
+      return { physicalOffset, bytes, tagsCode: isBatch ? ANY_TAG : low, queueOffset: end - count, count }
+  }
+  return { physicalOffset, bytes, tagsCode: int64At(buffer, at + 12), queueOffset: slot, count: 1 }
+}
+
+/** The reverse of `entryInSlot`. */
+export function putInSlot(
+  view: DataView,
+  at: number,
+  entry: QueueEntry,
+  slot: number,
+  fileFirst: number,
+): void {
+  putEntry(view, at, entry.physicalOffset, entry.bytes, entry.tagsCode)
+  const isBatch = entry.tagsCode === ANY_TAG
+  if (!isBatch && entry.queueOffset === slot) return
+  view.setInt32(at + 12, ((isBatch ? BATCH : SINGLE) << END_BITS) | (endOf(entry) - fileFirst))
+  if (isBatch) view.setInt32(at + 16, entry.count)
+}
+
+/** Finds the entry of a queue offset in its file. The caller reads `slot` and calls `take`, until `isDone`. */
+export class SlotSearch {
+  slot: number
+  isDone = false
+  /** Stays undefined after the end of the queue. Damage can also hide an entry. */
+  found: QueueEntry | undefined
+  readonly #queueOffset: number
+  readonly #near: number
+  #low: number
+  #high: number
+  #stepCount = 0
+
+  /** @param near the slot to try after that of the offset itself */
+  constructor(queueOffset: number, fileFirst: number, near: number) {
+    this.slot = queueOffset
+    this.#queueOffset = queueOffset
+    this.#near = near < queueOffset ? near : fileFirst
+    this.#low = fileFirst
+    this.#high = queueOffset
+  }
+
+  take(read: QueueEntry | undefined): void {
+    const entry = read && read.bytes > 0 ? read : undefined
+    if (entry && covers(entry, this.#queueOffset)) this.found = entry
+    else if (entry && entry.queueOffset < this.#queueOffset) this.#low = this.slot + 1
+    else this.#high = this.slot - 1
+    this.isDone = this.found !== undefined || this.#low > this.#high
+    if (!this.isDone) this.slot = Math.min(Math.max(this.#guess(entry), this.#low), this.#high)
+  }
+
+  #guess(entry: QueueEntry | undefined): number {
+    if (this.#stepCount++ === 0) return this.#near
+    if (!entry || this.#stepCount > GUESSES_MAX) return Math.floor((this.#low + this.#high) / 2)
+    return this.slot + Math.floor((this.#queueOffset - entry.queueOffset) / entry.count)
+  }
+}
+
+/**
+ * Returns the content of a file with each entry in the slots of all its offsets. Offsets without a credible entry get
+ * zeros. Such a file needs no search, and each entry can be replaced in place.
+ */
+export function spreadSlots(content: Buffer, fileFirst: number): Buffer {
+  const spread = Buffer.from(content)
+  const byteOf = (slot: number): number => Math.min((slot - fileFirst) * CQ_ENTRY_BYTES, content.length)
+  const numberedIn = (slot: number): QueueEntry | undefined => {
+    const at = byteOf(slot)
+    return at < content.length && isNumbered(content, at)
+      ? entryInSlot(content, at, slot, fileFirst)
+      : undefined
+  }
+  let spreadEnd = fileFirst
+  for (let slot = fileFirst; byteOf(slot) < content.length; slot++) {
+    const entry = numberedIn(slot)
+    if (!entry) continue
+    if (slot >= spreadEnd && !covers(entry, slot)) spread.fill(0, byteOf(slot), byteOf(slot + 1))
+    const first = Math.max(entry.queueOffset, fileFirst)
+    if (first < spreadEnd || endOf(numberedIn(slot + 1) ?? entry) < endOf(entry)) continue
+    spreadEnd = endOf(entry)
+    spread.fill(
+      content.subarray(byteOf(slot), byteOf(slot + 1)),
+      byteOf(Math.max(first, slot)),
+      byteOf(spreadEnd),
+    )
+  }
+  return spread
+}
