@@ -188,6 +188,8 @@ tests:
     input_series:
       - { series: 'ternmq_is_master{instance="a"}', values: '1x40' }
       - { series: 'ternmq_retention_seconds{instance="a"}', values: '259200x19' }
+      - { series: 'ternmq_topic_retention_seconds{instance="a", topic="forever"}', values: '-1x19' }
+      - { series: 'rocketmq_consumer_lag_latency_milliseconds{instance="a", topic="forever", consumer_group="g", is_system="false"}', values: '172800000x19' }
       - { series: 'rocketmq_consumer_lag_latency_milliseconds{instance="a", topic="t", consumer_group="g", is_system="false"}', values: '86400000x9 172800000x9' }
     alert_rule_test:
       - { alertname: TernMQUnreadMessagesExpire, eval_time: 9m, exp_alerts: [] }

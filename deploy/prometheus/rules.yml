@@ -86,8 +86,13 @@ groups:
       - alert: TernMQUnreadMessagesExpire
         expr: |
           max by (cluster, topic, consumer_group) (
-            rocketmq_consumer_lag_latency_milliseconds{is_system="false"} / 1000
-              / on (instance) group_left () ternmq_retention_seconds
+            (
+              rocketmq_consumer_lag_latency_milliseconds{is_system="false"} / 1000
+                / on (instance, topic) group_left () ternmq_topic_retention_seconds
+              or
+              rocketmq_consumer_lag_latency_milliseconds{is_system="false"} / 1000
+                / on (instance) group_left () ternmq_retention_seconds
+            )
             and on (instance) ternmq_is_master == 1
           ) > 0.66
         for: 5m

@@ -124,7 +124,10 @@ export const toolTable: Readonly<Record<string, ToolTerms>> = {
   'group delete': {
     about: 'Deletes a consumer group with its retries and dead letters. This cannot be undone.',
   },
-  'topic create': { about: 'Creates a topic, or changes its queues. Settings that you leave out stay.' },
+  'topic create': {
+    about:
+      'Creates a topic, or changes it. Settings that you leave out stay. A lower retention deletes messages.',
+  },
   'topic perm': { about: 'Allows or forbids all clients to read or write a topic.' },
   'topic delete': { about: 'Deletes a topic with all its messages. This cannot be undone.' },
   'message send': { about: 'Sends one message. All groups of the topic get it.', onlyAdds: true },

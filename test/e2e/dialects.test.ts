@@ -367,8 +367,8 @@ describe('the tools with Kafka clients', () => {
       (name) => (rows.find(({ config }) => config === name) ?? assert.fail()).value,
     )
     assert.deepEqual(values, ['compact,delete', undefined])
-    const { error } = await cli.run('topic', 'create', TOPIC, '--config', 'retention.bytes=9')
-    assert.match(error, /retention\.bytes has no effect/)
+    const { error } = await cli.run('topic', 'create', TOPIC, '--config', 'segment.jitter.ms=9')
+    assert.match(error, /segment\.jitter\.ms has no effect/)
     assert.match((await cli.run('topic', 'describe', TOPIC)).out, /has no effect/)
   })
 

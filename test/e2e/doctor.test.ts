@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
+import { asOlderSettings } from '#ternmq/broker/test-kit/older-settings.ts'
 import { kafkaState } from '#ternmq/gateways/kafka/state/kafka-state.ts'
 import { metricsPage } from '#ternmq/monitoring/test-kit/whole-page.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
@@ -195,7 +196,9 @@ describe('doctor', () => {
     const keep = (name: string, value: string) =>
       system.broker?.policies.set('orders', new Map([[name, value]]))
     keep('retention.ms', '-1')
-    assert.match(await texts(), /deleted in 22 h$/, "RocketMQ's consumers get no retained records")
+    assert.equal(await texts(), '')
+    asOlderSettings(system.broker ?? assert.fail())
+    assert.match(await texts(), /deleted in 22 h$/, 'an older setting applies only to Kafka consumers')
     system.broker?.feature(kafkaState).kafkaGroups.adopt('g')
     assert.equal(await texts(), '')
     keep('cleanup.policy', 'compact')

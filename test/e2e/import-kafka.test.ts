@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { RealNet } from '#ternmq/base/host/real/real-net.ts'
+import { asOlderSettings } from '#ternmq/broker/test-kit/older-settings.ts'
 import { Fetch } from '#ternmq/gateways/kafka/fetch/fetch-api.ts'
 import { OffsetCommit } from '#ternmq/gateways/kafka/groups/offset-commit.ts'
 import { PRODUCE } from '#ternmq/gateways/kafka/produce/produce-api.ts'
@@ -15,7 +16,6 @@ import {
 } from '#ternmq/gateways/kafka/test-kit/test-fetches.ts'
 import { firstCodeOf, TestProducer } from '#ternmq/gateways/kafka/test-kit/test-transactions.ts'
 import { CreateTopics } from '#ternmq/gateways/kafka/topics/create-topics.ts'
-import { DeleteRecords } from '#ternmq/gateways/kafka/topics/delete-records.ts'
 import { RequestCode, WITH_KAFKA } from '#ternmq/protocol/frame/request-code.ts'
 import { encodeTopicConfigList, topicConfig } from '#ternmq/protocol/model/topic-config.ts'
 import { until } from '../harness/eventually.ts'
@@ -117,7 +117,7 @@ class KafkaSide {
       await system.stopBroker()
       await system.startBroker()
       await system.broker?.store.deleteExpired()
-      return system.broker?.queries.min(QUEUE) === end
+      return system.broker?.store.queues.existing('orders', 0)?.logStart === end
     })
     await this.#connect()
   }
@@ -173,6 +173,7 @@ describe('the import of Kafka topics (TERN_GET_COMMITTED_RANGES, TERN_READ_COMMI
 
   it('copies the retained records of a compacted topic, with its settings', async (t) => {
     const [source, target] = [await KafkaSide.start(t, EXPIRING), await KafkaSide.start(t)]
+    asOlderSettings(source.side.system.broker ?? assert.fail())
     await source.create({ 'cleanup.policy': 'compact' })
     const headers = [
       ['b', 'text'],
@@ -199,15 +200,20 @@ describe('the import of Kafka topics (TERN_GET_COMMITTED_RANGES, TERN_READ_COMMI
     assert.deepEqual(target.side.offsets('billing'), [1])
   })
 
-  it('hides deleted records from Kafka consumers only, as the source does', async (t) => {
+  it('deletes what an older source hides from Kafka consumers, unless a group has not read it', async (t) => {
     const [source, target] = [await KafkaSide.start(t), await KafkaSide.start(t)]
+    const broker = source.side.system.broker ?? assert.fail()
+    asOlderSettings(broker)
     await source.create()
     await source.transaction('a', ['deleted'], true)
-    await source.produce(['stays'])
-    await source.kafka.ask(DeleteRecords, { topics: [{ name: 'orders', partitions: [{ offset: 2 }] }] })
+    await source.produce(['unread', 'stays'])
+    await source.commit(2)
+    broker.retained.starts.raise('orders', new Map([[0, 3]]))
+    assert.match(notTakenText(await target.side.import(source.side)), /start of orders/)
+    assert.deepEqual(await target.values(), ['unread', 'stays'])
+    await source.commit(3)
     assert.deepEqual((await target.side.import(source.side)).notTaken, [])
     assert.deepEqual(await target.values(), ['stays'])
-    assert.deepEqual(await target.side.texts(), [['deleted', 'stays']])
   })
 
   it('reports the settings that the target does not get, and times that change', async (t) => {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import type { Broker } from '#ternmq/broker/broker.ts'
+import { asOlderSettings } from '#ternmq/broker/test-kit/older-settings.ts'
 import { putRecord, queueOf } from '#ternmq/broker/test-kit/test-retention.ts'
 import { kafkaState } from '#ternmq/gateways/kafka/state/kafka-state.ts'
 import { lagsOf } from '#ternmq/monitoring/consumer-lags.ts'
@@ -23,6 +24,7 @@ it('commands count retained records for the groups of Kafka clients', async (t) 
   await cli.json('topic', 'create', 'events', '--queues', '2')
   broker().topics.put(topicConfig('filler', {}))
   broker().policies.set('events', new Map([['retention.ms', '-1']]))
+  asOlderSettings(broker())
   for (let i = 0; i < 6; i++) put('early')
   // all messages of one turn get one store time, however far the wall clock has advanced
   const earlyMs = broker().store.nextStoreTimestampMs
@@ -153,6 +155,7 @@ it('a reset moves a Kafka group no further back than its partition begins', asyn
   await until(() => broker.queries.max(QUEUE) === 10)
   for (const group of ['kafka', 'rocket']) await cli.json('group', 'create', group)
   broker.feature(kafkaState).kafkaOffsets.commit('kafka', QUEUE, { offset: 10, metadata: '' })
+  asOlderSettings(broker)
   broker.retained.starts.raise('events', new Map([[1, 4]]))
 
   for (const [group, now, to] of [

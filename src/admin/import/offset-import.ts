@@ -15,7 +15,7 @@ const reasons: Readonly<Partial<Record<OffsetOutcome, string>>> = {
 }
 
 const SHOWN_AGAIN =
-  'The source hides its first records from Kafka consumers, but the target has messages of its own among them. Delete them with kafka-delete-records.sh.'
+  'The source hides its first records from Kafka consumers, but the target has messages of its own among them, or a group has not read them. Delete them with kafka-delete-records.sh.'
 
 /** The offset of a group in a queue of the source. */
 export interface QueueOffset {

@@ -1,5 +1,6 @@
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { groupOfTopic } from '../../protocol/model/names.ts'
+import { RESERVE_TIME } from '../../protocol/model/reserve-time.ts'
 import {
   encodeSubscriptionGroupList,
   type SubscriptionGroupConfig,
@@ -63,6 +64,7 @@ export async function importTopics(
     const { topicName: name } = config
     const [entry, now] = [topicEntry(config), entryOf(held.topics, name)]
     noteKafka(job, held, name, [entry, now])
+    if (!now) warnOfLimits(job, name, entry)
     if (!now || held.isSystem(name)) return [topicOfEntry(name, entry, undefined)]
     const isSmall = now.readQueues < entry.readQueues || now.writeQueues < entry.writeQueues
     const readQueues = Math.max(now.readQueues, entry.readQueues)
@@ -106,6 +108,19 @@ export async function importGroups(
     },
   )
   return put
+}
+
+/** RocketMQ and TernMQ before 0.6.0 store these without deleting anything. */
+function warnOfLimits({ context }: ImportJob, topic: string, { attributes, kafka }: FileTopic): void {
+  const limits = Object.entries({
+    [RESERVE_TIME]: attributes[RESERVE_TIME],
+    'retention.bytes': kafka?.['retention.bytes'],
+  })
+  for (const [name, value] of limits)
+    if (Number(value) > 0)
+      context.warn(
+        `${topic} has ${name}=${value}. The target deletes messages beyond that, also if the source does not.`,
+      )
 }
 
 /** Kafka's topic settings decide how long records live, so different ones can lose imported records. */

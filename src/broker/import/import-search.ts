@@ -116,15 +116,22 @@ export class ImportSearch {
     return now < offset ? 'moved' : 'same'
   }
 
-  /** Hides the imported messages from Kafka clients that the source hides from them. */
+  /**
+   * Hides the imported messages that the source hides from Kafka clients. If that would delete them here for all
+   * protocols, the unread ones of each group stay.
+   */
   async moveStart(entry: ImportedOffset): Promise<OffsetOutcome> {
-    const { retained, store } = this.#broker
+    const { offsets, policies, retained, store } = this.#broker
     const queue = store.queues.existing(entry.topic, entry.queueId)
     if (!queue) return 'same'
     const offset = await this.#translated(queue, entry)
     const isBlocked = offset === entry.firstOwn && (await this.#hasPassed(queue, entry))
-    if (!queue.isDeleted) retained.starts.raise(entry.topic, new Map([[entry.queueId, offset]]))
-    return isBlocked ? 'blocked' : 'same'
+    const { queueId, topic } = entry
+    let start = offset
+    for (const group of policies.of(topic).isAdopted ? offsets.groupsOf(topic) : [])
+      start = Math.min(start, offsets.find(group, topic)?.get(queueId) ?? start)
+    if (!queue.isDeleted) retained.starts.raise(topic, new Map([[queueId, start]]))
+    return isBlocked || retained.starts.of(queue) < offset ? 'blocked' : 'same'
   }
 
   async #translated(queue: ConsumeQueue, { end, firstOwn, sourceOffset }: ImportedOffset): Promise<number> {

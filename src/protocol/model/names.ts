@@ -38,7 +38,7 @@ export const SystemTopic = {
   TIMER: 'rmq_sys_wheel_timer',
 } as const
 
-/** Has the records that outlive their log files (docs/kafka/retention.md). It is in no table of topics. */
+/** Has the records that outlive their log files (docs/operations/retention.md). It is in no table of topics. */
 export const RETAINED_TOPIC = 'rmq_sys_kept'
 
 /** States of the transactions of Kafka's producers. It has a queue, but is not in the table of topics. */

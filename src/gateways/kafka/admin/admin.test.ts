@@ -282,7 +282,7 @@ describe('client quotas', () => {
 })
 
 describe('DescribeLogDirs', () => {
-  it('sums a short queue, and estimates a long one, from memory and from files', async (t) => {
+  it('sums the records of each queue, from memory and from files', async (t) => {
     const kafka = await TestKafka.open(t)
     const { test } = kafka
     test.topic('a%b', 3)
@@ -298,7 +298,7 @@ describe('DescribeLogDirs', () => {
       const [first, second = 0, ...rest] =
         dirs[0]?.topics.flatMap(({ partitions }) => partitions.map(({ sizeBytes }) => sizeBytes)) ?? []
       assert.deepEqual([first, rest], [short, [0]])
-      assert.ok(Math.abs(second / long - 1) < 0.02, `${second} for ${long}`)
+      assert.equal(second, long)
       for (const queue of queues) queue.flush()
     }
   })

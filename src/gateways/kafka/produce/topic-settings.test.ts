@@ -122,19 +122,19 @@ describe('the settings of a topic', () => {
       'flush.ms': '5',
       'max.message.bytes': '20000000',
       preallocate: 'false',
-      'retention.bytes': '9',
+      'segment.jitter.ms': '9',
     }
     broker.policies.set('T', new Map(Object.entries(configs)))
     assert.deepEqual(
       lines.map((line) => line.split(':')[0]),
       [
         'the topic setting max.message.bytes counts as 4194304',
-        'the topic setting retention.bytes has no effect',
+        'the topic setting segment.jitter.ms has no effect',
       ],
     )
     assert.match(
       unhonouredText(broker) ?? '',
-      /^max.message.bytes of T counts .*retention.bytes of T has no effect/,
+      /^max.message.bytes of T counts .*segment.jitter.ms of T has no effect/,
     )
     assert.match(kafkaDialect.topicSettings?.noteOf?.('max.message.bytes', '20000000') ?? '', /15728640/)
     const { resources } = await kafka.ask(DescribeConfigs, {

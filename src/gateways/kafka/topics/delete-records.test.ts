@@ -37,7 +37,7 @@ async function start(t: TestContext, policy: string) {
     for (let i = 0; i < 4; i++) await kafka.test.send({ topic: 'filler', body: 'x'.repeat(3000) })
     await clock.advance(11_000)
     await kafka.settled(broker.store.deleteExpired())
-    assert.equal(broker.queries.min({ topic: 'T', queueId: 0 }), 6)
+    assert.equal(broker.store.queues.existing('T', 0)?.logStart, 6)
   }
   return { kafka, firstMs, remove, fetch, offsetAt, expire }
 }
