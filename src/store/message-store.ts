@@ -71,7 +71,9 @@ import { Retention } from './retention/retention.ts'
 import { logSpaceOf, usedRatioOf } from './retention/retention-plan.ts'
 import type { Scrubber } from './scrub/scrubber.ts'
 import { storeScrubber } from './scrub/store-scrubber.ts'
+import type { Segments } from './segments/segments.ts'
 import { checkStoreFormat } from './store-format.ts'
+import { storeSegments } from './store-segments.ts'
 import type { StoreSettings } from './store-settings.ts'
 
 /**
@@ -100,6 +102,7 @@ export class MessageStore {
   readonly settings: StoreSettings
   readonly features: FeatureLevel
   readonly log: CommitLog
+  readonly segments: Segments
   readonly checksums: LogChecksums
   readonly entryChecksums: EntryChecksums
   readonly entryAudit: EntryAudit
@@ -212,6 +215,8 @@ export class MessageStore {
     const quickReads = new QuickReads(clock, disk, () => settings.readLimits.hotDistanceBytes)
     const damage = new LogDamage(host, rootDir, log, this.checksums.suspects)
     this.damage = damage
+    const segments = storeSegments(host, this, this.#handles)
+    this.segments = segments
     const holes = new LogHoles({ disk, rootDir, log: logger, files: log.files, damage })
     this.#holes = holes
     const logReader = new LogReader(log, cache, quickReads, settings.readLimits)
@@ -278,7 +283,7 @@ export class MessageStore {
       log,
       onChange: () => this.#intake.update(),
     })
-    const parts = { host, log, queues, index, settings, checksums, entryChecksums }
+    const parts = { host, log, segments, queues, index, settings, checksums, entryChecksums }
     const keepConfirmed = (): void => this.copyRule?.keepConfirmed?.()
     this.#checkpointer = new CheckpointWriter({
       ...parts,
@@ -380,6 +385,7 @@ export class MessageStore {
     this.#lock = disk.lockSync(LOCK_FILE.pathIn(rootDir))
     try {
       this.#watch.prepareStart()
+      yield* this.segments.opening()
       const report = yield* this.#start.recover(lostLog, format?.used)
       this.damaged.settled = SETTLED_DAMAGE_FILE.in(disk, rootDir).read() ?? []
       yield* this.checksums.open(report.scannedFrom, this.settings.committedEnd === undefined)
@@ -766,7 +772,12 @@ export class MessageStore {
     const { syncFlushTimeoutMs } = this.settings
     const isDrained = await this.#within(
       syncFlushTimeoutMs,
-      Promise.all([this.#pipeline.drain(), this.#retention.stopped(), this.scrubber.stop()]),
+      Promise.all([
+        this.#pipeline.drain(),
+        this.#retention.stopped(),
+        this.scrubber.stop(),
+        this.segments.settled(),
+      ]),
     )
     if (!isDrained) this.#pipeline.answerUnconfirmed(this.log.writtenEnd, 'flushTimeout')
     this.#rewriter.stop()
@@ -790,6 +801,7 @@ export class MessageStore {
 
   #releaseAll(): void {
     this.index?.close()
+    this.segments.close()
     this.#handles.closeAll()
     this.#lock?.release()
   }

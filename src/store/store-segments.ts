@@ -1,14 +1,12 @@
 import type { Host } from '../base/host.ts'
-import { PropertyScan } from '../protocol/message/property-scan.ts'
 import type { CommitLog } from './commit-log/commit-log.ts'
 import type { LogDamage } from './commit-log/log-damage.ts'
 import type { ConsumeQueueTable } from './consume-queue/consume-queue-table.ts'
 import type { TopicDeletions } from './consume-queue/topic-deletions.ts'
 import type { FeatureLevel } from './feature-level.ts'
 import type { HandlePool } from './files/handle-pool.ts'
-import { IndexKeys, topicKeyHash } from './index/index-keys.ts'
-import type { KeysOf } from './segments/segment-builder.ts'
 import { SEGMENTS } from './segments/segment-files.ts'
+import { storedKeysOf } from './segments/segment-keys.ts'
 import { Segments } from './segments/segments.ts'
 import type { StoreSettings } from './store-settings.ts'
 
@@ -30,19 +28,7 @@ export function storeSegments(host: Host, store: Store, handles: HandlePool): Se
     deletedEnd: (topic) => store.deletions.all.get(topic),
     reaches: ({ queueId, topic }, offset) => store.queues.reaches(topic, queueId, offset),
     hasReplicas: () => damage.hasReplicas(),
-    keysOf: settings.index && storedKeys(),
+    keysOf: settings.index && storedKeysOf,
     beforeUse: () => features.use(SEGMENTS),
   })
-}
-
-function storedKeys(): KeysOf {
-  const [keys, properties] = [new IndexKeys(), new PropertyScan()]
-  let last = { topic: '', hash: 0 }
-  return (record) => {
-    const { topic } = record
-    if (topic !== last.topic) last = { topic, hash: topicKeyHash(topic) }
-    properties.read(record.buffer, record.propertiesAt, record.propertiesEnd)
-    keys.collectStored(last.hash, record, properties)
-    return keys
-  }
 }

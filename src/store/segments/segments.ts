@@ -130,6 +130,11 @@ export class Segments {
     return queueIds.filter((queueId) => this.sealedEnd({ topic, queueId }) > 0)
   }
 
+  /** Whether a queue has runs, or a raised start. */
+  knows(queue: TopicQueue): boolean {
+    return this.#table.visible(queue) !== undefined
+  }
+
   /** Ascending and disjoint. */
   runsOf(queue: TopicQueue): readonly Run[] {
     return this.#table.runsOf(queue)
