@@ -56,11 +56,9 @@ export function withGrpcPort(plan: ServerPlan, port: number): ServerPlan {
 /** The plan of `ternmqPlan` without a slave, with this port for Kafka's clients. */
 export function withKafkaPort(plan: ServerPlan, port: number, settings: Properties): ServerPlan {
   const [command] = plan.commands
-  const flags = [
-    '--kafka-listen-port',
-    String(port),
-    ...Object.entries(settings).map((each) => each.join('=')),
-  ]
+  const file = join(plan.processes.dir, 'broker.conf')
+  writeProperties(file, settings)
+  const flags = ['-c', file, '--kafka-listen-port', String(port)]
   return { ...plan, commands: [{ ...command, argv: [...command.argv, ...flags] }] }
 }
 
