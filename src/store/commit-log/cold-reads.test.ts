@@ -75,6 +75,16 @@ for (const [way, hotDistanceBytes] of [
       assert.equal(cost.readBytes, 4 * LOG_BLOCK_BYTES)
     })
 
+    if (hotDistanceBytes === 0)
+      it('shares blocks between queues of big records that are read in step', async (t) => {
+        const cost = await costOf(
+          t,
+          hotDistanceBytes,
+          messagesOf(128, 16 * KIB, (index) => ['T', index % 32]),
+        )
+        assert.ok(cost.readCount < 128 / 2, `${cost.readCount} reads`)
+      })
+
     it('shares blocks between many small topics', async (t) => {
       const { readCount } = await costOf(
         t,

@@ -3,9 +3,13 @@ import type { ReadQueue, UpcomingRecords } from './upcoming-records.ts'
 /** A topic with a smaller share of the log is not read in blocks. */
 const TOPIC_SHARE_MIN = 1 / 8
 
-/** Records of this size are read in blocks only if their own queue has `QUEUE_SHARE_MIN` of the log. */
+/** Records of this size are cheap to read alone, unless their own queue has `QUEUE_SHARE_MIN` of the log. */
 const BIG_RECORD_BYTES = 16 * 1024
 const QUEUE_SHARE_MIN = 7 / 8
+
+/** Queues are read in step after so many turns, each within this distance in the log from the one before. */
+const TURNS_MIN = 8
+const TURN_BYTES_MAX = 6 * 1024 * 1024
 
 /** Entries from which a share is estimated. */
 const SAMPLE_ENTRIES = 256
@@ -20,7 +24,8 @@ const SLOTS = 128
 interface Estimate {
   readonly from: number
   readonly end: number
-  readonly isScattered: boolean
+  /** `interleaved`: big records of a dense topic. Blocks pay off only while its queues are read in step. */
+  readonly kind: 'dense' | 'interleaved' | 'sparse'
 }
 
 /**
@@ -32,6 +37,7 @@ export class ReadDensity {
   readonly #blockBytes: number
   readonly #estimates = new WeakMap<ReadQueue, Estimate>()
   readonly #totals = new WeakMap<object, { readonly count: number; usesLeft: number }>()
+  readonly #turns = new WeakMap<object, { queue: ReadQueue; offset: number; count: number }>()
   readonly #slots = new Map<number, { block: number; topic: object | undefined; changes: number }>()
 
   constructor(upcoming: UpcomingRecords, blockBytes: number) {
@@ -43,11 +49,14 @@ export class ReadDensity {
   isScattered(offset: number, logEnd: number): boolean {
     const { queue } = this.#upcoming
     if (!queue) return false
-    const known = this.#estimates.get(queue)
-    if (known && offset >= known.from && offset < known.end) return known.isScattered
-    const estimate = this.#estimate(queue, offset, logEnd, known)
-    this.#estimates.set(queue, estimate)
-    return estimate.isScattered
+    let estimate = this.#estimates.get(queue)
+    if (!estimate || offset < estimate.from || offset >= estimate.end) {
+      estimate = this.#estimate(queue, offset, logEnd, estimate)
+      this.#estimates.set(queue, estimate)
+    }
+    return estimate.kind === 'interleaved'
+      ? this.#countTurns(queue, offset) < TURNS_MIN
+      : estimate.kind === 'sparse'
   }
 
   /** Called when a small part of a block was read on its own. */
@@ -79,15 +88,25 @@ export class ReadDensity {
     if (count < 2 || (count < SAMPLE_ENTRIES && end - from <= this.#blockBytes)) {
       // the sample is too short. Near the end of the log, blocks cannot waste much
       const isFar = logEnd - from > this.#blockBytes / TOPIC_SHARE_MIN
-      return { from, end, isScattered: areBig || (before?.isScattered ?? isFar) }
+      return { from, end, kind: before?.kind ?? (areBig || isFar ? 'sparse' : 'dense') }
     }
     const share = bytes / (end - from)
-    if (areBig) return { from, end, isScattered: share < QUEUE_SHARE_MIN }
-    return {
-      from,
-      end,
-      isScattered: share * Math.max(this.#totalOf(queue) / queue.maxOffset, 1) < TOPIC_SHARE_MIN,
+    const topicShare = share * Math.max(this.#totalOf(queue) / queue.maxOffset, 1)
+    if (topicShare < TOPIC_SHARE_MIN) return { from, end, kind: 'sparse' }
+    return { from, end, kind: areBig && share < QUEUE_SHARE_MIN ? 'interleaved' : 'dense' }
+  }
+
+  /** Notes a read, and returns how often the queues of its topic have taken turns near it. */
+  #countTurns(queue: ReadQueue, offset: number): number {
+    const turn = this.#turns.get(queue.ofTopic)
+    if (!turn || Math.abs(offset - turn.offset) > TURN_BYTES_MAX) {
+      this.#turns.set(queue.ofTopic, { queue, offset, count: 0 })
+      return 0
     }
+    if (turn.queue === queue) return turn.count
+    turn.queue = queue
+    turn.offset = offset
+    return ++turn.count
   }
 
   /** Messages in the open queues of its topic. They are counted less often in a topic with many queues. */
