@@ -90,16 +90,18 @@ async function measure(
   const test = open(rootDir, way)
   const evict = ['dd', 'if={}', 'iflag=nocache', 'count=0', 'status=none']
   execFileSync('find', [rootDir, '-type', 'f', '-exec', ...evict, ';'])
-  const [bytesBefore, cpuBefore, beganMs] = [deviceBytes(), process.cpuUsage(), performance.now()]
+  const [bytesBefore, cpuBefore, beganMs] = [ioCount('read_bytes'), process.cpuUsage(), performance.now()]
+  const callsBefore = ioCount('syscr')
   const read = await drain(test, given)
   const [ms, { system, user }] = [performance.now() - beganMs, process.cpuUsage(cpuBefore)]
-  const ratio = (deviceBytes() - bytesBefore) / read.bytes
+  const calls = ioCount('syscr') - callsBefore
+  const ratio = (ioCount('read_bytes') - bytesBefore) / read.bytes
   await test.store.close()
   assert.equal(read.count, count)
   assert.ok(ratio > 0.9, 'the files were not read from a device. Choose another --store-dir')
   return {
     name: `${given.percent} % of the log, ${given.bodyKib} KiB, ${given.queueCount} queues, ${way}`,
-    text: `${ratio.toFixed(2)} times its ${(read.bytes / MIB).toFixed(1)} MiB (limit: ${given.ratioMax}), in ${Math.round(ms)} ms with ${Math.round((system + user) / 1000)} ms of CPU`,
+    text: `${ratio.toFixed(2)} times its ${(read.bytes / MIB).toFixed(1)} MiB (limit: ${given.ratioMax}), in ${Math.round(ms)} ms with ${Math.round((system + user) / 1000)} ms of CPU and ${calls} read calls`,
     isPassed: ratio <= given.ratioMax,
   }
 }
@@ -121,6 +123,6 @@ async function drain({ store }: TestStore, { queueCount }: Case): Promise<{ byte
   return read
 }
 
-function deviceBytes(): number {
-  return Number(/^read_bytes: (\d+)/m.exec(readFileSync('/proc/self/io', 'utf8'))?.[1])
+function ioCount(name: 'read_bytes' | 'syscr'): number {
+  return Number(new RegExp(`^${name}: (\\d+)`, 'm').exec(readFileSync('/proc/self/io', 'utf8'))?.[1])
 }
