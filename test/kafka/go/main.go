@@ -27,6 +27,7 @@ var checks = map[string]func(context.Context, string){
 	"kafka-go-leaders":        kafkaGoLeaders,
 	"franz-go-large-requests": franzLargeRequests,
 	"franz-go-new-topic-id":   franzNewTopicID,
+	"fetch-sessions":          fetchSessions,
 	"franz-go-long-name":      franzLongName,
 }
 
