@@ -10,6 +10,7 @@ import { QUEUE_ENDS_FILE } from './consume-queue/queue-ends.ts'
 import { QUEUE_SIZE_FILE } from './consume-queue/queue-file-size.ts'
 import { INVENTORY_FILE } from './consume-queue/queue-inventory.ts'
 import { EXPIRED_FOLDER, TRUNCATION_FILE } from './copy/log-truncation.ts'
+import { REPLACED_FOLDER } from './copy/replaced-files.ts'
 import { ENTRY_CHECKSUMS_FOLDER } from './files/entry-checksums.ts'
 import {
   INDEX_FOLDER,
@@ -59,4 +60,5 @@ export const storeFiles: readonly StoreFile[] = [
   FORMAT_FILE,
   TRUNCATION_FILE,
   EXPIRED_FOLDER,
+  REPLACED_FOLDER,
 ]

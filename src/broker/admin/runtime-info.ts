@@ -3,6 +3,7 @@ import type { UnreadableQueues } from '../../store/consume-queue/unreadable-queu
 import type { MessageStore } from '../../store/message-store.ts'
 import type { DamagedRecords } from '../../store/read/damaged-records.ts'
 import { usedRatioOf } from '../../store/retention/retention-plan.ts'
+import { SEGMENTS } from '../../store/segments/segment-files.ts'
 import { allLogDirs } from '../../store/store-settings.ts'
 import type { Broker } from '../broker.ts'
 import type { RatedCounter } from '../stats/broker-counters.ts'
@@ -126,6 +127,7 @@ function log({ host, retryOwners, store }: Broker): Pairs {
     ['remainTransientStoreBufferNumbs', '2147483647'],
     ['pageCacheLockTimeMills', '0'],
     ['earliestMessageTimeStamp', String(store.earliestStoredMs() ?? -1)],
+    ...expiry(store),
     ...refusal(store.refusal),
     ...checkpoints(store.checkpointFailure, host.clock.monoMs()),
     ...unreadable(store.queues.folders.unreadable),
@@ -168,6 +170,11 @@ function untraceableRetries({ untraceable }: Broker['retryOwners']): Pairs {
     ['untraceableRetries', String(untraceable.count)],
     ['untraceableRetryTopic', untraceable.topic],
   ]
+}
+
+/** Not in RocketMQ. Only present if segments can have messages from before `commitLogMinOffset`. */
+function expiry({ expiredEnd, features }: MessageStore): Pairs {
+  return features.state.used.includes(SEGMENTS.name) ? [['commitLogExpiredOffset', String(expiredEnd)]] : []
 }
 
 /** Not in RocketMQ. Only present if records are damaged. */

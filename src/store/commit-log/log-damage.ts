@@ -106,7 +106,7 @@ export class LogDamage {
     const what = first
       ? `${this.waiting.size} bytes of its log are damaged or missing, from offset ${first.from} on`
       : 'the end of its log may be missing'
-    return withObstacle(what, this.obstacle)
+    return withObstacle(what, this.obstacle ?? this.sortedObstacle)
   }
 
   get #sortedProblem(): string | undefined {

@@ -179,9 +179,13 @@ export class ExpiredQueues {
   }
 }
 
-/** Whether the last message of a queue has expired, or is before a log offset. */
+/** Whether the last message of a queue has left the log, or is before a log offset. */
 function endsBefore(queue: ConsumeQueue, logOffset: number): boolean {
-  return queue.maxOffset > 0 && (queue.entrySync(queue.maxOffset - 1)?.physicalOffset ?? -1) < logOffset
+  const { logStart, maxOffset } = queue
+  return (
+    maxOffset > 0 &&
+    (logStart >= maxOffset || (queue.entrySync(maxOffset - 1)?.physicalOffset ?? -1) < logOffset)
+  )
 }
 
 function readEnds(fields: JsonFields): ExpiredEnd[] {

@@ -13,7 +13,9 @@ import { filesIn } from '../files/file-folders.ts'
 import { writeAll } from '../files/file-sequence.ts'
 import { MessageStore } from '../message-store.ts'
 import { ABORT_FILE } from '../recovery/abort-file.ts'
+import { MANIFEST_FOLDER, SEGMENTS, SEGMENTS_FOLDER } from '../segments/segment-files.ts'
 import { allLogDirs, type StoreSettings } from '../store-settings.ts'
+import { REPLACED_FOLDER, setAside } from './replaced-files.ts'
 
 const READ_BYTES = 4 * 1024 * 1024
 
@@ -24,6 +26,10 @@ interface Plan {
   readonly isKept: boolean
   /** Whether they are kept in `ternmq/expired` otherwise, because the master has deleted some of them. */
   readonly isExpired?: boolean
+  /** Whether its segments are kept in `ternmq/expired`. They may have messages that the group lacks. */
+  readonly keepsSegments?: boolean
+  /** Whether its log and segments are kept in `ternmq/replaced`. */
+  readonly isReplaced?: boolean
   readonly isCut: boolean
   /** End of the master's log. Before this slave has reached it, it lacks messages that it had. */
   readonly completeAt: number
@@ -38,7 +44,7 @@ export const TRUNCATION_FILE = new StateFile<Plan>('ternmq/log-cut.json', {
 })
 
 export const EXPIRED_FOLDER = new StoreFile('ternmq/expired/', {
-  about: 'old log of a slave that was rebuilt because it was too far behind',
+  about: 'old log of a slave that was too far behind, and old segments of a replica, after a rebuild',
   detectedBy: 'nothing',
   repairedFrom: 'nowhere',
   backup: 'leftOut',
@@ -84,6 +90,18 @@ export class LogTruncation {
     this.#put({ ...plan, isCut: false })
   }
 
+  /** Like `plan`, for a replica whose next messages are in segments elsewhere. */
+  planStartOver(completeAt: number): void {
+    // the files from before an unfinished copy are worth more than that copy
+    const isReplaced = !this.#disk.statSync(REPLACED_FOLDER.pathIn(this.#rootDir))
+    this.plan({ endsAt: 0, isKept: false, isReplaced, completeAt })
+  }
+
+  /** Tells an operator about `keepsSegments`. */
+  get segmentsNote(): string {
+    return `Its segments may have messages that its group lacks, and are in ${this.expiredDir} now. Delete them when you do not need them.`
+  }
+
   /** Called when the slave is complete, or an operator accepts that it is not. */
   forget(): void {
     this.#plan = undefined
@@ -106,12 +124,19 @@ export class LogTruncation {
     if (!plan || plan.isCut) return
     this.#remove(files.removedBy('truncation'))
     if (plan.endsAt === 0) {
+      this.#setAside(plan, settings)
       this.#removeLog(host, settings, this.#keptIn(plan))
       this.#remove(files.removedBy('logReset'))
     } else {
       const store = new MessageStore(host, turn, { ...settings, endsAt: plan.endsAt })
       await recovery.run(store.opening())
-      await store.close()
+      try {
+        // a segment that the cut has invalidated can have had older records too
+        store.damage.lacksSorted ||= store.features.state.used.includes(SEGMENTS.name)
+        if (store.damage.lacksSorted) store.damage.save()
+      } finally {
+        await store.close()
+      }
       // queues and positions must be durable before the plan is forgotten
       if (ABORT_FILE.existsIn(this.#disk, this.#rootDir))
         throw new MqError(
@@ -135,6 +160,17 @@ export class LogTruncation {
   /** Folder for the files of a log whose master has deleted its own. `ternmq store restore` ignores it. */
   get expiredDir(): string {
     return EXPIRED_FOLDER.pathIn(this.#rootDir)
+  }
+
+  /** The folder gets the layout of a store. */
+  #setAside({ isReplaced, keepsSegments }: Plan, settings: StoreSettings): void {
+    if (!isReplaced && !keepsSegments) return
+    const rootDir = this.#rootDir
+    const aside = (isReplaced ? REPLACED_FOLDER : EXPIRED_FOLDER).pathIn(rootDir)
+    for (const folder of [SEGMENTS_FOLDER, MANIFEST_FOLDER])
+      setAside(this.#disk, { rootDir, dir: folder.pathIn(rootDir), target: folder.pathIn(aside) })
+    for (const dir of isReplaced ? allLogDirs(settings) : [])
+      setAside(this.#disk, { rootDir, dir, target: `${aside}/commitlog` })
   }
 
   #keptIn({ isExpired, isKept }: Plan): string | undefined {
@@ -213,6 +249,8 @@ function decode(content: Buffer): Plan {
     endsAt: fields.integer('endsAt'),
     isKept: fields.flag('isKept'),
     isExpired: fields.flag('isExpired', false),
+    keepsSegments: fields.flag('keepsSegments', false),
+    isReplaced: fields.flag('isReplaced', false),
     isCut: fields.flag('isCut'),
     completeAt: fields.integer('completeAt'),
   }

@@ -18,7 +18,7 @@ export const ABSENT: Readonly<Record<string, readonly string[]>> = {
       'ternmq/sync-failed',
     ],
     ...['ternmq/cut/', 'ternmq/log-cut.json', 'ternmq/expired/', 'ternmq/aside/', 'ternmq/excluded'],
-    ...['ternmq/name-refused', 'config/ownAlerts.json'],
+    ...['ternmq/name-refused', 'ternmq/replaced/', 'config/ownAlerts.json'],
   ],
   'only a restore writes them': [
     'ternmq/restored',
