@@ -32,7 +32,7 @@ export async function topicReportsAt(
 /** Empty for a RocketMQ broker, which knows no sizes, and for a user who may not see them. */
 export async function topicSizesAt(
   cluster: Cluster,
-  broker: BrokerAddress,
+  broker: Pick<BrokerAddress, 'address'>,
   topic?: string,
 ): Promise<TopicReport[]> {
   const request = {
@@ -87,7 +87,7 @@ async function groupsOneByOne(
 
 async function allPages<Report>(
   cluster: Cluster,
-  { address }: BrokerAddress,
+  { address }: Pick<BrokerAddress, 'address'>,
   { code, fields }: { readonly code: number; readonly fields: Fields },
   decode: (body: Buffer) => Report[],
 ): Promise<Report[]> {

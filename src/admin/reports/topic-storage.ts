@@ -34,7 +34,11 @@ export async function storageOfAll(survey: Survey, scope: Scope): Promise<Map<st
 }
 
 /** The rows of `topic describe`. None if the broker does not report them. */
-export async function storageRows(cluster: Cluster, broker: BrokerAddress, topic: string): Promise<Row[]> {
+export async function storageRows(
+  cluster: Cluster,
+  broker: Pick<BrokerAddress, 'address'>,
+  topic: string,
+): Promise<Row[]> {
   const [report] = await topicSizesAt(cluster, broker, topic)
   if (!report?.retention) return []
   const { deadBytes, retention, sizeBytes = 0, unadopted } = report

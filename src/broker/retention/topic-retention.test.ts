@@ -1,8 +1,12 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { runToEnd } from '../../base/steps.ts'
+import { recordsIn } from '../../protocol/message/record-scan.ts'
+import { SysFlag } from '../../protocol/message/sys-flag.ts'
 import { parseAttributeChanges } from '../../protocol/model/attributes.ts'
 import { topicConfig } from '../../protocol/model/topic-config.ts'
+import { MessageDraft } from '../../store/append/message-draft.ts'
+import { CQ_ENTRY_BYTES } from '../../store/consume-queue/queue-entry.ts'
 import { RetentionAdoption } from '../admin/retention-adoption.ts'
 import { TopicAdmin } from '../admin/topic-admin.ts'
 import { asOlderSettings } from '../test-kit/older-settings.ts'
@@ -99,6 +103,69 @@ describe('the retention of a topic', () => {
     assert.equal(kept.broker.queries.isYoung(queue), false)
     await kept.clock.advance(4000)
     assert.deepEqual(await starts(kept), [10, 10])
+  })
+
+  it('deletes nothing for a size that the disk has damaged', async () => {
+    const kept = new TestRetention(USUAL)
+    putMany(kept, kept.topic('T', { 'retention.bytes': '100000', 'retention.ms': '-1' }), 300, 1)
+    await kept.test.close()
+    const file = kept.disk.openSync(`/store/consumequeue/T/0/${'0'.repeat(20)}`, 'write')
+    file.writeSync([Buffer.of(9)], 99 * CQ_ENTRY_BYTES + 9)
+    file.closeSync()
+    assert.deepEqual(await starts(restart(kept, 'kill')), [0, 0])
+  })
+
+  it('counts batches once, in memory and in files, and deletes only whole ones', async () => {
+    const kept = new TestRetention(USUAL)
+    const queue = kept.topic('T', { 'retention.ms': '-1' })
+    const { storeHost } = kept.broker.sender
+    const properties = Buffer.from('INNER_NUM\u000130\u0002')
+    const batch = {
+      queue,
+      topic: Buffer.from('T'),
+      sysFlag: SysFlag.INNER_BATCH,
+      storeHost,
+      bornHost: storeHost,
+    }
+    const draft = Object.assign(new MessageDraft(), batch, { properties, propertiesEnd: properties.length })
+    for (let i = 0; i < 20; i++) kept.broker.store.append(draft, undefined, 0)
+    await kept.clock.settle()
+    const bytes = kept.broker.store.log.end / 20
+    assert.equal((await settled(kept, kept.broker.sizes.ofTopic('T'))).liveBytes, 20 * bytes)
+    await kept.test.close()
+    const next = restart(kept, 'kill')
+    update(next, '', { 'retention.ms': '-1', 'retention.bytes': String(14 * bytes + 1) })
+    assert.deepEqual(await starts(next), [150, 150])
+    assert.deepEqual(await settled(next, next.broker.sizes.ofTopic('T')), {
+      liveBytes: 15 * bytes,
+      deadBytes: 5 * bytes,
+    })
+  })
+
+  it('counts records in segments once, and deletes only whole runs', async () => {
+    const kept = new TestRetention(USUAL)
+    const { sizes, store } = kept.broker
+    const queue = kept.topic('T', {})
+    putMany(kept, queue, 10, 1)
+    await kept.clock.advance(1000)
+    const bytes = store.log.end / 10
+    for (const offsets of [
+      [0, 1, 2],
+      [3, 4, 5],
+    ]) {
+      const writer = store.segments.writer({ logEnd: store.log.end })
+      for (const offset of offsets)
+        for (const record of recordsIn(store.recordOf(queue, offset) ?? assert.fail())) writer.add(record)
+      await settled(kept, store.segments.commit({ add: await settled(kept, writer.finish()) }))
+    }
+    const { deadBytes, liveBytes } = await settled(kept, sizes.ofStore())
+    assert.deepEqual([liveBytes, deadBytes], [10 * bytes, 6 * bytes])
+    for (const [count, start] of [
+      [4, 6],
+      [5, 3],
+      [8, 0],
+    ] as const)
+      assert.equal(await settled(kept, sizes.startKeeping(queue, count * bytes)), start)
   })
 
   it('shows live and dead bytes, also of deleted topics and after a restart', async () => {

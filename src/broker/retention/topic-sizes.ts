@@ -4,7 +4,8 @@ import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { TopicQueues } from '../../store/consume-queue/consume-queue-table.ts'
 import { orIfUnreadable } from '../../store/consume-queue/unreadable-queues.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import { QueueBytes, type SizedRange } from '../../store/sizes/queue-bytes.ts'
+import { entryBytes } from '../../store/sizes/entry-bytes.ts'
+import { type EntrySum, QueueBytes, type SizedRange } from '../../store/sizes/queue-bytes.ts'
 import { shuttingDown } from '../shutting-down.ts'
 import type { QueueViews } from '../view/queue-views.ts'
 
@@ -28,7 +29,10 @@ interface Parts {
   readonly retained: { sizesOf(queue: ConsumeQueue): readonly SizedRange[] }
 }
 
-/** The sizes of queues, topics and the store, in any role. `QueueBytes` describes their precision and errors. */
+/**
+ * The sizes of queues, topics and the store, in any role. `QueueBytes` describes their precision. Methods reject with
+ * the disk's error, and when the broker stops.
+ */
 export class TopicSizes {
   /** The last result of `ofStore`. */
   last: StoreSize | undefined
@@ -42,9 +46,12 @@ export class TopicSizes {
 
   constructor(parts: Parts) {
     this.#parts = parts
-    this.#live = new QueueBytes(parts.store)
-    this.#dead = new QueueBytes(parts.store)
-    this.#slices = new WorkSlices(parts.store.clock, 16_384)
+    const { store } = parts
+    const sum: EntrySum = (queue, range) =>
+      store.isOpen ? entryBytes(store.log.files, queue, range) : Promise.reject(shuttingDown())
+    this.#live = new QueueBytes(store.clock, sum)
+    this.#dead = new QueueBytes(store.clock, sum)
+    this.#slices = new WorkSlices(store.clock, 16_384)
   }
 
   async ofQueue(queue: ConsumeQueue): Promise<Size> {
@@ -96,6 +103,8 @@ export class TopicSizes {
     const { start } = this.#parts.views.of(queue, 'topic')
     const { logFrom, older } = this.#placesOf(queue, start)
     let { bytes, from } = await this.#live.newest(queue, logFrom, bytesMin)
+    // a batch stays whole
+    if (bytes >= bytesMin) from = (await this.#parts.store.search.entry(queue, from))?.queueOffset ?? from
     for (const range of older.toReversed()) {
       if (bytes >= bytesMin) break
       // a carried part can have records that are also elsewhere
@@ -107,22 +116,27 @@ export class TopicSizes {
 
   /** The offset from which the log has the live records of a queue, and its ranges elsewhere, oldest first. */
   #placesOf(queue: ConsumeQueue, start: number): { logFrom: number; older: readonly SizedRange[] } {
-    const { retained } = this.#parts
-    return { logFrom: Math.max(start, queue.logStart), older: retained.sizesOf(queue) }
+    const { retained, store } = this.#parts
+    const older = [...retained.sizesOf(queue), ...store.segments.runsOf(queue)]
+    return { logFrom: Math.max(start, queue.logStart, store.segments.sealedEnd(queue)), older }
   }
 
   #idsOf(topic: TopicQueues): number[] {
     const onDisk = this.#idsOnDisk.get(topic) ?? this.#parts.store.queues.idsOf(topic.topic)
     this.#idsOnDisk.set(topic, onDisk)
+    const sealed = this.#parts.store.segments.queueIdsOf(topic.topic)
     const open = Object.values(topic.queues).flatMap((queue) => queue?.queueId ?? [])
-    return [...new Set([...onDisk, ...open])]
+    return [...new Set([...onDisk, ...sealed, ...open])]
   }
 
   async #survey(): Promise<StoreSize> {
     const { store } = this.#parts
-    const { log, queues } = store
+    const { log, queues, segments } = store
     // taken first, so that records which arrive meanwhile do not count as dead
-    const storedBytes = store.confirmedEnd - log.minOffset
+    const storedBytes = segments.all.reduce(
+      (sum, { layout }) => sum + layout.recordBytes,
+      store.confirmedEnd - log.minOffset,
+    )
     // some system topics are in no table
     for (const name of this.last ? [] : await queues.folders.listNames(this.#slices)) {
       await this.#step()

@@ -11,16 +11,9 @@ const bytesOf = (from: number, end: number): number => end ** 2 - from ** 2
 
 function setUp() {
   const read = { count: 0 }
-  const bytes = new QueueBytes({
-    clock: new VirtualClock(0),
-    isOpen: true,
-    search: {
-      entry: async () => undefined,
-      recordBytes: async (_, { count, from }) => {
-        read.count += count
-        return bytesOf(from, from + count)
-      },
-    },
+  const bytes = new QueueBytes(new VirtualClock(0), async (_, { end, from }) => {
+    read.count += end - from
+    return bytesOf(from, end)
   })
   return { bytes, read, queue: { maxOffset: END } as ConsumeQueue }
 }

@@ -1,8 +1,6 @@
-import { MqError } from '../../base/errors.ts'
 import type { Clock } from '../../base/host.ts'
 import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
-import type { AsyncLookup } from '../read/async-lookup.ts'
 
 /** Offsets whose entries are read at once, and whose sum is remembered. */
 const PIECE_OFFSETS = 8192
@@ -17,11 +15,8 @@ export interface SizedRange {
   readonly bytes: number
 }
 
-interface Store {
-  readonly clock: Clock
-  readonly isOpen: boolean
-  readonly search: Pick<AsyncLookup, 'entry' | 'recordBytes'>
-}
+/** See `entryBytes`. */
+export type EntrySum = (queue: ConsumeQueue, range: Omit<SizedRange, 'bytes'>) => Promise<number>
 
 /** The sums of one queue, by the index of their piece. */
 type Pieces = Map<number, SizedRange>
@@ -29,16 +24,16 @@ type Pieces = Map<number, SizedRange>
 /**
  * Measures the records that queues have in the log. It sums their entries on demand, so appends count nothing, and
  * replicas and restarts need no state. It remembers the sums from the last asked offset on, so use one instance for
- * each kind of range. Methods reject with the disk's error, or with MqError shuttingDown.
+ * each kind of range.
  */
 export class QueueBytes {
-  readonly #store: Store
+  readonly #entrySum: EntrySum
   readonly #slices: WorkSlices
   readonly #known = new WeakMap<ConsumeQueue, Pieces>()
 
-  constructor(store: Store) {
-    this.#store = store
-    this.#slices = new WorkSlices(store.clock, 4096)
+  constructor(clock: Clock, entrySum: EntrySum) {
+    this.#entrySum = entrySum
+    this.#slices = new WorkSlices(clock, 4096)
   }
 
   /** The bytes of a range. A long one that is new is estimated from samples, and becomes exact with further calls. */
@@ -113,8 +108,7 @@ export class QueueBytes {
 
   async #sum(queue: ConsumeQueue, from: number, end: number): Promise<number> {
     if (this.#slices.isDue(STEPS_PER_READING)) await this.#slices.pause()
-    if (!this.#store.isOpen) throw new MqError('shuttingDown', 'the broker is shutting down')
-    return this.#store.search.recordBytes(queue, { from, count: end - from })
+    return this.#entrySum(queue, { from, end })
   }
 }
 

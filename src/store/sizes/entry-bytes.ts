@@ -1,0 +1,85 @@
+import { int32At } from '../../protocol/bytes/big-endian.ts'
+import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
+import { CQ_ENTRY_BYTES, covers, endOf, FILLER_SIZE, type QueueEntry } from '../consume-queue/queue-entry.ts'
+import type { FileSequence } from '../files/file-sequence.ts'
+
+/** A size in a file is believed up to this, or up to twice one that the log has confirmed. */
+const BELIEVED_BYTES = 64 * 1024
+
+/** Offsets that are left out at an entry that cannot be found. */
+const SKIPPED_OFFSETS = 64
+
+/**
+ * Sums the sizes of the log records whose last offset is in a range. A sum that is too high would delete
+ * messages, so a damaged entry counts as nothing, and the log must confirm an unusual size.
+ * @throws the disk's error
+ */
+export async function entryBytes(
+  log: FileSequence,
+  queue: ConsumeQueue,
+  { end, from }: { readonly from: number; readonly end: number },
+): Promise<number> {
+  let [sum, believedBytes, lastAt] = [0, BELIEVED_BYTES, -1]
+  for (let offset = from; offset < Math.min(end, queue.maxOffset); ) {
+    const isInMemory = offset >= queue.tail.from
+    const entries = isInMemory
+      ? inMemory(queue, offset, end)
+      : await inFile(queue, offset, Math.min(end, queue.tail.from))
+    if (entries.length === 0) offset += SKIPPED_OFFSETS
+    for (const entry of entries) {
+      const { bytes, physicalOffset } = entry
+      offset = endOf(entry)
+      // the entries of lost records repeat the one before them
+      if (offset > end || bytes <= 0 || bytes === FILLER_SIZE || physicalOffset === lastAt) continue
+      if (bytes > believedBytes && !isInMemory) {
+        const head = await read(log, physicalOffset, 4)
+        if (!head || int32At(head, 0) !== bytes) continue
+        believedBytes = 2 * bytes
+      }
+      sum += bytes
+      lastAt = physicalOffset
+    }
+  }
+  return sum
+}
+
+function inMemory({ maxOffset, tail }: ConsumeQueue, from: number, end: number): QueueEntry[] {
+  const found: QueueEntry[] = []
+  for (let offset = from; offset < Math.min(end, maxOffset); ) {
+    const entry = tail.entry(offset)
+    found.push(entry)
+    offset = endOf(entry)
+  }
+  return found
+}
+
+/** The first entries of a range, from one read. */
+async function inFile({ entries, files }: ConsumeQueue, from: number, end: number): Promise<QueueEntry[]> {
+  const { found: first, slot } = await entries.search(from, (at) => read(files, at, CQ_ENTRY_BYTES))
+  if (!first) return []
+  const count = Math.min(
+    Math.ceil((2 * (end - from)) / first.count),
+    end - from,
+    entries.fileFirst(slot) + entries.fileSlots - slot,
+  )
+  const block = await read(files, slot * CQ_ENTRY_BYTES, count * CQ_ENTRY_BYTES)
+  const found = [first]
+  for (let index = 1, offset = endOf(first); block && index < count && offset < end; index++) {
+    const entry = entries.decode(block, index * CQ_ENTRY_BYTES, slot + index)
+    if (!covers(entry, offset)) continue
+    found.push(entry)
+    offset = endOf(entry)
+  }
+  return found
+}
+
+/** @returns undefined if the files do not have the range, or no longer */
+async function read(files: FileSequence, position: number, bytes: number): Promise<Buffer | undefined> {
+  const target = Buffer.allocUnsafe(bytes)
+  try {
+    return files.has(position) && (await files.read(target, position)) === bytes ? target : undefined
+  } catch (error) {
+    if (files.has(position)) throw error
+    return undefined
+  }
+}
