@@ -1,0 +1,194 @@
+import { MqError } from '../../base/errors.ts'
+import type { Host } from '../../base/host.ts'
+import { pushAll } from '../../base/lists.ts'
+import { WorkSlices } from '../../base/work-slices.ts'
+import type { RecordScan } from '../../protocol/message/record-scan.ts'
+import type { CommitLog } from '../commit-log/commit-log.ts'
+import type { LogDamage } from '../commit-log/log-damage.ts'
+import type { LogGap } from '../commit-log/log-gap.ts'
+import { LogWalk } from '../commit-log/log-walk.ts'
+import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
+import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
+import { passLost } from '../damage/needed-walk.ts'
+import { RecordTraces, TRACE_QUEUE } from '../damage/record-traces.ts'
+import type { EntryAudit } from '../read/entry-audit.ts'
+import type { Segment } from '../segments/run.ts'
+import type { SegmentWriter } from '../segments/segment-writer.ts'
+import type { Segments } from '../segments/segments.ts'
+import type { Keeper, KeepRules } from './keeper.ts'
+import { ReadAhead, STEP_BYTES } from './read-ahead.ts'
+
+/** Each class has a writer with a buffer. Further classes of protected topics share one. */
+const CLASSES_MAX = 8
+const SHARED_CLASS = 'mixed'
+
+const STEPS_PER_SLICE = 8192
+const BYTES_PER_STEP = 4096
+
+/** The parts of a store that sorting uses. */
+export interface SortedStore {
+  readonly log: CommitLog
+  readonly damage: LogDamage
+  readonly queues: ConsumeQueueTable
+  readonly entryAudit: EntryAudit
+  readonly segments: Segments
+  readonly isOpen: boolean
+}
+
+export interface SortJob {
+  readonly host: Pick<Host, 'clock' | 'log'>
+  readonly store: SortedStore
+  readonly keeper: Keeper
+  readonly rules: KeepRules
+  /** Whether only protected topics keep their records. */
+  readonly isExpired: boolean
+}
+
+interface QueueState {
+  /** Earlier offsets are dead, or in segments. */
+  next: number
+  /** Set from the first live offset on. */
+  queue: ConsumeQueue | undefined
+  writer: SegmentWriter | undefined
+}
+
+/** Reads the oldest log file once, and writes its live records into segments. An instance makes one pass. */
+export class FileSorter {
+  /** The damaged parts of the file that no replica has. */
+  readonly lost: LogGap[] = []
+  readonly #job: SortJob
+  readonly #start: number
+  readonly #end: number
+  readonly #slices: WorkSlices
+  readonly #topics = new Map<string, Map<number, QueueState>>()
+  readonly #writers = new Map<string, SegmentWriter>()
+  readonly #traces = new RecordTraces()
+  readonly #full: SegmentWriter[] = []
+  #isWriting = false
+  #bytes = 0
+
+  constructor(job: SortJob) {
+    const { files } = job.store.log
+    this.#job = job
+    this.#start = files.firstOffset
+    this.#end = files.firstOffset + files.fileBytes
+    this.#slices = new WorkSlices(job.host.clock, STEPS_PER_SLICE)
+  }
+
+  /** The topics to whose records the rules were applied. */
+  get topics(): Iterable<string> {
+    return this.#topics.keys()
+  }
+
+  /**
+   * Returns the size of the records that `write` would write.
+   * @throws as `write`
+   */
+  async measure(): Promise<number> {
+    await this.#walk()
+    return this.#bytes
+  }
+
+  /**
+   * Returns durable segments, which the caller commits. `close` must follow.
+   * @throws MqError busy if the file must stay for now; the disk's error
+   */
+  async write(): Promise<Segment[]> {
+    this.#isWriting = true
+    await this.#walk()
+    for (const states of this.#topics.values()) {
+      for (const { next, queue, writer } of states.values()) {
+        if (queue) writer?.endRun(queue, next)
+        if (this.#slices.isDue()) await this.#slices.pause()
+      }
+    }
+    const segments: Segment[] = []
+    for (const writer of this.#writers.values()) pushAll(segments, await writer.finish())
+    return segments
+  }
+
+  /** Deletes the files that were not committed. */
+  async close(): Promise<void> {
+    for (const writer of this.#writers.values()) await writer.abort()
+  }
+
+  async #walk(): Promise<void> {
+    const { isExpired, keeper, store } = this.#job
+    const tracedFrom = isExpired ? this.#end : store.segments.sealedEnd(TRACE_QUEUE)
+    const file = new ReadAhead(store.log.files, this.#start)
+    const gaps = passLost(store.damage, { from: this.#start, end: this.#end }, (gap) => this.lost.push(gap))
+    const walk = new LogWalk(file, this.#start, gaps, STEP_BYTES)
+    const { record } = walk
+    while (walk.end < this.#end) {
+      if (!file.isLoaded(walk.end)) await file.load(walk.end)
+      if (!store.isOpen) throw new MqError('busy', 'the store is closing')
+      if (!walk.next()) break
+      const isKept = this.#take(record)
+      if (record.physicalOffset >= tracedFrom && keeper.isTraced(record, isKept))
+        this.#add(this.#writerOf(TRACE_QUEUE.topic), this.#traces.of(record))
+      while (this.#full.length > 0) await this.#full.pop()?.flush()
+      if (this.#slices.isDue(1 + record.bytes / BYTES_PER_STEP)) await this.#slices.pause()
+    }
+    store.damage.refuseWaiting(this.#start, this.#end)
+  }
+
+  /** @returns whether the record is kept */
+  #take(record: RecordScan): boolean {
+    const { keeper, rules } = this.#job
+    const { count, physicalOffset, queueOffset, topic } = record
+    if (physicalOffset < rules.deletedEnd(topic)) return false
+    const state = this.#stateOf(topic, record.queueId)
+    if (queueOffset + count <= state.next) return false
+    const queue = state.queue && queueOffset === state.next ? state.queue : this.#queueWith(record)
+    if (!queue) return false
+    const fate = keeper.fateOf(queue, record)
+    if (fate === 'undecided') throw new MqError('busy', `topic ${topic} has an open transaction`)
+    if (!state.queue) {
+      state.queue = queue
+      state.writer = this.#writerOf(topic)
+      state.writer?.beginRun(queue, queueOffset)
+    }
+    state.next = queueOffset + count
+    if (fate === 'kept') this.#add(state.writer, record)
+    return fate === 'kept'
+  }
+
+  #add(writer: SegmentWriter | undefined, record: RecordScan): void {
+    this.#bytes += record.bytes
+    if (writer?.add(record)) this.#full.push(writer)
+  }
+
+  #stateOf(topic: string, queueId: number): QueueState {
+    const states = this.#topics.get(topic)
+    const known = states?.get(queueId)
+    if (known) return known
+    const { isExpired, rules, store } = this.#job
+    const next =
+      isExpired && !rules.isProtected(topic)
+        ? Number.POSITIVE_INFINITY
+        : Math.max(rules.startOf({ topic, queueId }), store.segments.sealedEnd({ topic, queueId }))
+    const state = { next, queue: undefined, writer: undefined }
+    this.#topics.set(topic, (states ?? new Map()).set(queueId, state))
+    return state
+  }
+
+  /** Undefined for a record that is in no queue, such as one of a topic that RocketMQ has deleted. */
+  #queueWith({ physicalOffset, queueId, queueOffset, topic }: RecordScan): ConsumeQueue | undefined {
+    const { entryAudit, queues } = this.#job.store
+    const queue = queues.existing(topic, queueId)
+    if (!queue || queueOffset >= queue.maxOffset) return undefined
+    const entry = entryAudit.entry(queue, queueOffset)
+    return entry && entry.physicalOffset !== physicalOffset ? undefined : queue
+  }
+
+  #writerOf(topic: string): SegmentWriter | undefined {
+    if (!this.#isWriting) return undefined
+    const { rules, store } = this.#job
+    const own = topic === TRACE_QUEUE.topic ? topic : rules.classOf(topic)
+    const isShared = this.#writers.size >= CLASSES_MAX && !this.#writers.has(own) && rules.isProtected(topic)
+    const label = isShared ? SHARED_CLASS : own
+    const writer = this.#writers.get(label) ?? store.segments.writer({ logEnd: this.#end, label })
+    this.#writers.set(label, writer)
+    return writer
+  }
+}

@@ -1,0 +1,45 @@
+import type { RecordScan } from '../../protocol/message/record-scan.ts'
+import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
+import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
+
+/** Decides which records are alive. The broker implements it. */
+export interface Keeper {
+  /** Whether the group lets this store write segments. */
+  readonly canSort: boolean
+  /** Whether a setting or a start offset decides how long some records live. */
+  readonly hasRules: boolean
+  /** Names the largest topics, as of the last `liveBytes`. Empty if there are none. */
+  readonly largestTopics: string
+  /** Applies the retention of all topics now. */
+  moveStarts(): Promise<void>
+  /** Size of the live records in the log and in segments. */
+  liveBytes(): Promise<number>
+  /** Returns the present rules. Later changes leave the result as it is. */
+  rules(): KeepRules
+  /** Resolves with true when the present rules are durable here and committed in the group; with false after a timeout. */
+  whenSettled(): Promise<boolean>
+  /**
+   * Log offset from which on no file can be sorted now.
+   * @param isUrgent whether to try files that may have `undecided` records
+   */
+  heldFrom(isUrgent: boolean): Promise<number>
+  /** Decides about a record that the rules keep. An `undecided` one holds its file. */
+  fateOf(queue: ConsumeQueue, record: RecordScan): 'kept' | 'dropped' | 'undecided'
+  /** Whether a start or a takeover looks for this record in the log. See `RecordTraces`. */
+  isTraced(record: RecordScan, isKept: boolean): boolean
+}
+
+/** The retention of all topics at one moment. */
+export interface KeepRules {
+  readonly hasProtected: boolean
+  /** The first offset that is kept. */
+  startOf(queue: TopicQueue): number
+  /** Whether the records of a topic outlive `MessageStore.expiredEnd`. */
+  isProtected(topic: string): boolean
+  /** Log offset before which the records of this name belong to a deleted topic. */
+  deletedEnd(topic: string): number
+  /** Records of one class expire at about the same age, so they share files. */
+  classOf(topic: string): string
+  /** Whether a topic has been deleted since, or keeps more now. */
+  isOutdated(topic: string): boolean
+}

@@ -1,0 +1,81 @@
+import type { DiskSpace } from '../../base/host.ts'
+import type { RetentionSettings } from '../store-settings.ts'
+
+/** `filling`: dead bytes are freed if that is cheap. `full`: the next step would cost messages. */
+export type Pressure = 'none' | 'filling' | 'full'
+
+/**
+ * The log is sorted when the store exceeds this multiple of its live bytes plus one file. It is below 2, because each
+ * record in the log also has entries in queue and index files.
+ */
+const SORT_FACTOR = 1.5
+
+/** The same for rewriting segments, which writes records a third time. */
+const REWRITE_FACTOR = 2
+
+/** Dead bytes in the log that justify sorting, in files. */
+const DEAD_FILES_MIN = { none: 1 / 2, filling: 1 / 4, full: 1 / 16 } as const
+
+/** Dead share of a segment that justifies rewriting it. */
+const DEAD_SHARE_MIN = { none: 1 / 2, filling: 1 / 2, full: 1 / 16 } as const
+
+/** Bytes of the records in a segment or in the log. */
+export interface Usage {
+  readonly liveBytes: number
+  readonly deadBytes: number
+}
+
+export interface ReclaimState<Segment extends Usage> {
+  readonly pressure: Pressure
+  /** Size of a log file. */
+  readonly fileBytes: number
+  /** Size of the log and all segment files. */
+  readonly storeBytes: number
+  readonly log: Usage
+  readonly segments: readonly Segment[]
+  /** Whether a full disk would have no space for the protected records of one log file. */
+  readonly isTight: boolean
+}
+
+export interface ReclaimPlan<Segment> {
+  /** Whether to sort the oldest log file before it expires. */
+  readonly sorts: boolean
+  /** The segment to rewrite, if no file is sorted. */
+  readonly rewrite: Segment | undefined
+}
+
+/** Decides how to free dead bytes that share their files with live ones. */
+export function planReclaim<Segment extends Usage>(state: ReclaimState<Segment>): ReclaimPlan<Segment> {
+  const { fileBytes, isTight, log, pressure, segments, storeBytes } = state
+  const liveBytes = segments.reduce((sum, segment) => sum + segment.liveBytes, log.liveBytes)
+  const isDue = (factor: number): boolean => pressure !== 'none' || storeBytes > factor * (liveBytes + fileBytes)
+  // the oldest file must go while its records still fit, or it blocks all files after it
+  const isLastChance = isTight && pressure !== 'none'
+  const sorts = isLastChance || (isDue(SORT_FACTOR) && hasDeadLog(state))
+  let rewrite: Segment | undefined
+  for (const segment of isDue(REWRITE_FACTOR) ? segments : [])
+    if (deadShareOf(segment) >= (rewrite ? deadShareOf(rewrite) : DEAD_SHARE_MIN[pressure])) rewrite = segment
+  return { sorts, rewrite }
+}
+
+/** Whether sorting the whole log would free enough. */
+export function hasDeadLog({ fileBytes, log, pressure }: ReclaimState<Usage>): boolean {
+  return log.deadBytes >= fileBytes * DEAD_FILES_MIN[pressure]
+}
+
+/** A disk fills one log file before its lowest limit, because sorting needs up to that much space. */
+export function pressureOf(space: DiskSpace, fileBytes: number, settings: RetentionSettings): Pressure {
+  const fullRatio = Math.min(settings.cleanForciblyRatio, settings.warningRatio)
+  if (space.totalBytes === 0) return 'none'
+  if (bytesBelow(space, fullRatio) < 0) return 'full'
+  return bytesBelow(space, Math.min(settings.maxUsedRatio, fullRatio)) < fileBytes ? 'filling' : 'none'
+}
+
+/** Bytes that can be written until this share of a disk is used. */
+export function bytesBelow({ freeBytes, totalBytes }: DiskSpace, usedRatio: number): number {
+  return freeBytes - totalBytes * (1 - usedRatio)
+}
+
+function deadShareOf({ deadBytes, liveBytes }: Usage): number {
+  return deadBytes > 0 ? deadBytes / (deadBytes + liveBytes) : 0
+}

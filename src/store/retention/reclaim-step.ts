@@ -1,0 +1,95 @@
+import { MqError } from '../../base/errors.ts'
+import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
+import { recordsIn } from '../../protocol/message/record-scan.ts'
+import type { Segment } from '../segments/run.ts'
+import { FileSorter, type SortJob } from './file-sorter.ts'
+import type { SegmentSurvey } from './segment-survey.ts'
+
+/** The state on which one change of the segments is based. */
+export interface StepBasis extends SortJob {
+  /** Its value after the change. */
+  readonly expiredEnd: number
+  readonly survey: SegmentSurvey
+}
+
+/**
+ * One atomic change of the segments, which also drops all that the survey found dead. Use it in `Segments.exclusive`.
+ * Each method throws MqError busy if the change must wait, or the disk's error.
+ */
+export class ReclaimStep {
+  readonly #basis: StepBasis
+
+  constructor(basis: StepBasis) {
+    this.#basis = basis
+  }
+
+  async drop(): Promise<void> {
+    await this.#settle()
+    await this.#commit([], [])
+  }
+
+  /** Afterwards nothing needs the oldest log file. */
+  async sort(): Promise<void> {
+    const { host, store } = this.#basis
+    await this.#settle()
+    const sorter = new FileSorter(this.#basis)
+    try {
+      const added = await sorter.write()
+      // a power loss must not take back the markers by which transactions were kept or dropped
+      if (added.length > 0) await store.log.datasync()
+      await this.#commit(added, sorter.topics)
+    } finally {
+      await sorter.close()
+    }
+    for (const { end, from, reason } of sorter.lost)
+      host.log.error({ from, end, reason }, 'a sorted log file had a damaged part; its messages are lost')
+  }
+
+  /** Replaces a segment by its live records. @returns the new segments */
+  async rewrite(segment: Segment): Promise<Segment[]> {
+    const { host, store } = this.#basis
+    const { segments } = store
+    await this.drop()
+    const slices = new WorkSlices(host.clock)
+    const runs = [...segment.runs]
+    const writer = segments.writer({ logEnd: segment.logEnd, label: segment.label })
+    try {
+      for (const run of runs) {
+        writer.beginRun(run, run.from, run.note)
+        for await (const block of segments.reads.records(run)) {
+          for (const record of recordsIn(block)) if (writer.add(record)) await writer.flush()
+          if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+          this.#checkCurrent([])
+        }
+        writer.endRun(run, run.end)
+      }
+      const add = await writer.finish()
+      this.#checkCurrent(runs.map(({ topic }) => topic))
+      await segments.commit({ add, dropSegments: [segment] })
+      return add
+    } finally {
+      await writer.abort()
+    }
+  }
+
+  async #settle(): Promise<void> {
+    if (!(await this.#basis.keeper.whenSettled()))
+      throw new MqError('busy', 'the group has not confirmed the retention of its topics')
+  }
+
+  async #commit(add: Segment[], topics: Iterable<string>): Promise<void> {
+    const { expiredEnd, isExpired, store, survey } = this.#basis
+    const { segments } = store
+    this.#checkCurrent([...topics, ...survey.starts.map(({ topic }) => topic)])
+    // a store keeps RocketMQ's format as long as its files simply expire
+    if (isExpired && add.length === 0 && segments.isEmpty && segments.expiredEnd === undefined) return
+    await segments.commit({ add, expiredEnd, starts: survey.starts, dropSegments: survey.dead })
+  }
+
+  #checkCurrent(topics: readonly string[]): void {
+    const { rules, store } = this.#basis
+    if (!store.isOpen) throw new MqError('busy', 'the store is closing')
+    for (const topic of new Set(topics))
+      if (rules.isOutdated(topic)) throw new MqError('busy', `the retention of topic ${topic} has just changed`)
+  }
+}

@@ -1,0 +1,254 @@
+import { isDiskFull, MqError, messageOf } from '../../base/errors.ts'
+import type { Host } from '../../base/host.ts'
+import { WorkSlices } from '../../base/work-slices.ts'
+import type { CopyRule } from '../append/durability.ts'
+import type { TopicDeletions } from '../consume-queue/topic-deletions.ts'
+import type { Segment } from '../segments/run.ts'
+import type { StoreSettings } from '../store-settings.ts'
+import { FileSorter, type SortedStore } from './file-sorter.ts'
+import type { Keeper } from './keeper.ts'
+import {
+  bytesBelow,
+  hasDeadLog,
+  type Pressure,
+  planReclaim,
+  pressureOf,
+  type ReclaimState,
+  type Usage,
+} from './reclaim-plan.ts'
+import { ReclaimStep, type StepBasis } from './reclaim-step.ts'
+import { logSpaceOf, usedRatioOf } from './retention-plan.ts'
+import { surveySegments } from './segment-survey.ts'
+
+/** Space for a segment with its indexes, as a multiple of its records. */
+const SPACE_FACTOR = 1.125
+
+/** How long dead bytes that cannot be freed yet delay the deletion of unexpired messages. */
+const PATIENCE_MS = 60_000
+
+/** The parts of a store that reclaiming uses. */
+export interface ReclaimedStore extends SortedStore {
+  readonly settings: StoreSettings
+  readonly keeper: Keeper | undefined
+  readonly copyRule: CopyRule | undefined
+  readonly deletions: TopicDeletions
+  readonly expiredEnd: number
+  readonly confirmedEnd: number
+  readonly refusal: string | undefined
+}
+
+export interface ReclaimerParts {
+  readonly host: Host
+  readonly store: ReclaimedStore
+  /** See `CheckpointWriter`. */
+  readonly checkpointer: { readonly neededFrom: number; hurry(): Promise<void> }
+}
+
+/** `held`: dead bytes can be freed later. `growing`: they can when the newest log file is complete. */
+type Outcome = 'freed' | 'held' | 'growing' | 'exhausted'
+
+/** Frees the space of dead records that share files with live ones (docs/internals/store.md#reclaiming-space). */
+export class Reclaimer {
+  readonly #parts: ReclaimerParts
+  /** Dead bytes that a rewrite has left in a segment, as in a partly deleted batch. Undefined until the next survey. */
+  readonly #leftBytes = new WeakMap<Segment, number | undefined>()
+  /** Size of the live records in the oldest file, by `isExpired`. It is valid while `state` is the same. */
+  readonly #measured = new Map<boolean, { readonly state: string; readonly bytes: number }>()
+  #liveBytes = 0
+  #heldSinceMs: number | undefined
+  #reported: string | undefined
+
+  constructor(parts: ReclaimerParts) {
+    this.#parts = parts
+  }
+
+  /** The keeper, if records can die at another time than their log files. */
+  get keeper(): Keeper | undefined {
+    const { deletions, keeper } = this.#parts.store
+    return keeper?.canSort && (this.#hasSorted || deletions.all.size > 0 || keeper.hasRules) ? keeper : undefined
+  }
+
+  get #hasSorted(): boolean {
+    const { segments } = this.#parts.store
+    return !segments.isEmpty || segments.expiredEnd !== undefined
+  }
+
+  /**
+   * That of the fuller disk: segments are in the store's folder, and the log may be elsewhere.
+   * @throws the disk's error
+   */
+  pressure(): Pressure {
+    const { disk } = this.#parts.host
+    const { settings } = this.#parts.store
+    const [own, log] = [disk.space(settings.rootDir), logSpaceOf(disk, settings)]
+    const space = usedRatioOf(own) > usedRatioOf(log) ? own : log
+    return pressureOf(space, settings.commitLogFileBytes, settings.retention)
+  }
+
+  /**
+   * Lets the log expire up to the end of a sorted file, or of the oldest one, which `deleteFile` then deletes.
+   * @returns false if that must wait
+   * @throws the disk's error
+   */
+  async expire(keeper: Keeper, end: number, deleteFile: () => Promise<void>): Promise<boolean> {
+    const { log } = this.#parts.store
+    const outcome = await this.#attempt(async () => {
+      const isInLog = end > log.minOffset
+      if (isInLog && end > (await keeper.heldFrom(true))) return 'held'
+      const basis = await this.#basis(keeper, end, true)
+      if (isInLog && basis.rules.hasProtected) {
+        if (!(await this.#hasRoomToSort(basis))) return 'exhausted'
+        await new ReclaimStep(basis).sort()
+      } else if (this.#hasSorted) await new ReclaimStep(basis).drop()
+      if (isInLog && !basis.rules.hasProtected && keeper.rules().hasProtected) return 'held'
+      if (isInLog) await deleteFile()
+      return 'freed'
+    })
+    return outcome === 'freed'
+  }
+
+  /**
+   * Drops, sorts and rewrites files as long as the plan says so.
+   * @param isAsked whether to free as much as on a filling disk
+   * @param deleteFile deletes the oldest log file
+   * @returns whether only the deletion of unexpired messages can free more
+   */
+  async reclaim(keeper: Keeper, isAsked: boolean, deleteFile: () => Promise<void>): Promise<boolean> {
+    const { host, store } = this.#parts
+    let outcome: Outcome = 'freed'
+    // producers can add files as fast as they are sorted
+    let left = 2 * store.log.files.fileCount + store.segments.all.length + 1
+    for (; outcome === 'freed' && left > 0; left--) {
+      outcome = await this.#attempt(() => this.#step(keeper, isAsked, deleteFile))
+      if (outcome !== 'held') this.#heldSinceMs = undefined
+    }
+    if (outcome !== 'held') return outcome === 'exhausted'
+    const nowMs = host.clock.monoMs()
+    this.#heldSinceMs = this.pressure() === 'full' ? (this.#heldSinceMs ?? nowMs) : undefined
+    return nowMs - (this.#heldSinceMs ?? nowMs) >= PATIENCE_MS
+  }
+
+  async #attempt(job: () => Promise<Outcome>): Promise<Outcome> {
+    const { store } = this.#parts
+    try {
+      const outcome = await store.segments.exclusive(async () => (store.isOpen ? job() : 'held'))
+      if (outcome === 'freed') this.#reported = undefined
+      return outcome
+    } catch (error) {
+      const isWaiting = error instanceof MqError && error.kind === 'busy'
+      if (store.isOpen) this.#report(isWaiting ? 'info' : 'warn', messageOf(error))
+      return isDiskFull(error) ? 'exhausted' : 'held'
+    }
+  }
+
+  #report(level: 'info' | 'warn', reason: string): void {
+    if (reason !== this.#reported)
+      this.#parts.host.log[level]({ reason }, 'could not free the space of old messages; retrying')
+    this.#reported = reason
+  }
+
+  async #step(keeper: Keeper, isAsked: boolean, deleteFile: () => Promise<void>): Promise<Outcome> {
+    const { expiredEnd, log, segments } = this.#parts.store
+    const measured = this.pressure()
+    const pressure = isAsked && measured === 'none' ? 'filling' : measured
+    if (log.files.fileCount < 2 && segments.isEmpty && pressure === 'none') return 'exhausted'
+    this.#liveBytes = await keeper.liveBytes()
+    const basis = await this.#basis(keeper, expiredEnd, false)
+    const step = new ReclaimStep(basis)
+    if (basis.survey.dead.length > 0) return step.drop().then(() => 'freed')
+    const state = this.#stateOf(basis, pressure, measured !== 'none')
+    const plan = planReclaim(state)
+    const sorts = plan.sorts && log.files.fileCount > 1
+    const sorted = sorts ? await this.#attemptSort(basis, measured !== 'none') : 'exhausted'
+    if (sorted === 'freed') return deleteFile().then(() => sorted)
+    // a pinned file keeps its space
+    if (segments.isPinned) return 'held'
+    const rewrite = plan.rewrite ?? state.segments.find(({ segment }) => segments.damage.worn.includes(segment))
+    if (rewrite && this.#hasRoom(rewrite.liveBytes)) {
+      for (const added of await step.rewrite(rewrite.segment)) this.#leftBytes.set(added, undefined)
+      return 'freed'
+    }
+    return !sorts && hasDeadLog(state) && this.#canCompleteFile() ? 'growing' : sorted
+  }
+
+  async #basis(keeper: Keeper, expiredEnd: number, isExpired: boolean): Promise<StepBasis> {
+    const { host, store } = this.#parts
+    const rules = keeper.rules()
+    const survey = await surveySegments(store.segments, { rules, expiredEnd }, new WorkSlices(host.clock))
+    return { host, store, keeper, rules, expiredEnd, isExpired, survey }
+  }
+
+  #stateOf(
+    { rules, survey }: StepBasis,
+    pressure: Pressure,
+    isFilling: boolean,
+  ): ReclaimState<Usage & { readonly segment: Segment }> {
+    const { confirmedEnd, log, segments, settings } = this.#parts.store
+    const { fileBytes } = log.files
+    const logBytes = confirmedEnd - log.minOffset
+    const liveBytes = Math.min(Math.max(this.#liveBytes - survey.messageBytes, 0), logBytes)
+    const { totalBytes } = this.#parts.host.disk.space(settings.rootDir)
+    const spareBytes = totalBytes * (1 - settings.retention.warningRatio)
+    return {
+      pressure,
+      fileBytes,
+      storeBytes: logBytes + segments.bytes,
+      log: { liveBytes, deadBytes: logBytes - liveBytes },
+      segments: Array.from(survey.liveBytes, ([segment, bytes]) => ({ segment, ...this.#usageOf(segment, bytes) })),
+      isTight: isFilling && rules.hasProtected && spareBytes < 2 * fileBytes,
+    }
+  }
+
+  #usageOf(segment: Segment, liveBytes: number): Usage {
+    const left = this.#leftBytes
+    const deadBytes = segment.recordBytes - liveBytes
+    if (left.has(segment)) left.set(segment, left.get(segment) ?? deadBytes)
+    return { liveBytes, deadBytes: deadBytes - (left.get(segment) ?? 0) }
+  }
+
+  /** Sorts the oldest file before it expires. If it must stay, segments can still be rewritten. */
+  async #attemptSort(basis: StepBasis, isFilling: boolean): Promise<Outcome> {
+    const { checkpointer, store } = this.#parts
+    const { log } = store
+    const end = log.minOffset + log.files.fileBytes
+    const isCopied = (): boolean => end <= (store.copyRule?.sortableEnd?.(isFilling) ?? end)
+    if (end > store.confirmedEnd || !isCopied() || end > (await basis.keeper.heldFrom(isFilling))) return 'held'
+    if (end > checkpointer.neededFrom) await checkpointer.hurry()
+    if (end > Math.min(checkpointer.neededFrom, log.durableEnd)) return 'held'
+    try {
+      if (!(await this.#hasRoomToSort(basis))) return 'exhausted'
+      await new ReclaimStep(basis).sort()
+    } catch (error) {
+      if (!(error instanceof MqError && error.kind === 'busy')) throw error
+      this.#report('info', error.message)
+      return 'held'
+    }
+    // a new replica may have begun to copy this file
+    return isCopied() ? 'freed' : 'held'
+  }
+
+  /** A sort that runs out of space would make other writes fail. So a nearly full disk reads the file twice. */
+  async #hasRoomToSort(basis: StepBasis): Promise<boolean> {
+    const { log } = this.#parts.store
+    if (this.#hasRoom(log.files.fileBytes)) return true
+    const state = `${log.minOffset} ${log.end} ${this.#liveBytes}`
+    const known = this.#measured.get(basis.isExpired)
+    const bytes = known?.state === state ? known.bytes : await new FileSorter(basis).measure()
+    this.#measured.set(basis.isExpired, { state, bytes })
+    if (this.#hasRoom(bytes)) return true
+    this.#report('warn', 'the disk has no space for the messages that the oldest log file must keep')
+    return false
+  }
+
+  #hasRoom(recordBytes: number): boolean {
+    const { host, store } = this.#parts
+    return recordBytes * SPACE_FACTOR <= host.disk.space(store.settings.rootDir).freeBytes
+  }
+
+  /** Whether the newest log file becomes complete before messages are refused. */
+  #canCompleteFile(): boolean {
+    const { log, refusal, settings } = this.#parts.store
+    const space = logSpaceOf(this.#parts.host.disk, settings)
+    return refusal === undefined && log.files.endOffset - log.end < bytesBelow(space, settings.retention.warningRatio)
+  }
+}

@@ -1,0 +1,33 @@
+import type { Segment } from '../segments/run.ts'
+
+/** A log file that was sorted before it expired. It still expires in its turn. */
+export interface SortedFile {
+  readonly start: number
+  /** No record that segments have of this file was stored later. */
+  readonly storedMs: number
+}
+
+/**
+ * Derives the sorted files in a range of the log from the segments, so that copies and backups know them too.
+ * @returns oldest first, without those of which nothing is left
+ */
+export function sortedFilesOf(
+  segments: readonly Segment[],
+  { end, fileBytes, from }: { readonly from: number; readonly end: number; readonly fileBytes: number },
+): SortedFile[] {
+  const times = new Map<number, number>()
+  for (const segment of segments) {
+    if (segment.logEnd <= from || segment.logEnd > end) continue
+    const start = (Math.ceil(segment.logEnd / fileBytes) - 1) * fileBytes
+    for (const { bytes, lastStoredMs } of segment.runs)
+      if (bytes > 0 && lastStoredMs > (times.get(start) ?? -1)) times.set(start, lastStoredMs)
+  }
+  let storedMs = 0
+  return [...times]
+    .sort(([one], [other]) => one - other)
+    .map(([start, ownMs]) => {
+      // a compaction writes old records into a segment of a later file
+      storedMs = Math.max(storedMs, ownMs)
+      return { start, storedMs }
+    })
+}
