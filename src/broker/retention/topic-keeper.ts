@@ -1,0 +1,103 @@
+import type { Scope } from '../../base/scope.ts'
+import { ProducerMark } from '../../protocol/message/producer-mark.ts'
+import { PropertyScan } from '../../protocol/message/property-scan.ts'
+import type { RecordScan } from '../../protocol/message/record-scan.ts'
+import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
+import type { MessageStore } from '../../store/message-store.ts'
+import type { Keeper, KeepRules } from '../../store/retention/keeper.ts'
+import { SEGMENTS } from '../../store/segments/segment-files.ts'
+import type { Producers } from '../producers/producers.ts'
+import { keepRulesOf } from './keep-rules.ts'
+import type { StartOffsets } from './start-offsets.ts'
+import type { TopicPolicies } from './topic-policies.ts'
+import type { TopicSizes } from './topic-sizes.ts'
+
+const NAMED_TOPICS = 3
+const MIB = 1024 * 1024
+
+/** How often, and how many times, `whenSettled` looks whether the tables are synced. */
+const POLL_MS = 20
+const POLLS_MAX = 50
+
+interface Parts {
+  readonly store: MessageStore
+  readonly scope: Scope
+  readonly role: { readonly isSlave: boolean }
+  readonly metadata: { readonly isSynced: boolean }
+  readonly policies: TopicPolicies
+  readonly starts: StartOffsets
+  readonly producers: Producers
+  readonly sizes: TopicSizes
+  readonly startMover: { moveNow(): Promise<void> }
+  /** Log offset of the first carried part that is needed; infinite if there is none. */
+  readonly carriedFrom: () => Promise<number>
+  readonly isTraced: Keeper['isTraced']
+}
+
+/** Tells the store which records the topics keep. It uses only the log and replicated tables, so it works in any role. */
+export class TopicKeeper implements Keeper {
+  readonly isTraced: Keeper['isTraced']
+  readonly #parts: Parts
+  readonly #properties = new PropertyScan()
+  readonly #mark = new ProducerMark()
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+    this.isTraced = parts.isTraced
+  }
+
+  get canSort(): boolean {
+    const { features } = this.#parts.store
+    // until the master has used the feature, an older replica can still lower the level
+    return this.#parts.role.isSlave ? features.state.used.includes(SEGMENTS.name) : features.allows(SEGMENTS)
+  }
+
+  get hasRules(): boolean {
+    const { policies, starts } = this.#parts
+    if (starts.table.all.size > 0) return true
+    return policies.isUsed && [...policies.topics()].some((topic) => policies.of(topic).isProtected)
+  }
+
+  get largestTopics(): string {
+    const largest = this.#parts.sizes.largest(NAMED_TOPICS).filter(({ liveBytes }) => liveBytes > 0)
+    return largest.map(({ liveBytes, topic }) => `${topic} (${(liveBytes / MIB).toFixed(1)} MiB)`).join(', ')
+  }
+
+  moveStarts(): Promise<void> {
+    return this.#parts.startMover.moveNow()
+  }
+
+  async liveBytes(): Promise<number> {
+    return (await this.#parts.sizes.ofStore()).liveBytes
+  }
+
+  rules(): KeepRules {
+    const { policies, starts, store } = this.#parts
+    return keepRulesOf(store, policies, starts)
+  }
+
+  /** A power loss can take back start offsets, but not the policies that have moved them. */
+  async whenSettled(): Promise<boolean> {
+    const { metadata, scope, store } = this.#parts
+    for (let polls = 0; !metadata.isSynced; polls++) {
+      if (polls === POLLS_MAX || scope.isClosed) return false
+      await scope.sleep(POLL_MS)
+    }
+    return ((await store.copyRule?.whenCommitted?.()) ?? true) && !scope.isClosed
+  }
+
+  async heldFrom(isUrgent: boolean): Promise<number> {
+    const { carriedFrom, producers } = this.#parts
+    const carried = await carriedFrom()
+    return isUrgent ? carried : Math.min(carried, producers.retainFrom())
+  }
+
+  fateOf(queue: ConsumeQueue, record: RecordScan): 'kept' | 'dropped' | 'undecided' {
+    const { producers } = this.#parts
+    const mark = this.#mark
+    if (record.queueOffset >= producers.stableEnd(queue)) return 'undecided'
+    this.#properties.read(record.buffer, record.propertiesAt, record.propertiesEnd)
+    if (!mark.read(this.#properties) || mark.kind === 'plain') return 'kept'
+    return mark.isMarker || producers.isAborted(queue, mark.producerId, record.queueOffset) ? 'dropped' : 'kept'
+  }
+}
