@@ -6,7 +6,7 @@ import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { isSystemTopic } from '../../protocol/model/names.ts'
-import { neededWalk } from '../../store/damage/needed-walk.ts'
+import { neededRecords } from '../../store/damage/needed-walk.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
 import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
@@ -88,6 +88,12 @@ export class Deduplication implements BrokerFeature {
   /** Number of keys in memory. */
   get count(): number {
     return this.#window.count
+  }
+
+  /** Whether a start would add the key of this record to the window. */
+  isInWindow(record: RecordScan): boolean {
+    const isYoung = this.isOn && this.#store.time.ageMs(record.storeTimestampMs) < this.#settings.dedupWindowMs
+    return isYoung && dedupScopeOf(record) !== undefined
   }
 
   /** Restores the keys of the window from files and the log. The store must be open. */
@@ -242,11 +248,9 @@ export class Deduplication implements BrokerFeature {
 
   /** @returns the number of messages with keys */
   #read(from: number, end: number): number {
-    const walk = neededWalk(this.#store, from, end)
     const windowBeginMs = this.#store.time.timeBefore(this.#settings.dedupWindowMs)
     let count = 0
-    while (walk.end < end && walk.next()) {
-      const { record } = walk
+    for (const record of neededRecords(this.#store, from, end)) {
       const scope = record.storeTimestampMs < windowBeginMs ? undefined : dedupScopeOf(record)
       if (scope === undefined) continue
       // the window of a key begins again with the latest stored message
@@ -260,8 +264,8 @@ export class Deduplication implements BrokerFeature {
   #windowBegin(): number {
     const { files } = this.#store.log
     const beginMs = this.#store.time.timeBefore(this.#settings.dedupWindowMs)
-    let begin = files.firstOffset
-    for (let start = begin; files.has(start); start += files.fileBytes) {
+    let begin = this.#store.expiredEnd
+    for (let start = files.firstOffset; files.has(start); start += files.fileBytes) {
       const bytes = this.#store.recordAt(start)
       const isRead = bytes && this.#record.read(bytes, 0, bytes.length, start) === 'message'
       if (!isRead || this.#record.storeTimestampMs >= beginMs) break

@@ -100,6 +100,12 @@ export class MetadataJournal {
     return this.#addedBytes
   }
 
+  /** Whether all urgent changes are durable. If their sync has failed, it begins again. */
+  ensureSynced(): boolean {
+    if (!this.#isSyncing && !this.isHeld && !this.#syncsAtOnce) void this.#syncSoon()
+    return this.#unsynced.length === 0
+  }
+
   /** Size of the current journal in bytes. */
   get bytes(): number {
     return this.#end

@@ -365,6 +365,11 @@ export class Metadata {
     return this.#tables.find(({ journalKind }) => journalKind === letter)
   }
 
+  /** See `MetadataJournal.ensureSynced`. */
+  ensureSynced(): boolean {
+    return this.#journal.ensureSynced()
+  }
+
   /** Whether a broker has used this folder before. */
   get isThere(): boolean {
     return hasMetadata(this.#host.disk, this.#rootDir)

@@ -77,7 +77,7 @@ export class StateLog<Value> {
   skipExpired(next: number, logOffset: number): void {
     const { host, store } = this.#parts
     const { topic } = this.#spec
-    if (next === 0 || this.end > 0 || logOffset >= store.log.minOffset) return
+    if (next === 0 || this.end > 0 || logOffset >= store.expiredEnd) return
     const ends = [{ topic, queueId: 0, end: next }]
     store.expiredQueues
       .continueAt(ends)

@@ -127,7 +127,7 @@ export class LateReaders {
   }
 
   #isInLog({ start }: LogEpoch): boolean {
-    return start >= this.#parts.store.log.minOffset
+    return start >= this.#parts.store.expiredEnd
   }
 }
 

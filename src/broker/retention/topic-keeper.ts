@@ -23,7 +23,7 @@ interface Parts {
   readonly store: MessageStore
   readonly scope: Scope
   readonly role: { readonly isSlave: boolean }
-  readonly metadata: { readonly isSynced: boolean }
+  readonly metadata: { ensureSynced(): boolean }
   readonly policies: TopicPolicies
   readonly starts: StartOffsets
   readonly producers: Producers
@@ -79,7 +79,7 @@ export class TopicKeeper implements Keeper {
   /** A power loss can take back start offsets, but not the policies that have moved them. */
   async whenSettled(): Promise<boolean> {
     const { metadata, scope, store } = this.#parts
-    for (let polls = 0; !metadata.isSynced; polls++) {
+    for (let polls = 0; !metadata.ensureSynced(); polls++) {
       if (polls === POLLS_MAX || scope.isClosed) return false
       await scope.sleep(POLL_MS)
     }

@@ -2,9 +2,12 @@ import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
-import { neededWalk } from '../../store/damage/needed-walk.ts'
+import { SystemTopic } from '../../protocol/model/names.ts'
+import { neededRecords } from '../../store/damage/needed-walk.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import type { UnmarkedCopies } from './unmarked-copies.ts'
+import { mayBeUnmarkedCopy, type UnmarkedCopies } from './unmarked-copies.ts'
+
+const scanned = new PropertyScan()
 
 /**
  * Finds records of `topic` that were already copied to another queue, such as delayed messages that
@@ -21,11 +24,9 @@ export function forEachCopied(
   visit: (origin: RecordScan, copied: PropertyScan) => void,
   unmarked: UnmarkedCopies,
 ): void {
-  const walk = neededWalk(store, from, store.confirmedEnd)
   const properties = new PropertyScan()
   const origin = new RecordScan()
-  while (walk.end < store.confirmedEnd && walk.next()) {
-    const { record } = walk
+  for (const record of neededRecords(store, from, store.confirmedEnd)) {
     const originOffset = record.preparedTransactionOffset - 1
     const isMarked = originOffset >= 0
     if (isMarked && (record.sysFlag & MessageSysFlag.TRANSACTION_MASK) !== 0) continue
@@ -39,4 +40,13 @@ export function forEachCopied(
     if (!bytes || origin.read(bytes, 0, bytes.length, originOffset) !== 'message') continue
     if (origin.topic === topic) visit(origin, properties)
   }
+}
+
+/** Whether a record can show that a delayed, timer or half message no longer waits. */
+export function mayBeCopy(record: RecordScan): boolean {
+  const isCommit = (record.sysFlag & MessageSysFlag.TRANSACTION_MASK) === MessageSysFlag.TRANSACTION_COMMIT
+  if (isCommit || record.topic === SystemTopic.TRANS_CHECK_MAX_TIME) return true
+  scanned.read(record.buffer, record.propertiesAt, record.propertiesEnd)
+  if (scanned.find(PropertyName.REAL_TOPIC) < 0) return false
+  return record.preparedTransactionOffset > 0 || mayBeUnmarkedCopy(record, scanned)
 }

@@ -23,9 +23,8 @@ export class UnmarkedCopies {
    * @param properties properties of the record
    */
   add(record: RecordScan, properties: PropertyScan): void {
-    const { topic } = record
-    const rollTimes = topic === SystemTopic.TIMER ? rollTimesOf(properties) : 0
-    if (rollTimes === 0 && topic !== properties.optionalText(PropertyName.REAL_TOPIC)) return
+    if (!mayBeUnmarkedCopy(record, properties)) return
+    const rollTimes = record.topic === SystemTopic.TIMER ? rollTimesOf(properties) : 0
     const identity = identityOf(record, properties, rollTimes)
     this.#counts.set(identity, (this.#counts.get(identity) ?? 0) + 1)
   }
@@ -47,6 +46,12 @@ export class UnmarkedCopies {
   clear(): void {
     this.#counts.clear()
   }
+}
+
+/** Whether a record is a timer that waits again, or is in the topic that it was meant for. */
+export function mayBeUnmarkedCopy({ topic }: RecordScan, properties: PropertyScan): boolean {
+  const isRolled = topic === SystemTopic.TIMER && rollTimesOf(properties) !== 0
+  return isRolled || topic === properties.optionalText(PropertyName.REAL_TOPIC)
 }
 
 function rollTimesOf(properties: PropertyScan): number {

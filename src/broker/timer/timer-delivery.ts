@@ -126,7 +126,7 @@ export class TimerDelivery {
     const isThere = bytes && record.read(bytes, 0, bytes.length, physicalOffset) === 'message'
     // log files with waiting messages are kept, so another master has delivered it since the snapshot.
     // Only a full disk deletes them earlier, and `Retention` reports that
-    if (!isThere && physicalOffset < this.#store.log.minOffset) return undefined
+    if (!isThere && physicalOffset < this.#store.expiredEnd) return undefined
     if (!isThere) return this.#skipUndeliverable(entry, this.#reportMissing(entry))
     this.#properties.read(record.buffer, record.propertiesAt, record.propertiesEnd)
     if (this.#marks.isWaitingObsolete(physicalOffset, this.#properties)) {

@@ -4,7 +4,7 @@ import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
-import { neededWalk } from '../../store/damage/needed-walk.ts'
+import { neededRecords } from '../../store/damage/needed-walk.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { Ending } from './endings.ts'
 import { type HalfMessage, halfMessageOf, originOf, unmarkedCopyOf } from './half-message.ts'
@@ -105,13 +105,12 @@ export class TransactionRecovery {
     const oldest = this.#table
       .halves()
       .reduce((min, half) => Math.min(min, half.physicalOffset), confirmedEnd)
-    const walk = neededWalk(this.#store, Math.max(from, oldest), confirmedEnd)
-    while (this.#table.count > 0 && walk.end < confirmedEnd && walk.next()) {
-      const { record } = walk
+    for (const record of neededRecords(this.#store, Math.max(from, oldest), confirmedEnd)) {
       if (record.topic === SystemTopic.TRANS_CHECK_MAX_TIME)
         this.#endInLog(this.#originOfParked(record), 'PARKED', record)
       else if ((record.sysFlag & MessageSysFlag.TRANSACTION_MASK) === MessageSysFlag.TRANSACTION_COMMIT)
         this.#endInLog(this.#originOfCommitted(record), 'COMMITTED', record)
+      if (this.#table.count === 0) return
     }
   }
 

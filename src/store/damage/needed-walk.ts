@@ -1,7 +1,11 @@
+import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { LogDamage } from '../commit-log/log-damage.ts'
-import { passAll } from '../commit-log/log-gap.ts'
+import { type GapRule, type LogGap, passAll } from '../commit-log/log-gap.ts'
 import { LogWalk } from '../commit-log/log-walk.ts'
+import type { Range } from '../files/range-set.ts'
+import type { Segments } from '../segments/segments.ts'
+import { tracedIn } from './record-traces.ts'
 
 /**
  * Returns a walk for state that is built from the log. It passes only damage that no replica can repair.
@@ -13,11 +17,33 @@ export function neededWalk(
   end: number,
 ): LogWalk {
   const first = Math.max(from, log.minOffset)
-  if (!damage.hasReplicas()) return new LogWalk(log.files, first, passAll(end))
-  damage.refuseWaiting(first, end)
+  return new LogWalk(log.files, first, damage.hasReplicas() ? passLost(damage, { from: first, end }) : passAll(end))
+}
+
+/**
+ * Yields the records of `neededWalk`, and before them the traces of those that were sorted. Each is valid until the next.
+ * @throws AwaitsRepair
+ */
+export function* neededRecords(
+  store: { damage: LogDamage; log: CommitLog; segments: Segments },
+  from: number,
+  end: number,
+): Generator<RecordScan, void, void> {
+  yield* tracedIn(store.segments, { from, end: Math.min(end, store.log.minOffset) })
+  const walk = neededWalk(store, from, end)
+  while (walk.end < end && walk.next()) yield walk.record
+}
+
+/**
+ * Returns a rule for a range that the log is known to have. It reports damage, and passes what no replica can repair.
+ * @throws AwaitsRepair, as does the rule
+ */
+export function passLost(damage: LogDamage, { end, from }: Range, onLost?: (gap: LogGap) => void): GapRule {
+  damage.refuseWaiting(from, end)
   const rule = passAll(end, (gap) => {
     if (!damage.overlaps(gap.from, gap.end)) damage.add(gap)
     damage.refuseWaiting(gap.from, gap.end)
+    onLost?.(gap)
   })
-  return new LogWalk(log.files, first, { ...rule, knownEnd: end })
+  return { ...rule, knownEnd: end }
 }

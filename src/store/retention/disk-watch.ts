@@ -49,7 +49,6 @@ export class DiskWatch {
   /** Whether a call has failed because too many files were open, and no check has succeeded since. */
   #areFilesInDoubt = false
   #filesRefusal: string | undefined
-  /** At the last check; 0 if a write has lacked space since. */
   #freeBytes = 0
 
   /**
@@ -79,6 +78,16 @@ export class DiskWatch {
   /** Whether messages are rejected only because of diskSpaceWarningLevelRatio, so that writes would succeed. */
   get isOnlyAboveLimit(): boolean {
     return this.#gate.isOnlyAboveLimit && (this.#filesRefusal ?? this.#growthRefusal) === undefined
+  }
+
+  /** Free space at the last check; 0 if a write has lacked space since. */
+  get freeBytes(): number {
+    return this.#freeBytes
+  }
+
+  /** `refusal`, with advice if its reason is a full disk. */
+  refusalWith(source: { readonly advice: string }): string | undefined {
+    return this.#gate.refusal === undefined ? this.refusal : this.#gate.refusal + source.advice
   }
 
   /** Whether a few small records can be written, although messages may be rejected. */

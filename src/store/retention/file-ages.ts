@@ -12,7 +12,7 @@ const SILENCE_MS_MAX = 30 * DAY_MS
 const SET_MS_MIN = 60_000
 
 /** A file of the log, with the time of its last write by the wall clock of that time. */
-interface WrittenFile {
+export interface WrittenFile {
   readonly start: number
   readonly modifiedMs: number
 }

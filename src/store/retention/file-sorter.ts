@@ -11,7 +11,6 @@ import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
 import { passLost } from '../damage/needed-walk.ts'
 import { RecordTraces, TRACE_QUEUE } from '../damage/record-traces.ts'
-import type { EntryAudit } from '../read/entry-audit.ts'
 import type { Segment } from '../segments/run.ts'
 import type { SegmentWriter } from '../segments/segment-writer.ts'
 import type { Segments } from '../segments/segments.ts'
@@ -30,9 +29,9 @@ export interface SortedStore {
   readonly log: CommitLog
   readonly damage: LogDamage
   readonly queues: ConsumeQueueTable
-  readonly entryAudit: EntryAudit
   readonly segments: Segments
   readonly isOpen: boolean
+  recordOf(queue: ConsumeQueue, queueOffset: number): Buffer | undefined
 }
 
 export interface SortJob {
@@ -174,11 +173,12 @@ export class FileSorter {
 
   /** Undefined for a record that is in no queue, such as one of a topic that RocketMQ has deleted. */
   #queueWith({ physicalOffset, queueId, queueOffset, topic }: RecordScan): ConsumeQueue | undefined {
-    const { entryAudit, queues } = this.#job.store
-    const queue = queues.existing(topic, queueId)
+    const { store } = this.#job
+    const queue = store.queues.existing(topic, queueId)
     if (!queue || queueOffset >= queue.maxOffset) return undefined
-    const entry = entryAudit.entry(queue, queueOffset)
-    return entry && entry.physicalOffset !== physicalOffset ? undefined : queue
+    const isListed = (): boolean => queue.entrySync(queueOffset)?.physicalOffset === physicalOffset
+    // the entry may be damaged. `recordOf` repairs it
+    return isListed() || !store.recordOf(queue, queueOffset) || isListed() ? queue : undefined
   }
 
   #writerOf(topic: string): SegmentWriter | undefined {

@@ -1,9 +1,11 @@
 import { isDiskFull, MqError, messageOf } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
+import type { Feature } from '../../base/release.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import type { CopyRule } from '../append/durability.ts'
 import type { TopicDeletions } from '../consume-queue/topic-deletions.ts'
 import type { Segment } from '../segments/run.ts'
+import { SEGMENTS } from '../segments/segment-files.ts'
 import type { StoreSettings } from '../store-settings.ts'
 import { FileSorter, type SortedStore } from './file-sorter.ts'
 import type { Keeper } from './keeper.ts'
@@ -29,6 +31,7 @@ const PATIENCE_MS = 60_000
 /** The parts of a store that reclaiming uses. */
 export interface ReclaimedStore extends SortedStore {
   readonly settings: StoreSettings
+  readonly features: { use(feature: Feature): void }
   readonly keeper: Keeper | undefined
   readonly copyRule: CopyRule | undefined
   readonly deletions: TopicDeletions
@@ -55,6 +58,8 @@ export class Reclaimer {
   /** Size of the live records in the oldest file, by `isExpired`. It is valid while `state` is the same. */
   readonly #measured = new Map<boolean, { readonly state: string; readonly bytes: number }>()
   #liveBytes = 0
+  /** The confirmed end before `#liveBytes` was measured. Later records must not count as dead. */
+  #measuredEnd = 0
   #heldSinceMs: number | undefined
   #reported: string | undefined
 
@@ -115,6 +120,8 @@ export class Reclaimer {
    */
   async reclaim(keeper: Keeper, isAsked: boolean, deleteFile: () => Promise<void>): Promise<boolean> {
     const { host, store } = this.#parts
+    // replicas sort only after their master has used the feature, and their disks may be smaller
+    if (store.copyRule && store.log.files.fileCount > 1 && keeper.canSort && keeper.hasRules) store.features.use(SEGMENTS)
     let outcome: Outcome = 'freed'
     // producers can add files as fast as they are sorted
     let left = 2 * store.log.files.fileCount + store.segments.all.length + 1
@@ -148,10 +155,11 @@ export class Reclaimer {
   }
 
   async #step(keeper: Keeper, isAsked: boolean, deleteFile: () => Promise<void>): Promise<Outcome> {
-    const { expiredEnd, log, segments } = this.#parts.store
+    const { confirmedEnd, expiredEnd, log, segments } = this.#parts.store
     const measured = this.pressure()
     const pressure = isAsked && measured === 'none' ? 'filling' : measured
     if (log.files.fileCount < 2 && segments.isEmpty && pressure === 'none') return 'exhausted'
+    this.#measuredEnd = confirmedEnd
     this.#liveBytes = await keeper.liveBytes()
     const basis = await this.#basis(keeper, expiredEnd, false)
     const step = new ReclaimStep(basis)
@@ -183,9 +191,9 @@ export class Reclaimer {
     pressure: Pressure,
     isFilling: boolean,
   ): ReclaimState<Usage & { readonly segment: Segment }> {
-    const { confirmedEnd, log, segments, settings } = this.#parts.store
+    const { log, segments, settings } = this.#parts.store
     const { fileBytes } = log.files
-    const logBytes = confirmedEnd - log.minOffset
+    const logBytes = this.#measuredEnd - log.minOffset
     const liveBytes = Math.min(Math.max(this.#liveBytes - survey.messageBytes, 0), logBytes)
     const { totalBytes } = this.#parts.host.disk.space(settings.rootDir)
     const spareBytes = totalBytes * (1 - settings.retention.warningRatio)
@@ -201,7 +209,7 @@ export class Reclaimer {
 
   #usageOf(segment: Segment, liveBytes: number): Usage {
     const left = this.#leftBytes
-    const deadBytes = segment.recordBytes - liveBytes
+    const deadBytes = segment.layout.recordBytes - liveBytes
     if (left.has(segment)) left.set(segment, left.get(segment) ?? deadBytes)
     return { liveBytes, deadBytes: deadBytes - (left.get(segment) ?? 0) }
   }

@@ -1,5 +1,6 @@
 import type { GroupClock } from '../../base/group-clock.ts'
 import type { StoreClock } from '../append/store-clock.ts'
+import type { SortedFile } from './sorted-files.ts'
 
 interface Parts {
   readonly time: StoreClock
@@ -23,10 +24,11 @@ export class RecordAges {
 
   /**
    * @param starts start offsets of all files, oldest first
+   * @param sorted the first of these files, which only segments still have
    * @returns how many of the first `countMax` files have no record younger than `reservedMs`
    * @throws the disk's error
    */
-  expiredCount(starts: readonly number[], countMax: number, reservedMs: number): number {
+  expiredCount(starts: readonly number[], sorted: readonly SortedFile[], countMax: number, reservedMs: number): number {
     if (countMax === 0) return 0
     const { groupClock, storedMsAt, time } = this.#parts
     const newestMs = this.#parts.newestMs()
@@ -34,9 +36,11 @@ export class RecordAges {
     const nowMs = isTimeKnown ? Math.max(time.nowMs(), newestMs) : newestMs
     const isExpired = (storedMs: number): boolean => Math.max(time.ageMs(storedMs, nowMs), 0) >= reservedMs
     if (isExpired(newestMs)) return countMax
-    let count = 0
+    const young = sorted.findIndex(({ storedMs }) => storedMs <= nowMs && !isExpired(storedMs))
+    if (young >= 0) return Math.min(young, countMax)
+    let count = sorted.findLastIndex(({ storedMs }) => storedMs <= nowMs) + 1
     // the first record of a file is no older than any in the files before it
-    for (let index = 1; index < starts.length && count < countMax; index++) {
+    for (let index = Math.max(sorted.length, 1); index < starts.length && count < countMax; index++) {
       const storedMs = storedMsAt(starts[index] as number)
       // RocketMQ's store times go back with its clock, so one from the future shows nothing
       if (storedMs === undefined || storedMs > nowMs) continue

@@ -1,12 +1,13 @@
 import { messageOf } from '../../base/errors.ts'
+import type { GroupClock } from '../../base/group-clock.ts'
 import type { Host, Timer } from '../../base/host.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
-import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
 import type { IndexService } from '../index/index-service.ts'
 import type { RetentionSettings, StoreSettings } from '../store-settings.ts'
-import { AGES_FILE, type AgesNote } from './ages-note.ts'
-import { FileAges } from './file-ages.ts'
+import type { Keeper } from './keeper.ts'
+import { LogAges } from './log-ages.ts'
+import { type ReclaimedStore, Reclaimer, type ReclaimerParts } from './reclaimer.ts'
 import type { RecordAges } from './record-ages.ts'
 import {
   type FileState,
@@ -17,115 +18,113 @@ import {
   reservedMsOf,
   usedRatioOf,
 } from './retention-plan.ts'
+import { type SortedFile, sortedFilesOf } from './sorted-files.ts'
 
 const INTERVAL_MS = 10_000
 
-/**
- * Part of the retention time that a broker may have been stopped, if a wrong clock cannot be ruled
- * out.
- */
-const BELIEVED_PART = 1 / 3
+/** Growth of the log that makes a run due early, as a share of a file or of the free space. */
+const GROWTH_PART = 1 / 4
+
+/** Size of the entries at which an index file ends while the log is sorted early, as a share of a log file. */
+const INDEX_PART = 1 / 8
+
+interface Parts extends ReclaimerParts {
+  readonly store: ReclaimedStore & {
+    readonly index: IndexService | undefined
+    readonly groupClock: GroupClock
+    waitingFrom(minOffset: number, isForced: boolean): Promise<number>
+  }
+  readonly recordAges: RecordAges
+  /** Called before log files are deleted, with the first offset that is kept. */
+  readonly beforeDeletion: (minOffset: number) => void
+  /** Called with the end of each file, just before its deletion. */
+  readonly beforeFile: (end: number) => void
+  /** Called after files were deleted. */
+  readonly afterDeletion: () => void
+  /** See `MessageStore.onDeleted`. */
+  readonly deleted: () => Promise<void>
+}
+
+/** The files that have not expired, oldest first: the sorted ones, and then those of the log. */
+interface Unexpired {
+  readonly sorted: readonly SortedFile[]
+  readonly starts: readonly number[]
+  readonly agesMs: readonly number[]
+}
 
 /**
- * Deletes log files that have expired, or whose space a full disk needs. Then deletes the queue and
- * index files that point only to them.
+ * Deletes log files that have expired, or whose space a full disk needs, after `Reclaimer` has freed what it can.
+ * Then deletes the queue and index files that point only to them.
  */
 export class Retention {
   /** Whether the disk was so full at the start or the last run that unexpired messages would have to go. */
   needsSpace = false
+  readonly #parts: Parts
   readonly #host: Host
   readonly #log: CommitLog
-  readonly #queues: ConsumeQueueTable
-  readonly #index: IndexService | undefined
   readonly #settings: StoreSettings
-  readonly #recordAges: RecordAges
-  readonly #neededFrom: () => number
-  readonly #startedAheadMs: () => number
-  readonly #waitingFrom: (minOffset: number, isForced: boolean) => Promise<number>
-  readonly #forcibleEnd: () => number
-  readonly #beforeDeletion: (minOffset: number) => void
-  readonly #beforeFile: (end: number) => void
-  readonly #appendedMs: (start: number) => number
-  readonly #afterDeletion: () => void
-  readonly #deleted: () => Promise<void>
-  #ages: FileAges | undefined
-  #noted: AgesNote | undefined
+  readonly #ages: LogAges
+  readonly #reclaimer: Reclaimer
+  /** Undefined during a periodic run. */
   #timer: Timer | undefined
   #isStopped = false
   #running: Promise<unknown> = Promise.resolve()
+  /** End of the log when the last run began. */
+  #seenEnd = 0
+  #hasFreed = false
 
-  constructor(parts: {
-    host: Host
-    log: CommitLog
-    queues: ConsumeQueueTable
-    index: IndexService | undefined
-    settings: StoreSettings
-    recordAges: RecordAges
-    /** Offset of the log from which on its files must be kept. */
-    neededFrom: () => number
-    /** See `GroupClock`. */
-    startedAheadMs: () => number
-    /** See `MessageStore.waitingFrom`. */
-    waitingFrom: (minOffset: number, isForced: boolean) => Promise<number>
-    /** See `CopyRule.forcibleEnd`. */
-    forcibleEnd: () => number
-    /** Called before log files are deleted, with the first offset that is kept. */
-    beforeDeletion: (minOffset: number) => void
-    /** See `LogDamage.appendedMs`. */
-    appendedMs: (start: number) => number
-    /** Called with the end of each file, just before its deletion. */
-    beforeFile: (end: number) => void
-    /** Called after files were deleted. */
-    afterDeletion: () => void
-    /** See `MessageStore.onDeleted`. */
-    deleted: () => Promise<void>
-  }) {
+  constructor(parts: Parts) {
+    this.#parts = parts
     this.#host = parts.host
-    this.#log = parts.log
-    this.#queues = parts.queues
-    this.#index = parts.index
-    this.#settings = parts.settings
-    this.#recordAges = parts.recordAges
-    this.#startedAheadMs = parts.startedAheadMs
-    this.#neededFrom = parts.neededFrom
-    this.#waitingFrom = parts.waitingFrom
-    this.#forcibleEnd = parts.forcibleEnd
-    this.#beforeDeletion = parts.beforeDeletion
-    this.#beforeFile = parts.beforeFile
-    this.#appendedMs = parts.appendedMs
-    this.#afterDeletion = parts.afterDeletion
-    this.#deleted = parts.deleted
+    this.#log = parts.store.log
+    this.#settings = parts.store.settings
+    this.#ages = new LogAges(parts.host, this.#settings)
+    this.#reclaimer = new Reclaimer(parts)
+  }
+
+  /** See `MessageStore.expiredEnd`. */
+  get expiredEnd(): number {
+    const { minOffset } = this.#log
+    return Math.min(this.#parts.store.segments.expiredEnd ?? minOffset, minOffset)
+  }
+
+  /** What an operator can do about a full disk, to be added to its refusal. */
+  get advice(): string {
+    const { keeper } = this.#parts.store
+    const names = keeper?.hasRules ? keeper.largestTopics : ''
+    return names && `. The largest topics are ${names}: lower their retention, or add space`
   }
 
   start(): void {
     try {
-      this.#agesOf(this.#log.files.starts)
-      this.#warnAboutClock(this.#ages?.doubtedMs ?? 0)
-      this.needsSpace = isNearlyFull(this.usedRatio(), this.#settings.retention)
+      this.#unexpired()
+      this.#ages.warnAboutClock()
+      this.needsSpace = isNearlyFull(this.usedRatio(), this.#settings.retention) && !this.#reclaimer.keeper
     } catch (error) {
       this.#host.log.warn({ error: messageOf(error) }, 'could not read the ages of log files; retrying')
     }
-    this.#arm()
+    this.#arm(INTERVAL_MS)
   }
 
-  #warnAboutClock(doubtedMs: number): void {
-    const hours = Math.round(doubtedMs / 3_600_000)
-    if (hours === 0) return
-    this.#host.log.warn(
-      { nowMs: this.#host.clock.nowMs(), hours },
-      `the clock shows ${hours} h more than when the last message was stored. If it is wrong, correct it. If the broker was ` +
-        'stopped that long, this time does not count towards fileReservedTime',
-    )
+  /** Called each second. A busy topic can fill a disk between two periodic runs. */
+  measured(freeBytes: number): void {
+    const { end, files } = this.#log
+    const hasGrown = end - this.#seenEnd > GROWTH_PART * Math.min(files.fileBytes, freeBytes)
+    const isDue = hasGrown || (this.needsSpace && this.#hasFreed)
+    if (!this.#timer || !isDue || !this.#reclaimer.keeper) return
+    this.#timer.cancel()
+    this.#arm(0)
   }
 
-  #arm(): void {
+  #arm(delayMs: number): void {
     if (this.#isStopped) return
-    this.#timer = this.#host.clock.after(INTERVAL_MS, () => {
+    this.#timer = this.#host.clock.after(delayMs, () => {
+      this.#timer = undefined
       this.run(false)
-        .catch((error) =>
-          this.#host.log.warn({ error: messageOf(error) }, 'could not delete expired files; retrying'),
-        )
-        .finally(() => this.#arm())
+        .catch((error) => {
+          if (!this.#isStopped) this.#host.log.warn({ error: messageOf(error) }, 'could not delete expired files; retrying')
+        })
+        .finally(() => this.#arm(INTERVAL_MS))
     })
   }
 
@@ -145,112 +144,144 @@ export class Retention {
 
   /**
    * Deletes the files that are due. Only one run is active at a time.
-   * @param isAnyHour whether to delete expired files outside the hours of `deleteWhen` too
+   * @param isAsked whether to delete expired files at any hour, and to free dead bytes as on a filling disk
    * @returns the number of deleted log files
    * @throws the disk's error
    */
-  run(isAnyHour: boolean): Promise<number> {
-    const run = this.#running.then(() => this.#run(isAnyHour))
+  run(isAsked: boolean): Promise<number> {
+    const run = this.#running.then(() => this.#run(isAsked))
     this.#running = run.catch(() => 0)
     return run
   }
 
-  async #run(isAnyHour: boolean): Promise<number> {
-    await this.#note()
-    const { clock, log: logger } = this.#host
+  async #run(isAsked: boolean): Promise<number> {
+    const { store } = this.#parts
+    if (!this.#log.files.isEmpty) await this.#ages.save()
+    this.#seenEnd = this.#log.end
+    this.#hasFreed = false
+    const { minOffset } = this.#log
+    if (store.keeper?.hasRules && (isAsked || this.#reclaimer.pressure() !== 'none')) {
+      await store.keeper.moveStarts()
+      // for `advice`
+      if (!store.keeper.canSort) await store.keeper.liveBytes()
+    }
+    const { keeper } = this.#reclaimer
+    if (keeper) return this.#runWith(keeper, isAsked)
+    await this.#expire({ isAsked, mayForce: true })
+    return this.#tidy(minOffset)
+  }
+
+  async #runWith(keeper: Keeper, isAsked: boolean): Promise<number> {
+    const { files, minOffset } = this.#log
+    await this.#expire({ isAsked, mayForce: false })
+    const isExhausted = await this.#reclaimer.reclaim(keeper, isAsked, async () => {
+      this.#parts.beforeDeletion(files.firstOffset + files.fileBytes)
+      await this.#deleteFirst('sorted')
+      this.#parts.store.index?.endFileAbove(files.fileBytes * INDEX_PART)
+      // passes on what is known about changes of the clock during this file
+      this.#unexpired()
+    })
+    // queue and index files can free enough
+    const count = await this.#tidy(minOffset)
+    this.needsSpace = isExhausted && isNearlyFull(this.usedRatio(), this.#settings.retention)
+    if (!this.needsSpace) return count
+    const forcedFrom = this.#log.minOffset
+    await this.#expire({ isAsked, mayForce: true })
+    return count + (await this.#tidy(forcedFrom))
+  }
+
+  /** Moves `expiredEnd` over the files that are due. */
+  async #expire({ isAsked, mayForce }: { isAsked: boolean; mayForce: boolean }): Promise<void> {
+    const { checkpointer, recordAges } = this.#parts
+    const { clock } = this.#host
     const { files } = this.#log
     const { retention } = this.#settings
-    const nowMs = clock.nowMs()
-    const { hour } = clock.localTime(nowMs)
-    const neededFrom = this.#neededFrom()
-    const { starts } = files
-    const agesMs = this.#agesOf(starts)
-    const states = starts.map((start, index) => ({
-      ageMs: agesMs[index] as number,
-      mayBeDeleted: start + files.fileBytes <= neededFrom,
-    }))
-    const settings = isAnyHour ? { ...retention, deleteWhen: [hour] } : retention
-    const { count: old, reason } = this.#plan(states, hour, settings)
-    const due =
-      reason === 'expired' ? this.#recordAges.expiredCount(starts, old, reservedMsOf(retention)) : old
-    const planned = await this.#withoutWaiting(starts, due, reason !== 'expired')
-    const count = this.#prepare(planned)
-    let deleted = 0
-    let unexpired = 0
+    const { hour } = clock.localTime(clock.nowMs())
+    const neededFrom = Math.max(checkpointer.neededFrom, files.firstOffset)
+    const { agesMs, sorted, starts } = this.#unexpired()
+    const ends = starts.map((start) => start + files.fileBytes)
+    const states = ends.map((end, index) => ({ ageMs: agesMs[index] as number, mayBeDeleted: end <= neededFrom }))
+    const settings = {
+      ...retention,
+      deleteWhen: isAsked ? [hour] : retention.deleteWhen,
+      isCleanForciblyEnabled: mayForce && retention.isCleanForciblyEnabled,
+    }
+    const { count: old, reason } = this.#plan(states, ends, hour, settings)
+    const reservedMs = reservedMsOf(retention)
+    const due = reason === 'expired' ? recordAges.expiredCount(starts, sorted, old, reservedMs) : old
+    const free = await this.#withoutWaiting(ends.slice(0, due), reason !== 'expired')
     // deletes no more unexpired files than the disk needs
     const isDue = (): boolean => reason === 'expired' || this.usedRatio() > retention.cleanForciblyRatio
     const dir = files.dirOf(files.firstOffset)
+    let unexpired = 0
     try {
-      while (deleted < count && !this.#isStopped && isDue()) {
-        logger.info({ path: files.pathOf(files.firstOffset), reason }, 'log file deleted')
-        this.#beforeFile(files.firstOffset + files.fileBytes)
-        await files.deleteFirst()
-        if ((states[deleted]?.ageMs ?? 0) < reservedMsOf(retention)) unexpired++
-        deleted++
+      for (const [index, end] of free.entries()) {
+        if (this.#isStopped || !isDue() || !(await this.#expireTo(end, reason))) break
+        this.#hasFreed = true
+        if ((agesMs[index] ?? 0) < reservedMs) unexpired++
       }
     } finally {
       if (unexpired > 0) this.#warnAboutUnexpired(dir, unexpired)
     }
-    if (deleted === 0 || this.#isStopped) return deleted
-    this.#afterDeletion()
-    const queueFiles = await this.#queues.removal.deleteBefore(
-      this.#log.minOffset,
-      new WorkSlices(this.#host.clock),
-    )
-    await this.#index?.deleteBefore(this.#log.minOffset)
-    logger.info({ logFiles: deleted, queueFiles, minOffset: this.#log.minOffset }, 'deleted old messages')
-    await this.#deleted()
-    return deleted
   }
 
-  #plan(states: readonly FileState[], hour: number, settings: RetentionSettings): RetentionPlan {
+  /** @returns false if the file must stay */
+  async #expireTo(end: number, reason: string): Promise<boolean> {
+    const { keeper } = this.#reclaimer
+    if (keeper) return this.#reclaimer.expire(keeper, end, () => this.#deleteFirst(reason))
+    if (end <= this.#log.minOffset) return false
+    await this.#deleteFirst(reason)
+    return true
+  }
+
+  async #deleteFirst(reason: string): Promise<void> {
+    const { files } = this.#log
+    this.#host.log.info({ path: files.pathOf(files.firstOffset), reason }, 'log file deleted')
+    this.#parts.beforeFile(files.firstOffset + files.fileBytes)
+    await files.deleteFirst()
+    this.#hasFreed = true
+  }
+
+  /**
+   * Deletes what has depended on deleted log files.
+   * @returns the number of these since the log began at `formerStart`
+   */
+  async #tidy(formerStart: number): Promise<number> {
+    if (!this.#hasFreed) return 0
+    const { afterDeletion, deleted, store } = this.#parts
+    const { files, minOffset } = this.#log
+    const logFiles = (minOffset - formerStart) / files.fileBytes
+    if (this.#isStopped) return logFiles
+    afterDeletion()
+    const queueFiles = await store.queues.removal.deleteBefore(minOffset, new WorkSlices(this.#host.clock))
+    await store.index?.deleteBefore(minOffset)
+    this.#host.log.info({ logFiles, queueFiles, minOffset }, 'deleted old messages')
+    await deleted()
+    return logFiles
+  }
+
+  #plan(states: readonly FileState[], ends: readonly number[], hour: number, settings: RetentionSettings): RetentionPlan {
     const now = { hour, usedRatio: this.usedRatio() }
     const plan = planRetention(states, now, settings)
-    this.needsSpace = plan.reason !== 'expired'
-    if (!this.needsSpace) return plan
-    const { fileBytes, starts } = this.#log.files
-    const end = this.#forcibleEnd()
-    const count = Math.min(plan.count, starts.filter((start) => start + fileBytes <= end).length)
+    if (settings.isCleanForciblyEnabled || !this.#settings.retention.isCleanForciblyEnabled) this.needsSpace = plan.reason !== 'expired'
+    if (plan.reason === 'expired') return plan
+    const forcibleEnd = this.#parts.store.copyRule?.forcibleEnd?.() ?? Number.POSITIVE_INFINITY
+    const count = Math.min(plan.count, ends.filter((end) => end <= forcibleEnd).length)
     return count > 0
       ? { ...plan, count }
       : planRetention(states, now, { ...settings, isCleanForciblyEnabled: false })
   }
 
-  /**
-   * @returns the time since the last write to each file, in ms
-   * @throws the disk's error
-   */
-  #agesOf(starts: readonly number[]): number[] {
-    const { bootId, clock, disk, log: logger } = this.#host
-    const { retention, rootDir } = this.#settings
-    if (!this.#ages) {
-      try {
-        this.#noted = AGES_FILE.in(disk, rootDir).read()
-      } catch (error) {
-        logger.warn(
-          { error: messageOf(error) },
-          'could not read whether the clock was set; old messages are kept longer',
-        )
-      }
-      this.#ages = new FileAges(bootId, this.#noted)
-    }
-    const files = starts.map((start) => ({ start, modifiedMs: this.#appendedMs(start) }))
-    const time = { monoMs: clock.monoMs() + (clock.sleptMs?.() ?? 0), nowMs: clock.nowMs() }
-    this.#ages.startedAhead(this.#startedAheadMs())
-    return this.#ages.agesOf(files, time, reservedMsOf(retention) * BELIEVED_PART)
-  }
-
-  /** Saves the state of the clock for the next start. */
-  async #note(): Promise<void> {
-    const note = this.#ages?.note
-    if (!note || note === this.#noted || this.#log.files.isEmpty) return
-    try {
-      await AGES_FILE.in(this.#host.disk, this.#settings.rootDir).replace(note)
-      this.#noted = note
-    } catch (error) {
-      // a full disk has no space for it until files are deleted
-      this.#host.log.debug({ error: messageOf(error) }, 'could not save the state of the clock; retrying')
-    }
+  /** @throws the disk's error */
+  #unexpired(): Unexpired {
+    const { damage, groupClock, segments } = this.#parts.store
+    const { fileBytes, firstOffset, starts } = this.#log.files
+    const sorted = sortedFilesOf(segments.all, { from: this.expiredEnd, end: firstOffset, fileBytes })
+    const files = [
+      ...sorted.map(({ start, storedMs }) => ({ start, modifiedMs: storedMs })),
+      ...starts.map((start) => ({ start, modifiedMs: damage.appendedMs(start) })),
+    ]
+    return { sorted, starts: files.map(({ start }) => start), agesMs: this.#ages.of(files, groupClock.startedAheadMs) }
   }
 
   /** Logs the deletion of unexpired messages: consumers may still need them. */
@@ -260,35 +291,27 @@ export class Retention {
     this.#host.log.warn(
       { dir, logFiles, minOffset: this.#log.minOffset },
       `the disk was more than ${limit} full: deleted ${logFiles} log ${logFiles === 1 ? 'file' : 'files'} with messages ` +
-        `that were younger than ${fileReservedHours} hours (fileReservedTime)`,
+        `that were younger than ${fileReservedHours} hours (fileReservedTime)${this.#parts.store.keeper?.hasRules ? '. Topics with a retention of their own keep theirs' : ''}`,
     )
   }
 
-  /** @returns how many of the first `count` files have no message that waits for its delivery */
-  async #withoutWaiting(starts: readonly number[], count: number, isForced: boolean): Promise<number> {
-    const end = starts[count]
-    if (count === 0 || end === undefined) return 0
-    const waitingFrom = await this.#waitingFrom(end, isForced)
-    const { fileBytes } = this.#log.files
-    return starts.slice(0, count).filter((start) => start + fileBytes <= waitingFrom).length
-  }
-
   /**
-   * Calls `beforeDeletion`.
-   * @returns how many files can be deleted: fewer than planned if a full disk has no space for the
-   *   data that must be saved before
-   * @throws the disk's error when none can be deleted
+   * Returns those of these file ends before which no message waits for its delivery, and calls `beforeDeletion`. They
+   * are fewer if a full disk has no space for the data that this call saves.
+   * @throws the disk's error when no file can be deleted
    */
-  #prepare(planned: number): number {
-    const { starts } = this.#log.files
-    for (let count = planned; count > 0; count--) {
+  async #withoutWaiting(ends: readonly number[], isForced: boolean): Promise<number[]> {
+    const last = ends.at(-1)
+    if (last === undefined) return []
+    const waitingFrom = await this.#parts.store.waitingFrom(last, isForced)
+    for (const free = ends.filter((end) => end <= waitingFrom); free.length > 0; free.pop()) {
       try {
-        this.#beforeDeletion(starts[count] ?? 0)
-        return count
+        this.#parts.beforeDeletion(free.at(-1) ?? 0)
+        return free
       } catch (error) {
-        if (count === 1) throw error
+        if (free.length === 1) throw error
       }
     }
-    return 0
+    return []
   }
 }
