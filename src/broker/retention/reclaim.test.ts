@@ -1,0 +1,185 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { cleanLog, deleteRecords, sortEarly, TestReclaim } from '../test-kit/test-reclaim.ts'
+
+const KIB = 1024
+const MIB = 1024 * KIB
+const FOREVER = { 'retention.ms': '-1' }
+const ONE_MINUTE = { retention: { fileReservedHours: 1 / 60 } }
+
+/** A broker with a protected topic and one without a setting. */
+async function withOrders(options?: ConstructorParameters<typeof TestReclaim>[0]) {
+  const run = new TestReclaim(options)
+  run.topic('orders', FOREVER)
+  run.topic('plain')
+  return { run, orders: await run.send('orders', 10), plain: await run.send('plain', 10) }
+}
+
+function bytesIn(run: TestReclaim, path: string): number {
+  const stat = run.disk.statSync(path)
+  if (!stat?.isDirectory) return stat ? run.disk.dataEndSync(path, 0) : 0
+  return run.disk.listSync(path).reduce((sum, name) => sum + bytesIn(run, `${path}/${name}`), 0)
+}
+
+describe('reclaiming', () => {
+  it('leaves the format of a store without settings, also after the deletion of a small topic', async () => {
+    const run = new TestReclaim(ONE_MINUTE)
+    for (const topic of ['plain', 'small']) run.topic(topic)
+    await run.send('small', 1)
+    await run.send('plain', 100, 100)
+    run.store.deleteTopic('small')
+    await run.clock.advance(61_000)
+    assert.ok((await cleanLog(run.test)) > 0)
+    assert.deepEqual([run.store.features.state.used, run.store.expiredEnd], [[], run.store.log.minOffset])
+  })
+
+  it('lets sorted records without a setting expire at their usual time, also after a restart', async () => {
+    const { orders, plain, run: first } = await withOrders(ONE_MINUTE)
+    await sortEarly(first.test)
+    const run = first.after('lost')
+    await run.clock.advance(40_000)
+    await cleanLog(run.test)
+    assert.deepEqual([await run.test.bodies('plain'), run.store.expiredEnd], [plain, 0])
+    await run.clock.advance(21_000)
+    await cleanLog(run.test)
+    assert.deepEqual([await run.test.bodies('plain'), await run.test.bodies('orders')], [[], orders])
+    assert.deepEqual([run.store.segments.all.length, run.problems], [1, []])
+  })
+
+  it('lets no sorted record expire because the clock is set', async () => {
+    const { plain, run } = await withOrders()
+    await sortEarly(run.test)
+    run.clock.jump(100 * 3_600_000)
+    await run.clock.advance(11_000)
+    await sortEarly(run.test)
+    assert.deepEqual(await run.test.bodies('plain'), plain)
+  })
+
+  it('keeps a topic that gets a retention while its expired file is sorted', async () => {
+    const { plain, run } = await withOrders(ONE_MINUTE)
+    const later = await run.send('plain', 4, 3000)
+    await run.clock.advance(61_000)
+    run.disk.delay(({ kind, path }) => kind === 'write' && path.includes('/segments/'), async () => run.topic('plain', FOREVER))
+    assert.equal(await cleanLog(run.test), 0)
+    assert.ok((await cleanLog(run.test)) > 0)
+    assert.deepEqual(await run.test.bodies('plain'), [...plain, ...later])
+  })
+
+  it('destroys nothing that the group has not committed or copied', async () => {
+    const { run } = await withOrders()
+    const group = { isCommitted: false, copiedEnd: Number.POSITIVE_INFINITY }
+    run.store.copyRule = {
+      waits: false,
+      stored: (position) => run.store.confirm(position),
+      whenCommitted: async () => group.isCommitted,
+      sortableEnd: () => group.copiedEnd,
+    }
+    await assert.rejects(sortEarly(run.test), /begins at 0/)
+    Object.assign(group, { isCommitted: true, copiedEnd: 0 })
+    assert.equal(await cleanLog(run.test), 0)
+    group.copiedEnd = 8192
+    assert.equal(await cleanLog(run.test), 1)
+  })
+
+  it('frees a deleted topic, and gives none of its records to a successor', async () => {
+    const { plain, run } = await withOrders()
+    run.topic('gone')
+    await run.send('gone', 4, 1000)
+    await sortEarly(run.test)
+    const { bytes } = run.store.segments
+    await run.send('gone', 3, 100)
+    run.store.deleteTopic('gone')
+    run.test.broker.topics.delete('gone')
+    await cleanLog(run.test)
+    assert.ok(run.store.segments.bytes < bytes - 4000)
+    run.topic('gone')
+    const second = await run.send('gone', 2)
+    await sortEarly(run.test)
+    const { test } = run.after('lost')
+    assert.deepEqual([await test.bodies('gone'), await test.bodies('plain')], [second, plain])
+  })
+
+  it('reports a damaged record, and keeps the others', async () => {
+    const { orders, run } = await withOrders()
+    await run.clock.advance(11_000)
+    const at = run.store.queues.existing('orders', 0)?.entrySync(3)?.physicalOffset ?? 0
+    run.disk.corrupt(run.store.log.files.pathOf(0), at + 90, 1)
+    await sortEarly(run.test)
+    assert.deepEqual(await run.test.bodies('orders'), orders.toSpliced(3, 1))
+    assert.match(run.problems.join(), /a sorted log file had a damaged part/)
+  })
+
+  it('stays below twice the live bytes plus three files, and writes a long-lived message twice', async () => {
+    // two seconds stand for a day
+    const [fileBytes, index] = [64 * KIB, { slotCount: 50, entryCount: 100_000 }]
+    const retention = { fileReservedHours: 6 / 3600, maxUsedRatio: 1, deleteWhen: [...Array(24).keys()] }
+    const run = new TestReclaim({ fileBytes, index, retention })
+    run.topic('month', { 'retention.ms': '60000' })
+    run.topic('day', { 'retention.ms': '2000' })
+    run.topic('plain')
+    const homes = new Map<number, string>()
+    for (let second = 0; second < 90; second++) {
+      for (const [topic, count] of [['month', 4], ['day', 80], ['plain', 4]] as const) await run.send(topic, count, 100)
+      await run.test.broker.startMover.moveNow()
+      await run.clock.advance(1000)
+      const { liveBytes } = await run.test.broker.sizes.ofStore()
+      const bytes = ['commitlog', 'segments', 'consumequeue', 'index'].reduce((sum, name) => sum + bytesIn(run, `/store/${name}`), 0)
+      assert.ok(bytes <= 2 * liveBytes + 3 * fileBytes, `${bytes} bytes for ${liveBytes} after ${second} s`)
+      for (const { end, segment } of run.store.segments.runsOf({ topic: 'month', queueId: 0 })) {
+        assert.equal(homes.get(end) ?? segment.name, segment.name)
+        homes.set(end, segment.name)
+      }
+    }
+    assert.ok(homes.size > 20)
+    assert.ok((await run.test.bodies('month')).length >= 4 * 59)
+    assert.deepEqual(run.problems, [])
+  })
+})
+
+describe('a filling disk', () => {
+  const capacityBytes = 16 * MIB
+
+  for (const fileBytes of [MIB / 2, 4 * MIB, 10 * MIB]) {
+    it(`drops only the expired records of a busy topic, with files of ${fileBytes} bytes`, async () => {
+      const { orders, plain, run } = await withOrders({ capacityBytes, fileBytes })
+      run.topic('clicks', { 'retention.bytes': `${MIB / 2}`, 'retention.ms': '10000' })
+      await run.test.send({ topic: 'plain', body: 'timer', properties: { TIMER_DELAY_SEC: '50' } })
+      // 30 s of it are more than the disk
+      for (let second = 0; second < 45; second++) {
+        await run.send('clicks', 6, 100_000)
+        await run.clock.advance(1000)
+      }
+      await run.clock.advance(6000)
+      assert.deepEqual(await run.test.bodies('orders'), orders)
+      assert.deepEqual([await run.test.bodies('plain'), run.problems], [[...plain, 'timer'], []])
+    })
+  }
+
+  for (const fileBytes of [MIB / 2, 4 * MIB]) {
+    it(`refuses sends and names the topics that it must keep, with files of ${fileBytes} bytes`, async () => {
+      const { orders, run } = await withOrders({ capacityBytes, fileBytes })
+      await run.send('orders', 35, 100_000)
+      run.topic('large', FOREVER)
+      let count = 0
+      for (; run.store.refusal === undefined; await run.clock.advance(1000)) count += (await run.send('large', 3, 100_000)).length
+      await run.clock.advance(12_000)
+      assert.match(run.store.refusal ?? '', /largest topics are large \([\d.]+ MiB\), orders/)
+      assert.equal((await run.test.messages('large')).length, count)
+      deleteRecords(run.test, 'large')
+      await run.clock.advance(12_000)
+      assert.equal(run.store.refusal, undefined)
+      assert.equal((await run.test.messages('orders')).length, orders.length + 35)
+    })
+  }
+
+  it('deletes unexpired records without a setting as the last resort', async () => {
+    const { orders, run } = await withOrders({ capacityBytes, fileBytes: MIB / 2 })
+    for (let second = 0; second < 60; second++) {
+      await run.send('plain', 3, 100_000)
+      await run.clock.advance(1000)
+    }
+    assert.deepEqual(await run.test.bodies('orders'), orders)
+    assert.match(run.problems.join(), /younger than 72 hours/)
+    assert.ok(run.store.diskUsedRatio() > 0.75)
+  })
+})

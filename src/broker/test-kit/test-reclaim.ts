@@ -1,0 +1,89 @@
+import assert from 'node:assert/strict'
+import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
+import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
+import type { MessageStore } from '../../store/message-store.ts'
+import type { RetentionSettings } from '../../store/store-settings.ts'
+import { imageOf, type Outcome } from '../../store/test-kit/test-crash.ts'
+import { silentLog } from '../../store/test-kit/test-store.ts'
+import { BrokerFixture, type StoreSettings, TEST_START_MS, testHost, testSettings } from './broker-fixture.ts'
+
+interface Options {
+  readonly fileBytes?: number
+  readonly capacityBytes?: number
+  readonly record?: boolean
+  readonly dedupWindowMs?: number
+  readonly index?: StoreSettings['index']
+  readonly retention?: Partial<RetentionSettings>
+}
+
+/** Deletes all records of a queue. */
+export function deleteRecords({ broker }: BrokerFixture, topic: string): void {
+  const end = broker.store.queues.existing(topic, 0)?.maxOffset ?? 0
+  broker.retained.starts.raise(topic, new Map([[0, end]]))
+}
+
+/** Does what `ternmq broker clean-log` does. */
+export async function cleanLog({ broker, clock }: BrokerFixture): Promise<number> {
+  await clock.settle()
+  return clock.advanceUntilSettled(broker.store.deleteExpired(), 60_000)
+}
+
+/** Adds dead records, so that all that the log has now is sorted before it expires. */
+export async function sortEarly(test: BrokerFixture): Promise<void> {
+  const { log } = test.broker.store
+  const { end, files } = log
+  test.topic('junk', 1)
+  for (let i = 0; i < 5; i++) await test.send({ topic: 'junk', body: Buffer.alloc(files.fileBytes / 3, 1) })
+  deleteRecords(test, 'junk')
+  await cleanLog(test)
+  assert.ok(log.minOffset >= end, `the log begins at ${log.minOffset}, before ${end}`)
+}
+
+/** A broker with RocketMQ's retention settings and small log files. */
+export class TestReclaim {
+  readonly test: BrokerFixture
+  readonly store: MessageStore
+  readonly disk: FaultyDisk
+  readonly clock: VirtualClock
+  /** Its warnings and errors. */
+  readonly problems: string[] = []
+  readonly #options: Options
+
+  constructor(options: Options = {}, found?: { disk: FaultyDisk; nowMs: number }) {
+    const { capacityBytes, dedupWindowMs = 0, fileBytes = 8192, index, record } = options
+    const clock = new VirtualClock(found?.nowMs ?? TEST_START_MS)
+    const diskOptions = { clock, capacityBytes, record }
+    this.#options = options
+    this.clock = clock
+    this.disk = found?.disk.copy(diskOptions) ?? new FaultyDisk(diskOptions)
+    const note = (fields: object, text: string): void => void this.problems.push(`${text} ${JSON.stringify(fields)}`)
+    const retention = { ...testSettings().retention, ...options.retention }
+    this.test = BrokerFixture.open({
+      host: testHost(this.disk, clock, { ...silentLog, warn: note, error: note }),
+      settings: { dedupWindowMs },
+      store: { commitLogFileBytes: fileBytes, consumeQueueFileBytes: 4000, index, retention },
+    })
+    this.store = this.test.broker.store
+  }
+
+  /** Creates a topic with one queue, or replaces its settings. */
+  topic(name: string, configs: Readonly<Record<string, string>> = {}): void {
+    this.test.topic(name, 1)
+    this.test.broker.policies.set(name, new Map(Object.entries(configs)))
+  }
+
+  /** @returns the bodies, which differ within a topic */
+  async send(topic: string, count: number, bytes = 0): Promise<string[]> {
+    const first = this.store.queues.existing(topic, 0)?.nextOffset ?? 0
+    const bodies = Array.from({ length: count }, (_, i) => `${topic} ${first + i}`.padEnd(bytes))
+    for (const body of bodies) this.test.put({ topic, body, properties: { KEYS: body.slice(0, 16).trim() } })
+    await this.clock.settle()
+    return bodies
+  }
+
+  /** Starts another broker on the disk as a crash leaves it. */
+  after(outcome: Outcome): TestReclaim {
+    this.disk.crash()
+    return new TestReclaim(this.#options, { disk: imageOf(this.disk, outcome), nowMs: this.clock.nowMs() + 1000 })
+  }
+}
