@@ -85,7 +85,7 @@ export class ProducerSnapshots {
   #fits(snapshot: ProducerSnapshot, queue: ConsumeQueue): boolean {
     if (snapshot.next > queue.maxOffset) return false
     const { recordAt, recordMs } = this.#recordBefore(queue, snapshot.next)
-    if (recordAt < 0) return snapshot.recordAt < this.#store.log.minOffset
+    if (recordAt < 0) return snapshot.recordAt < this.#store.log.minOffset || snapshot.next <= queue.sealedEnd
     return snapshot.recordAt < 0 || (recordAt === snapshot.recordAt && recordMs === snapshot.recordMs)
   }
 

@@ -121,7 +121,13 @@ export class QueueProducers {
       this.#ledger.forgetBefore(this.queue.localStart)
       this.#ledger.forgetSilent(Number.POSITIVE_INFINITY)
     }
-    for (const run of runs) this.#ledger.apply(run)
+    // segments have only committed records, without their markers
+    const { sealedEnd } = this.queue
+    if (this.#next < sealedEnd) this.#ledger.forgetBefore(sealedEnd)
+    for (const run of runs) {
+      const isSealed = run.kind === 'transactional' && run.offset + run.count <= sealedEnd
+      this.#ledger.apply(isSealed ? { ...run, kind: 'plain' } : run)
+    }
     this.#next = next
     this.#follow()
   }

@@ -6,6 +6,7 @@ import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { ownOffsetOf, RecordScan } from '../../protocol/message/record-scan.ts'
 import { dlqTopicOf, retryTopicOf } from '../../protocol/model/names.ts'
+import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { Broker } from '../broker.ts'
 import type { Topic } from '../metadata/topic-table.ts'
 import type { QueueView } from '../view/queue-view.ts'
@@ -23,12 +24,20 @@ interface Letters {
   /** Offset of the first letter that was not looked at, by queue id. */
   readonly ends: Map<number, number>
   open: number
+  /** Sum of the starts of its queues when deleted letters were last removed. */
+  sweptStarts: number
   /** Whether a search has reached the end. */
   isSearched: boolean
   /** Value of `#importCount` when the search has begun at the first letter. */
   importCount: number
   /** The search that is under way. */
   search: Promise<void> | undefined
+}
+
+interface OpenLetter {
+  readonly letters: Letters
+  readonly queue: ConsumeQueue
+  readonly offset: number
 }
 
 /**
@@ -39,9 +48,7 @@ export class DeadLetterCounts {
   readonly #broker: Broker
   readonly #letters = new WeakMap<Topic, Letters>()
   /** Letters without a copy, by their offset in the log. */
-  readonly #open = new Map<number, Letters>()
-  /** Start of the log when expired letters were last removed. */
-  #sweptFrom = 0
+  readonly #open = new Map<number, OpenLetter>()
   /** How often an import has brought copies. They do not name the places that their letters have here. */
   #importCount = 0
   readonly #record = new RecordScan()
@@ -68,6 +75,7 @@ export class DeadLetterCounts {
       topic,
       ends: new Map(),
       open: 0,
+      sweptStarts: startsOf(views),
       isSearched: false,
       importCount: this.#importCount,
       search: undefined,
@@ -78,7 +86,7 @@ export class DeadLetterCounts {
       letters.isSearched = false
       letters.importCount = this.#importCount
     }
-    if (!letters.search && (this.#uncheckedOf(letters) > 0 || this.#sweptFrom !== store.log.minOffset)) {
+    if (!letters.search && (this.#uncheckedOf(letters) > 0 || letters.sweptStarts !== startsOf(views))) {
       letters.search = this.#search(group, letters)
       await this.#waitFor(letters.search)
     }
@@ -116,14 +124,14 @@ export class DeadLetterCounts {
     const { host, store } = this.#broker
     const slices = new ReportSlices(this.#broker)
     try {
-      await this.#sweep(slices)
+      await this.#sweep(letters, slices)
       for (const { end, queue, start } of this.#viewsOf(letters.topic)) {
         const { queueId } = queue
         let offset = Math.max(letters.ends.get(queueId) ?? 0, start)
         for (; offset < end && !letters.topic.isDeleted && this.#open.size < OPEN_MAX; offset++) {
           if (slices.isDue(STEPS_PER_READING)) await slices.pause()
           const entry = await store.search.entry(queue, offset)
-          if (entry) await this.#check(group, letters, entry.physicalOffset)
+          if (entry) await this.#check(group, { letters, queue, offset }, entry.physicalOffset)
           letters.ends.set(queueId, offset + 1)
         }
       }
@@ -136,21 +144,22 @@ export class DeadLetterCounts {
   }
 
   /** Forgets letters that have expired, or whose topic was deleted. */
-  async #sweep(slices: ReportSlices): Promise<void> {
-    const { minOffset } = this.#broker.store.log
-    if (minOffset === this.#sweptFrom && this.#open.size < OPEN_MAX) return
-    for (const [physicalOffset, { topic }] of this.#open) {
+  async #sweep(asked: Letters, slices: ReportSlices): Promise<void> {
+    const { views } = this.#broker
+    const starts = startsOf(this.#viewsOf(asked.topic))
+    if (starts === asked.sweptStarts && this.#open.size < OPEN_MAX) return
+    for (const [physicalOffset, { letters, offset, queue }] of this.#open) {
       if (slices.isDue()) await slices.pause()
-      if (physicalOffset < minOffset || topic.isDeleted) this.#close(physicalOffset)
+      if (letters.topic.isDeleted || offset < views.of(queue, 'log').start) this.#close(physicalOffset)
     }
-    this.#sweptFrom = minOffset
+    asked.sweptStarts = starts
   }
 
-  async #check(group: string, letters: Letters, physicalOffset: number): Promise<void> {
+  async #check(group: string, letter: OpenLetter, physicalOffset: number): Promise<void> {
     const { messages, retryOwners, store, topics } = this.#broker
     // the dead letter counts as open now, so that a copy that arrives during the search closes it
-    if (!this.#open.has(physicalOffset)) letters.open++
-    this.#open.set(physicalOffset, letters)
+    if (!this.#open.has(physicalOffset)) letter.letters.open++
+    this.#open.set(physicalOffset, letter)
     const record = await store.search.recordAt(physicalOffset)
     const properties = record && this.#propertiesOf(record)
     const key = properties?.optionalText(PropertyName.UNIQ_KEY)
@@ -182,10 +191,14 @@ export class DeadLetterCounts {
   }
 
   #close(physicalOffset: number): void {
-    const letters = this.#open.get(physicalOffset)
+    const letters = this.#open.get(physicalOffset)?.letters
     if (letters) letters.open--
     this.#open.delete(physicalOffset)
   }
+}
+
+function startsOf(views: readonly QueueView[]): number {
+  return views.reduce((sum, { start }) => sum + start, 0)
 }
 
 /** Returns the log offset in an offset id: its last 16 digits. Not a number for other texts. */

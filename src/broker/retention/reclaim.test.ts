@@ -49,7 +49,7 @@ describe('reclaiming', () => {
   it('lets no sorted record expire because the clock is set', async () => {
     const { plain, run } = await withOrders()
     await sortEarly(run.test)
-    run.clock.jump(100 * 3_600_000)
+    run.clock.setWallMs(run.clock.nowMs() + 100 * 3_600_000)
     await run.clock.advance(11_000)
     await sortEarly(run.test)
     assert.deepEqual(await run.test.bodies('plain'), plain)
@@ -88,8 +88,7 @@ describe('reclaiming', () => {
     await sortEarly(run.test)
     const { bytes } = run.store.segments
     await run.send('gone', 3, 100)
-    run.store.deleteTopic('gone')
-    run.test.broker.topics.delete('gone')
+    run.test.broker.topics.deleteAll(['gone'])
     await cleanLog(run.test)
     assert.ok(run.store.segments.bytes < bytes - 4000)
     run.topic('gone')

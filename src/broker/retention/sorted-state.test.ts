@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { removeTree } from '../../base/remove-tree.ts'
 import { DEDUP_KEY } from '../dedup/dedup-scope.ts'
 import { StateLog } from '../metadata/state-log.ts'
 import { TestPops } from '../test-kit/test-pops.ts'
@@ -24,7 +23,8 @@ describe('after early sorting and a kill', () => {
       deleteRecords(first.test, 'orders')
       await sortEarly(first.test)
       // a follower has no snapshot
-      removeTree(first.disk, '/store/ternmq/timer')
+      const dir = '/store/ternmq/timers'
+      for (const file of first.disk.listSync(dir)) first.disk.unlinkSync(`${dir}/${file}`)
       const run = first.after('kill')
       await run.clock.advance(30_000)
       assert.deepEqual([await run.test.bodies('orders'), run.problems], [[late], []])
@@ -34,7 +34,7 @@ describe('after early sorting and a kill', () => {
   it('a timer of a deleted topic does not reach its successor', async () => {
     const first = started()
     await first.test.send({ topic: 'orders', properties: { TIMER_DELAY_SEC: '10' } })
-    first.test.broker.topics.delete('orders')
+    first.test.broker.topics.deleteAll(['orders'])
     first.topic('orders')
     await sortEarly(first.test)
     const run = first.after('kill')
