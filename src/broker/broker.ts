@@ -57,12 +57,14 @@ import { Compactor } from './retention/compactor.ts'
 import { RetainedRecords } from './retention/retained-records.ts'
 import { StartMover } from './retention/start-mover.ts'
 import { timeSwitches } from './retention/time-switches.ts'
+import { TopicKeeper } from './retention/topic-keeper.ts'
 import { TopicPolicies } from './retention/topic-policies.ts'
 import { TopicRetention } from './retention/topic-retention.ts'
 import { TopicSizes } from './retention/topic-sizes.ts'
 import { MessageRetry } from './retry/message-retry.ts'
 import { RetryOwners } from './retry/retry-owners.ts'
 import { BatchSender } from './send/batch-sender.ts'
+import { mayBeCopy } from './send/copied-records.ts'
 import { MessageCopier } from './send/message-copier.ts'
 import { MessageSender } from './send/message-sender.ts'
 import { Sends } from './send/sends.ts'
@@ -120,6 +122,7 @@ export class Broker extends Lifecycle {
   readonly views: QueueViews
   readonly sizes: TopicSizes
   readonly startMover: StartMover
+  readonly keeper: TopicKeeper
   readonly sender: MessageSender
   readonly dedup: Deduplication
   readonly copier: MessageCopier
@@ -239,6 +242,11 @@ export class Broker extends Lifecycle {
     this.history = new LogTakeover({ ...reading, epochs, host: this.host, replication })
     this.tableCopies = new TableCopies({ ...reading, metadata, ownCommits: this.history.ownCommits })
     const compactor = new Compactor({ ...copying, random: random.fork('kept') })
+    this.keeper = new TopicKeeper({
+      ...{ ...core, metadata, starts: retained.starts, sizes: this.sizes, startMover: this.startMover },
+      carriedFrom: () => compactor.carriedFrom(),
+      isTraced: (record, isKept) => mayBeCopy(record) || (isKept && this.dedup.isInWindow(record)),
+    })
     this.#followRetention(compactor, new DeletedUnread(core))
 
     // replicas get the tables in this order, and features start and stop in it
@@ -286,9 +294,12 @@ export class Broker extends Lifecycle {
       if (this.role.isSlave) return (await this.replication?.masterLogStart?.()) ?? 0
       return Math.min(this.replication?.neededFrom ?? minOffset, await this.retainedFrom(minOffset))
     }
-    // a full disk could not store the messages again that wait for their delivery
-    this.store.waitingFrom = async (minOffset, isForced) =>
-      compactor.waitingFrom(isForced ? minOffset : Math.min(minOffset, await neededFrom(minOffset)), isForced)
+    this.store.keeper = this.keeper
+    this.store.waitingFrom = async (minOffset, isForced) => {
+      // a full disk could not store the messages again that wait for their delivery
+      const end = isForced ? minOffset : Math.min(minOffset, await neededFrom(minOffset))
+      return this.keeper.canSort ? end : compactor.waitingFrom(end, isForced)
+    }
     this.store.onDeleted = async () => {
       // the offsets of a slave are behind those of its master
       if (this.role.isSlave) return

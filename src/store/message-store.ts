@@ -66,6 +66,7 @@ import { POSITIONS_FILE, summedPositions } from './recovery/recovery-positions.t
 import { SETTLED_DAMAGE_FILE } from './recovery/settled-damage.ts'
 import { StoreStart } from './recovery/store-start.ts'
 import { DiskWatch } from './retention/disk-watch.ts'
+import type { Keeper } from './retention/keeper.ts'
 import { RecordAges } from './retention/record-ages.ts'
 import { Retention } from './retention/retention.ts'
 import { logSpaceOf, usedRatioOf } from './retention/retention-plan.ts'
@@ -138,6 +139,8 @@ export class MessageStore {
    * @param isForced whether a full disk needs their space
    */
   waitingFrom: (minOffset: number, isForced: boolean) => Promise<number> = async (minOffset) => minOffset
+  /** Set by the broker. Default: all records expire with their log files. */
+  keeper: Keeper | undefined
   /** Called when a failed write has removed messages, after their producers were told. Set by the broker. */
   onRolledBack: () => void = () => undefined
   /**
@@ -282,6 +285,7 @@ export class MessageStore {
       settings,
       log,
       onChange: () => this.#intake.update(),
+      onMeasured: (freeBytes) => this.#retention.measured(freeBytes),
     })
     const parts = { host, log, segments, queues, index, settings, checksums, entryChecksums }
     const keepConfirmed = (): void => this.copyRule?.keepConfirmed?.()
@@ -290,32 +294,28 @@ export class MessageStore {
       pipeline: this.#pipeline,
       watch: this.#watch,
       beforePositions: keepConfirmed,
+      deletionsFrom: () => this.#retention.deletionsFrom,
     })
     const checkpointer = this.#checkpointer
     const { inventory, queueEnds } = checkpointer
     this.deletions = new TopicDeletions({ log, queues, inventory, queueEnds, before: keepConfirmed })
     this.logGuard = new LogGuard({ host, worn, settings, holes, files: log.files, checkpointer })
     this.#retention = new Retention({
-      ...parts,
+      ...{ host, checkpointer, store: this },
       recordAges: new RecordAges({
         time: this.time,
         groupClock,
         newestMs: () => this.lastStoreTimestampMs,
         storedMsAt: (offset) => this.#lookup.storedMsAt(offset),
       }),
-      neededFrom: () => checkpointer.neededFrom,
-      startedAheadMs: () => groupClock.startedAheadMs,
-      waitingFrom: (minOffset, isForced) => this.waitingFrom(minOffset, isForced),
-      forcibleEnd: () => this.copyRule?.forcibleEnd?.() ?? Number.POSITIVE_INFINITY,
       beforeDeletion: (minOffset) => this.logGuard.noteDeletion(minOffset),
-      appendedMs: (start) => damage.appendedMs(start),
       beforeFile: (end) => checksums.expire(end),
       afterDeletion: () => checkpointer.roomMade(),
       deleted: async () => {
         damage.trim()
         entryChecksums.expire()
         await this.onDeleted()
-        await inventory.expire(log.minOffset, new WorkSlices(clock))
+        await inventory.expire(this.#retention.deletionsFrom, new WorkSlices(clock))
       },
     })
     this.#unsaved = new UnsavedCopy(disk, rootDir)
@@ -592,7 +592,7 @@ export class MessageStore {
       pipeline: this.#pipeline,
       rewriter: this.#rewriter,
       mark: this.#checkpointer.mark,
-      fullDisk: () => this.#watch.refusal,
+      fullDisk: () => this.#watch.refusalWith(this.#retention),
       onRefusal: () => this.copyRule?.refuses?.(),
     })
   }
@@ -692,7 +692,8 @@ export class MessageStore {
    * that was stored later follows soon after it.
    */
   logOffsetByTime(timestampMs: number): number {
-    return this.#lookup.logOffsetByTime(timestampMs)
+    const offset = this.#lookup.logOffsetByTime(timestampMs)
+    return offset > this.log.minOffset ? offset : this.expiredEnd
   }
 
   /**
@@ -721,17 +722,14 @@ export class MessageStore {
     this.deletions.delete(...topics)
   }
 
-  /**
-   * Deletes expired log files now, at any hour.
-   * @returns the number of deleted files
-   */
+  /** Frees the space of expired and deleted messages now, at any hour. Returns the number of deleted log files. */
   deleteExpired(): Promise<number> {
     return this.#retention.run(true)
   }
 
   /** Log offset from which on the records of topics without a retention setting exist. At most `log.minOffset`. */
   get expiredEnd(): number {
-    return this.log.minOffset
+    return this.#retention.expiredEnd
   }
 
   /** See `Retention.needsSpace`. */

@@ -92,7 +92,8 @@ export class Deduplication implements BrokerFeature {
 
   /** Whether a start would add the key of this record to the window. */
   isInWindow(record: RecordScan): boolean {
-    const isYoung = this.isOn && this.#store.time.ageMs(record.storeTimestampMs) < this.#settings.dedupWindowMs
+    const isYoung =
+      this.isOn && this.#store.time.ageMs(record.storeTimestampMs) < this.#settings.dedupWindowMs
     return isYoung && dedupScopeOf(record) !== undefined
   }
 

@@ -133,6 +133,24 @@ export class Compactor implements BrokerFeature {
     return at
   }
 
+  /** Log offset of the first part that is needed; infinite if there is none. */
+  carriedFrom(): Promise<number> {
+    return this.#steps.run(this.#findingFirstPart())
+  }
+
+  *#findingFirstPart(): Steps<number> {
+    const { retained } = this.#parts
+    let from = Number.POSITIVE_INFINITY
+    yield* retained.parts.updating()
+    for (const topic of [...retained.parts.topics]) {
+      for (const queue of usedQueuesOf(this.#parts, topic)) {
+        for (const { logAt } of retained.partsOf(queue)) from = Math.min(from, logAt)
+        yield
+      }
+    }
+    return from
+  }
+
   /** After a stop, it says that all files are needed. */
   async #survey(minOffset: number): Promise<Survey> {
     try {

@@ -18,7 +18,10 @@ const afterSorting = (topic: string) => async (run: TestReclaim) => {
 
 const STEPS: Readonly<Record<string, Step>> = {
   'an early sort': { prepare: async (run) => deleteRecords(run.test, 'large'), kept: ['orders', 'plain'] },
-  'the sort of an expired file': { prepare: (run) => run.clock.advance(EXPIRY_MS), kept: ['orders', 'large'] },
+  'the sort of an expired file': {
+    prepare: (run) => run.clock.advance(EXPIRY_MS),
+    kept: ['orders', 'large'],
+  },
   'the drop of a segment': { prepare: afterSorting('plain'), kept: ['orders', 'large'] },
   'the rewrite of a segment': { prepare: afterSorting('large'), kept: ['orders', 'plain'] },
   'the expiry of a sorted file': {
@@ -28,7 +31,10 @@ const STEPS: Readonly<Record<string, Step>> = {
 }
 
 async function prepared({ kept, prepare }: Step): Promise<{ run: TestReclaim; bodies: string[][] }> {
-  const run = new TestReclaim({ record: true, retention: { fileReservedHours: EXPIRY_MS / 3_600_000, deleteWhen: [] } })
+  const run = new TestReclaim({
+    record: true,
+    retention: { fileReservedHours: EXPIRY_MS / 3_600_000, deleteWhen: [] },
+  })
   run.topic('plain')
   for (const topic of ['orders', 'large']) run.topic(topic, { 'retention.ms': '-1' })
   for (const topic of ['orders', 'plain']) await run.send(topic, 3)
@@ -53,7 +59,11 @@ describe('a crash at each disk call', () => {
       const from = whole.disk.opCount
       await cleanLog(whole.test)
       const { ops } = whole.disk
-      assert.ok(ops.slice(from).some(({ kind, path }) => kind === 'unlink' && /store\/(commitlog|segments)/.test(path)))
+      assert.ok(
+        ops
+          .slice(from)
+          .some(({ kind, path }) => kind === 'unlink' && /store\/(commitlog|segments)/.test(path)),
+      )
       for (const { index, share } of crashPoints(ops).filter((point) => point.index >= from)) {
         const { run } = await prepared(step)
         run.disk.crashAt(index, share)

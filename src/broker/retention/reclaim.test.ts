@@ -59,7 +59,10 @@ describe('reclaiming', () => {
     const { plain, run } = await withOrders(ONE_MINUTE)
     const later = await run.send('plain', 4, 3000)
     await run.clock.advance(61_000)
-    run.disk.delay(({ kind, path }) => kind === 'write' && path.includes('/segments/'), async () => run.topic('plain', FOREVER))
+    run.disk.delay(
+      ({ kind, path }) => kind === 'write' && path.includes('/segments/'),
+      async () => run.topic('plain', FOREVER),
+    )
     assert.equal(await cleanLog(run.test), 0)
     assert.ok((await cleanLog(run.test)) > 0)
     assert.deepEqual(await run.test.bodies('plain'), [...plain, ...later])
@@ -118,11 +121,19 @@ describe('reclaiming', () => {
     run.topic('plain')
     const homes = new Map<number, string>()
     for (let second = 0; second < 90; second++) {
-      for (const [topic, count] of [['month', 4], ['day', 80], ['plain', 4]] as const) await run.send(topic, count, 100)
+      for (const [topic, count] of [
+        ['month', 4],
+        ['day', 80],
+        ['plain', 4],
+      ] as const)
+        await run.send(topic, count, 100)
       await run.test.broker.startMover.moveNow()
       await run.clock.advance(1000)
       const { liveBytes } = await run.test.broker.sizes.ofStore()
-      const bytes = ['commitlog', 'segments', 'consumequeue', 'index'].reduce((sum, name) => sum + bytesIn(run, `/store/${name}`), 0)
+      const bytes = ['commitlog', 'segments', 'consumequeue', 'index'].reduce(
+        (sum, name) => sum + bytesIn(run, `/store/${name}`),
+        0,
+      )
       assert.ok(bytes <= 2 * liveBytes + 3 * fileBytes, `${bytes} bytes for ${liveBytes} after ${second} s`)
       for (const { end, segment } of run.store.segments.runsOf({ topic: 'month', queueId: 0 })) {
         assert.equal(homes.get(end) ?? segment.name, segment.name)
@@ -160,7 +171,8 @@ describe('a filling disk', () => {
       await run.send('orders', 35, 100_000)
       run.topic('large', FOREVER)
       let count = 0
-      for (; run.store.refusal === undefined; await run.clock.advance(1000)) count += (await run.send('large', 3, 100_000)).length
+      for (; run.store.refusal === undefined; await run.clock.advance(1000))
+        count += (await run.send('large', 3, 100_000)).length
       await run.clock.advance(12_000)
       assert.match(run.store.refusal ?? '', /largest topics are large \([\d.]+ MiB\), orders/)
       assert.equal((await run.test.messages('large')).length, count)

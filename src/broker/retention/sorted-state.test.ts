@@ -14,10 +14,14 @@ function started(dedupWindowMs = 0): TestReclaim {
 }
 
 describe('after early sorting and a kill', () => {
-  for (const [name, soon, late] of [['TIMER_DELAY_SEC', '1', '30'], ['DELAY', '1', '4']] as const) {
+  for (const [name, soon, late] of [
+    ['TIMER_DELAY_SEC', '1', '30'],
+    ['DELAY', '1', '4'],
+  ] as const) {
     it(`messages with ${name} are delivered once, although their topic has dropped the copies`, async () => {
       const first = started()
-      for (const body of [soon, late]) await first.test.send({ topic: 'orders', body, properties: { [name]: body } })
+      for (const body of [soon, late])
+        await first.test.send({ topic: 'orders', body, properties: { [name]: body } })
       await first.clock.advance(2100)
       assert.deepEqual(await first.test.bodies('orders'), [soon])
       deleteRecords(first.test, 'orders')
@@ -49,7 +53,10 @@ describe('after early sorting and a kill', () => {
     await sortEarly(first.test)
     const tx = first.killed()
     await tx.rounds(1)
-    assert.deepEqual(tx.checks.map(({ message }) => message.body.toString()), ['open'])
+    assert.deepEqual(
+      tx.checks.map(({ message }) => message.body.toString()),
+      ['open'],
+    )
     assert.equal(await tx.commit(tx.checked(0), { isFromCheck: true }), 'ok')
     assert.deepEqual(await tx.bodies(), ['done', 'open'])
   })
@@ -79,7 +86,11 @@ describe('after early sorting and a kill', () => {
 
   it('a state log has its records', async () => {
     const logOf = ({ test }: TestReclaim) =>
-      new StateLog<{ n: number }>(test.broker, { topic: 'rmq_sys_test', read: (fields) => ({ n: fields.integer('n') }), write: ({ n }) => ({ n }) }, () => undefined)
+      new StateLog<{ n: number }>(
+        test.broker,
+        { topic: 'rmq_sys_test', read: (fields) => ({ n: fields.integer('n') }), write: ({ n }) => ({ n }) },
+        () => undefined,
+      )
     const first = started()
     await first.clock.advanceUntilSettled(logOf(first).append({ n: 7 }), 1000)
     await sortEarly(first.test)

@@ -98,6 +98,8 @@ export class TopicKeeper implements Keeper {
     if (record.queueOffset >= producers.stableEnd(queue)) return 'undecided'
     this.#properties.read(record.buffer, record.propertiesAt, record.propertiesEnd)
     if (!mark.read(this.#properties) || mark.kind === 'plain') return 'kept'
-    return mark.isMarker || producers.isAborted(queue, mark.producerId, record.queueOffset) ? 'dropped' : 'kept'
+    return mark.isMarker || producers.isAborted(queue, mark.producerId, record.queueOffset)
+      ? 'dropped'
+      : 'kept'
   }
 }

@@ -56,7 +56,8 @@ export class TestReclaim {
     this.#options = options
     this.clock = clock
     this.disk = found?.disk.copy(diskOptions) ?? new FaultyDisk(diskOptions)
-    const note = (fields: object, text: string): void => void this.problems.push(`${text} ${JSON.stringify(fields)}`)
+    const note = (fields: object, text: string): void =>
+      void this.problems.push(`${text} ${JSON.stringify(fields)}`)
     const retention = { ...testSettings().retention, ...options.retention }
     this.test = BrokerFixture.open({
       host: testHost(this.disk, clock, { ...silentLog, warn: note, error: note }),
@@ -84,6 +85,9 @@ export class TestReclaim {
   /** Starts another broker on the disk as a crash leaves it. */
   after(outcome: Outcome): TestReclaim {
     this.disk.crash()
-    return new TestReclaim(this.#options, { disk: imageOf(this.disk, outcome), nowMs: this.clock.nowMs() + 1000 })
+    return new TestReclaim(this.#options, {
+      disk: imageOf(this.disk, outcome),
+      nowMs: this.clock.nowMs() + 1000,
+    })
   }
 }

@@ -5,6 +5,7 @@ import { PRODUCER_MARK } from '../../protocol/message/producer-mark.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { EXTRAS, ExtrasFlag, RecordExtras } from '../../protocol/message/record-extras.ts'
 import { recordsIn } from '../../protocol/message/record-scan.ts'
+import { FIRST_LEVEL } from '../../protocol/model/group-features.ts'
 import { MessageDraft } from '../../store/append/message-draft.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { RetentionSettings } from '../../store/store-settings.ts'
@@ -93,6 +94,8 @@ interface Options {
   readonly isSlave?: boolean
   readonly features?: readonly FeatureFactory[]
   readonly appendsCrc?: boolean
+  /** Default: 4, the last level at which records are carried. */
+  readonly level?: number
 }
 
 /** A broker whose log files expire at once, but are only deleted on request or on a full disk. */
@@ -131,6 +134,7 @@ export class TestRetention {
       },
     })
     this.broker = this.test.broker
+    this.broker.store.features.adopt({ ...FIRST_LEVEL, level: options.level ?? 4 })
   }
 
   topic(name: string, configs: Readonly<Record<string, string>>): ConsumeQueue {
@@ -187,6 +191,7 @@ export function restart(kept: TestRetention, outcome: Outcome): TestRetention {
   kept.disk.crash()
   return new TestRetention({
     features: kept.features,
+    level: kept.broker.store.features.state.level,
     disk: imageOf(kept.disk, outcome),
     clock: new VirtualClock(kept.clock.nowMs() + 1000),
   })

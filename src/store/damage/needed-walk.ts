@@ -17,7 +17,11 @@ export function neededWalk(
   end: number,
 ): LogWalk {
   const first = Math.max(from, log.minOffset)
-  return new LogWalk(log.files, first, damage.hasReplicas() ? passLost(damage, { from: first, end }) : passAll(end))
+  return new LogWalk(
+    log.files,
+    first,
+    damage.hasReplicas() ? passLost(damage, { from: first, end }) : passAll(end),
+  )
 }
 
 /**

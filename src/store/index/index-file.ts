@@ -84,6 +84,7 @@ export class IndexFile {
   /** Number of flushes, by which a flush detects that a later one has overtaken it. */
   #flushCount = 0
   #isClosed = false
+  #isEnded = false
 
   private constructor(path: string, file: File, shape: IndexShape) {
     this.path = path
@@ -123,7 +124,14 @@ export class IndexFile {
   }
 
   get isFull(): boolean {
-    return this.nextEntry >= this.#shape.entryCount
+    return this.#isEnded || this.nextEntry >= this.#shape.entryCount
+  }
+
+  /** See `IndexService.endFileAbove`. */
+  endAbove(bytes: number): void {
+    const bytesMax = Math.max(bytes, this.#shape.slotCount * SLOT_BYTES)
+    this.#isEnded ||= this.nextEntry * ENTRY_BYTES > bytesMax
+    if (this.#isEnded && !this.isDirty) this.release()
   }
 
   /** Loads the slot of a key, so that a later `put` is fast. */

@@ -268,6 +268,11 @@ export class IndexService {
     }
   }
 
+  /** Ends the newest file if its entries exceed this size and that of its slots, so that it can be deleted soon. */
+  endFileAbove(bytes: number): void {
+    this.#files.at(-1)?.endAbove(bytes)
+  }
+
   /** Deletes the files that have only messages before `minOffset`. The newest file is kept. */
   async deleteBefore(minOffset: number): Promise<void> {
     while (this.#files.length > 1 && (this.#files[0] as IndexFile).endOffset < minOffset) {

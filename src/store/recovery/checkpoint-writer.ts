@@ -85,6 +85,7 @@ export class CheckpointWriter {
   readonly #settings: StoreSettings
   readonly #positions: SavedState<Positions>
   readonly #beforePositions: () => void
+  readonly #deletionsFrom: () => number
   #checkTimer: Timer | undefined
   #checkpointTimer: Timer | undefined
   #isRunning = false
@@ -108,7 +109,10 @@ export class CheckpointWriter {
     settings: StoreSettings
     /** Called before the positions of a checkpoint are saved. */
     beforePositions: () => void
+    /** See `Retention.deletionsFrom`. */
+    deletionsFrom: () => number
   }) {
+    this.#deletionsFrom = parts.deletionsFrom
     this.#beforePositions = parts.beforePositions
     this.#host = parts.host
     this.#log = parts.log
@@ -140,6 +144,13 @@ export class CheckpointWriter {
   /** Called after files were deleted. Retries a checkpoint that had no space. */
   roomMade(): void {
     if (this.#lacksRoom && !this.#isRunning && !this.#isStopped) this.#begin()
+  }
+
+  /** Writes a checkpoint now, because a log file waits for it. Never rejects. */
+  async hurry(): Promise<void> {
+    await this.#running
+    if (!this.#isRunning && !this.#isStopped && !this.failure) this.#begin()
+    await this.#running
   }
 
   /** The last saved positions; undefined when there are none, or when they are damaged. */
@@ -215,7 +226,7 @@ export class CheckpointWriter {
     )
     for (const queue of unlisted) this.#queues.writes.noteDir(queue)
     this.#queues.writes.putBackNew(unlisted)
-    this.inventory.started(this.#log, this.#queues)
+    this.inventory.started({ minOffset: this.#deletionsFrom(), end: this.#log.end }, this.#queues)
     if (!noted) this.#positions.replaceSync(NOTHING_DISPATCHED)
     this.notedOffset = noted?.dispatched ?? 0
   }

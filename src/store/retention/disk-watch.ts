@@ -40,6 +40,7 @@ export class DiskWatch {
   readonly #startReserve: ReserveFile
   readonly #log: CommitLog
   readonly #onChange: () => void
+  readonly #onMeasured: ((freeBytes: number) => void) | undefined
   #timer: Timer | undefined
   /** The last refusal, while the log says that messages are rejected. */
   #reported: string | undefined
@@ -49,6 +50,7 @@ export class DiskWatch {
   /** Whether a call has failed because too many files were open, and no check has succeeded since. */
   #areFilesInDoubt = false
   #filesRefusal: string | undefined
+  /** At the last check; 0 if a write has lacked space since. */
   #freeBytes = 0
 
   /**
@@ -59,6 +61,7 @@ export class DiskWatch {
     settings: StoreSettings
     log: CommitLog
     onChange: () => void
+    onMeasured?: (freeBytes: number) => void
   }) {
     const { rootDir, retention } = parts.settings
     this.#host = parts.host
@@ -68,6 +71,7 @@ export class DiskWatch {
     this.#startReserve = startReserveOf(parts.host.disk, rootDir)
     this.#log = parts.log
     this.#onChange = parts.onChange
+    this.#onMeasured = parts.onMeasured
   }
 
   /** Why messages are rejected; undefined while there is space. */
@@ -78,11 +82,6 @@ export class DiskWatch {
   /** Whether messages are rejected only because of diskSpaceWarningLevelRatio, so that writes would succeed. */
   get isOnlyAboveLimit(): boolean {
     return this.#gate.isOnlyAboveLimit && (this.#filesRefusal ?? this.#growthRefusal) === undefined
-  }
-
-  /** Free space at the last check; 0 if a write has lacked space since. */
-  get freeBytes(): number {
-    return this.#freeBytes
   }
 
   /** `refusal`, with advice if its reason is a full disk. */
@@ -149,6 +148,7 @@ export class DiskWatch {
     this.#timer = this.#host.clock.after(INTERVAL_MS, () => {
       this.#check()
       this.#keepReserves()
+      this.#onMeasured?.(this.#freeBytes)
       this.#arm()
     })
   }

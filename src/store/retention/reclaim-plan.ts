@@ -48,7 +48,8 @@ export interface ReclaimPlan<Segment> {
 export function planReclaim<Segment extends Usage>(state: ReclaimState<Segment>): ReclaimPlan<Segment> {
   const { fileBytes, isTight, log, pressure, segments, storeBytes } = state
   const liveBytes = segments.reduce((sum, segment) => sum + segment.liveBytes, log.liveBytes)
-  const isDue = (factor: number): boolean => pressure !== 'none' || storeBytes > factor * (liveBytes + fileBytes)
+  const isDue = (factor: number): boolean =>
+    pressure !== 'none' || storeBytes > factor * (liveBytes + fileBytes)
   // the oldest file must go while its records still fit, or it blocks all files after it
   const isLastChance = isTight && pressure !== 'none'
   const sorts = isLastChance || (isDue(SORT_FACTOR) && hasDeadLog(state))

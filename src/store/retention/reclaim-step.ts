@@ -90,6 +90,7 @@ export class ReclaimStep {
     const { rules, store } = this.#basis
     if (!store.isOpen) throw new MqError('busy', 'the store is closing')
     for (const topic of new Set(topics))
-      if (rules.isOutdated(topic)) throw new MqError('busy', `the retention of topic ${topic} has just changed`)
+      if (rules.isOutdated(topic))
+        throw new MqError('busy', `the retention of topic ${topic} has just changed`)
   }
 }

@@ -70,7 +70,9 @@ export class Reclaimer {
   /** The keeper, if records can die at another time than their log files. */
   get keeper(): Keeper | undefined {
     const { deletions, keeper } = this.#parts.store
-    return keeper?.canSort && (this.#hasSorted || deletions.all.size > 0 || keeper.hasRules) ? keeper : undefined
+    return keeper?.canSort && (this.#hasSorted || deletions.all.size > 0 || keeper.hasRules)
+      ? keeper
+      : undefined
   }
 
   get #hasSorted(): boolean {
@@ -121,7 +123,8 @@ export class Reclaimer {
   async reclaim(keeper: Keeper, isAsked: boolean, deleteFile: () => Promise<void>): Promise<boolean> {
     const { host, store } = this.#parts
     // replicas sort only after their master has used the feature, and their disks may be smaller
-    if (store.copyRule && store.log.files.fileCount > 1 && keeper.canSort && keeper.hasRules) store.features.use(SEGMENTS)
+    if (store.copyRule && store.log.files.fileCount > 1 && keeper.canSort && keeper.hasRules)
+      store.features.use(SEGMENTS)
     let outcome: Outcome = 'freed'
     // producers can add files as fast as they are sorted
     let left = 2 * store.log.files.fileCount + store.segments.all.length + 1
@@ -171,7 +174,8 @@ export class Reclaimer {
     if (sorted === 'freed') return deleteFile().then(() => sorted)
     // a pinned file keeps its space
     if (segments.isPinned) return 'held'
-    const rewrite = plan.rewrite ?? state.segments.find(({ segment }) => segments.damage.worn.includes(segment))
+    const rewrite =
+      plan.rewrite ?? state.segments.find(({ segment }) => segments.damage.worn.includes(segment))
     if (rewrite && this.#hasRoom(rewrite.liveBytes)) {
       for (const added of await step.rewrite(rewrite.segment)) this.#leftBytes.set(added, undefined)
       return 'freed'
@@ -202,7 +206,10 @@ export class Reclaimer {
       fileBytes,
       storeBytes: logBytes + segments.bytes,
       log: { liveBytes, deadBytes: logBytes - liveBytes },
-      segments: Array.from(survey.liveBytes, ([segment, bytes]) => ({ segment, ...this.#usageOf(segment, bytes) })),
+      segments: Array.from(survey.liveBytes, ([segment, bytes]) => ({
+        segment,
+        ...this.#usageOf(segment, bytes),
+      })),
       isTight: isFilling && rules.hasProtected && spareBytes < 2 * fileBytes,
     }
   }
@@ -220,7 +227,8 @@ export class Reclaimer {
     const { log } = store
     const end = log.minOffset + log.files.fileBytes
     const isCopied = (): boolean => end <= (store.copyRule?.sortableEnd?.(isFilling) ?? end)
-    if (end > store.confirmedEnd || !isCopied() || end > (await basis.keeper.heldFrom(isFilling))) return 'held'
+    if (end > store.confirmedEnd || !isCopied() || end > (await basis.keeper.heldFrom(isFilling)))
+      return 'held'
     if (end > checkpointer.neededFrom) await checkpointer.hurry()
     if (end > Math.min(checkpointer.neededFrom, log.durableEnd)) return 'held'
     try {
@@ -257,6 +265,9 @@ export class Reclaimer {
   #canCompleteFile(): boolean {
     const { log, refusal, settings } = this.#parts.store
     const space = logSpaceOf(this.#parts.host.disk, settings)
-    return refusal === undefined && log.files.endOffset - log.end < bytesBelow(space, settings.retention.warningRatio)
+    return (
+      refusal === undefined &&
+      log.files.endOffset - log.end < bytesBelow(space, settings.retention.warningRatio)
+    )
   }
 }

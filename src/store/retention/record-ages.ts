@@ -28,7 +28,12 @@ export class RecordAges {
    * @returns how many of the first `countMax` files have no record younger than `reservedMs`
    * @throws the disk's error
    */
-  expiredCount(starts: readonly number[], sorted: readonly SortedFile[], countMax: number, reservedMs: number): number {
+  expiredCount(
+    starts: readonly number[],
+    sorted: readonly SortedFile[],
+    countMax: number,
+    reservedMs: number,
+  ): number {
     if (countMax === 0) return 0
     const { groupClock, storedMsAt, time } = this.#parts
     const newestMs = this.#parts.newestMs()

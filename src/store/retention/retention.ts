@@ -88,6 +88,11 @@ export class Retention {
     return Math.min(this.#parts.store.segments.expiredEnd ?? minOffset, minOffset)
   }
 
+  /** Deletions of topics before this log offset can be forgotten. Later ones still hide timers or runs. */
+  get deletionsFrom(): number {
+    return Math.min(this.expiredEnd, this.#parts.store.segments.deletionsNeededFrom())
+  }
+
   /** What an operator can do about a full disk, to be added to its refusal. */
   get advice(): string {
     const { keeper } = this.#parts.store
@@ -122,7 +127,8 @@ export class Retention {
       this.#timer = undefined
       this.run(false)
         .catch((error) => {
-          if (!this.#isStopped) this.#host.log.warn({ error: messageOf(error) }, 'could not delete expired files; retrying')
+          if (!this.#isStopped)
+            this.#host.log.warn({ error: messageOf(error) }, 'could not delete expired files; retrying')
         })
         .finally(() => this.#arm(INTERVAL_MS))
     })
@@ -200,7 +206,10 @@ export class Retention {
     const neededFrom = Math.max(checkpointer.neededFrom, files.firstOffset)
     const { agesMs, sorted, starts } = this.#unexpired()
     const ends = starts.map((start) => start + files.fileBytes)
-    const states = ends.map((end, index) => ({ ageMs: agesMs[index] as number, mayBeDeleted: end <= neededFrom }))
+    const states = ends.map((end, index) => ({
+      ageMs: agesMs[index] as number,
+      mayBeDeleted: end <= neededFrom,
+    }))
     const settings = {
       ...retention,
       deleteWhen: isAsked ? [hour] : retention.deleteWhen,
@@ -260,10 +269,16 @@ export class Retention {
     return logFiles
   }
 
-  #plan(states: readonly FileState[], ends: readonly number[], hour: number, settings: RetentionSettings): RetentionPlan {
+  #plan(
+    states: readonly FileState[],
+    ends: readonly number[],
+    hour: number,
+    settings: RetentionSettings,
+  ): RetentionPlan {
     const now = { hour, usedRatio: this.usedRatio() }
     const plan = planRetention(states, now, settings)
-    if (settings.isCleanForciblyEnabled || !this.#settings.retention.isCleanForciblyEnabled) this.needsSpace = plan.reason !== 'expired'
+    if (settings.isCleanForciblyEnabled || !this.#settings.retention.isCleanForciblyEnabled)
+      this.needsSpace = plan.reason !== 'expired'
     if (plan.reason === 'expired') return plan
     const forcibleEnd = this.#parts.store.copyRule?.forcibleEnd?.() ?? Number.POSITIVE_INFINITY
     const count = Math.min(plan.count, ends.filter((end) => end <= forcibleEnd).length)
@@ -281,7 +296,11 @@ export class Retention {
       ...sorted.map(({ start, storedMs }) => ({ start, modifiedMs: storedMs })),
       ...starts.map((start) => ({ start, modifiedMs: damage.appendedMs(start) })),
     ]
-    return { sorted, starts: files.map(({ start }) => start), agesMs: this.#ages.of(files, groupClock.startedAheadMs) }
+    return {
+      sorted,
+      starts: files.map(({ start }) => start),
+      agesMs: this.#ages.of(files, groupClock.startedAheadMs),
+    }
   }
 
   /** Logs the deletion of unexpired messages: consumers may still need them. */
