@@ -83,7 +83,7 @@ export class TopicKeeper implements Keeper {
       if (polls === POLLS_MAX || scope.isClosed) return false
       await scope.sleep(POLL_MS)
     }
-    return ((await store.copyRule?.whenCommitted?.()) ?? true) && !scope.isClosed
+    return ((await store.copyRule?.whenCommitted?.()) ?? true) && !scope.isClosed && !store.damage.lacksSorted
   }
 
   async heldFrom(isUrgent: boolean): Promise<number> {

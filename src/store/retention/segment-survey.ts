@@ -45,7 +45,5 @@ export async function surveySegments(
 
 /** The offset after the last run that has only expired records. */
 function expiredOffsetOf(runs: readonly Run[], expiredEnd: number): number {
-  const isExpired = ({ bytes, lastPosition, segment }: Run): boolean =>
-    segment.logEnd <= expiredEnd || (bytes > 0 && lastPosition < expiredEnd)
-  return runs.findLast(isExpired)?.end ?? 0
+  return runs.findLast(({ lastPosition }) => lastPosition < expiredEnd)?.end ?? 0
 }

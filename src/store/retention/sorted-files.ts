@@ -17,17 +17,14 @@ export function sortedFilesOf(
 ): SortedFile[] {
   const times = new Map<number, number>()
   for (const segment of segments) {
-    if (segment.logEnd <= from || segment.logEnd > end) continue
-    const start = (Math.ceil(segment.logEnd / fileBytes) - 1) * fileBytes
-    for (const { bytes, lastStoredMs } of segment.runs)
-      if (bytes > 0 && lastStoredMs > (times.get(start) ?? -1)) times.set(start, lastStoredMs)
+    if (segment.logEnd <= from) continue
+    for (const { bytes, lastPosition, lastStoredMs } of segment.named) {
+      if (bytes === 0 || lastPosition < from || lastPosition >= end) continue
+      const start = lastPosition - (lastPosition % fileBytes)
+      if (lastStoredMs > (times.get(start) ?? -1)) times.set(start, lastStoredMs)
+    }
   }
-  let storedMs = 0
-  return [...times]
-    .sort(([one], [other]) => one - other)
-    .map(([start, ownMs]) => {
-      // a compaction writes old records into a segment of a later file
-      storedMs = Math.max(storedMs, ownMs)
-      return { start, storedMs }
-    })
+  return Array.from(times, ([start, storedMs]) => ({ start, storedMs })).sort(
+    (one, other) => one.start - other.start,
+  )
 }
