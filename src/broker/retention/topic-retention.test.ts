@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { runToEnd } from '../../base/steps.ts'
 import { recordsIn } from '../../protocol/message/record-scan.ts'
-import { SysFlag } from '../../protocol/message/sys-flag.ts'
+import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
 import { parseAttributeChanges } from '../../protocol/model/attributes.ts'
 import { topicConfig } from '../../protocol/model/topic-config.ts'
 import { MessageDraft } from '../../store/append/message-draft.ts'
@@ -123,7 +123,7 @@ describe('the retention of a topic', () => {
     const batch = {
       queue,
       topic: Buffer.from('T'),
-      sysFlag: SysFlag.INNER_BATCH,
+      sysFlag: MessageSysFlag.INNER_BATCH,
       storeHost,
       bornHost: storeHost,
     }
