@@ -228,7 +228,15 @@ export class MessageStore {
     this.damaged = new DamagedRecords(logger)
     const { damaged } = this
     this.#lookup = new RecordLookup({ log, holes, damage, reader: logReader, damaged, confirmedEnd })
-    this.search = new AsyncLookup({ log, holes, reader: logReader, lookup: this.#lookup, quick: quickReads })
+    const messages = () => this.#records.messages
+    this.search = new AsyncLookup({
+      messages,
+      log,
+      holes,
+      reader: logReader,
+      lookup: this.#lookup,
+      quick: quickReads,
+    })
     this.queues = new ConsumeQueueTable({
       ...files,
       dir: QUEUES_FOLDER.pathIn(rootDir),
@@ -336,6 +344,7 @@ export class MessageStore {
     const reads = { ...parts, clock, damaged, redispatch, lookup: this.#lookup }
     this.#records = new QueueRecords({
       ...{ ...reads, logger, holes, damage, confirmedEnd, reader: logReader, tagsCode: this.tagsCode },
+      features: this.features,
       deletedEnd: (topic) => this.deletions.all.get(topic) ?? 0,
     })
     const { entryAudit, entryRepair } = this.#records
@@ -634,13 +643,9 @@ export class MessageStore {
     this.#pipeline.reserve(bytes)
   }
 
-  /**
-   * Returns the record that begins at this offset of the log.
-   * @returns undefined when none begins there, or it may not be read yet
-   * @throws AwaitsRepair
-   */
+  /** See `MessageLookup.at`. */
   recordAt(physicalOffset: number): Buffer | undefined {
-    return this.#lookup.neededAt(physicalOffset)
+    return this.#records.messages.at(physicalOffset)
   }
 
   /**

@@ -113,34 +113,39 @@ export class MessageQuery {
     let bytes = 0
     for (const physicalOffset of offsets) {
       if (found.length === countMax) break
-      const record = await search.recordAt(physicalOffset)
-      if (
-        !record ||
-        !this.#isMeant(record, physicalOffset, query) ||
-        query.isHidden?.(record) ||
-        this.#producers.isHidden(record)
-      )
-        continue
-      if (this.#isDeleted(record, physicalOffset)) continue
-      bytes += record.length
-      if (found.length > 0 && bytes > RESPONSE_BYTES_MAX) break
-      found.push(record)
+      const stored = await search.storedAt(physicalOffset)
+      if (!stored || !this.#isInScope(stored, query) || this.#isDeleted(stored, physicalOffset)) continue
+      // the unique key of a batch stands for all its messages
+      const isAll = !query.isTag && this.#uniqueKeyOf(stored) === query.key
+      for await (const record of search.matching(
+        stored,
+        (properties) => isAll || hasKey(properties, query),
+      )) {
+        if (query.isHidden?.(record) || this.#producers.isHidden(record)) continue
+        bytes += record.length
+        if (found.length > 0 && bytes > RESPONSE_BYTES_MAX) return found.reverse()
+        if (found.push(record) === countMax) break
+      }
     }
     return found.reverse()
   }
 
-  /**
-   * Whether a message has the requested topic, key and time. The index only contains hashes and
-   * seconds.
-   */
-  #isMeant(record: Buffer, physicalOffset: number, { topic, key, isTag, beginMs, endMs }: KeyQuery): boolean {
+  /** Whether a record has the requested topic and time. The index only contains hashes and seconds. */
+  #isInScope(stored: Buffer, { beginMs, endMs, topic }: KeyQuery): boolean {
     const scan = this.#record
-    if (scan.read(record, 0, record.length, physicalOffset) !== 'message') return false
-    if (scan.topic !== topic || scan.storeTimestampMs < beginMs || scan.storeTimestampMs > endMs) return false
-    const properties = this.#properties
-    properties.read(record, scan.propertiesAt, scan.propertiesEnd)
-    if (isTag) return properties.optionalText(PropertyName.TAGS) === key
-    if (properties.optionalText(PropertyName.UNIQ_KEY) === key) return true
-    return properties.optionalText(PropertyName.KEYS)?.split(' ').includes(key) ?? false
+    scan.readChecked(stored, 0)
+    return scan.topic === topic && scan.storeTimestampMs >= beginMs && scan.storeTimestampMs <= endMs
   }
+
+  #uniqueKeyOf(stored: Buffer): string | undefined {
+    this.#record.readChecked(stored, 0)
+    this.#properties.read(stored, this.#record.propertiesAt, this.#record.propertiesEnd)
+    return this.#properties.optionalText(PropertyName.UNIQ_KEY)
+  }
+}
+
+function hasKey(properties: PropertyScan, { isTag, key }: KeyQuery): boolean {
+  if (isTag) return properties.optionalText(PropertyName.TAGS) === key
+  if (properties.optionalText(PropertyName.UNIQ_KEY) === key) return true
+  return properties.optionalText(PropertyName.KEYS)?.split(' ').includes(key) ?? false
 }

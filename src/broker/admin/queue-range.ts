@@ -1,8 +1,12 @@
 import { MqError } from '../../base/errors.ts'
 import type { ConsumeQueueData, ConsumeQueueRange } from '../../protocol/body/consume-queue-data.ts'
+import { javaHashCode } from '../../protocol/bytes/java-hash.ts'
+import { decodeMessage } from '../../protocol/message/message-codec.ts'
+import { PropertyName } from '../../protocol/message/message-properties.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import { STEPS_MAX } from '../../protocol/sql/sql-evaluation.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
+import { ANY_TAG, type EntryFields, positionOf } from '../../store/consume-queue/queue-entry.ts'
 import type { MessageFilter } from '../../store/read/message-reader.ts'
 import type { Broker } from '../broker.ts'
 import { subscriptionOf } from '../pull/implicit-subscription.ts'
@@ -44,9 +48,12 @@ export class QueueRange {
     const accepts = group === undefined ? undefined : this.#filterOf(group, topic)
     let [readBytes, steps] = [0, 0]
     for (let offset = Math.max(first, queue.localStart); offset < end; offset++) {
-      const entry = queue.entrySync(offset)
+      const stored = queue.entrySync(offset)
+      if (!stored) continue
+      const isBatch = stored.tagsCode === ANY_TAG
+      const entry = isBatch ? this.#entryOfMessage(positionOf(stored, offset)) : stored
       if (!entry) continue
-      if (accepts?.matchesRecord) readBytes += entry.bytes + READ_BYTES
+      if (isBatch || accepts?.matchesRecord) readBytes += entry.bytes + READ_BYTES
       if ((readBytes > RECORD_BYTES_MAX || steps > STEPS_MAX) && queueData.length > 0) break
       const { bytes, physicalOffset, tagsCode } = entry
       queueData.push({
@@ -63,6 +70,14 @@ export class QueueRange {
       maxQueueIndex: queue.maxOffset,
       ...(group !== undefined && this.#subscription(group, topic)),
     }
+  }
+
+  /** Returns the entry that a message of a batch would have if it were stored singly. */
+  #entryOfMessage(physicalOffset: number): EntryFields | undefined {
+    const record = this.#broker.store.recordAt(physicalOffset)
+    if (!record) return undefined
+    const tag = decodeMessage(record).properties.get(PropertyName.TAGS) ?? ''
+    return { physicalOffset, bytes: record.length, tagsCode: javaHashCode(tag) }
   }
 
   /** Returns the filter of a group. Undefined if the group gets no messages of the topic. */

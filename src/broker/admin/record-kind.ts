@@ -1,6 +1,7 @@
 import type { KindOfRecord } from '../../protocol/body/record-kind.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
+import { positionOf } from '../../store/consume-queue/queue-entry.ts'
 import type { Broker } from '../broker.ts'
 
 /** Finds what is at an offset of a queue, also if pulls do not return it. */
@@ -12,7 +13,8 @@ export async function kindOfRecord(
   const queue = store.queues.existing(topic, queueId)
   if (!queue) return {}
   await producers.whenKnown(queue)
-  const physicalOffset = queue.entrySync(offset)?.physicalOffset
+  const entry = queue.entrySync(offset)
+  const physicalOffset = entry && positionOf(entry, offset)
   const bytes = physicalOffset === undefined ? undefined : await store.search.recordAt(physicalOffset)
   const record = new RecordScan()
   if (!bytes || record.read(bytes, 0, bytes.length, physicalOffset ?? 0) !== 'message') return {}

@@ -11,6 +11,7 @@ import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import { MessageDraft } from '../../store/append/message-draft.ts'
 import type { AppendOutcome } from '../../store/append/pending-appends.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
+import { positionOf } from '../../store/consume-queue/queue-entry.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { ReadRequest } from '../../store/read/message-reader.ts'
 import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
@@ -212,8 +213,9 @@ export class Producers implements BrokerFeature {
     if (marks.mark.isMarker) return 'skipped'
     const { physicalOffset, queueId, queueOffset, topic } = marks.record
     const queue = this.#store.queues.existing(topic, queueId)
+    const entry = queue?.entrySync(queueOffset)
     // the result of a transaction is forgotten with its topic
-    if (queue?.entrySync(queueOffset)?.physicalOffset !== physicalOffset) return 'skipped'
+    if (!queue || !entry || positionOf(entry, queueOffset) !== physicalOffset) return 'skipped'
     if (this.isAborted(queue, marks.mark.producerId, queueOffset)) return 'skipped'
     return queueOffset < this.stableEnd(queue) ? 'shown' : 'undecided'
   }

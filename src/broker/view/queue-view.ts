@@ -1,6 +1,7 @@
 import { type RecordScan, recordsIn } from '../../protocol/message/record-scan.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
+import { positionOf } from '../../store/consume-queue/queue-entry.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { TimeBoundary } from '../../store/read/async-lookup.ts'
 import type { MessageReader, ReadRequest, ReadStatus } from '../../store/read/message-reader.ts'
@@ -167,7 +168,7 @@ export class QueueView {
     }
     const { search } = this.#parts.store
     const entry = await search.entry(this.queue, offset)
-    const record = entry && (await search.recordAt(entry.physicalOffset))
+    const record = entry && (await search.recordAt(positionOf(entry, offset)))
     // the record may have left the log meanwhile
     return record || this.isLocal(offset) ? record : this.recordAt(offset)
   }

@@ -32,6 +32,11 @@ export function endOf({ count, queueOffset }: Pick<QueueEntry, 'count' | 'queueO
   return queueOffset + count
 }
 
+/** Log position of a message that an entry covers. Those of a batch have consecutive ones. */
+export function positionOf(entry: QueueEntry, queueOffset: number): number {
+  return entry.physicalOffset + queueOffset - entry.queueOffset
+}
+
 export function covers(entry: QueueEntry, queueOffset: number): boolean {
   return queueOffset >= entry.queueOffset && queueOffset < endOf(entry)
 }

@@ -298,7 +298,7 @@ export class Redispatch {
     if (!this.#canHaveQueues || transaction === ROLLED_BACK) return entry
     const topic = this.#queues.topic(name)
     this.#properties.read(record.buffer, record.propertiesAt, record.propertiesEnd)
-    entry.keys.collect(topic.keyHash, this.#properties)
+    entry.keys.collectStored(topic.keyHash, record, this.#properties)
     const { queueId } = record
     if (isDeleted || transaction === PREPARED || queueId < 0 || queueId >= TOPIC_QUEUES_MAX) return entry
     entry.queue = this.#queues.queue(topic, queueId)
@@ -318,7 +318,7 @@ export class Redispatch {
     const topic = this.#topicOf(record)
     if (!this.#canHaveQueues || (record.sysFlag & TRANSACTION_BITS) === ROLLED_BACK) return this.#keys
     this.#properties.read(record.buffer, record.propertiesAt, record.propertiesEnd)
-    this.#keys.collect(this.#queues.topic(topic).keyHash, this.#properties)
+    this.#keys.collectStored(this.#queues.topic(topic).keyHash, record, this.#properties)
     return this.#keys
   }
 

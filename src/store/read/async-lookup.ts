@@ -1,5 +1,6 @@
 import { firstIndexAsync } from '../../base/first-index.ts'
 import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
+import type { PropertyScan } from '../../protocol/message/property-scan.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { LogHoles } from '../commit-log/log-holes.ts'
 import type { LogReader } from '../commit-log/log-reader.ts'
@@ -7,6 +8,7 @@ import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import { plainCount } from '../consume-queue/entry-slots.ts'
 import { CQ_ENTRY_BYTES, endOf, entryAt, FILLER_SIZE, type QueueEntry } from '../consume-queue/queue-entry.ts'
 import type { QuickReads } from '../files/quick-reads.ts'
+import type { MessageLookup } from './message-lookup.ts'
 import { HEAD_BYTES, type RecordLookup, storedMsIn } from './record-lookup.ts'
 
 /** Selects the offset before or after a time (RocketMQ's BoundaryType). */
@@ -17,6 +19,7 @@ interface Parts {
   readonly holes: LogHoles
   readonly reader: LogReader
   readonly lookup: RecordLookup
+  readonly messages: () => MessageLookup
   readonly quick: QuickReads
 }
 
@@ -81,8 +84,18 @@ export class AsyncLookup {
     return entry && this.storedMs(entry.physicalOffset, entry.bytes)
   }
 
+  /** Like `MessageStore.recordAt`, but the result stays valid. */
+  recordAt(physicalOffset: number): Promise<Buffer | undefined> {
+    return this.#parts.messages().loadAt(physicalOffset, (at) => this.storedAt(at))
+  }
+
+  /** See `MessageLookup.matching`. */
+  matching(stored: Buffer, isWanted: (properties: PropertyScan) => boolean): AsyncGenerator<Buffer> {
+    return this.#parts.messages().matching(stored, isWanted)
+  }
+
   /** Like `RecordLookup.recordAt`, but the result stays valid. */
-  async recordAt(physicalOffset: number): Promise<Buffer | undefined> {
+  async storedAt(physicalOffset: number): Promise<Buffer | undefined> {
     const { lookup } = this.#parts
     const head = await this.#readLog(physicalOffset, 8)
     if (head && !lookup.isHeadAt(physicalOffset, head)) return undefined

@@ -20,6 +20,7 @@ const CACHE_COUNT_MAX = 256
 /** A batch with more bytes without its compression is unpacked in a turn of its own. */
 const QUICK_BYTES_MAX = 1024 * 1024
 
+const MESSAGES_PER_SLICE = 4096
 const BODY_CRC_AT = 8
 
 interface Cached {
@@ -36,14 +37,15 @@ interface Cached {
 export class BatchCache {
   /** Memory in use. */
   bytes = 0
-  readonly #slices: WorkSlices
+  /** For all long work on batches. */
+  readonly slices: WorkSlices
   /** By log position, least recently used first. */
   readonly #cached = new Map<number, Cached>()
   /** Resolves when all loads so far have ended. */
   #ended: Promise<unknown> = Promise.resolve()
 
   constructor(clock: Clock) {
-    this.#slices = new WorkSlices(clock)
+    this.slices = new WorkSlices(clock, MESSAGES_PER_SLICE)
   }
 
   /** Returns the batch with this place in the log, if it is in memory. */
@@ -89,7 +91,7 @@ export class BatchCache {
   }
 
   async #load(stored: Buffer): Promise<BatchMessages> {
-    await this.#slices.pause()
+    await this.slices.pause()
     const record = new RecordScan()
     record.readChecked(stored, 0)
     const batch = kafkaBatchOf(record)

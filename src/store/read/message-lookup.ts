@@ -1,5 +1,6 @@
 import type { BatchMessages } from '../../protocol/batch/batch-messages.ts'
 import { hasBatchFlag, WHOLE_BATCHES } from '../../protocol/batch/stored-batch.ts'
+import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
@@ -24,6 +25,7 @@ export class MessageLookup {
   readonly #parts: MessageLookupParts
   readonly #batches: BatchCache
   readonly #scan = new RecordScan()
+  readonly #properties = new PropertyScan()
 
   constructor(parts: MessageLookupParts, batches: BatchCache) {
     this.#parts = parts
@@ -32,6 +34,7 @@ export class MessageLookup {
 
   /**
    * Returns the message with a log position, which may come from a client.
+   * @returns undefined if there is none, or it may not be read yet
    * @throws AwaitsRepair
    */
   at(position: number): Buffer | undefined {
@@ -54,9 +57,9 @@ export class MessageLookup {
   ): Promise<Buffer | undefined> {
     const stored = await storedAt(position)
     if (stored && !this.#isBatch(stored)) return stored
-    let batch = await this.load(stored)
+    let batch = await this.#load(stored)
     for (const { at, bytes } of batch ? [] : this.#headsBefore(position)) {
-      batch = this.#batches.find(at, bytes) ?? (await this.load(await storedAt(at)))
+      batch = this.#batches.find(at, bytes) ?? (await this.#load(await storedAt(at)))
       if (batch) break
     }
     return batch?.recordOf(position - batch.physicalOffset)
@@ -70,10 +73,34 @@ export class MessageLookup {
   }
 
   /**
+   * Visits the messages of a valid record whose properties are wanted, last first.
+   * @param stored must not change meanwhile
+   */
+  async *matching(stored: Buffer, isWanted: (properties: PropertyScan) => boolean): AsyncGenerator<Buffer> {
+    const { isBatch, propertiesAt, propertiesEnd } = this.#scanned(stored)
+    const { slices } = this.#batches
+    const properties = this.#properties
+    properties.read(stored, propertiesAt, propertiesEnd)
+    if (!isBatch) {
+      if (isWanted(properties)) yield stored
+      return
+    }
+    const batch = await this.#load(stored)
+    if (batch && slices.isDue(batch.bytes >> 10)) await slices.pause()
+    for (let index = (batch?.count ?? 0) - 1; batch && index >= 0; index--) {
+      if (slices.isDue()) await slices.pause()
+      const draft = batch.draftOf(index)
+      if (!draft) continue
+      properties.read(draft.properties, 0, draft.propertiesEnd)
+      if (isWanted(properties)) yield batch.recordOf(index) as Buffer
+    }
+  }
+
+  /**
    * Unpacks a valid record, which must not change meanwhile.
    * @returns undefined if it is no batch of this store
    */
-  async load(stored: Buffer | undefined): Promise<BatchMessages | undefined> {
+  async #load(stored: Buffer | undefined): Promise<BatchMessages | undefined> {
     if (!stored || !this.#isBatch(stored) || !this.#isGenuine(stored)) return undefined
     return this.#batches.unpackQuickly(this.#scanned(stored)) ?? this.#batches.load(stored)
   }

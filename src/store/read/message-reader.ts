@@ -1,3 +1,4 @@
+import type { BatchMessages } from '../../protocol/batch/batch-messages.ts'
 import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { type RecordScan, recordsIn } from '../../protocol/message/record-scan.ts'
@@ -6,10 +7,12 @@ import type { LogHoles } from '../commit-log/log-holes.ts'
 import { LOG_BLOCK_BYTES, type LogReader } from '../commit-log/log-reader.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
-import { ANY_TAG, CQ_ENTRY_BYTES, endOf, FILLER_SIZE } from '../consume-queue/queue-entry.ts'
+import { ANY_TAG, CQ_ENTRY_BYTES, endOf, FILLER_SIZE, type QueueEntry } from '../consume-queue/queue-entry.ts'
 import type { QueueReads } from '../consume-queue/queue-reads.ts'
 import { tagsHashOf } from '../consume-queue/tags-code.ts'
 import { SliceList } from '../files/slice-list.ts'
+import type { BatchCache } from './batch-cache.ts'
+import { BatchReading } from './batch-reading.ts'
 import type { DamagedRecords, RecordPlace } from './damaged-records.ts'
 import type { EntryAudit } from './entry-audit.ts'
 import type { EntryRepair } from './entry-repair.ts'
@@ -57,6 +60,8 @@ export interface ReadRequest {
   readonly bytesMax: number
   readonly filter: MessageFilter | undefined
   readonly budget?: ReadBudget
+  /** Whether batches are returned, counted and filtered as they are stored. The first may begin before `queueOffset`. */
+  readonly isWhole?: boolean | undefined
 }
 
 /** Records of a queue that come from outside the log, in its format. */
@@ -86,6 +91,8 @@ export interface ReadLimits {
  */
 const SCAN_ENTRIES_MIN = 800
 
+const ONE_RECORD: ReadRequest = { queueOffset: 0, countMax: 1, bytesMax: 0, filter: undefined, isWhole: true }
+
 const properties = new PropertyScan()
 
 /**
@@ -107,6 +114,7 @@ export class MessageReader {
   readonly #damaged: DamagedRecords | undefined
   readonly #entryRepair: EntryRepair
   readonly #entryAudit: EntryAudit
+  readonly #batches: BatchReading
   readonly #limits: ReadLimits
   readonly #logEnd: () => number
   #load: (() => Promise<void>) | undefined
@@ -139,6 +147,7 @@ export class MessageReader {
     damaged: DamagedRecords | undefined
     entryRepair: EntryRepair
     entryAudit: EntryAudit
+    batches: BatchCache
     limits: ReadLimits
     logEnd: () => number
   }) {
@@ -149,6 +158,7 @@ export class MessageReader {
     this.#damaged = parts.damaged
     this.#entryRepair = parts.entryRepair
     this.#entryAudit = parts.entryAudit
+    this.#batches = new BatchReading(parts.batches)
     this.#limits = parts.limits
     this.#logEnd = parts.logEnd
   }
@@ -208,6 +218,7 @@ export class MessageReader {
   #begin(start: number, end: number): void {
     this.count = 0
     this.slices.clear()
+    this.#batches.begin()
     this.#load = undefined
     this.#isCareful = false
     this.#failedAt = -1
@@ -223,9 +234,18 @@ export class MessageReader {
     for (const record of recordsIn(records)) {
       const { at, bytes, queueOffset } = record
       if (queueOffset >= this.maxOffset) break
-      if (queueOffset < request.queueOffset || !mayMatch(request, record)) continue
+      if (endOf(record) <= request.queueOffset) continue
+      if (record.isBatch && !request.isWhole) {
+        const batch = this.#mayUnpack(this.#hotFrom) ? this.#batches.unpack(record) : undefined
+        const from = Math.max(queueOffset, request.queueOffset)
+        const taken = batch ? this.#takeMessages(batch, from, this.#hotFrom, request) : from
+        if (taken < endOf(record)) return taken
+        continue
+      }
+      if (!record.isBatch && !mayMatch(request, record.buffer, record)) continue
       // the block is in memory, so the limits for hot messages apply
-      if ((this.count > 0 && !this.#hasRoom(this.#hotFrom, bytes)) || isOutOfTime(request)) return queueOffset
+      if ((this.count > 0 && !this.#hasRoom(this.#hotFrom, bytes)) || isOutOfTime(request))
+        return Math.max(queueOffset, request.queueOffset)
       const { count, bytes: bytesBefore, lastEnd } = slices
       slices.add(records, at, at + bytes)
       if (this.#lastPasses(request, bytes)) this.count++
@@ -267,6 +287,13 @@ export class MessageReader {
       this.#isDoubted = request.filter !== undefined && !this.#entries.verifyFound(queue, offset)
       const end = Math.min(this.maxOffset, offset + Math.min(entriesLeft, this.#entries.foundCount))
       const { foundAt, foundBuffer, foundSpan } = this.#entries
+      if (foundSpan?.tagsCode === ANY_TAG && !request.isWhole) {
+        const next = this.#takeBatch(queue, foundSpan, offset, request)
+        isOpen = next === endOf(foundSpan)
+        entriesLeft -= next - offset
+        offset = next
+        continue
+      }
       const taken = this.#takeFound(queue, offset, end, request)
       if (taken > offset) this.#seenAt = int64At(foundBuffer, foundAt + (taken - offset - 1) * CQ_ENTRY_BYTES)
       isOpen = taken === end
@@ -274,6 +301,58 @@ export class MessageReader {
       offset = foundSpan && isOpen ? Math.min(endOf(foundSpan), this.maxOffset) : taken
     }
     this.#finish(offset)
+  }
+
+  /**
+   * Adds messages of the batch whose entry was just found.
+   * @returns the offset of the first message that was not taken
+   */
+  #takeBatch(queue: ConsumeQueue, entry: QueueEntry, from: number, request: ReadRequest): number {
+    const { count, slices } = this
+    this.#noteLimits(request)
+    if (!this.#mayUnpack(entry.physicalOffset)) return from
+    this.#seenAt = entry.physicalOffset
+    let batch = this.#batches.find(queue, entry)
+    if (!batch) {
+      // the stored record is read and checked like a first message, and then gives way to its messages
+      const { count: sliceCount, bytes, lastEnd } = slices
+      this.count = 0
+      const isPassed = this.#takeFound(queue, from, from + 1, ONE_RECORD) > from
+      const isFound = this.count > 0
+      const record = isFound ? this.#batches.lastOf(slices, queue, entry) : undefined
+      this.count = count
+      slices.cutTo(sliceCount, lastEnd, bytes)
+      const isLost = isFound ? !record && this.#isRecordLost(queue, from) : isPassed
+      if (isLost) return Math.min(endOf(entry), this.maxOffset)
+      batch = record && this.#batches.unpack(record)
+    }
+    return batch ? this.#takeMessages(batch, from, entry.physicalOffset, request) : from
+  }
+
+  #mayUnpack(physicalOffset: number): boolean {
+    return (this.count === 0 || this.#hasRoom(physicalOffset, 0)) && this.#batches.mayContinue()
+  }
+
+  /**
+   * @param limitedAt the log offset whose limits apply
+   * @returns the offset of the first message that was not taken
+   */
+  #takeMessages(batch: BatchMessages, from: number, limitedAt: number, request: ReadRequest): number {
+    const { slices } = this
+    const end = Math.min(endOf(batch), this.maxOffset)
+    for (let offset = from; offset < end; offset++) {
+      if (offset > from && !this.#mayUnpack(limitedAt)) return offset
+      const index = offset - batch.queueOffset
+      const draft = this.#batches.draftOf(batch, index)
+      if (!draft || !mayMatch(request, draft.properties, draft)) continue
+      const { bytes } = draft
+      if ((this.count > 0 && !this.#hasRoom(limitedAt, bytes)) || isOutOfTime(request)) return offset
+      const { count, bytes: bytesBefore, lastEnd } = slices
+      this.#batches.add(draft, batch.physicalOffset + index, slices)
+      if (this.#lastPasses(request, bytes)) this.count++
+      else slices.cutTo(count, lastEnd, bytesBefore)
+    }
+    return end
   }
 
   /**
@@ -513,12 +592,17 @@ export class MessageReader {
   #finish(offset: number): void {
     this.nextBeginOffset = offset
     if (this.count > 0) return
+    this.#load ??= this.#batches.load
     this.status = this.#load ? 'loading' : 'NO_MATCHED_MESSAGE'
   }
 }
 
 /** Checks the tag of a record that has no queue entry. */
-function mayMatch({ filter }: ReadRequest, { buffer, propertiesAt, propertiesEnd }: RecordScan): boolean {
+function mayMatch(
+  { filter }: ReadRequest,
+  buffer: Buffer,
+  { propertiesAt, propertiesEnd }: Pick<RecordScan, 'propertiesAt' | 'propertiesEnd'>,
+): boolean {
   if (!filter) return true
   properties.read(buffer, propertiesAt, propertiesEnd)
   return filter.mayMatch(tagsHashOf(properties))

@@ -1,11 +1,13 @@
 import type { LogHoles } from '../commit-log/log-holes.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { TagsCode } from '../consume-queue/tags-code.ts'
+import { BatchCache } from './batch-cache.ts'
 import { EntryAudit } from './entry-audit.ts'
 import { EntryRepair, type EntryRepairParts } from './entry-repair.ts'
+import { MessageLookup, type MessageLookupParts } from './message-lookup.ts'
 import { MessageReader, type ReadLimits } from './message-reader.ts'
 
-interface Parts extends EntryRepairParts {
+interface Parts extends EntryRepairParts, MessageLookupParts {
   readonly holes: LogHoles
   readonly tagsCode: TagsCode
 }
@@ -14,16 +16,25 @@ interface Parts extends EntryRepairParts {
 export class QueueRecords {
   readonly entryRepair: EntryRepair
   readonly entryAudit: EntryAudit
+  readonly messages: MessageLookup
+  readonly #batches: BatchCache
   readonly #parts: Parts
 
   constructor(parts: Parts) {
     this.#parts = parts
+    this.#batches = new BatchCache(parts.clock)
+    this.messages = new MessageLookup(parts, this.#batches)
     this.entryRepair = new EntryRepair(parts)
-    this.entryAudit = new EntryAudit({ ...parts, recordOf: this.recordOf.bind(this) })
+    this.entryAudit = new EntryAudit({ ...parts, recordOf: this.#storedOf.bind(this) })
   }
 
   /** See `MessageStore.recordOf`. */
   recordOf(queue: ConsumeQueue, queueOffset: number): Buffer | undefined {
+    const stored = this.#storedOf(queue, queueOffset)
+    return stored && this.messages.within(stored, queueOffset)
+  }
+
+  #storedOf(queue: ConsumeQueue, queueOffset: number): Buffer | undefined {
     const { lookup } = this.#parts
     const record = lookup.recordOf(queue, queueOffset)
     if (record || this.entryRepair.isRecordLost(queue, queueOffset)) return record
@@ -40,6 +51,7 @@ export class QueueRecords {
       entryRepair: this.entryRepair,
       entryAudit: this.entryAudit,
       damaged: isChecking ? damaged : undefined,
+      batches: this.#batches,
       limits,
       logEnd: confirmedEnd,
     })

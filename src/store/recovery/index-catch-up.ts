@@ -107,10 +107,11 @@ export class IndexCatchUp {
       count++
       if (record.physicalOffset < this.#indexedEnd) continue
       const keys = this.#redispatch.keysOf(record)
+      if (keys.count > 0) count += record.count - 1
       this.#index.putAgain(keys.hashes, 0, keys.count, record.physicalOffset, record.storeTimestampMs)
     }
     this.#at = walk.end
-    if (count === RECORDS_PER_SLICE) return true
+    if (count >= RECORDS_PER_SLICE) return true
     if (walk.end < end)
       this.#log.error({ offset: walk.end, reason: walk.reason }, 'the log is damaged at its end')
     this.#at = undefined

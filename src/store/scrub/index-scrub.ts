@@ -34,6 +34,7 @@ export class IndexScrub implements ScrubCheck {
   readonly #index: IndexService
   readonly #parts: IndexScrubParts
   readonly #record = new RecordScan()
+  #last: { readonly at: number; readonly hashes: ReadonlySet<number> } | undefined
 
   constructor(index: IndexService, parts: IndexScrubParts) {
     this.#index = index
@@ -65,7 +66,7 @@ export class IndexScrub implements ScrubCheck {
     if (nextEntry === 1) return undefined
     const fits = async (number: number, offset: number, storedMs: number): Promise<boolean> => {
       if (int64At(await file.entries(number, 1), LOG_OFFSET_AT) !== offset) return false
-      const record = await this.#parts.search.recordAt(offset)
+      const record = await this.#parts.search.storedAt(offset)
       return !record || storedMsIn(record) === storedMs
     }
     const isRight = (await fits(1, beginOffset, beginMs)) && (await fits(nextEntry - 1, endOffset, endMs))
@@ -122,7 +123,7 @@ export class IndexScrub implements ScrubCheck {
       if (offset < lastOffset || offset >= log.end) return `entry ${number} is out of order`
       if (offset >= log.minOffset && offset !== recordAt) {
         recordAt = offset
-        record = await search.recordAt(offset)
+        record = await search.storedAt(offset)
         yield { bytes: Math.max(record?.length ?? 0, SEEK_BYTES) }
       }
       lastOffset = offset
@@ -133,6 +134,15 @@ export class IndexScrub implements ScrubCheck {
     }
     if (isComplete) entryChecksums.add(group)
     return undefined
+  }
+
+  /** A batch has many entries, and is unpacked only once for them. */
+  #hashesOf(record: RecordScan): ReadonlySet<number> {
+    if (this.#last?.at !== record.physicalOffset) {
+      const { count, hashes } = this.#parts.redispatch.keysOf(record)
+      this.#last = { at: record.physicalOffset, hashes: new Set(hashes.subarray(0, count)) }
+    }
+    return this.#last.hashes
   }
 
   /** The time of the first entry is never read. */
@@ -146,8 +156,7 @@ export class IndexScrub implements ScrubCheck {
     if (!bytes) return endOfWholeBefore(this.#parts.log.files, offset) <= offset
     const record = this.#record
     record.readChecked(bytes, 0)
-    const { count, hashes } = this.#parts.redispatch.keysOf(record)
-    if (!hashes.subarray(0, count).includes(int32At(entry, 0))) return false
+    if (!this.#hashesOf(record).has(int32At(entry, 0))) return false
     return (
       number === 1 ||
       int32At(entry, 12) === Math.max(Math.floor((record.storeTimestampMs - beginMs) / 1000), 0)

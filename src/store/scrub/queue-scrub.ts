@@ -119,7 +119,7 @@ export class QueueScrub implements ScrubCheck {
       // a spread file repeats the entry of a batch
       if (isRight && entry.count > 1 && isRepetition(group.entries, at)) continue
       if (slot < startSlot) continue
-      const record = await this.#parts.search.recordAt(entry.physicalOffset)
+      const record = await this.#parts.search.storedAt(entry.physicalOffset)
       yield { bytes: Math.max(record?.length ?? 0, SEEK_BYTES) }
       if (slot >= queue.maxOffset) return
       const hasExpired = queueOffset >= logStart && queueOffset < queue.logStart

@@ -1,0 +1,231 @@
+import assert from 'node:assert/strict'
+import { describe, it, type TestContext } from 'node:test'
+import fc from 'fast-check'
+import { TestPops } from '../../../broker/test-kit/test-pops.ts'
+import { COMPRESSIONS } from '../../../protocol/batch/batch-layout.ts'
+import { messagesOf } from '../../../protocol/batch/batch-messages.ts'
+import { thinnedRecord } from '../../../protocol/batch/batch-rewrite.ts'
+import {
+  decodeMessage,
+  decodeMessages,
+  encodeMessage,
+  type MessageExt,
+} from '../../../protocol/message/message-codec.ts'
+import { RecordScan } from '../../../protocol/message/record-scan.ts'
+import { PRODUCE } from '../produce/produce-api.ts'
+import { batchOf, produceOf } from '../test-kit/test-batches.ts'
+import { TestKafka } from '../test-kit/test-kafka.ts'
+
+const MIB = 1024 * 1024
+const store = {
+  commitLogFileBytes: 2 * MIB,
+  consumeQueueFileBytes: 200_000,
+  tailBytesMax: 8 * MIB,
+}
+
+const bytes = fc.oneof(
+  fc.constantFrom(null, '', 'a', 'b', 'a b', 'é'),
+  fc.constantFrom('a', 'b'),
+  fc.uint8Array({ maxLength: 40 }).map((each) => Buffer.from(each)),
+)
+const name = fc.constantFrom('TAGS', 'TAGS', 'color', 'KEYS', 'INNER_NUM', 'TERN_PID')
+const record = fc.record({
+  key: bytes,
+  value: bytes,
+  headers: fc.array(fc.tuple(name, bytes), { maxLength: 3 }),
+  timeDelta: fc.integer({ min: -9, max: 9 }),
+})
+const batches = fc.record({
+  records: fc.array(record, { minLength: 1, maxLength: 12 }),
+  compression: fc.constantFrom(...COMPRESSIONS),
+  isIdempotent: fc.boolean(),
+})
+
+async function opened(t: TestContext): Promise<TestKafka> {
+  const kafka = await TestKafka.open(t, { store })
+  for (const topic of ['whole', 'split']) {
+    kafka.test.topic(topic, 1)
+    kafka.test.broker.policies.set(topic, new Map([['ternmq.whole.batches', String(topic === 'whole')]]))
+  }
+  return kafka
+}
+
+async function send(kafka: TestKafka, topic: string, batch: Buffer): Promise<void> {
+  const { topics } = await kafka.ask(PRODUCE, produceOf(topic, [batch]))
+  assert.equal(topics[0]?.partitions[0]?.errorCode, 0)
+}
+
+/** Sends the same to both topics, with RocketMQ's messages in between. */
+async function fill(kafka: TestKafka, seed: number): Promise<void> {
+  for (const [index, { compression, isIdempotent, records }] of fc
+    .sample(batches, { seed, numRuns: 15 })
+    .entries())
+    for (const topic of ['whole', 'split']) {
+      await send(kafka, topic, batchOf(records, { compression, producerId: isIdempotent ? index : -1 }))
+      const clientAheadMs = -kafka.test.clock.nowMs()
+      if (index % 4 === 0)
+        await kafka.test.send({ topic, clientAheadMs, properties: { UNIQ_KEY: 'u', TAGS: 'a' } })
+    }
+}
+
+async function read(
+  kafka: TestKafka,
+  topic: string,
+  countMax: number,
+  [type, text] = ['TAG', '*'],
+): Promise<MessageExt[]> {
+  const { filters, views } = kafka.test.broker
+  const view = views.at({ topic, queueId: 0 }) ?? assert.fail()
+  await kafka.settled(view.whenReady())
+  const filter = filters.ofRequest(type, text)
+  const found: MessageExt[] = []
+  for (let from = 0; from < view.end; from = views.ranges.next) {
+    const loading = views.ranges.read(view, { from, countMax, bytesMax: MIB, filter })
+    const messages = decodeMessages(Buffer.from(views.ranges.buffer.subarray(0, views.ranges.bytes)))
+    assert.ok(messages.length <= countMax)
+    found.push(...messages)
+    if (loading) await kafka.settled(loading)
+  }
+  return found
+}
+
+async function query(kafka: TestKafka, topic: string, key: string, isTag: boolean): Promise<MessageExt[]> {
+  const asked = { topic, key, isTag, countMax: 10, isUniqueKey: false, beginMs: 0, endMs: 2 ** 50 }
+  return decodeMessages(Buffer.concat(await kafka.settled(kafka.test.broker.messages.byKey(asked))))
+}
+
+async function compare(kafka: TestKafka): Promise<void> {
+  const readers: ((topic: string) => Promise<MessageExt[]>)[] = [
+    (topic) => read(kafka, topic, 1),
+    (topic) => read(kafka, topic, 32),
+    (topic) => read(kafka, topic, 3, ['TAG', 'a || é']),
+    (topic) => read(kafka, topic, 3, ['SQL92', "color = 'a' OR TAGS = 'b'"]),
+    (topic) => query(kafka, topic, 'a', false),
+    (topic) => query(kafka, topic, 'b', true),
+  ]
+  const content = (message: MessageExt) => ({ ...message, topic: '', commitLogOffset: 0, storeTimestamp: 0 })
+  for (const reader of readers) {
+    const expected = (await reader('split')).map(content)
+    assert.notDeepEqual(expected, [], String(reader))
+    assert.deepEqual((await reader('whole')).map(content), expected, String(reader))
+  }
+}
+
+async function checkLookups(kafka: TestKafka, message: MessageExt): Promise<void> {
+  const { messages, store, views } = kafka.test.broker
+  const { commitLogOffset, queueOffset } = message
+  const view = views.at(message) ?? assert.fail()
+  for (const found of [
+    messages.at(commitLogOffset),
+    store.recordOf(view.queue, queueOffset),
+    await kafka.settled(store.search.recordAt(commitLogOffset)),
+    await kafka.settled(view.recordAt(queueOffset)),
+  ])
+    assert.deepEqual(found && decodeMessage(found, 0), message)
+}
+
+function scanned(stored: Buffer | undefined, position: number): RecordScan {
+  const scan = new RecordScan()
+  assert.equal(stored && scan.read(stored, 0, stored.length, position), 'message')
+  return scan
+}
+
+describe('the messages of whole batches', () => {
+  for (const seed of [1, 2, 3])
+    it(`are those of a topic that stores them singly, also from files and with a new index (seed ${seed})`, async (t) => {
+      const first = await opened(t)
+      await fill(first, seed)
+      await compare(first)
+      const messages = await read(first, 'whole', 32)
+      assert.ok(first.test.broker.store.features.state.used.includes('whole-batches'))
+      const { host } = first.test
+      const paths = first.test.broker.store.index?.files.map(({ path }) => path) ?? []
+      await first.close()
+      for (const path of paths) host.disk.unlinkSync(path)
+      const kafka = await TestKafka.open(t, { store, host })
+      for (const message of messages.toReversed()) await checkLookups(kafka, message)
+      await compare(kafka)
+    })
+
+  it('are popped, and delivered again one by one', async (t) => {
+    const kafka = await opened(t)
+    await send(kafka, 'whole', batchOf(['a', 'b', 'c', 'd'], { compression: 'lz4' }))
+    const pops = new TestPops(kafka.test, { topic: 'whole' })
+    const held = [...((await pops.pop({ countMax: 3 })) ?? []), ...((await pops.pop()) ?? [])]
+    assert.deepEqual(
+      held.map(({ body }) => body),
+      ['a', 'b', 'c', 'd'],
+    )
+    for (const message of held) if (message.body !== 'c') await pops.ack(message)
+    await kafka.test.clock.advance(15_000)
+    assert.deepEqual(await pops.bodies(), ['c'])
+  })
+
+  it('have positions if they are highly compressed, and are unpacked outside the read', async (t) => {
+    const kafka = await opened(t)
+    const values = Array.from({ length: 5000 }, () => 'x'.repeat(300))
+    await send(
+      kafka,
+      'whole',
+      batchOf([...values, { value: 'last', headers: [['TAGS', 'a']] }], { compression: 'zstd' }),
+    )
+    const { views } = kafka.test.broker
+    const view = views.at({ topic: 'whole', queueId: 0 }) ?? assert.fail()
+    await kafka.settled(
+      views.ranges.read(view, { from: 0, bytesMax: MIB }) ?? assert.fail('it was unpacked at once'),
+    )
+    const filter = { mayMatch: () => false }
+    await kafka.settled(views.ranges.read(view, { from: 0, bytesMax: MIB, filter }) ?? Promise.resolve())
+    assert.ok(views.ranges.next > 0 && views.ranges.next < values.length)
+    const [last] = await read(kafka, 'whole', 32, ['TAG', 'a'])
+    assert.equal(last?.queueOffset, values.length)
+    await checkLookups(kafka, last)
+    assert.equal(kafka.test.broker.messages.at(last.commitLogOffset + 1), undefined)
+  })
+
+  it('are not hidden by a value that looks like a record', async (t) => {
+    const kafka = await opened(t)
+    const { messages, store } = kafka.test.broker
+    await kafka.test.send({ topic: 'split' })
+    const [model = assert.fail()] = await read(kafka, 'split', 1)
+    const rest = Array.from({ length: 200 }, () => 'real')
+    const valueAt = 88 + batchOf([{ value: encodeMessage(model) }]).indexOf(encodeMessage(model))
+    const position = store.log.end + valueAt
+    await send(
+      kafka,
+      'whole',
+      batchOf([{ value: encodeMessage({ ...model, commitLogOffset: position }) }, ...rest]),
+    )
+    assert.equal(scanned(await kafka.settled(store.search.storedAt(position)), position).topic, 'split')
+    assert.equal(messages.topicAt(position), 'whole')
+  })
+
+  it('stay the same when others are removed from their batch', async (t) => {
+    const kafka = await opened(t)
+    const { log, search } = kafka.test.broker.store
+    for (const [producerId, compression] of COMPRESSIONS.entries()) {
+      const position = log.end
+      await send(
+        kafka,
+        'whole',
+        batchOf(fc.sample(record, { seed: 1, numRuns: 6 }), { compression, producerId }),
+      )
+      const stored = scanned(await kafka.settled(search.storedAt(position)), position)
+      const all = [...messagesOf(stored)]
+      const odd = scanned(
+        thinnedRecord(stored, (offset) => offset % 2 === 1),
+        position,
+      )
+      assert.deepEqual([...messagesOf(odd)], [all[1], all[3], all[5]])
+      const one = scanned(
+        thinnedRecord(odd, (offset) => offset % 3 === 0),
+        position,
+      )
+      assert.deepEqual([one.count, ...messagesOf(one)], [6, all[3]])
+      assert.equal(
+        thinnedRecord(one, (offset) => offset % 2 === 0),
+        undefined,
+      )
+    }
+  })
+})

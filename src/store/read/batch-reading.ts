@@ -1,0 +1,112 @@
+import type { BatchMessages } from '../../protocol/batch/batch-messages.ts'
+import type { RecordDraft } from '../../protocol/message/record-draft.ts'
+import { RecordScan } from '../../protocol/message/record-scan.ts'
+import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
+import type { QueueEntry } from '../consume-queue/queue-entry.ts'
+import type { SliceList } from '../files/slice-list.ts'
+import type { BatchCache } from './batch-cache.ts'
+
+/** One read unpacks and builds about this many bytes, also if its filter rejects them all. */
+const WORK_BYTES_MAX = 2 * 1024 * 1024
+
+/** The fixed cost of a message, as bytes. */
+const MESSAGE_WORK_BYTES = 512
+
+const MEMORY_BYTES = 256 * 1024
+
+/** The part of a `MessageReader` that turns stored batches into messages, and limits that work for each read. */
+export class BatchReading {
+  /** Set if this read must end. The reader can continue after it. */
+  load: (() => Promise<void>) | undefined
+  readonly #cache: BatchCache
+  readonly #scan = new RecordScan()
+  #workBytes = 0
+  /** Has the messages of this read, and is reused by the next. */
+  #memory: Buffer | undefined
+  #memoryEnd = 0
+
+  constructor(cache: BatchCache) {
+    this.#cache = cache
+  }
+
+  begin(): void {
+    this.load = undefined
+    this.#workBytes = 0
+    this.#memoryEnd = 0
+  }
+
+  /** Whether this read may do more work. Sets `load` if not. */
+  mayContinue(): boolean {
+    if (this.#workBytes >= WORK_BYTES_MAX) this.load ??= () => this.#cache.slices.pause()
+    return this.load === undefined
+  }
+
+  /** Returns the batch of an entry if it is in memory. The log need not be read then. */
+  find(queue: TopicQueue, entry: QueueEntry): BatchMessages | undefined {
+    const batch = this.#cache.find(entry.physicalOffset, entry.bytes)
+    return batch && isOfEntry(batch, queue, entry) ? batch : undefined
+  }
+
+  /** Returns the last record of `slices` if that is the valid batch of an entry. */
+  lastOf(slices: SliceList, queue: TopicQueue, entry: QueueEntry): RecordScan | undefined {
+    const scan = this.#scan
+    const { at, buffer } = slices.lastRange(entry.bytes)
+    const isValid = scan.read(buffer, at, at + entry.bytes, entry.physicalOffset) === 'message'
+    return isValid && scan.isBatch && isOfEntry(scan, queue, entry) ? scan : undefined
+  }
+
+  /** @returns undefined if `load` must come first */
+  unpack(record: RecordScan): BatchMessages | undefined {
+    const known = this.#cache.known(record)
+    if (known || !this.mayContinue()) return known
+    const batch = this.#cache.unpackQuickly(record)
+    if (batch) this.#workBytes += batch.bytes
+    else this.load = this.#loadOf(Buffer.from(record.buffer.subarray(record.at, record.at + record.bytes)))
+    return batch
+  }
+
+  /** See `BatchMessages.draftOf`. */
+  draftOf(batch: BatchMessages, index: number): RecordDraft | undefined {
+    const draft = batch.draftOf(index)
+    if (draft) this.#workBytes += MESSAGE_WORK_BYTES + draft.propertiesEnd
+    return draft
+  }
+
+  /** Builds the record of a message, and adds it to `slices`. */
+  add(draft: RecordDraft, position: number, slices: SliceList): void {
+    const { bytes } = draft
+    this.#workBytes += bytes
+    if (bytes > MEMORY_BYTES) {
+      const own = Buffer.allocUnsafeSlow(bytes)
+      slices.add(own, 0, draft.put(own, 0, position))
+      return
+    }
+    if (!this.#memory || this.#memoryEnd + bytes > MEMORY_BYTES) {
+      this.#memory = Buffer.allocUnsafeSlow(MEMORY_BYTES)
+      this.#memoryEnd = 0
+    }
+    const at = this.#memoryEnd
+    this.#memoryEnd = draft.put(this.#memory, at, position)
+    slices.add(this.#memory, at, this.#memoryEnd)
+  }
+
+  #loadOf(stored: Buffer): () => Promise<void> {
+    return async () => {
+      await this.#cache.load(stored)
+    }
+  }
+}
+
+/** A damaged entry can point to the batch of another one. */
+function isOfEntry(
+  batch: BatchMessages | RecordScan,
+  { queueId, topic }: TopicQueue,
+  entry: QueueEntry,
+): boolean {
+  return (
+    batch.queueOffset === entry.queueOffset &&
+    batch.count === entry.count &&
+    batch.queueId === queueId &&
+    batch.topic === topic
+  )
+}
