@@ -4,7 +4,8 @@ import type { Disk } from '../base/host.ts'
 import { SystemTopic } from '../protocol/model/names.ts'
 import { LogWalk } from '../store/commit-log/log-walk.ts'
 import { delaySecondsOf, withDelays } from '../store/consume-queue/delay-levels.ts'
-import { CQ_ENTRY_BYTES, entryAt, type QueueEntry } from '../store/consume-queue/queue-entry.ts'
+import { entryInSlot } from '../store/consume-queue/entry-slots.ts'
+import { CQ_ENTRY_BYTES, endOf, type QueueEntry } from '../store/consume-queue/queue-entry.ts'
 import { loadFolders } from '../store/consume-queue/queue-inventory.ts'
 import { TopicFolders } from '../store/consume-queue/topic-folders.ts'
 import { filesIn } from '../store/files/file-folders.ts'
@@ -85,13 +86,14 @@ export class QueueFacts {
       try {
         const entryOf = (index: number): QueueEntry => {
           file.readSync(buffer.fill(0), index * CQ_ENTRY_BYTES)
-          return entryAt(buffer, 0)
+          return entryInSlot(buffer, 0, first + index, first)
         }
         const count = firstIndex(0, Math.floor(file.sizeSync() / CQ_ENTRY_BYTES), (index) => {
           const { bytes, physicalOffset } = entryOf(index)
           return bytes <= 0 || physicalOffset >= logOffset
         })
-        if (count > 0) return { end: first + count, entry: entryOf(count - 1) }
+        const entry = count > 0 ? entryOf(count - 1) : undefined
+        if (entry) return { end: endOf(entry), entry }
       } finally {
         file.closeSync()
       }

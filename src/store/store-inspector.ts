@@ -12,7 +12,7 @@ import { type LogGap, passAll } from './commit-log/log-gap.ts'
 import { LogWalk } from './commit-log/log-walk.ts'
 import { delaySecondsOf } from './consume-queue/delay-levels.ts'
 import { QUEUE_ENDS_FILE, QueueEnds } from './consume-queue/queue-ends.ts'
-import { CQ_ENTRY_BYTES, type QueueEntry } from './consume-queue/queue-entry.ts'
+import { ANY_TAG, CQ_ENTRY_BYTES, type QueueEntry } from './consume-queue/queue-entry.ts'
 import { deletedTopicsIn, loadFolders } from './consume-queue/queue-inventory.ts'
 import { QueueWindow } from './consume-queue/queue-window.ts'
 import { tagsHashOf } from './consume-queue/tags-code.ts'
@@ -215,6 +215,8 @@ export class StoreInspector {
    */
   #isEntryOf(entry: QueueEntry | undefined, record: RecordScan, topic: string): boolean {
     if (entry?.physicalOffset !== record.physicalOffset || entry.bytes !== record.bytes) return false
+    if (entry.queueOffset !== record.queueOffset || entry.count !== record.count) return false
+    if (record.isBatch) return entry.tagsCode === ANY_TAG
     if (
       topic === SystemTopic.SCHEDULE &&
       delaySecondsOf(entry.tagsCode, record.storeTimestampMs) !== undefined
@@ -244,7 +246,7 @@ export class StoreInspector {
       const { topic, queueId } = record
       if (!isQueued(record)) continue
       if (record.physicalOffset < (deletedTopics.get(topic) ?? 0)) {
-        deletedMessages++
+        deletedMessages += record.count
         continue
       }
       const key = `${topic}/${queueId}`
@@ -371,12 +373,12 @@ export class StoreInspector {
     window: QueueWindow,
     isPointedTo: () => boolean,
   ): 'right' | 'wrong' | 'stray' {
-    const { physicalOffset, queueOffset, topic } = record
-    const entry = window.entry(queueOffset)
+    const { physicalOffset, topic } = record
+    const entry = window.entry(record)
     const isRight = this.#isEntryOf(entry, record, topic)
     if (topic === SystemTopic.SCHEDULE) this.#noteDelay(record, isRight ? entry : undefined)
     if (isRight) return 'right'
-    if (entry?.physicalOffset !== physicalOffset && isPointedTo()) {
+    if (entry?.physicalOffset !== physicalOffset && !window.confirms(record) && isPointedTo()) {
       this.#misplaced.add(physicalOffset)
       return 'stray'
     }
@@ -460,10 +462,10 @@ function newQueue({ topic, queueId, queueOffset }: RecordScan): InspectedQueue {
   return { topic, queueId, messages: 0, ...offsets, holes: 0, wrongEntries: 0 }
 }
 
-function count(queue: InspectedQueue, { queueOffset }: RecordScan): void {
-  queue.messages++
-  if (queueOffset !== queue.maxOffset + 1) queue.holes++
-  queue.maxOffset = queueOffset
+function count(queue: InspectedQueue, record: RecordScan): void {
+  queue.messages += record.count
+  if (record.queueOffset !== queue.maxOffset + 1) queue.holes++
+  queue.maxOffset = record.queueOffset + record.count - 1
 }
 
 function compareQueues(one: InspectedQueue, other: InspectedQueue): number {

@@ -39,6 +39,8 @@ type Op =
 
 interface Drawn {
   readonly queue: number
+  /** Offsets of a batch record. */
+  readonly count: number | undefined
   readonly bytes: number
   readonly tag: number
   readonly waits: boolean
@@ -48,6 +50,7 @@ interface Drawn {
 interface Kept extends StoredMessage {
   readonly topic: string
   readonly queueId: number
+  readonly count: number | undefined
   readonly tag: string
   readonly key: string
   readonly waits: boolean
@@ -56,6 +59,7 @@ interface Kept extends StoredMessage {
 
 const drawn: fc.Arbitrary<Drawn> = fc.record({
   queue: fc.nat(5),
+  count: fc.constantFrom(undefined, undefined, undefined, undefined, undefined, 1, 2, 5, 45),
   bytes: fc.oneof({ weight: 4, arbitrary: fc.nat(200) }, { weight: 1, arbitrary: fc.nat(3000) }),
   tag: fc.nat(2),
   waits: fc.boolean(),
@@ -220,14 +224,14 @@ class Pair {
     assert.equal(files.size, 1, 'a batch is stored in one file')
   }
 
-  #appendOne({ queue, bytes, tag: tagIndex, waits }: Drawn): void {
+  #appendOne({ queue, bytes, count, tag: tagIndex, waits }: Drawn): void {
     const { topic, queueId } = queueOf(queue)
     const number = this.#count++
     const [key, tag] = [`key${number % 9}`, TAGS[tagIndex] ?? '']
     const body = `${number} `.padEnd(bytes)
     const storedMs = Math.max(this.#test.store.lastStoreTimestampMs, this.#clock.nowMs())
     const properties = { KEYS: key, TAGS: tag }
-    this.#test.append({ topic, queueId, body, properties, waitsForDisk: waits }, (result) => {
+    this.#test.append({ topic, queueId, body, count, properties, waitsForDisk: waits }, (result) => {
       assert.equal(result.outcome, 'stored')
       const { queueOffset, physicalOffset } = result
       const answeredMs = this.#livedMs
@@ -235,6 +239,7 @@ class Pair {
         topic,
         queueId,
         body,
+        count,
         key,
         tag,
         waits,
@@ -257,7 +262,7 @@ class Pair {
     }
     const tag = TAGS[tagIndex]
     const filter = tag === undefined ? undefined : { mayMatch: (code: number) => code === javaHashCode(tag) }
-    const request = { queueOffset: offset, countMax, bytesMax: 1024 * 1024, filter }
+    const request = { queueOffset: offset, countMax, bytesMax: 1024 * 1024, filter, isWhole: true }
     while (reader.read(queue, request) === 'loading') await reader.load()
     const { localStart: minOffset, maxOffset } = queue
     const { status, nextBeginOffset } = reader
@@ -280,7 +285,8 @@ class Pair {
   ): void {
     const { reader } = this.#test.store
     const matching = messages.filter(
-      (kept) => kept.queueOffset >= offset && (tag === undefined || kept.tag === tag),
+      (kept) =>
+        lastOffsetOf(kept) >= offset && (tag === undefined || kept.count !== undefined || kept.tag === tag),
     )
     const bytes = Buffer.alloc(reader.slices.bytes)
     reader.slices.copyTo(bytes, 0)
@@ -295,7 +301,7 @@ class Pair {
     assert(found.length <= countMax)
     assert.equal(reader.status, matching.length > 0 ? 'FOUND' : 'NO_MATCHED_MESSAGE')
     const next = matching[found.length]?.queueOffset ?? Number.POSITIVE_INFINITY
-    const last = matching[found.length - 1]?.queueOffset ?? offset - 1
+    const last = Math.max(offset - 1, ...matching.slice(0, found.length).map(lastOffsetOf))
     assert(
       reader.nextBeginOffset > last && reader.nextBeginOffset <= next,
       `continues at ${reader.nextBeginOffset}`,
@@ -310,7 +316,7 @@ class Pair {
     if (!asked || !queue || messages.length === 0) return
     const timeMs = asked.storedMs + shiftMs
     const lower = messages.find(({ storedMs }) => storedMs >= timeMs)?.queueOffset ?? queue.maxOffset
-    const upper = messages.findLast(({ storedMs }) => storedMs <= timeMs)?.queueOffset ?? 0
+    const upper = Math.max(0, ...messages.filter(({ storedMs }) => storedMs <= timeMs).map(lastOffsetOf))
     assert.equal(await this.#test.store.search.offsetByTime(queue, timeMs, 'LOWER'), lower)
     assert.equal(await this.#test.store.search.offsetByTime(queue, timeMs, 'UPPER'), upper)
   }
@@ -361,11 +367,15 @@ class Pair {
       const messages = this.#messagesOf(queue)
       const found = this.#test.store.queues.existing(topic, queueId)
       const last = messages.at(-1)
-      if (last) assert.equal(found?.maxOffset, last.queueOffset + 1, `${topic}/${queueId}`)
+      if (last) assert.equal(found?.maxOffset, lastOffsetOf(last) + 1, `${topic}/${queueId}`)
       if (found)
         assert.equal(found.localStart, messages[0]?.queueOffset ?? found.maxOffset, `${topic}/${queueId}`)
     }
   }
+}
+
+function lastOffsetOf({ count = 1, queueOffset }: Kept): number {
+  return queueOffset + count - 1
 }
 
 function queueOf(number: number): { topic: string; queueId: number } {

@@ -113,11 +113,12 @@ export function spreadSlots(content: Buffer, fileFirst: number): Buffer {
       ? entryInSlot(content, at, slot, fileFirst)
       : undefined
   }
+  for (let slot = fileFirst; byteOf(slot) < content.length; slot++)
+    if ((numberedIn(slot)?.queueOffset ?? slot) > slot) spread.fill(0, byteOf(slot), byteOf(slot + 1))
   let spreadEnd = fileFirst
   for (let slot = fileFirst; byteOf(slot) < content.length; slot++) {
     const entry = numberedIn(slot)
     if (!entry) continue
-    if (slot >= spreadEnd && !covers(entry, slot)) spread.fill(0, byteOf(slot), byteOf(slot + 1))
     const first = Math.max(entry.queueOffset, fileFirst)
     if (first < spreadEnd || endOf(numberedIn(slot + 1) ?? entry) < endOf(entry)) continue
     spreadEnd = endOf(entry)

@@ -1,6 +1,7 @@
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { FileSequence } from '../files/file-sequence.ts'
-import { CQ_ENTRY_BYTES, entryAt, type QueueEntry } from './queue-entry.ts'
+import { entryInSlot, SlotSearch } from './entry-slots.ts'
+import { CQ_ENTRY_BYTES, covers, endOf, type QueueEntry } from './queue-entry.ts'
 
 /** Entries read at once. */
 const WINDOW_ENTRIES = 1024
@@ -12,12 +13,17 @@ export class QueueWindow {
   #first = -1
   #bytes = 0
 
-  /** The first entry that `pointsTo` has not passed yet. */
+  /** The slot after the entry that was found last, if that was before the slot of its last offset. */
+  #nextPacked: number | undefined
+  /** The first slot that `pointsTo` has not passed yet. */
   #next: number
+  /** Queue offset after the last entry that it has passed. */
+  #passedEnd: number
 
   constructor(files: FileSequence | undefined) {
     this.#files = files
     this.#next = (files?.firstOffset ?? 0) / CQ_ENTRY_BYTES
+    this.#passedEnd = this.#next
   }
 
   /**
@@ -26,24 +32,79 @@ export class QueueWindow {
    */
   pointsTo({ bytes, physicalOffset }: RecordScan): boolean {
     for (;;) {
-      const entry = this.entry(this.#next)
+      const entry = this.#inSlot(this.#next)
       if (!entry || entry.bytes <= 0) return false
       if (entry.physicalOffset >= physicalOffset)
         return entry.physicalOffset === physicalOffset && entry.bytes === bytes
-      this.#next++
+      this.#passedEnd = endOf(entry)
+      const fileEnd = this.#fileEnd(this.#next)
+      const isLast = endOf(entry) >= fileEnd && !this.#inSlot(this.#next + 1)?.bytes
+      this.#next = isLast ? fileEnd : this.#next + 1
     }
   }
 
-  /** Returns the entry of an offset; undefined beyond the files. */
-  entry(queueOffset: number): QueueEntry | undefined {
-    if (!this.#files) return undefined
-    const first = queueOffset - (queueOffset % WINDOW_ENTRIES)
+  /** Returns the entry of a record; undefined if a file with some of its offsets lacks it, or has another one. */
+  entry(record: RecordScan): QueueEntry | undefined {
+    const entry = this.#covering(record.queueOffset)
+    for (
+      let next = this.#fileEnd(record.queueOffset);
+      entry && next < endOf(record);
+      next = this.#fileEnd(next)
+    ) {
+      const again = this.#covering(next)
+      if (again?.physicalOffset !== entry.physicalOffset || again.bytes !== entry.bytes) return undefined
+      if (again.queueOffset !== entry.queueOffset || again.count !== entry.count) return undefined
+    }
+    return entry
+  }
+
+  /**
+   * Whether an entry points to a record, and it or the entry before confirms the record's queue offset. If `entry` does
+   * not find it, the queue is damaged then, not the record. The order is as for `pointsTo`.
+   */
+  confirms(record: RecordScan): boolean {
+    const { queueOffset } = record
+    return (
+      this.pointsTo(record) &&
+      (this.#passedEnd === queueOffset || this.#inSlot(this.#next)?.queueOffset === queueOffset)
+    )
+  }
+
+  get #fileSlots(): number {
+    return (this.#files?.fileBytes ?? CQ_ENTRY_BYTES) / CQ_ENTRY_BYTES
+  }
+
+  #fileFirst(slot: number): number {
+    return slot - (slot % this.#fileSlots)
+  }
+
+  #fileEnd(slot: number): number {
+    return this.#fileFirst(slot) + this.#fileSlots
+  }
+
+  #covering(queueOffset: number): QueueEntry | undefined {
+    const fileFirst = this.#fileFirst(queueOffset)
+    const near = Math.max(this.#nextPacked ?? queueOffset, fileFirst)
+    const next = this.#inSlot(near)
+    const search = new SlotSearch(queueOffset, fileFirst, near)
+    const isNext = next !== undefined && next.bytes > 0 && covers(next, queueOffset)
+    while (!isNext && !search.isDone) search.take(this.#inSlot(search.slot))
+    const [entry, slot] = isNext ? [next, near] : [search.found, search.slot]
+    if (entry) this.#nextPacked = endOf(entry) > slot + 1 ? slot + 1 : undefined
+    return entry
+  }
+
+  #inSlot(slot: number): QueueEntry | undefined {
+    if (!this.#files?.has(slot * CQ_ENTRY_BYTES)) return undefined
+    const first = slot - (slot % WINDOW_ENTRIES)
     if (first !== this.#first) {
       this.#first = first
       this.#bytes = this.#read(this.#files, first * CQ_ENTRY_BYTES)
     }
-    const at = (queueOffset - first) * CQ_ENTRY_BYTES
-    return at + CQ_ENTRY_BYTES <= this.#bytes ? entryAt(this.#buffer, at) : undefined
+    const at = (slot - first) * CQ_ENTRY_BYTES
+    return at + CQ_ENTRY_BYTES <= this.#bytes
+      ? entryInSlot(this.#buffer, at, slot, this.#fileFirst(slot))
+      : undefined
   }
 
   #read(files: FileSequence, start: number): number {

@@ -1,7 +1,8 @@
 import { MqError } from '../../base/errors.ts'
 import type { Disk } from '../../base/host.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
-import { CQ_ENTRY_BYTES, entryAt, FILLER_SIZE } from '../consume-queue/queue-entry.ts'
+import { entryInSlot } from '../consume-queue/entry-slots.ts'
+import { CQ_ENTRY_BYTES, FILLER_SIZE, type QueueEntry } from '../consume-queue/queue-entry.ts'
 import { filesIn } from '../files/file-folders.ts'
 import type { FileSequence } from '../files/file-sequence.ts'
 import { QUEUES_FOLDER } from '../files/store-layout.ts'
@@ -39,9 +40,9 @@ export function refuseForeignLog(disk: Disk, place: StorePlace, isKnown: () => b
 function pointsTo(disk: Disk, { rootDir }: StorePlace, files: FileSequence): boolean | undefined {
   let isOther = false
   for (const dir of someQueues(disk, QUEUES_FOLDER.pathIn(rootDir))) {
-    for (const { index, bytes, physicalOffset } of someEntries(disk, dir)) {
+    for (const { queueOffset, bytes, physicalOffset } of someEntries(disk, dir)) {
       if (!files.has(physicalOffset) || !files.has(physicalOffset + bytes - 1)) continue
-      if (hasRecord(files, { physicalOffset, bytes, queueOffset: index })) return true
+      if (hasRecord(files, { physicalOffset, bytes, queueOffset })) return true
       isOther = true
     }
   }
@@ -100,17 +101,19 @@ function someQueues(disk: Disk, root: string): string[] {
 }
 
 /** Returns entries spread over the newest non-empty file of a queue. */
-function* someEntries(
-  disk: Disk,
-  dir: string,
-): Generator<{ index: number; physicalOffset: number; bytes: number }> {
+function* someEntries(disk: Disk, dir: string): Generator<QueueEntry> {
   for (const name of filesIn(disk, dir).toReversed()) {
     const count = Math.ceil(disk.dataEndSync(`${dir}/${name}`, 0) / CQ_ENTRY_BYTES)
+    const first = Number(name) / CQ_ENTRY_BYTES
     const step = Math.max(Math.floor(count / ENTRIES_MAX), 1)
     for (let at = count - 1; at >= 0; at -= step) {
-      const entry = entryAt(bytesAt(disk, `${dir}/${name}`, at * CQ_ENTRY_BYTES, CQ_ENTRY_BYTES), 0)
-      if (entry.bytes > 0 && entry.bytes !== FILLER_SIZE)
-        yield { ...entry, index: Number(name) / CQ_ENTRY_BYTES + at }
+      const entry = entryInSlot(
+        bytesAt(disk, `${dir}/${name}`, at * CQ_ENTRY_BYTES, CQ_ENTRY_BYTES),
+        0,
+        first + at,
+        first,
+      )
+      if (entry.bytes > 0 && entry.bytes !== FILLER_SIZE) yield entry
     }
     if (count > 0) return
   }

@@ -1,6 +1,5 @@
 import type { Clock, Disk, Logger } from '../../base/host.ts'
 import type { Steps } from '../../base/steps.ts'
-import { RECORD_BYTES_MIN } from '../../protocol/message/record-draft.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import { type CutReport, copyGap, copyTail } from '../commit-log/cut-tail.ts'
@@ -159,7 +158,7 @@ export function* recover(parts: RecoveryParts): Steps<RecoveryReport> {
     cut,
     wereQueuesRebuilt,
     gapCount: gaps.length,
-    lostCountMax: Math.floor(lostBytes / RECORD_BYTES_MIN),
+    lostCountMax: Math.floor(lostBytes / parts.queues.offsetBytesMin),
   }
 }
 

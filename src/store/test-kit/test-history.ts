@@ -9,6 +9,7 @@ export interface Sent {
   readonly topic: string
   readonly queueId: number
   readonly body: string
+  readonly count: number
   readonly keys: string
   readonly waitsForDisk: boolean
   outcome: AppendOutcome | undefined
@@ -65,6 +66,7 @@ export class History {
       topic: message.topic,
       queueId: message.queueId ?? 0,
       body,
+      count: message.count ?? 1,
       keys: message.properties?.KEYS ?? '',
       waitsForDisk: message.waitsForDisk ?? true,
       outcome: undefined,
@@ -148,16 +150,17 @@ export class History {
       let next = queue.localStart
       for (const { body, queueOffset, physicalOffset } of await test.records(topic, queueId)) {
         const name = `${topic}/${queueId}/${queueOffset}`
-        if (queue.entrySync(next)?.physicalOffset === damagedAt) next++
-        assert.equal(queueOffset, next++, `the offsets of ${topic}/${queueId} have a gap`)
+        while (next < queue.maxOffset && queue.entrySync(next)?.physicalOffset === damagedAt) next++
+        assert.equal(queueOffset, next, `the offsets of ${topic}/${queueId} have a gap`)
         const sent = this.sent.get(body)
         assert(sent, `${name} has ${body}, which was never sent`)
+        next += sent.count
         assert.deepEqual([sent.topic, sent.queueId], [topic, queueId], `${body} is in another queue: ${name}`)
         assert(!stored.has(body), `${body} exists twice: ${name}`)
         assert.notEqual(sent.outcome, 'notWritable', `${body} was rejected but exists: ${name}`)
         stored.set(body, { queueOffset, physicalOffset })
       }
-      if (next < queue.maxOffset && queue.entrySync(next)?.physicalOffset === damagedAt) next++
+      while (next < queue.maxOffset && queue.entrySync(next)?.physicalOffset === damagedAt) next++
       assert.equal(next, queue.maxOffset, `${topic}/${queueId} does not end at its maxOffset`)
     }
     return stored

@@ -186,6 +186,8 @@ export class ScenarioRun {
     return {
       topic,
       queueId: number % 2,
+      // batches between single messages, in two of the queues
+      count: number % 10 === 3 || number % 20 === 2 ? 1 + (number % 7) : undefined,
       waitsForDisk: number % 7 !== 3,
       body: `${topic} ${number} ${'x'.repeat(bodyBytes)}`,
       properties: { KEYS: `key${number % 11}`, UNIQ_KEY: `id${number}`, TAGS: `tag${number % 3}` },

@@ -6,6 +6,7 @@ import type { Clock, Disk, Host, Logger } from '../../base/host.ts'
 import { Turn } from '../../base/turn.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
+import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
 import { MessageDraft } from '../append/message-draft.ts'
 import type { AppendOutcome } from '../append/pending-appends.ts'
 import { DELAY_LEVELS_DEFAULT } from '../consume-queue/delay-levels.ts'
@@ -77,6 +78,8 @@ export interface TestMessage {
   readonly queueId?: number
   readonly body?: string | Buffer
   readonly properties?: Readonly<Record<string, string>>
+  /** Makes it a batch with this many offsets. Its body stays as it is. */
+  readonly count?: number | undefined
   readonly sysFlag?: number
   readonly waitsForDisk?: boolean
 }
@@ -112,8 +115,9 @@ export class TestStore {
     const { store } = this
     const draft = this.#draft
     const topic = store.topic(message.topic)
+    const { count } = message
     const body = Buffer.from(message.body ?? 'body')
-    const text = Object.entries(message.properties ?? {}).map(
+    const text = Object.entries({ ...(count && { INNER_NUM: count }), ...message.properties }).map(
       ([name, value]) => `${name}\u0001${value}\u0002`,
     )
     const properties = Buffer.from(text.join(''))
@@ -130,7 +134,7 @@ export class TestStore {
       bornHost: LOCALHOST,
       storeHost: LOCALHOST,
       bornTimestampMs: this.host.clock.nowMs(),
-      sysFlag: message.sysFlag ?? 0,
+      sysFlag: message.sysFlag ?? (count ? MessageSysFlag.INNER_BATCH : 0),
       waitsForDisk: message.waitsForDisk ?? true,
       tagsCode: store.tagsCode.of(message.topic, this.#properties, this.host.clock.nowMs()),
     })
@@ -175,6 +179,7 @@ export class TestStore {
         countMax: 32,
         bytesMax: 1024 * 1024,
         filter: undefined,
+        isWhole: true,
       })
       if (status === 'loading') {
         await reader.load()
