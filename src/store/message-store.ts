@@ -56,6 +56,7 @@ import type { EntryAudit } from './read/entry-audit.ts'
 import type { MessageReader } from './read/message-reader.ts'
 import { countLimits, QueueRecords } from './read/queue-records.ts'
 import { RecordLookup } from './read/record-lookup.ts'
+import { SealedRecords } from './read/sealed-records.ts'
 import { AbortFile } from './recovery/abort-file.ts'
 import { CheckpointWriter } from './recovery/checkpoint-writer.ts'
 import { IndexCatchUp } from './recovery/index-catch-up.ts'
@@ -104,6 +105,7 @@ export class MessageStore {
   readonly features: FeatureLevel
   readonly log: CommitLog
   readonly segments: Segments
+  readonly sealed: SealedRecords
   readonly checksums: LogChecksums
   readonly entryChecksums: EntryChecksums
   readonly entryAudit: EntryAudit
@@ -220,16 +222,20 @@ export class MessageStore {
     this.damage = damage
     const segments = storeSegments(host, this, this.#handles)
     this.segments = segments
+    this.delayLevels = new DelayLevels(settings.delayLevels)
+    this.tagsCode = new TagsCode(this.delayLevels)
+    this.sealed = new SealedRecords(segments, this.tagsCode)
     const holes = new LogHoles({ disk, rootDir, log: logger, files: log.files, damage })
     this.#holes = holes
     const logReader = new LogReader(log, cache, quickReads, settings.readLimits)
     this.#logReader = logReader
     const confirmedEnd = (): number => this.#pipeline.confirmedEnd
     this.damaged = new DamagedRecords(logger)
-    const { damaged } = this
-    this.#lookup = new RecordLookup({ log, holes, damage, reader: logReader, damaged, confirmedEnd })
+    const { damaged, sealed } = this
+    this.#lookup = new RecordLookup({ sealed, log, holes, damage, reader: logReader, damaged, confirmedEnd })
     const messages = () => this.#records.messages
     this.search = new AsyncLookup({
+      sealed,
       messages,
       log,
       holes,
@@ -263,8 +269,6 @@ export class MessageStore {
         checksums: entryChecksums,
       })
     const index = this.index
-    this.delayLevels = new DelayLevels(settings.delayLevels)
-    this.tagsCode = new TagsCode(this.delayLevels)
     this.#pipeline = new AppendPipeline({
       log,
       queues,
@@ -341,7 +345,7 @@ export class MessageStore {
       redispatch,
       queues,
     })
-    const reads = { ...parts, clock, damaged, redispatch, lookup: this.#lookup }
+    const reads = { ...parts, sealed, clock, damaged, redispatch, lookup: this.#lookup }
     this.#records = new QueueRecords({
       ...{ ...reads, logger, holes, damage, confirmedEnd, reader: logReader, tagsCode: this.tagsCode },
       features: this.features,
@@ -672,14 +676,8 @@ export class MessageStore {
    * @returns undefined when they have expired
    * @throws the disk's error
    */
-  async loadRecord(physicalOffset: number, bytes: number): Promise<Buffer | undefined> {
-    if (physicalOffset < this.log.minOffset) return undefined
-    try {
-      return await this.#logReader.read(physicalOffset, bytes)
-    } catch (error) {
-      if (physicalOffset < this.log.minOffset) return undefined
-      throw error
-    }
+  loadRecord(physicalOffset: number, bytes: number): Promise<Buffer | undefined> {
+    return this.search.loadRecord(physicalOffset, bytes)
   }
 
   /** Store time of the record of a queue entry; undefined when the log does not have it. */
@@ -881,6 +879,7 @@ export class MessageStore {
       get isRecovering() {
         return store.#start.isRecovering
       },
+      sealed: store.sealed,
       entryChecksums: store.entryChecksums,
       lostBetween: (from, end) => store.#holes.between(from, end),
       holds: (queue, entry, isNoted) => store.#lookup.holds(queue, entry, isNoted),

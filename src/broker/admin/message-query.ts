@@ -4,6 +4,7 @@ import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { isSystemTopic } from '../../protocol/model/names.ts'
 import type { MessageStore } from '../../store/message-store.ts'
+import { querySegments } from '../../store/segments/segment-keys.ts'
 import { DeletionMarks } from '../metadata/deletion-marks.ts'
 import type { Producers } from '../producers/producers.ts'
 
@@ -99,7 +100,7 @@ export class MessageQuery {
    * @throws MqError notFound if the broker has no index
    */
   async byKey(query: KeyQuery): Promise<Buffer[]> {
-    const { index, search } = this.#store
+    const { index, search, segments } = this.#store
     if (!index) throw new MqError('notFound', 'the broker has no message index (messageIndexEnable is off)')
     const wanted = Math.min(Math.max(query.countMax, 0), QUERY_COUNT_MAX)
     const countMax = query.isUniqueKey ? UNIQUE_QUERY_COUNT_MAX : wanted
@@ -107,6 +108,9 @@ export class MessageQuery {
     const storedMsAt = (physicalOffset: number): Promise<number | undefined> =>
       search.storedMs(physicalOffset)
     const hits = await index.query({ ...query, storedMsAt, countMax: countMax + COLLISIONS_MAX })
+    const sorted = await querySegments(segments, { ...query, countMax: countMax + COLLISIONS_MAX })
+    hits.push(...sorted)
+    if (sorted.length > 0) hits.sort((one, other) => other.physicalOffset - one.physicalOffset)
     // a message may have the key twice, in KEYS and as its unique key
     const offsets = new Set(hits.map(({ physicalOffset }) => physicalOffset))
     const found: Buffer[] = []

@@ -14,6 +14,7 @@ import type { MessageCopier } from '../send/message-copier.ts'
 import type { BrokerCounters } from '../stats/broker-counters.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import { DelayProgress } from './delay-progress.ts'
+import { dueTimesOf, loadDueTimes } from './due-times.ts'
 
 /** Maximum number of pending copies, and of their bytes. The first copy is always allowed. */
 const IN_FLIGHT_MAX = 8192
@@ -204,22 +205,20 @@ export class DelayLevelQueue implements AppendWaiter {
    * if they are not in memory.
    */
   #dueCount(maxOffset: number): number {
-    const { queues } = this.#store
     const { next, openCount } = this.#progress
     this.#waitMs = undefined
-    if (!queues.reads.find(this.#queue, next)) {
-      this.#load(() => queues.reads.load(this.#queue, next))
+    const times = dueTimesOf(this.#store, this.#queue, next)
+    if (!times) {
+      this.#load(() => loadDueTimes(this.#store, this.#queue, next))
       return 0
     }
-    const isVerified = queues.reads.verifyFound(this.#queue, next)
     const room = Math.min(TURN_COUNT_MAX, IN_FLIGHT_MAX - openCount)
-    const count = Math.min(queues.reads.foundCount, maxOffset - next, room)
+    const count = Math.min(times.count, maxOffset - next, room)
     const { nextStoreTimestampMs, time } = this.#store
     const delayMs = this.#store.delayLevels.delayMs(this.level)
     let due = 0
     while (due < count) {
-      const audited = isVerified ? undefined : this.#store.entryAudit.entry(this.#queue, next + due)
-      const dueMs = audited?.tagsCode ?? queues.reads.foundTagsCode(due)
+      const dueMs = times.at(due)
       // compares with the time at which the turn began, because copies get this store time and must
       // not look early
       const waitedMs = time.ageMs(dueMs - delayMs, nextStoreTimestampMs)

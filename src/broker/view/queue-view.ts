@@ -106,7 +106,7 @@ export class QueueView {
     return this.#parts.transactions.whenKnown(this.queue)
   }
 
-  /** Whether an offset is in the local log or after it. Only such a record has a queue entry and index keys. */
+  /** Whether an offset is in the segments, in the log or after it. Only such a record has an entry and index keys. */
   isLocal(offset: number): boolean {
     return offset >= this.queue.localStart
   }
@@ -167,6 +167,7 @@ export class QueueView {
       return records.length > 0 ? records : undefined
     }
     const { search } = this.#parts.store
+    if (offset < this.queue.sealedEnd) return search.sealedMessage(this.queue, offset)
     const entry = await search.entry(this.queue, offset)
     const record = entry && (await search.recordAt(positionOf(entry, offset)))
     // the record may have left the log meanwhile

@@ -5,9 +5,18 @@ import type { EntryChecksums } from '../files/entry-checksums.ts'
 import type { FileSequence, HoleRule } from '../files/file-sequence.ts'
 import { EntryFiles } from './entry-files.ts'
 import type { QueueEnd } from './queue-ends.ts'
-import { ANY_TAG, CQ_ENTRY_BYTES, EXPIRED_SIZE, endOf, FILLER_SIZE, type QueueEntry } from './queue-entry.ts'
+import {
+  ANY_TAG,
+  CQ_ENTRY_BYTES,
+  type EntryFields,
+  EXPIRED_SIZE,
+  endOf,
+  FILLER_SIZE,
+  type QueueEntry,
+} from './queue-entry.ts'
 import { beginOf, entryOf, findEnd, findStart, isPossible } from './queue-search.ts'
 import { QueueTail } from './queue-tail.ts'
+import type { SealedEntries } from './sealed-entries.ts'
 
 /**
  * Capacity from which on the older half of the entries is dropped from memory once the files have
@@ -38,6 +47,7 @@ export interface QueueLog {
    * missing.
    */
   readonly isRecovering: boolean
+  readonly sealed: SealedEntries<ConsumeQueue>
   readonly entryChecksums: EntryChecksums
   /** Start of the first lost file of the log between two offsets; undefined if there is none. */
   lostBetween(from: number, end: number): number | undefined
@@ -242,7 +252,12 @@ export class ConsumeQueue implements ArrivalSource {
 
   /** First offset on this machine, in segments or in the log. Clients begin at `QueueView.start`. */
   get localStart(): number {
-    return this.logStart
+    return this.#log.sealed.startOf(this)
+  }
+
+  /** Segments serve the offsets before this one, with gaps. 0 if they know nothing of this queue. */
+  get sealedEnd(): number {
+    return this.#log.sealed.endOf(this)
   }
 
   /** First offset whose message is still in the log, else `maxOffset`. */
@@ -460,9 +475,19 @@ export class ConsumeQueue implements ArrivalSource {
   /**
    * Reads the entry that covers an offset synchronously, from memory or file.
    * @returns undefined when there is none
+   * @throws AwaitsRepair
    */
-  entrySync(queueOffset: number): QueueEntry | undefined {
-    this.open()
+  entrySync(offset: number): QueueEntry | undefined {
+    return offset < this.sealedEnd ? this.#log.sealed.entrySync(this, offset) : this.logEntry(offset)
+  }
+
+  /** Like `entrySync`, but estimates what it would have to read from a segment. */
+  roughEntry(offset: number): EntryFields | undefined {
+    return offset < this.sealedEnd ? this.#log.sealed.roughEntry(this, offset) : this.logEntry(offset)
+  }
+
+  /** Like `entrySync`, without segments. */
+  logEntry(queueOffset: number): QueueEntry | undefined {
     if (queueOffset < this.logStart || queueOffset >= this.maxOffset) return undefined
     return entryOf(this, queueOffset)
   }
@@ -472,10 +497,7 @@ export class ConsumeQueue implements ArrivalSource {
    * along the queue; `maxOffset` when none does. Reads log2(n) entries synchronously.
    */
   firstWhere(fulfils: (entry: QueueEntry) => boolean): number {
-    return firstIndex(this.logStart, this.maxOffset, (index) => {
-      const entry = this.entrySync(index)
-      return entry === undefined || fulfils(entry)
-    })
+    return this.#log.sealed.firstWhere(this, fulfils)
   }
 
   #load(): void {

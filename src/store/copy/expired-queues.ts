@@ -184,7 +184,7 @@ function endsBefore(queue: ConsumeQueue, logOffset: number): boolean {
   const { logStart, maxOffset } = queue
   return (
     maxOffset > 0 &&
-    (logStart >= maxOffset || (queue.entrySync(maxOffset - 1)?.physicalOffset ?? -1) < logOffset)
+    (logStart >= maxOffset || (queue.logEntry(maxOffset - 1)?.physicalOffset ?? -1) < logOffset)
   )
 }
 

@@ -9,7 +9,7 @@ import { CQ_ENTRY_BYTES, endOf, fillerEntries, type QueueEntry } from '../consum
  */
 export function restoreEntry(queues: ConsumeQueueTable, queue: ConsumeQueue, entry: QueueEntry): boolean {
   const { bytes, count, physicalOffset, queueOffset } = entry
-  const known = queue.entrySync(queueOffset)
+  const known = queue.logEntry(queueOffset)
   if (known?.physicalOffset === physicalOffset && known.bytes === bytes && known.count === count) return false
   const { files, maxOffset, tail } = queue
   if (endOf(entry) > maxOffset || (files.isEmpty && queueOffset < tail.from)) {

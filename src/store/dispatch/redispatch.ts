@@ -145,7 +145,7 @@ export class Redispatch {
         })
     }
     // two records claim this offset, and the queue continues after the second
-    const other = queueOffset > 0 && queueOffset < maxOffset ? queue.entrySync(queueOffset) : undefined
+    const other = queueOffset > 0 && queueOffset < maxOffset ? queue.logEntry(queueOffset) : undefined
     if (
       other?.queueOffset === queueOffset &&
       endOf(other) === maxOffset &&
@@ -167,7 +167,7 @@ export class Redispatch {
     for (const record of this.#strays.takeLast()) {
       const { physicalOffset, queue, queueOffset } = record
       const end = queue?.maxOffset ?? 0
-      const entry = queueOffset < end ? queue?.entrySync(queueOffset) : undefined
+      const entry = queueOffset < end ? queue?.logEntry(queueOffset) : undefined
       const isThere = entry?.physicalOffset === physicalOffset
       // a queue that was completed from the log already has this record and later ones
       if (isThere && endOf(record) < end) continue

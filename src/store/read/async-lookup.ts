@@ -2,6 +2,7 @@ import { firstIndexAsync } from '../../base/first-index.ts'
 import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
 import type { PropertyScan } from '../../protocol/message/property-scan.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
+import { AwaitsRepair } from '../commit-log/log-damage.ts'
 import type { LogHoles } from '../commit-log/log-holes.ts'
 import type { LogReader } from '../commit-log/log-reader.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
@@ -10,12 +11,14 @@ import { CQ_ENTRY_BYTES, endOf, entryAt, FILLER_SIZE, type QueueEntry } from '..
 import type { QuickReads } from '../files/quick-reads.ts'
 import type { MessageLookup } from './message-lookup.ts'
 import { HEAD_BYTES, type RecordLookup, storedMsIn } from './record-lookup.ts'
+import type { SealedRecords } from './sealed-records.ts'
 
 /** Selects the offset before or after a time (RocketMQ's BoundaryType). */
 export type TimeBoundary = 'LOWER' | 'UPPER'
 
 interface Parts {
   readonly log: CommitLog
+  readonly sealed: SealedRecords
   readonly holes: LogHoles
   readonly reader: LogReader
   readonly lookup: RecordLookup
@@ -39,11 +42,17 @@ export class AsyncLookup {
 
   /** @returns undefined when there is none */
   async entry(queue: ConsumeQueue, queueOffset: number): Promise<QueueEntry | undefined> {
-    if (queueOffset < queue.logStart || queueOffset >= queue.tail.from) return queue.entrySync(queueOffset)
+    const entry = queueOffset < queue.sealedEnd ? undefined : await this.#logEntry(queue, queueOffset)
+    // the record may have been sorted meanwhile
+    return queueOffset < queue.sealedEnd ? this.#parts.sealed.entry(queue, queueOffset) : entry
+  }
+
+  async #logEntry(queue: ConsumeQueue, queueOffset: number): Promise<QueueEntry | undefined> {
+    if (queueOffset < queue.logStart || queueOffset >= queue.tail.from) return queue.logEntry(queueOffset)
     const { found } = await queue.entries.search(queueOffset, (at) =>
       this.#read(queue.files, at, CQ_ENTRY_BYTES, Math.max(queue.lastRecordAt, 0)),
     )
-    return found ?? queue.entrySync(queueOffset)
+    return found ?? queue.logEntry(queueOffset)
   }
 
   /** Sums the sizes of a few hundred messages of a queue, with equal shares of a batch. It reads only entries. */
@@ -62,7 +71,7 @@ export class AsyncLookup {
     }
     // there is no block if the entries are in two files
     while (offset < from + count) {
-      const found = offset >= queue.tail.from ? queue.entrySync(offset) : await this.entry(queue, offset)
+      const found = offset >= queue.tail.from ? queue.logEntry(offset) : await this.#logEntry(queue, offset)
       const end = found ? Math.min(endOf(found), from + count) : offset + 1
       if (found && found.bytes !== FILLER_SIZE)
         sum += Math.round((found.bytes * (end - offset)) / found.count)
@@ -75,11 +84,18 @@ export class AsyncLookup {
   async storedMs(physicalOffset: number, bytes = HEAD_BYTES): Promise<number | undefined> {
     const head = bytes >= HEAD_BYTES ? await this.#readLog(physicalOffset, HEAD_BYTES) : undefined
     if (head && int64At(head, 28) === physicalOffset) return storedMsIn(head)
+    const sorted = await this.#sortedAt(physicalOffset)
+    if (sorted) return storedMsIn(sorted)
     return this.#parts.lookup.storedMsOf({ physicalOffset, bytes, tagsCode: 0 })
   }
 
-  /** Store time of a message of a queue; undefined when there is none. */
+  /** Store time of a message of a queue, or of the next one after a gap; undefined when there is none. */
   async storedMsAt(queue: ConsumeQueue, queueOffset: number): Promise<number | undefined> {
+    const { sealedEnd } = queue
+    if (queueOffset < sealedEnd && queueOffset >= queue.localStart) {
+      const { records } = await this.#parts.sealed.reads.block(queue, queueOffset)
+      return records.length > 0 ? storedMsIn(records) : this.storedMsAt(queue, sealedEnd)
+    }
     const entry = await this.entry(queue, queueOffset)
     return entry && this.storedMs(entry.physicalOffset, entry.bytes)
   }
@@ -87,6 +103,37 @@ export class AsyncLookup {
   /** Like `MessageStore.recordAt`, but the result stays valid. */
   recordAt(physicalOffset: number): Promise<Buffer | undefined> {
     return this.#parts.messages().loadAt(physicalOffset, (at) => this.storedAt(at))
+  }
+
+  /** The message of an offset before `queue.sealedEnd`, as compaction has left it. */
+  async sealedMessage(queue: ConsumeQueue, queueOffset: number): Promise<Buffer | undefined> {
+    const { messages, sealed } = this.#parts
+    const { records } = await sealed.reads.block(queue, queueOffset, queueOffset + 1)
+    if (records.length === 0) return undefined
+    await messages().load(records)
+    return messages().within(records, queueOffset)
+  }
+
+  /** See `MessageStore.loadRecord`. */
+  async loadRecord(physicalOffset: number, bytes: number): Promise<Buffer | undefined> {
+    const { log, reader } = this.#parts
+    try {
+      if (physicalOffset >= log.minOffset) return await reader.read(physicalOffset, bytes)
+    } catch (error) {
+      if (physicalOffset >= log.minOffset) throw error
+    }
+    try {
+      return await this.#sortedAt(physicalOffset)
+    } catch (error) {
+      // as with the log, the caller gets this error when it needs the record
+      if (error instanceof AwaitsRepair) return undefined
+      throw error
+    }
+  }
+
+  #sortedAt(position: number): Promise<Buffer | undefined> | undefined {
+    const { lookup, sealed } = this.#parts
+    return lookup.hasLeftLog(position) ? sealed.reads.recordAt(position) : undefined
   }
 
   /** See `MessageLookup.matching`. */
@@ -97,6 +144,8 @@ export class AsyncLookup {
   /** Like `RecordLookup.recordAt`, but the result stays valid. */
   async storedAt(physicalOffset: number): Promise<Buffer | undefined> {
     const { lookup } = this.#parts
+    const sorted = await this.#sortedAt(physicalOffset)
+    if (sorted) return Buffer.from(sorted)
     const head = await this.#readLog(physicalOffset, 8)
     if (head && !lookup.isHeadAt(physicalOffset, head)) return undefined
     const record = head && (await this.#readLog(physicalOffset, int32At(head, 0)))
@@ -113,18 +162,27 @@ export class AsyncLookup {
   async offsetByTime(queue: ConsumeQueue, timestampMs: number, boundary: TimeBoundary): Promise<number> {
     if (boundary === 'LOWER') return this.#firstStored(queue, (storedMs) => storedMs >= timestampMs)
     const last = (await this.#firstStored(queue, (storedMs) => storedMs > timestampMs)) - 1
-    const isBeforeAll = last < queue.logStart && queue.logStart < queue.maxOffset
+    const isBeforeAll = last < queue.localStart && queue.localStart < queue.maxOffset
     return isBeforeAll ? 0 : Math.max(last, 0)
   }
 
   /** Store times never decrease along a queue, even if the wall clock was set back. */
   async #firstStored(queue: ConsumeQueue, fulfils: (storedMs: number) => boolean): Promise<number> {
-    const first = await firstIndexAsync(queue.logStart, queue.maxOffset, async (index) => {
-      const entry = await this.entry(queue, index)
-      if (!entry) return index >= queue.logStart
-      const storedMs = await this.storedMs(entry.physicalOffset, entry.bytes)
-      return storedMs !== undefined && fulfils(storedMs)
-    })
+    const { sealedEnd } = queue
+    const sorted = sealedEnd > 0 ? await this.#parts.sealed.reads.firstStored(queue, fulfils) : undefined
+    if (sorted !== undefined) return Math.max(sorted, queue.localStart)
+    const first = await firstIndexAsync(
+      Math.max(queue.logStart, sealedEnd),
+      queue.maxOffset,
+      async (index) => {
+        const entry = await this.#logEntry(queue, index)
+        if (!entry) return index >= queue.logStart
+        const storedMs = await this.storedMs(entry.physicalOffset, entry.bytes)
+        return storedMs !== undefined && fulfils(storedMs)
+      },
+    )
+    // records that were sorted meanwhile may have been in neither search
+    if (queue.sealedEnd > sealedEnd && first <= queue.sealedEnd) return this.#firstStored(queue, fulfils)
     // messages may have expired during the search
     return Math.min(Math.max(first, queue.logStart), queue.maxOffset)
   }

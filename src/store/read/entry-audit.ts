@@ -35,11 +35,12 @@ export class EntryAudit {
 
   /** Like `ConsumeQueue.entrySync`, but an entry from a file is compared with its record, and repaired. */
   entry(queue: ConsumeQueue, queueOffset: number): QueueEntry | undefined {
-    const found = queue.entrySync(queueOffset)
+    if (queueOffset < queue.logStart) return this.#sealedEntry(queue, queueOffset)
+    const found = queue.logEntry(queueOffset)
     if (!found || queueOffset >= queue.trustedFrom) return found
     const record = this.#recordOf(queue, queueOffset)
     if (!record) return found
-    const tagsCode = this.tagsCodeOf(queue, (queue.entrySync(queueOffset) ?? found).tagsCode, record, 0)
+    const tagsCode = this.tagsCodeOf(queue, (queue.logEntry(queueOffset) ?? found).tagsCode, record, 0)
     return entryFor(this.#record, tagsCode)
   }
 
@@ -58,6 +59,19 @@ export class EntryAudit {
     const tagsCode = this.#parts.tagsCode.ofRecord(queue.topic, this.#properties, record)
     if (tagsCode !== found) this.#repair(queue, entryFor(record, tagsCode))
     return tagsCode
+  }
+
+  /** Callers need a position also for a record that is lost, or waits for its repair. */
+  #sealedEntry(queue: ConsumeQueue, queueOffset: number): QueueEntry | undefined {
+    if (queueOffset < queue.localStart) return undefined
+    try {
+      const entry = queue.entrySync(queueOffset)
+      if (entry) return entry
+    } catch (error) {
+      if (!(error instanceof AwaitsRepair)) throw error
+    }
+    const rough = queue.roughEntry(queueOffset) ?? queue.logEntry(queue.sealedEnd)
+    return rough && { ...rough, queueOffset, count: 1 }
   }
 
   #recordOf(queue: ConsumeQueue, queueOffset: number): Buffer | undefined {

@@ -111,7 +111,7 @@ export class EntryRepair {
 
   #isWaiting(queue: ConsumeQueue, queueOffset: number): boolean {
     const { damage } = this.#parts
-    const entry = damage.isWaiting ? queue.entrySync(queueOffset) : undefined
+    const entry = damage.isWaiting ? queue.logEntry(queueOffset) : undefined
     return (
       entry !== undefined && damage.waiting.overlaps(entry.physicalOffset, entry.physicalOffset + entry.bytes)
     )
@@ -169,18 +169,18 @@ export class EntryRepair {
     if (count > READS_MAX)
       this.markLost(queue, queueOffset, 'each read from disk returns something different')
     this.#parts.queues.reads.forgetRead(queue, queueOffset)
-    this.#parts.reader.forgetRead(queue.entrySync(queueOffset)?.physicalOffset ?? 0)
+    this.#parts.reader.forgetRead(queue.logEntry(queueOffset)?.physicalOffset ?? 0)
   }
 
   /** Writes the entries between two intact ones again, if the log has their whole records. */
   *#repairBetween(queue: ConsumeQueue, first: number, end: number): Generator<void> {
     const { confirmedEnd, deletedEnd, log, queues, redispatch } = this.#parts
-    const before = first > queue.logStart ? queue.entrySync(first - 1) : undefined
+    const before = first > queue.logStart ? queue.logEntry(first - 1) : undefined
     // the intact entries can be those of the same batch, in other slots
     const from = before
       ? before.physicalOffset + (endOf(before) > first ? 0 : before.bytes)
       : Math.max(log.minOffset, deletedEnd(queue.topic))
-    const after = end < queue.maxOffset ? queue.entrySync(end) : undefined
+    const after = end < queue.maxOffset ? queue.logEntry(end) : undefined
     const to = after && after.physicalOffset + (after.queueOffset < end ? after.bytes : 0)
     const walk = new LogWalk(log.files, from, passAll(to ?? confirmedEnd()))
     while (walk.end < (to ?? confirmedEnd()) && walk.next()) {
@@ -200,7 +200,7 @@ export class EntryRepair {
    */
   markLost(queue: ConsumeQueue, queueOffset: number, reason: string, last = queueOffset): void {
     const { topic, queueId } = queue
-    const { physicalOffset, bytes } = queue.entrySync(queueOffset) ?? { physicalOffset: -1, bytes: 0 }
+    const { physicalOffset, bytes } = queue.logEntry(queueOffset) ?? { physicalOffset: -1, bytes: 0 }
     const { damage, damaged, lookup } = this.#parts
     const range = { from: physicalOffset, end: physicalOffset + bytes }
     // older parts of a log have no checksums, so that only a reader notices their damage
@@ -234,11 +234,11 @@ function isSame(entry: QueueEntry, other: QueueEntry | undefined): boolean {
  * read once, also if each of its offsets has a placeholder.
  */
 function* lastAlike(queue: ConsumeQueue, from: number, step: 1 | -1): Generator<void, number> {
-  const entry = queue.entrySync(from)
+  const entry = queue.logEntry(from)
   yield
   if (!entry || (!queue.entries.hasNumbered && !queue.tail.hasBatches)) return from
   const isAlike = (offset: number): boolean => {
-    const other = queue.entrySync(offset)
+    const other = queue.logEntry(offset)
     if (!other || !isSame(entry, other) || other.bytes !== entry.bytes) return false
     return entry.count === 1 || other.queueOffset === entry.queueOffset
   }

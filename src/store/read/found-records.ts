@@ -16,6 +16,7 @@ export class FoundRecords {
   #queue: ConsumeQueue | undefined
   /** Lowest queue offset that the next record can have. */
   #next = 0
+  #isSealed = false
 
   /**
    * Copies the result and stops before the first record.
@@ -24,6 +25,7 @@ export class FoundRecords {
   copy(slices: SliceList, queue: ConsumeQueue, from: number): void {
     this.#queue = queue
     this.#next = from
+    this.#isSealed = from < queue.sealedEnd
     this.#bytes = Buffer.allocUnsafe(slices.bytes)
     slices.copyTo(this.#bytes, 0)
     this.#at = 0
@@ -53,7 +55,8 @@ export class FoundRecords {
    * otherwise its queue offset is damaged, and may be that of another message.
    */
   #isInPlace({ count, physicalOffset, queueOffset }: RecordScan): boolean {
-    if (queueOffset === this.#next) return true
+    // the checksum of a segment covers the offsets too
+    if (queueOffset === this.#next || this.#isSealed) return true
     const entry = queueOffset + count > this.#next ? this.#queue?.entrySync(queueOffset) : undefined
     // the messages of a batch have consecutive positions
     return entry !== undefined && entry.physicalOffset + queueOffset - entry.queueOffset === physicalOffset

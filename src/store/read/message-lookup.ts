@@ -143,7 +143,7 @@ export class MessageLookup {
     if (physicalOffset < Math.max(log.minOffset, deletedEnd(topic))) return true
     const queue = isFolderName(topic) ? queues.existing(topic, queueId) : undefined
     // the start of a queue can be within a batch
-    return queue?.entrySync(queueOffset + count - 1)?.physicalOffset === physicalOffset
+    return queue?.logEntry(queueOffset + count - 1)?.physicalOffset === physicalOffset
   }
 
   #scanned(stored: Buffer): RecordScan {

@@ -1,7 +1,7 @@
 import type { BatchMessages } from '../../protocol/batch/batch-messages.ts'
 import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
-import { type RecordScan, recordsIn } from '../../protocol/message/record-scan.ts'
+import { ownOffsetOf, type RecordScan, recordsIn } from '../../protocol/message/record-scan.ts'
 import type { LogDamage } from '../commit-log/log-damage.ts'
 import type { LogHoles } from '../commit-log/log-holes.ts'
 import { LOG_BLOCK_BYTES, type LogReader } from '../commit-log/log-reader.ts'
@@ -16,6 +16,7 @@ import { BatchReading } from './batch-reading.ts'
 import type { DamagedRecords, RecordPlace } from './damaged-records.ts'
 import type { EntryAudit } from './entry-audit.ts'
 import type { EntryRepair } from './entry-repair.ts'
+import type { SealedRecords } from './sealed-records.ts'
 
 /**
  * Result of reading a queue. The names are those of RocketMQ's GetMessageStatus, except 'loading':
@@ -91,6 +92,9 @@ export interface ReadLimits {
  */
 const SCAN_ENTRIES_MIN = 800
 
+/** A read of segments ends when its filter has rejected so much. */
+const SKIPPED_BYTES_MAX = 256 * 1024
+
 const ONE_RECORD: ReadRequest = { queueOffset: 0, countMax: 1, bytesMax: 0, filter: undefined, isWhole: true }
 
 const properties = new PropertyScan()
@@ -109,6 +113,7 @@ export class MessageReader {
   readonly slices = new SliceList()
   readonly #entries: QueueReads
   readonly #log: LogReader
+  readonly #sealed: SealedRecords
   readonly #holes: LogHoles
   readonly #damage: LogDamage
   readonly #damaged: DamagedRecords | undefined
@@ -142,6 +147,7 @@ export class MessageReader {
   constructor(parts: {
     queues: ConsumeQueueTable
     log: LogReader
+    sealed: SealedRecords
     holes: LogHoles
     damage: LogDamage
     damaged: DamagedRecords | undefined
@@ -154,6 +160,7 @@ export class MessageReader {
     this.#entries = parts.queues.reads
     this.#log = parts.log
     this.#damage = parts.damage
+    this.#sealed = parts.sealed
     this.#holes = parts.holes
     this.#damaged = parts.damaged
     this.#entryRepair = parts.entryRepair
@@ -185,7 +192,9 @@ export class MessageReader {
     this.#log.begin()
     this.#begin(start ?? queue.localStart, end ?? queue.maxOffset)
     this.status = this.#statusOf(request.queueOffset, queue.nextOffset)
-    if (this.status === 'FOUND') this.#collect(queue, request)
+    if (this.status !== 'FOUND') return this.status
+    if (request.queueOffset < queue.sealedEnd) this.#collectSealed(queue, request)
+    else this.#collect(queue, request)
     return this.status
   }
 
@@ -273,6 +282,35 @@ export class MessageReader {
       return 'OFFSET_OVERFLOW_BADLY'
     }
     return 'FOUND'
+  }
+
+  #collectSealed(queue: ConsumeQueue, request: ReadRequest): void {
+    const { budget, bytesMax, countMax, filter, isWhole, queueOffset } = request
+    const { maxOffset } = this
+    const { reads } = this.#sealed
+    const end = Math.min(queue.sealedEnd, maxOffset)
+    let offset = queueOffset
+    for (let seenBytes = 0; offset < end && seenBytes - this.slices.bytes < SKIPPED_BYTES_MAX; ) {
+      const block = reads.blockInMemory(queue, offset, end)
+      if (!block && offset === queueOffset)
+        this.#load = () => reads.load(queue, queueOffset, { bytesMax, countMax: isWhole ? end : countMax })
+      if (!block) break
+      if (block.records.length > 0) this.#seenAt = ownOffsetOf(block.records)
+      // a run can begin and end within a batch
+      this.maxOffset = block.next
+      offset = this.#takeBlock(block, {
+        queueOffset: block.from,
+        bytesMax,
+        countMax,
+        filter,
+        isWhole,
+        ...(budget && { budget }),
+      })
+      this.maxOffset = maxOffset
+      if (offset < block.next) break
+      seenBytes += block.records.length
+    }
+    this.#finish(offset)
   }
 
   #collect(queue: ConsumeQueue, request: ReadRequest): void {

@@ -6,8 +6,10 @@ import { EntryAudit } from './entry-audit.ts'
 import { EntryRepair, type EntryRepairParts } from './entry-repair.ts'
 import { MessageLookup, type MessageLookupParts } from './message-lookup.ts'
 import { MessageReader, type ReadLimits } from './message-reader.ts'
+import type { SealedRecords } from './sealed-records.ts'
 
 interface Parts extends EntryRepairParts, MessageLookupParts {
+  readonly sealed: SealedRecords
   readonly holes: LogHoles
   readonly tagsCode: TagsCode
 }
@@ -30,7 +32,10 @@ export class QueueRecords {
 
   /** See `MessageStore.recordOf`. */
   recordOf(queue: ConsumeQueue, queueOffset: number): Buffer | undefined {
-    const stored = this.#storedOf(queue, queueOffset)
+    const stored =
+      queueOffset < queue.sealedEnd
+        ? this.#parts.sealed.recordOf(queue, queueOffset)
+        : this.#storedOf(queue, queueOffset)
     return stored && this.messages.within(stored, queueOffset)
   }
 

@@ -10,6 +10,7 @@ import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { EntryFields, QueueEntry } from '../consume-queue/queue-entry.ts'
 import { WRONG_CHECKSUM } from '../files/read-check.ts'
 import type { DamagedRecords } from './damaged-records.ts'
+import type { SealedRecords } from './sealed-records.ts'
 
 /** Bytes of a record up to and including its store time, with IPv6 hosts. */
 export const HEAD_BYTES = 80
@@ -23,6 +24,7 @@ const NEAR_BYTES = 1024 * 1024
  */
 export class RecordLookup {
   readonly #log: CommitLog
+  readonly #sealed: SealedRecords
   readonly #holes: LogHoles
   readonly #damage: LogDamage
   readonly #reader: LogReader
@@ -32,6 +34,7 @@ export class RecordLookup {
 
   constructor(parts: {
     log: CommitLog
+    sealed: SealedRecords
     holes: LogHoles
     damage: LogDamage
     reader: LogReader
@@ -41,16 +44,30 @@ export class RecordLookup {
     this.#log = parts.log
     this.#damaged = parts.damaged
     this.#damage = parts.damage
+    this.#sealed = parts.sealed
     this.#holes = parts.holes
     this.#reader = parts.reader
     this.#confirmedEnd = parts.confirmedEnd
   }
 
   /**
-   * Returns the record that begins at this offset of the log.
+   * Returns the record that begins at this offset of the log, or the one of a segment that covers it.
    * @returns undefined when none begins there, or it may not be read yet
+   * @throws AwaitsRepair
    */
   recordAt(physicalOffset: number): Buffer | undefined {
+    const record = this.#inLogAt(physicalOffset)
+    return record || !this.hasLeftLog(physicalOffset)
+      ? record
+      : this.#sealed.reads.recordAtSync(physicalOffset)
+  }
+
+  /** Whether the log lacks a position, so that only a segment can have its record. */
+  hasLeftLog(position: number): boolean {
+    return position < this.#log.minOffset || this.#damage.lost.overlaps(position, position + 1)
+  }
+
+  #inLogAt(physicalOffset: number): Buffer | undefined {
     if (physicalOffset < this.#log.minOffset || physicalOffset + 8 > this.#confirmedEnd()) return undefined
     const head = this.#reader.readSync(physicalOffset, 8)
     if (!this.isHeadAt(physicalOffset, head)) return undefined
@@ -87,7 +104,7 @@ export class RecordLookup {
 
   /** Returns the whole record of the entry at this offset. */
   recordOf(queue: ConsumeQueue, queueOffset: number): Buffer | undefined {
-    const entry = queue.entrySync(queueOffset)
+    const entry = queue.logEntry(queueOffset)
     const record = entry && this.#isInLog(entry) ? this.#recordIn(entry) : undefined
     if (entry && record) {
       if (this.#damaged.isWhole(queue, entry, record, 0)) return record
@@ -111,7 +128,7 @@ export class RecordLookup {
    * lost.
    */
   pointsToRecord(queue: ConsumeQueue, queueOffset: number): boolean {
-    const entry = queue.entrySync(queueOffset)
+    const entry = queue.logEntry(queueOffset)
     const isLost = entry !== undefined && entry.bytes > 0 && this.#holes.isLost(entry.physicalOffset)
     return isLost || this.recordOf(queue, queueOffset) !== undefined
   }
@@ -121,7 +138,7 @@ export class RecordLookup {
    * log is damaged, not the entry.
    */
   isGapAt(queue: ConsumeQueue, queueOffset: number): boolean {
-    const entry = queue.entrySync(queueOffset)
+    const entry = queue.logEntry(queueOffset)
     return entry !== undefined && this.#isInLog(entry) && this.#isGap(entry.physicalOffset, entry.bytes)
   }
 
@@ -133,6 +150,8 @@ export class RecordLookup {
   /** Store time of the record of a queue entry; undefined when the log does not have it. */
   storedMsOf(entry: EntryFields): number | undefined {
     const { physicalOffset, bytes } = entry
+    const sorted = this.hasLeftLog(physicalOffset) && this.#sealed.reads.recordAtSync(physicalOffset)
+    if (sorted) return storedMsIn(sorted)
     if (physicalOffset < this.#log.minOffset || physicalOffset + bytes > this.#log.writtenEnd)
       return undefined
     const hole = this.#holes.around(physicalOffset)
@@ -151,7 +170,7 @@ export class RecordLookup {
 
   /** Store time of the oldest record; undefined when there is none. */
   earliestStoredMs(): number | undefined {
-    return this.storedMsAt(this.#log.minOffset)
+    return this.#sealed.earliestStoredMs(this.storedMsAt(this.#log.minOffset))
   }
 
   /** See `MessageStore.logOffsetByTime`. */

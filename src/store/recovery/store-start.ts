@@ -17,6 +17,7 @@ import type { TagsCode } from '../consume-queue/tags-code.ts'
 import { orIfUnreadable } from '../consume-queue/unreadable-queues.ts'
 import { type MarkListener, NONE_MISPLACED } from '../dispatch/redispatch.ts'
 import type { IndexService } from '../index/index-service.ts'
+import type { Segments } from '../segments/segments.ts'
 import type { StoreSettings } from '../store-settings.ts'
 import type { AbortFile } from './abort-file.ts'
 import { type CheckpointWriter, NOTHING_DISPATCHED } from './checkpoint-writer.ts'
@@ -25,12 +26,14 @@ import type { LostLog } from './lost-log.ts'
 import { loadReplicaLog, mayFetchFiles } from './missing-log.ts'
 import { type RecoveryReport, recover } from './recovery.ts'
 import type { Positions } from './recovery-positions.ts'
+import { restoreSealedEnds } from './sealed-ends.ts'
 import { SETTLED_DAMAGE_FILE } from './settled-damage.ts'
 
 interface Parts {
   readonly host: Host
   readonly settings: StoreSettings
   readonly log: CommitLog
+  readonly segments: Segments
   readonly checksums: LogChecksums
   readonly holes: LogHoles
   readonly damage: LogDamage
@@ -117,6 +120,7 @@ export class StoreStart {
       for (const queue of shortQueues)
         queue.completeBetween(inventory.deletedTopics.get(queue.topic) ?? 0, report.scannedFrom)
     for (const queue of queues.open()) queue.completeBefore(report.scannedFrom)
+    yield* restoreSealedEnds(this.#parts)
     if (mayBeTorn) this.#renewBootMark()
     return report
   }

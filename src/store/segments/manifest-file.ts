@@ -23,6 +23,8 @@ export class ManifestFile {
   /** In the order of writing. The second copy is always intact and durable. */
   #paths: readonly [string, string]
   #generation = 0
+  /** Whether a replacement has failed, perhaps after its rename. */
+  #isNameInDoubt = false
 
   constructor(disk: Disk, rootDir: string) {
     this.#disk = disk
@@ -84,6 +86,8 @@ export class ManifestFile {
 
   /** @returns whether it has replaced a copy that was missing or had little room left */
   #enlarge(path: string, content: Buffer): boolean {
+    if (this.#isNameInDoubt) this.#disk.syncDirSync(this.dir)
+    this.#isNameInDoubt = false
     const bytes = this.#disk.statSync(path)?.sizeBytes ?? 0
     if (bytes >= 2 * content.length) return false
     try {
@@ -92,6 +96,7 @@ export class ManifestFile {
       replaceAloneSync(this.#disk, path, padded)
       return true
     } catch (error) {
+      this.#isNameInDoubt = true
       if (!isDiskFull(error) || bytes < content.length) throw error
       return false
     }

@@ -64,3 +64,6 @@ export function partOf(run: Run, from: number, end: number): Run[] {
 export function runIndexFrom(runs: readonly Run[], offset: number): number {
   return firstIndex(0, runs.length, (index) => (runs[index] as Run).end > offset)
 }
+
+/** Its runs have no ConsumeQueue. */
+export const TRACE_TOPIC = 'rmq_sys_TRACES'

@@ -1,0 +1,79 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import type { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
+import { crashPoints, imageOf, outcomesOf } from '../test-kit/test-crash.ts'
+import { emptyStoreDisk, randomRecords, TestSegments, textsOf } from '../test-kit/test-segments.ts'
+
+const records = randomRecords(1, 30)
+const kept = records.filter(({ queueId }) => queueId > 0)
+
+/** Each commit saves its number as `expiredEnd`. The long note makes the manifest grow. */
+const STEPS: ((test: TestSegments) => Promise<void>)[] = [
+  (test) => test.add(records, { expiredEnd: 1 }, { fileBytes: 3500 }),
+  (test) =>
+    test.commit({
+      expiredEnd: 2,
+      starts: [{ topic: 'T', queueId: 0, offset: 2 ** 20 }],
+      notes: { long: 'x'.repeat(5000) },
+    }),
+  (test) => test.add(kept, { expiredEnd: 3 }),
+  (test) => test.commit({ expiredEnd: 4, dropSegments: test.segments.all }),
+]
+const STATES = [[], records, kept, kept, []].map(textsOf)
+
+/** Asserts that a disk has the state of the last commit, or of the one that was under way. */
+async function examine(image: FaultyDisk, doneCount: number, where: string): Promise<void> {
+  const test = new TestSegments(image)
+  const { all, damage, expiredEnd = 0 } = test.segments
+  assert([doneCount, doneCount + 1].includes(expiredEnd), where)
+  await test.check()
+  assert.deepEqual(
+    [test.texts(), test.files().length, damage.worn],
+    [STATES[expiredEnd], all.length, []],
+    where,
+  )
+  assert.deepEqual(new TestSegments(imageOf(image, 'lost')).texts(), STATES[expiredEnd], where)
+}
+
+async function operations(): Promise<FaultyDisk['ops']> {
+  const test = new TestSegments(emptyStoreDisk(true))
+  const { opCount } = test.disk
+  for (const step of STEPS) await step(test)
+  return test.disk.ops.slice(opCount)
+}
+
+describe('Segments under faults of the disk', () => {
+  it('have all of a commit or nothing, wherever the process dies', async () => {
+    for (const point of crashPoints(await operations())) {
+      const test = new TestSegments()
+      test.disk.crashAt(point.index, point.share)
+      let doneCount = 0
+      try {
+        for (; doneCount < STEPS.length; doneCount++) await STEPS[doneCount]?.(test)
+      } catch (error) {
+        if (!test.disk.hasCrashed) throw error
+      }
+      for (const outcome of outcomesOf('plain', point))
+        await examine(imageOf(test.disk, outcome), doneCount, JSON.stringify({ point, outcome }))
+    }
+  })
+
+  it('lose nothing if any operation fails, and its job is repeated', async () => {
+    let failureCount = 0
+    for (const { index } of await operations()) {
+      const test = new TestSegments()
+      test.disk.fail((op) => op.index === index, 'EIO')
+      for (const [doneCount, step] of STEPS.entries()) {
+        const [{ status }] = await Promise.allSettled([step(test)])
+        if (status === 'fulfilled') continue
+        failureCount++
+        assert.deepEqual(test.texts(), STATES[doneCount])
+        for (const outcome of ['kill', 'lost'] as const)
+          await examine(imageOf(test.disk, outcome), doneCount, `${index} ${outcome}`)
+        await step(test)
+        await examine(imageOf(test.disk, 'lost'), doneCount + 1, `${index} repeated`)
+      }
+    }
+    assert(failureCount > 0)
+  })
+})
