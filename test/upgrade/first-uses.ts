@@ -5,19 +5,29 @@ import { clientOf } from './kafka-state.ts'
 
 const TOPIC = 'events'
 
+/** The other features have level 4. */
+export const LEVEL_5 = ['whole-batches', 'segments']
+
 /** What first uses a feature. `hashed-users` and `separate-retries` have their own tests. */
 export const FIRST_USES: Record<string, (broker: BrokerProcess) => Promise<unknown>> = {
+  'whole-batches': (broker) => produce(broker, Date.now()),
   'long-names': (broker) => new TestCli(broker).json('topic', 'create', 'x'.repeat(249)),
   'client-pull-quotas': (broker) =>
     new TestCli(broker).json('broker', 'set', 'quotas', 'pull client:* 1MiB/s'),
-  'early-times': (broker) => produce(broker, Date.UTC(1969, 6, 20)),
+  'early-times': (broker) => produceSingly(broker, Date.UTC(1969, 6, 20)),
   'time-type-ranges': async (broker) => {
-    await produce(broker, Date.now())
+    await produceSingly(broker, Date.now())
     const admin = clientOf(broker).admin()
     const configEntries = [{ name: 'message.timestamp.type', value: 'LogAppendTime' }]
     const resources = [{ type: kafkajs.ConfigResourceTypes.TOPIC, name: TOPIC, configEntries }]
     await admin.alterConfigs({ resources, validateOnly: false }).finally(() => admin.disconnect())
   },
+}
+
+/** A topic that the producer creates would use `whole-batches` too. */
+async function produceSingly(broker: BrokerProcess, timeMs: number): Promise<void> {
+  await new TestCli(broker).json('topic', 'create', TOPIC)
+  await produce(broker, timeMs)
 }
 
 async function produce(broker: BrokerProcess, timeMs: number): Promise<void> {

@@ -15,7 +15,7 @@ import { BrokerProcess } from '../harness/broker-process.ts'
 import { logIn } from '../harness/kafka-login.ts'
 import { MAIN, ServerProcess } from '../harness/server-process.ts'
 import { testFolder } from '../harness/test-end.ts'
-import { FIRST_USES } from './first-uses.ts'
+import { FIRST_USES, LEVEL_5 } from './first-uses.ts'
 import { listedPorts } from './kafka-state.ts'
 import { oldCluster, releasesOf, SETTINGS } from './old-cluster.ts'
 import { PREVIOUS, PREVIOUS_DIR } from './previous-release.ts'
@@ -28,7 +28,7 @@ export function storeTests(): void {
     it(`${shape}: keeps the feature level through a rollback with writes, and in backups of both releases`, (t) =>
       keepLevel(t, shape))
   for (const [feature, use] of Object.entries(FIRST_USES))
-    it(`is refused by 0.2.0 after the first use of ${feature}`, (t) => refuseFormat(t, use))
+    it(`is refused by 0.2.0 after the first use of ${feature}`, (t) => refuseFormat(t, feature, use))
   it('rolls back with ACLs and quotas, but not with a hashed user, which a backup keeps', keepHashedUser)
 }
 
@@ -85,7 +85,11 @@ async function keepLevel(t: TestContext, shape: 'single' | 'raft'): Promise<void
   }
 }
 
-async function refuseFormat(t: TestContext, use: (broker: BrokerProcess) => Promise<unknown>): Promise<void> {
+async function refuseFormat(
+  t: TestContext,
+  feature: string,
+  use: (broker: BrokerProcess) => Promise<unknown>,
+): Promise<void> {
   const broker = await BrokerProcess.start(t, { protocols: ['kafka'], settings: SETTINGS })
   await broker.restart({ main: PREVIOUS })
   await broker.restart({ main: MAIN })
@@ -98,12 +102,15 @@ async function refuseFormat(t: TestContext, use: (broker: BrokerProcess) => Prom
       name,
       statSync(join(dir, name)).mtimeMs,
     ])
+  const refusal = LEVEL_5.includes(feature)
+    ? /has format 5, which needs TernMQ 0\.6\.0 or newer/
+    : /has format 4, which needs TernMQ 0\.5\.0 or newer/
   const before = files()
   const backup = new ServerProcess(t, ['backup', testFolder(t), '--store-path-root-dir', dir], {
     main: PREVIOUS,
   })
   for (const { code, stderr } of [await broker.spawn({ main: PREVIOUS }).ended, await backup.ended]) {
-    assert.match(stderr, /has format 4, which needs TernMQ 0\.5\.0 or newer/)
+    assert.match(stderr, refusal)
     assert.equal(code, 1)
   }
   assert.deepEqual(files(), before)

@@ -75,7 +75,7 @@ const settings = {
   ),
   kafkaWholeBatches: dynamic(
     word(
-      'NONE',
+      'NEW',
       WHOLE_BATCH_TOPICS,
       'which topics without ternmq.whole.batches store Kafka batches as they came. NEW: those that Kafka clients create at feature level 5',
     ),

@@ -48,6 +48,7 @@ async function mirror(scenario, target) {
   const { cluster, dir, topics: open } = scenario
   const [guarded, copies] = [cluster, target].map(({ sasl }) => scenario.topicsAt(sasl, OPERATOR))
   const configEntries = [{ name: 'max.message.bytes', value: '6000000' }]
+  if (cluster.kind === 'ternmq') configEntries.push({ name: 'ternmq.key.index', value: 'false' })
   await open.admin.createTopics({ topics: [{ topic: 'orders', numPartitions: 1, configEntries }] })
   await open.send('orders', ['first', 'second'])
   await guarded.create('readable')
@@ -72,9 +73,11 @@ async function mirror(scenario, target) {
     )
   }
   const { resources } = await copies.admin.describeConfigs({
-    resources: [{ type: TOPIC, name: 'open.orders', configNames: ['max.message.bytes'] }],
+    resources: [{ type: TOPIC, name: 'open.orders', configNames: ['max.message.bytes', 'ternmq.key.index'] }],
   })
   assert.equal(resources[0].configEntries[0].configValue, '6000000')
+  // Kafka as a target would refuse the topic
+  assert.notEqual(resources[0].configEntries[1]?.configValue, 'false')
   await maker.until(async () => {
     const filter = { resourceType: TOPIC, resourceName: 'guarded.readable', resourcePatternType: ANY }
     const found = await copies.admin.describeAcls({ ...filter, operation: READ, permissionType: ANY })

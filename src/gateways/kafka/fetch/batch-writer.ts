@@ -2,6 +2,7 @@ import { hasAppendTimeAt, type TopicPolicy } from '../../../broker/retention/top
 import type { RangeReader } from '../../../broker/view/range-reader.ts'
 import { BATCH_MAGIC, BatchAt, BatchFlag } from '../../../protocol/batch/batch-layout.ts'
 import { crc32c } from '../../../protocol/batch/crc32c.ts'
+import { batchCompressionOf, kafkaBatchOf } from '../../../protocol/batch/stored-batch.ts'
 import { int64At } from '../../../protocol/bytes/big-endian.ts'
 import { ByteView, setInt64, viewOf } from '../../../protocol/bytes/byte-view.ts'
 import { putVarint, varintBytes } from '../../../protocol/bytes/varint.ts'
@@ -9,7 +10,6 @@ import { ProducerMark } from '../../../protocol/message/producer-mark.ts'
 import { RecordScan } from '../../../protocol/message/record-scan.ts'
 import { RecordContent } from '../records/record-content.ts'
 import { timeOf } from '../records/record-time.ts'
-import { batchBytesOf, hasZstd, isKafkaBatch } from '../records/whole-batch.ts'
 import type { BatchMemory } from './batch-memory.ts'
 
 /** A record that is further from the first one of its batch begins another. So all deltas have 32 bits. */
@@ -151,16 +151,20 @@ export class BatchWriter {
    */
   #addWhole(target: BatchTarget, memory: BatchMemory, { allowsZstd }: BatchLimits): number {
     const scan = this.#scan
-    const { bodyAt, count, queueOffset } = scan
-    this.needsSingles = !isKafkaBatch(scan) || (!allowsZstd && hasZstd(scan))
-    if (this.needsSingles) return 0
-    const bytes = batchBytesOf(scan)
+    const { count, queueOffset } = scan
+    const batch = kafkaBatchOf(scan)
+    if (!batch || (!allowsZstd && batchCompressionOf(batch) === 'zstd')) {
+      this.needsSingles = true
+      return 0
+    }
+    const bytes = batch.length
     if (bytes > this.#allowedBytes) return 0
     this.#endBatch(memory)
     this.#makeRoom(target, memory, bytes)
     const { at, buffer } = memory
     const view = this.#view.of(buffer)
-    memory.at += scan.buffer.copy(buffer, at, bodyAt, bodyAt + bytes)
+    buffer.set(batch, at)
+    memory.at += bytes
     setInt64(view, at + BatchAt.BASE_OFFSET, queueOffset)
     view.setInt32(
       at + BatchAt.LEADER_EPOCH,

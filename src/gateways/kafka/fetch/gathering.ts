@@ -192,7 +192,7 @@ export class Gathering {
     const { bytes, next } = broker.views.ranges
     const isCut = writer.takenBytes < bytes
     partition.continueAt(isCut ? partition.writtenEnd : next)
-    if (writer.needsSingles) {
+    if (writer.needsSingles && !this.#unpacked?.has(partition)) {
       this.#unpacked ??= new Set()
       this.#unpacked.add(partition)
       return

@@ -6,6 +6,7 @@ import { BatchFlag } from '../../../protocol/batch/batch-layout.ts'
 import { COMPRESSION_FLAGS, compressBody } from '../../../protocol/message/message-body.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { PRODUCE } from '../produce/produce-api.ts'
+import { itInBothForms } from '../test-kit/both-forms.ts'
 import { type BatchOptions, batchOf, produceOf, TEST_TIME_MS } from '../test-kit/test-batches.ts'
 import { fetchedBatches, fetchedRecords, fetchOf, partitionsOf } from '../test-kit/test-fetches.ts'
 import { TestKafka } from '../test-kit/test-kafka.ts'
@@ -20,7 +21,9 @@ async function open(t: TestContext, options?: Parameters<typeof TestKafka.open>[
 
 async function restarted(t: TestContext, kafka: TestKafka): Promise<TestKafka> {
   await kafka.close()
-  return TestKafka.open(t, { host: kafka.test.host })
+  const next = await TestKafka.open(t, { host: kafka.test.host })
+  Object.assign(next.settings, kafka.settings)
+  return next
 }
 
 function setType({ test }: TestKafka, isAppend: boolean): void {
@@ -41,32 +44,39 @@ async function timesOf(kafka: TestKafka) {
 }
 
 describe('a stored record', () => {
-  it('keeps its time in fetches and searches, across changes of the type and restarts', async (t) => {
-    let kafka = await open(t)
-    let isAppend = false
-    const expected: [number, boolean][] = []
-    const kinds = fc.constantFrom('send', 'send', 'send', 'switch', 'switch', 'switch', 'restart')
-    for (const [kind, baseTimeMs] of fc.sample(fc.tuple(kinds, fc.integer()), { seed: 1, numRuns: 50 })) {
-      if (kind === 'restart') kafka = await restarted(t, kafka)
-      else if (kind === 'switch') {
-        isAppend = !isAppend
-        setType(kafka, isAppend)
-      } else {
-        const { logAppendTimeMs } = await send(kafka, { baseTimeMs })
-        expected.push([isAppend ? logAppendTimeMs : baseTimeMs, isAppend])
+  itInBothForms(
+    'keeps its time in fetches and searches, across changes of the type and restarts',
+    async (t, form) => {
+      let kafka = await open(t, { form })
+      let isAppend = false
+      const expected: [number, boolean][] = []
+      const kinds = fc.constantFrom('send', 'send', 'send', 'switch', 'switch', 'switch', 'restart')
+      for (const [kind, baseTimeMs] of fc.sample(fc.tuple(kinds, fc.integer()), { seed: 1, numRuns: 50 })) {
+        if (kind === 'restart') kafka = await restarted(t, kafka)
+        else if (kind === 'switch') {
+          isAppend = !isAppend
+          setType(kafka, isAppend)
+        } else {
+          const { logAppendTimeMs } = await send(kafka, { baseTimeMs })
+          expected.push([isAppend ? logAppendTimeMs : baseTimeMs, isAppend])
+        }
+        assert.deepEqual(await timesOf(kafka), expected)
+        const timestamp = Math.abs(baseTimeMs)
+        const { topics } = await kafka.ask(ListOffsets, {
+          topics: [{ topic: 'T', partitions: [{ partition: 0, timestamp }] }],
+        })
+        assert.equal(
+          topics[0]?.partitions[0]?.offset,
+          expected.findIndex(([timeMs]) => timeMs >= timestamp),
+        )
       }
-      assert.deepEqual(await timesOf(kafka), expected)
-      const timestamp = Math.abs(baseTimeMs)
-      const { topics } = await kafka.ask(ListOffsets, {
-        topics: [{ topic: 'T', partitions: [{ partition: 0, timestamp }] }],
-      })
-      assert.equal(
-        topics[0]?.partitions[0]?.offset,
-        expected.findIndex(([timeMs]) => timeMs >= timestamp),
-      )
-    }
-    assert.deepEqual(kafka.test.broker.store.features.state.used, ['early-times', 'time-type-ranges'])
-  })
+      assert.deepEqual(kafka.test.broker.store.features.state.used, [
+        'early-times',
+        'time-type-ranges',
+        ...(form === 'whole' ? ['whole-batches'] : []),
+      ])
+    },
+  )
 
   it('gets the present type if the log has lost the records before the change', async (t) => {
     const first = await open(t)
@@ -95,16 +105,19 @@ describe('a stored record', () => {
     assert.deepEqual(kafka.test.broker.store.features.state.used, [], 'the topic was empty')
   })
 
-  it('gives a repeated batch its append time, also after a change and a restart', async (t) => {
-    const kafka = await open(t)
-    setType(kafka, true)
-    const original = await send(kafka, { producerId: 7 })
-    assert.ok(original.logAppendTimeMs > 0 && original.logStartOffset === 0)
-    await kafka.test.clock.advance(10)
-    assert.deepEqual(await send(kafka, { producerId: 7 }), original)
-    setType(kafka, false)
-    assert.deepEqual(await send(await restarted(t, kafka), { producerId: 7 }), original)
-  })
+  itInBothForms(
+    'gives a repeated batch its append time, also after a change and a restart',
+    async (t, form) => {
+      const kafka = await open(t, { form })
+      setType(kafka, true)
+      const original = await send(kafka, { producerId: 7 })
+      assert.ok(original.logAppendTimeMs > 0 && original.logStartOffset === 0)
+      await kafka.test.clock.advance(10)
+      assert.deepEqual(await send(kafka, { producerId: 7 }), original)
+      setType(kafka, false)
+      assert.deepEqual(await send(await restarted(t, kafka), { producerId: 7 }), original)
+    },
+  )
 
   it('of a large batch has the type and the append time of its commit', async (t) => {
     const kafka = await open(t, { store: { commitLogFileBytes: 1024 * 1024 } })
@@ -122,8 +135,8 @@ describe('a stored record', () => {
     assert.deepEqual((await timesOf(kafka))[0], [repeated?.logAppendTimeMs, true])
   })
 
-  it('uses no feature in a group with an older replica', async (t) => {
-    const kafka = await open(t)
+  itInBothForms('uses no feature in a group with an older replica', async (t, form) => {
+    const kafka = await open(t, { form })
     const { features } = kafka.test.broker.store
     features.admit(RELEASE_0_2)
     assert.equal((await send(kafka, { baseTimeMs: -5 })).errorCode, ErrorCode.INVALID_TIMESTAMP)

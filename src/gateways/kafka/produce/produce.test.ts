@@ -10,6 +10,7 @@ import type { Draft } from '../codec/schema.ts'
 import { Fetch } from '../fetch/fetch-api.ts'
 import { TIME_MS_MIN } from '../records/record-time.ts'
 import { SaslAuthenticate, SaslHandshake } from '../sasl/sasl-api.ts'
+import { itInBothForms } from '../test-kit/both-forms.ts'
 import {
   batchAround,
   batchOf,
@@ -61,8 +62,8 @@ function changed(batch: Buffer, change: (batch: Buffer) => unknown): Buffer {
 }
 
 describe('Produce', () => {
-  it('stores each record as a message, with dense offsets, in each version', async (t) => {
-    const kafka = await opened(t)
+  itInBothForms('stores each record as a message, with dense offsets, in each version', async (t, form) => {
+    const kafka = await opened(t, { form })
     const record = { key: 'k', value: 'v', headers: [['TAGS', 'paid']], timeDelta: 5 } as const
     for (let version = 3; version <= 11; version++) {
       const response = await kafka.ask(
@@ -82,90 +83,98 @@ describe('Produce', () => {
     assert.equal(second?.bornTimestamp, TEST_TIME_MS + 5)
     assert.deepEqual(Object.fromEntries(second.properties), { KEYS: 'k', TAGS: 'paid' })
     const { counters, store, topics } = kafka.test.broker
-    assert.equal(store.queues.existing('orders', 0)?.entrySync(1)?.tagsCode, 3_433_164)
+    const entry = store.queues.existing('orders', 0)?.entrySync(1)
+    if (form === 'whole') assert.equal(entry?.count, 2)
+    else assert.equal(entry?.tagsCode, 3_433_164)
     const { count, times } = topics.require('orders').puts
     assert.deepEqual([counters.put, count, times, counters.putRecordBytes], [27, 27, 18, store.log.end])
   })
 
-  it('stores batches of each compression, and a fetch inflates the bodies of RocketMQ', async (t) => {
-    const kafka = await opened(t)
-    const batches = COMPRESSIONS.map((compression) => batchOf([compression], { compression }))
-    assert.deepEqual(await sendAll(kafka, batches), [0, 1, 2, 3, 4])
-    const body = compressBody(Buffer.from('body'), 'zstd')
-    await kafka.test.send({ topic: 'orders', body, sysFlag: COMPRESSION_FLAGS.zstd })
-    const records = fetchedRecords(partitionsOf(await kafka.ask(Fetch, fetchOf('orders', [0])))[0])
-    assert.deepEqual(
-      records.map(({ value }) => String(value)),
-      [...COMPRESSIONS, 'body'],
-    )
-    const old = await kafka.ask(PRODUCE, produceOf('orders', batches.slice(4)), 6)
-    assert.equal(resultsOf(old)[0]?.errorCode, ErrorCode.UNSUPPORTED_COMPRESSION_TYPE)
-  })
-
-  it('stores nothing of an invalid batch, and the other batches of its request', async (t) => {
-    const kafka = await opened(t, { settings: { maxMessageSize: 10_000 } })
-    const good = (): Buffer => batchOf(['a', 'b'])
-    const damaged = good()
-    damaged[BatchAt.RECORDS + 6] = 0
-    const cases: [Buffer, keyof typeof ErrorCode, RegExp][] = [
-      [damaged, 'CORRUPT_MESSAGE', /CRC/],
-      [good().subarray(0, 70), 'CORRUPT_MESSAGE', /incomplete/],
-      [good().subarray(0, 5), 'CORRUPT_MESSAGE', /incomplete/],
-      [Buffer.alloc(0), 'INVALID_RECORD', /no batch/],
-      [Buffer.concat([good(), good()]), 'INVALID_RECORD', /only one batch/],
-      [changed(good(), (batch) => batch.writeInt8(1, BatchAt.MAGIC)), 'INVALID_RECORD', /format 1/],
-      [
-        changed(good(), (batch) => batch.writeInt16BE(BatchFlag.CONTROL, BatchAt.ATTRIBUTES)),
-        'INVALID_RECORD',
-        /control/,
-      ],
-      [
-        changed(good(), (batch) => batch.writeInt16BE(5, BatchAt.ATTRIBUTES)),
-        'UNSUPPORTED_COMPRESSION_TYPE',
-        /5/,
-      ],
-      [
-        changed(good(), (batch) => batch.writeInt32BE(7, BatchAt.LAST_OFFSET_DELTA)),
-        'INVALID_RECORD',
-        /delta 7/,
-      ],
-      [batchOf([]), 'INVALID_RECORD', /0 records/],
-      [batchAround(recordBytesOf(['a', 'b']), 3), 'INVALID_RECORD', /but has 2/],
-      [batchAround(recordBytesOf(['a']), 2000), 'INVALID_RECORD', /but has 1/],
-      [batchAround(recordBytesOf(['a']), 200_000), 'MESSAGE_TOO_LARGE', /more than 131072/],
-      [batchAround(recordBytesOf(['a']), 1, { compression: 'gzip' }), 'INVALID_RECORD', /not valid gzip/],
-      [
-        batchOf(['a', { value: 'b', timeDelta: -9 }], { baseTimeMs: TIME_MS_MIN }),
-        'INVALID_TIMESTAMP',
-        /record 1/,
-      ],
-      [batchOf(['a'], { baseTimeMs: 1000 * TEST_TIME_MS }), 'INVALID_TIMESTAMP', /milliseconds/],
-      [batchOf(['a'], { isTransactional: true }), 'INVALID_RECORD', /producer id/],
-      [batchOf(['a'], { producerId: 1, sequence: -1 }), 'INVALID_RECORD', /sequence -1/],
-      [batchOf(['x'.repeat(10_000)]), 'MESSAGE_TOO_LARGE', /batch has .* maxMessageSize/],
-      [
-        batchOf(['a', { key: Buffer.alloc(8 * MIB), value: '' }], { compression: 'gzip' }),
-        'MESSAGE_TOO_LARGE',
-        /record 1 may take/,
-      ],
-      [
-        batchAround(compressBody(Buffer.alloc(2 * MIB), 'lz4'), 1, { compression: 'lz4' }),
-        'INVALID_RECORD',
-        /length/,
-      ],
-    ]
-    for (const [batch, name, text] of cases) {
-      const [bad, other] = resultsOf(await kafka.ask(PRODUCE, produceOf('orders', [batch, good()])))
+  itInBothForms(
+    'stores batches of each compression, and a fetch inflates the bodies of RocketMQ',
+    async (t, form) => {
+      const kafka = await opened(t, { form })
+      const batches = COMPRESSIONS.map((compression) => batchOf([compression], { compression }))
+      assert.deepEqual(await sendAll(kafka, batches), [0, 1, 2, 3, 4])
+      const body = compressBody(Buffer.from('body'), 'zstd')
+      await kafka.test.send({ topic: 'orders', body, sysFlag: COMPRESSION_FLAGS.zstd })
+      const records = fetchedRecords(partitionsOf(await kafka.ask(Fetch, fetchOf('orders', [0])))[0])
       assert.deepEqual(
-        [bad?.errorCode, bad?.baseOffset, other?.errorCode],
-        [ErrorCode[name], -1, 0],
-        `${text}`,
+        records.map(({ value }) => String(value)),
+        [...COMPRESSIONS, 'body'],
       )
-      assert.match(bad?.errorMessage ?? '', text)
-    }
-    assert.deepEqual(await kafka.test.bodies('orders'), [])
-    assert.equal((await kafka.test.bodies('orders', 1)).length, 2 * cases.length)
-  })
+      const old = await kafka.ask(PRODUCE, produceOf('orders', batches.slice(4)), 6)
+      assert.equal(resultsOf(old)[0]?.errorCode, ErrorCode.UNSUPPORTED_COMPRESSION_TYPE)
+    },
+  )
+
+  itInBothForms(
+    'stores nothing of an invalid batch, and the other batches of its request',
+    async (t, form) => {
+      const kafka = await opened(t, { form, settings: { maxMessageSize: 10_000 } })
+      const good = (): Buffer => batchOf(['a', 'b'])
+      const damaged = good()
+      damaged[BatchAt.RECORDS + 6] = 0
+      const cases: [Buffer, keyof typeof ErrorCode, RegExp][] = [
+        [damaged, 'CORRUPT_MESSAGE', /CRC/],
+        [good().subarray(0, 70), 'CORRUPT_MESSAGE', /incomplete/],
+        [good().subarray(0, 5), 'CORRUPT_MESSAGE', /incomplete/],
+        [Buffer.alloc(0), 'INVALID_RECORD', /no batch/],
+        [Buffer.concat([good(), good()]), 'INVALID_RECORD', /only one batch/],
+        [changed(good(), (batch) => batch.writeInt8(1, BatchAt.MAGIC)), 'INVALID_RECORD', /format 1/],
+        [
+          changed(good(), (batch) => batch.writeInt16BE(BatchFlag.CONTROL, BatchAt.ATTRIBUTES)),
+          'INVALID_RECORD',
+          /control/,
+        ],
+        [
+          changed(good(), (batch) => batch.writeInt16BE(5, BatchAt.ATTRIBUTES)),
+          'UNSUPPORTED_COMPRESSION_TYPE',
+          /5/,
+        ],
+        [
+          changed(good(), (batch) => batch.writeInt32BE(7, BatchAt.LAST_OFFSET_DELTA)),
+          'INVALID_RECORD',
+          /delta 7/,
+        ],
+        [batchOf([]), 'INVALID_RECORD', /0 records/],
+        [batchAround(recordBytesOf(['a', 'b']), 3), 'INVALID_RECORD', /but has 2/],
+        [batchAround(recordBytesOf(['a']), 2000), 'INVALID_RECORD', /but has 1/],
+        [batchAround(recordBytesOf(['a']), 200_000), 'MESSAGE_TOO_LARGE', /more than 131072/],
+        [batchAround(recordBytesOf(['a']), 1, { compression: 'gzip' }), 'INVALID_RECORD', /not valid gzip/],
+        [
+          batchOf(['a', { value: 'b', timeDelta: -9 }], { baseTimeMs: TIME_MS_MIN }),
+          'INVALID_TIMESTAMP',
+          /record 1/,
+        ],
+        [batchOf(['a'], { baseTimeMs: 1000 * TEST_TIME_MS }), 'INVALID_TIMESTAMP', /milliseconds/],
+        [batchOf(['a'], { isTransactional: true }), 'INVALID_RECORD', /producer id/],
+        [batchOf(['a'], { producerId: 1, sequence: -1 }), 'INVALID_RECORD', /sequence -1/],
+        [batchOf(['x'.repeat(10_000)]), 'MESSAGE_TOO_LARGE', /batch has .* maxMessageSize/],
+        [
+          batchOf(['a', { key: Buffer.alloc(8 * MIB), value: '' }], { compression: 'gzip' }),
+          'MESSAGE_TOO_LARGE',
+          /record 1 may take/,
+        ],
+        [
+          batchAround(compressBody(Buffer.alloc(2 * MIB), 'lz4'), 1, { compression: 'lz4' }),
+          'INVALID_RECORD',
+          /length/,
+        ],
+      ]
+      for (const [batch, name, text] of cases) {
+        const [bad, other] = resultsOf(await kafka.ask(PRODUCE, produceOf('orders', [batch, good()])))
+        assert.deepEqual(
+          [bad?.errorCode, bad?.baseOffset, other?.errorCode],
+          [ErrorCode[name], -1, 0],
+          `${text}`,
+        )
+        assert.match(bad?.errorMessage ?? '', text)
+      }
+      assert.deepEqual(await kafka.test.bodies('orders'), [])
+      assert.equal((await kafka.test.bodies('orders', 1)).length, 2 * cases.length)
+    },
+  )
 
   it('refuses a batch that does not fit into a file of the log, so that the client splits it', async (t) => {
     const kafka = await opened(t, { store: { commitLogFileBytes: 4096 } })
@@ -213,8 +222,8 @@ describe('Produce', () => {
     assert.deepEqual(codes, [0, ErrorCode.TOPIC_AUTHORIZATION_FAILED, ErrorCode.TOPIC_AUTHORIZATION_FAILED])
   })
 
-  it('follows the settings of the topic', async (t) => {
-    const kafka = await opened(t)
+  itInBothForms('follows the settings of the topic', async (t, form) => {
+    const kafka = await opened(t, { form })
     const configs = {
       'cleanup.policy': 'compact',
       'max.message.bytes': '200',
@@ -260,8 +269,8 @@ describe('Produce of an idempotent producer', () => {
   const batchAt = (sequence: number, count = 2, epoch = 1): Buffer =>
     batchOf(numbered(count), { producerId: 7, epoch, sequence })
 
-  it('stores each batch once, in the order of the sequences', async (t) => {
-    const kafka = await opened(t)
+  itInBothForms('stores each batch once, in the order of the sequences', async (t, form) => {
+    const kafka = await opened(t, { form })
     const batches = [
       batchAt(0),
       batchAt(2),
@@ -276,8 +285,8 @@ describe('Produce of an idempotent producer', () => {
     assert.deepEqual(await sendAll(kafka, batches), [0, 2, 0, ...refused, 4, 4, 1504])
   })
 
-  it('lets no batch overtake a first one that was refused', async (t) => {
-    const kafka = await opened(t)
+  itInBothForms('lets no batch overtake a first one that was refused', async (t, form) => {
+    const kafka = await opened(t, { form })
     const { store } = kafka.test.broker
     t.mock.method(store, 'reserve').mock.mockImplementationOnce(() => {
       throw new MqError('busy', 'the disk is too slow')
@@ -315,8 +324,8 @@ describe('Produce of an idempotent producer', () => {
     assert.deepEqual(await sendAll(kafka, [batchAt(0, 30), batchAt(30, 30), batchAt(60)]), [0, 30, 60])
   })
 
-  it('answers a duplicate only when the original is confirmed', async (t) => {
-    const kafka = await opened(t)
+  itInBothForms('answers a duplicate only when the original is confirmed', async (t, form) => {
+    const kafka = await opened(t, { form })
     const { store } = kafka.test.broker
     store.copyRule = { waits: true, stored: () => undefined }
     const other = await kafka.connect()
@@ -338,26 +347,29 @@ describe('Produce of an idempotent producer', () => {
     )
   })
 
-  it('stores no new batch with acks=all while slaves are missing, and answers a duplicate as before', async (t) => {
-    const kafka = await opened(t)
-    const { store } = kafka.test.broker
-    const stored = (end: number): void => store.confirmUncopied(end)
-    store.copyRule = { waits: true, stored, copiedEnd: () => 0 }
-    const uncopied = -ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND
-    assert.equal((await send(kafka, batchAt(0), { timeoutMs: 100 })).errorCode, -uncopied)
-    store.copyRule = { ...store.copyRule, lacksSlaves: true }
-    const fresh = [batchAt(2), batchOf(['small']), batchOf(numbered(1500))]
-    assert.deepEqual(await sendAll(kafka, [batchAt(0), ...fresh]), [
-      uncopied,
-      ...fresh.map(() => -ErrorCode.NOT_ENOUGH_REPLICAS),
-    ])
-    assert.equal((await send(kafka, batchOf(['alone']), { acks: 1 })).baseOffset, 2)
-    store.copyRule = undefined
-    assert.deepEqual(await sendAll(kafka, [batchAt(0), batchAt(2)]), [0, 3])
-    assert.deepEqual(await kafka.test.bodies('orders'), ['0', '1', 'alone', '0', '1'])
-  })
+  itInBothForms(
+    'stores no new batch with acks=all while slaves are missing, and answers a duplicate as before',
+    async (t, form) => {
+      const kafka = await opened(t, { form })
+      const { store } = kafka.test.broker
+      const stored = (end: number): void => store.confirmUncopied(end)
+      store.copyRule = { waits: true, stored, copiedEnd: () => 0 }
+      const uncopied = -ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND
+      assert.equal((await send(kafka, batchAt(0), { timeoutMs: 100 })).errorCode, -uncopied)
+      store.copyRule = { ...store.copyRule, lacksSlaves: true }
+      const fresh = [batchAt(2), batchOf(['small']), batchOf(numbered(1500))]
+      assert.deepEqual(await sendAll(kafka, [batchAt(0), ...fresh]), [
+        uncopied,
+        ...fresh.map(() => -ErrorCode.NOT_ENOUGH_REPLICAS),
+      ])
+      assert.equal((await send(kafka, batchOf(['alone']), { acks: 1 })).baseOffset, 2)
+      store.copyRule = undefined
+      assert.deepEqual(await sendAll(kafka, [batchAt(0), batchAt(2)]), [0, 3])
+      assert.deepEqual(await kafka.test.bodies('orders'), ['0', '1', 'alone', '0', '1'])
+    },
+  )
 
-  it('completes a batch of which a crash has kept the beginning [sweep]', async (t) => {
+  itInBothForms('completes a batch of which a crash has kept the beginning [sweep]', async (t, form) => {
     for (const count of [5, 1500]) {
       const first = await opened(t)
       await send(first, batchAt(0, count))
@@ -369,7 +381,7 @@ describe('Produce of an idempotent producer', () => {
       const host = testHost()
       host.disk.mkdirSync('/store/commitlog')
       host.disk.openSync(path, 'create').writeSync([log], 0)
-      const kafka = await opened(t, { host, store: { acceptsLostLog: true } })
+      const kafka = await opened(t, { form, host, store: { acceptsLostLog: true } })
       assert.deepEqual(await kafka.test.bodies('orders'), numbered(3))
       assert.deepEqual(await sendAll(kafka, [batchAt(0, count), batchAt(0, count), batchAt(count, 1)]), [
         0,
@@ -426,8 +438,8 @@ describe('Produce with large batches', () => {
 })
 
 describe('Produce under a quota', () => {
-  it('tells the client to pause, and holds back one that does not', async (t) => {
-    const kafka = await opened(t)
+  itInBothForms('tells the client to pause, and holds back one that does not', async (t, form) => {
+    const kafka = await opened(t, { form })
     const { broker, clock } = kafka.test
     broker.quotas.setRules('send topic:orders 100/s')
     const beganMs = clock.monoMs()

@@ -10,6 +10,7 @@ import type { Draft } from '../codec/schema.ts'
 import { KafkaGateway } from '../kafka-gateway.ts'
 import type { KafkaCluster, KafkaSettings } from '../kafka-parts.ts'
 import { kafkaState } from '../state/kafka-state.ts'
+import type { BatchForm } from './both-forms.ts'
 import { TestKafkaClient } from './test-client.ts'
 import { TestServerAdmin } from './test-server-admin.ts'
 
@@ -18,11 +19,6 @@ const ADDRESS = { host: '10.0.0.1', port: 9092 }
 /** Virtual milliseconds after which `until` fails. */
 const WAIT_MS_MAX = 20_000
 
-/** How a topic can store batches. */
-export const FORMS = ['single', 'whole'] as const
-
-export type StoredForm = (typeof FORMS)[number]
-
 type Changeable<Value> = { -readonly [Name in keyof Value]: Value[Name] }
 
 interface Options
@@ -30,7 +26,7 @@ interface Options
     Partial<Pick<AccessParts, 'authority' | 'barrier'>> {
   readonly memoryBytesMax?: number
   /** Of all topics. Default: whole in those that the client creates. */
-  readonly form?: StoredForm
+  readonly form?: BatchForm
 }
 
 /** The Kafka gateway of a test broker with one client, on a simulated network and in virtual time. */
@@ -41,7 +37,7 @@ export class TestKafka {
   readonly budget: ConnectionBudget
   readonly settings: Changeable<KafkaSettings> = {
     kafkaMinInsyncReplicas: 1,
-    kafkaWholeBatches: 'NONE',
+    kafkaWholeBatches: 'NEW',
     kafkaKeyIndex: true,
     kafkaNumPartitions: 1,
     kafkaTransactionTimeoutMsMax: 900_000,
@@ -63,7 +59,7 @@ export class TestKafka {
   #closing: Promise<void> | undefined
 
   private constructor({ authority, barrier, form, memoryBytesMax, ...options }: Options) {
-    if (form) this.settings.kafkaWholeBatches = form === 'whole' ? 'ALL' : 'NONE'
+    if (form) this.useForm(form)
     this.test = BrokerFixture.open({ ...options, features: [kafkaState] })
     const { broker, clock, turn } = this.test
     this.budget = new ConnectionBudget(clock, {
@@ -96,6 +92,10 @@ export class TestKafka {
   /** The first client. */
   get client(): TestKafkaClient {
     return this.#clients[0] as TestKafkaClient
+  }
+
+  useForm(form: BatchForm): void {
+    this.settings.kafkaWholeBatches = form === 'whole' ? 'ALL' : 'NONE'
   }
 
   async connect(): Promise<TestKafkaClient> {

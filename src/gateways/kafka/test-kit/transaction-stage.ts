@@ -17,7 +17,10 @@ const { NONE } = ErrorCode
 
 type Flush = 'ASYNC_FLUSH' | 'SYNC_FLUSH'
 
-/** A broker with the topics `in` (10 messages) and `out` (2 partitions), which can crash. */
+/**
+ * A broker with the topics `in` (10 messages) and `out` (2 partitions), which can crash. It begins with whole batches,
+ * and each restart changes the form, so that transactions have records of both.
+ */
 export class Stage {
   disk: FaultyDisk
   /** Versions of calls, by name. Default: the newest. */
@@ -65,7 +68,8 @@ export class Stage {
   }
 
   async start(authority?: Authority): Promise<void> {
-    this.#kafka = await TestKafka.open({ after: () => undefined }, { ...this.options, authority })
+    const form = this.#kafka?.settings.kafkaWholeBatches === 'ALL' ? 'single' : 'whole'
+    this.#kafka = await TestKafka.open({ after: () => undefined }, { ...this.options, authority, form })
   }
 
   crash(how: 'kill' | 'lost'): void {

@@ -11,6 +11,7 @@ import { JoinGroup, LeaveGroup, SyncGroup } from '../groups/member-calls.ts'
 import { SaslAuthenticate, SaslHandshake } from '../sasl/sasl-api.ts'
 import { kafkaState } from '../state/kafka-state.ts'
 import { EPOCH_MAX } from '../state/transaction-state.ts'
+import { itInBothForms } from '../test-kit/both-forms.ts'
 import { fetchOf, partitionsOf } from '../test-kit/test-fetches.ts'
 import { TestProducer } from '../test-kit/test-transactions.ts'
 import { commit, fill, Stage } from '../test-kit/transaction-stage.ts'
@@ -69,8 +70,9 @@ describe('Kafka transactions', () => {
       await stage.expect([], -1)
     })
 
-  it('show records and offsets at a commit, and never after an abort', async (t) => {
+  itInBothForms('show records and offsets at a commit, and never after an abort', async (t, form) => {
     const stage = await Stage.open(t)
+    stage.kafka.useForm(form)
     const producer = await stage.producer()
     await fill(producer, 'a', 3)
     assert.deepEqual(await stage.read(), { values: [[], []], isOpen: true })
@@ -301,8 +303,9 @@ describe('Kafka transactions after a crash', () => {
     ['kill', 'ASYNC_FLUSH'],
     ['lost', 'SYNC_FLUSH'],
   ] as const)
-    it(`go on if nothing acknowledged is lost: ${how}, ${flush}`, async (t) => {
+    itInBothForms(`go on if nothing acknowledged is lost: ${how}, ${flush}`, async (t, form) => {
       const stage = await Stage.open(t, flush)
+      stage.kafka.useForm(form)
       const producer = await stage.producer()
       await commit(producer, 'a', 3)
       await fill(producer, 'b', 5)
@@ -329,25 +332,29 @@ describe('Kafka transactions after a crash', () => {
     )
   })
 
-  it('are complete or absent wherever a kill cuts the write of a commit [sweep]', async (t) => {
-    const results = new Set<number>()
-    for (const share of [0.2, 0.55, 0.7, 0.85, 1]) {
-      const stage = await Stage.open(t)
-      const producer = await stage.producer()
-      await fill(producer, 'a', 3)
-      stage.disk.crashAt(stage.disk.opCount, share)
-      const { client, test } = stage.kafka
-      client.tell(EndTxn, { ...producer, isCommit: true })
-      // what the dead process still tries fails
-      await Promise.allSettled([test.clock.advanceUntil(() => stage.disk.hasCrashed, 1000)])
-      await stage.restart('kill')
-      const { values } = await stage.read()
-      const count = values[0]?.length ?? 0
-      results.add(count)
-      await stage.expect(count > 0 ? ['a'] : [], count > 0 ? 3 : -1)
-    }
-    assert.equal(results.size, 2)
-  })
+  itInBothForms(
+    'are complete or absent wherever a kill cuts the write of a commit [sweep]',
+    async (t, form) => {
+      const results = new Set<number>()
+      for (const share of [0.2, 0.55, 0.7, 0.85, 1]) {
+        const stage = await Stage.open(t)
+        stage.kafka.useForm(form)
+        const producer = await stage.producer()
+        await fill(producer, 'a', 3)
+        stage.disk.crashAt(stage.disk.opCount, share)
+        const { client, test } = stage.kafka
+        client.tell(EndTxn, { ...producer, isCommit: true })
+        // what the dead process still tries fails
+        await Promise.allSettled([test.clock.advanceUntil(() => stage.disk.hasCrashed, 1000)])
+        await stage.restart('kill')
+        const { values } = await stage.read()
+        const count = values[0]?.length ?? 0
+        results.add(count)
+        await stage.expect(count > 0 ? ['a'] : [], count > 0 ? 3 : -1)
+      }
+      assert.equal(results.size, 2)
+    },
+  )
 
   it('show no early end to a consumer while the broker replays their marks', async (t) => {
     const stage = await Stage.open(t)
