@@ -4,7 +4,6 @@ import { kafkaDialect } from './dialect.ts'
 import { KafkaService } from './service.ts'
 import { kafkaState } from './state/kafka-state.ts'
 import { ID_EXPIRATION_MS } from './state/producer-transactions.ts'
-import { WHOLE_BATCH_TOPICS } from './state/topic-forms.ts'
 
 const settings = {
   advertisedKafkaAddress: dialedAddress(
@@ -76,7 +75,7 @@ const settings = {
   kafkaWholeBatches: dynamic(
     word(
       'NEW',
-      WHOLE_BATCH_TOPICS,
+      ['NEW', 'ALL', 'NONE'],
       'which topics without ternmq.whole.batches store Kafka batches as they came. NEW: those that Kafka clients create at feature level 5',
     ),
   ),

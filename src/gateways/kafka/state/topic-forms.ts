@@ -3,12 +3,10 @@ import { KeyedTable } from '../../../broker/metadata/keyed-table.ts'
 import { jsonEntries } from '../../../broker/metadata/table-codec.ts'
 import { WHOLE_BATCHES } from '../../../protocol/batch/stored-batch.ts'
 
-/** `NEW`: the topics that Kafka clients have created since their group has the feature level. */
-export const WHOLE_BATCH_TOPICS = ['NEW', 'ALL', 'NONE'] as const
-
 /** The defaults of a broker for the form of its topics. */
 export interface FormSettings {
-  readonly kafkaWholeBatches: (typeof WHOLE_BATCH_TOPICS)[number]
+  /** `NEW`: the topics that Kafka clients have created since their group has the feature level. */
+  readonly kafkaWholeBatches: 'NEW' | 'ALL' | 'NONE'
   readonly kafkaKeyIndex: boolean
 }
 
