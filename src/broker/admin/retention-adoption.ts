@@ -75,7 +75,7 @@ export class RetentionAdoption {
 
   /** Resolves when the level can rise. Else a crash could leave the level with the shorter one of two stored times. */
   async adoptAll(): Promise<void> {
-    const { host, replication, topicRetention } = this.#broker
+    const { host, keeper, topicRetention } = this.#broker
     const topics = await this.#topics()
     if (topics.length === 0) return
     for (const topic of topics) {
@@ -85,9 +85,8 @@ export class RetentionAdoption {
       topicRetention.adopt(topic)
       host.log.info({ topic, settings }, 'the retention of a topic now applies to all protocols')
     }
-    await this.#slices.pause()
-    await replication?.committed?.()
-    await this.#step()
+    if (!(await keeper.whenSettled()))
+      throw new MqError('busy', 'the adopted retention settings are not durable yet; repeat the command')
   }
 
   async #topics(): Promise<string[]> {

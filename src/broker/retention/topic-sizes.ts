@@ -57,12 +57,15 @@ export class TopicSizes {
   async ofQueue(queue: ConsumeQueue): Promise<Size> {
     const { start } = this.#parts.views.of(queue, 'all')
     const { logFrom, older } = this.#placesOf(queue, start)
-    let liveBytes = await this.#live.between(queue, logFrom, queue.maxOffset)
-    let deadBytes = await this.#dead.between(queue, queue.logStart, logFrom)
+    const [live, dead, { logStart, maxOffset }] = [this.#live, this.#dead, queue]
+    let liveBytes =
+      live.remembered(queue, logFrom, maxOffset) ?? (await live.between(queue, logFrom, maxOffset))
+    let deadBytes =
+      dead.remembered(queue, logStart, logFrom) ?? (await dead.between(queue, logStart, logFrom))
     for (const { bytes, end, from } of older) {
-      const dead = start <= from ? 0 : Math.round(bytes * Math.min((start - from) / (end - from), 1))
-      deadBytes += dead
-      liveBytes += bytes - dead
+      const deleted = start <= from ? 0 : Math.round(bytes * Math.min((start - from) / (end - from), 1))
+      deadBytes += deleted
+      liveBytes += bytes - deleted
     }
     return { liveBytes, deadBytes }
   }
@@ -73,7 +76,8 @@ export class TopicSizes {
     const topic = store.topic(name)
     const size = { liveBytes: 0, deadBytes: 0 }
     for (const queueId of orIfUnreadable([], () => this.#idsOf(topic))) {
-      await this.#step()
+      if (this.#slices.isDue()) await this.#slices.pause()
+      if (!store.isOpen) throw shuttingDown()
       if (topic.isForgotten) break
       const queue = orIfUnreadable(undefined, () => store.queues.queue(topic, queueId))
       if (!queue?.maxOffset) continue

@@ -6,8 +6,7 @@ import { AwaitsRepair } from '../commit-log/log-damage.ts'
 import type { LogHoles } from '../commit-log/log-holes.ts'
 import type { LogReader } from '../commit-log/log-reader.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
-import { plainCount } from '../consume-queue/entry-slots.ts'
-import { CQ_ENTRY_BYTES, endOf, entryAt, FILLER_SIZE, type QueueEntry } from '../consume-queue/queue-entry.ts'
+import { CQ_ENTRY_BYTES, type QueueEntry } from '../consume-queue/queue-entry.ts'
 import type { QuickReads } from '../files/quick-reads.ts'
 import type { MessageLookup } from './message-lookup.ts'
 import { HEAD_BYTES, type RecordLookup, storedMsIn } from './record-lookup.ts'
@@ -53,31 +52,6 @@ export class AsyncLookup {
       this.#read(queue.files, at, CQ_ENTRY_BYTES, Math.max(queue.lastRecordAt, 0)),
     )
     return found ?? queue.logEntry(queueOffset)
-  }
-
-  /** Sums the sizes of a few hundred messages of a queue, with equal shares of a batch. It reads only entries. */
-  async recordBytes(queue: ConsumeQueue, { count, from }: { from: number; count: number }): Promise<number> {
-    const flushedBytes = Math.min(count, queue.tail.from - from) * CQ_ENTRY_BYTES
-    const block =
-      flushedBytes > 0
-        ? await this.#read(queue.files, from * CQ_ENTRY_BYTES, flushedBytes, Math.max(queue.lastRecordAt, 0))
-        : undefined
-    const plainEnd = from + (block ? plainCount(block, 0, block.length) : 0)
-    let [sum, offset] = [0, from]
-    for (; block && offset < plainEnd; offset++) {
-      const { bytes } = entryAt(block, (offset - from) * CQ_ENTRY_BYTES)
-      if (bytes <= 0) break
-      if (bytes !== FILLER_SIZE) sum += bytes
-    }
-    // there is no block if the entries are in two files
-    while (offset < from + count) {
-      const found = offset >= queue.tail.from ? queue.logEntry(offset) : await this.#logEntry(queue, offset)
-      const end = found ? Math.min(endOf(found), from + count) : offset + 1
-      if (found && found.bytes !== FILLER_SIZE)
-        sum += Math.round((found.bytes * (end - offset)) / found.count)
-      offset = end
-    }
-    return sum
   }
 
   /** Store time of the record at this offset of the log; undefined when the log does not have it. */

@@ -38,10 +38,7 @@ export class QueueBytes {
 
   /** The bytes of a range. A long one that is new is estimated from samples, and becomes exact with further calls. */
   async between(queue: ConsumeQueue, from: number, end: number): Promise<number> {
-    if (from >= end) {
-      this.#known.delete(queue)
-      return 0
-    }
+    if (from >= end) return 0
     const pieces = this.#piecesFrom(queue, from)
     const [first, last] = [indexOf(from), indexOf(end - 1)]
     const stride = Math.max(Math.ceil((last - first - pieces.size) / SAMPLES), 1)
@@ -58,6 +55,13 @@ export class QueueBytes {
       bytes += piece.bytes
     }
     return bytes
+  }
+
+  /** The result of `between` for a short range that it has measured before. Else undefined. */
+  remembered(queue: ConsumeQueue, from: number, end: number): number | undefined {
+    if (from >= end) return 0
+    const piece = this.#known.get(queue)?.get(indexOf(from))
+    return piece?.from === from && piece.end === end ? piece.bytes : undefined
   }
 
   /** Finds the fewest newest records that have `bytesMin`, or else all from an offset on. It estimates nothing. */
