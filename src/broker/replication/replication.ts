@@ -34,6 +34,6 @@ export interface Replication {
   committed?(): Promise<void>
   /** Called when the leader of a Raft group could not do what it has told the group. It starts again. */
   failed?(error: unknown): void
-  /** Start of the log of the present or last master; 0 if it is unknown. Only for slaves. */
+  /** `MessageStore.expiredEnd` of the present or last master; 0 if it is unknown. Only for slaves. */
   masterLogStart?(): Promise<number>
 }

@@ -11,7 +11,7 @@ interface Parts {
   readonly note: GroupNote
   /** Whether the slave rather stops copying than deletes what its master has. */
   readonly isStrict: boolean
-  /** Returns the last known start of the master's log. Never rejects. */
+  /** Returns the last known `expiredEnd` of the master. Never rejects. */
   readonly masterLogStart: () => Promise<number>
 }
 
@@ -39,15 +39,15 @@ export class EarlyDeletion {
 
   /** What this slave lacks; undefined if nothing. */
   get problem(): string | undefined {
-    const { minOffset } = this.#parts.store.log
-    const bytes = minOffset - (this.#keptFrom ?? minOffset)
+    const { expiredEnd } = this.#parts.store
+    const bytes = expiredEnd - (this.#keptFrom ?? expiredEnd)
     if (bytes <= 0) return undefined
     return `its disk was full, so it has deleted the oldest ${bytes} bytes of messages before its master. Give it more space. It is complete when the master has deleted them too, or after a start with an empty folder`
   }
 
   /** See `CopyRule.forcibleEnd`. */
   forcibleEnd(): number {
-    const keptFrom = this.#keptFrom ?? this.#parts.store.log.minOffset
+    const keptFrom = this.#keptFrom ?? this.#parts.store.expiredEnd
     this.#save(keptFrom)
     this.#arm()
     return this.#parts.isStrict ? keptFrom : Number.POSITIVE_INFINITY
@@ -63,7 +63,7 @@ export class EarlyDeletion {
     const keptFrom = Math.max(await masterLogStart(), this.#keptFrom ?? 0)
     this.#timer = undefined
     if (this.#isStopped) return
-    const isOver = keptFrom >= store.log.minOffset && !store.needsSpace
+    const isOver = keptFrom >= store.expiredEnd && !store.needsSpace
     this.#save(isOver ? undefined : keptFrom)
     if (!isOver) this.#arm()
   }

@@ -11,10 +11,12 @@ import type { ReplicationParts } from './replication-parts.ts'
 export class JoiningSlaves {
   readonly #parts: ReplicationParts
   readonly #master: HaMaster
+  readonly #lacksSegments: (slave: string) => boolean
   /** End of the log when the last of them connected. */
   #goal = 0
 
-  constructor(parts: ReplicationParts, master: HaMaster) {
+  constructor(parts: ReplicationParts, master: HaMaster, lacksSegments: (slave: string) => boolean) {
+    this.#lacksSegments = lacksSegments
     this.#parts = parts
     this.#master = master
   }
@@ -31,9 +33,18 @@ export class JoiningSlaves {
   /** Called for each report of a slave. */
   copied(): void {
     const { note, store } = this.#parts
-    if (note.joining.length === 0 || store.damage.isWaiting || store.damage.isEndOpen) return
+    if (
+      note.joining.length === 0 ||
+      store.damage.isWaiting ||
+      store.damage.isEndOpen ||
+      store.segments.damage.isWaiting
+    )
+      return
     const done = this.#master.slaves.filter(({ ackedEnd }) => ackedEnd >= this.#goal)
-    const left = note.joining.filter(({ address }) => !done.some(({ member }) => member?.address === address))
+    const left = note.joining.filter(
+      ({ address }) =>
+        this.#lacksSegments(address) || !done.some(({ member }) => member?.address === address),
+    )
     if (left.length < note.joining.length) this.#save(left)
   }
 

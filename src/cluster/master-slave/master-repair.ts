@@ -2,8 +2,9 @@ import { Scope } from '../../base/scope.ts'
 import { takesCalls } from '../../replication/calls/replica-calls.ts'
 import { type Epochs, lastWritten } from '../../replication/epochs.ts'
 import type { HaMaster } from '../../replication/master/ha-master.ts'
-import { awaiting, LogRepairer } from '../../replication/repair/log-repairer.ts'
+import { LogRepairer } from '../../replication/repair/log-repairer.ts'
 import { RangeService } from '../../replication/repair/range-service.ts'
+import { awaiting } from '../../replication/segments/repair-parts.ts'
 import type { SlaveHello } from '../../replication/stream/handshake.ts'
 import { JoiningSlaves } from './joining-slaves.ts'
 import type { ReplicationParts } from './replication-parts.ts'
@@ -15,10 +16,10 @@ const CONNECT_MS_MAX = 6000
 
 /** Lets a master repair its log from its slaves, and theirs from its own. */
 export class MasterRepair {
-  readonly service: RangeService
   readonly joining: JoiningSlaves
   readonly #parts: ReplicationParts
   readonly #master: HaMaster
+  readonly #service: RangeService
   readonly #repairer: LogRepairer
   readonly #scope: Scope
 
@@ -27,14 +28,21 @@ export class MasterRepair {
     const { calls } = master
     this.#parts = parts
     this.#master = master
-    this.joining = new JoiningSlaves(parts, master)
+    this.joining = new JoiningSlaves(parts, master, (slave) => this.#repairer.segments.isLacking(slave))
     this.#scope = new Scope(host.clock)
-    this.service = new RangeService({ store, calls, isMaster: true })
+    this.#service = new RangeService({ store, calls, isMaster: true })
     this.#repairer = new LogRepairer({
       ...{ host, store, calls },
+      isMaster: true,
+      isCompacted: (topic) => parts.broker.policies.of(topic).isCompacted,
       othersThan: (answered) => this.#othersThan(answered),
       waitsForAbsent: () => config.waitForAbsentReplicas,
     })
+  }
+
+  /** Whether a slave is fetching parts of the log or of segments. */
+  isLacking(slave: string): boolean {
+    return this.#service.isLacking(slave) || this.#repairer.segments.isLacking(slave)
   }
 
   start(): void {
@@ -76,7 +84,7 @@ export class MasterRepair {
     const absentFromMs = host.clock.monoMs() + CONNECT_MS_MAX
     this.#scope.every(LOOK_MS, () => {
       if (this.#master.slaves.length > 0) damage.isEndUnchecked = false
-      if (damage.isNeeded) return
+      if (damage.holdsMaster) return
       const others =
         damage.isEndInDoubt && (config.waitForAbsentReplicas || host.clock.monoMs() < absentFromMs)
           ? this.#othersThan(this.#master.calls.peers())

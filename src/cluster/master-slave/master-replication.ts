@@ -309,7 +309,7 @@ export class MasterReplication implements Replication {
       lagBytes: Math.max(store.storedEnd - ackedEnd, 0),
       // under load, the newest messages are always on their way
       ...this.#lags.of(member?.address ?? address, () => missingSinceMs(store, ackedEnd)),
-      ...(member && this.repair.service.isLacking(member.address) && { isInSync: false }),
+      ...(member && this.repair.isLacking(member.address) && { isInSync: false }),
       bytesPerSecond,
     }
   }

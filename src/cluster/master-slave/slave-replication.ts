@@ -14,6 +14,7 @@ import type { RemotingClient } from '../../remoting/remoting-client.ts'
 import type { Epochs } from '../../replication/epochs.ts'
 import { LogRepairer } from '../../replication/repair/log-repairer.ts'
 import { RangeService } from '../../replication/repair/range-service.ts'
+import { usesSegments } from '../../replication/segments/copy-start.ts'
 import { HaSlave, type MasterAddress, type MasterRequests } from '../../replication/slave/ha-slave.ts'
 import { TableRequests } from '../../replication/slave/table-requests.ts'
 import type { Refusal } from '../../replication/stream/handshake.ts'
@@ -34,6 +35,8 @@ const PAIR = 2
 interface Lines {
   readonly cluster: Cluster
   readonly namesrvAddrs: readonly string[]
+  /** Starts this slave again with an empty log. It is complete when it has reached this offset. */
+  readonly startOver: (completeAt: number) => void
 }
 
 /** Copies the log and the tables of the master. */
@@ -52,6 +55,7 @@ export class SlaveReplication implements Replication {
   /** Whether the last master that has responded was a RocketMQ broker. */
   #isMasterRocketmq: boolean | undefined
   #cluster: Cluster | undefined
+  #startOver: Lines['startOver'] | undefined
   #others: OtherSlaves | undefined
 
   readonly #openedMs: number
@@ -88,6 +92,7 @@ export class SlaveReplication implements Replication {
       requests: this.#requests,
       findMaster: () => this.#findMaster(),
       onBegun: () => this.#begun(),
+      onStartOver: () => this.#startOver?.(this.#masterLogEnd ?? parts.store.log.end),
       onCaughtUp: () => this.#caughtUp(),
       onReplicas: ({ count, replicas }) => {
         parts.note.addOthers(replicas)
@@ -148,7 +153,8 @@ export class SlaveReplication implements Replication {
   }
 
   /** Begins to copy. */
-  start({ cluster, namesrvAddrs }: Lines): void {
+  start({ cluster, namesrvAddrs, startOver }: Lines): void {
+    this.#startOver = startOver
     this.#cluster = cluster
     const { broker, host } = this.#parts
     const { advertised, brokerName } = broker.settings
@@ -349,9 +355,12 @@ export class SlaveReplication implements Replication {
   }
 
   async masterLogStart(): Promise<number> {
+    if (usesSegments(this.#parts.store)) return this.#slave.masterBounds.expiredEnd
     const address = this.isMasterUp ? this.#slave.master?.address : undefined
     try {
-      if (address !== undefined) this.#masterLogStart = await this.logStartOf(address)
+      const info = address === undefined ? undefined : await this.#runtimeInfo(address)
+      // the master can have begun to sort before the stream tells so
+      if (info && !info.has('commitLogExpiredOffset')) this.#masterLogStart = logStartIn(info)
     } catch (error) {
       this.#parts.host.log.debug({ master: address, error: messageOf(error) }, 'the master does not respond')
     }
@@ -381,12 +390,13 @@ export class SlaveReplication implements Replication {
         `the master ${address} refuses requests of this slave: ${remark ?? `code ${code}`}. If it requires authentication, set innerClientAuthenticationCredentials of this slave to a super user of the master`,
       )
     },
-    logStart: async (address) => {
-      const { body } = await this.#invoke(address, { code: RequestCode.GET_BROKER_RUNTIME_INFO })
-      // an empty log has -1
-      return Math.max(Number(decodeKvTable(body).get('commitLogMinOffset') ?? 0), 0)
-    },
+    logStart: async (address) => logStartIn(await this.#runtimeInfo(address)),
     logFileBytes: (address) => this.#group.logFileBytesAt(address),
+  }
+
+  async #runtimeInfo(address: string): Promise<ReadonlyMap<string, string>> {
+    const { body } = await this.#invoke(address, { code: RequestCode.GET_BROKER_RUNTIME_INFO })
+    return decodeKvTable(body)
   }
 
   get #group(): GroupRequests {
@@ -403,6 +413,11 @@ export class SlaveReplication implements Replication {
   }
 }
 
+function logStartIn(runtimeInfo: ReadonlyMap<string, string>): number {
+  // an empty log has -1
+  return Math.max(Number(runtimeInfo.get('commitLogMinOffset') ?? 0), 0)
+}
+
 function knownEndOf(status: Buffer): number | undefined {
   const { isEndOpen, self } = decodeReplicationStatus(status)
   return isEndOpen ? undefined : self.logEnd
@@ -410,7 +425,7 @@ function knownEndOf(status: Buffer): number | undefined {
 
 /** A slave asks only its master, which asks the other slaves for what it lacks itself. */
 function repairerOfSlave(
-  { config, host, store }: ReplicationParts,
+  { broker, config, host, store }: ReplicationParts,
   { calls }: HaSlave,
   epochs: Epochs,
 ): LogRepairer {
@@ -421,6 +436,7 @@ function repairerOfSlave(
     store.refusal === undefined ? 'its master' : `its master, but does not connect: ${store.refusal}`
   return new LogRepairer({
     ...{ host, store, calls },
+    isCompacted: (topic) => broker.policies.of(topic).isCompacted,
     othersThan: (answered) => (answered.length === 0 && store.damage.hasReplicas() ? master() : undefined),
     waitsForAbsent: () => config.waitForAbsentReplicas,
   })

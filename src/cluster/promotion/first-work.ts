@@ -26,7 +26,7 @@ export async function beginWork(
     if (isEndSettled || !isDamage || search?.ahead(Number.POSITIVE_INFINITY)) return ahead
     damage.isEndOpen = true
   }
-  if (!broker.role.isSlave && (damage.isNeeded || damage.isEndInDoubt)) return 'held'
+  if (!broker.role.isSlave && (damage.holdsMaster || damage.isEndInDoubt)) return 'held'
   await search?.takeQueueEnds(broker)
   try {
     broker.begin()

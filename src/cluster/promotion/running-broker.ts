@@ -265,7 +265,11 @@ export class RunningBroker {
     ports.opened(broker, cluster)
     this.endpoint = await ports.listen()
     await cluster.registration.announce()
-    if (replication instanceof SlaveReplication) replication.start({ cluster, namesrvAddrs })
+    const startOver = (completeAt: number): void => {
+      cut.planStartOver(completeAt)
+      restart({})
+    }
+    if (replication instanceof SlaveReplication) replication.start({ cluster, namesrvAddrs, startOver })
     if (replication instanceof MasterReplication) replication.connected({ client, namesrvAddrs })
     if (replication instanceof StandbyReplication)
       replication.start(requests, () => restart({ searches: true }))

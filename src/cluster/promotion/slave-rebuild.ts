@@ -69,7 +69,8 @@ export class SlaveRebuild {
     const { rootDir } = store.settings
     const endsAt = common !== undefined && common >= start && common > store.log.minOffset ? common : 0
     const notes: string[] = []
-    const saved = common === undefined ? undefined : cut.save(store, host, common)
+    const saved =
+      common === undefined ? undefined : cut.save(store, host, Math.max(common, store.log.minOffset))
     if (saved)
       notes.push(
         `${saved.recordCount} messages that only this slave had are in ${saved.copiedTo} now. To send them to the master, run on this machine: ternmq store restore ${rootDir} --send`,
@@ -83,9 +84,11 @@ export class SlaveRebuild {
       notes.push(
         `The master has deleted its messages before log offset ${start}. The log of this slave has some of them, and is in ${cut.expiredDir} now. Delete it when you do not need it. To send all its messages again, move its files to ${rootDir}/ternmq/cut, and run: ternmq store restore ${rootDir} --send`,
       )
+    const keepsSegments = endsAt === 0 && !store.segments.isEmpty
+    if (keepsSegments) notes.push(cut.segmentsNote)
     // an empty slave must not replace its master before it is complete again
     const completeAt = endsAt > 0 ? 0 : ((await requests.statusAt(master))?.self.logEnd ?? start + 1)
-    cut.plan({ endsAt, isKept: common === undefined, isExpired, completeAt })
+    cut.plan({ endsAt, isKept: common === undefined, isExpired, keepsSegments, completeAt })
     notes.push(
       endsAt > 0 ? `It continues at log offset ${endsAt}.` : 'It copies the whole log of the master again.',
     )

@@ -12,6 +12,7 @@ import type { Peer } from '../../replication/raft/links/peer.ts'
 import type { RaftFolder } from '../../replication/raft/log/raft-folder.ts'
 import { NO_SNAPSHOT } from '../../replication/raft/log/snapshot.ts'
 import { ticksOf } from '../../replication/raft/timing.ts'
+import { usesSegments } from '../../replication/segments/copy-start.ts'
 import { LogTruncation } from '../../store/copy/log-truncation.ts'
 import type { ClusterSettings } from '../cluster-config.ts'
 import type { NameGuard } from './identity/name-guard.ts'
@@ -130,13 +131,15 @@ export class Bootstrap {
    * Empties the closed store. It keeps its seat, because the group may need it for a majority.
    * @throws the disk's error
    */
-  empty(): void {
+  empty({ broker }: MemberBroker): void {
     const { config, folder, host } = this.#parts
     folder.forgetEntries()
-    new LogTruncation(host.disk, config.storePathRootDir).plan({ endsAt: 0, isKept: false, completeAt: 0 })
+    const cut = new LogTruncation(host.disk, config.storePathRootDir)
+    if (usesSegments(broker.store)) cut.planStartOver(0)
+    else cut.plan({ endsAt: 0, isKept: false, completeAt: 0 })
     host.log.warn(
       {},
-      'this member copies all messages of the group again, because the messages after its own have expired at the leader',
+      'this member copies all messages of the group again, because the messages after its own have left the log of the leader',
     )
   }
 

@@ -14,10 +14,12 @@ import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import { groupOf, isOfOtherGroup, type MemberReport } from '../../replication/raft/links/member-report.ts'
 import type { Peer } from '../../replication/raft/links/peer.ts'
 import { type Roster, votersOf } from '../../replication/raft/log/roster.ts'
+import { SortLimit } from '../../replication/segments/sort-limit.ts'
 import type { ClusterSettings } from '../cluster-config.ts'
 import type { ClusterNode } from '../cluster-node.ts'
 import { LagReader } from '../replicas/lag-reader.ts'
 import type { NameGuard } from './identity/name-guard.ts'
+import { LeaderExpiry } from './leader-expiry.ts'
 import type { MemberBroker } from './member-broker.ts'
 import { isRemovedStore } from './member-problem.ts'
 import { followerIdOf, raftPeersOf } from './raft-peers.ts'
@@ -43,6 +45,8 @@ interface Parts {
 export class GroupView {
   readonly #parts: Parts
   readonly #lags: LagReader
+  readonly #sortLimit: SortLimit
+  readonly #leaderExpiry = new LeaderExpiry()
   /** The highest term that this member has had. It stays while its broker starts again. */
   #term = 0
   #ledTerm = 0
@@ -51,6 +55,7 @@ export class GroupView {
 
   constructor(parts: Parts) {
     this.#parts = parts
+    this.#sortLimit = new SortLimit(parts.host.clock)
     this.#lags = new LagReader(parts.host, LAG_MS_MAX)
   }
 
@@ -120,9 +125,28 @@ export class GroupView {
     const voters = votersOf(own.roster)
     const reports = [own, ...this.#otherReports]
     const count = reports.filter(({ needsSpace, node }) => needsSpace && voters.includes(node)).length
-    return count >= majorityOf(voters.length)
-      ? Number.POSITIVE_INFINITY
-      : (this.leader?.report?.logStart ?? 0)
+    return count >= majorityOf(voters.length) ? Number.POSITIVE_INFINITY : this.leaderExpiredEnd
+  }
+
+  /** See `LeaderExpiry`. */
+  get leaderExpiredEnd(): number {
+    return this.#leaderExpiry.endFor(this.leader?.report, this.#parts.report().committed?.index ?? 0)
+  }
+
+  /** See `CopyRule`. Followers keep the log for the others too, because they may lead next. */
+  sortableEnd(isDiskFilling: boolean): number {
+    const node = this.#parts.member()?.node
+    if (!node) return 0
+    const { seats } = node.roster
+    const copying = this.#otherReports.filter(
+      (report) => !report.isFull && seats.some((seat) => seat.node === report.node),
+    )
+    // the others can lose what they have not committed, except the messages of a snapshot
+    const ends = copying.map(({ committed, isCopying, logEnd }) =>
+      isCopying ? logEnd : (committed?.logEnd ?? 0),
+    )
+    const end = this.#sortLimit.endFor(ends, new Set(seats.map(({ name }) => name)).size - 1)
+    return isDiskFilling ? node.snapshotEnd : Math.min(end, node.snapshotEnd)
   }
 
   /** Whether the leader has no seat for the store of this member, and will not give it one. */

@@ -33,6 +33,7 @@ import { type NodeEvents, type NodeParts, RaftNode } from '../../replication/raf
 import { restoreTables } from '../../replication/raft/raft-tables.ts'
 import type { LogRepairer } from '../../replication/repair/log-repairer.ts'
 import { encodeTablesSync } from '../../replication/replica-tables.ts'
+import type { CopyRule } from '../../store/append/durability.ts'
 import type { LogFollower } from '../../store/copy/log-follower.ts'
 import { LogTruncation } from '../../store/copy/log-truncation.ts'
 import { MessageStore } from '../../store/message-store.ts'
@@ -64,6 +65,7 @@ export interface MemberParts extends ProcessParts, Pick<NodeParts, 'syncTimes' |
   readonly onRefusal: () => void
   /** See `CopyRule`. */
   readonly forcibleEnd: () => number
+  readonly sortableEnd: (isDiskFilling: boolean) => number
 }
 
 /** The broker of a member of a Raft group, from one opening of its store to the next close. */
@@ -142,9 +144,28 @@ export class MemberBroker {
       meshTransport(parts.peers, () => (this.divergence ? '' : this.#groupId)),
     )
     broker.replication = parts.replication
-    const voterCount = (): number => (this.node ? votersOf(this.node.roster).length : 1)
     store.scrubber.add(fileScrub(host, store.settings.rootDir, setup.files))
-    store.copyRule = {
+    store.copyRule = this.#copyRule(parts)
+    this.#repairer = repairerOfMember({
+      ...{ host, store, config: config.values, calls: this.calls, fitness: this.fitness, peers: parts.peers },
+      node: () => this.node,
+      isCompacted: (topic) => broker.policies.of(topic).isCompacted,
+      isDiverged: () => this.divergence !== undefined,
+      isInGroup: () => this.#groupId !== '',
+    })
+    this.#derived = new DerivedFiles(host, config.values.storePathRootDir, parts.setup.files)
+    this.#follower = store.followLog()
+    this.fitness.add(parts.handicap)
+    this.fitness.add(() => (this.#follower.refusal === undefined ? undefined : fullDisk(broker)))
+    this.#tables = new MemberTables(broker, users, config)
+    const { direct, membership, signer } = parts
+    const registration = { ...setup.registration(broker), group: parts.group }
+    this.cluster = new Cluster(broker, { turn, signer, direct, registration, membership })
+  }
+
+  #copyRule(parts: MemberParts): CopyRule {
+    const voterCount = (): number => (this.node ? votersOf(this.node.roster).length : 1)
+    return {
       get copiesNeeded() {
         return majorityOf(voterCount())
       },
@@ -157,21 +178,9 @@ export class MemberBroker {
       refuses: parts.onRefusal,
       keepConfirmed: () => this.node?.keepApplied(),
       forcibleEnd: parts.forcibleEnd,
+      sortableEnd: parts.sortableEnd,
+      whenCommitted: async () => (await this.node?.commitTables()) ?? false,
     }
-    this.#repairer = repairerOfMember({
-      ...{ host, store, config: config.values, calls: this.calls, fitness: this.fitness, peers: parts.peers },
-      node: () => this.node,
-      isDiverged: () => this.divergence !== undefined,
-      isInGroup: () => this.#groupId !== '',
-    })
-    this.#derived = new DerivedFiles(host, config.values.storePathRootDir, parts.setup.files)
-    this.#follower = store.followLog()
-    this.fitness.add(parts.handicap)
-    this.fitness.add(() => (this.#follower.refusal === undefined ? undefined : fullDisk(broker)))
-    this.#tables = new MemberTables(broker, users, config)
-    const { direct, membership, signer } = parts
-    const registration = { ...setup.registration(broker), group: parts.group }
-    this.cluster = new Cluster(broker, { turn, signer, direct, registration, membership })
   }
 
   /** See `GuardedStore`. */

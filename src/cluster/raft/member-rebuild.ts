@@ -40,13 +40,16 @@ export function planRebuild(parts: Parts, divergence: Divergence | undefined, ha
     )
   const { logOffset, savedTo } = save(parts, divergence)
   const endsAt = logOffset > store.log.minOffset ? logOffset : 0
-  new LogTruncation(host.disk, rootDir).plan({ endsAt, isKept: false, completeAt: 0 })
+  const keepsSegments = endsAt === 0 && !store.segments.isEmpty
+  const cut = new LogTruncation(host.disk, rootDir)
+  cut.plan({ endsAt, isKept: false, keepsSegments, completeAt: 0 })
   folder.markDamaged('its Raft log was given up for a rebuild')
   const next = endsAt > 0 ? `It continues at log offset ${endsAt}.` : 'It copies the whole log again.'
-  if (savedTo === undefined) return [next]
+  const notes = keepsSegments ? [cut.segmentsNote, next] : [next]
+  if (savedTo === undefined) return notes
   return [
     `Its messages from log offset ${logOffset} on are in ${savedTo}. To send them to the leader, run on this machine: ternmq store restore ${rootDir} --send`,
-    next,
+    ...notes,
   ]
 }
 

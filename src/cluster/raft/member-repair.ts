@@ -22,6 +22,7 @@ interface Parts {
   readonly node: () => RaftNode | undefined
   readonly isDiverged: () => boolean
   readonly isInGroup: () => boolean
+  readonly isCompacted: (topic: string) => boolean
 }
 
 /** Lets a member repair its log from the others, and theirs from its own. Called before its store opens. */
@@ -36,7 +37,10 @@ export function repairerOfMember(parts: Parts): LogRepairer {
   }
   damage.hasReplicas = () => isInGroup() && others().length > 0
   fitness.add(() => {
-    const isPatient = node()?.leadership && !damage.isNeeded && damage.waitingMs < LEADER_PATIENCE_MS
+    const isPatient =
+      node()?.leadership &&
+      !damage.holdsMaster &&
+      Math.max(damage.waitingMs, repairer.segments.waitingMs) < LEADER_PATIENCE_MS
     const text = isPatient ? undefined : damage.problem
     return text === undefined ? undefined : { kind: 'incomplete', text }
   })
@@ -45,12 +49,13 @@ export function repairerOfMember(parts: Parts): LogRepairer {
     const report = peers.get(name)?.report
     return report?.standing === 'new' && report.logEnd === 0
   }
-  return new LogRepairer({
-    ...{ host, store, calls },
+  const repairer = new LogRepairer({
+    ...{ host, store, calls, isCompacted: parts.isCompacted },
     othersThan: (answered) =>
       others()
         .filter((name) => !answered.includes(name) && !isEmpty(name))
         .join(' or ') || undefined,
     waitsForAbsent: () => config.waitForAbsentReplicas,
   })
+  return repairer
 }

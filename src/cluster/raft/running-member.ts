@@ -15,6 +15,7 @@ import type { Peer } from '../../replication/raft/links/peer.ts'
 import { RaftFolder } from '../../replication/raft/log/raft-folder.ts'
 import type { RaftNode } from '../../replication/raft/raft-node.ts'
 import { TICK_MS, Timing } from '../../replication/raft/timing.ts'
+import { usesSegments } from '../../replication/segments/copy-start.ts'
 import { AwaitsRepair } from '../../store/commit-log/log-damage.ts'
 import type { ClientPorts } from '../client-ports.ts'
 import type { Cluster, Membership } from '../cluster.ts'
@@ -178,7 +179,7 @@ export class RunningMember {
     const { config, ports, processId } = this.#parts
     const member = this.#member
     const node = member?.node?.report ?? NO_NODE
-    const log = member?.broker.store.log
+    const store = member?.broker.store
     const standing = standingOf(member)
     const isRemoved = standing === 'running' && this.#view.isRemoved(node)
     return {
@@ -201,8 +202,9 @@ export class RunningMember {
       features: member?.broker.store.features.state ?? this.#features,
       isDiverged: member?.divergence !== undefined,
       hasTables: member?.broker.topics.isFound ?? false,
-      logStart: log?.minOffset ?? 0,
-      logEnd: log?.end ?? 0,
+      logStart: store?.log.minOffset ?? 0,
+      expiredEnd: store && usesSegments(store) ? store.expiredEnd : undefined,
+      logEnd: store?.log.end ?? 0,
       electionAgesMs: this.#view.electionAgesMs,
       servedMs: Math.round(this.#parts.host.clock.monoMs() - this.#servesSinceMs),
     }
@@ -310,7 +312,7 @@ export class RunningMember {
     const member = this.#member
     if (!member) return
     if (ending.kind === 'outdated') this.#restart(member, () => undefined, 0)
-    else if (ending.kind === 'tooFarBehind') this.#restart(member, () => this.#bootstrap.empty(), 0)
+    else if (ending.kind === 'tooFarBehind') this.#restart(member, () => this.#bootstrap.empty(member), 0)
     else if (ending.kind === 'diverged') this.#restart(member, () => this.#folder.markDiverged(ending), 0)
     else if (ending.error instanceof AwaitsRepair) {
       member.broker.store.damage.need()
@@ -368,6 +370,7 @@ export class RunningMember {
       // after the present call of the store, and before the next request
       onRefusal: () => void Promise.resolve().then(this.#considerHandOver),
       forcibleEnd: () => this.#view.forcibleEnd,
+      sortableEnd: (isDiskFilling) => this.#view.sortableEnd(isDiskFilling),
       events: {
         serve: () => this.#serve(),
         changed: () => this.#changed(),
@@ -413,7 +416,7 @@ export class RunningMember {
       },
       committed: () => new Promise((resolve) => node()?.whenCommitted(resolve)),
       failed: (error) => node()?.failed(error),
-      masterLogStart: async () => view.leader?.report?.logStart ?? 0,
+      masterLogStart: async () => view.leaderExpiredEnd,
     }
   }
 

@@ -2,6 +2,7 @@ import { changedBytes } from '../../store/checksums/changed-byte.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { takesCalls } from '../calls/replica-calls.ts'
 import { commonEnd, type Epoch, lastWritten } from '../epochs.ts'
+import { usesSegments } from '../segments/copy-start.ts'
 import type { Member, Refusal, SlaveHello } from '../stream/handshake.ts'
 import { crcOfRecord } from '../stream/record-mark.ts'
 
@@ -85,13 +86,21 @@ function delayOf(hello: SlaveHello, { epochs, store }: Own): Refusal | undefined
   const { end } = hello
   const { log, storedEnd } = store
   if (end >= log.minOffset) return undefined
+  // the last message of the slave is no longer here: only epochs can show that it was
+  const same = commonEnd(hello, { epochs, end: storedEnd })
+  if (same !== undefined && usesSegments(store)) {
+    const mayStartOver = store.damage.problem === undefined
+    const reason =
+      `it is too far behind: it ends at ${end}, and the master's log begins at ${log.minOffset}. ` +
+      `It copies all messages again${mayStartOver ? '' : ' when the master has been repaired'}`
+    return { reason, isDiverged: false, commonEnd: same, mayStartOver }
+  }
   return {
     reason:
       `it is too far behind: it ends at ${end}, and the master has deleted its log before ${log.minOffset}. ` +
       `Run: ternmq broker rebuild ${hello.address}`,
     isDiverged: false,
-    // the last message of the slave is no longer here: only epochs can show that it was
-    commonEnd: commonEnd(hello, { epochs, end: storedEnd }),
+    commonEnd: same,
   }
 }
 

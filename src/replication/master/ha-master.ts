@@ -12,6 +12,7 @@ import type { Epochs } from '../epochs.ts'
 import type { ReplicaTables } from '../replica-tables.ts'
 import { type EncodedTable, encodeTables } from '../replica-tables.ts'
 import type { ReplicationSettings } from '../replication-settings.ts'
+import { SortLimit } from '../segments/sort-limit.ts'
 import {
   ControlKind,
   encodeControl,
@@ -21,6 +22,7 @@ import {
   type Welcome,
 } from '../stream/handshake.ts'
 import type { Own } from './admission.ts'
+import { BoundsSender } from './bounds-sender.ts'
 import { CopyWait } from './copy-wait.ts'
 import { HeldMessages } from './held-messages.ts'
 import { type HandshakeResult, MasterHandshake } from './master-handshake.ts'
@@ -96,6 +98,8 @@ export class HaMaster implements CopyRule {
   readonly #newcomers = new Newcomers<SlaveLink>()
   readonly #refusals = new Refusals()
   readonly #wait: CopyWait
+  readonly #sortLimit: SortLimit
+  readonly #bounds: BoundsSender
   readonly #timer: DeadlineTimer
   #held: HeldMessages | undefined
   #listener: Listener | undefined
@@ -105,6 +109,8 @@ export class HaMaster implements CopyRule {
 
   constructor(parts: Parts) {
     this.#parts = parts
+    this.#sortLimit = new SortLimit(parts.host.clock)
+    this.#bounds = new BoundsSender(parts.store)
     this.calls = new ReplicaCalls(parts.host, slaveTransport(this.#links))
     serveLog(this.calls, localLog(parts.store))
     const { copiesNeeded, slaveTimeoutMs } = parts.settings
@@ -124,6 +130,15 @@ export class HaMaster implements CopyRule {
 
   replicaEnds(): number[] {
     return this.slaves.map(({ ackedEnd }) => ackedEnd)
+  }
+
+  sortableEnd(isDiskFilling: boolean): number {
+    const end = this.#sortLimit.endFor(this.replicaEnds(), (this.#parts.count?.value ?? 1) - 1)
+    return isDiskFilling ? Number.POSITIVE_INFINITY : end
+  }
+
+  async whenCommitted(): Promise<boolean> {
+    return !this.#parts.store.damage.lacksSorted
   }
 
   endOf(replicaId: string): number {
@@ -146,7 +161,7 @@ export class HaMaster implements CopyRule {
   }
 
   get holdsReads(): boolean {
-    return this.#held !== undefined && this.#held.recoveredEnd > 0
+    return (this.#held !== undefined && this.#held.recoveredEnd > 0) || this.#parts.store.damage.lacksSorted
   }
 
   /** Changes `copiesNeeded`, also for the messages that wait. */
@@ -311,6 +326,7 @@ export class HaMaster implements CopyRule {
       const nowMs = this.#parts.host.clock.monoMs()
       this.#newcomers.tick(nowMs)
       for (const link of [...this.#links]) link.tick(nowMs)
+      for (const link of this.#links) this.#bounds.sendIfChanged(link)
       if (this.#links.size > 0 && !this.#isStopped) this.#armTick()
     })
   }

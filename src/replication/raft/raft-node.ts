@@ -1,6 +1,7 @@
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
 import type { Turn } from '../../base/turn.ts'
+import { waitUntil } from '../../base/wait-until.ts'
 import type { LogFollower } from '../../store/copy/log-follower.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { ReplicaCalls } from '../calls/replica-calls.ts'
@@ -27,6 +28,8 @@ import { Snapshots } from './snapshots.ts'
 import { startEngine } from './start-engine.ts'
 import { StateMachine } from './state-machine.ts'
 import type { Timing } from './timing.ts'
+
+const COMMIT_MS_MAX = 5000
 
 export interface NodeEvents {
   /** Called when this member is the leader and has applied all earlier entries. Its broker begins to work. */
@@ -258,6 +261,31 @@ export class RaftNode {
     this.#schedule()
   }
 
+  /** The entries after the snapshot need their ranges of the commit log. */
+  get snapshotEnd(): number {
+    return this.#log.snapshot.logEnd
+  }
+
+  /**
+   * See `CopyRule.whenCommitted`.
+   * @throws the disk's error
+   */
+  async commitTables(): Promise<boolean> {
+    const { host, store } = this.#parts
+    if (this.#inbox.copy || this.#log.snapshot.index === 0 || store.damage.lacksSorted) return false
+    let isCommitted = this.#proposals === undefined
+    if (!isCommitted)
+      this.whenCommitted(() => {
+        isCommitted = true
+      })
+    await waitUntil(host.clock, () => isCommitted || this.#hasEnded, COMMIT_MS_MAX)
+    if (!isCommitted || this.#hasEnded) return false
+    this.keepApplied()
+    // a start must not return to tables that keep less
+    this.#run(() => this.#log.noteApplied())
+    return !this.#hasEnded
+  }
+
   /** Asks another voter to take over. */
   transfer({ report }: Peer): void {
     if (report) this.#run(() => this.#engine.transfer(report.node))
@@ -437,14 +465,14 @@ export class RaftNode {
       if (leader !== 0) this.#elections.leaderFound()
     }
     const isReady = role === 'leader' && !this.#proposals && log.endAt(log.applied)?.term === log.state.term
-    this.#isHeld = isReady && this.#parts.store.damage.isNeeded
+    this.#isHeld = isReady && this.#parts.store.damage.holdsMaster
     if (isReady && !this.#isHeld && this.roster.votersAwaited === 0 && !this.#agreement.awaitsQueueEnds)
       this.#serve()
     else if (isChanged) events.changed()
   }
 
   #tickHeld(): void {
-    const [successor] = this.#parts.store.damage.isNeeded ? (this.leadership?.successors ?? []) : []
+    const [successor] = this.#parts.store.damage.holdsMaster ? (this.leadership?.successors ?? []) : []
     if (successor) this.transfer(successor)
     else this.#takeRole(this.#lastReady as Ready, false)
   }

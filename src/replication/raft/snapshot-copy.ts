@@ -4,6 +4,7 @@ import { StepRunner } from '../../base/steps.ts'
 import { COPY_STEP_BYTES, CopySlices } from '../../store/copy/copy-slices.ts'
 import type { LogCopier } from '../../store/copy/log-copier.ts'
 import type { MessageStore } from '../../store/message-store.ts'
+import { beginCopyAt, usesSegments } from '../segments/copy-start.ts'
 import { decodeOffsets, encodeOffsets } from './links/envelope.ts'
 import { FrameKind } from './links/frame-link.ts'
 import type { Peer } from './links/peer.ts'
@@ -124,12 +125,13 @@ export class SnapshotCopy {
     const [asked, from, bytes] = decodeOffsets(response)
     if (asked !== this.#copier.nextOffset || this.#isSyncing || this.#loading || this.#rest) return
     if (from > asked && !store.log.files.isEmpty) {
-      tooFarBehind()
+      // this store may have the only copy of what the leader lacks
+      if (!usesSegments(store) || !this.offer.peer.report?.lacksData) tooFarBehind()
       return
     }
     // a newer snapshot follows, or the leader repairs its log first
     if (bytes.length === 0 && from !== this.offer.snapshot.logEnd) return
-    if (from > asked) store.beginAt(from)
+    if (from > asked) beginCopyAt(store, from)
     this.#copy(bytes)
   }
 

@@ -58,7 +58,7 @@ export class StateMachine {
         else takeTableSync(tables, name, content)
       }
     log.applied = entry.index
-    if (entry.change) log.keepRoster()
+    if (entry.change) log.noteApplied()
     if (!isOwn && this.#slices.isDue(ENTRY_BYTES + entry.data.length)) this.#pause()
     return entry
   }

@@ -1,29 +1,17 @@
 import { messageOf } from '../../base/errors.ts'
-import type { Host, Timer } from '../../base/host.ts'
+import type { Timer } from '../../base/host.ts'
 import type { LogPatch } from '../../store/damage/log-patch.ts'
 import { type Range, RangeSet } from '../../store/files/range-set.ts'
-import type { MessageStore } from '../../store/message-store.ts'
-import type { ReplicaCalls } from '../calls/replica-calls.ts'
+import { ASK_AGAIN_MS, awaiting, type RepairParts } from '../segments/repair-parts.ts'
+import { SegmentRepairer } from '../segments/segment-repairer.ts'
 import { decodeRangeResponse, encodeRangeRequest, RANGE_CALL } from './range-call.ts'
 
 const ROUND_MS = 250
 
-/** Time after which the replicas are asked again for what they did not have. */
-const ASK_AGAIN_MS = 3_600_000
-
-interface Parts {
-  readonly host: Pick<Host, 'clock' | 'fileRepairs' | 'log'>
-  readonly store: MessageStore
-  readonly calls: Pick<ReplicaCalls, 'call' | 'peers'>
-  /** Names the replicas that may have a range, besides those that have answered. Undefined if there is none. */
-  readonly othersThan: (answered: readonly string[]) => string | undefined
-  /** Returns the setting waitForAbsentReplicas. */
-  readonly waitsForAbsent: () => boolean
-}
-
 /** Fetches the damaged ranges of the log from other replicas, and gives up those that none of them has. */
 export class LogRepairer {
-  readonly #parts: Parts
+  readonly segments: SegmentRepairer
+  readonly #parts: RepairParts
   /** What each replica does not have. */
   readonly #denied = new Map<string, RangeSet>()
   /** What the files here still lacked at the last look. */
@@ -33,12 +21,15 @@ export class LogRepairer {
   readonly #resting = new Set<string>()
   #askAgainMs = 0
   #loggedBytes = 0
+  /** See `RangeResponse`. */
+  #sortedEnd = 0
   #timer: Timer | undefined
   #isBusy = false
   #isStopped = false
 
-  constructor(parts: Parts) {
+  constructor(parts: RepairParts) {
     this.#parts = parts
+    this.segments = new SegmentRepairer(parts)
   }
 
   /** The store must be open. Without damage, no timer runs. */
@@ -46,11 +37,13 @@ export class LogRepairer {
     const { damage } = this.#parts.store
     damage.onWaiting = () => this.#arm(0)
     this.#arm(0)
+    this.segments.start()
   }
 
   stop(): void {
     this.#isStopped = true
     this.#timer?.cancel()
+    this.segments.stop()
   }
 
   #arm(delayMs: number): void {
@@ -154,9 +147,10 @@ export class LogRepairer {
     try {
       const content = await calls.call(peer, RANGE_CALL, encodeRangeRequest(patch.excerpt, damage.isWaiting))
       if (this.#isOver) return false
-      const { excerpt, isFinal, logStart } = decodeRangeResponse(content, patch.excerpt)
+      const { excerpt, isFinal, logStart, sortedEnd } = decodeRangeResponse(content, patch.excerpt)
       if (host.fileRepairs) host.fileRepairs.fetchedBytes += content.length
-      damage.expiredEnd = Math.max(damage.expiredEnd, logStart)
+      if (sortedEnd === undefined) damage.expiredEnd = Math.max(damage.expiredEnd, logStart)
+      else this.#sortedEnd = Math.max(this.#sortedEnd, sortedEnd)
       if (!patch.take(excerpt))
         host.log.warn({ peer, ...patch.core }, 'another replica has a different log here; not using it')
       return isFinal
@@ -177,6 +171,10 @@ export class LogRepairer {
     const { othersThan, store, waitsForAbsent } = this.#parts
     let awaited: string | undefined
     for (const range of this.#examined.inside(core)) {
+      if (range.end <= this.#sortedEnd) {
+        this.#takeSorted(range)
+        continue
+      }
       if (!store.damage.waiting.overlaps(range.from, range.end)) continue
       const answered = [...this.#denied].flatMap(([peer, set]) => (set.covers(range) ? peer : []))
       const others =
@@ -187,12 +185,12 @@ export class LogRepairer {
     }
     return awaited
   }
-}
 
-/** Continues `LogDamage.problem`. */
-export function awaiting(replicas: string): string {
-  return (
-    `it waits for a copy from ${replicas}. Start all replicas, with TernMQ 0.4.0 or later. ` +
-    'To skip the damaged messages instead, set waitForAbsentReplicas=false at this broker'
-  )
+  /** Another replica has sorted the range. Its bytes are given up when its live records are in segments here too. */
+  #takeSorted(range: Range): void {
+    const { damage, log, mender } = this.#parts.store
+    if (range.end > damage.expiredEnd)
+      this.segments.replaceLogBefore(log.files.startOf(range.from) + log.files.fileBytes)
+    else if (damage.waiting.overlaps(range.from, range.end)) mender.giveUp(range)
+  }
 }

@@ -21,6 +21,8 @@ export interface RangeResponse {
   /** False if the replica may have more of the range later. */
   readonly isFinal: boolean
   readonly logStart: number
+  /** Set if the replica uses segments. They have the live records of its log before this offset. */
+  readonly sortedEnd?: number | undefined
 }
 
 export function encodeRangeRequest({ from, end }: Range, isWaiting: boolean): Buffer {
@@ -36,10 +38,10 @@ export function decodeRangeRequest(content: Buffer): RangeRequest {
   return { from, end, isWaiting: fields.flag('isWaiting') }
 }
 
-export function encodeRangeResponse({ excerpt, isFinal, logStart }: RangeResponse): Buffer {
+export function encodeRangeResponse({ excerpt, ...state }: RangeResponse): Buffer {
   const intact = excerpt.bad.outside(excerpt)
   const bytes = Buffer.concat(intact.map((part) => bytesIn(excerpt, part)))
-  return Buffer.concat([jsonLine({ intact, crc: crc32Of(bytes), isFinal, logStart }), bytes])
+  return Buffer.concat([jsonLine({ intact, crc: crc32Of(bytes), ...state }), bytes])
 }
 
 /** @throws MqError badBody */
@@ -56,5 +58,10 @@ export function decodeRangeResponse(content: Buffer, { from, end }: Range): Rang
     bad: new RangeSet(intact.outside({ from, end })),
   }
   for (const part of intact.ranges) at += content.copy(bytesIn(excerpt, part), 0, at)
-  return { excerpt, isFinal: fields.flag('isFinal'), logStart: fields.integer('logStart') }
+  return {
+    excerpt,
+    isFinal: fields.flag('isFinal'),
+    logStart: fields.integer('logStart'),
+    sortedEnd: fields.optionalInteger('sortedEnd'),
+  }
 }

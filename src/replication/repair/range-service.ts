@@ -2,6 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import { RangeSet } from '../../store/files/range-set.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { ReplicaCalls } from '../calls/replica-calls.ts'
+import { usesSegments } from '../segments/copy-start.ts'
 import {
   decodeRangeRequest,
   encodeRangeResponse,
@@ -58,6 +59,7 @@ export class RangeService {
     for (const part of excerpt.bad.ranges) damage.add(part)
     const hasUncommitted = Math.max(from, committedEnd) < Math.min(end, log.end)
     const isFinal = !hasUncommitted && !(isMaster && damage.waiting.overlaps(from, end))
-    return { excerpt, isFinal, logStart: log.minOffset }
+    const sortedEnd = usesSegments(store) ? Math.max(log.minOffset, damage.expiredEnd) : undefined
+    return { excerpt, isFinal, logStart: log.minOffset, sortedEnd }
   }
 }

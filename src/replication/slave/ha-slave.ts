@@ -10,7 +10,7 @@ import type { Epochs } from '../epochs.ts'
 import { noteExclusion } from '../exclusion.ts'
 import type { ReplicaTables } from '../replica-tables.ts'
 import type { ReplicationSettings } from '../replication-settings.ts'
-import type { KnownReplicas, Member, Refusal } from '../stream/handshake.ts'
+import type { KnownReplicas, LogBounds, Member, Refusal } from '../stream/handshake.ts'
 import { MasterComparison } from './master-comparison.ts'
 import { MasterLink } from './master-link.ts'
 import { PlainStart } from './plain-start.ts'
@@ -69,6 +69,8 @@ interface Parts {
   readonly onBegun?: () => void
   readonly onCaughtUp?: () => void
   readonly onReplicas?: (known: KnownReplicas) => void
+  /** See `Refusal.mayStartOver`. */
+  readonly onStartOver?: () => void
   /** See `CopyRule.forcibleEnd`. */
   readonly forcibleEnd?: () => number
   /** Called when the log of a RocketMQ master is copied, and with undefined when that ends. */
@@ -89,6 +91,8 @@ export class HaSlave implements CopyRule {
   problem = NO_MASTER_YET
   /** Whether it has ever begun to copy. */
   hasBegun = false
+  /** Those of the present or last master, if the group uses segments. */
+  masterBounds: LogBounds = { logStart: 0, expiredEnd: 0 }
   readonly #parts: Parts
   readonly #copier: LogCopier
   readonly #confirms: SlicedConfirms
@@ -173,6 +177,20 @@ export class HaSlave implements CopyRule {
 
   forcibleEnd(): number {
     return this.#parts.forcibleEnd?.() ?? Number.POSITIVE_INFINITY
+  }
+
+  /** After a promotion, the other slaves need the log that the master has kept for them. */
+  sortableEnd(isDiskFilling: boolean): number {
+    return isDiskFilling ? Number.POSITIVE_INFINITY : this.masterBounds.logStart
+  }
+
+  /** A diverged slave keeps what only it may have. */
+  async whenCommitted(): Promise<boolean> {
+    return !this.#parts.store.damage.lacksSorted && !this.refusal?.isDiverged
+  }
+
+  get holdsReads(): boolean {
+    return this.#parts.store.damage.lacksSorted
   }
 
   async #connect(): Promise<void> {
@@ -311,6 +329,9 @@ export class HaSlave implements CopyRule {
       onExpired: () => {
         this.#hasExpired = true
       },
+      onBounds: (bounds) => {
+        this.masterBounds = bounds
+      },
       onWelcome: ({ release }) => {
         this.#isMasterCallable = takesCalls(release)
         if (this.#isMasterCallable) this.#compare()
@@ -369,6 +390,7 @@ export class HaSlave implements CopyRule {
     this.refusal = refusal
     noteExclusion(this.#parts.host, this.#parts.store.settings.rootDir, refusal.reason)
     this.#link?.destroy()
+    if (refusal.mayStartOver) this.#parts.onStartOver?.()
   }
 
   #closed(link: MasterLink): void {

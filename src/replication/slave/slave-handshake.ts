@@ -9,8 +9,10 @@ import type { MessageStore } from '../../store/message-store.ts'
 import { type Epochs, reached } from '../epochs.ts'
 import type { ReplicaTables } from '../replica-tables.ts'
 import type { ReplicationSettings } from '../replication-settings.ts'
+import { beginCopyAt } from '../segments/copy-start.ts'
 import {
   ControlKind,
+  decodeBounds,
   decodeChallenge,
   decodeFeatures,
   decodeRefusal,
@@ -20,6 +22,7 @@ import {
   HANDSHAKE,
   isProof,
   type KnownReplicas,
+  type LogBounds,
   type Member,
   NOT_AUTHENTICATED,
   proofOf,
@@ -44,6 +47,7 @@ interface Parts {
   /** Called for each frame that the master sends only after all messages that it had then. */
   readonly onCaughtUp?: () => void
   readonly onReplicas?: (known: KnownReplicas) => void
+  readonly onBounds: (bounds: LogBounds) => void
   readonly onWelcome: (master: Member) => void
   readonly onCall: (message: Buffer) => void
   readonly onRefused: (refusal: Refusal) => void
@@ -125,6 +129,7 @@ export class SlaveHandshake {
     } else if (kind === ControlKind.TABLE) return this.#takeTable(content)
     else if (kind === ControlKind.EXPIRED) return this.#takeExpired(content)
     else if (kind === ControlKind.FEATURES) store.features.follow(decodeFeatures(content))
+    else if (kind === ControlKind.BOUNDS) this.#parts.onBounds(decodeBounds(content))
     else if (kind === ControlKind.GAP) this.#skip(content)
     else if (kind === ControlKind.CALL) this.#parts.onCall(content)
     else if (kind === ControlKind.REPLICAS) onReplicas?.(decodeReplicas(content))
@@ -193,7 +198,7 @@ export class SlaveHandshake {
     const { copier, epochs, onWelcome, store, tables } = this.#parts
     const welcome = decodeWelcome(content)
     store.features.follow(welcome.features)
-    if (store.log.files.isEmpty && welcome.from !== store.log.end) store.beginAt(welcome.from)
+    if (store.log.files.isEmpty && welcome.from !== store.log.end) beginCopyAt(store, welcome.from)
     copier.restart()
     epochs.replace(welcome.epochs)
     tables.ownCommitsSent(this.#commits)

@@ -51,6 +51,8 @@ export const ControlKind = {
   CALL: 9,
   /** `from`, `end`: the master has lost these records, and continues after them. See `LogCopier.skipTo`. */
   GAP: 10,
+  /** `LogBounds`, in a group that uses segments. It follows the changes of tables before it. */
+  BOUNDS: 11,
 } as const
 
 /** A record by its offset and checksum, to compare two logs. */
@@ -104,6 +106,20 @@ export interface Refusal {
   readonly isDiverged: boolean
   /** Offset up to which both logs are the same, if that is known. */
   readonly commonEnd: number | undefined
+  /** Whether the slave is only too far behind a complete master with segments, and may copy all of it again. */
+  readonly mayStartOver?: boolean
+}
+
+/** Where the master's log begins, and its `MessageStore.expiredEnd`. */
+export interface LogBounds {
+  readonly logStart: number
+  readonly expiredEnd: number
+}
+
+/** @throws MqError badBody */
+export function decodeBounds(content: Buffer): LogBounds {
+  const fields = JsonFields.ofBody(content, 'bounds of the log')
+  return { logStart: fields.integer('logStart'), expiredEnd: fields.integer('expiredEnd') }
 }
 
 /** Why two TernMQ brokers refuse each other although their secrets are the same. */
@@ -234,6 +250,7 @@ export function decodeRefusal(content: Buffer): Refusal {
     reason: fields.text('reason'),
     isDiverged: fields.flag('isDiverged'),
     commonEnd: fields.optionalInteger('commonEnd'),
+    ...(fields.flag('mayStartOver', false) && { mayStartOver: true }),
   }
 }
 

@@ -43,6 +43,8 @@ export interface MemberReport extends MemberHealthReport {
   /** Whether its store has topics or groups. */
   readonly hasTables: boolean
   readonly logStart: number
+  /** See `MessageStore`. Only if it uses segments; otherwise it is `logStart`. */
+  readonly expiredEnd?: number | undefined
   readonly logEnd: number
   /** How long it has been serving. Meaningless unless it is. */
   readonly servedMs: number
@@ -96,6 +98,7 @@ export const NO_NODE: Omit<
   | 'lineage'
   | 'hasTables'
   | 'logStart'
+  | 'expiredEnd'
   | 'logEnd'
   | 'servedMs'
   | 'electionAgesMs'
@@ -148,6 +151,7 @@ export function decodeReport(content: Buffer): MemberReport {
     lineage: lineageIn(fields),
     hasTables: fields.flag('hasTables'),
     logStart: fields.integer('logStart'),
+    expiredEnd: fields.optionalInteger('expiredEnd'),
     logEnd: fields.integer('logEnd'),
     servedMs: fields.integer('servedMs'),
     electionAgesMs: fields.list('electionAgesMs', Number),

@@ -183,10 +183,10 @@ export class RaftLog {
   }
 
   /**
-   * Durably notes the applied entries, after a change of the members. A start would otherwise return to the voters
+   * Durably notes the applied entries. After a change of the members, a start would otherwise return to the voters
    * before it, whose majority may need the leader that has failed.
    */
-  keepRoster(): void {
+  noteApplied(): void {
     this.#mark()
     this.#journal.syncNow()
   }

@@ -1,0 +1,23 @@
+import type { MessageStore } from '../../store/message-store.ts'
+import { usesSegments } from '../segments/copy-start.ts'
+import { ControlKind, encodeControl } from '../stream/handshake.ts'
+import type { SlaveLink } from './slave-link.ts'
+
+/** Sends `LogBounds` to slaves, after the changes of tables that decide what outlives them. */
+export class BoundsSender {
+  readonly #store: MessageStore
+  readonly #sent = new WeakMap<SlaveLink, Buffer>()
+
+  constructor(store: MessageStore) {
+    this.#store = store
+  }
+
+  sendIfChanged(link: SlaveLink): void {
+    if (!link.member || !usesSegments(this.#store)) return
+    const { damage, expiredEnd, log } = this.#store
+    const frame = encodeControl(ControlKind.BOUNDS, { logStart: log.minOffset, expiredEnd })
+    if (damage.lacksSorted || this.#sent.get(link)?.equals(frame)) return
+    this.#sent.set(link, frame)
+    link.sendChanges(frame)
+  }
+}

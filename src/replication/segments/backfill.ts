@@ -1,0 +1,89 @@
+import { waitUntil } from '../../base/wait-until.ts'
+import { WorkSlices } from '../../base/work-slices.ts'
+import { type Range, RangeSet } from '../../store/files/range-set.ts'
+import type { QueueRange } from '../../store/segments/run.ts'
+import { type CopyParts, RangeCopy } from './range-copy.ts'
+import type { QueueList } from './record-source.ts'
+import type { Source } from './sources.ts'
+
+const CATCH_UP_MS = 5000
+
+/** Queues that are opened per turn. */
+const SLICE_QUEUES = 32
+
+/**
+ * Copies the live records before a log offset into segments, as far as these lack them. So a second call continues
+ * the first, also with another source.
+ * @returns whether nothing is missing
+ */
+export async function backfill(parts: CopyParts, before: number): Promise<boolean> {
+  const { sources, store } = parts
+  const source = sources.best
+  if (!source) return false
+  let isComplete = true
+  for (let after: string | undefined = ''; after !== undefined; ) {
+    const list = await reachedList(parts, source, after)
+    if (!list) return false
+    const holes = await RangeCopy.run(parts, async (copy) => {
+      const slices = new WorkSlices(store.clock, SLICE_QUEUES)
+      for (const listed of list.queues) {
+        if (slices.isDue()) await slices.pause()
+        if (store.isOpen) await copy.add(listed, lackingOf(parts, listed, { before, source }))
+      }
+    })
+    if (!store.isOpen) return false
+    const isEmpty = ({ topic, from, end }: QueueRange): boolean =>
+      from >= end && !isDeleted(parts, topic, before)
+    await store.expiredQueues.continueAt(list.queues.filter(isEmpty))
+    isComplete &&= holes.length === 0
+    after = list.next
+  }
+  const expiredEnd = Math.min(source.expiredEnd, store.expiredEnd)
+  if (store.damage.lacksSorted) await store.segments.exclusive(() => store.segments.commit({ expiredEnd }))
+  return isComplete
+}
+
+/** The log comes first. Only then do the queues here show which of the listed offsets are before it. */
+async function reachedList(
+  { logEnd, sources, store }: CopyParts,
+  source: Source,
+  after: string,
+): Promise<QueueList | undefined> {
+  const reaches = async (end: number): Promise<boolean> => {
+    await waitUntil(store.clock, () => !store.isOpen || store.confirmedEnd >= end, CATCH_UP_MS)
+    return store.isOpen && store.confirmedEnd >= end
+  }
+  const list = (await reaches(source.confirmedEnd))
+    ? await source.records.list(after).catch((error) => void sources.failed(source.name, error))
+    : undefined
+  if (!list || !(await reaches(list.confirmedEnd))) {
+    sources.pending.add(source.name)
+    return undefined
+  }
+  // a power loss must not leave segments without their log
+  if (store.log.durableEnd <= logEnd) await store.log.datasync()
+  return list
+}
+
+function lackingOf(
+  parts: CopyParts,
+  listed: QueueRange,
+  { before, source }: { readonly before: number; readonly source: Source },
+): readonly Range[] {
+  const { expiredEnd, queues, segments } = parts.store
+  if (isDeleted(parts, listed.topic, before)) return []
+  const queue = queues.existing(listed.topic, listed.queueId)
+  let { from, end } = listed
+  if (queue && queue.logStart < queue.maxOffset) {
+    const later = queue.firstWhere(({ physicalOffset }) => physicalOffset >= before)
+    if (later < queue.maxOffset) end = Math.min(end, Math.max(later, queue.logStart))
+    // a full disk may have forced the source to delete what is alive here
+    if (source.expiredEnd > expiredEnd && from < end)
+      from = Math.min(from, Math.max(queue.logStart, queue.localStart))
+  }
+  return new RangeSet(segments.runsOf(listed)).outside({ from, end })
+}
+
+function isDeleted({ store }: CopyParts, topic: string, before: number): boolean {
+  return (store.deletions.all.get(topic) ?? -1) >= before
+}

@@ -1,0 +1,20 @@
+import type { MessageStore } from '../../store/message-store.ts'
+import { SEGMENTS } from '../../store/segments/segment-files.ts'
+
+/** Whether records from before the start of a log can be alive in the group of this store. */
+export function usesSegments({ features }: Pick<MessageStore, 'features'>): boolean {
+  return features.state.used.includes(SEGMENTS.name)
+}
+
+/**
+ * Moves an empty log to the start of another one, and durably notes that the records before it must follow.
+ * @throws the disk's error
+ */
+export function beginCopyAt(store: MessageStore, offset: number): void {
+  if (offset > 0 && usesSegments(store)) {
+    store.damage.lacksSorted = true
+    store.damage.save()
+    store.segments.damage.onWaiting()
+  }
+  store.beginAt(offset)
+}

@@ -1,0 +1,171 @@
+import { MqError } from '../../base/errors.ts'
+import { lowestOf } from '../../base/lists.ts'
+import { WorkSlices } from '../../base/work-slices.ts'
+import { crc32Of } from '../../protocol/bytes/crc32.ts'
+import { recordsIn } from '../../protocol/message/record-scan.ts'
+import { AwaitsRepair } from '../../store/commit-log/log-damage.ts'
+import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
+import type { MessageStore } from '../../store/message-store.ts'
+import type { QueueRange } from '../../store/segments/run.ts'
+import type { QueueList, RecordPage, RecordSource, SourceState } from './record-source.ts'
+
+const PAGE_BYTES = 512 * 1024
+const PAGE_RECORDS = 4096
+const LIST_QUEUES = 4096
+
+/** Queues that are opened per turn. */
+const SLICE_QUEUES = 32
+
+type Part = Omit<RecordPage, 'version'>
+
+/** The confirmed records of this store, from its segments and its log. Damage never passes for a gap. */
+export class LocalRecords implements RecordSource {
+  readonly #given: MessageStore
+  readonly #isMaster: boolean
+
+  constructor(store: MessageStore, isMaster: boolean) {
+    this.#given = store
+    this.#isMaster = isMaster
+  }
+
+  async state(): Promise<SourceState> {
+    const { confirmedEnd, damage, expiredEnd, log } = this.#store
+    return {
+      logStart: log.minOffset,
+      confirmedEnd,
+      expiredEnd,
+      lacksSorted: damage.lacksSorted,
+      isMaster: this.#isMaster,
+    }
+  }
+
+  async list(after: string): Promise<QueueList> {
+    const { clock, queues: table, segments } = this.#completeStore
+    const [lastTopic = '', lastId] = after.split(' ')
+    const names = await table.folders.listNames(new WorkSlices(clock))
+    const topics = [...new Set([...names, ...table.namesInMemory(), ...segments.topics()])]
+    const slices = new WorkSlices(clock, SLICE_QUEUES)
+    const queues: QueueRange[] = []
+    const listed = (next?: string): QueueList => ({ queues, confirmedEnd: this.#store.confirmedEnd, next })
+    for (const topic of topics.filter((name) => name >= lastTopic).sort()) {
+      const ids = this.#idsOf(topic).filter((id) => topic > lastTopic || id > Number(lastId))
+      for (const queueId of ids) {
+        if (slices.isDue()) await slices.pause()
+        const queue = this.#store.queues.existing(topic, queueId)
+        if (queue) queues.push({ topic, queueId, from: queue.localStart, end: queue.maxOffset })
+        if (queues.length === LIST_QUEUES) return listed(`${topic} ${queueId}`)
+      }
+    }
+    return listed()
+  }
+
+  async read(range: QueueRange): Promise<RecordPage> {
+    for (;;) {
+      const { queues } = this.#completeStore
+      const version = this.#versionOf(range)
+      const queue = queues.existing(range.topic, range.queueId)
+      const part = queue ? await this.#read(queue, range) : without('missing', range.end)
+      if (part && version === this.#versionOf(range)) return { ...part, version }
+    }
+  }
+
+  get #store(): MessageStore {
+    if (!this.#given.isOpen) throw new MqError('shuttingDown', 'its store is closed')
+    return this.#given
+  }
+
+  get #completeStore(): MessageStore {
+    if (this.#store.damage.lacksSorted) throw new MqError('busy', 'it copies segments itself')
+    return this.#store
+  }
+
+  #idsOf(topic: string): number[] {
+    const { queues, segments } = this.#store
+    const ids = new Set([...(queues.has(topic) ? queues.idsOf(topic) : []), ...segments.queueIdsOf(topic)])
+    return [...ids].sort((one, other) => one - other)
+  }
+
+  #versionOf(range: QueueRange): string {
+    const runs = this.#store.segments.runsOf(range).filter(({ from }) => from < range.end)
+    return String(crc32Of(Buffer.from(runs.map(({ segment }) => segment.name).join())))
+  }
+
+  /** @returns undefined if the read must be repeated */
+  async #read(queue: ConsumeQueue, range: QueueRange): Promise<Part | undefined> {
+    const { from, end } = range
+    const sealedEnd = this.#store.segments.sealedEnd(range)
+    if (from >= queue.maxOffset) return without(this.#store.damage.isNeeded ? 'waiting' : 'missing', end)
+    if (from < queue.localStart) return without('expired', Math.min(queue.localStart, end))
+    if (from < sealedEnd) return this.#readSorted({ ...range, end: Math.min(sealedEnd, end) })
+    if (from < queue.logStart) return without('records', Math.min(queue.logStart, end))
+    return this.#readLog(queue, { ...range, end: Math.min(queue.maxOffset, end) })
+  }
+
+  async #readSorted(range: QueueRange): Promise<Part | undefined> {
+    const { damage, reads } = this.#store.segments
+    const [waiting, lost] = [within(range, damage.waiting), within(range, damage.lost)]
+    const bad = [...waiting, ...lost]
+    const first = bad.find(({ from }) => from <= range.from)
+    if (first) return without(waiting.includes(first) ? 'waiting' : 'missing', Math.min(first.end, range.end))
+    const intact = { ...range, end: lowestOf([range.end, ...bad.map(({ from }) => from)]) }
+    const blocks: Buffer[] = []
+    let bytes = 0
+    try {
+      for await (const block of reads.records(intact)) {
+        blocks.push(block)
+        bytes += block.length
+        if (bytes >= PAGE_BYTES) break
+      }
+    } catch (error) {
+      if (!(error instanceof AwaitsRepair && damage.overlaps(intact))) throw error
+    }
+    if (damage.overlaps(intact)) return undefined
+    let next = intact.end
+    if (bytes >= PAGE_BYTES)
+      for (const { count, queueOffset } of recordsIn(blocks.at(-1) as Buffer)) next = queueOffset + count
+    return { kind: 'records', records: Buffer.concat(blocks), next }
+  }
+
+  async #readLog(queue: ConsumeQueue, { from, end }: QueueRange): Promise<Part | undefined> {
+    const store = this.#store
+    const reader = store.makeReader(PAGE_RECORDS, true)
+    const request = {
+      queueOffset: from,
+      countMax: PAGE_RECORDS,
+      bytesMax: PAGE_BYTES,
+      filter: undefined,
+      isWhole: true,
+    }
+    if (reader.read(queue, request, end) === 'loading') {
+      const entry = store.damage.isWaiting ? queue.entrySync(from) : undefined
+      if (entry && store.damage.waiting.overlaps(entry.physicalOffset, entry.physicalOffset + entry.bytes))
+        return without('waiting', from + 1)
+      await reader.load()
+      return undefined
+    }
+    const records = Buffer.allocUnsafe(reader.slices.bytes)
+    reader.slices.copyTo(records, 0)
+    let [next, bytes, resumesAt] = [from, 0, reader.nextBeginOffset]
+    // offsets in the log have no gaps, except where the reader has skipped damage
+    for (const record of recordsIn(records)) {
+      resumesAt = record.queueOffset
+      if (resumesAt > next) break
+      next = record.queueOffset + record.count
+      bytes += record.bytes
+    }
+    if (bytes === 0) return without('missing', Math.max(resumesAt, from + 1))
+    return { kind: 'records', records: records.subarray(0, bytes), next }
+  }
+}
+
+/** The ranges that overlap another one. */
+export function within<Each extends QueueRange>(range: QueueRange, ranges: readonly Each[]): Each[] {
+  return ranges.filter(
+    ({ topic, queueId, from, end }) =>
+      topic === range.topic && queueId === range.queueId && from < range.end && end > range.from,
+  )
+}
+
+function without(kind: Part['kind'], next: number): Part {
+  return { kind, next, records: Buffer.alloc(0) }
+}

@@ -1,0 +1,45 @@
+import type { QueueRange } from '../../store/segments/run.ts'
+
+/** A replica's records by queue and offset, wherever it stores them. Calls reject with errors of disk and network. */
+export interface RecordSource {
+  state(): Promise<SourceState>
+  /** @param after the `next` of the previous part; empty for the first */
+  list(after: string): Promise<QueueList>
+  /** Reads from the beginning of a range. */
+  read(range: QueueRange): Promise<RecordPage>
+}
+
+export interface SourceState {
+  readonly logStart: number
+  readonly confirmedEnd: number
+  readonly expiredEnd: number
+  /** See `LogDamage`. */
+  readonly lacksSorted: boolean
+  /** Slaves reach each other only through the repair of their master, so they wait for that. */
+  readonly isMaster: boolean
+}
+
+/** The offsets that a replica has of some of its queues. */
+export interface QueueList {
+  readonly queues: readonly QueueRange[]
+  /** All their records are before this log offset. */
+  readonly confirmedEnd: number
+  /** Undefined after the last queue. */
+  readonly next: string | undefined
+}
+
+/**
+ * `records`: offsets without a record have none any more. `expired`: the queue begins later. `waiting`: the
+ * replica is repairing them itself. `missing`: it does not have them.
+ */
+export const PAGE_KINDS = ['records', 'expired', 'waiting', 'missing'] as const
+
+/** What a replica has from an offset up to `next`. */
+export interface RecordPage {
+  readonly kind: (typeof PAGE_KINDS)[number]
+  readonly next: number
+  /** Stored records. The first can be a batch that begins earlier. */
+  readonly records: Buffer
+  /** Changes when the replica rewrites the queue before the end of the range. */
+  readonly version: string
+}

@@ -1,0 +1,27 @@
+import type { Host } from '../../base/host.ts'
+import type { MessageStore } from '../../store/message-store.ts'
+import type { ReplicaCalls } from '../calls/replica-calls.ts'
+
+/** Time after which the replicas are asked again for what they did not have. */
+export const ASK_AGAIN_MS = 3_600_000
+
+/** What the repairs of the log and of segments need. */
+export interface RepairParts {
+  readonly host: Pick<Host, 'clock' | 'disk' | 'fileRepairs' | 'log'>
+  readonly store: MessageStore
+  readonly calls: Pick<ReplicaCalls, 'call' | 'peers' | 'serve'>
+  readonly isMaster?: boolean
+  readonly isCompacted: (topic: string) => boolean
+  /** Names the replicas that may have a range, besides those that have answered. Undefined if there is none. */
+  readonly othersThan: (answered: readonly string[]) => string | undefined
+  /** Returns the setting waitForAbsentReplicas. */
+  readonly waitsForAbsent: () => boolean
+}
+
+/** Continues `LogDamage.problem`. */
+export function awaiting(replicas: string): string {
+  return (
+    `it waits for a copy from ${replicas}. Start all replicas, with TernMQ 0.4.0 or later. ` +
+    'To skip the damaged messages instead, set waitForAbsentReplicas=false at this broker'
+  )
+}

@@ -1,0 +1,230 @@
+import { MqError, messageOf } from '../../base/errors.ts'
+import type { Timer } from '../../base/host.ts'
+import { highestOf } from '../../base/lists.ts'
+import { deleteReplaced } from '../../store/copy/replaced-files.ts'
+import { RangeSet } from '../../store/files/range-set.ts'
+import type { QueueRange } from '../../store/segments/run.ts'
+import { backfill } from './backfill.ts'
+import { LocalRecords, within } from './local-records.ts'
+import { type CopyParts, RangeCopy } from './range-copy.ts'
+import { serveRecords } from './record-calls.ts'
+import { ASK_AGAIN_MS, awaiting, type RepairParts } from './repair-parts.ts'
+import { Sources } from './sources.ts'
+
+const ROUND_MS = 500
+
+/** A replica asks at least this often while it lacks something. */
+const LACKING_MS = 2000
+
+/** Fetches from other replicas what the segments of this store lack, and gives them what theirs lack. */
+export class SegmentRepairer {
+  readonly #parts: RepairParts
+  readonly #own: LocalRecords
+  readonly #failing = new Set<string>()
+  readonly #askedMs = new Map<string, number>()
+  /** End of the damaged log files that another replica has sorted. */
+  #wantedEnd = 0
+  /** The replicas of the last round. */
+  #peers: readonly string[] = []
+  #askAgainMs = 0
+  #waitingSinceMs: number | undefined
+  #timer: Timer | undefined
+  #isStopped = false
+
+  constructor(parts: RepairParts) {
+    const { calls, host, isMaster = false, store } = parts
+    this.#parts = parts
+    this.#own = new LocalRecords(store, isMaster)
+    store.damage.waitingSorted = () => store.segments.damage.waiting
+    serveRecords(calls, (peer) => {
+      this.#askedMs.set(peer, host.clock.monoMs())
+      return this.#own
+    })
+  }
+
+  /** The store must be open. While nothing is missing, no timer runs. */
+  start(): void {
+    this.#parts.store.segments.damage.onWaiting = () => this.#arm(0)
+    this.#arm(0)
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#timer?.cancel()
+  }
+
+  /** How long damage has been waiting without a break. */
+  get waitingMs(): number {
+    return this.#waitingSinceMs === undefined ? 0 : this.#parts.host.clock.monoMs() - this.#waitingSinceMs
+  }
+
+  /** Whether a replica is copying or repairing segments. */
+  isLacking(peer: string): boolean {
+    const askedMs = this.#askedMs.get(peer)
+    return askedMs !== undefined && this.#parts.host.clock.monoMs() - askedMs < LACKING_MS
+  }
+
+  /** Fetches the live records before a log offset into segments, and then raises `LogDamage.expiredEnd` to it. */
+  replaceLogBefore(end: number): void {
+    this.#wantedEnd = Math.max(this.#wantedEnd, end)
+    this.#arm(0)
+  }
+
+  get #isOver(): boolean {
+    return this.#isStopped || !this.#parts.store.isOpen
+  }
+
+  get #needsBackfill(): boolean {
+    const { damage } = this.#parts.store
+    return damage.lacksSorted || (this.#wantedEnd > damage.expiredEnd && damage.overlaps(0, this.#wantedEnd))
+  }
+
+  #arm(delayMs: number): void {
+    const { host, store } = this.#parts
+    const { isWaiting, lost } = store.segments.damage
+    this.#waitingSinceMs = isWaiting ? (this.#waitingSinceMs ?? host.clock.monoMs()) : undefined
+    const hasDamage =
+      isWaiting || store.damage.neededSorted.length > 0 || (lost.length > 0 && store.damage.hasReplicas())
+    if (!this.#isOver && (hasDamage || this.#needsBackfill))
+      this.#timer ??= host.clock.after(delayMs, () => void this.#run())
+  }
+
+  async #run(): Promise<void> {
+    const { host, store } = this.#parts
+    let obstacle: string | undefined
+    for (const step of [() => this.#repair(), () => this.#backfill()]) {
+      if (this.#isOver) return
+      try {
+        const awaited = await step()
+        if (awaited !== undefined) obstacle ??= awaiting(awaited)
+      } catch (error) {
+        obstacle = `the copy fails: ${messageOf(error)}. It is tried again`
+      }
+    }
+    if (this.#isOver) return
+    if (obstacle !== undefined && obstacle !== store.damage.sortedObstacle)
+      host.log.warn({}, `messages in segments are missing, and ${obstacle}`)
+    store.damage.sortedObstacle = obstacle
+    store.damage.tryToSave()
+    this.#timer = undefined
+    this.#arm(ROUND_MS)
+  }
+
+  /** @returns the absent replicas that it waits for */
+  async #backfill(): Promise<string | undefined> {
+    if (!this.#needsBackfill) return undefined
+    const { host, store } = this.#parts
+    const { damage, log, segments } = store
+    this.#makeRoom()
+    const wantedEnd = this.#wantedEnd
+    const before = Math.max(log.files.isEmpty ? log.end : log.minOffset, wantedEnd)
+    const parts = await this.#copyParts(highestOf([before, ...segments.all.map(({ logEnd }) => logEnd)]))
+    // the start of an empty log can still change
+    if (log.files.isEmpty ? parts.sources.best : before < log.minOffset) return undefined
+    const isComplete = await backfill(parts, before)
+    if (this.#isOver) return undefined
+    if (isComplete) {
+      host.log.info({ before }, 'copied the segments of other replicas')
+      deleteReplaced(host.disk, store.settings.rootDir)
+    } else {
+      if (parts.sources.pending.size > 0) return undefined
+      const absent = this.#absent(parts.sources)
+      if (absent !== undefined) return absent
+      host.log.error({ before }, 'no replica has some older messages: consumers skip them')
+    }
+    damage.lacksSorted = false
+    damage.expiredEnd = Math.max(damage.expiredEnd, wantedEnd)
+    return undefined
+  }
+
+  /** @returns the absent replicas that it waits for */
+  async #repair(): Promise<string | undefined> {
+    const { host, isCompacted, store } = this.#parts
+    const { damage, segments } = store
+    const needed = damage.neededSorted
+    const waiting = [...segments.damage.waiting, ...needed]
+    const ranges = [...waiting, ...(this.#mayAskAgain() ? segments.damage.lost : [])]
+    if (ranges.length === 0) return undefined
+    const runs = ranges.flatMap((range) =>
+      isCompacted(range.topic) ? segments.runsOf(range) : within(range, segments.runsOf(range)),
+    )
+    const parts = await this.#copyParts(highestOf([0, ...runs.map(({ segment }) => segment.logEnd)]))
+    const holes = await RangeCopy.run(parts, async (copy) => {
+      for (const [queue, damaged] of byQueue(ranges))
+        await copy.add(
+          queue,
+          new RangeSet(segments.runsOf(queue).flatMap((run) => damaged.inside(run))).ranges,
+        )
+    })
+    if (this.#isOver) return undefined
+    const left = holes.filter((hole) => within(hole, waiting).length > 0)
+    damage.neededSorted = left.filter((hole) => within(hole, needed).length > 0)
+    if (holes.length === 0)
+      host.log.warn({ ranges: ranges.length }, 'repaired segments from other replicas; check the disk')
+    if (left.length === 0 || parts.sources.pending.size > 0) return undefined
+    const absent = this.#absent(parts.sources)
+    if (absent === undefined) await this.#giveUp(left)
+    return absent
+  }
+
+  async #giveUp(ranges: readonly QueueRange[]): Promise<void> {
+    const { host, store } = this.#parts
+    const { damage, segments } = store
+    for (const range of ranges) segments.damage.giveUp(range)
+    host.log.error(
+      { count: ranges.length, first: ranges[0] },
+      'no replica has a damaged part of a segment: consumers skip its messages',
+    )
+    // the next start would find them again, and be held again
+    const drop = [...damage.neededSorted]
+    if (drop.length > 0) await segments.exclusive(() => segments.commit({ drop }))
+    damage.neededSorted = []
+  }
+
+  #mayAskAgain(): boolean {
+    const { calls, host } = this.#parts
+    const [peers, nowMs] = [calls.peers(), host.clock.monoMs()]
+    const isDue = nowMs >= this.#askAgainMs || peers.some((peer) => !this.#peers.includes(peer))
+    if (isDue) this.#askAgainMs = nowMs + ASK_AGAIN_MS
+    this.#peers = peers
+    return isDue
+  }
+
+  #absent({ answered }: Sources): string | undefined {
+    const { isMaster, othersThan, store, waitsForAbsent } = this.#parts
+    // a new replica must not pass for complete because its connection was lost for a moment
+    const isCutOff = store.damage.lacksSorted && answered.length === 0 && !isMaster
+    return waitsForAbsent() || isCutOff ? othersThan(answered) : undefined
+  }
+
+  async #copyParts(logEnd: number): Promise<CopyParts> {
+    const { calls, host, isCompacted, store } = this.#parts
+    const sources = await Sources.find({ store, calls, log: host.log, failing: this.#failing }, logEnd)
+    return { store, sources, logEnd, isCompacted, own: this.#own, beforeWrite: this.#beforeWrite }
+  }
+
+  readonly #beforeWrite = (bytes: number): void => {
+    const { host, store } = this.#parts
+    if (this.#isOver) throw new MqError('shuttingDown', 'the store is closed')
+    this.#makeRoom()
+    if (!store.hasSomeSpace) throw new MqError('notWritable', 'the disk is full or fails')
+    if (host.fileRepairs) host.fileRepairs.fetchedBytes += bytes
+  }
+
+  #makeRoom(): void {
+    const { host, store } = this.#parts
+    if (store.damage.lacksSorted && store.diskUsedRatio() > store.settings.retention.cleanForciblyRatio)
+      deleteReplaced(host.disk, store.settings.rootDir)
+  }
+}
+
+function byQueue(ranges: readonly QueueRange[]): Iterable<[QueueRange, RangeSet]> {
+  const queues = new Map<string, [QueueRange, RangeSet]>()
+  for (const range of ranges) {
+    const key = `${range.topic} ${range.queueId}`
+    const entry = queues.get(key) ?? [range, new RangeSet()]
+    entry[1].add(range)
+    queues.set(key, entry)
+  }
+  return queues.values()
+}

@@ -1,0 +1,33 @@
+import type { Clock } from '../../base/host.ts'
+import { lowestOf } from '../../base/lists.ts'
+
+/** Time for which the log is kept for an absent replica. After that, it may have to copy the whole store. */
+export const ABSENT_MS_MAX = 30 * 60_000
+
+/** Keeps the log that other replicas still have to copy from being sorted early. */
+export class SortLimit {
+  readonly #clock: Pick<Clock, 'monoMs'>
+  /** The lowest end when all replicas were connected last. */
+  #commonEnd = 0
+  #absentSinceMs: number | undefined
+
+  constructor(clock: Pick<Clock, 'monoMs'>) {
+    this.#clock = clock
+  }
+
+  /**
+   * @param ends the log ends of the connected replicas
+   * @param otherCount the number of other replicas, connected or not
+   */
+  endFor(ends: readonly number[], otherCount: number): number {
+    const end = lowestOf(ends)
+    if (ends.length >= otherCount) {
+      this.#absentSinceMs = undefined
+      if (ends.length > 0) this.#commonEnd = end
+      return end
+    }
+    const nowMs = this.#clock.monoMs()
+    this.#absentSinceMs ??= nowMs
+    return nowMs - this.#absentSinceMs < ABSENT_MS_MAX ? Math.min(end, this.#commonEnd) : end
+  }
+}

@@ -1,0 +1,100 @@
+import { messageOf } from '../../base/errors.ts'
+import type { Logger } from '../../base/host.ts'
+import type { MessageStore } from '../../store/message-store.ts'
+import type { QueueRange } from '../../store/segments/run.ts'
+import type { ReplicaCalls } from '../calls/replica-calls.ts'
+import { remoteRecords } from './record-calls.ts'
+import type { RecordPage, RecordSource, SourceState } from './record-source.ts'
+
+/** Another replica, as it was at the beginning of a repair. */
+export interface Source extends SourceState {
+  readonly name: string
+  readonly records: RecordSource
+}
+
+interface Parts {
+  readonly store: MessageStore
+  readonly calls: Pick<ReplicaCalls, 'call' | 'peers'>
+  readonly log: Logger
+  /** The replicas whose last read has failed. They are asked last. */
+  readonly failing: Set<string>
+}
+
+/** The replicas that one attempt of a repair asks, and which of them have given all that they have. */
+export class Sources {
+  /** Connected replicas that may have more at the next attempt. */
+  readonly pending = new Set<string>()
+  readonly #parts: Parts
+  readonly #asked: string[] = []
+  #usable: Source[] = []
+
+  /** @param logEnd a replica with a shorter log can lack records, or have those of a deleted topic instead */
+  static async find(parts: Parts, logEnd: number): Promise<Sources> {
+    const sources = new Sources(parts)
+    await Promise.all(parts.calls.peers().map((name) => sources.#add(name, logEnd)))
+    const failures = ({ name }: Source): number => Number(parts.failing.has(name))
+    sources.#usable.sort(
+      (one, other) =>
+        failures(one) - failures(other) || one.expiredEnd - other.expiredEnd || other.logStart - one.logStart,
+    )
+    return sources
+  }
+
+  private constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  /** The replica that has kept the most. */
+  get best(): Source | undefined {
+    return this.#usable[0]
+  }
+
+  get answered(): string[] {
+    return this.#asked.filter((name) => !this.pending.has(name))
+  }
+
+  /** Asks one replica after the other, until one has records. Returns their pages by name. */
+  async read(range: QueueRange): Promise<[name: string, page: RecordPage][]> {
+    const pages: [string, RecordPage][] = []
+    for (const { isMaster, name, records } of this.#usable) {
+      try {
+        const page = await records.read(range)
+        pages.push([name, page])
+        if (page.kind === 'records') break
+        if (page.kind === 'waiting' && isMaster) this.pending.add(name)
+      } catch (error) {
+        this.failed(name, error)
+      }
+    }
+    return pages
+  }
+
+  /** Leaves a replica out of the rest of this attempt. */
+  failed(name: string, error: unknown): void {
+    this.#parts.log.debug(
+      { peer: name, error: messageOf(error) },
+      'could not get records from another replica',
+    )
+    this.#parts.failing.add(name)
+    this.pending.add(name)
+    this.#usable = this.#usable.filter((source) => source.name !== name)
+  }
+
+  async #add(name: string, logEnd: number): Promise<void> {
+    const { calls, store } = this.#parts
+    const records = remoteRecords(calls, name)
+    try {
+      const state = await records.state()
+      const { confirmedEnd, isMaster, lacksSorted } = state
+      // it cannot catch up with this log, and counts as absent
+      if (confirmedEnd > 0 && confirmedEnd < Math.min(logEnd, store.log.minOffset)) return
+      this.#asked.push(name)
+      if (lacksSorted || confirmedEnd === 0) {
+        if (isMaster) this.pending.add(name)
+      } else if (confirmedEnd < logEnd) this.pending.add(name)
+      else this.#usable.push({ ...state, name, records })
+    } catch (error) {
+      this.failed(name, error)
+    }
+  }
+}
