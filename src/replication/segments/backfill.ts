@@ -1,5 +1,6 @@
 import { waitUntil } from '../../base/wait-until.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
+import { TRACE_QUEUE } from '../../store/damage/record-traces.ts'
 import { type Range, RangeSet } from '../../store/files/range-set.ts'
 import type { QueueRange } from '../../store/segments/run.ts'
 import { type CopyParts, RangeCopy } from './range-copy.ts'
@@ -33,7 +34,7 @@ export async function backfill(parts: CopyParts, before: number): Promise<boolea
     })
     if (!store.isOpen) return false
     const isEmpty = ({ topic, from, end }: QueueRange): boolean =>
-      from >= end && !isDeleted(parts, topic, before)
+      from >= end && topic !== TRACE_QUEUE.topic && !isDeleted(parts, topic, before)
     await store.expiredQueues.continueAt(list.queues.filter(isEmpty))
     isComplete &&= holes.length === 0
     after = list.next
@@ -72,6 +73,8 @@ function lackingOf(
 ): readonly Range[] {
   const { expiredEnd, queues, segments } = parts.store
   if (isDeleted(parts, listed.topic, before)) return []
+  const runs = new RangeSet(segments.runsOf(listed))
+  if (listed.topic === TRACE_QUEUE.topic) return runs.outside({ from: listed.from, end: before })
   const queue = queues.existing(listed.topic, listed.queueId)
   let { from, end } = listed
   if (queue && queue.logStart < queue.maxOffset) {
@@ -81,7 +84,7 @@ function lackingOf(
     if (source.expiredEnd > expiredEnd && from < end)
       from = Math.min(from, Math.max(queue.logStart, queue.localStart))
   }
-  return new RangeSet(segments.runsOf(listed)).outside({ from, end })
+  return runs.outside({ from, end })
 }
 
 function isDeleted({ store }: CopyParts, topic: string, before: number): boolean {

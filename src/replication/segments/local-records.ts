@@ -5,9 +5,18 @@ import { crc32Of } from '../../protocol/bytes/crc32.ts'
 import { recordsIn } from '../../protocol/message/record-scan.ts'
 import { AwaitsRepair } from '../../store/commit-log/log-damage.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
+import { TRACE_QUEUE } from '../../store/damage/record-traces.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { QueueRange } from '../../store/segments/run.ts'
-import type { QueueList, RecordPage, RecordSource, SourceState } from './record-source.ts'
+import { tracesInLog } from './log-traces.ts'
+import {
+  emptyPart,
+  type QueueList,
+  type RecordPage,
+  type RecordPart,
+  type RecordSource,
+  type SourceState,
+} from './record-source.ts'
 
 const PAGE_BYTES = 512 * 1024
 const PAGE_RECORDS = 4096
@@ -15,8 +24,6 @@ const LIST_QUEUES = 4096
 
 /** Queues that are opened per turn. */
 const SLICE_QUEUES = 32
-
-type Part = Omit<RecordPage, 'version'>
 
 /** The confirmed records of this store, from its segments and its log. Damage never passes for a gap. */
 export class LocalRecords implements RecordSource {
@@ -45,9 +52,10 @@ export class LocalRecords implements RecordSource {
     const names = await table.folders.listNames(new WorkSlices(clock))
     const topics = [...new Set([...names, ...table.namesInMemory(), ...segments.topics()])]
     const slices = new WorkSlices(clock, SLICE_QUEUES)
-    const queues: QueueRange[] = []
+    const traces = { ...TRACE_QUEUE, from: this.#store.expiredEnd, end: this.#store.confirmedEnd }
+    const queues: QueueRange[] = after === '' ? [traces] : []
     const listed = (next?: string): QueueList => ({ queues, confirmedEnd: this.#store.confirmedEnd, next })
-    for (const topic of topics.filter((name) => name >= lastTopic).sort()) {
+    for (const topic of topics.filter((name) => name >= lastTopic && name !== TRACE_QUEUE.topic).sort()) {
       const ids = this.#idsOf(topic).filter((id) => topic > lastTopic || id > Number(lastId))
       for (const queueId of ids) {
         if (slices.isDue()) await slices.pause()
@@ -61,10 +69,8 @@ export class LocalRecords implements RecordSource {
 
   async read(range: QueueRange): Promise<RecordPage> {
     for (;;) {
-      const { queues } = this.#completeStore
       const version = this.#versionOf(range)
-      const queue = queues.existing(range.topic, range.queueId)
-      const part = queue ? await this.#read(queue, range) : without('missing', range.end)
+      const part = await (range.topic === TRACE_QUEUE.topic ? this.#readTraces(range) : this.#read(range))
       if (part && version === this.#versionOf(range)) return { ...part, version }
     }
   }
@@ -86,27 +92,40 @@ export class LocalRecords implements RecordSource {
   }
 
   #versionOf(range: QueueRange): string {
-    const runs = this.#store.segments.runsOf(range).filter(({ from }) => from < range.end)
+    const runs = this.#completeStore.segments.runsOf(range).filter(({ from }) => from < range.end)
     return String(crc32Of(Buffer.from(runs.map(({ segment }) => segment.name).join())))
   }
 
   /** @returns undefined if the read must be repeated */
-  async #read(queue: ConsumeQueue, range: QueueRange): Promise<Part | undefined> {
+  async #read(range: QueueRange): Promise<RecordPart | undefined> {
     const { from, end } = range
     const sealedEnd = this.#store.segments.sealedEnd(range)
-    if (from >= queue.maxOffset) return without(this.#store.damage.isNeeded ? 'waiting' : 'missing', end)
-    if (from < queue.localStart) return without('expired', Math.min(queue.localStart, end))
+    const queue = this.#store.queues.existing(range.topic, range.queueId)
+    if (!queue || from >= queue.maxOffset)
+      return emptyPart(this.#store.damage.isNeeded ? 'waiting' : 'missing', end)
+    if (from < queue.localStart) return emptyPart('expired', Math.min(queue.localStart, end))
     if (from < sealedEnd) return this.#readSorted({ ...range, end: Math.min(sealedEnd, end) })
-    if (from < queue.logStart) return without('records', Math.min(queue.logStart, end))
+    if (from < queue.logStart) return emptyPart('records', Math.min(queue.logStart, end))
     return this.#readLog(queue, { ...range, end: Math.min(queue.maxOffset, end) })
   }
 
-  async #readSorted(range: QueueRange): Promise<Part | undefined> {
+  async #readTraces(range: QueueRange): Promise<RecordPart | undefined> {
+    const { from, end } = range
+    const { expiredEnd, log, segments } = this.#store
+    const sealedEnd = segments.sealedEnd(range)
+    if (from < expiredEnd) return emptyPart('expired', Math.min(expiredEnd, end))
+    if (from < sealedEnd) return this.#readSorted({ ...range, end: Math.min(sealedEnd, end) })
+    if (from < log.minOffset) return emptyPart('records', Math.min(log.minOffset, end))
+    return tracesInLog(this.#store, range)
+  }
+
+  async #readSorted(range: QueueRange): Promise<RecordPart | undefined> {
     const { damage, reads } = this.#store.segments
     const [waiting, lost] = [within(range, damage.waiting), within(range, damage.lost)]
     const bad = [...waiting, ...lost]
     const first = bad.find(({ from }) => from <= range.from)
-    if (first) return without(waiting.includes(first) ? 'waiting' : 'missing', Math.min(first.end, range.end))
+    if (first)
+      return emptyPart(waiting.includes(first) ? 'waiting' : 'missing', Math.min(first.end, range.end))
     const intact = { ...range, end: lowestOf([range.end, ...bad.map(({ from }) => from)]) }
     const blocks: Buffer[] = []
     let bytes = 0
@@ -126,7 +145,7 @@ export class LocalRecords implements RecordSource {
     return { kind: 'records', records: Buffer.concat(blocks), next }
   }
 
-  async #readLog(queue: ConsumeQueue, { from, end }: QueueRange): Promise<Part | undefined> {
+  async #readLog(queue: ConsumeQueue, { from, end }: QueueRange): Promise<RecordPart | undefined> {
     const store = this.#store
     const reader = store.makeReader(PAGE_RECORDS, true)
     const request = {
@@ -139,21 +158,24 @@ export class LocalRecords implements RecordSource {
     if (reader.read(queue, request, end) === 'loading') {
       const entry = store.damage.isWaiting ? queue.entrySync(from) : undefined
       if (entry && store.damage.waiting.overlaps(entry.physicalOffset, entry.physicalOffset + entry.bytes))
-        return without('waiting', from + 1)
+        return emptyPart('waiting', from + 1)
       await reader.load()
       return undefined
     }
     const records = Buffer.allocUnsafe(reader.slices.bytes)
     reader.slices.copyTo(records, 0)
     let [next, bytes, resumesAt] = [from, 0, reader.nextBeginOffset]
+
     // offsets in the log have no gaps, except where the reader has skipped damage
     for (const record of recordsIn(records)) {
       resumesAt = record.queueOffset
       if (resumesAt > next) break
       next = record.queueOffset + record.count
-      bytes += record.bytes
+      const fate = store.keeper?.fateOf(queue, record)
+      if (fate === 'undecided') throw new MqError('busy', `topic ${queue.topic} has an open transaction`)
+      if (fate !== 'dropped') bytes += records.copy(records, bytes, record.at, record.at + record.bytes)
     }
-    if (bytes === 0) return without('missing', Math.max(resumesAt, from + 1))
+    if (next === from) return emptyPart('missing', Math.max(resumesAt, from + 1))
     return { kind: 'records', records: records.subarray(0, bytes), next }
   }
 }
@@ -164,8 +186,4 @@ export function within<Each extends QueueRange>(range: QueueRange, ranges: reado
     ({ topic, queueId, from, end }) =>
       topic === range.topic && queueId === range.queueId && from < range.end && end > range.from,
   )
-}
-
-function without(kind: Part['kind'], next: number): Part {
-  return { kind, next, records: Buffer.alloc(0) }
 }

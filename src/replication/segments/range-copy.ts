@@ -1,11 +1,13 @@
 import { MqError } from '../../base/errors.ts'
 import { lowestOf } from '../../base/lists.ts'
 import { recordsIn } from '../../protocol/message/record-scan.ts'
+import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
+import { TRACE_QUEUE } from '../../store/damage/record-traces.ts'
 import { type Range, RangeSet } from '../../store/files/range-set.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { QueueRange } from '../../store/segments/run.ts'
 import type { SegmentWriter } from '../../store/segments/segment-writer.ts'
-import type { RecordPage, RecordSource } from './record-source.ts'
+import { emptyPart, type RecordPart, type RecordSource } from './record-source.ts'
 import type { Sources } from './sources.ts'
 
 /** A crash repeats about this much of a copy. */
@@ -22,8 +24,6 @@ export interface CopyParts {
   readonly beforeWrite: (bytes: number) => void
 }
 
-type Queue = Pick<QueueRange, 'topic' | 'queueId'>
-
 /** Writes ranges of queues from other replicas into new segments. */
 export class RangeCopy {
   readonly #parts: CopyParts
@@ -32,6 +32,8 @@ export class RangeCopy {
   #uncommittedBytes = 0
   /** The run that the writer has begun. */
   #run: QueueRange | undefined
+  /** The log file of its records. */
+  #fileStart: number | undefined
 
   /**
    * Commits what `job` copies. No other job changes the segments meanwhile.
@@ -60,7 +62,7 @@ export class RangeCopy {
    * the other has removed.
    * @param wanted ascending. A queue can be copied once
    */
-  async add({ topic, queueId }: Queue, wanted: readonly Range[]): Promise<void> {
+  async add({ topic, queueId }: TopicQueue, wanted: readonly Range[]): Promise<void> {
     const { isCompacted, store } = this.#parts
     const queue = { topic, queueId }
     const [first, last] = [wanted[0], wanted.at(-1)]
@@ -92,8 +94,8 @@ export class RangeCopy {
   }
 
   /** @param versions of the earlier pages by replica, if all pages must be from one state of the queue */
-  async #read(range: QueueRange, versions?: Map<string, string>): Promise<Omit<RecordPage, 'version'>> {
-    const { own, sources, store } = this.#parts
+  async #read(range: QueueRange, versions?: Map<string, string>): Promise<RecordPart> {
+    const { own, sources } = this.#parts
     const named = await sources.read(range)
     for (const [name, { version }] of named) if (!versions?.has(name)) versions?.set(name, version)
     const isChanged = (known: Map<string, string>): boolean =>
@@ -106,32 +108,37 @@ export class RangeCopy {
       )
     const pages = named.map(([, page]) => page)
     const endOfPages = (): number => lowestOf([range.end, ...pages.map(({ next }) => next)])
-    const queue =
-      store.isOpen && !store.damage.lacksSorted && store.queues.existing(range.topic, range.queueId)
     // the new run hides the records that the log has here
-    if (
-      pages.at(-1)?.kind !== 'records' &&
-      queue &&
-      range.from >= Math.max(queue.logStart, store.segments.sealedEnd(range))
-    )
+    if (pages.at(-1)?.kind !== 'records' && this.#isInLog(range))
       pages.push(await own.read({ ...range, end: endOfPages() }))
     const last = pages.at(-1)
     if (last?.kind === 'records') return last
     const isExpired = sources.pending.size === 0 && pages.some(({ kind }) => kind === 'expired')
-    return { kind: isExpired ? 'expired' : 'missing', next: endOfPages(), records: Buffer.alloc(0) }
+    return emptyPart(isExpired ? 'expired' : 'missing', endOfPages())
+  }
+
+  #isInLog(range: QueueRange): boolean {
+    const { damage, isOpen, queues, segments } = this.#parts.store
+    if (!isOpen || damage.lacksSorted || range.topic === TRACE_QUEUE.topic) return false
+    const queue = queues.existing(range.topic, range.queueId)
+    return queue !== undefined && range.from >= Math.max(queue.logStart, segments.sealedEnd(range))
   }
 
   async #write(range: QueueRange, records: Buffer): Promise<void> {
-    const { beforeWrite, logEnd } = this.#parts
+    const { beforeWrite, logEnd, store } = this.#parts
     beforeWrite(records.length)
-    if (!this.#run) {
-      const [first] = recordsIn(records)
-      this.#writer.beginRun(range, Math.min(range.from, first?.queueOffset ?? range.from))
-    }
+    if (!this.#run) this.#writer.beginRun(range, range.from)
     this.#run = range
     for (const record of recordsIn(records)) {
       if (record.physicalOffset >= logEnd)
         throw new MqError('busy', `another replica has newer messages at these offsets of ${range.topic}`)
+      const fileStart = store.log.files.startOf(record.physicalOffset)
+      // a run expires as a whole, so it has records of one log file only
+      if (fileStart !== (this.#fileStart ?? fileStart)) {
+        this.#writer.endRun(range, record.queueOffset)
+        this.#writer.beginRun(range, record.queueOffset)
+      }
+      this.#fileStart = fileStart
       if (this.#writer.add(record)) await this.#writer.flush()
     }
     this.#uncommittedBytes += records.length
@@ -140,6 +147,7 @@ export class RangeCopy {
   #endRun(): void {
     if (this.#run) this.#writer.endRun(this.#run, this.#run.end)
     this.#run = undefined
+    this.#fileStart = undefined
   }
 
   async #commit(): Promise<void> {

@@ -35,11 +35,19 @@ export interface QueueList {
 export const PAGE_KINDS = ['records', 'expired', 'waiting', 'missing'] as const
 
 /** What a replica has from an offset up to `next`. */
-export interface RecordPage {
+export interface RecordPart {
   readonly kind: (typeof PAGE_KINDS)[number]
   readonly next: number
   /** Stored records. The first can be a batch that begins earlier. */
   readonly records: Buffer
+}
+
+export interface RecordPage extends RecordPart {
   /** Changes when the replica rewrites the queue before the end of the range. */
   readonly version: string
+}
+
+/** A part without records. */
+export function emptyPart(kind: RecordPart['kind'], next: number): RecordPart {
+  return { kind, next, records: Buffer.alloc(0) }
 }

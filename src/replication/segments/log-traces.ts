@@ -1,0 +1,33 @@
+import { lowestOf } from '../../base/lists.ts'
+import { AwaitsRepair } from '../../store/commit-log/log-damage.ts'
+import { lastWhole } from '../../store/commit-log/whole-records.ts'
+import { neededWalk } from '../../store/damage/needed-walk.ts'
+import { RecordTraces } from '../../store/damage/record-traces.ts'
+import type { Range } from '../../store/files/range-set.ts'
+import type { MessageStore } from '../../store/message-store.ts'
+import { emptyPart, type RecordPart } from './record-source.ts'
+
+const WALK_BYTES = 512 * 1024
+
+/** Makes the traces that sorting would leave of the beginning of a range of the log. Undefined if it is gone. */
+export async function tracesInLog(store: MessageStore, range: Range): Promise<RecordPart | undefined> {
+  const { excerpts, keeper, log } = store
+  const { from } = range
+  const end = lowestOf([range.end, from + WALK_BYTES, log.files.startOf(from) + log.files.fileBytes])
+  await excerpts.preload({ from, end })
+  if (!store.isOpen || from < log.minOffset) return undefined
+  const traces = new RecordTraces()
+  const found: Buffer[] = []
+  try {
+    const walk = neededWalk(store, lastWhole(log.files, from, log.end)?.at ?? log.files.startOf(from), end)
+    while (walk.end < end && walk.next() && walk.record.physicalOffset < end) {
+      if (walk.record.physicalOffset < from || !keeper?.isTraced(walk.record, true)) continue
+      const { at, buffer, bytes } = traces.of(walk.record)
+      found.push(Buffer.from(buffer.subarray(at, at + bytes)))
+    }
+  } catch (error) {
+    if (error instanceof AwaitsRepair) return emptyPart('waiting', end)
+    throw error
+  }
+  return { kind: 'records', records: Buffer.concat(found), next: end }
+}
