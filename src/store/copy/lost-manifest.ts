@@ -1,0 +1,40 @@
+import { MqError } from '../../base/errors.ts'
+import type { Host } from '../../base/host.ts'
+import type { Steps } from '../../base/steps.ts'
+import type { LogDamage } from '../commit-log/log-damage.ts'
+import { MANIFEST_FOLDER, RUNS_FOLDER, SEGMENTS_FOLDER } from '../segments/segment-files.ts'
+import type { Segments } from '../segments/segments.ts'
+import { REPLACED_FOLDER, setAside } from './replaced-files.ts'
+
+interface Store {
+  readonly settings: { readonly rootDir: string }
+  readonly damage: LogDamage
+  readonly segments: Segments
+}
+
+/**
+ * Opens the segments. A replica that cannot tell which of them are valid sets all aside, and copies them again.
+ * @throws MqError storeUnreadable without replicas; the disk's error
+ */
+export function* openingOrReplacing({ disk, log }: Host, { damage, segments, settings }: Store): Steps {
+  try {
+    yield* segments.opening()
+  } catch (error) {
+    if (!(error instanceof MqError && error.kind === 'storeUnreadable' && damage.hasReplicas())) throw error
+    const { rootDir } = settings
+    const aside = REPLACED_FOLDER.pathIn(rootDir)
+    log.error(
+      { error: error.message, aside },
+      'the list of segments is lost; copying them from other replicas',
+    )
+    damage.load()
+    damage.lacksSorted = true
+    damage.save()
+    for (const folder of [SEGMENTS_FOLDER, RUNS_FOLDER, MANIFEST_FOLDER]) {
+      const dir = folder.pathIn(rootDir)
+      setAside(disk, { rootDir, dir, target: folder.pathIn(aside) })
+      if (disk.statSync(dir)) disk.syncDirSync(dir)
+    }
+    yield* segments.opening()
+  }
+}
