@@ -37,7 +37,7 @@ import { LONG_NAMES } from './consume-queue/topic-folders.ts'
 import { ExpiredQueues } from './copy/expired-queues.ts'
 import { LogCopier } from './copy/log-copier.ts'
 import { LogFollower } from './copy/log-follower.ts'
-import { openingOrReplacing } from './copy/lost-manifest.ts'
+import { openingSegments } from './copy/replica-segments.ts'
 import { LogExcerpts } from './damage/log-excerpts.ts'
 import { LogMender } from './damage/log-mender.ts'
 import { type MarkListener, Redispatch } from './dispatch/redispatch.ts'
@@ -399,7 +399,7 @@ export class MessageStore {
     this.#lock = disk.lockSync(LOCK_FILE.pathIn(rootDir))
     try {
       this.#watch.prepareStart()
-      yield* openingOrReplacing(this.#host, this)
+      yield* openingSegments(this.#host, this)
       const report = yield* this.#start.recover(lostLog, format?.used)
       this.damaged.settled = SETTLED_DAMAGE_FILE.in(disk, rootDir).read() ?? []
       yield* this.checksums.open(report.scannedFrom, this.settings.committedEnd === undefined)

@@ -1,3 +1,4 @@
+import { firstIndex } from '../../base/first-index.ts'
 import { waitUntil } from '../../base/wait-until.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import { TRACE_QUEUE } from '../../store/damage/record-traces.ts'
@@ -33,9 +34,7 @@ export async function backfill(parts: CopyParts, before: number): Promise<boolea
       }
     })
     if (!store.isOpen) return false
-    const isEmpty = ({ topic, from, end }: QueueRange): boolean =>
-      from >= end && topic !== TRACE_QUEUE.topic && !isDeleted(parts, topic, before)
-    await store.expiredQueues.continueAt(list.queues.filter(isEmpty))
+    await continueQueues(parts, list.queues, before)
     isComplete &&= holes.length === 0
     after = list.next
   }
@@ -66,6 +65,29 @@ async function reachedList(
   return list
 }
 
+/** A queue ends too early if its last records are not in the log here, or in a damaged part of it. */
+async function continueQueues(
+  parts: CopyParts,
+  listed: readonly QueueRange[],
+  before: number,
+): Promise<void> {
+  const { store } = parts
+  const { queues } = store
+  const slices = new WorkSlices(store.clock, SLICE_QUEUES)
+  let hasChanged = false
+  for (const { topic, queueId, end } of listed) {
+    if (slices.isDue()) await slices.pause()
+    if (!store.isOpen) return
+    if (topic === TRACE_QUEUE.topic || isDeleted(parts, topic, before)) continue
+    if ((queues.existing(topic, queueId)?.nextOffset ?? 0) >= end) continue
+    const queue = queues.queue(queues.topic(topic), queueId)
+    if (!queues.continueAt(queue, { queueOffset: end, lastRecordAt: 0 })) queue.keepUpTo(end)
+    queues.markDirty(queue)
+    hasChanged = true
+  }
+  if (hasChanged) await store.expiredQueues.save()
+}
+
 function lackingOf(
   parts: CopyParts,
   listed: QueueRange,
@@ -78,8 +100,12 @@ function lackingOf(
   const queue = queues.existing(listed.topic, listed.queueId)
   let { from, end } = listed
   if (queue && queue.logStart < queue.maxOffset) {
-    const later = queue.firstWhere(({ physicalOffset }) => physicalOffset >= before)
-    if (later < queue.maxOffset) end = Math.min(end, Math.max(later, queue.logStart))
+    const later = firstIndex(
+      queue.logStart,
+      queue.maxOffset,
+      (offset) => (queue.logEntry(offset)?.physicalOffset ?? before) >= before,
+    )
+    if (later < queue.maxOffset) end = Math.min(end, later)
     // a full disk may have forced the source to delete what is alive here
     if (source.expiredEnd > expiredEnd && from < end)
       from = Math.min(from, Math.max(queue.logStart, queue.localStart))

@@ -181,7 +181,7 @@ export class ExpiredQueues {
 
 /** Whether the last message of a queue has left the log, or is before a log offset. */
 function endsBefore(queue: ConsumeQueue, logOffset: number): boolean {
-  const { logStart, maxOffset } = queue
+  const { maxOffset } = queue
   return (
     maxOffset > 0 &&
     (logStart >= maxOffset || (queue.logEntry(maxOffset - 1)?.physicalOffset ?? -1) < logOffset)

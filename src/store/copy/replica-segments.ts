@@ -4,19 +4,21 @@ import type { Steps } from '../../base/steps.ts'
 import type { LogDamage } from '../commit-log/log-damage.ts'
 import { MANIFEST_FOLDER, RUNS_FOLDER, SEGMENTS_FOLDER } from '../segments/segment-files.ts'
 import type { Segments } from '../segments/segments.ts'
+import type { StoreSettings } from '../store-settings.ts'
 import { REPLACED_FOLDER, setAside } from './replaced-files.ts'
 
 interface Store {
-  readonly settings: { readonly rootDir: string }
+  readonly settings: Pick<StoreSettings, 'endsAt' | 'rootDir'>
   readonly damage: LogDamage
   readonly segments: Segments
 }
 
 /**
- * Opens the segments. A replica that cannot tell which of them are valid sets all aside, and copies them again.
+ * Opens the segments, without those that depend on a part of the log that is cut off.
+ * A replica that cannot tell which of them are valid sets all aside, and copies them again.
  * @throws MqError storeUnreadable without replicas; the disk's error
  */
-export function* openingOrReplacing({ disk, log }: Host, { damage, segments, settings }: Store): Steps {
+export function* openingSegments({ disk, log }: Host, { damage, segments, settings }: Store): Steps {
   try {
     yield* segments.opening()
   } catch (error) {
@@ -37,4 +39,7 @@ export function* openingOrReplacing({ disk, log }: Host, { damage, segments, set
     }
     yield* segments.opening()
   }
+  const cutAt = settings.endsAt
+  if (cutAt !== undefined && (!segments.isEmpty || segments.expiredEnd !== undefined))
+    segments.commitSync({ cutAt })
 }
