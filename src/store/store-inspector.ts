@@ -2,14 +2,17 @@ import { MqError } from '../base/errors.ts'
 import { WornDisk } from '../base/host/worn/worn-disk.ts'
 import type { Disk, Host, Logger } from '../base/host.ts'
 import { LOCK_FILE } from '../base/locked-disk.ts'
+import { messagesOf } from '../protocol/batch/batch-messages.ts'
+import { BATCH_COUNT_MAX } from '../protocol/batch/stored-batch.ts'
 import { PropertyScan } from '../protocol/message/property-scan.ts'
-import type { RecordScan } from '../protocol/message/record-scan.ts'
+import { RecordScan } from '../protocol/message/record-scan.ts'
 import { MessageSysFlag } from '../protocol/message/sys-flag.ts'
 import { SystemTopic } from '../protocol/model/names.ts'
 import { savedChecksums } from './checksums/saved-checksums.ts'
 import { CUT_FOLDER, countRecords, endOfData } from './commit-log/cut-tail.ts'
 import { type LogGap, passAll } from './commit-log/log-gap.ts'
 import { LogWalk } from './commit-log/log-walk.ts'
+import { lastWhole } from './commit-log/whole-records.ts'
 import { delaySecondsOf } from './consume-queue/delay-levels.ts'
 import { QUEUE_ENDS_FILE, QueueEnds } from './consume-queue/queue-ends.ts'
 import { ANY_TAG, CQ_ENTRY_BYTES, type QueueEntry } from './consume-queue/queue-entry.ts'
@@ -189,7 +192,7 @@ export class StoreInspector {
   }
 
   /**
-   * Calls `visit` for each record of the log from an offset on, until it returns false.
+   * Calls `visit` for each message of the log from an offset on, until it returns false.
    * @throws as `inspect`
    */
   visit(from: number, visit: (record: RecordScan) => boolean): void {
@@ -197,12 +200,21 @@ export class StoreInspector {
     const lock = this.#disk.lockSync(LOCK_FILE.pathIn(this.#rootDir))
     try {
       const files = this.#logFiles()
+      // the position can be that of a message in a batch
+      const before = files.has(from)
+        ? lastWhole(files, from, Number.POSITIVE_INFINITY, from - BATCH_COUNT_MAX)
+        : undefined
+      const message = new RecordScan()
       const walk = new LogWalk(
         files,
-        Math.max(from, files.firstOffset),
+        before?.at ?? Math.max(from, files.firstOffset),
         passAll(endOfData(files, files.firstOffset)),
       )
-      while (walk.next()) if (!visit(walk.record)) return
+      while (walk.next())
+        for (const bytes of messagesOf(walk.record)) {
+          message.readChecked(bytes, 0)
+          if (message.physicalOffset >= from && !visit(message)) return
+        }
     } finally {
       this.#handles.closeAll()
       lock.release()

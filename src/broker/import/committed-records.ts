@@ -82,7 +82,8 @@ export class CommittedRecords {
   #partOf(view: QueueView, from: number): CommittedPart {
     const { ranges } = this.#broker.views
     const found = ranges.buffer.subarray(0, ranges.bytes)
-    if (!view.isLocal(from)) return { records: Buffer.from(found), first: from, next: ranges.next }
+    if (!view.isLocal(from) || this.#isSealedIntact(view, from, ranges.next))
+      return { records: Buffer.from(found), first: from, next: ranges.next }
     const shown: Buffer[] = []
     let first: number | undefined
     let next = ranges.next
@@ -94,6 +95,11 @@ export class CommittedRecords {
       if (!view.isSkipped(record)) shown.push(found.subarray(at, at + bytes))
     }
     return { records: Buffer.concat(shown), first: first ?? next, next }
+  }
+
+  /** Segments have only committed records. Their gaps are from compaction and transactions, unless they are damaged. */
+  #isSealedIntact({ queue: { queueId, sealedEnd, topic } }: QueueView, from: number, end: number): boolean {
+    return end <= sealedEnd && !this.#broker.store.segments.damage.overlaps({ topic, queueId, from, end })
   }
 
   /** The target gets only the present timestamp type. So the append times of an earlier type become born times. */

@@ -5,11 +5,11 @@ import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import { lacksSector } from '../commit-log/lacks-sector.ts'
-import { CQ_ENTRY_BYTES, endOf, type QueueEntry } from '../consume-queue/queue-entry.ts'
+import { ANY_TAG, CQ_ENTRY_BYTES, endOf, type QueueEntry } from '../consume-queue/queue-entry.ts'
 import { RangeSet } from '../files/range-set.ts'
 
 /** Place of a record, according to its queue entry. */
-export type RecordPlace = Omit<QueueEntry, 'tagsCode'>
+export type RecordPlace = Omit<QueueEntry, 'tagsCode'> & Partial<QueueEntry>
 
 /** A record that was changed or lost on disk. */
 export interface DamagedRecord extends TopicQueue, RecordPlace {
@@ -74,7 +74,7 @@ export class DamagedRecords {
     const { bytes, physicalOffset, queueOffset } = place
     this.#setTopic(queue.topic)
     if (this.#check.isWhole(buffer, at, bytes, physicalOffset, queue.queueId, queueOffset))
-      return this.#hasCount(buffer, at, place.count)
+      return this.#hasCount(buffer, at, place.count, place.tagsCode === ANY_TAG)
     // records that the quick check does not recognise are checked in full
     const scan = this.#scan
     const kind = scan.read(buffer, at, at + bytes, physicalOffset)
@@ -82,7 +82,8 @@ export class DamagedRecords {
       const isOfQueue = scan.queueId === queue.queueId && scan.queueOffset === queueOffset
       if (isOfQueue && scan.bytes === bytes && scan.topic === queue.topic) {
         // files of the log begin at multiples of a sector
-        if (!lacksSector(scan, physicalOffset)) return this.#hasCount(buffer, at, place.count)
+        if (!lacksSector(scan, physicalOffset))
+          return this.#hasCount(buffer, at, place.count, place.tagsCode === ANY_TAG)
         this.reason = 'a part of it is lost'
       } else this.reason = `it claims to be offset ${scan.queueOffset} of ${scan.topic}/${scan.queueId}`
     } else this.reason = kind === 'empty' || kind === 'blank' ? 'there is no record' : scan.reason
@@ -109,7 +110,7 @@ export class DamagedRecords {
     for (let index = 0; index < entries.count; index++) {
       const bytes = int32At(entries.buffer, entries.at + index * CQ_ENTRY_BYTES + 8)
       if (!this.#check.isWhole(buffer, at, bytes, physicalOffset, queueId, queueOffset + index)) return false
-      if (!this.#hasCount(buffer, at, 1)) return false
+      if (!this.#hasCount(buffer, at, 1, false)) return false
       at += bytes
       physicalOffset += bytes
     }
@@ -135,11 +136,12 @@ export class DamagedRecords {
       )
   }
 
-  /** Whether the whole record at `at` covers this many offsets. */
-  #hasCount(buffer: Buffer, at: number, count: number): boolean {
-    if (count === 1 && (int32At(buffer, at + SYS_FLAG_AT) & MessageSysFlag.INNER_BATCH) === 0) return true
+  /** Whether the whole record at `at` covers this many offsets. A batch of one message is no single record. */
+  #hasCount(buffer: Buffer, at: number, count: number, isBatch: boolean): boolean {
+    if (!isBatch && count === 1 && (int32At(buffer, at + SYS_FLAG_AT) & MessageSysFlag.INNER_BATCH) === 0)
+      return true
     this.#scan.readChecked(buffer, at)
-    if (this.#scan.count === count) return true
+    if (this.#scan.count === count && this.#scan.isBatch === isBatch) return true
     this.reason = `it claims to have ${this.#scan.count} messages instead of ${count}`
     return false
   }

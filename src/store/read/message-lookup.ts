@@ -5,6 +5,7 @@ import { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
 import { isFolderName } from '../consume-queue/queue-folders.ts'
+import { orIfUnreadable } from '../consume-queue/unreadable-queues.ts'
 import type { FeatureLevel } from '../feature-level.ts'
 import type { BatchCache } from './batch-cache.ts'
 import { batchHeadsBefore } from './batch-heads.ts'
@@ -40,7 +41,7 @@ export class MessageLookup {
   at(position: number): Buffer | undefined {
     const stored = this.#parts.lookup.neededAt(position)
     const isSingle = stored !== undefined && !this.#isBatch(stored)
-    if (isSingle && (!this.#hasBatches || this.#isGenuine(stored))) return stored
+    if (isSingle && (!this.#hasBatches || orIfUnreadable(false, () => this.#isGenuine(stored)))) return stored
     const batch = this.#unpacked(stored) ?? this.#batchAround(position)
     if (batch) return batch.recordOf(position - batch.physicalOffset)
     // not each record has a queue entry
@@ -138,9 +139,9 @@ export class MessageLookup {
 
   /** False for a record within the body of another. Callers deliver no record of a deleted topic, so that needs no proof. */
   #isGenuine(stored: Buffer): boolean {
-    const { deletedEnd, log, queues } = this.#parts
+    const { deletedEnd, lookup, queues } = this.#parts
     const { physicalOffset, queueId, queueOffset, count, topic } = this.#scanned(stored)
-    if (physicalOffset < Math.max(log.minOffset, deletedEnd(topic))) return true
+    if (lookup.hasLeftLog(physicalOffset) || physicalOffset < deletedEnd(topic)) return true
     const queue = isFolderName(topic) ? queues.existing(topic, queueId) : undefined
     // the start of a queue can be within a batch
     return queue?.logEntry(queueOffset + count - 1)?.physicalOffset === physicalOffset

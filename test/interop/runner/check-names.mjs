@@ -16,7 +16,7 @@ const javaClasses = {
   gateways: /GatewayChecks/,
   balancer: /BalancerChecks/,
   backup: /BackupChecks/,
-  features: /(Transaction|Retry|Delay|Timer|Filter|Request|Query|Live|Broker)Checks/,
+  features: /(Transaction|Retry|Delay|Timer|Filter|Request|Query|Live|Broker|BatchQueue)Checks/,
 }
 
 /** Checks of a Java program with this client: `client4` or `client5`. */

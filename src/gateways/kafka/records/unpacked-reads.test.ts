@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import fc from 'fast-check'
+import type { FaultyDisk } from '../../../base/host/simulated/faulty-disk.ts'
+import { CommittedRecords } from '../../../broker/import/committed-records.ts'
 import { TestPops } from '../../../broker/test-kit/test-pops.ts'
 import { COMPRESSIONS } from '../../../protocol/batch/batch-layout.ts'
 import { messagesOf } from '../../../protocol/batch/batch-messages.ts'
@@ -15,6 +17,7 @@ import { RecordScan } from '../../../protocol/message/record-scan.ts'
 import { PRODUCE } from '../produce/produce-api.ts'
 import { batchOf, produceOf } from '../test-kit/test-batches.ts'
 import { TestKafka } from '../test-kit/test-kafka.ts'
+import { Stage } from '../test-kit/transaction-stage.ts'
 
 const MIB = 1024 * 1024
 const store = {
@@ -146,6 +149,71 @@ describe('the messages of whole batches', () => {
       for (const message of messages.toReversed()) await checkLookups(kafka, message)
       await compare(kafka)
     })
+
+  it('are the same in segments, where a batch can have gaps', async (t) => {
+    const kafka = await opened(t)
+    await fill(kafka, 4)
+    const { broker } = kafka.test
+    const { log, queues, search, segments } = broker.store
+    const queue = queues.existing('whole', 0) ?? assert.fail()
+    const all = await read(kafka, 'whole', 32)
+    const keeps = (offset: number): boolean => offset % 3 > 0
+    const writer = segments.writer({ logEnd: log.end })
+    writer.beginRun(queue, 0)
+    for (const { commitLogOffset: position, queueOffset } of all) {
+      const stored = await kafka.settled(search.storedAt(position))
+      if (!stored) continue
+      const scan = scanned(stored, position)
+      const kept = scan.isBatch ? thinnedRecord(scan, keeps) : keeps(queueOffset) && stored
+      if (kept) writer.add(scanned(kept, position))
+    }
+    writer.endRun(queue, queue.maxOffset)
+    await kafka.settled(segments.commit({ add: await kafka.settled(writer.finish()) }))
+    const expected = all.filter(({ queueOffset }) => keeps(queueOffset))
+    assert.deepEqual(await read(kafka, 'whole', 3), expected)
+    for (const message of expected) await checkLookups(kafka, message)
+    const { first, records } = await kafka.settled(new CommittedRecords(broker).read(queue, 0, 5))
+    assert.deepEqual([first, decodeMessages(records)], [0, expected.slice(0, 5)])
+  })
+
+  it('are hidden unless their transaction is committed', async (t) => {
+    const stage = await Stage.open(t)
+    const { kafka } = stage
+    kafka.settings.kafkaWholeBatches = 'ALL'
+    kafka.test.topic('whole', 1)
+    const producer = await stage.producer()
+    for (const isCommit of [false, true]) {
+      await producer.add('whole', [0])
+      await producer.send('whole', 0, [`${isCommit} 1`, `${isCommit} 2`])
+      await producer.end(isCommit)
+    }
+    await kafka.test.clock.advance(100)
+    const shown = await read(kafka, 'whole', 32)
+    assert.deepEqual(
+      shown.map(({ body }) => String(body)),
+      ['true 1', 'true 2'],
+    )
+    const all = await kafka.test.messages('whole')
+    assert.deepEqual(
+      all.filter(({ commitLogOffset }) => kafka.test.broker.messages.at(commitLogOffset)),
+      shown,
+    )
+  })
+
+  it('survive a damaged entry, and only those of a damaged batch are skipped', async (t) => {
+    const first = await opened(t)
+    for (const values of ['a', 'bc', 'de', 'fg']) await send(first, 'whole', batchOf([...values]))
+    const position = (await read(first, 'whole', 32))[3]?.commitLogOffset ?? 0
+    const { host } = first.test
+    await first.close()
+    const disk = host.disk as FaultyDisk
+    // the first entry then looks like that of a single message
+    disk.corrupt(`/store/consumequeue/whole/0/${'0'.repeat(20)}`, 12, 0x10)
+    disk.corrupt(`/store/commitlog/${'0'.repeat(20)}`, position + 150, 0xff)
+    disk.corrupt(`/store/commitlog/${'0'.repeat(20)}`, position + 155, 0xff)
+    const kafka = await TestKafka.open(t, { store, host })
+    assert.equal((await read(kafka, 'whole', 32)).map(({ body }) => body).join(''), 'abcfg')
+  })
 
   it('are popped, and delivered again one by one', async (t) => {
     const kafka = await opened(t)
