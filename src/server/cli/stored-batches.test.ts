@@ -28,7 +28,7 @@ describe('a batch that is read without its queue', () => {
     const test = await withBatch()
     await test.close()
     const found: number[] = []
-    new StoreInspector(test.host.disk, '/store').visit(1, ({ queueOffset }) => found.push(queueOffset) > 0)
+    new StoreInspector(test.host, '/store').visit(1, ({ queueOffset }) => found.push(queueOffset) > 0)
     assert.deepEqual(found, [1, 2])
   })
 

@@ -58,9 +58,9 @@ export class MessageLookup {
   ): Promise<Buffer | undefined> {
     const stored = await storedAt(position)
     if (stored && !this.#isBatch(stored)) return stored
-    let batch = await this.#load(stored)
+    let batch = await this.load(stored)
     for (const { at, bytes } of batch ? [] : this.#headsBefore(position)) {
-      batch = this.#batches.find(at, bytes) ?? (await this.#load(await storedAt(at)))
+      batch = this.#batches.find(at, bytes) ?? (await this.load(await storedAt(at)))
       if (batch) break
     }
     return batch?.recordOf(position - batch.physicalOffset)
@@ -86,7 +86,7 @@ export class MessageLookup {
       if (isWanted(properties)) yield stored
       return
     }
-    const batch = await this.#load(stored)
+    const batch = await this.load(stored)
     if (batch && slices.isDue(batch.bytes >> 10)) await slices.pause()
     for (let index = (batch?.count ?? 0) - 1; batch && index >= 0; index--) {
       if (slices.isDue()) await slices.pause()
@@ -101,7 +101,7 @@ export class MessageLookup {
    * Unpacks a valid record, which must not change meanwhile.
    * @returns undefined if it is no batch of this store
    */
-  async #load(stored: Buffer | undefined): Promise<BatchMessages | undefined> {
+  async load(stored: Buffer | undefined): Promise<BatchMessages | undefined> {
     if (!stored || !this.#isBatch(stored) || !this.#isGenuine(stored)) return undefined
     return this.#batches.unpackQuickly(this.#scanned(stored)) ?? this.#batches.load(stored)
   }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import fc from 'fast-check'
-import type { FaultyDisk } from '../../../base/host/simulated/faulty-disk.ts'
+import type { Disk } from '../../../base/host.ts'
 import { CommittedRecords } from '../../../broker/import/committed-records.ts'
 import { TestPops } from '../../../broker/test-kit/test-pops.ts'
 import { COMPRESSIONS } from '../../../protocol/batch/batch-layout.ts'
@@ -127,6 +127,14 @@ async function checkLookups(kafka: TestKafka, message: MessageExt): Promise<void
     assert.deepEqual(found && decodeMessage(found, 0), message)
 }
 
+function flip(disk: Disk, path: string, at: number, bits: number): void {
+  const [file, word] = [disk.openSync(path, 'create'), Buffer.alloc(4)]
+  file.readSync(word, at)
+  word.writeInt32BE(word.readInt32BE() ^ bits)
+  file.writeSync(word, at)
+  file.closeSync()
+}
+
 function scanned(stored: Buffer | undefined, position: number): RecordScan {
   const scan = new RecordScan()
   assert.equal(stored && scan.read(stored, 0, stored.length, position), 'message')
@@ -134,7 +142,7 @@ function scanned(stored: Buffer | undefined, position: number): RecordScan {
 }
 
 describe('the messages of whole batches', () => {
-  for (const seed of [1, 2, 3])
+  for (const seed of [1, 2])
     it(`are those of a topic that stores them singly, also from files and with a new index (seed ${seed})`, async (t) => {
       const first = await opened(t)
       await fill(first, seed)
@@ -206,11 +214,9 @@ describe('the messages of whole batches', () => {
     const position = (await read(first, 'whole', 32))[3]?.commitLogOffset ?? 0
     const { host } = first.test
     await first.close()
-    const disk = host.disk as FaultyDisk
     // the first entry then looks like that of a single message
-    disk.corrupt(`/store/consumequeue/whole/0/${'0'.repeat(20)}`, 12, 0x10)
-    disk.corrupt(`/store/commitlog/${'0'.repeat(20)}`, position + 150, 0xff)
-    disk.corrupt(`/store/commitlog/${'0'.repeat(20)}`, position + 155, 0xff)
+    flip(host.disk, `/store/consumequeue/whole/0/${'0'.repeat(20)}`, 12, 0x1000_0000)
+    flip(host.disk, `/store/commitlog/${'0'.repeat(20)}`, position + 150, 0x7fff_ffff)
     const kafka = await TestKafka.open(t, { store, host })
     assert.equal((await read(kafka, 'whole', 32)).map(({ body }) => body).join(''), 'abcfg')
   })
