@@ -182,10 +182,7 @@ export class ExpiredQueues {
 /** Whether the last message of a queue has left the log, or is before a log offset. */
 function endsBefore(queue: ConsumeQueue, logOffset: number): boolean {
   const { maxOffset } = queue
-  return (
-    maxOffset > 0 &&
-    (logStart >= maxOffset || (queue.logEntry(maxOffset - 1)?.physicalOffset ?? -1) < logOffset)
-  )
+  return maxOffset > 0 && (queue.logEntry(maxOffset - 1)?.physicalOffset ?? -1) < logOffset
 }
 
 function readEnds(fields: JsonFields): ExpiredEnd[] {

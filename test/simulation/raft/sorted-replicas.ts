@@ -72,10 +72,10 @@ export class SortedReplicas extends NamedGroups {
 
   /** Changes a byte of a message in a folder of a store. */
   damage({ disk }: ServerMachine, folder: string, body: string): void {
-    const paths = disk.listSync(`/store/${folder}`).map((name) => `/store/${folder}/${name}`)
+    const paths = disk.listSync(`/store/${folder}`).map((name) => `${folder}/${name}`)
     const path =
       paths.find((each) => contentOf(disk, each)?.includes(body)) ?? assert.fail(`no file has ${body}`)
-    const file = disk.openSync(path, 'write')
+    const file = disk.openSync(`/store/${path}`, 'write')
     file.writeSync(Buffer.from('X'), contentOf(disk, path)?.indexOf(body) ?? 0)
     file.closeSync()
   }
