@@ -75,6 +75,7 @@ export class LoadedRanges {
   }
 
   find(offset: number, bytes: number): LoadedRange | undefined {
+    if (this.#loads.size === 0) return undefined
     this.#dropChanged()
     const ranges = this.#byPart.get(partOf(offset))
     if (!ranges) return undefined

@@ -79,11 +79,12 @@ export class ReadDensity {
   #estimate(queue: ReadQueue, from: number, logEnd: number, before: Estimate | undefined): Estimate {
     const upcoming = this.#upcoming
     const first = upcoming.indexOf(from)
-    let [end, bytes, count] = [from, 0, 0]
-    for (; count < SAMPLE_ENTRIES && upcoming.isWithin(first + count, end, logEnd); count++) {
-      bytes += upcoming.bytesOf(first + count)
-      end = upcoming.offsetOf(first + count) + upcoming.bytesOf(first + count)
-    }
+    let count = Math.min(upcoming.count - first, SAMPLE_ENTRIES)
+    while (count > 0 && !upcoming.isWithin(first + count - 1, from, logEnd)) count--
+    const last = first + count - 1
+    const end = count > 0 ? upcoming.offsetOf(last) + upcoming.bytesOf(last) : from
+    let bytes = 0
+    for (let index = first; index <= last; index++) bytes += upcoming.bytesOf(index)
     const areBig = count > 0 && bytes >= count * BIG_RECORD_BYTES
     if (count < 2 || (count < SAMPLE_ENTRIES && end - from <= this.#blockBytes)) {
       // the sample is too short. Near the end of the log, blocks cannot waste much
