@@ -24,7 +24,7 @@ interface Source {
 }
 
 export async function sizesOf({ host, scope, sizes }: Broker): Promise<Sizes> {
-  const measuring = sizes.ofStore().then(
+  const measuring = sizes.recent().then(
     () => undefined,
     (error) => {
       if (!scope.isClosed) host.log.warn({ error: messageOf(error) }, 'could not measure the sizes of topics')

@@ -5,6 +5,7 @@ import { ANY_TAG, CQ_ENTRY_BYTES } from './consume-queue/queue-entry.ts'
 import { restoreEntry } from './damage/restore-entry.ts'
 import { deleteBelow } from './files/delete-below.ts'
 import { offsetName } from './files/file-sequence.ts'
+import { entryBytes } from './sizes/entry-bytes.ts'
 import { StoreInspector } from './store-inspector.ts'
 import { BatchStore, endAfter, MIXED, QUEUE_DIR, withoutQueues } from './test-kit/test-batches.ts'
 import { testHost } from './test-kit/test-store.ts'
@@ -22,7 +23,7 @@ describe('A queue with batches', () => {
     const { search } = again.store
     assert.deepEqual(await search.entry(again.queue, 300), again.queue.entrySync(300))
     const end = endAfter(stored)
-    assert.equal(await search.recordBytes(again.queue, { from: 0, count: end }), again.store.log.end)
+    assert.equal(await entryBytes(again.store.log.files, again.queue, { from: 0, end }), again.store.log.end)
     const { queues } = new StoreInspector(testHost(await again.stop()), '/store').inspect()
     const counts = { messages: end, minOffset: 0, maxOffset: end - 1, holes: 0, wrongEntries: 0 }
     assert.deepEqual(queues, [{ topic: 'T', queueId: 0, ...counts }])

@@ -143,7 +143,7 @@ describe('the retention of a topic', () => {
   })
 
   it('counts records in segments once, and deletes only whole runs', async () => {
-    const kept = new TestRetention(USUAL)
+    const kept = new TestRetention({ ...USUAL, level: 5 })
     const { sizes, store } = kept.broker
     const queue = kept.topic('T', {})
     putMany(kept, queue, 10, 1)

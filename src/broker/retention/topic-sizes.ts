@@ -9,6 +9,9 @@ import { type EntrySum, QueueBytes, type SizedRange } from '../../store/sizes/qu
 import { shuttingDown } from '../shutting-down.ts'
 import type { QueueViews } from '../view/queue-views.ts'
 
+/** `recent` keeps a result for a second per so many queues, which bounds its share of the CPU. */
+const QUEUES_PER_SECOND = 1000
+
 /** Bytes of records on this broker's disk, without queue files and the key index. */
 export interface Size {
   /** Of the records that some consumer can get. */
@@ -43,6 +46,7 @@ export class TopicSizes {
   /** A list stays valid, because only a queue in memory creates its folder. */
   readonly #idsOnDisk = new WeakMap<TopicQueues, readonly number[]>()
   #running: Promise<StoreSize> | undefined
+  #recentUntilMs = 0
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -96,6 +100,11 @@ export class TopicSizes {
     return this.#running
   }
 
+  /** Like `ofStore`, for frequent callers. With very many queues, the result can be minutes old. */
+  async recent(): Promise<StoreSize> {
+    return this.last && this.#parts.store.clock.monoMs() < this.#recentUntilMs ? this.last : this.ofStore()
+  }
+
   /** The topics with the most live bytes at the last `ofStore`. */
   largest(count: number): { topic: string; liveBytes: number }[] {
     const all = Array.from(this.last?.topics ?? [], ([topic, { liveBytes }]) => ({ topic, liveBytes }))
@@ -147,16 +156,18 @@ export class TopicSizes {
       if (queues.folders.hasFolder(name)) store.topic(name)
     }
     const topics = new Map<string, Size>()
-    let liveBytes = 0
+    let [liveBytes, queueCount] = [0, 0]
     await this.#step()
     for (const name of queues.namesInMemory()) {
       // carried parts count for their own topics
       if (name === RETAINED_TOPIC) continue
+      queueCount += store.topic(name).queueCount
       const size = await this.ofTopic(name)
       if (size.liveBytes + size.deadBytes > 0) topics.set(name, size)
       liveBytes += size.liveBytes
       await this.#step()
     }
+    this.#recentUntilMs = store.clock.monoMs() + 1000 * Math.floor(queueCount / QUEUES_PER_SECOND)
     this.last = { liveBytes, deadBytes: Math.max(storedBytes - liveBytes, 0), topics }
     return this.last
   }

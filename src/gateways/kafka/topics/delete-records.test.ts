@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import type { Principal } from '../../../auth/authority.ts'
 import { testSettings } from '../../../broker/test-kit/broker-fixture.ts'
+import { asOlderSettings } from '../../../broker/test-kit/older-settings.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { Fetch } from '../fetch/fetch-api.ts'
 import { ListOffsets } from '../fetch/list-offsets-api.ts'
@@ -33,6 +34,8 @@ async function start(t: TestContext, policy: string) {
     return (await kafka.ask(ListOffsets, request)).topics[0]?.partitions[0]?.offset
   }
   const expire = async (): Promise<void> => {
+    // carrying compacts the records when their files go
+    asOlderSettings(broker)
     kafka.test.topic('filler')
     for (let i = 0; i < 4; i++) await kafka.test.send({ topic: 'filler', body: 'x'.repeat(3000) })
     await clock.advance(11_000)
