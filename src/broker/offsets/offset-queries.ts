@@ -115,7 +115,7 @@ export class OffsetQueries {
    */
   isYoung({ topic, queueId }: TopicQueue): boolean {
     const view = this.#views.at({ topic, queueId })
-    const entry = view?.start === 0 ? view.queue.entrySync(0) : undefined
+    const entry = view?.start === 0 ? view.queue.roughEntry(0) : undefined
     const { hotDistanceBytes } = this.#store.settings.readLimits
     return entry !== undefined && this.#store.confirmedEnd - entry.physicalOffset <= hotDistanceBytes
   }

@@ -90,7 +90,7 @@ export class ProducerSnapshots {
   }
 
   #recordBefore(queue: ConsumeQueue, offset: number): Pick<ProducerSnapshot, 'recordAt' | 'recordMs'> {
-    const entry = queue.entrySync(offset - 1)
+    const entry = queue.logEntry(offset - 1)
     if (!entry) return { recordAt: -1, recordMs: -1 }
     const knownMs = offset === queue.maxOffset ? queue.lastStoreTimestampMs : 0
     return { recordAt: entry.physicalOffset, recordMs: knownMs || (this.#store.storedMsOf(entry) ?? -1) }

@@ -185,7 +185,7 @@ export class Pulls implements BrokerFeature {
   #isTooCold({ queue, queueOffset, request }: Pull): boolean {
     const { coldReads, store } = this.#parts
     if (!coldReads.isExhausted(request.group)) return false
-    const entry = queue.entrySync(queueOffset)
+    const entry = queue.roughEntry(queueOffset)
     return entry !== undefined && coldReads.isCold(store.log.end - entry.physicalOffset)
   }
 
@@ -368,7 +368,7 @@ export class Pulls implements BrokerFeature {
   #waitsForRoom(waiting: Waiting, deadlineMs: number | undefined): boolean {
     const { pull, waiter } = waiting
     const retry = (): void => this.#resume(waiting, deadlineMs)
-    return waiter.peer.room?.defers(pull.queue.entrySync(pull.queueOffset)?.bytes ?? 0, retry) ?? false
+    return waiter.peer.room?.defers(pull.queue.roughEntry(pull.queueOffset)?.bytes ?? 0, retry) ?? false
   }
 
   #countFound({ pull: { request }, waiter }: Waiting): void {

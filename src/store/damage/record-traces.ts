@@ -1,10 +1,11 @@
 import { RecordDraft } from '../../protocol/message/record-draft.ts'
 import { RecordScan, recordsIn } from '../../protocol/message/record-scan.ts'
 import type { Range } from '../files/range-set.ts'
+import { TRACE_TOPIC } from '../segments/run.ts'
 import type { Segments } from '../segments/segments.ts'
 
 /** Exists only in segments. Its offsets are log offsets, so they are the same at all replicas. */
-export const TRACE_QUEUE = { topic: 'rmq_sys_TRACES', queueId: 0 } as const
+export const TRACE_QUEUE = { topic: TRACE_TOPIC, queueId: 0 } as const
 
 /**
  * Encodes traces. Only the copy of a timer message shows that it was delivered, and the copy's topic may drop it long

@@ -1,6 +1,7 @@
 import { firstIndexAsync } from '../../base/first-index.ts'
 import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
 import type { PropertyScan } from '../../protocol/message/property-scan.ts'
+import { ownOffsetOf } from '../../protocol/message/record-scan.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import { AwaitsRepair } from '../commit-log/log-damage.ts'
 import type { LogHoles } from '../commit-log/log-holes.ts'
@@ -46,6 +47,16 @@ export class AsyncLookup {
     return queueOffset < queue.sealedEnd ? this.#parts.sealed.entry(queue, queueOffset) : entry
   }
 
+  /** Log offset of the next record of a queue; undefined if there is none, or it waits for its repair. */
+  async positionFrom(queue: ConsumeQueue, queueOffset: number): Promise<number | undefined> {
+    const { sealedEnd } = queue
+    if (queueOffset >= sealedEnd) return (await this.#logEntry(queue, queueOffset))?.physicalOffset
+    const block = await this.#parts.sealed.reads.block(queue, queueOffset).catch(unlessWaiting)
+    return (
+      block && (block.records.length > 0 ? ownOffsetOf(block.records) : this.positionFrom(queue, sealedEnd))
+    )
+  }
+
   async #logEntry(queue: ConsumeQueue, queueOffset: number): Promise<QueueEntry | undefined> {
     if (queueOffset < queue.logStart || queueOffset >= queue.tail.from) return queue.logEntry(queueOffset)
     const { found } = await queue.entries.search(queueOffset, (at) =>
@@ -58,8 +69,8 @@ export class AsyncLookup {
   async storedMs(physicalOffset: number, bytes = HEAD_BYTES): Promise<number | undefined> {
     const head = bytes >= HEAD_BYTES ? await this.#readLog(physicalOffset, HEAD_BYTES) : undefined
     if (head && int64At(head, 28) === physicalOffset) return storedMsIn(head)
-    const sorted = await this.#sortedAt(physicalOffset)
-    if (sorted) return storedMsIn(sorted)
+    const sorted = await this.#sortedAt(physicalOffset)?.catch(unlessWaiting)
+    if (sorted || physicalOffset < this.#parts.log.minOffset) return sorted && storedMsIn(sorted)
     return this.#parts.lookup.storedMsOf({ physicalOffset, bytes, tagsCode: 0 })
   }
 
@@ -96,13 +107,8 @@ export class AsyncLookup {
     } catch (error) {
       if (physicalOffset >= log.minOffset) throw error
     }
-    try {
-      return await this.#sortedAt(physicalOffset)
-    } catch (error) {
-      // as with the log, the caller gets this error when it needs the record
-      if (error instanceof AwaitsRepair) return undefined
-      throw error
-    }
+    // as with the log, the caller waits when it needs the record
+    return this.#sortedAt(physicalOffset)?.catch(unlessWaiting)
   }
 
   #sortedAt(position: number): Promise<Buffer | undefined> | undefined {
@@ -195,4 +201,9 @@ export class AsyncLookup {
       return undefined
     }
   }
+}
+
+function unlessWaiting(error: unknown): undefined {
+  if (!(error instanceof AwaitsRepair)) throw error
+  return undefined
 }

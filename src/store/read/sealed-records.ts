@@ -42,9 +42,11 @@ export class SealedRecords implements SealedEntries<ConsumeQueue> {
     return this.#firstEntry(await this.reads.block(queue, queueOffset, queueOffset + 1))
   }
 
-  /** The entry of the next record, which may follow a gap. */
+  /** The entry of the next record in a segment or in the log, which may follow a gap. */
   entryFrom(queue: ConsumeQueue, queueOffset: number): QueueEntry | undefined {
-    return this.#firstEntry(this.reads.blockSync(queue, queueOffset))
+    const end = this.endOf(queue)
+    const entry = queueOffset < end ? this.#firstEntry(this.reads.blockSync(queue, queueOffset)) : undefined
+    return entry ?? queue.logEntry(Math.max(queueOffset, end))
   }
 
   roughEntry(queue: ConsumeQueue, queueOffset: number): EntryFields | undefined {

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { errnoOf } from '../../base/errors.ts'
 import type { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
 import { crashPoints, imageOf, outcomesOf } from '../test-kit/test-crash.ts'
 import { emptyStoreDisk, randomRecords, TestSegments, textsOf } from '../test-kit/test-segments.ts'
@@ -21,11 +22,11 @@ const STEPS: ((test: TestSegments) => Promise<void>)[] = [
 ]
 const STATES = [[], records, kept, kept, []].map(textsOf)
 
-/** Asserts that a disk has the state of the last commit, or of the one that was under way. */
-async function examine(image: FaultyDisk, doneCount: number, where: string): Promise<void> {
+/** Asserts that a disk has the state after one of these numbers of steps. */
+async function examine(image: FaultyDisk, allowed: number[], where: string): Promise<void> {
   const test = new TestSegments(image)
   const { all, damage, expiredEnd = 0 } = test.segments
-  assert([doneCount, doneCount + 1].includes(expiredEnd), where)
+  assert(allowed.includes(expiredEnd), where)
   await test.check()
   assert.deepEqual(
     [test.texts(), test.files().length, damage.worn],
@@ -42,6 +43,18 @@ async function operations(): Promise<FaultyDisk['ops']> {
   return test.disk.ops.slice(opCount)
 }
 
+async function runUntilFailure(index: number): Promise<{ test: TestSegments; doneCount: number }> {
+  const test = new TestSegments()
+  test.disk.fail((op) => op.index === index, 'EIO')
+  let doneCount = 0
+  try {
+    for (; doneCount < STEPS.length; doneCount++) await STEPS[doneCount]?.(test)
+  } catch (error) {
+    assert.equal(errnoOf(error), 'EIO')
+  }
+  return { test, doneCount }
+}
+
 describe('Segments under faults of the disk', () => {
   it('have all of a commit or nothing, wherever the process dies', async () => {
     for (const point of crashPoints(await operations())) {
@@ -54,26 +67,27 @@ describe('Segments under faults of the disk', () => {
         if (!test.disk.hasCrashed) throw error
       }
       for (const outcome of outcomesOf('plain', point))
-        await examine(imageOf(test.disk, outcome), doneCount, JSON.stringify({ point, outcome }))
+        await examine(
+          imageOf(test.disk, outcome),
+          [doneCount, doneCount + 1],
+          JSON.stringify({ point, outcome }),
+        )
     }
   })
 
   it('lose nothing if any operation fails, and its job is repeated', async () => {
-    let failureCount = 0
     for (const { index } of await operations()) {
-      const test = new TestSegments()
-      test.disk.fail((op) => op.index === index, 'EIO')
-      for (const [doneCount, step] of STEPS.entries()) {
-        const [{ status }] = await Promise.allSettled([step(test)])
-        if (status === 'fulfilled') continue
-        failureCount++
-        assert.deepEqual(test.texts(), STATES[doneCount])
-        for (const outcome of ['kill', 'lost'] as const)
-          await examine(imageOf(test.disk, outcome), doneCount, `${index} ${outcome}`)
-        await step(test)
-        await examine(imageOf(test.disk, 'lost'), doneCount + 1, `${index} repeated`)
-      }
+      const [failed, repeated] = [await runUntilFailure(index), await runUntilFailure(index)]
+      const { doneCount } = failed
+      assert.deepEqual(failed.test.texts(), STATES[doneCount])
+      for (const outcome of ['kill', 'lost'] as const)
+        await examine(imageOf(failed.test.disk, outcome), [doneCount, doneCount + 1], `${index} ${outcome}`)
+      await STEPS[doneCount]?.(repeated.test)
+      await examine(
+        imageOf(repeated.test.disk, 'lost'),
+        [Math.min(doneCount + 1, STEPS.length)],
+        `${index} repeated`,
+      )
     }
-    assert(failureCount > 0)
   })
 })

@@ -122,7 +122,7 @@ export class Gathering {
   /** Waits until the connection may have memory for the next record. A closed one never may. */
   #room({ next, queue }: FetchedPartition): Promise<void> | undefined {
     if (this.bytes > 0) return undefined
-    const bytes = queue.entrySync(next)?.bytes ?? 0
+    const bytes = queue.roughEntry(next)?.bytes ?? 0
     return new Promise((resolve) => {
       if (!this.#connection.room?.defers(bytes, resolve)) resolve()
     })
