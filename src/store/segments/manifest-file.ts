@@ -23,8 +23,8 @@ export class ManifestFile {
   /** In the order of writing. The second copy is always intact and durable. */
   #paths: readonly [string, string]
   #generation = 0
-  /** Whether a replacement has failed, perhaps after its rename. */
-  #isNameInDoubt = false
+  /** Copies whose replacement has failed, perhaps after its rename. Only another replacement makes the name durable. */
+  readonly #doubted = new Set<string>()
 
   constructor(disk: Disk, rootDir: string) {
     this.#disk = disk
@@ -86,17 +86,16 @@ export class ManifestFile {
 
   /** @returns whether it has replaced a copy that was missing or had little room left */
   #enlarge(path: string, content: Buffer): boolean {
-    if (this.#isNameInDoubt) this.#disk.syncDirSync(this.dir)
-    this.#isNameInDoubt = false
     const bytes = this.#disk.statSync(path)?.sizeBytes ?? 0
-    if (bytes >= 2 * content.length) return false
+    if (bytes >= 2 * content.length && !this.#doubted.has(path)) return false
     try {
       const padded = Buffer.alloc(Math.max(4 * content.length, FILE_BYTES_MIN), ' ')
       content.copy(padded)
       replaceAloneSync(this.#disk, path, padded)
+      this.#doubted.delete(path)
       return true
     } catch (error) {
-      this.#isNameInDoubt = true
+      this.#doubted.add(path)
       if (!isDiskFull(error) || bytes < content.length) throw error
       return false
     }

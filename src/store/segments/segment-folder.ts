@@ -28,6 +28,8 @@ export class SegmentFolder {
   readonly obsolete = new Set<string>()
   /** For each copy under way, the files that must stay. */
   readonly pins = new Set<ReadonlySet<string>>()
+  /** New folders before their sync. If that fails, another one proves nothing, so they are created again. */
+  readonly #unsyncedDirs = new Set<string>()
   readonly #host: SegmentHost
   readonly #rootDir: string
   readonly #handles: HandlePool
@@ -59,13 +61,19 @@ export class SegmentFolder {
   makeDirs(): void {
     const { disk } = this.#host
     const dirs = [...this.#dirs, MANIFEST_FOLDER.pathIn(this.#rootDir)]
-    for (const dir of dirs) if (!disk.statSync(dir)) disk.mkdirSync(dir)
+    for (const dir of this.#unsyncedDirs)
+      if (disk.statSync(dir) && disk.listSync(dir).length === 0) disk.rmdirSync(dir)
+    for (const dir of dirs.filter((each) => !disk.statSync(each))) {
+      this.#unsyncedDirs.add(dir)
+      disk.mkdirSync(dir)
+    }
     for (const parent of new Set(dirs.map((dir) => dirname(dir)))) disk.syncDirSync(parent)
+    this.#unsyncedDirs.clear()
   }
 
   create(logEnd: number): { name: string; file: File } {
     const { disk, random } = this.#host
-    if (this.#dirs.some((dir) => !disk.statSync(dir))) this.makeDirs()
+    if (this.#unsyncedDirs.size > 0 || this.#dirs.some((dir) => !disk.statSync(dir))) this.makeDirs()
     const name = `${offsetName(logEnd)}-${random.bytes(8).toString('hex')}`
     if (this.#pathsOf(name).some((path) => disk.statSync(path))) return this.create(logEnd)
     const file = disk.openSync(this.pathOf(name), 'create')

@@ -47,8 +47,8 @@ export function emptyStoreDisk(record = false): FaultyDisk {
     record,
     capacityBytes: 64 * 1024 * 1024,
   })
-  disk.mkdirSync('/store')
-  disk.syncDirSync('/')
+  disk.mkdirSync('/store/ternmq')
+  for (const dir of ['/', '/store']) disk.syncDirSync(dir)
   return disk
 }
 

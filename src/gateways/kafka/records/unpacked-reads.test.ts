@@ -4,6 +4,7 @@ import fc from 'fast-check'
 import type { Disk } from '../../../base/host.ts'
 import { CommittedRecords } from '../../../broker/import/committed-records.ts'
 import { TestPops } from '../../../broker/test-kit/test-pops.ts'
+import { sortEarly } from '../../../broker/test-kit/test-reclaim.ts'
 import { COMPRESSIONS } from '../../../protocol/batch/batch-layout.ts'
 import { messagesOf } from '../../../protocol/batch/batch-messages.ts'
 import { thinnedRecord } from '../../../protocol/batch/batch-rewrite.ts'
@@ -219,6 +220,16 @@ describe('the messages of whole batches', () => {
     flip(host.disk, `/store/commitlog/${'0'.repeat(20)}`, position + 150, 0x7fff_ffff)
     const kafka = await TestKafka.open(t, { store, host })
     assert.equal((await read(kafka, 'whole', 32)).map(({ body }) => body).join(''), 'abcfg')
+  })
+
+  it('are the same in segments', async (t) => {
+    const kafka = await opened(t)
+    await fill(kafka, 4)
+    const messages = await read(kafka, 'whole', 32)
+    await sortEarly(kafka.test)
+    assert.deepEqual(await read(kafka, 'whole', 32), messages)
+    for (const message of messages) await checkLookups(kafka, message)
+    await compare(kafka)
   })
 
   it('are popped, and delivered again one by one', async (t) => {

@@ -59,7 +59,9 @@ export function importHandlers(broker: Broker, senders: Senders): HandlerFamily 
     [RequestCode.TERN_GET_IMPORT_PROGRESS]: async ({ body }) => {
       const search = new ImportSearch(broker)
       const found = await search.first(decodeProgressQueries(body), (query) => search.progress(query))
-      const logBeginMs = broker.store.earliestStoredMs() ?? broker.host.clock.nowMs()
+      // segments have only some of the older records
+      const oldestMs = await broker.store.search.storedMs(broker.store.log.minOffset)
+      const logBeginMs = oldestMs ?? broker.host.clock.nowMs()
       return { ...withNumbers({ logBeginMs }), body: encodeImportEntries(found) }
     },
     [RequestCode.TERN_IMPORT_MESSAGES]: async (request) => {
