@@ -241,7 +241,7 @@ const cleanQueues = clean('clean-queues', RequestCode.CLEAN_EXPIRED_CONSUMEQUEUE
 })
 
 const cleanLog = clean('clean-log', RequestCode.DELETE_EXPIRED_COMMITLOG, {
-  about: 'delete commit log files that are older than fileReservedTime now',
+  about: 'free the disk space of expired and deleted messages now',
   files: 'commit log',
   mqadmin: 'deleteExpiredCommitLog',
 })

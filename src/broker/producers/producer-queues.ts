@@ -256,7 +256,8 @@ export class ProducerQueues {
       return
     }
     const { firstOpen } = ledger
-    ledger.forgetBefore(queue.localStart)
+    // segments have no aborted records
+    ledger.forgetBefore(Math.max(queue.localStart, queue.sealedEnd))
     if (ledger.firstOpen !== firstOpen) arrivals.arrived(queue)
     // during a replay, the next record may continue a batch of an old producer
     if (state.isKnown) ledger.forgetSilent(store.time.timeBefore(PRODUCER_KEPT_MS))

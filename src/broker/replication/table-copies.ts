@@ -74,7 +74,7 @@ export class TableCopies {
     const timers = readFile(this.#parts.disk, this.#timerProgressPath)
     const tables = metadata.contents()
     // a Raft member replays old snapshots, which lack its later deletions
-    const complete = settings.isRaftMember ? undefined : { logStart: store.log.minOffset }
+    const complete = settings.isRaftMember ? undefined : { logStart: store.expiredEnd }
     return [
       [DELETED_TOPICS, { deleted, ...complete, tables: tables.map(([name]) => name) }],
       ...(timers ? [[TIMER_PROGRESS, timers] as const] : []),

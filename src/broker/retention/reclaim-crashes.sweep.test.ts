@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { crashPoints, type Outcome } from '../../store/test-kit/test-crash.ts'
+import type { Outcome } from '../../store/test-kit/test-crash.ts'
 import { cleanLog, deleteRecords, sortEarly, TestReclaim } from '../test-kit/test-reclaim.ts'
 
 const EXPIRY_MS = 30_000
+const CHANGES = /write|sync|truncate|rename|unlink|mkdir/
 
 interface Step {
   /** Leaves a store in which the next cleaning does the step. */
@@ -32,7 +33,6 @@ const STEPS: Readonly<Record<string, Step>> = {
 
 async function prepared({ kept, prepare }: Step): Promise<{ run: TestReclaim; bodies: string[][] }> {
   const run = new TestReclaim({
-    record: true,
     retention: { fileReservedHours: EXPIRY_MS / 3_600_000, deleteWhen: [] },
   })
   run.topic('plain')
@@ -52,30 +52,36 @@ async function bodiesOf({ test }: TestReclaim, topics: readonly string[]): Promi
   return bodies
 }
 
-describe('a crash at each disk call', () => {
+/** Cleans the log, and returns what a crash leaves before each change of the disk, and at the end. */
+async function imagesOfCleaning(run: TestReclaim): Promise<Map<string, () => TestReclaim>> {
+  const images = new Map<string, () => TestReclaim>()
+  const take = (place: string): void => {
+    const other = images.size % 4 === 0 ? 'lost' : (`torn ${images.size}` as const)
+    for (const outcome of ['kill', other] satisfies Outcome[])
+      images.set(`${outcome} at ${place}`, run.imageAfter(outcome))
+  }
+  run.disk.fail(({ index, kind, path }) => {
+    // checkpoints have their own sweep
+    if (CHANGES.test(kind) && /segment|commitlog|format/.test(path)) take(`${index}: ${kind} ${path}`)
+    return false
+  }, 'EIO')
+  await cleanLog(run.test)
+  take('the end')
+  return images
+}
+
+describe('a crash at each change of the disk', () => {
   for (const [name, step] of Object.entries(STEPS)) {
-    it(`of ${name} loses nothing, and leaves no file behind`, async () => {
-      const { bodies, run: whole } = await prepared(step)
-      const from = whole.disk.opCount
-      await cleanLog(whole.test)
-      const { ops } = whole.disk
-      assert.ok(
-        ops
-          .slice(from)
-          .some(({ kind, path }) => kind === 'unlink' && /store\/(commitlog|segments)/.test(path)),
-      )
-      for (const { index, share } of crashPoints(ops).filter((point) => point.index >= from)) {
-        const { run } = await prepared(step)
-        run.disk.crashAt(index, share)
-        await Promise.allSettled([cleanLog(run.test)])
-        for (const outcome of [index % 2 === 0 ? 'kill' : 'lost', `torn ${index}`] satisfies Outcome[]) {
-          const place = JSON.stringify({ outcome, share, op: ops[index] })
-          const next = run.after(outcome)
-          assert.deepEqual(await bodiesOf(next, step.kept), bodies, place)
-          await cleanLog(next.test)
-          assert.deepEqual(await bodiesOf(next, step.kept), bodies, place)
-          assert.equal(next.disk.listSync('/store/segments').length, next.store.segments.all.length, place)
-        }
+    it(`in ${name} loses nothing, and leaves no file behind`, async () => {
+      const { bodies, run } = await prepared(step)
+      const images = await imagesOfCleaning(run)
+      assert.match([...images.keys()].join(), /unlink \/store\/(commitlog|segments)/)
+      for (const [place, start] of images) {
+        const next = start()
+        assert.deepEqual(await bodiesOf(next, step.kept), bodies, place)
+        await cleanLog(next.test)
+        assert.deepEqual(await bodiesOf(next, step.kept), bodies, place)
+        assert.equal(next.disk.listSync('/store/segments').length, next.store.segments.all.length, place)
       }
     })
   }

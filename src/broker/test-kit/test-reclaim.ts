@@ -10,7 +10,6 @@ import { BrokerFixture, type StoreSettings, TEST_START_MS, testHost, testSetting
 interface Options {
   readonly fileBytes?: number
   readonly capacityBytes?: number
-  readonly record?: boolean
   readonly dedupWindowMs?: number
   readonly index?: StoreSettings['index']
   readonly retention?: Partial<RetentionSettings>
@@ -50,9 +49,9 @@ export class TestReclaim {
   readonly #options: Options
 
   constructor(options: Options = {}, found?: { disk: FaultyDisk; nowMs: number }) {
-    const { capacityBytes, dedupWindowMs = 0, fileBytes = 8192, index, record } = options
+    const { capacityBytes = 16 * 1024 * 1024, dedupWindowMs = 0, fileBytes = 8192, index } = options
     const clock = new VirtualClock(found?.nowMs ?? TEST_START_MS)
-    const diskOptions = { clock, capacityBytes, record }
+    const diskOptions = { clock, capacityBytes }
     this.#options = options
     this.clock = clock
     this.disk = found?.disk.copy(diskOptions) ?? new FaultyDisk(diskOptions)
@@ -82,12 +81,13 @@ export class TestReclaim {
     return bodies
   }
 
-  /** Starts another broker on the disk as a crash leaves it. */
+  /** Returns a function that starts another broker on the disk as a crash would leave it now. */
+  imageAfter(outcome: Outcome): () => TestReclaim {
+    const found = { disk: imageOf(this.disk, outcome), nowMs: this.clock.nowMs() + 1000 }
+    return () => new TestReclaim(this.#options, found)
+  }
+
   after(outcome: Outcome): TestReclaim {
-    this.disk.crash()
-    return new TestReclaim(this.#options, {
-      disk: imageOf(this.disk, outcome),
-      nowMs: this.clock.nowMs() + 1000,
-    })
+    return this.imageAfter(outcome)()
   }
 }

@@ -28,6 +28,10 @@ const SPACE_FACTOR = 1.125
 /** How long dead bytes that cannot be freed yet delay the deletion of unexpired messages. */
 const PATIENCE_MS = 60_000
 
+/** Share of the time for measuring a calm store, which takes long with very many queues, and the longest pause. */
+const MEASURING_PART = 1 / 100
+const REST_MS_MAX = 120_000
+
 /** The parts of a store that reclaiming uses. */
 export interface ReclaimedStore extends SortedStore {
   readonly settings: StoreSettings
@@ -60,6 +64,7 @@ export class Reclaimer {
   #liveBytes = 0
   /** The confirmed end before `#liveBytes` was measured. Later records must not count as dead. */
   #measuredEnd = 0
+  #restsUntilMs = 0
   #heldSinceMs: number | undefined
   #reported: string | undefined
 
@@ -125,6 +130,7 @@ export class Reclaimer {
     // replicas sort only after their master has used the feature, and their disks may be smaller
     if (store.copyRule && store.log.files.fileCount > 1 && keeper.canSort && keeper.hasRules)
       store.features.use(SEGMENTS)
+    if (!isAsked && this.#isResting) return false
     let outcome: Outcome = 'freed'
     // producers can add files as fast as they are sorted
     let left = 2 * store.log.files.fileCount + store.segments.all.length + 1
@@ -158,12 +164,11 @@ export class Reclaimer {
   }
 
   async #step(keeper: Keeper, isAsked: boolean, deleteFile: () => Promise<void>): Promise<Outcome> {
-    const { confirmedEnd, expiredEnd, log, segments } = this.#parts.store
+    const { expiredEnd, log, segments } = this.#parts.store
     const measured = this.pressure()
     const pressure = isAsked && measured === 'none' ? 'filling' : measured
     if (log.files.fileCount < 2 && segments.isEmpty && pressure === 'none') return 'exhausted'
-    this.#measuredEnd = confirmedEnd
-    this.#liveBytes = await keeper.liveBytes()
+    await this.#measure(keeper)
     const basis = await this.#basis(keeper, expiredEnd, false)
     const step = new ReclaimStep(basis)
     if (basis.survey.dead.length > 0) return step.drop().then(() => 'freed')
@@ -181,6 +186,20 @@ export class Reclaimer {
       return 'freed'
     }
     return !sorts && hasDeadLog(state) && this.#canCompleteFile() ? 'growing' : sorted
+  }
+
+  async #measure(keeper: Keeper): Promise<void> {
+    const { clock } = this.#parts.host
+    const beganMs = clock.monoMs()
+    this.#measuredEnd = this.#parts.store.confirmedEnd
+    this.#liveBytes = await keeper.liveBytes()
+    this.#restsUntilMs = beganMs + Math.min((clock.monoMs() - beganMs) / MEASURING_PART, REST_MS_MAX)
+  }
+
+  get #isResting(): boolean {
+    const { host, store } = this.#parts
+    const isCalm = store.confirmedEnd - this.#measuredEnd < store.log.files.fileBytes / 4
+    return isCalm && host.clock.monoMs() < this.#restsUntilMs && this.pressure() !== 'full'
   }
 
   async #basis(keeper: Keeper, expiredEnd: number, isExpired: boolean): Promise<StepBasis> {
