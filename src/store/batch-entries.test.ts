@@ -9,6 +9,7 @@ import { entryBytes } from './sizes/entry-bytes.ts'
 import { StoreInspector } from './store-inspector.ts'
 import { BatchStore, endAfter, MIXED, QUEUE_DIR, withoutQueues } from './test-kit/test-batches.ts'
 import { testHost } from './test-kit/test-store.ts'
+import { overwrite } from './test-kit/test-tagged.ts'
 
 const LARGE_FILES = { commitLogFileBytes: 1024 * 1024, consumeQueueFileBytes: 20_000 * CQ_ENTRY_BYTES }
 const SMALL_LOG = { commitLogFileBytes: 1024 }
@@ -100,6 +101,16 @@ describe('A queue with batches', () => {
     for (const dir of ['/store/ternmq', '/store/consumequeue/T']) deleteBelow(disk, dir)
     disk.mkdirSync('/store/batchconsumequeue/T/0')
     await new BatchStore(disk, SMALL_LOG).expect(stored, 11)
+
+    // after their expiry, only RocketMQ's entry shows the end
+    const entries = Buffer.alloc(3 * 46)
+    entries.writeInt32BE(120, 8)
+    entries.writeBigInt64BE(5n, 28)
+    entries.writeInt16BE(6, 36)
+    const expired = disk.afterProcessKill()
+    overwrite(expired, `/store/batchconsumequeue/T/0/${offsetName(0)}`, 0, entries)
+    expired.unlinkSync(`/store/commitlog/${offsetName(0)}`)
+    await new BatchStore(await new BatchStore(expired, SMALL_LOG).stop(), SMALL_LOG).expect([], 11)
   })
 
   it('loads dropped entries from the log after a failed sync', async () => {

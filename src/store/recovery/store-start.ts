@@ -21,6 +21,7 @@ import type { Segments } from '../segments/segments.ts'
 import type { StoreSettings } from '../store-settings.ts'
 import type { AbortFile } from './abort-file.ts'
 import { type CheckpointWriter, NOTHING_DISPATCHED } from './checkpoint-writer.ts'
+import { foreignBatchQueues } from './foreign-batch-queues.ts'
 import type { LogGuard } from './log-guard.ts'
 import type { LostLog } from './lost-log.ts'
 import { loadReplicaLog, mayFetchFiles } from './missing-log.ts'
@@ -82,7 +83,10 @@ export class StoreStart {
     checkpointer.notedOffset = positions?.dispatched ?? 0
     yield* this.#parts.checksums.checkRanges(settings.committedRanges)
     yield
-    const areQueuesMissing = yield* this.#loadQueues(wasCleanStop, positions)
+    // an interrupted rebuild leaves positions at 0
+    const foreign = positions?.dispatched || log.files.isEmpty ? [] : foreignBatchQueues(disk, rootDir)
+    queues.hasBatches ||= foreign.length > 0
+    const areQueuesMissing = yield* this.#loadQueues(wasCleanStop, positions, foreign.length > 0)
     yield
     const shortQueues: ConsumeQueue[] = []
     const report = yield* recover({
@@ -113,6 +117,9 @@ export class StoreStart {
       },
     })
     yield* this.#restoreExpiredEnds()
+    for (const { queueId, topic, ...end } of foreign)
+      if (end.lastRecordAt < log.minOffset && !inventory.deletedTopics.has(topic))
+        queues.continueAt(queues.queue(queues.topic(topic), queueId), end)
     checkpointer.recovered(report.wereQueuesRebuilt ? checkpointer.readPositions() : positions)
     this.isRecovering = false
     this.#noteDamage(report, report.end < writtenEnd || this.#wasLonger(report, noted))
@@ -240,7 +247,11 @@ export class StoreStart {
   }
 
   /** @returns whether queues have lost their files */
-  *#loadQueues(wasCleanStop: boolean, positions: Positions | undefined): Steps<boolean> {
+  *#loadQueues(
+    wasCleanStop: boolean,
+    positions: Positions | undefined,
+    hasForeignQueues: boolean,
+  ): Steps<boolean> {
     const { checkpointer, host, queues, settings } = this.#parts
     const { disk, log } = host
     const { inventory } = checkpointer
@@ -252,10 +263,7 @@ export class StoreStart {
     const finding = wasCleanStop ? this.#parts.watchedTopics() : undefined
     const watched = finding && (yield* finding)
     const hasLostFiles = yield* checkpointer.areQueuesMissing((topic) => watched?.has(topic) ?? !wasCleanStop)
-    const isTakenOver = !positions && !this.#parts.log.files.isEmpty
-    // RocketMQ has the queues of BatchCQ topics in a format of their own
-    const areQueuesMissing =
-      hasLostFiles || (isTakenOver && disk.listSync(`${settings.rootDir}/batchconsumequeue`).length > 0)
+    const areQueuesMissing = hasLostFiles || hasForeignQueues
     if (settings.endsAt !== undefined) checkpointer.queueEnds.forgetFrom(settings.endsAt)
     this.isRecovering = !wasCleanStop || areQueuesMissing
     for (const [topic, offset] of inventory.deletedTopics) {
