@@ -98,7 +98,7 @@ class LagReading {
       addQueue(lag, offsets, queue, unread)
       if (unread.lag === 0) continue
       const { next } = unread
-      const recordAt = this.#knownAt(queue, next) ?? (await store.search.entry(queue, next))?.physicalOffset
+      const recordAt = this.#knownAt(queue, next) ?? (await store.search.positionFrom(queue, next))
       oldestAt = Math.min(oldestAt, recordAt ?? oldestAt)
     }
     if (Number.isFinite(oldestAt)) await this.#addAge(lag, oldestAt)

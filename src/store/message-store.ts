@@ -21,6 +21,7 @@ import type { AppendWaiter } from './append/pending-appends.ts'
 import type { StagedRecords, StagedSize } from './append/staged-records.ts'
 import { StoreClock } from './append/store-clock.ts'
 import { LogChecksums } from './checksums/log-checksums.ts'
+import { succeedsWithin } from './closing-work.ts'
 import { CommitLog } from './commit-log/commit-log.ts'
 import { LogDamage } from './commit-log/log-damage.ts'
 import { LogHoles } from './commit-log/log-holes.ts'
@@ -772,7 +773,8 @@ export class MessageStore {
     if (this.recovery) this.damage.tryToSave()
     this.#intake.close()
     const { syncFlushTimeoutMs } = this.settings
-    const isDrained = await this.#within(
+    const isDrained = await succeedsWithin(
+      this.#host,
       syncFlushTimeoutMs,
       Promise.all([
         this.#pipeline.drain(),
@@ -786,7 +788,7 @@ export class MessageStore {
     this.#durability?.stop()
     // with very many queues a checkpoint takes long: recovering at the next start is faster
     const checkpointMs = Math.min(syncFlushTimeoutMs, LAST_CHECKPOINT_MS_MAX)
-    const isClean = isDrained && (await this.#within(checkpointMs, this.#checkpointer.stop()))
+    const isClean = isDrained && (await succeedsWithin(this.#host, checkpointMs, this.#checkpointer.stop()))
     this.#checkpointer.abandon()
     try {
       if (isClean && (!this.isUnused || this.recovery?.wasCleanStop)) this.#abort.remove()
@@ -806,30 +808,6 @@ export class MessageStore {
     this.segments.close()
     this.#handles.closeAll()
     this.#lock?.release()
-  }
-
-  /**
-   * Waits for disk work, up to a limit.
-   * @returns whether it succeeded in time
-   */
-  async #within(limitMs: number, work: Promise<unknown>): Promise<boolean> {
-    return new Promise((resolve) => {
-      const timer = this.#host.clock.after(limitMs, () => {
-        this.#host.log.warn({ limitMs }, 'the disk is too slow; closing the store without waiting for it')
-        resolve(false)
-      })
-      const settled = (isGood: boolean): void => {
-        timer.cancel()
-        resolve(isGood)
-      }
-      work.then(
-        () => settled(true),
-        (error) => {
-          this.#host.log.error({ error: messageOf(error) }, 'could not close the store cleanly')
-          settled(false)
-        },
-      )
-    })
   }
 
   #logFiles(disk: Disk): FileSequence {

@@ -1,4 +1,5 @@
 import { MqError } from '../../base/errors.ts'
+import { pushAll } from '../../base/lists.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
@@ -109,7 +110,7 @@ export class MessageQuery {
       search.storedMs(physicalOffset)
     const hits = await index.query({ ...query, storedMsAt, countMax: countMax + COLLISIONS_MAX })
     const sorted = await querySegments(segments, { ...query, countMax: countMax + COLLISIONS_MAX })
-    hits.push(...sorted)
+    pushAll(hits, sorted)
     if (sorted.length > 0) hits.sort((one, other) => other.physicalOffset - one.physicalOffset)
     // a message may have the key twice, in KEYS and as its unique key
     const offsets = new Set(hits.map(({ physicalOffset }) => physicalOffset))

@@ -1,4 +1,5 @@
 import type { File } from '../../base/host.ts'
+import { pushAll } from '../../base/lists.ts'
 import type { WorkSlices } from '../../base/work-slices.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { bulkCrc } from '../files/bulk-crc.ts'
@@ -107,7 +108,7 @@ export class SegmentBuilder {
     run.bytes += records.length
     run.blocks.push(block)
     const place = { at: this.bytes, bytes: records.length, crc: bulkCrc(records, 0, records.length) }
-    this.#rows.push(...rowValues({ from, end: run.end, lastStoredMs: run.lastStoredMs, ...place }))
+    pushAll(this.#rows, rowValues({ from, end: run.end, lastStoredMs: run.lastStoredMs, ...place }))
     this.#append(records)
   }
 

@@ -1,3 +1,4 @@
+import { pushAll } from '../../base/lists.ts'
 import { javaHashCode } from '../../protocol/bytes/java-hash.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { type RecordScan, recordsIn } from '../../protocol/message/record-scan.ts'
@@ -47,7 +48,7 @@ export async function querySegments(segments: Segments, query: IndexQuery): Prom
     // its records may have moved to a new segment
     if (segment.named.length === 0) return querySegments(segments, query)
     for (const block of promising(blocks)) {
-      for await (const records of segments.reads.records(block)) hits.push(...hitsIn(records, isHit))
+      for await (const records of segments.reads.records(block)) pushAll(hits, hitsIn(records, isHit))
       hits.sort((one, other) => other.physicalOffset - one.physicalOffset).splice(countMax)
     }
   }

@@ -80,7 +80,7 @@ export function epochAt(
   const { queue } = view
   if (offset >= queue.maxOffset) return history.epoch
   const at = view.isLocal(offset)
-    ? (logOffset ?? queue.entrySync(offset)?.physicalOffset)
+    ? (logOffset ?? store.sealed.entryFrom(queue, offset)?.physicalOffset)
     : store.log.minOffset
   return history.epochs.numberAt(at ?? store.confirmedEnd)
 }
