@@ -132,7 +132,7 @@ function flip(disk: Disk, path: string, at: number, bits: number): void {
   const [file, word] = [disk.openSync(path, 'create'), Buffer.alloc(4)]
   file.readSync(word, at)
   word.writeInt32BE(word.readInt32BE() ^ bits)
-  file.writeSync(word, at)
+  file.writeSync([word], at)
   file.closeSync()
 }
 
