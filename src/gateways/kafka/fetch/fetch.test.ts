@@ -410,7 +410,7 @@ describe('a fetch of records with producer ids', () => {
     await producers.sendOpen(1, 'committed')
     await producers.end(1, 'commit')
     const queue = producers.queue()
-    assert.deepEqual([queue.localStart, broker.producers.abortedIn(queue, 0, 6).length], [4, 1])
+    assert.deepEqual([queue.logStart, broker.producers.abortedIn(queue, 0, 6).length], [4, 1])
     assert.deepEqual(await committedFrom(kafka, 0), { offsets: [0, 4, 5], aborted: [] })
   })
 

@@ -80,6 +80,8 @@ export class FetchedPartition implements BatchTarget {
   }
 
   noteTransactional(producerId: number, offset: number): void {
+    // segments have only committed records. The gaps of their markers must not end the response
+    if (offset < this.queue.sealedEnd) return
     this.#firstOffsets ??= new Map()
     if (!this.#firstOffsets.has(producerId)) this.#firstOffsets.set(producerId, offset)
   }
