@@ -2,7 +2,18 @@ const MAGIC = 0x184d2204
 /** The magic numbers of frames without content differ in their last four bits. */
 const SKIPPABLE_MAGIC = 0x184d2a5
 const [HAS_DICTIONARY, HAS_CHECKSUM, HAS_SIZE, HAS_BLOCK_CHECKSUMS] = [0x01, 0x04, 0x08, 0x10]
+const HAS_INDEPENDENT_BLOCKS = 0x20
 const MATCH_BYTES_MIN = 4
+
+/** Of Java's Kafka client and librdkafka: independent blocks of 64 KiB without checksums. */
+const PLAIN_HEADER = Buffer.from('04224d18604082', 'hex')
+const PLAIN_BLOCK_BYTES_MAX = 64 * 1024
+
+/** No byte of a block stands for more. */
+const RATIO_MAX = 255
+
+/** A block with the size limit for its content before it. Allocated on first use. */
+let sizedBlock: Buffer | undefined
 
 interface Lz4Frame {
   readonly bytes: Buffer
@@ -20,6 +31,44 @@ export function* lz4Frames(bytes: Buffer): Generator<Lz4Frame> {
     const contentBytes = reader.frame()
     if (contentBytes > 0) yield { bytes: bytes.subarray(at, reader.at), contentBytes }
   }
+}
+
+/**
+ * Decodes one frame with the usual header. Its blocks have a size limit, so their sequences need not be measured first.
+ * @param decode the package's function for a block that begins with its size limit. Its errors are passed on
+ * @returns undefined for all other data, and if the content may exceed `bytesMax`
+ */
+export function plainLz4Content(
+  bytes: Buffer,
+  bytesMax: number,
+  decode: (block: Buffer) => Buffer,
+): Buffer | undefined {
+  let at = PLAIN_HEADER.length
+  if (bytes.length < at + 4 || PLAIN_HEADER.compare(bytes, 0, at) !== 0) return undefined
+  sizedBlock ??= Buffer.allocUnsafeSlow(4 + PLAIN_BLOCK_BYTES_MAX)
+  const contents: Buffer[] = []
+  for (let header = bytes.readInt32LE(at); header !== 0; header = bytes.readInt32LE(at)) {
+    const length = header & 0x7fff_ffff
+    const block = bytes.subarray(at + 4, at + 4 + length)
+    at += 4 + length
+    if (length > PLAIN_BLOCK_BYTES_MAX || at + 4 > bytes.length) return undefined
+    if ((contents.length + 1) * PLAIN_BLOCK_BYTES_MAX > bytesMax) return undefined
+    sizedBlock.writeUInt32LE(Math.min(length * RATIO_MAX, PLAIN_BLOCK_BYTES_MAX))
+    sizedBlock.set(block, 4)
+    contents.push(header < 0 ? Buffer.from(block) : decode(sizedBlock.subarray(0, 4 + length)))
+  }
+  if (at + 4 < bytes.length) return undefined
+  return contents.length === 1 ? contents[0] : Buffer.concat(contents)
+}
+
+/** Whether Java's consumers can read valid LZ4 data. It must be one frame with independent blocks. */
+export function isPortableLz4(bytes: Buffer): boolean {
+  const flags = bytes[4] ?? 0
+  if ((flags & HAS_INDEPENDENT_BLOCKS) === 0 || bytes.readUInt32LE(0) !== MAGIC) return false
+  let at = PLAIN_HEADER.length + (flags & HAS_SIZE ? 8 : 0)
+  while (at + 4 <= bytes.length && bytes.readUInt32LE(at) !== 0)
+    at += (flags & HAS_BLOCK_CHECKSUMS ? 8 : 4) + (bytes.readUInt32LE(at) & 0x7fff_ffff)
+  return at + (flags & HAS_CHECKSUM ? 8 : 4) === bytes.length
 }
 
 class FrameReader {
@@ -69,7 +118,7 @@ class FrameReader {
   #sequences(end: number): number {
     let total = 0
     while (this.#at < end) {
-      const token = this.#number(1)
+      const token = this.#byte()
       const literals = this.#length(token >> 4)
       total += literals
       this.#skip(literals)
@@ -85,11 +134,16 @@ class FrameReader {
   #length(inToken: number): number {
     let length = inToken
     for (let hasMore = inToken === 15; hasMore; ) {
-      const more = this.#number(1)
+      const more = this.#byte()
       length += more
       hasMore = more === 255
     }
     return length
+  }
+
+  #byte(): number {
+    this.#skip(1)
+    return this.#bytes[this.#at - 1] as number
   }
 
   #number(byteCount: number): number {

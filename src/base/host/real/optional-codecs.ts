@@ -1,7 +1,7 @@
 import { createRequire } from 'node:module'
 import { errnoOf, messageOf } from '../../errors.ts'
 import { installed } from './installed-package.ts'
-import { lz4Frames } from './lz4-frame.ts'
+import { lz4Frames, plainLz4Content } from './lz4-frame.ts'
 import { zstdFrames, zstdStatedBytes } from './zstd-frame.ts'
 import { zstdPackage } from './zstd-package.ts'
 
@@ -34,6 +34,7 @@ const FRAME_BYTES_MIN = 16 * 1024
 interface Lz4Package {
   compressFrameSync(bytes: Buffer): Buffer
   decompressFrameSync(bytes: Buffer): Buffer
+  uncompressSync(block: Buffer): Buffer
 }
 
 interface SnappyPackage {
@@ -63,16 +64,17 @@ export function isBeyondLimit(error: unknown): boolean {
 /** LZ4 frames in the format of lz4-java's LZ4FrameOutputStream. */
 function lz4Codec(): OptionalCodec | undefined {
   const lz4 = installed('lz4-napi') as Lz4Package | undefined
-  return (
-    lz4 && {
-      compress: (bytes) => lz4.compressFrameSync(bytes),
-      decompress: frameByFrame(lz4Frames, ({ bytes, contentBytes }, bytesMax) => {
-        // the package has no size limit
-        checkSize(contentBytes, bytesMax)
-        return lz4.decompressFrameSync(bytes)
-      }),
-    }
-  )
+  if (!lz4) return undefined
+  const ofAnyFrames = frameByFrame(lz4Frames, ({ bytes, contentBytes }, bytesMax) => {
+    // the package has no size limit
+    checkSize(contentBytes, bytesMax)
+    return lz4.decompressFrameSync(bytes)
+  })
+  return {
+    compress: (bytes) => lz4.compressFrameSync(bytes),
+    decompress: (bytes, bytesMax) =>
+      plainLz4Content(bytes, bytesMax, lz4.uncompressSync) ?? ofAnyFrames(bytes, bytesMax),
+  }
 }
 
 /** One block of Snappy, without a framing. It begins with the size of its content, as a varint. */

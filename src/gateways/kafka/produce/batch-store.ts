@@ -1,8 +1,7 @@
 import { STEPS_PER_READING, WorkSlices } from '../../../base/work-slices.ts'
-import { inflatedLater } from '../../../protocol/batch/batch-compression.ts'
+import { inflated, inflatedLater } from '../../../protocol/batch/batch-compression.ts'
 import { BatchFault } from '../../../protocol/batch/batch-fault.ts'
 import { BatchAt } from '../../../protocol/batch/batch-layout.ts'
-import { Inflater } from '../../../protocol/batch/inflater.ts'
 import { BATCH_COUNT_MAX, INFLATED_BYTES_MAX } from '../../../protocol/batch/stored-batch.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
@@ -33,7 +32,6 @@ export class BatchStore {
   readonly #parts: GatewayParts
   readonly #slices: WorkSlices
   readonly #small: BatchAppender
-  readonly #inflater = new Inflater(SMALL_BYTES_MAX)
   #large: BatchAppender | undefined
   /** Resolves when all large batches so far have ended. */
   #ended: Promise<unknown> = Promise.resolve()
@@ -52,7 +50,7 @@ export class BatchStore {
   storeSmall(batch: AdmittedBatch): number | undefined {
     const isWhole = this.#isWhole(batch)
     if (batch.header.count > (isWhole ? SMALL_WHOLE_COUNT_MAX : SMALL_COUNT_MAX)) return undefined
-    const records = this.#smallRecordsOf(batch)
+    const records = smallRecordsOf(batch)
     if (!records) return undefined
     const compression = isWhole && newCompressionOf(batch)
     if (compression && records.length > SMALL_RECOMPRESSED_BYTES_MAX) return undefined
@@ -92,18 +90,6 @@ export class BatchStore {
 
   #isWhole({ topic }: AdmittedBatch): boolean {
     return this.#parts.state.topicForms.isWhole(topic.name, this.#parts.settings)
-  }
-
-  /** Undefined if they are too large. */
-  #smallRecordsOf(batch: AdmittedBatch): Buffer | undefined {
-    const bytes = sentRecordsOf(batch)
-    if (bytes.length > SMALL_BYTES_MAX) return undefined
-    try {
-      return this.#inflater.inflate(batch.header.compression, bytes)
-    } catch (error) {
-      if (error instanceof BatchFault && error.fault === 'tooLarge') return undefined
-      throw error
-    }
   }
 
   #whenKnown({ header, sent, topic }: AdmittedBatch): Promise<void> | undefined {
@@ -150,4 +136,16 @@ export class BatchStore {
 
 function sentRecordsOf({ sent }: AdmittedBatch): Buffer {
   return sent.bytes.subarray(BatchAt.RECORDS)
+}
+
+/** Undefined if they are too large. */
+function smallRecordsOf(batch: AdmittedBatch): Buffer | undefined {
+  const bytes = sentRecordsOf(batch)
+  if (bytes.length > SMALL_BYTES_MAX) return undefined
+  try {
+    return inflated(batch.header.compression, bytes, SMALL_BYTES_MAX)
+  } catch (error) {
+    if (error instanceof BatchFault && error.fault === 'tooLarge') return undefined
+    throw error
+  }
 }

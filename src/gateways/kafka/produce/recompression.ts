@@ -1,5 +1,6 @@
 import { promisify } from 'node:util'
 import { gzip, gzipSync } from 'node:zlib'
+import { isPortableLz4 } from '../../../base/host/real/lz4-frame.ts'
 import { compressed } from '../../../protocol/batch/batch-compression.ts'
 import {
   BatchAt,
@@ -8,7 +9,6 @@ import {
   COMPRESSIONS,
 } from '../../../protocol/batch/batch-layout.ts'
 import { crc32c } from '../../../protocol/batch/crc32c.ts'
-import { isPortableLz4 } from '../../../protocol/batch/plain-lz4.ts'
 import type { AdmittedBatch } from './sent-batch.ts'
 
 const GZIP_LEVEL_MAX = 9
