@@ -3,13 +3,15 @@ import { describe, it } from 'node:test'
 import { deleteBelow } from '#ternmq/store/files/delete-below.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
 import type { Shape } from '../matrix/replicas.ts'
-import { bodiesOn, brokerOn, SortedReplicas } from './sorted-replicas.ts'
+import { bodiesOn, brokerOn, SortedReplicas, tracesOn } from './sorted-replicas.ts'
 
 async function sorted(shape: Shape, sorts = (_: number): boolean => true): Promise<SortedReplicas> {
   const site = new SortedReplicas(shape)
   await site.start(site.machines)
   for (const [index, machine] of site.machines.entries())
     if (!sorts(index)) Object.assign(brokerOn(machine).store.copyRule ?? {}, { sortableEnd: () => 0 })
+  await site.command('message send junk timer --delay-seconds 1')
+  await site.clock.advance(2000)
   await site.fill()
   assert((await site.sort(site.machines.filter((_, index) => sorts(index)))) > 0)
   return site
@@ -32,7 +34,8 @@ for (const shape of ['pair', 'group'] as const) {
       site.second.crash('kill')
       await site.expectComplete()
       assert.equal(brokerOn(site.second).store.expiredEnd, 0)
-      await site.command('broker promote 10.0.0.2:10911 --force')
+      assert.equal(tracesOn(site.second), 1)
+      assert.equal((await site.changeRole(site.second, 'promote --force')).exitCode, 0)
       await site.untilInSync(site.machines)
       await site.fill()
       await site.sort([site.second, site.first])
@@ -77,8 +80,12 @@ for (const shape of ['pair', 'group'] as const) {
     it('works between a log and segments, in both directions', async () => {
       const site = await sorted(shape, (index) => index !== 1)
       for (const machine of site.machines)
-        if (machine !== site.second) site.damage(machine, 'segments', 'order 0.')
+        if (machine !== site.second) {
+          machine.crash('kill')
+          deleteBelow(machine.disk, '/store/segments')
+        }
       await site.expectComplete()
+      assert.equal(tracesOn(site.first), 1)
       await site.clock.advanceUntilSettled(site.second.restart(), 60_000)
       site.damage(site.second, 'commitlog', 'order 4.')
       await site.expectComplete()
@@ -95,7 +102,7 @@ it('a slave without all segments is not promoted, and a repair waits for it', as
   await untilLacking(site, site.second)
   site.first.retire()
   await site.clock.advance(3000)
-  assert.match((await site.run('broker promote 10.0.0.2:10911')).error, /lacks older messages/)
+  assert.match((await site.changeRole(site.second, 'promote')).error, /lacks older messages/)
   await site.start(site.machines)
   site.second.retire()
   site.damage(site.first, 'segments', 'order 0.')
@@ -127,11 +134,11 @@ it('an old master that has sorted messages of its own keeps them in a rebuild', 
   site.first.retire()
   site.second.start()
   await site.clock.advance(3000)
-  await site.command('broker promote 10.0.0.2:10911 --force')
+  assert.equal((await site.changeRole(site.second, 'promote --force')).exitCode, 0)
   site.first.configure({ brokerRole: 'SLAVE', brokerId: '2' })
   site.first.start()
   await site.untilRefusing([site.first], /does not have/)
-  await site.command('broker rebuild 10.0.0.1:10911')
+  assert.equal((await site.changeRole(site.first, 'rebuild')).exitCode, 0)
   await site.expectComplete(site.machines, common)
   assert(site.first.disk.listSync('/store/ternmq/expired/segments').length > 0)
 })

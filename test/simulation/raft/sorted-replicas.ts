@@ -1,7 +1,9 @@
+import { tracedIn } from '#ternmq/store/damage/record-traces.ts'
 import assert from 'node:assert/strict'
 import type { Broker } from '#ternmq/broker/broker.ts'
 import { ABSENT_MS_MAX } from '#ternmq/replication/segments/sort-limit.ts'
 import { storedMessages } from '#ternmq/testing/stored-messages.ts'
+import type { CliRun } from '../../harness/test-cli.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
 import { contentOf } from '../machine/file-faults.ts'
 import type { Shape } from '../matrix/replicas.ts'
@@ -46,6 +48,15 @@ export class SortedReplicas extends NamedGroups {
     await this.command('topic delete junk --yes')
   }
 
+  /** Runs a verb of `ternmq broker` on the machine whose role it changes. */
+  async changeRole({ address, host }: ServerMachine, verb: string): Promise<CliRun> {
+    const own = this.cli.host
+    this.cli.host = host
+    const result = await this.run(`broker ${verb} ${address}:10911`)
+    this.cli.host = own
+    return result
+  }
+
   async command(words: string): Promise<void> {
     const { error, exitCode } = await this.run(words)
     assert.equal(exitCode, 0, error)
@@ -76,7 +87,7 @@ export class SortedReplicas extends NamedGroups {
     const path =
       paths.find((each) => contentOf(disk, each)?.includes(body)) ?? assert.fail(`no file has ${body}`)
     const file = disk.openSync(`/store/${path}`, 'write')
-    file.writeSync(Buffer.from('X'), contentOf(disk, path)?.indexOf(body) ?? 0)
+    file.writeSync([Buffer.from('X')], contentOf(disk, path)?.indexOf(body) ?? 0)
     file.closeSync()
   }
 
@@ -90,6 +101,12 @@ export class SortedReplicas extends NamedGroups {
 
 export function brokerOn({ system }: ServerMachine): Broker {
   return system?.broker ?? assert.fail('the broker does not run')
+}
+
+/** The traces of delivered timers in segments. */
+export function tracesOn(machine: ServerMachine): number {
+  const { log, segments } = brokerOn(machine).store
+  return [...tracedIn(segments, { from: 0, end: log.end })].length
 }
 
 /** Undefined while a message waits for its repair. */

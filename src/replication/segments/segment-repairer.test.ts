@@ -1,0 +1,71 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { recordsIn } from '../../protocol/message/record-scan.ts'
+import { TestStore } from '../../store/test-kit/test-store.ts'
+import { TestGroup } from '../test-kit/test-group.ts'
+import { SegmentRepairer } from './segment-repairer.ts'
+
+const QUEUE = { topic: 'state', queueId: 0 }
+
+/** A master and its slave. Only the master has compacted a key and its tombstone away. */
+async function pair(): Promise<{ group: TestGroup; source: TestStore; copy: TestStore; stop: () => void }> {
+  const group = new TestGroup()
+  const { master, test: source } = await group.master()
+  const { slave, test: copy } = group.slave()
+  for (const body of ['a=1', 'b=1', 'a deleted', 'c=1']) await source.send({ ...QUEUE, body })
+  await group.clock.advance(3000)
+  const rules = { isCompacted: () => true, othersThan: () => undefined, waitsForAbsent: () => true }
+  new SegmentRepairer({
+    ...rules,
+    host: source.host,
+    store: source.store,
+    calls: master.calls,
+    isMaster: true,
+  }).start()
+  new SegmentRepairer({ ...rules, host: copy.host, store: copy.store, calls: slave.calls }).start()
+  await group.clock.advanceUntilSettled(Promise.all([seal(source, [1, 3]), seal(copy, [0, 1, 2, 3])]), 5000)
+  return { group, source, copy, stop: () => slave.stop() }
+}
+
+async function seal({ store }: TestStore, offsets: readonly number[]): Promise<void> {
+  const queue = store.queues.existing(QUEUE.topic, 0) ?? assert.fail()
+  const writer = store.segments.writer({ logEnd: store.log.end, blockBytes: 1 })
+  writer.beginRun(QUEUE, 0)
+  for (const offset of offsets)
+    for (const record of recordsIn(store.recordOf(queue, offset) ?? assert.fail())) writer.add(record)
+  await store.segments.commit({ add: await writer.finish() })
+}
+
+function damage({ store: { segments } }: TestStore, from: number): void {
+  segments.damage.add(segments.runsOf(QUEUE)[0] ?? assert.fail(), { from, end: from + 1 })
+}
+
+describe('the segments of a replica', () => {
+  it('do not get a deleted key back from the repair of its tombstone', async () => {
+    const { copy, group } = await pair()
+    damage(copy, 2)
+    await group.clock.advance(2000)
+    assert.equal(copy.store.damage.problem, undefined)
+    assert.deepEqual(await copy.bodies(QUEUE.topic, 0), ['b=1', 'c=1'])
+  })
+
+  it('hold a master that needs a damaged part, until no replica has it', async () => {
+    const { copy, group, source } = await pair()
+    for (const test of [source, copy]) damage(test, 1)
+    source.store.damage.need()
+    assert(source.store.damage.holdsMaster)
+    await group.clock.advance(3000)
+    assert(!source.store.damage.holdsMaster)
+    assert.deepEqual(await source.bodies(QUEUE.topic, 0), ['c=1'])
+  })
+
+  it('lose what depends on a part of the log that is cut off', async () => {
+    const { copy, group, stop } = await pair()
+    const { lastRecordAt: endsAt, settings } = copy.store
+    stop()
+    await group.close(copy)
+    const cut = new TestStore(copy.host, { ...settings, endsAt })
+    cut.store.open()
+    assert.deepEqual(await cut.bodies(QUEUE.topic, 0), ['a=1', 'b=1', 'a deleted'])
+  })
+})
