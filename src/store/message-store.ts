@@ -302,17 +302,24 @@ export class MessageStore {
       onMeasured: (freeBytes) => this.#retention.measured(freeBytes),
     })
     const parts = { host, log, segments, queues, index, settings, checksums, entryChecksums }
+    const deletionsFrom = (): number => this.#retention.deletionsFrom
     const keepConfirmed = (): void => this.copyRule?.keepConfirmed?.()
     this.#checkpointer = new CheckpointWriter({
       ...parts,
       pipeline: this.#pipeline,
       watch: this.#watch,
       beforePositions: keepConfirmed,
-      deletionsFrom: () => this.#retention.deletionsFrom,
+      deletionsFrom,
     })
     const checkpointer = this.#checkpointer
     const { inventory, queueEnds } = checkpointer
-    this.deletions = new TopicDeletions({ log, queues, inventory, queueEnds, before: keepConfirmed })
+    this.deletions = new TopicDeletions({
+      ...parts,
+      inventory,
+      queueEnds,
+      deletionsFrom,
+      before: keepConfirmed,
+    })
     this.logGuard = new LogGuard({ host, worn, settings, holes, files: log.files, checkpointer })
     this.#retention = new Retention({
       ...{ host, checkpointer, store: this },
@@ -329,7 +336,7 @@ export class MessageStore {
         damage.trim()
         entryChecksums.expire()
         await this.onDeleted()
-        await inventory.expire(this.#retention.deletionsFrom, new WorkSlices(clock))
+        await inventory.expire(deletionsFrom(), new WorkSlices(clock))
       },
     })
     this.#unsaved = new UnsavedCopy(disk, rootDir)
@@ -483,10 +490,11 @@ export class MessageStore {
     this.#pipeline.answerUnconfirmed(position, 'replicaTimeout')
   }
 
-  /** See `AppendPipeline.groupRefusal`. */
-  refuseForGroup(reason: string | undefined, hasSomeSpace = false): void {
-    this.#pipeline.groupRefusal = reason
-    this.#pipeline.groupHasSomeSpace = hasSomeSpace
+  /** See `AppendPipeline.groupRefusal`. @param hasSomeSpace given if the reason is about disks */
+  refuseForGroup(reason: string | undefined, hasSomeSpace?: boolean): void {
+    this.#pipeline.groupRefusal =
+      reason && reason + (hasSomeSpace === undefined ? '' : this.#retention.advice)
+    this.#pipeline.groupHasSomeSpace = hasSomeSpace ?? false
   }
 
   /** See `AppendPipeline.copied`. */

@@ -7,6 +7,7 @@ import {
   sequenceAfter,
   type TransactionMarker,
 } from '../../protocol/message/producer-mark.ts'
+import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import { MessageDraft } from '../../store/append/message-draft.ts'
 import type { AppendOutcome } from '../../store/append/pending-appends.ts'
@@ -171,6 +172,14 @@ export class Producers implements BrokerFeature {
   /** Whether a transactional record of this producer, before `stableEnd` and still in the log, is aborted. */
   isAborted(queue: ConsumeQueue, producerId: number, queueOffset: number): boolean {
     return this.#queues.find(queue)?.ledger.aborted.has(producerId, queueOffset) ?? false
+  }
+
+  /** See `Keeper.fateOf`. Markers and aborted records are dropped. */
+  fateOf(queue: ConsumeQueue, { at, buffer, queueOffset }: RecordScan): 'kept' | 'dropped' | 'undecided' {
+    if (queueOffset >= this.stableEnd(queue)) return 'undecided'
+    const { mark } = this.#marks
+    if (!this.#marks.read(buffer, at) || mark.kind === 'plain') return 'kept'
+    return mark.isMarker || this.isAborted(queue, mark.producerId, queueOffset) ? 'dropped' : 'kept'
   }
 
   /** Returns a request that also leaves out markers and aborted records. */

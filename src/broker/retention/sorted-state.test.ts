@@ -46,6 +46,18 @@ describe('after early sorting and a kill', () => {
     assert.deepEqual(await run.test.bodies('orders'), [])
   })
 
+  it('a deletion before the log that a replica has learnt late hides only the older timer', async () => {
+    const first = started()
+    await first.test.send({ topic: 'orders', properties: { TIMER_DELAY_SEC: '10' } })
+    const deletedEnd = first.store.log.end
+    const bodies = await first.send('orders', 2)
+    await sortEarly(first.test)
+    assert.deepEqual(first.store.deletions.copy(new Map([['orders', deletedEnd]])), [])
+    const run = first.after('kill')
+    await run.clock.advance(12_000)
+    assert.deepEqual(await run.test.bodies('orders'), bodies)
+  })
+
   it('only the open half message is checked, and it can commit', async () => {
     const first = TestTransactions.open()
     await first.prepare('open')

@@ -1,6 +1,4 @@
 import type { Scope } from '../../base/scope.ts'
-import { ProducerMark } from '../../protocol/message/producer-mark.ts'
-import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
@@ -38,8 +36,6 @@ interface Parts {
 export class TopicKeeper implements Keeper {
   readonly isTraced: Keeper['isTraced']
   readonly #parts: Parts
-  readonly #properties = new PropertyScan()
-  readonly #mark = new ProducerMark()
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -93,13 +89,6 @@ export class TopicKeeper implements Keeper {
   }
 
   fateOf(queue: ConsumeQueue, record: RecordScan): 'kept' | 'dropped' | 'undecided' {
-    const { producers } = this.#parts
-    const mark = this.#mark
-    if (record.queueOffset >= producers.stableEnd(queue)) return 'undecided'
-    this.#properties.read(record.buffer, record.propertiesAt, record.propertiesEnd)
-    if (!mark.read(this.#properties) || mark.kind === 'plain') return 'kept'
-    return mark.isMarker || producers.isAborted(queue, mark.producerId, record.queueOffset)
-      ? 'dropped'
-      : 'kept'
+    return this.#parts.producers.fateOf(queue, record)
   }
 }

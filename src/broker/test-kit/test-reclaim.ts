@@ -83,7 +83,7 @@ export class TestReclaim {
 
   /** Returns a function that starts another broker on the disk as a crash would leave it now. */
   imageAfter(outcome: Outcome): () => TestReclaim {
-    const found = { disk: imageOf(this.disk, outcome), nowMs: this.clock.nowMs() + 1000 }
+    const found = { disk: imageOf(this.disk.copy(), outcome), nowMs: this.clock.nowMs() + 1000 }
     return () => new TestReclaim(this.#options, found)
   }
 

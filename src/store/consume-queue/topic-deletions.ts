@@ -9,6 +9,8 @@ import type { QueueInventory } from './queue-inventory.ts'
 interface Parts {
   /** Called before each deletion. */
   readonly before: () => void
+  /** See `Retention.deletionsFrom`. */
+  readonly deletionsFrom: () => number
   readonly log: CommitLog
   readonly queues: ConsumeQueueTable
   readonly inventory: QueueInventory
@@ -59,6 +61,7 @@ export class TopicDeletions {
     const { log } = this.#parts
     const isNew = ([topic, before]: readonly [string, number]): boolean =>
       before > Math.max(this.all.get(topic) ?? 0, log.minOffset) && !this.#hasMessagesFrom(topic, before)
+    this.#noteSorted(deletions)
     const missed = [...deletions].filter(isNew)
     if (missed.length > 0) this.#deleteAll(missed)
     for (const [topic, before] of missed) {
@@ -120,6 +123,17 @@ export class TopicDeletions {
     // records that are not written yet can be removed again, and then come a second time
     if (this.#parts.log.writtenEnd >= this.#aheadEnd) this.#ahead.clear()
     return record.physicalOffset < (this.#ahead.get(record.topic) ?? 0)
+  }
+
+  /** Deletions before the log of a new replica concern none of its queues, but the timers in its segments. */
+  #noteSorted(deletions: ReadonlyMap<string, number>): void {
+    const { deletionsFrom, inventory, log } = this.#parts
+    const unknown = [...deletions].filter(
+      ([topic, end]) => end <= log.minOffset && end > (this.all.get(topic) ?? 0),
+    )
+    const from = unknown.length > 0 ? deletionsFrom() : 0
+    const needed = unknown.filter(([, end]) => end > from)
+    if (needed.length > 0) inventory.deleteTopics(needed)
   }
 
   #deleteAll(deletions: readonly (readonly [topic: string, logEnd: number])[]): void {

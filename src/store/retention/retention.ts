@@ -90,7 +90,8 @@ export class Retention {
 
   /** Deletions of topics before this log offset can be forgotten. Later ones still hide timers or runs. */
   get deletionsFrom(): number {
-    return Math.min(this.expiredEnd, this.#parts.store.segments.deletionsNeededFrom())
+    const { damage, segments } = this.#parts.store
+    return damage.lacksSorted ? 0 : Math.min(this.expiredEnd, segments.deletionsNeededFrom())
   }
 
   /** What an operator can do about a full disk, to be added to its refusal. */
