@@ -39,7 +39,8 @@ export async function backfill(parts: CopyParts, before: number): Promise<boolea
     after = list.next
   }
   const expiredEnd = Math.min(source.expiredEnd, store.expiredEnd)
-  if (store.damage.lacksSorted) await store.segments.exclusive(() => store.segments.commit({ expiredEnd }))
+  if (store.damage.lacksSorted && expiredEnd !== store.segments.expiredEnd)
+    await store.segments.exclusive(() => store.segments.commit({ expiredEnd }))
   return isComplete
 }
 

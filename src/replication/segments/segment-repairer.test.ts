@@ -14,6 +14,7 @@ async function pair(): Promise<{ group: TestGroup; source: TestStore; copy: Test
   const { slave, test: copy } = group.slave()
   for (const body of ['a=1', 'b=1', 'a deleted', 'c=1']) await source.send({ ...QUEUE, body })
   await group.clock.advance(3000)
+  for (const { store } of [source, copy]) store.damage.hasReplicas = () => true
   const rules = { isCompacted: () => true, othersThan: () => undefined, waitsForAbsent: () => true }
   new SegmentRepairer({
     ...rules,

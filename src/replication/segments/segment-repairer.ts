@@ -13,6 +13,9 @@ import { Sources } from './sources.ts'
 
 const ROUND_MS = 500
 
+/** A replica that runs connects within this time after a start, so it does not count as absent before. */
+const CONNECT_MS_MAX = 10_000
+
 /** A replica asks at least this often while it lacks something. */
 const LACKING_MS = 2000
 
@@ -27,6 +30,7 @@ export class SegmentRepairer {
   /** The replicas of the last round. */
   #peers: readonly string[] = []
   #askAgainMs = 0
+  #startedMs = 0
   #waitingSinceMs: number | undefined
   #timer: Timer | undefined
   #isStopped = false
@@ -44,6 +48,7 @@ export class SegmentRepairer {
 
   /** The store must be open. While nothing is missing, no timer runs. */
   start(): void {
+    this.#startedMs = this.#parts.host.clock.monoMs()
     this.#parts.store.segments.damage.onWaiting = () => this.#arm(0)
     this.#arm(0)
   }
@@ -191,10 +196,11 @@ export class SegmentRepairer {
   }
 
   #absent({ answered }: Sources): string | undefined {
-    const { isMaster, othersThan, store, waitsForAbsent } = this.#parts
+    const { host, isMaster, othersThan, store, waitsForAbsent } = this.#parts
     // a new replica must not pass for complete because its connection was lost for a moment
     const isCutOff = store.damage.lacksSorted && answered.length === 0 && !isMaster
-    return waitsForAbsent() || isCutOff ? othersThan(answered) : undefined
+    const isEarly = host.clock.monoMs() - this.#startedMs < CONNECT_MS_MAX
+    return waitsForAbsent() || isCutOff || isEarly ? othersThan(answered) : undefined
   }
 
   async #copyParts(logEnd: number): Promise<CopyParts> {

@@ -2,13 +2,16 @@ import { MqError } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
 import type { Steps } from '../../base/steps.ts'
 import type { LogDamage } from '../commit-log/log-damage.ts'
+import type { FeatureLevel } from '../feature-level.ts'
 import { MANIFEST_FOLDER, RUNS_FOLDER, SEGMENTS_FOLDER } from '../segments/segment-files.ts'
 import type { Segments } from '../segments/segments.ts'
+import { checkStoreFormat } from '../store-format.ts'
 import type { StoreSettings } from '../store-settings.ts'
 import { REPLACED_FOLDER, setAside } from './replaced-files.ts'
 
 interface Store {
   readonly settings: Pick<StoreSettings, 'endsAt' | 'rootDir'>
+  readonly features: FeatureLevel
   readonly damage: LogDamage
   readonly segments: Segments
 }
@@ -18,7 +21,8 @@ interface Store {
  * A replica that cannot tell which of them are valid sets all aside, and copies them again.
  * @throws MqError storeUnreadable without replicas; the disk's error
  */
-export function* openingSegments({ disk, log }: Host, { damage, segments, settings }: Store): Steps {
+export function* openingSegments(host: Host, { damage, features, segments, settings }: Store): Steps {
+  const { disk, log } = host
   try {
     yield* segments.opening()
   } catch (error) {
@@ -40,6 +44,8 @@ export function* openingSegments({ disk, log }: Host, { damage, segments, settin
     yield* segments.opening()
   }
   const cutAt = settings.endsAt
-  if (cutAt !== undefined && (!segments.isEmpty || segments.expiredEnd !== undefined))
-    segments.commitSync({ cutAt })
+  if (cutAt === undefined || (segments.isEmpty && segments.expiredEnd === undefined)) return
+  // a commit checks the feature level
+  features.open(checkStoreFormat(host, settings.rootDir), cutAt)
+  segments.commitSync({ cutAt })
 }

@@ -138,7 +138,7 @@ it('an old master that has sorted messages of its own keeps them in a rebuild', 
   site.first.configure({ brokerRole: 'SLAVE', brokerId: '2' })
   site.first.start()
   await site.untilRefusing([site.first], /does not have/)
-  assert.equal((await site.changeRole(site.first, 'rebuild')).exitCode, 0)
+  assert.equal((await site.changeRole(site.first, 'rebuild --yes')).exitCode, 0)
   await site.expectComplete(site.machines, common)
   assert(site.first.disk.listSync('/store/ternmq/expired/segments').length > 0)
 })
