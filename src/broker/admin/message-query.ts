@@ -3,6 +3,7 @@ import { pushAll } from '../../base/lists.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
+import { rewriteRecord } from '../../protocol/message/rewrite-record.ts'
 import { isSystemTopic } from '../../protocol/model/names.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { querySegments } from '../../store/segments/segment-keys.ts'
@@ -129,7 +130,7 @@ export class MessageQuery {
         if (query.isHidden?.(record) || this.#producers.isHidden(record)) continue
         bytes += record.length
         if (found.length > 0 && bytes > RESPONSE_BYTES_MAX) return found.reverse()
-        if (found.push(record) === countMax) break
+        if (found.push(isAll ? this.#withUniqueKey(record, query) : record) === countMax) break
       }
     }
     return found.reverse()
@@ -140,6 +141,12 @@ export class MessageQuery {
     const scan = this.#record
     scan.readChecked(stored, 0)
     return scan.topic === topic && scan.storeTimestampMs >= beginMs && scan.storeTimestampMs <= endMs
+  }
+
+  /** Clients drop a result that has another unique key than their query. */
+  #withUniqueKey(record: Buffer, { key, topic }: KeyQuery): Buffer {
+    if (this.#uniqueKeyOf(record) === key) return record
+    return rewriteRecord(this.#record, Buffer.from(topic), `${PropertyName.UNIQ_KEY}\u0001${key}\u0002`)
   }
 
   #uniqueKeyOf(stored: Buffer): string | undefined {

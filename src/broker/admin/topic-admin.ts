@@ -14,7 +14,6 @@ import { storedMsAt } from '../offsets/stored-time.ts'
 import type { NamedSettings, SettingsChange } from '../retention/topic-retention.ts'
 import { shuttingDown } from '../shutting-down.ts'
 import { nextMapping } from '../static-topics/mapping-rules.ts'
-import { withSafeQueueType } from './queue-type.ts'
 
 /** Few enough for a response in time, also if all their queues must be opened. */
 const ENDS_PER_PAGE = 2000
@@ -55,7 +54,7 @@ export class TopicAdmin {
         if (settings.named.includes(RETENTION_MS) || settings.configs.get(RETENTION_MS) !== before)
           timed.push(each.topicName)
       }
-      if (changed.length > 0) topics.putAll(changed.map((config) => this.#toStore(config)))
+      if (changed.length > 0) topics.putAll(changed)
       for (const topic of timed) topicRetention.dropOutdatedAttribute(topic)
     })
   }
@@ -96,7 +95,7 @@ export class TopicAdmin {
     topics.checkName(topicName)
     if (policy) this.#broker.policies.set(topicName, policy.configs, policy.named)
     // the registration that follows the change of the topic includes the mapping
-    topics.put(this.#toStore(config))
+    topics.put(config)
     mappings.put(next)
     for (const { id, physical } of before?.led ?? []) {
       if (mappings.get(topicName)?.find(id)?.newest.queueId === physical.queueId) continue
@@ -250,11 +249,6 @@ export class TopicAdmin {
     const isShown = known && wanted.attributes.has(`-${RESERVE_TIME}`)
     const current = (isShown ? this.#broker.topicRetention.withReserveTime(known) : known)?.attributes
     return { ...wanted, attributes: alterAttributes(topicAttributeRules, current, wanted.attributes) }
-  }
-
-  #toStore(config: TopicConfig): TopicConfig {
-    const { host, store, topics } = this.#broker
-    return topics.get(config.topicName) ? config : withSafeQueueType(config, store.features, host.log)
   }
 }
 

@@ -10,7 +10,7 @@ import { RocketmqContent } from './rocketmq-content.ts'
 import {
   batchCompressionOf,
   INFLATED_BYTES_MAX,
-  kafkaBatchOf,
+  recordBatchOf,
   recordsOf,
   rocketmqBatchOf,
 } from './stored-batch.ts'
@@ -95,7 +95,7 @@ export function* messagesOf(record: RecordScan): Generator<Buffer, void, void> {
 
 function contentOf(record: RecordScan, inflated: Buffer | undefined): BatchContent {
   properties.read(record.buffer, record.propertiesAt, record.propertiesEnd)
-  const batch = kafkaBatchOf(record)
+  const batch = recordBatchOf(record)
   if (batch) {
     const records = inflated ?? recordsOf(batch, INFLATED_BYTES_MAX)
     return new KafkaContent(

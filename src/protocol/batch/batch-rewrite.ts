@@ -9,7 +9,7 @@ import { RecordWalk } from './record-walk.ts'
 import {
   batchCompressionOf,
   INFLATED_BYTES_MAX,
-  kafkaBatchOf,
+  recordBatchOf,
   padded,
   recordsOf,
   rocketmqBatchOf,
@@ -31,7 +31,7 @@ export function thinnedRecord(
 }
 
 function thinnedBody(record: RecordScan, keeps: (index: number) => boolean): Buffer | undefined {
-  const batch = kafkaBatchOf(record)
+  const batch = recordBatchOf(record)
   if (batch) {
     const thinned = thinnedBatch(batch, keeps)
     return thinned && padded(thinned, record.count)

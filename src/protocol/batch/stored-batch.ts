@@ -35,7 +35,7 @@ export function hasBatchFlag(record: Buffer): boolean {
 }
 
 /** Returns the body of a stored batch without its padding, if that is a Kafka batch. */
-export function kafkaBatchOf({ bodyAt, bodyEnd, buffer, count, sysFlag }: RecordScan): Buffer | undefined {
+export function recordBatchOf({ bodyAt, bodyEnd, buffer, count, sysFlag }: RecordScan): Buffer | undefined {
   if ((sysFlag & MessageSysFlag.NEED_UNWRAP) !== 0 || bodyEnd - bodyAt < BatchAt.RECORDS) return undefined
   const end = bodyAt + BatchAt.LEADER_EPOCH + int32At(buffer, bodyAt + BatchAt.LENGTH)
   const fits =

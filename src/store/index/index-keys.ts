@@ -5,7 +5,7 @@ import { RecordWalk } from '../../protocol/batch/record-walk.ts'
 import {
   INDEXED,
   INFLATED_BYTES_MAX,
-  kafkaBatchOf,
+  recordBatchOf,
   recordsOf,
   rocketmqBatchOf,
 } from '../../protocol/batch/stored-batch.ts'
@@ -73,7 +73,7 @@ export class IndexKeys {
     try {
       const entries = rocketmqBatchOf(record)
       if (entries) this.#addEntries(topicHash, entries)
-      const batch = properties.find(INDEXED) < 0 ? undefined : kafkaBatchOf(record)
+      const batch = properties.find(INDEXED) < 0 ? undefined : recordBatchOf(record)
       if (batch) this.#addRecords(topicHash, batch)
     } catch (error) {
       // a machine that lacks a codec must still recover and copy its log. Readers of the batch report the error

@@ -7,7 +7,7 @@ import { BatchMessages } from '../../protocol/batch/batch-messages.ts'
 import {
   batchCompressionOf,
   INFLATED_BYTES_MAX,
-  kafkaBatchOf,
+  recordBatchOf,
   recordsOf,
 } from '../../protocol/batch/stored-batch.ts'
 import { int32At } from '../../protocol/bytes/big-endian.ts'
@@ -70,7 +70,7 @@ export class BatchCache {
 
   /** @returns undefined if the batch needs `load` */
   unpackQuickly(record: RecordScan): BatchMessages | undefined {
-    const batch = kafkaBatchOf(record)
+    const batch = recordBatchOf(record)
     try {
       return this.known(record) ?? this.#add(record, batch && recordsOf(batch, QUICK_BYTES_MAX))
     } catch (error) {
@@ -94,7 +94,7 @@ export class BatchCache {
     await this.slices.pause()
     const record = new RecordScan()
     record.readChecked(stored, 0)
-    const batch = kafkaBatchOf(record)
+    const batch = recordBatchOf(record)
     if (!batch || this.known(record)) return this.unpack(record)
     const packed = batch.subarray(BatchAt.RECORDS)
     return this.#add(record, await inflatedLater(batchCompressionOf(batch), packed, INFLATED_BYTES_MAX))

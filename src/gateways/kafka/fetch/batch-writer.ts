@@ -2,7 +2,7 @@ import { hasAppendTimeAt, type TopicPolicy } from '../../../broker/retention/top
 import type { RangeReader } from '../../../broker/view/range-reader.ts'
 import { BATCH_MAGIC, BatchAt, BatchFlag } from '../../../protocol/batch/batch-layout.ts'
 import { crc32c } from '../../../protocol/batch/crc32c.ts'
-import { batchCompressionOf, kafkaBatchOf } from '../../../protocol/batch/stored-batch.ts'
+import { batchCompressionOf, recordBatchOf } from '../../../protocol/batch/stored-batch.ts'
 import { int64At } from '../../../protocol/bytes/big-endian.ts'
 import { ByteView, setInt64, viewOf } from '../../../protocol/bytes/byte-view.ts'
 import { putVarint, varintBytes } from '../../../protocol/bytes/varint.ts'
@@ -152,7 +152,7 @@ export class BatchWriter {
   #addWhole(target: BatchTarget, memory: BatchMemory, { allowsZstd }: BatchLimits): number {
     const scan = this.#scan
     const { count, queueOffset } = scan
-    const batch = kafkaBatchOf(scan)
+    const batch = recordBatchOf(scan)
     if (!batch || (!allowsZstd && batchCompressionOf(batch) === 'zstd')) {
       this.needsSingles = true
       return 0

@@ -4,7 +4,7 @@ import type { OffsetRange } from '../../../broker/view/queue-source.ts'
 import type { QueueView } from '../../../broker/view/queue-view.ts'
 import type { RangeReader } from '../../../broker/view/range-reader.ts'
 import { BatchAt } from '../../../protocol/batch/batch-layout.ts'
-import { kafkaBatchOf } from '../../../protocol/batch/stored-batch.ts'
+import { recordBatchOf } from '../../../protocol/batch/stored-batch.ts'
 import { int64At } from '../../../protocol/bytes/big-endian.ts'
 import { ProducerMark } from '../../../protocol/message/producer-mark.ts'
 import { PropertyScan } from '../../../protocol/message/property-scan.ts'
@@ -185,7 +185,7 @@ export class TimeIndex {
     let [offset, timestamp, isBatch] = [-1, afterMs, false]
     for (let at = 0; at < bytes && timestamp < enoughMs; at += scan.bytes) {
       this.#ranges.scanNext(scan)
-      const batch = scan.isBatch && kafkaBatchOf(scan)
+      const batch = scan.isBatch && recordBatchOf(scan)
       const timeMs = batch ? int64At(batch, BatchAt.MAX_TIME) : timeOf(scan, this.policy)
       // the marker of a transaction has the broker's time, and no consumer sees it
       if (timeMs <= timestamp || isMarker(scan)) continue

@@ -94,6 +94,8 @@ describe('a topic with queue.type=BatchCQ', () => {
           .join(),
         bodies,
       )
+      for (const { properties } of decodeMessages(Buffer.concat(found)))
+        assert.equal(properties.get('UNIQ_KEY'), key)
     }
     const physicalOffset = held?.message.commitLogOffset ?? 0
     for (const delayLevel of [1, -1]) {
@@ -133,15 +135,9 @@ describe('a topic with queue.type=BatchCQ', () => {
     )
   })
 
-  it('stores messages singly below level 5, and is a SimpleCQ if RocketMQ may use the log', async (t) => {
-    for (const [levelMin, type] of [
-      [1, 'SimpleCQ'],
-      [4, 'BatchCQ'],
-    ] as const) {
-      const { countAt, send, test } = await opened(t, { levelMin })
-      assert.deepEqual([await send(['a', 'b']), countAt(0)], [[undefined, 2, '0'], 1])
-      assert.equal(test.broker.topics.require('orders').config.attributes.get('queue.type'), type)
-      assert.deepEqual(test.broker.store.features.state.used, [])
-    }
+  it('stores messages singly below level 5', async (t) => {
+    const { countAt, send, test } = await opened(t, { level: 4 })
+    assert.deepEqual([await send(['a', 'b']), countAt(0)], [[undefined, 2, '0'], 1])
+    assert.deepEqual(test.broker.store.features.state.used, [])
   })
 })

@@ -43,6 +43,10 @@ final class BatchQueueChecks {
                 "ids",
                 messages.stream().map(MessageClientIDSetter::getUniqID).toList(),
                 found.stream().map(MessageExt::getMsgId).toList());
+        Expect.eventually(
+                "offset that a query for the batch finds",
+                3L,
+                () -> producer.viewMessage(topic, result.getMsgId()).getQueueOffset());
     }
 
     private BatchQueueChecks() {}
