@@ -75,7 +75,7 @@ const settings = {
   kafkaWholeBatches: dynamic(
     word(
       'NEW',
-      ['NEW', 'ALL', 'NONE'],
+      ['NEW', 'ALL', 'NONE'] as const,
       'which topics without ternmq.whole.batches store Kafka batches as they came. NEW: those that Kafka clients create at feature level 5',
     ),
   ),
