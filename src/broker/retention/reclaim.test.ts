@@ -100,6 +100,19 @@ describe('reclaiming', () => {
     assert.deepEqual([await test.bodies('gone'), await test.bodies('plain')], [second, plain])
   })
 
+  it('keeps the copied end of a queue whose topic was deleted in a sorted file', async () => {
+    const { run } = await withOrders()
+    run.test.broker.topics.deleteAll(['plain'])
+    run.topic('plain')
+    await sortEarly(run.test)
+    await run.clock.advanceUntilSettled(
+      run.store.expiredQueues.continueAt([{ topic: 'plain', queueId: 0, end: 7 }]),
+      1000,
+    )
+    await run.clock.advance(11_000)
+    assert.equal(run.after('kill').store.queues.existing('plain', 0)?.maxOffset, 7)
+  })
+
   it('reports a damaged record, and keeps the others', async () => {
     const { orders, run } = await withOrders()
     await run.clock.advance(11_000)

@@ -82,7 +82,8 @@ async function continueQueues(
     if (topic === TRACE_QUEUE.topic || isDeleted(parts, topic, before)) continue
     if ((queues.existing(topic, queueId)?.nextOffset ?? 0) >= end) continue
     const queue = queues.queue(queues.topic(topic), queueId)
-    if (!queues.continueAt(queue, { queueOffset: end, lastRecordAt: 0 })) queue.keepUpTo(end)
+    const lastRecordAt = store.expiredQueues.positionOf(topic)
+    if (!queues.continueAt(queue, { queueOffset: end, lastRecordAt })) queue.keepUpTo(end)
     queues.markDirty(queue)
     hasChanged = true
   }

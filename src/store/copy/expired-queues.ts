@@ -2,10 +2,12 @@ import type { Clock, Logger } from '../../base/host.ts'
 import { runToEnd, type Steps } from '../../base/steps.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
+import { isSystemTopic } from '../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
 import type { TopicDeletions } from '../consume-queue/topic-deletions.ts'
 import { orIfUnreadable } from '../consume-queue/unreadable-queues.ts'
+import { SEGMENTS } from '../segments/segment-files.ts'
 
 /** Queues that are opened per turn. */
 const SLICE_QUEUES = 32
@@ -29,6 +31,7 @@ interface PageRequest {
 interface Parts {
   readonly store: {
     readonly isOpen: boolean
+    readonly features: { readonly state: { readonly used: readonly string[] } }
     readonly confirmedEnd: number
     readonly log: { readonly minOffset: number }
     readonly deletions: Pick<TopicDeletions, 'all'>
@@ -171,11 +174,21 @@ export class ExpiredQueues {
     return this.#parts.save()
   }
 
+  /**
+   * The log offset for an entry that stands for a record before the log. A store with segments also remembers deletions
+   * before its log, and a start removes the queues that begin before the deletion of their topic.
+   */
+  positionOf(topic: string): number {
+    const { features, log } = this.#parts.store
+    const mayFollowDeletion = features.state.used.includes(SEGMENTS.name) && !isSystemTopic(topic)
+    return mayFollowDeletion ? Math.max(log.minOffset - 1, 0) : 0
+  }
+
   /** @returns whether the queue ended earlier */
   #continue({ end, queueId, topic }: ExpiredEnd): boolean {
     const { queues } = this.#parts
     const queue = queues.queue(queues.topic(topic), queueId)
-    return queues.continueAt(queue, { queueOffset: end, lastRecordAt: 0 })
+    return queues.continueAt(queue, { queueOffset: end, lastRecordAt: this.positionOf(topic) })
   }
 }
 
