@@ -78,14 +78,14 @@ class Stage {
 }
 
 describe('a Raft group with small disks', () => {
-  it('drops only the expired records of a busy topic, at each member [sweep]', async () => {
+  it('drops only the expired records of a busy topic, at each member', async () => {
     const stage = await Stage.start(2000)
     for (let second = 0; second < 45; second++) await stage.click()
     await stage.until(() => stage.group.isWhole)
     assert.deepEqual([stage.copiesOf('orders'), stage.copiesOf('plain')], [3, 3])
   })
 
-  it('refuses sends when all disks are full, and frees them after a retention is lowered [sweep]', async () => {
+  it('refuses sends when all disks are full, and frees them after a retention is lowered', async () => {
     const stage = await Stage.start(-1)
     while (stage.leader.refusal === undefined) await stage.click()
     await stage.clock.advance(15_000)
