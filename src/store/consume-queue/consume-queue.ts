@@ -208,10 +208,10 @@ export class ConsumeQueue implements ArrivalSource {
     const endNoted = this.#log.notedEnd(this)?.queueOffset ?? 0
     // a damaged entry looks like the end
     const endInFiles = endNoted > endFound && this.#isEntry(endNoted - 1) ? endNoted : endFound
-    const end = this.#heldEnd(endInFiles)
+    const last = this.#lastHeld(endInFiles)
+    const end = last ? endOf(last) : Math.min(endInFiles, beginOf(this))
     this.#isEndStale = end < endInFiles
     this.#setEnd(end)
-    const last = end > beginOf(this) ? this.entries.at(end - 1) : undefined
     if (last && last.bytes !== FILLER_SIZE) this.#lastRecordAt = last.physicalOffset
     this.#isOpen = true
     // data lost by the device looks like the end, and there may be more entries than at any clean
@@ -556,15 +556,14 @@ export class ConsumeQueue implements ArrivalSource {
     return entry !== undefined && endOf(entry) === end && isPossible(entry, this.#log) && this.#isHeld(entry)
   }
 
-  /** The last offset up to `endMax` at which an entry ends whose record is, or was, in the log. */
-  #heldEnd(endMax: number): number {
-    let end = endMax
-    while (end > beginOf(this)) {
+  /** The last entry that ends at or before `endMax`, and whose record is, or was, in the log. */
+  #lastHeld(endMax: number): QueueEntry | undefined {
+    for (let end = endMax; end > beginOf(this); ) {
       const entry = this.entries.at(end - 1)
-      if (entry && endOf(entry) === end && this.#isHeld(entry)) break
-      end = Math.max(entry?.queueOffset ?? end - 1, beginOf(this))
+      if (entry && endOf(entry) === end && this.#isHeld(entry)) return entry
+      end = entry?.queueOffset ?? end - 1
     }
-    return end
+    return undefined
   }
 
   #isHeld(entry: QueueEntry | undefined): boolean {
