@@ -1,11 +1,11 @@
 import { firstIndex } from '../../base/first-index.ts'
 import { waitUntil } from '../../base/wait-until.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
+import type { QueueList } from '../../store/copy/record-source.ts'
 import { TRACE_QUEUE } from '../../store/damage/record-traces.ts'
 import { type Range, RangeSet } from '../../store/files/range-set.ts'
 import type { QueueRange } from '../../store/segments/run.ts'
 import { type CopyParts, RangeCopy } from './range-copy.ts'
-import type { QueueList } from './record-source.ts'
 import type { Source } from './sources.ts'
 
 const CATCH_UP_MS = 5000
@@ -109,8 +109,7 @@ function lackingOf(
     )
     if (later < queue.maxOffset) end = Math.min(end, later)
     // a full disk may have forced the source to delete what is alive here
-    if (source.expiredEnd > expiredEnd && from < end)
-      from = Math.min(from, Math.max(queue.logStart, queue.localStart))
+    if (source.expiredEnd > expiredEnd && from < end) from = Math.min(from, queue.logStart)
   }
   return runs.outside({ from, end })
 }

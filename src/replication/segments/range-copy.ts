@@ -2,12 +2,12 @@ import { MqError } from '../../base/errors.ts'
 import { lowestOf } from '../../base/lists.ts'
 import { recordsIn } from '../../protocol/message/record-scan.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
+import { emptyPart, type RecordPart, type RecordSource } from '../../store/copy/record-source.ts'
 import { TRACE_QUEUE } from '../../store/damage/record-traces.ts'
 import { type Range, RangeSet } from '../../store/files/range-set.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { QueueRange } from '../../store/segments/run.ts'
 import type { SegmentWriter } from '../../store/segments/segment-writer.ts'
-import { emptyPart, type RecordPart, type RecordSource } from './record-source.ts'
 import type { Sources } from './sources.ts'
 
 /** A crash repeats about this much of a copy. */

@@ -3,8 +3,8 @@ import { jsonLine } from '../../base/saved-state.ts'
 import { crc32Of } from '../../protocol/bytes/crc32.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import { readSortedRange } from '../../store/commit-log/damage-file.ts'
+import { PAGE_KINDS, type RecordPage, type RecordSource } from '../../store/copy/record-source.ts'
 import type { ReplicaCalls } from '../calls/replica-calls.ts'
-import { PAGE_KINDS, type RecordPage, type RecordSource } from './record-source.ts'
 
 /** A page with a large record takes several calls. */
 const PIECE_BYTES = 2 * 1024 * 1024

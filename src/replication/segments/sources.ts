@@ -1,10 +1,10 @@
 import { messageOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
+import type { RecordPage, RecordSource, SourceState } from '../../store/copy/record-source.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { QueueRange } from '../../store/segments/run.ts'
 import type { ReplicaCalls } from '../calls/replica-calls.ts'
 import { remoteRecords } from './record-calls.ts'
-import type { RecordPage, RecordSource, SourceState } from './record-source.ts'
 
 /** Another replica, as it was at the beginning of a repair. */
 export interface Source extends SourceState {

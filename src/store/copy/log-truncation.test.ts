@@ -6,11 +6,14 @@ import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { StepRunner } from '../../base/steps.ts'
 import { StoreFile } from '../../base/store-file.ts'
 import { Turn } from '../../base/turn.ts'
+import { recordsIn } from '../../protocol/message/record-scan.ts'
 import { endOfData } from '../commit-log/cut-tail.ts'
+import { deleteBelow } from '../files/delete-below.ts'
 import { storeFiles } from '../store-files.ts'
 import { imageOf, type Outcome } from '../test-kit/test-crash.ts'
 import { TEST_START_MS, TestStore, testHost, testSettings } from '../test-kit/test-store.ts'
 import { LogTruncation } from './log-truncation.ts'
+import { deleteReplaced } from './replaced-files.ts'
 
 const QUEUES = [0, 1, 2]
 
@@ -152,5 +155,80 @@ describe('LogTruncation', () => {
       )
     }
     assert.ok(points > 20, `${points} points`)
+  })
+})
+
+/** A closed store with one segment. */
+async function withSegment(): Promise<FaultyDisk> {
+  const disk = new FaultyDisk({ clock: new VirtualClock(TEST_START_MS) })
+  const test = new TestStore(testHost(disk))
+  const { log, segments } = test.store
+  test.store.open()
+  await fill(test, 'sorted', 3)
+  const writer = segments.writer({ logEnd: log.end })
+  for (const record of recordsIn(test.store.recordAt(0) ?? assert.fail())) writer.add(record)
+  await test.host.clock.advanceUntilSettled(
+    writer.finish().then((add) => segments.commit({ add })),
+    5000,
+  )
+  await closed(test)
+  return disk
+}
+
+/** Yields the disks after a kill or a power loss at each point of a job. */
+async function* crashesOf(disk: FaultyDisk, job: (image: FaultyDisk) => unknown): AsyncGenerator<FaultyDisk> {
+  for (let point = 0, isOver = false; !isOver; point++) {
+    const image = disk.afterProcessKill()
+    image.crashAt(point)
+    try {
+      await job(image)
+    } catch (error) {
+      if (!image.hasCrashed) throw error
+    }
+    isOver = !image.hasCrashed
+    for (const outcome of ['kill', 'lost'] as const) yield imageOf(image, outcome)
+  }
+}
+
+describe('the replaced files of a replica', () => {
+  const aside = '/store/ternmq/replaced'
+
+  it('are set aside, and later deleted, despite a crash at any point [sweep]', async () => {
+    const disk = await withSegment()
+    new LogTruncation(disk, '/store').planStartOver(1)
+    for await (const next of crashesOf(disk, finish)) {
+      const { store } = await opened(next)
+      assert.deepEqual([store.log.end, store.segments.isEmpty], [0, true])
+      for (const folder of ['commitlog', 'segments', 'ternmq/segment-manifest'])
+        assert.deepEqual(
+          next.listSync(`${aside}/${folder}`),
+          disk.afterProcessKill().listSync(`/store/${folder}`),
+        )
+    }
+    const replaced = disk.afterProcessKill()
+    await finish(replaced)
+    for await (const next of crashesOf(replaced, (image) => deleteReplaced(image, '/store'))) {
+      deleteReplaced(next, '/store')
+      assert.equal(next.statSync(aside), undefined)
+    }
+  })
+
+  it('are known to be missing after the loss of the manifest and a crash at any point [sweep]', async () => {
+    const disk = await withSegment()
+    deleteBelow(disk, '/store/ternmq/segment-manifest')
+    disk.syncDirSync('/store/ternmq/segment-manifest')
+    const open = (image: FaultyDisk): TestStore => {
+      const test = new TestStore(testHost(image))
+      test.store.damage.hasReplicas = () => true
+      test.store.open()
+      return test
+    }
+    for await (const next of crashesOf(disk, open)) {
+      assert(open(next).store.damage.lacksSorted)
+      assert.deepEqual(
+        next.listSync(`${aside}/segments`),
+        disk.afterProcessKill().listSync('/store/segments'),
+      )
+    }
   })
 })

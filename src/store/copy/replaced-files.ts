@@ -32,6 +32,9 @@ export function setAside(
     if (errnoOf(error) !== 'EXDEV') throw error
   }
   disk.syncDirSync(target)
+  // a power loss can leave both names of a file, and a rename between them does nothing
+  for (const name of disk.listSync(dir))
+    if (disk.statSync(`${target}/${name}`)) disk.unlinkSync(`${dir}/${name}`)
 }
 
 /** Frees the space of `REPLACED_FOLDER`. */

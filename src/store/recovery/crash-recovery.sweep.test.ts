@@ -240,7 +240,13 @@ describe('The crash points', () => {
     for (const { site } of [...disks.flatMap(opsOfStart), ...more, ...(await summed()).ops]) cut.add(site)
     // a tool that inspects a store takes its lock and changes nothing else; log-truncation.test.ts has its
     // own crash points
-    const others = ['store-inspector.js', 'copy/log-truncation.js', 'files/delete-below.js']
+    const others = [
+      'store-inspector.js',
+      'copy/log-truncation.js',
+      'copy/replaced-files.js',
+      'copy/replica-segments.js',
+      'files/delete-below.js',
+    ]
     const isPart = (name: string): boolean => !name.includes('.test.') && !others.includes(name)
     const own = callSites('store', (name) => isPart(name) && !name.startsWith('test-kit/'))
     const sites = [...own, ...callSites('base', (name) => name === 'atomic-file.js' || name === 'twin.js')]

@@ -1,4 +1,4 @@
-import type { QueueRange } from '../../store/segments/run.ts'
+import type { QueueRange } from '../segments/run.ts'
 
 /** A replica's records by queue and offset, wherever it stores them. Calls reject with errors of disk and network. */
 export interface RecordSource {

@@ -1,11 +1,11 @@
 import { lowestOf } from '../../base/lists.ts'
-import { AwaitsRepair } from '../../store/commit-log/log-damage.ts'
-import { lastWhole } from '../../store/commit-log/whole-records.ts'
-import { neededWalk } from '../../store/damage/needed-walk.ts'
-import { RecordTraces } from '../../store/damage/record-traces.ts'
-import type { Range } from '../../store/files/range-set.ts'
-import type { MessageStore } from '../../store/message-store.ts'
-import { emptyPart, type RecordPart } from './record-source.ts'
+import { AwaitsRepair } from '../commit-log/log-damage.ts'
+import { lastWhole } from '../commit-log/whole-records.ts'
+import { neededWalk } from '../damage/needed-walk.ts'
+import { RecordTraces } from '../damage/record-traces.ts'
+import type { Range } from '../files/range-set.ts'
+import type { MessageStore } from '../message-store.ts'
+import { emptyPart, type RecordPart } from '../copy/record-source.ts'
 
 const WALK_BYTES = 512 * 1024
 
