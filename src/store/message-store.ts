@@ -31,7 +31,7 @@ import { UnsavedCopy } from './commit-log/unsaved-copy.ts'
 import type { ConsumeQueue, QueueLog } from './consume-queue/consume-queue.ts'
 import { ConsumeQueueTable, type TopicQueues } from './consume-queue/consume-queue-table.ts'
 import { DelayLevels } from './consume-queue/delay-levels.ts'
-import type { QueueEntry } from './consume-queue/queue-entry.ts'
+import type { EntryFields } from './consume-queue/queue-entry.ts'
 import { TagsCode } from './consume-queue/tags-code.ts'
 import { TopicDeletions } from './consume-queue/topic-deletions.ts'
 import { LONG_NAMES } from './consume-queue/topic-folders.ts'
@@ -691,7 +691,7 @@ export class MessageStore {
   }
 
   /** Store time of the record of a queue entry; undefined when the log does not have it. */
-  storedMsOf(entry: QueueEntry): number | undefined {
+  storedMsOf(entry: EntryFields): number | undefined {
     return this.#lookup.storedMsOf(entry)
   }
 

@@ -15,11 +15,11 @@ export function differenceOf(states: readonly (readonly string[])[]): string | u
 
 /** Compares the log files on the disks from a log offset on. The brokers do not notice it. */
 export function logDifferenceOf(machines: readonly ServerMachine[], from = 0): string | undefined {
-  const [first, ...others] = machines as [ServerMachine, ...ServerMachine[]]
-  const end = first.system?.broker?.store.log.end ?? Number.POSITIVE_INFINITY
+  const end = machines[0]?.system?.broker?.store.log.end ?? Number.POSITIVE_INFINITY
   for (const path of new Set(machines.flatMap(({ disk }) => pathsIn(disk, LOG_FOLDER)))) {
     const start = startOf(path)
-    if (start < from || start >= end) continue
+    const [first, ...others] = machines.filter((machine) => !hasSorted(machine, start))
+    if (!first || start < from || start >= end) continue
     const read = ({ disk }: ServerMachine): Buffer =>
       contentOf(disk, path)?.subarray(0, end - start) ?? Buffer.alloc(0)
     const content = read(first)
@@ -28,6 +28,12 @@ export function logDifferenceOf(machines: readonly ServerMachine[], from = 0): s
       return `${path} of ${first.address} and ${other.address} differ at byte ${firstDifference(content, read(other))}`
   }
   return undefined
+}
+
+/** Each replica sorts at its own time. */
+function hasSorted({ system }: ServerMachine, start: number): boolean {
+  const store = system?.broker?.store
+  return store !== undefined && store.expiredEnd <= start && start < store.log.minOffset
 }
 
 /** The log offset at which a log file begins. */

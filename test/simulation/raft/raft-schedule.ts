@@ -337,7 +337,7 @@ export class RaftSchedule {
 
   /** The log offset before which a member may lack messages. */
   get #expiredEnd(): number {
-    return this.#expires ? Math.max(...this.#voters.map(({ store }) => store.log.minOffset)) : 0
+    return this.#expires ? Math.max(...this.#voters.map(({ store }) => store.expiredEnd)) : 0
   }
 
   /** I26: a pass of the scrubber repairs the damage that no reader has met. */
