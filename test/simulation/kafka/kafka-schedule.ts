@@ -66,8 +66,10 @@ export class KafkaSchedule {
   readonly #operator: ClientMachine
   readonly #ends: (() => void)[] = []
   #calmCommits = 0
+  readonly #hasWholeBatches: boolean
 
   constructor(seed: number, notes: Notes) {
+    this.#hasWholeBatches = seed % 3 !== 0
     const random = new SeededRandom(`kafka ${seed}`)
     const clock = this.#clock
     const failed = (error: unknown): void => {
@@ -135,7 +137,8 @@ export class KafkaSchedule {
   }
 
   async #createTopics(): Promise<void> {
-    const topics = Object.entries(TOPICS).map(([name, partitionCount]) => ({ name, partitionCount }))
+    const configs = this.#hasWholeBatches ? [] : [{ name: 'ternmq.whole.batches', value: 'false' }]
+    const topics = Object.entries(TOPICS).map(([name, partitionCount]) => ({ name, partitionCount, configs }))
     const link = new KafkaLink({ ...this.#stage, isCalm: true }, this.#operator)
     const created = link.ask(CreateTopics, { topics }, (response) => response.topics[0]?.errorCode)
     assert.equal(await this.#clock.advanceUntilSettled(created, 60_000), ErrorCode.NONE)

@@ -222,6 +222,12 @@ describe('Fetch', () => {
     const kafka = await TestKafka.open(t, options)
     for (const index of [1, 5])
       disk.corrupt(`/store/commitlog/${'0'.repeat(20)}`, (places[index] ?? 0) + 100, 1)
+    // first, because records that were read stay in the cache
+    const mend = disk.fail(({ kind, path }) => kind === 'read' && path.includes('/commitlog/'), 'EIO')
+    assert.deepEqual(errorsOf(await kafka.ask(Fetch, fetchOf('orders', [2]))), [
+      ErrorCode.KAFKA_STORAGE_ERROR,
+    ])
+    mend()
     const [partition] = partitionsOf(await kafka.ask(Fetch, fetchOf('orders', [0])))
     const records = fetchedRecords(partition)
     assert.deepEqual(
@@ -237,11 +243,6 @@ describe('Fetch', () => {
       fetchedBatches(gap).map(({ nextOffset, records: none }) => [nextOffset, none]),
       [[6, []]],
     )
-    const mend = disk.fail(({ kind, path }) => kind === 'read' && path.includes('/commitlog/'), 'EIO')
-    assert.deepEqual(errorsOf(await kafka.ask(Fetch, fetchOf('orders', [2]))), [
-      ErrorCode.KAFKA_STORAGE_ERROR,
-    ])
-    mend()
     assert.deepEqual(countsOf(await kafka.ask(Fetch, fetchOf('orders', [2]))), [3])
   })
 
