@@ -177,8 +177,6 @@ export class Reclaimer {
     const sorts = plan.sorts && log.files.fileCount > 1
     const sorted = sorts ? await this.#attemptSort(basis, measured !== 'none') : 'exhausted'
     if (sorted === 'freed') return deleteFile().then(() => sorted)
-    // a pinned file keeps its space
-    if (segments.isPinned) return 'held'
     const rewrite =
       plan.rewrite ?? state.segments.find(({ segment }) => segments.damage.worn.includes(segment))
     if (rewrite && this.#hasRoom(rewrite.liveBytes)) {

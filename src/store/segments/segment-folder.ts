@@ -9,15 +9,15 @@ import type { ManifestEntry } from './manifest.ts'
 import { isSealed, unsealJson } from './sealed-json.ts'
 import type { Directory } from './segment-directory.ts'
 import {
-  isSegmentName,
   MANIFEST_FOLDER,
   RUNS_FOLDER,
   runsPath,
   SEGMENTS_FOLDER,
+  segmentNamesIn,
   segmentPath,
 } from './segment-files.ts'
 
-export type SegmentHost = Pick<Host, 'clock' | 'disk' | 'fileRepairs' | 'log' | 'random'>
+type SegmentHost = Pick<Host, 'disk' | 'log'>
 
 /** The files of segments, and the copies of their directories. Methods throw the disk's errors. */
 export class SegmentFolder {
@@ -26,15 +26,20 @@ export class SegmentFolder {
   readonly drafts = new Set<string>()
   /** Files that no manifest on the disk names, until they are deleted. */
   readonly obsolete = new Set<string>()
-  /** For each copy under way, the files that must stay. */
-  readonly pins = new Set<ReadonlySet<string>>()
+  readonly pathOf: (name: string) => string
   /** New folders before their sync. If that fails, another one proves nothing, so they are created again. */
   readonly #unsyncedDirs = new Set<string>()
   readonly #host: SegmentHost
   readonly #rootDir: string
   readonly #handles: HandlePool
 
-  constructor(host: SegmentHost, rootDir: string, handles: HandlePool) {
+  constructor(
+    host: SegmentHost,
+    rootDir: string,
+    handles: HandlePool,
+    pathOf = (name: string): string => segmentPath(rootDir, name),
+  ) {
+    this.pathOf = pathOf
     this.#host = host
     this.#rootDir = rootDir
     this.#handles = handles
@@ -44,13 +49,9 @@ export class SegmentFolder {
     if (this.isClosed) throw new MqError('shuttingDown', 'the store is being closed')
   }
 
-  pathOf(name: string): string {
-    return segmentPath(this.#rootDir, name)
-  }
-
   /** Names in either folder. */
   list(): Set<string> {
-    return new Set(this.#dirs.flatMap((dir) => this.#host.disk.listSync(dir)).filter(isSegmentName))
+    return segmentNamesIn(this.#host.disk, this.#rootDir)
   }
 
   /** 0 if the file is missing. */
@@ -71,27 +72,14 @@ export class SegmentFolder {
     this.#unsyncedDirs.clear()
   }
 
-  create(logEnd: number): { name: string; file: File } {
-    const { disk, random } = this.#host
+  create(logEnd: number, random: Host['random']): { name: string; file: File } {
+    const { disk } = this.#host
     if (this.#unsyncedDirs.size > 0 || this.#dirs.some((dir) => !disk.statSync(dir))) this.makeDirs()
     const name = `${offsetName(logEnd)}-${random.bytes(8).toString('hex')}`
-    if (this.#pathsOf(name).some((path) => disk.statSync(path))) return this.create(logEnd)
+    if (this.#pathsOf(name).some((path) => disk.statSync(path))) return this.create(logEnd, random)
     const file = disk.openSync(this.pathOf(name), 'create')
     this.drafts.add(name)
     return { name, file }
-  }
-
-  /** Moves files here durably. Those that the other folder lacks must be here already. */
-  moveIn(entries: readonly ManifestEntry[], fromDir: string): void {
-    const { disk } = this.#host
-    for (const { name } of entries) {
-      const [from, to] = [`${fromDir}/${name}`, this.pathOf(name)]
-      this.obsolete.delete(name)
-      this.#handles.close(to)
-      if (from !== to && disk.statSync(from)) disk.renameSync(from, to)
-      else if (!disk.statSync(to)) throw new MqError('storeUnreadable', `the segment ${from} is missing`)
-    }
-    disk.syncDirSync(SEGMENTS_FOLDER.pathIn(this.#rootDir))
   }
 
   async syncNames(): Promise<void> {
@@ -167,7 +155,7 @@ export class SegmentFolder {
     await this.sweep()
   }
 
-  /** Deletes the obsolete files that are not pinned. Never throws: the next sweep tries again. */
+  /** Deletes the obsolete files. Never throws: the next sweep tries again. */
   async sweep(): Promise<void> {
     const { disk } = this.#host
     for (const name of this.#takeObsolete()) {
@@ -194,8 +182,7 @@ export class SegmentFolder {
 
   *#takeObsolete(): Generator<string> {
     for (const name of [...this.obsolete]) {
-      const isKept = this.isClosed || [...this.pins].some((names) => names.has(name))
-      if (!isKept && this.obsolete.delete(name)) yield name
+      if (!this.isClosed && this.obsolete.delete(name)) yield name
     }
   }
 

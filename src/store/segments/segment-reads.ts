@@ -149,7 +149,7 @@ export class SegmentReads {
   }
 }
 
-function* indexPieces(segment: Segment): Generator<Piece> {
+export function* indexPieces(segment: Segment): Generator<Piece> {
   for (const table of Object.values(tablesOf(segment.layout)))
     for (let index = 0; index < table.valueCount; index += PAGE_VALUES) yield pagePiece(segment, table, index)
   const bytes = segment.layout.directoryBytes

@@ -1,4 +1,5 @@
 import { MqError } from '../../base/errors.ts'
+import type { Host } from '../../base/host.ts'
 import { STEPS_PER_READING, type WorkSlices } from '../../base/work-slices.ts'
 import { int32At } from '../../protocol/bytes/big-endian.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
@@ -28,6 +29,7 @@ const DEFAULTS = {
 
 interface Parts {
   readonly folder: SegmentFolder
+  readonly random: Host['random']
   readonly slices: WorkSlices
   readonly keysOf: KeysOf | undefined
   readonly isDeleted: IsDeleted
@@ -174,7 +176,7 @@ export class SegmentWriter {
     if (this.#builder) return this.#builder
     const { label, logEnd } = this.#options
     this.#parts.prepare()
-    const { file, name } = this.#parts.folder.create(logEnd)
+    const { file, name } = this.#parts.folder.create(logEnd, this.#parts.random)
     this.#names.push(name)
     this.#builder = new SegmentBuilder({ ...this.#parts, file, head: { name, logEnd, label } })
     return this.#builder

@@ -6,7 +6,6 @@ import { WorkSlices } from '../../base/work-slices.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import { AwaitsRepair } from '../commit-log/log-damage.ts'
 import { randomRecords, TestSegments, textsOf } from '../test-kit/test-segments.ts'
-import { overwriteSync } from './file-writes.ts'
 import type { QueueRange } from './run.ts'
 import { runsPath } from './segment-files.ts'
 import { querySegments } from './segment-keys.ts'
@@ -168,24 +167,6 @@ describe('Segments', () => {
     )
     next.commitSync({ cutAt: 499 })
     assert(next.isEmpty)
-  })
-
-  it('keep pinned files for a copy, which replaces the segments of another store', async () => {
-    const { records, test } = await filled(80)
-    const { test: other } = await filled(0)
-    await other.add(randomRecords(2, 5), {}, { logEnd: 2 ** 40 })
-    const pin = test.segments.pin()
-    await test.commit({ dropSegments: test.segments.all })
-    other.disk.mkdirSync('/copy')
-    for (const { bytes, name } of pin.files) {
-      const content = Buffer.alloc(bytes)
-      await test.segments.readRaw(name, content, 0)
-      overwriteSync(other.disk, `/copy/${name}`, content)
-    }
-    pin.release()
-    for (let round = 0; round < 2; round++) other.segments.install(pin.manifest, '/copy')
-    await assertHas(other, records, records)
-    assert.deepEqual([test.files().length, other.files().length], [0, pin.files.length])
   })
 
   it('continue a read in the new file if its file is replaced meanwhile', async () => {

@@ -1,4 +1,5 @@
 import { MqError, messageOf } from '../../base/errors.ts'
+import type { Host } from '../../base/host.ts'
 import { runToEnd, type Steps } from '../../base/steps.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
@@ -15,19 +16,17 @@ import { ManifestFile } from './manifest-file.ts'
 import type { Run, Segment } from './run.ts'
 import { RunChange, type SegmentChange } from './run-change.ts'
 import { RunTable } from './run-table.ts'
-import { sealJson, unsealJson } from './sealed-json.ts'
 import type { KeysOf } from './segment-builder.ts'
 import { SegmentDamage } from './segment-damage.ts'
 import { DescribedSegment } from './segment-directory.ts'
-import { isSegmentName, runsPath } from './segment-files.ts'
-import { SegmentFolder, type SegmentHost } from './segment-folder.ts'
+import { runsPath } from './segment-files.ts'
+import { SegmentFolder } from './segment-folder.ts'
 import { SegmentPieces } from './segment-pieces.ts'
 import { SegmentReads } from './segment-reads.ts'
 import { SegmentWriter, type WriterOptions } from './segment-writer.ts'
 
-/** Tools that work without a running store need only the first two. */
 interface Parts {
-  readonly host: SegmentHost
+  readonly host: Pick<Host, 'clock' | 'disk' | 'fileRepairs' | 'log' | 'random'>
   readonly rootDir: string
   readonly handles?: HandlePool
   readonly log?: { readonly minOffset: number; readonly end: number }
@@ -39,14 +38,6 @@ interface Parts {
   readonly keysOf?: KeysOf | undefined
   /** Called before anything is written. */
   readonly beforeUse?: () => void
-}
-
-/** The segments of one moment. Their files stay until `release`. */
-export interface SegmentPin {
-  /** For `install`. */
-  readonly manifest: Buffer
-  readonly files: readonly Pick<Segment, 'name' | 'bytes' | 'logEnd'>[]
-  release(): void
 }
 
 const RUNS_PER_SLICE = 4096
@@ -108,10 +99,6 @@ export class Segments {
     return (this.#manifest ?? EMPTY_MANIFEST).notes
   }
 
-  get isPinned(): boolean {
-    return this.#folder.pins.size > 0
-  }
-
   get isClosed(): boolean {
     return this.#folder.isClosed
   }
@@ -162,14 +149,9 @@ export class Segments {
   }
 
   /**
-   * Reads the manifest and the directories. Writes nothing.
+   * Reads the manifest and the directories, and completes what a crash has interrupted.
    * @throws MqError storeUnreadable
    */
-  load(): void {
-    runToEnd(this.#loading())
-  }
-
-  /** Like `load`, for the owner of the store. Also completes what a crash has interrupted. */
   *opening(): Steps {
     yield* this.#loading()
     if (!this.#manifest) return
@@ -211,7 +193,14 @@ export class Segments {
     const slices = new WorkSlices(host.clock, RUNS_PER_SLICE)
     const { isDeleted } = this.#table
     return new SegmentWriter(
-      { folder: this.#folder, slices, keysOf, isDeleted, prepare: () => this.#prepare() },
+      {
+        folder: this.#folder,
+        slices,
+        random: host.random,
+        keysOf,
+        isDeleted,
+        prepare: () => this.#prepare(),
+      },
       options,
     )
   }
@@ -242,52 +231,6 @@ export class Segments {
     this.#file.writeSync(manifest)
     this.#committed(manifest, runs.apply())
     this.#folder.sweepSync()
-  }
-
-  /** Leaves out incomplete files whose records are all lost, because nobody can copy them. */
-  pin(): SegmentPin {
-    const folder = this.#folder
-    const isLost = (run: Run): boolean => run.bytes === 0 || this.damage.stateOf(run, run) === 'lost'
-    const dropSegments = this.all.filter(
-      ({ bytes, name, runs }) => runs.every(isLost) && folder.sizeOf(name) < bytes,
-    )
-    const { manifest } = runToEnd(this.#planning({ dropSegments }, []))
-    const names = new Set(manifest.segments.map(({ name }) => name))
-    folder.pins.add(names)
-    return {
-      manifest: sealJson(manifest),
-      files: this.all.flatMap(({ bytes, logEnd, name }) => (names.has(name) ? { name, bytes, logEnd } : [])),
-      release: () => {
-        if (folder.pins.delete(names)) void folder.sweep()
-      },
-    }
-  }
-
-  /** Reads bytes of a pinned file without a check, and returns their number. */
-  async readRaw(name: string, target: Buffer, position: number): Promise<number> {
-    if (!isSegmentName(name)) throw new MqError('invalidParameter', `"${name}" is not the name of a segment`)
-    return this.#folder.read(name, target, position)
-  }
-
-  /**
-   * Replaces all segments with those of another store's `pin`. It can be repeated after a crash.
-   * @param fromDir has their durable files, on the same file system
-   * @throws MqError storeUnreadable; the disk's error
-   */
-  install(sealed: Buffer, fromDir: string): void {
-    this.#refuseBusy()
-    const manifest = unsealJson<Manifest>(sealed)
-    if (!manifest?.segments.every(({ name }) => isSegmentName(name)))
-      throw new MqError('storeUnreadable', 'the manifest of the copied segments is damaged')
-    this.#manifest ??= this.#file.read()
-    this.#prepare()
-    this.#folder.makeDirs()
-    this.#folder.moveIn(manifest.segments, fromDir)
-    for (const entry of manifest.segments) this.#folder.copyDirectory(entry)
-    const segments = manifest.segments.map((entry) => this.#segmentOf(entry))
-    this.#file.writeSync(manifest)
-    this.#fill(manifest, segments)
-    this.#sweepUnnamed()
   }
 
   /** Writes the manifest again if a copy is damaged. */

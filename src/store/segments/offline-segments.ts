@@ -1,0 +1,151 @@
+import { MqError } from '../../base/errors.ts'
+import { WornDisk } from '../../base/host/worn/worn-disk.ts'
+import type { Disk } from '../../base/host.ts'
+import { SILENT_LOG } from '../../base/silent-log.ts'
+import { firstFew } from '../../base/written/first-few.ts'
+import { messagesOf } from '../../protocol/batch/batch-messages.ts'
+import { RecordScan, recordsIn } from '../../protocol/message/record-scan.ts'
+import { HandlePool } from '../files/handle-pool.ts'
+import { type Manifest, type ManifestEntry, namedRuns } from './manifest.ts'
+import { ManifestFile } from './manifest-file.ts'
+import { type Run, type Segment, TRACE_TOPIC } from './run.ts'
+import { RunTable } from './run-table.ts'
+import { SegmentDamage } from './segment-damage.ts'
+import { DescribedSegment } from './segment-directory.ts'
+import { segmentNamesIn } from './segment-files.ts'
+import { SegmentFolder } from './segment-folder.ts'
+import { type Search, SegmentPieces } from './segment-pieces.ts'
+import { indexPieces } from './segment-reads.ts'
+import { type SealedBlock, SegmentSearch } from './segment-search.ts'
+
+const HANDLES_MAX = 64
+
+interface Options {
+  /** Default: all that the store's manifest names. */
+  readonly entries?: readonly ManifestEntry[]
+  /** See `QueueInventory.deletedTopics`. */
+  readonly deletedTopics?: ReadonlyMap<string, number>
+  /** Where a segment is, if not in the store. */
+  readonly pathOf?: (name: string) => string
+}
+
+/** Reads segments for a tool that does not open their store. Writes nothing, and skips what is damaged. */
+export class OfflineSegments {
+  /** Segments without an intact directory, with the error that a start would have. */
+  readonly unreadable = new Map<string, string>()
+  readonly #damage = new SegmentDamage(SILENT_LOG, () => false)
+  readonly #handles: HandlePool
+  readonly #table: RunTable
+  readonly #pieces: SegmentPieces
+  readonly #search: SegmentSearch
+
+  /** @throws as `manifestIn` */
+  constructor(disk: Disk, rootDir: string, options: Options = {}) {
+    const { deletedTopics, entries = manifestIn(disk, rootDir)?.segments ?? [], pathOf } = options
+    this.#handles = new HandlePool(new WornDisk(disk, SILENT_LOG), HANDLES_MAX)
+    const folder = new SegmentFolder({ disk, log: SILENT_LOG }, rootDir, this.#handles, pathOf)
+    this.#table = new RunTable(({ lastPosition, topic }) => lastPosition < (deletedTopics?.get(topic) ?? -1))
+    this.#pieces = new SegmentPieces(folder)
+    this.#search = new SegmentSearch(this.#table, this.#damage)
+    const segments = entries.flatMap((entry) => this.#segmentOf(folder, entry))
+    this.#table.fill(segments, [])
+  }
+
+  get all(): readonly Segment[] {
+    return this.#table.segments
+  }
+
+  /** The messages between two log positions, in the order of the log. Each is valid until the next one. */
+  messages(from = 0, end = Number.POSITIVE_INFINITY): Generator<RecordScan> {
+    return byPosition(this.messagesByQueue(from, end))
+  }
+
+  /** Like `messages`, for each queue. */
+  messagesByQueue(from: number, end: number): Generator<RecordScan>[] {
+    const queues = [...this.#table.queues()].filter(({ topic }) => topic !== TRACE_TOPIC)
+    return queues.map((queue) => this.#messagesIn(this.#table.runsOf(queue), from, end))
+  }
+
+  /** Reads a whole segment, and says what is wrong with it. */
+  faultOf(segment: Segment): string | undefined {
+    for (const run of segment.runs) for (const _block of this.#blocksOf(run));
+    const lost = this.#damage.lost.map(
+      ({ end, from, queueId, topic }) => `${topic}/${queueId} from offset ${from} to ${end - 1}`,
+    )
+    this.#damage.forget(segment)
+    if (lost.length > 0) return `it has lost the messages of ${firstFew(lost).join(', ')}`
+    return this.#pieces.runSync(isIndexIntact(segment))
+      ? undefined
+      : 'an index does not match its checksum, but no message is lost'
+  }
+
+  close(): void {
+    this.#handles.closeAll()
+  }
+
+  #segmentOf(folder: SegmentFolder, entry: ManifestEntry): Segment[] {
+    try {
+      const { directory } = folder.directoryOf(entry)
+      const segment = new DescribedSegment(directory, entry.directoryBytes, this.#table.isDeleted)
+      segment.named = namedRuns(segment.named, entry)
+      return [segment]
+    } catch (error) {
+      if (!(error instanceof MqError)) throw error
+      this.unreadable.set(entry.name, error.message)
+      return []
+    }
+  }
+
+  *#messagesIn(runs: readonly Run[], from: number, end: number): Generator<RecordScan> {
+    for (const run of runs.filter((each) => each.lastPosition >= from && each.firstPosition < end))
+      for (const block of this.#blocksOf(run)) yield* messagesOfBlock(block, from, end)
+  }
+
+  *#blocksOf(run: Run): Generator<SealedBlock> {
+    for (let { from } = run; from < run.end; ) {
+      const block = this.#pieces.runSync(this.#search.block(run, from, run.end))
+      yield block
+      from = block.next
+    }
+  }
+}
+
+/**
+ * @returns undefined if the store has never sorted
+ * @throws MqError storeUnreadable if the manifest is lost
+ */
+export function manifestIn(disk: Disk, rootDir: string): Manifest | undefined {
+  const file = new ManifestFile(disk, rootDir)
+  const manifest = file.read()
+  if (!manifest && segmentNamesIn(disk, rootDir).size > 0) throw file.lostError()
+  return manifest
+}
+
+function* isIndexIntact(segment: Segment): Search<boolean> {
+  for (const piece of indexPieces(segment)) if (!(yield piece)) return false
+  return true
+}
+
+function* messagesOfBlock(block: SealedBlock, from: number, end: number): Generator<RecordScan> {
+  const message = new RecordScan()
+  for (const record of recordsIn(block.records))
+    for (const bytes of messagesOf(record)) {
+      message.readChecked(bytes, 0)
+      const { physicalOffset, queueOffset } = message
+      const isValid = queueOffset >= block.from && queueOffset < block.next
+      if (isValid && physicalOffset >= from && physicalOffset < end) yield message
+    }
+}
+
+function* byPosition(sources: readonly Generator<RecordScan>[]): Generator<RecordScan> {
+  if (sources.length < 2) return yield* sources[0] ?? []
+  const half = sources.length >> 1
+  const others = byPosition(sources.slice(half))
+  let other = others.next()
+  for (const message of byPosition(sources.slice(0, half))) {
+    for (; !other.done && other.value.physicalOffset < message.physicalOffset; other = others.next())
+      yield other.value
+    yield message
+  }
+  for (; !other.done; other = others.next()) yield other.value
+}
