@@ -323,12 +323,7 @@ export class MessageStore {
     this.logGuard = new LogGuard({ host, worn, settings, holes, files: log.files, checkpointer })
     this.#retention = new Retention({
       ...{ host, checkpointer, store: this },
-      recordAges: new RecordAges({
-        time: this.time,
-        groupClock,
-        newestMs: () => this.lastStoreTimestampMs,
-        storedMsAt: (offset) => this.#lookup.storedMsAt(offset),
-      }),
+      recordAges: new RecordAges({ store: this, storedMsAt: (offset) => this.#lookup.storedMsAt(offset) }),
       beforeDeletion: (minOffset) => this.logGuard.noteDeletion(minOffset),
       beforeFile: (end) => checksums.expire(end),
       afterDeletion: () => checkpointer.roomMade(),
@@ -743,6 +738,11 @@ export class MessageStore {
   /** Log offset from which on the records of topics without a retention setting exist. At most `log.minOffset`. */
   get expiredEnd(): number {
     return this.#retention.expiredEnd
+  }
+
+  /** Store time before which records have outlived a retention. Time that a wrong clock may have added does not count. */
+  expiryTime(retentionMs: number): number {
+    return this.#retention.expiryTime(retentionMs)
   }
 
   /** See `Retention.needsSpace`. */

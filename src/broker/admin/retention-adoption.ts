@@ -107,7 +107,7 @@ export class RetentionAdoption {
     await this.#step()
     for (const queue of usedQueuesOf(this.#broker, topic)) {
       const view = views.of(queue, 'topic')
-      const byTime = hasTime ? await view.offsetAt(store.time.timeBefore(keptMs)) : view.start
+      const byTime = hasTime ? await view.offsetAt(store.expiryTime(keptMs)) : view.start
       const bySize = Number.isFinite(rule.retentionBytes)
         ? await sizes.startKeeping(queue, rule.retentionBytes)
         : 0

@@ -195,6 +195,14 @@ describe('a filling disk', () => {
     })
   }
 
+  it('says at the first start and in its refusal that one log file does not fit', async () => {
+    const { run } = await withOrders({ capacityBytes, fileBytes: 2 * capacityBytes })
+    assert.match(run.problems.join(), /smaller mappedFileSizeCommitLog/)
+    for (; run.store.refusal === undefined; await run.clock.advance(1000))
+      await run.send('orders', 9, 100_000)
+    assert.match(run.store.refusal ?? '', /smaller mappedFileSizeCommitLog/)
+  })
+
   it('deletes unexpired records without a setting as the last resort', async () => {
     const { orders, run } = await withOrders({ capacityBytes, fileBytes: MIB / 2 })
     for (let second = 0; second < 60; second++) {

@@ -1,4 +1,5 @@
 import { messageOf } from '../../base/errors.ts'
+import { firstIndexAsync } from '../../base/first-index.ts'
 import type { Clock, Logger, Timer } from '../../base/host.ts'
 import type { Scope } from '../../base/scope.ts'
 import type { StepRunner } from '../../base/steps.ts'
@@ -133,11 +134,11 @@ export class StartMover implements BrokerFeature {
     const { retained, store, views } = this.#parts
     const { start } = views.of(queue, 'topic')
     if (start === queue.maxOffset || retentionMs >= store.time.nowMs()) return start
-    const limitMs = store.time.timeBefore(retentionMs)
+    const limitMs = store.expiryTime(retentionMs)
     if ((this.#firstMs.get(queue) ?? 0) >= limitMs) return start
     const { localStart } = queue
     const first = await retained.firstSince(queue, limitMs)
-    const offset = first?.offset ?? (await store.search.offsetByTime(queue, limitMs, 'LOWER'))
+    const offset = first?.offset ?? (await this.#firstSince(queue, start, limitMs))
     const firstMs = first?.storedMs ?? (await store.search.storedMsAt(queue, offset)) ?? 0
     // offsets of replaced and aborted records have not expired. A group at one of them would be out of range
     const end = offset > localStart ? offset : Math.min(offset, await retained.endBefore(queue, limitMs))
@@ -145,6 +146,22 @@ export class StartMover implements BrokerFeature {
     if (queue.localStart !== localStart) return start
     this.#firstMs.set(queue, firstMs)
     return Math.max(start, end)
+  }
+
+  /** One damaged entry that looks old leads a binary search past all records before it. So these must look old too. */
+  async #firstSince(queue: ConsumeQueue, start: number, limitMs: number): Promise<number> {
+    const { search } = this.#parts.store
+    const isKept = async (offset: number): Promise<boolean> =>
+      ((await search.storedMsAt(queue, offset)) ?? limitMs) >= limitMs
+    let first = await search.offsetByTime(queue, limitMs, 'LOWER')
+    // segments verify what they read
+    const from = Math.max(start, queue.logStart, queue.sealedEnd)
+    for (let distance = 2; first - distance >= from; distance *= 2) {
+      if (!(await isKept(first - distance))) continue
+      first = await firstIndexAsync(from, first - distance, isKept)
+      distance = 1
+    }
+    return first
   }
 
   #failed(error: unknown): void {

@@ -82,12 +82,12 @@ export class TestReclaim {
   }
 
   /** Returns a function that starts another broker on the disk as a crash would leave it now. */
-  imageAfter(outcome: Outcome): () => TestReclaim {
-    const found = { disk: imageOf(this.disk.copy(), outcome), nowMs: this.clock.nowMs() + 1000 }
+  imageAfter(outcome: Outcome, stoppedMs = 1000): () => TestReclaim {
+    const found = { disk: imageOf(this.disk.copy(), outcome), nowMs: this.clock.nowMs() + stoppedMs }
     return () => new TestReclaim(this.#options, found)
   }
 
-  after(outcome: Outcome): TestReclaim {
-    return this.imageAfter(outcome)()
+  after(outcome: Outcome, stoppedMs?: number): TestReclaim {
+    return this.imageAfter(outcome, stoppedMs)()
   }
 }

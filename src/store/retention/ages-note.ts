@@ -17,6 +17,23 @@ export interface AgesNote {
    * next one, by the start offset of the former. For the newest file: until the note was made.
    */
   readonly forwardMs: ReadonlyMap<number, number>
+  /** Programs before 0.6.0 drop it. */
+  readonly storeTime?: StoreTimeNote
+}
+
+/** The state of `TimeGaps`. */
+export interface StoreTimeNote {
+  /** Difference between the store time and the time since the boot. */
+  readonly aheadMs: number
+  /** Oldest first. */
+  readonly gaps: readonly TimeGap[]
+}
+
+/** A period of store time that a jump of the clock has skipped, or else one without writes that has a reboot. */
+export interface TimeGap {
+  readonly fromMs: number
+  readonly toMs: number
+  readonly isJump: boolean
 }
 
 export const AGES_FILE = new StateFile<AgesNote>('ternmq/clock', {
@@ -26,8 +43,9 @@ export const AGES_FILE = new StateFile<AgesNote>('ternmq/clock', {
   codec: { encode, decode },
 })
 
-function encode(note: AgesNote): Buffer {
-  return Buffer.from(JSON.stringify({ ...note, forwardMs: Object.fromEntries(note.forwardMs) }))
+function encode({ forwardMs, storeTime, ...note }: AgesNote): Buffer {
+  const ofStore = { storeAheadMs: storeTime?.aheadMs, gaps: storeTime?.gaps }
+  return Buffer.from(JSON.stringify({ ...note, ...ofStore, forwardMs: Object.fromEntries(forwardMs) }))
 }
 
 function decode(content: Buffer): AgesNote {
@@ -37,5 +55,13 @@ function decode(content: Buffer): AgesNote {
     sinceBootMs: fields.integer('sinceBootMs'),
     aheadMs: fields.integer('aheadMs'),
     forwardMs: fields.numberedTable('forwardMs', readInteger),
+    storeTime: {
+      aheadMs: fields.integer(fields.has('storeAheadMs') ? 'storeAheadMs' : 'aheadMs'),
+      gaps: fields.objects('gaps', (gap) => ({
+        fromMs: gap.integer('fromMs'),
+        toMs: gap.integer('toMs'),
+        isJump: gap.flag('isJump'),
+      })),
+    },
   }
 }

@@ -6,10 +6,13 @@ const DAY_MS = 24 * 3_600_000
  * Maximum credible time without writes, between two files or since the last one. More means that
  * the clock was set or the broker was stopped.
  */
-const SILENCE_MS_MAX = 30 * DAY_MS
+export const SILENCE_MS_MAX = 30 * DAY_MS
+
+/** Part of a retention time that a broker may have been stopped, if a wrong clock cannot be ruled out. */
+export const BELIEVED_PART = 1 / 3
 
 /** Smaller changes of the clock are ignored: they do not make files expire early. */
-const SET_MS_MIN = 60_000
+export const SET_MS_MIN = 60_000
 
 /** A file of the log, with the time of its last write by the wall clock of that time. */
 export interface WrittenFile {
@@ -58,7 +61,7 @@ export class FileAges {
   ): number[] {
     const aheadMs = nowMs - monoMs
     const { note } = this
-    const isMeasured = this.#known.size > 0 || this.#isSameBoot(monoMs)
+    const isMeasured = this.#known.size > 0 || this.isSameBoot(monoMs)
     const setMs = isMeasured && note ? Math.max(aheadMs - note.aheadMs, 0) : 0
     const silences = new Silences(setMs, isMeasured ? SILENCE_MS_MAX : Math.min(believedMs, SILENCE_MS_MAX))
     const known = new Map<number, { modifiedMs: number; writtenMs: number }>()
@@ -99,7 +102,7 @@ export class FileAges {
   }
 
   /** A container may count from its own start. Its time is then shorter than that of the note. */
-  #isSameBoot(monoMs: number): boolean {
+  isSameBoot(monoMs: number): boolean {
     const { note } = this
     return note?.bootId !== undefined && note.bootId === this.#bootId && monoMs >= note.sinceBootMs
   }

@@ -1,12 +1,8 @@
-import type { GroupClock } from '../../base/group-clock.ts'
-import type { StoreClock } from '../append/store-clock.ts'
+import type { TimedStore } from './log-ages.ts'
 import type { SortedFile } from './sorted-files.ts'
 
 interface Parts {
-  readonly time: StoreClock
-  readonly groupClock: GroupClock
-  /** Store time of the newest record. */
-  readonly newestMs: () => number
+  readonly store: TimedStore
   /** Store time of the record at a log offset; undefined if it is damaged. */
   readonly storedMsAt: (offset: number) => number | undefined
 }
@@ -35,8 +31,8 @@ export class RecordAges {
     reservedMs: number,
   ): number {
     if (countMax === 0) return 0
-    const { groupClock, storedMsAt, time } = this.#parts
-    const newestMs = this.#parts.newestMs()
+    const { store, storedMsAt } = this.#parts
+    const { groupClock, lastStoreTimestampMs: newestMs, time } = store
     const isTimeKnown = Number.isFinite(groupClock.startedAheadMs)
     const nowMs = isTimeKnown ? Math.max(time.nowMs(), newestMs) : newestMs
     const isExpired = (storedMs: number): boolean => Math.max(time.ageMs(storedMs, nowMs), 0) >= reservedMs

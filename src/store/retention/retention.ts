@@ -1,12 +1,12 @@
 import { messageOf } from '../../base/errors.ts'
-import type { GroupClock } from '../../base/group-clock.ts'
-import type { Host, Timer } from '../../base/host.ts'
+import type { DiskSpace, Host, Timer } from '../../base/host.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { IndexService } from '../index/index-service.ts'
 import type { RetentionSettings, StoreSettings } from '../store-settings.ts'
 import type { Keeper } from './keeper.ts'
-import { LogAges } from './log-ages.ts'
+import { LogAges, type TimedStore } from './log-ages.ts'
+import { bytesBelow } from './reclaim-plan.ts'
 import { type ReclaimedStore, Reclaimer, type ReclaimerParts } from './reclaimer.ts'
 import type { RecordAges } from './record-ages.ts'
 import {
@@ -28,12 +28,15 @@ const GROWTH_PART = 1 / 4
 /** Size of the entries at which an index file ends while the log is sorted early, as a share of a log file. */
 const INDEX_PART = 1 / 8
 
+const LARGE_FILE_TEXT =
+  'One log file does not fit, so no retention can free space. Add space, or begin a new store with a smaller mappedFileSizeCommitLog'
+
 interface Parts extends ReclaimerParts {
-  readonly store: ReclaimedStore & {
-    readonly index: IndexService | undefined
-    readonly groupClock: GroupClock
-    waitingFrom(minOffset: number, isForced: boolean): Promise<number>
-  }
+  readonly store: ReclaimedStore &
+    TimedStore & {
+      readonly index: IndexService | undefined
+      waitingFrom(minOffset: number, isForced: boolean): Promise<number>
+    }
   readonly recordAges: RecordAges
   /** Called before log files are deleted, with the first offset that is kept. */
   readonly beforeDeletion: (minOffset: number) => void
@@ -72,13 +75,14 @@ export class Retention {
   /** End of the log when the last run began. */
   #seenEnd = 0
   #hasFreed = false
+  #isFileTooLarge = false
 
   constructor(parts: Parts) {
     this.#parts = parts
     this.#host = parts.host
     this.#log = parts.store.log
     this.#settings = parts.store.settings
-    this.#ages = new LogAges(parts.host, this.#settings)
+    this.#ages = new LogAges(parts.host, parts.store)
     this.#reclaimer = new Reclaimer(parts)
   }
 
@@ -94,8 +98,14 @@ export class Retention {
     return damage.lacksSorted ? 0 : Math.min(this.expiredEnd, segments.deletionsNeededFrom())
   }
 
+  /** See `MessageStore.expiryTime`. */
+  expiryTime(retentionMs: number): number {
+    return this.#ages.timeBefore(retentionMs)
+  }
+
   /** What an operator can do about a full disk, to be added to its refusal. */
   get advice(): string {
+    if (this.#isFileTooLarge) return `. ${LARGE_FILE_TEXT}`
     const { keeper } = this.#parts.store
     const names = keeper?.hasRules ? keeper.largestTopics : ''
     return names && `. The largest topics are ${names}: lower their retention, or add space`
@@ -105,11 +115,30 @@ export class Retention {
     try {
       this.#unexpired()
       this.#ages.warnAboutClock()
-      this.needsSpace = isNearlyFull(this.usedRatio(), this.#settings.retention) && !this.#reclaimer.keeper
+      // the next record hides the gap from a later start
+      if (this.#ages.hasNewGap) this.#running = this.#ages.save()
+      const space = logSpaceOf(this.#host.disk, this.#settings)
+      this.needsSpace = isNearlyFull(usedRatioOf(space), this.#settings.retention) && !this.#reclaimer.keeper
+      if (this.#log.files.isEmpty) this.#checkFileSize(space)
     } catch (error) {
       this.#host.log.warn({ error: messageOf(error) }, 'could not read the ages of log files; retrying')
     }
     this.#arm(INTERVAL_MS)
+  }
+
+  /** The newest log file is never freed, so it must be able to end. */
+  #checkFileSize(space: DiskSpace): void {
+    const { end, files, minOffset } = this.#log
+    const ownBytes = end - minOffset + this.#parts.store.segments.bytes
+    const usableBytes = Math.round(bytesBelow(space, this.#settings.retention.warningRatio)) + ownBytes
+    const isTooLarge =
+      files.fileCount <= 1 && usableBytes > 0 && usableBytes < files.fileBytes && space.totalBytes > 0
+    if (isTooLarge && !this.#isFileTooLarge)
+      this.#host.log.warn(
+        { fileBytes: files.fileBytes, usableBytes },
+        `the disk is too small. ${LARGE_FILE_TEXT}`,
+      )
+    this.#isFileTooLarge = isTooLarge
   }
 
   /** Called each second. A busy topic can fill a disk between two periodic runs. */
@@ -167,6 +196,8 @@ export class Retention {
     this.#seenEnd = this.#log.end
     this.#hasFreed = false
     const { minOffset } = this.#log
+    if (store.keeper?.hasRules || this.#isFileTooLarge)
+      this.#checkFileSize(logSpaceOf(this.#host.disk, this.#settings))
     if (store.keeper?.hasRules && (isAsked || this.#reclaimer.pressure() !== 'none')) {
       await store.keeper.moveStarts()
       // for `advice`
@@ -290,7 +321,7 @@ export class Retention {
 
   /** @throws the disk's error */
   #unexpired(): Unexpired {
-    const { damage, groupClock, segments } = this.#parts.store
+    const { damage, segments } = this.#parts.store
     const { fileBytes, firstOffset, starts } = this.#log.files
     const sorted = sortedFilesOf(segments.all, { from: this.expiredEnd, end: firstOffset, fileBytes })
     const files = [
@@ -300,7 +331,7 @@ export class Retention {
     return {
       sorted,
       starts: files.map(({ start }) => start),
-      agesMs: this.#ages.of(files, groupClock.startedAheadMs),
+      agesMs: this.#ages.of(files),
     }
   }
 

@@ -1,0 +1,57 @@
+import type { StoreTimeNote, TimeGap } from './ages-note.ts'
+import { BELIEVED_PART, SET_MS_MIN, SILENCE_MS_MAX } from './file-ages.ts'
+
+const GAPS_MAX = 64
+
+/**
+ * Remembers the periods of store time that may not have passed. It does for the retention of topics what `FileAges`
+ * does for log files, which these topics can outlive. Has no side effects: the time is passed to each call.
+ */
+export class TimeGaps {
+  /** State that the next start needs. It stays the same object until it changes. */
+  note: StoreTimeNote
+  /** Where the gap before this start begins, if the machine was rebooted. */
+  readonly #rebootMs: number | undefined
+
+  /** @param start `newestMs` is the store time of the newest record, or 0 */
+  constructor(
+    note: StoreTimeNote | undefined,
+    start: { nowMs: number; monoMs: number; newestMs: number; isSameBoot: boolean },
+  ) {
+    const { isSameBoot, monoMs, newestMs, nowMs } = start
+    this.note = note && isSameBoot ? note : { aheadMs: Math.round(nowMs - monoMs), gaps: note?.gaps ?? [] }
+    if (isSameBoot || newestMs === 0) return
+    this.#rebootMs = Math.max(newestMs, note?.gaps.at(-1)?.toMs ?? 0)
+    this.#add({ fromMs: this.#rebootMs, toMs: nowMs, isJump: false })
+  }
+
+  /** Compares the store time with the time since the boot. */
+  observe(nowMs: number, monoMs: number): void {
+    const aheadMs = Math.round(nowMs - monoMs)
+    const jumpMs = aheadMs - this.note.aheadMs
+    if (Math.abs(jumpMs) < SET_MS_MIN && (this.note.gaps.at(-1)?.toMs ?? 0) <= nowMs) return
+    // the store time goes back if a wrong clock is corrected before a record has its time
+    const past = this.note.gaps.filter(({ fromMs }) => fromMs < nowMs)
+    this.note = { aheadMs, gaps: past.map((gap) => ({ ...gap, toMs: Math.min(gap.toMs, nowMs) })) }
+    this.#add({ fromMs: nowMs - jumpMs, toMs: nowMs, isJump: true })
+  }
+
+  /**
+   * The store time before which records have reached an age.
+   * @param isStartAhead whether other replicas contradict the clock of this start
+   */
+  timeBefore(ageMs: number, nowMs: number, isStartAhead: boolean): number {
+    const believedMs = Math.min(ageMs * BELIEVED_PART, SILENCE_MS_MAX)
+    let limitMs = nowMs - ageMs
+    for (const { fromMs, isJump, toMs } of this.note.gaps.toReversed()) {
+      const isWrong = isJump || (isStartAhead && fromMs === this.#rebootMs)
+      if (limitMs < toMs && (isWrong || toMs - fromMs > believedMs)) limitMs -= toMs - fromMs
+    }
+    return limitMs
+  }
+
+  #add(gap: TimeGap): void {
+    if (gap.toMs - gap.fromMs >= SET_MS_MIN)
+      this.note = { ...this.note, gaps: [...this.note.gaps, gap].slice(-GAPS_MAX) }
+  }
+}
