@@ -23,6 +23,9 @@ const RETRY_MS = 1000
 /** Pause after a refusal, which only an operator can end. */
 const REFUSED_RETRY_MS = 5000
 
+/** Pause between the connections of a slave that cannot store messages. */
+const FULL_RETRY_MS = 20_000
+
 /** Number of failed searches for a master, one per second, after which this is logged. */
 const MISSED_NOTED = 10
 
@@ -193,10 +196,16 @@ export class HaSlave implements CopyRule {
     return this.#parts.store.damage.lacksSorted
   }
 
+  /** Only the master's tables can release what the topics keep on a full disk. They come before the log. */
+  get #needsTables(): boolean {
+    const { host, store } = this.#parts
+    return host.clock.monoMs() - this.receivedMs >= FULL_RETRY_MS && store.keeper?.hasRules === true
+  }
+
   async #connect(): Promise<void> {
     const { findMaster, host, plainNet = host.net, requests, store } = this.#parts
     // a full disk, for example: each connection would end with the first message
-    if (store.refusal !== undefined) return this.#waitForStore(store.refusal)
+    if (store.refusal !== undefined && !this.#needsTables) return this.#waitForStore(store.refusal)
     // only confirmed messages are compared with the master's log
     if (store.confirmedEnd < store.log.end) {
       this.#again(RETRY_MS)
