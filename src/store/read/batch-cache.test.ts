@@ -21,7 +21,7 @@ function keptOf(count: number, bodyBytes: number): number[] {
 
 describe('BatchCache', () => {
   it('keeps the batches that were used last, within its limits of number and size', () => {
-    assert.equal(keptOf(300, 1).length, 256)
+    assert.equal(keptOf(2100, 1).length, 2048)
     assert.deepEqual(keptOf(3, 14 * 1024 * 1024), [0, 2])
   })
 })

@@ -15,7 +15,7 @@ import { RecordScan } from '../../protocol/message/record-scan.ts'
 
 /** Room for two of the largest batches. */
 const CACHE_BYTES_MAX = 40 * 1024 * 1024
-const CACHE_COUNT_MAX = 256
+const CACHE_COUNT_MAX = 2048
 
 /** A batch with more bytes without its compression is unpacked in a turn of its own. */
 const QUICK_BYTES_MAX = 1024 * 1024
@@ -37,6 +37,8 @@ interface Cached {
 export class BatchCache {
   /** Memory in use. */
   bytes = 0
+  /** Whether the last batch has displaced another. Readers that have lost theirs then use `reload`. */
+  isFull = false
   /** For all long work on batches. */
   readonly slices: WorkSlices
   /** By log position, least recently used first. */
@@ -85,13 +87,30 @@ export class BatchCache {
    * @param stored must not change meanwhile
    */
   load(stored: Buffer): Promise<BatchMessages> {
-    const loaded = this.#ended.then(() => this.#load(stored))
-    this.#ended = Promise.allSettled([loaded]).then(() => undefined)
-    return loaded
+    return this.#inTurn(() => this.#load(stored))
+  }
+
+  /**
+   * Like `load`, for a reader whose batch was displaced. While it waits, others finish their batches. Otherwise
+   * more readers than there is room for would unpack a batch for each read.
+   * @param read is called in its turn, so waiting needs no memory
+   */
+  reload(read: () => Promise<Buffer | undefined>): Promise<void> {
+    return this.#inTurn(async () => {
+      const stored = await read()
+      if (stored) await this.#load(stored)
+      // its next read must not wait again, also if that needs another batch
+      this.isFull = false
+    })
+  }
+
+  #inTurn<Result>(work: () => Promise<Result>): Promise<Result> {
+    const result = this.#ended.then(() => this.slices.pause()).then(work)
+    this.#ended = Promise.allSettled([result]).then(() => undefined)
+    return result
   }
 
   async #load(stored: Buffer): Promise<BatchMessages> {
-    await this.slices.pause()
     const record = new RecordScan()
     record.readChecked(stored, 0)
     const batch = recordBatchOf(record)
@@ -104,9 +123,11 @@ export class BatchCache {
     const { at, buffer, bytes, physicalOffset } = record
     const batch = new BatchMessages(record, inflated)
     this.#delete(physicalOffset)
+    this.isFull = false
     for (const oldest of this.#cached.keys()) {
       if (this.bytes + batch.bytes <= CACHE_BYTES_MAX && this.#cached.size < CACHE_COUNT_MAX) break
       this.#delete(oldest)
+      this.isFull = true
     }
     this.#cached.set(physicalOffset, { batch, bytes, crc: int32At(buffer, at + BODY_CRC_AT) })
     this.bytes += batch.bytes

@@ -2,6 +2,7 @@ import type { BatchMessages } from '../../protocol/batch/batch-messages.ts'
 import type { RecordDraft } from '../../protocol/message/record-draft.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
+import type { LogReader } from '../commit-log/log-reader.ts'
 import type { QueueEntry } from '../consume-queue/queue-entry.ts'
 import type { SliceList } from '../files/slice-list.ts'
 import type { BatchCache } from './batch-cache.ts'
@@ -19,13 +20,15 @@ export class BatchReading {
   /** Set if this read must end. The reader can continue after it. */
   load: (() => Promise<void>) | undefined
   readonly #cache: BatchCache
+  readonly #log: LogReader
   readonly #scan = new RecordScan()
   #workBytes = 0
   /** Has the messages of this read, and is reused by the next. */
   #memory: Buffer | undefined
   #memoryEnd = 0
 
-  constructor(cache: BatchCache) {
+  constructor(cache: BatchCache, log: LogReader) {
+    this.#log = log
     this.#cache = cache
   }
 
@@ -47,10 +50,34 @@ export class BatchReading {
     return batch && isOfEntry(batch, queue, entry) ? batch : undefined
   }
 
+  /** Whether a read from this offset must wait for a batch that `find` lacks. Sets `load` if so. */
+  mustWait(queue: TopicQueue, entry: QueueEntry, from: number): boolean {
+    if (from === entry.queueOffset || !this.#cache.isFull) return false
+    const kept = { ...entry }
+    this.load = () => this.#cache.reload(() => this.#storedOf(queue, kept))
+    return true
+  }
+
+  async #storedOf(queue: TopicQueue, entry: QueueEntry): Promise<Buffer | undefined> {
+    const { bytes, physicalOffset } = entry
+    try {
+      const inTail = this.#log.inTail(physicalOffset, bytes)
+      const stored = inTail ? Buffer.from(inTail) : await this.#log.read(physicalOffset, bytes)
+      return this.#validAt(stored, 0, queue, entry) && stored
+    } catch {
+      // the next read meets the same error and reports it, unless the record has left the log
+      return undefined
+    }
+  }
+
   /** Returns the last record of `slices` if that is the valid batch of an entry. */
   lastOf(slices: SliceList, queue: TopicQueue, entry: QueueEntry): RecordScan | undefined {
-    const scan = this.#scan
     const { at, buffer } = slices.lastRange(entry.bytes)
+    return this.#validAt(buffer, at, queue, entry)
+  }
+
+  #validAt(buffer: Buffer, at: number, queue: TopicQueue, entry: QueueEntry): RecordScan | undefined {
+    const scan = this.#scan
     const isValid = scan.read(buffer, at, at + entry.bytes, entry.physicalOffset) === 'message'
     return isValid && scan.isBatch && isOfEntry(scan, queue, entry) ? scan : undefined
   }

@@ -165,7 +165,7 @@ export class MessageReader {
     this.#damaged = parts.damaged
     this.#entryRepair = parts.entryRepair
     this.#entryAudit = parts.entryAudit
-    this.#batches = new BatchReading(parts.batches)
+    this.#batches = new BatchReading(parts.batches, parts.log)
     this.#limits = parts.limits
     this.#logEnd = parts.logEnd
   }
@@ -351,6 +351,7 @@ export class MessageReader {
     if (!this.#mayUnpack(entry.physicalOffset)) return from
     this.#seenAt = entry.physicalOffset
     let batch = this.#batches.find(queue, entry)
+    if (!batch && this.#batches.mustWait(queue, entry, from)) return from
     if (!batch) {
       // the stored record is read and checked like a first message, and then gives way to its messages
       const { count: sliceCount, bytes, lastEnd } = slices
