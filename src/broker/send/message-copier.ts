@@ -38,6 +38,9 @@ const ID_BYTES_MAX = 67
 
 const HOST_BITS = MessageSysFlag.BORN_HOST_V6 | MessageSysFlag.STORE_HOST_V6
 
+/** A single record can have these: if an older release has stored it, or it is forged within a body. */
+const BATCH_BITS = MessageSysFlag.INNER_BATCH | MessageSysFlag.NEED_UNWRAP
+
 /**
  * Copies stored messages to another topic. Used for delays, retries, dead letters and transactions.
  * Body, sender and born time stay the same.
@@ -69,7 +72,8 @@ export class MessageCopier {
     draft.queue = this.#store.queues.queue(changes.topic, changes.queueId)
     draft.topic = changes.topic.topicBytes
     const transaction = changes.transaction ?? record.sysFlag & MessageSysFlag.TRANSACTION_MASK
-    draft.sysFlag = (record.sysFlag & ~(HOST_BITS | MessageSysFlag.TRANSACTION_MASK)) | transaction
+    draft.sysFlag =
+      (record.sysFlag & ~(HOST_BITS | BATCH_BITS | MessageSysFlag.TRANSACTION_MASK)) | transaction
     draft.flag = record.flag
     draft.bornTimestampMs = record.bornTimestampMs
     const bornHostBytes = (record.sysFlag & MessageSysFlag.BORN_HOST_V6) !== 0 ? 20 : 8

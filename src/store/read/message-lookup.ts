@@ -41,7 +41,7 @@ export class MessageLookup {
   at(position: number): Buffer | undefined {
     const stored = this.#parts.lookup.neededAt(position)
     const isSingle = stored !== undefined && !this.#isBatch(stored)
-    if (isSingle && (!this.#hasBatches || orIfUnreadable(false, () => this.#isGenuine(stored)))) return stored
+    if (isSingle && this.#isOutsideBatches(stored)) return stored
     const batch = this.#unpacked(stored) ?? this.#batchAround(position)
     if (batch) return batch.recordOf(position - batch.physicalOffset)
     // not each record has a queue entry
@@ -57,13 +57,15 @@ export class MessageLookup {
     storedAt: (position: number) => Promise<Buffer | undefined>,
   ): Promise<Buffer | undefined> {
     const stored = await storedAt(position)
-    if (stored && !this.#isBatch(stored)) return stored
+    const isSingle = stored !== undefined && !this.#isBatch(stored)
+    if (isSingle && this.#isOutsideBatches(stored)) return stored
     let batch = await this.load(stored)
     for (const { at, bytes } of batch ? [] : this.#headsBefore(position)) {
       batch = this.#batches.find(at, bytes) ?? (await this.load(await storedAt(at)))
       if (batch) break
     }
-    return batch?.recordOf(position - batch.physicalOffset)
+    if (batch) return batch.recordOf(position - batch.physicalOffset)
+    return isSingle ? stored : undefined
   }
 
   /** Returns the message with a queue offset from the checked record that covers it. */
@@ -108,6 +110,11 @@ export class MessageLookup {
 
   get #hasBatches(): boolean {
     return this.#parts.features.state.used.includes(WHOLE_BATCHES.name)
+  }
+
+  /** False if a single record may be a forged one at the position of a batch's message. */
+  #isOutsideBatches(stored: Buffer): boolean {
+    return !this.#hasBatches || orIfUnreadable(false, () => this.#isGenuine(stored))
   }
 
   #batchAround(position: number): BatchMessages | undefined {

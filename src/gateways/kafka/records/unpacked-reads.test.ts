@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import fc from 'fast-check'
 import type { Disk } from '../../../base/host.ts'
+import { optionalCodec } from '../../../base/host/real/optional-codecs.ts'
 import { CommittedRecords } from '../../../broker/import/committed-records.ts'
 import { TestPops } from '../../../broker/test-kit/test-pops.ts'
 import { sortEarly } from '../../../broker/test-kit/test-reclaim.ts'
@@ -15,6 +16,7 @@ import {
   type MessageExt,
 } from '../../../protocol/message/message-codec.ts'
 import { RecordScan } from '../../../protocol/message/record-scan.ts'
+import { MessageSysFlag } from '../../../protocol/message/sys-flag.ts'
 import { PRODUCE } from '../produce/produce-api.ts'
 import { batchOf, produceOf } from '../test-kit/test-batches.ts'
 import { TestKafka } from '../test-kit/test-kafka.ts'
@@ -246,6 +248,17 @@ describe('the messages of whole batches', () => {
     assert.deepEqual(await pops.bodies(), ['c'])
   })
 
+  it('are popped in order', async (t) => {
+    const kafka = await opened(t)
+    await send(kafka, 'whole', batchOf([...'abcd'], { compression: 'lz4' }))
+    const pops = new TestPops(kafka.test, { topic: 'whole', isOrdered: true, countMax: 2 })
+    const [first = assert.fail()] = (await pops.pop()) ?? []
+    await pops.ack(first)
+    assert.deepEqual(await pops.bodies(), [])
+    await kafka.test.clock.advance(15_000)
+    assert.deepEqual(await pops.bodies(), ['b', 'c'])
+  })
+
   it('have positions if they are highly compressed, and are unpacked outside the read', async (t) => {
     const kafka = await opened(t)
     const values = Array.from({ length: 5000 }, () => 'x'.repeat(300))
@@ -283,6 +296,52 @@ describe('the messages of whole batches', () => {
     )
     assert.equal(scanned(await kafka.settled(store.search.storedAt(position)), position).topic, 'split')
     assert.equal(messages.topicAt(position), 'whole')
+    assert.equal(scanned(await kafka.settled(store.search.recordAt(position)), position).topic, 'whole')
+  })
+
+  it('are copied without a trace of their batch, as is a forged record with its flag', async (t) => {
+    const kafka = await opened(t)
+    const { retry, store } = kafka.test.broker
+    await send(kafka, 'whole', batchOf(['a', { key: 'k', value: 'b' }], { producerId: 1 }))
+    const [, inner = assert.fail()] = await read(kafka, 'whole', 32)
+    const forged = { ...inner, commitLogOffset: store.log.end + 88, sysFlag: MessageSysFlag.INNER_BATCH }
+    await send(kafka, 'split', batchOf([{ value: encodeMessage(forged) }]))
+    for (const { commitLogOffset: physicalOffset } of [inner, forged])
+      await kafka.settled(
+        retry.sendBack({
+          group: 'g',
+          physicalOffset,
+          delayLevel: -1,
+          reconsumeTimesMax: 3,
+          isUnitMode: false,
+        }),
+      )
+    const letters = await kafka.test.messages('%DLQ%g')
+    assert.equal(letters.length, 2)
+    for (const { body, properties, sysFlag } of letters) {
+      assert.deepEqual([String(body), sysFlag, properties.get('RETRY_TOPIC')], ['b', 0, 'whole'])
+      assert.doesNotMatch([...properties.keys()].join(), /INNER|TERN_KEYS|TERN_PID/)
+    }
+  })
+
+  it('are not inflated for each read if their readers need more than the cache [sweep]', async (t) => {
+    const kafka = await TestKafka.open(t, { store, form: 'whole' })
+    const { broker, clock } = kafka.test
+    const { queues, reader } = broker.store
+    const [queueCount, readCount] = [48, 10]
+    kafka.test.topic('wide', queueCount)
+    const batch = batchOf(Array(100).fill('x'.repeat(10_000)), { compression: 'snappy' })
+    await kafka.ask(PRODUCE, produceOf('wide', Array(queueCount).fill(batch)))
+    const { mock } = t.mock.method(optionalCodec('snappy') ?? assert.fail(), 'decompress')
+    const reads = queues.allOf('wide').map(async (queue) => {
+      for (let queueOffset = 0; queueOffset < readCount; ) {
+        const status = reader.read(queue, { queueOffset, countMax: 1, bytesMax: MIB, filter: undefined })
+        queueOffset += reader.count
+        await (status === 'loading' ? reader.load() : new Promise<void>((done) => clock.endOfTurn(done)))
+      }
+    })
+    await kafka.settled(Promise.all(reads))
+    assert.ok(mock.callCount() < 2 * queueCount, `${mock.callCount()} times`)
   })
 
   it('stay the same when others are removed from their batch', async (t) => {
