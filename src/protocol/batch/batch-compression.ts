@@ -1,6 +1,7 @@
 import { promisify } from 'node:util'
 import { gunzip, gunzipSync, gzipSync } from 'node:zlib'
 import { MqError, messageOf } from '../../base/errors.ts'
+import { isPortableLz4 } from '../../base/host/real/lz4-frame.ts'
 import { isBeyondLimit } from '../../base/host/real/optional-codecs.ts'
 import { requiredCodec } from '../message/message-body.ts'
 import { BatchFault } from './batch-fault.ts'
@@ -52,6 +53,22 @@ export async function inflatedLater(
   } catch (error) {
     throw faultOf(error, compression, bytesMax)
   }
+}
+
+/**
+ * Whether all consumers can read data that `inflated` has accepted. Some read only its first stream or frame.
+ * @param contentBytes its size without the compression
+ */
+export function isPortable(compression: BatchCompression, bytes: Buffer, contentBytes: number): boolean {
+  if (compression === 'lz4') return isPortableLz4(bytes)
+  // a stream ends with the size of its content
+  if (compression === 'gzip')
+    return bytes.length >= 4 && bytes.readUInt32LE(bytes.length - 4) === contentBytes
+  if (compression !== 'snappy' || !isXerial(bytes)) return true
+  let at = XERIAL_HEADER_BYTES
+  // the magic of another stream looks like a length beyond the end
+  while (at < bytes.length) at += 4 + bytes.readUInt32BE(at)
+  return at === bytes.length
 }
 
 function isXerial(bytes: Buffer, at = 0): boolean {

@@ -3,7 +3,7 @@ import { type BatchEntry, decodeBatch, encodeBatch } from '../message/message-ba
 import type { RecordScan } from '../message/record-scan.ts'
 import { recordWithBody } from '../message/rewrite-record.ts'
 import { compressed } from './batch-compression.ts'
-import { BatchAt, BatchFlag } from './batch-layout.ts'
+import { BatchAt, type BatchCompression, BatchFlag, COMPRESSIONS } from './batch-layout.ts'
 import { crc32c } from './crc32c.ts'
 import { RecordWalk } from './record-walk.ts'
 import {
@@ -63,14 +63,20 @@ function thinnedBatch(batch: Buffer, keeps: (offsetDelta: number) => boolean): B
   }
   if (count === 0) return undefined
   if (count === countBefore) return batch
-  const result = Buffer.concat([
-    batch.subarray(0, BatchAt.RECORDS),
-    compressed(batchCompressionOf(batch), kept.subarray(0, end)),
-  ])
-  result.writeInt32BE(result.length - BatchAt.LEADER_EPOCH, BatchAt.LENGTH)
-  result.writeInt32BE(count, BatchAt.COUNT)
+  const header = Buffer.from(batch.subarray(0, BatchAt.RECORDS))
+  header.writeInt32BE(count, BatchAt.COUNT)
   if ((uint16At(batch, BatchAt.ATTRIBUTES) & BatchFlag.APPEND_TIME) === 0)
-    putInt64(result, BatchAt.MAX_TIME, int64At(batch, BatchAt.BASE_TIME) + timeDeltaMax)
-  result.writeUInt32BE(crc32c(result, BatchAt.ATTRIBUTES), BatchAt.CRC)
-  return result
+    putInt64(header, BatchAt.MAX_TIME, int64At(batch, BatchAt.BASE_TIME) + timeDeltaMax)
+  const compression = batchCompressionOf(batch)
+  return withRecords(header, compressed(compression, kept.subarray(0, end)), compression)
+}
+
+/** Returns a Kafka batch with the header of `model`, and records that have this compression. */
+export function withRecords(model: Buffer, records: Buffer, compression: BatchCompression): Buffer {
+  const batch = Buffer.concat([model.subarray(0, BatchAt.RECORDS), records])
+  const flags = uint16At(batch, BatchAt.ATTRIBUTES) & ~BatchFlag.COMPRESSION_MASK
+  batch.writeInt32BE(batch.length - BatchAt.LEADER_EPOCH, BatchAt.LENGTH)
+  batch.writeUInt16BE(flags | COMPRESSIONS.indexOf(compression), BatchAt.ATTRIBUTES)
+  batch.writeUInt32BE(crc32c(batch, BatchAt.ATTRIBUTES), BatchAt.CRC)
+  return batch
 }

@@ -52,7 +52,7 @@ export class BatchStore {
     if (batch.header.count > (isWhole ? SMALL_WHOLE_COUNT_MAX : SMALL_COUNT_MAX)) return undefined
     const records = smallRecordsOf(batch)
     if (!records) return undefined
-    const compression = isWhole && newCompressionOf(batch)
+    const compression = isWhole && newCompressionOf(batch, records)
     if (compression && records.length > SMALL_RECOMPRESSED_BYTES_MAX) return undefined
     const bytes = compression ? recompressed(batch, records, compression) : batch.sent.bytes
     const appender = this.#small
@@ -102,7 +102,7 @@ export class BatchStore {
     await this.#slices.pause()
     const records = await inflatedLater(batch.header.compression, sentRecordsOf(batch), INFLATED_BYTES_MAX)
     const isWhole = this.#isWhole(batch)
-    const compression = isWhole && newCompressionOf(batch)
+    const compression = isWhole && newCompressionOf(batch, records)
     const bytes = compression ? await recompressedLater(batch, records, compression) : batch.sent.bytes
     this.#large ??= new BatchAppender(this.#parts)
     const appender = this.#large

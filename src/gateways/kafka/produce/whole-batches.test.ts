@@ -154,6 +154,25 @@ describe('a whole batch', () => {
     assert.equal((await valuesFrom(kafka, 0)).length, 2)
   })
 
+  it('is compressed again if it has several streams of gzip or Snappy', async (t) => {
+    const kafka = await opened(t)
+    const records = recordBytesOf(['a'])
+    const streamOf = (compression: 'gzip' | 'snappy', part: Buffer): Buffer => {
+      const bytes = compressed(compression, part)
+      const header = Buffer.from('82534e41505059000000000100000001000000', 'hex')
+      return compression === 'gzip' ? bytes : Buffer.concat([header, Buffer.of(bytes.length), bytes])
+    }
+    for (const compression of ['gzip', 'snappy'] as const)
+      for (const parts of [[records], [records.subarray(0, 5), records.subarray(5)]]) {
+        const sent = Buffer.concat(parts.map((part) => streamOf(compression, part)))
+        const offset = await send(kafka, batchAround(sent, 1, { compression }))
+        assert.deepEqual(
+          Buffer.concat((await fetched(kafka, offset)).records).subarray(BatchAt.RECORDS),
+          parts.length === 1 ? sent : compressed(compression, records),
+        )
+      }
+  })
+
   it('must fit into a file of the log, as must each of its records', async (t) => {
     const kafka = await opened(t, 4096)
     const values = Array.from({ length: 50 }, () => 'a'.repeat(100))
