@@ -113,6 +113,36 @@ describe('A queue with batches', () => {
     await new BatchStore(await new BatchStore(expired, SMALL_LOG).stop(), SMALL_LOG).expect([], 11)
   })
 
+  it('keeps its offsets in a rebuild after the batches of a Java master have expired', async () => {
+    const test = new BatchStore(undefined, SMALL_LOG)
+    for (let n = 0; n < 3; n++) await test.send({ topic: 'T', count: 800, body: 'x'.repeat(800) })
+    await test.send({ topic: 'T', body: 'last'.repeat(100) })
+    await test.host.clock.advance(30_000)
+    test.host.clock.pass(73 * 3_600_000)
+    await test.host.clock.advance(1)
+    await test.finish(test.store.deleteExpired())
+    assert.deepEqual([test.queue.localStart, test.store.features.state.used], [2400, []])
+    const next = new BatchStore(withoutQueues(await test.stop()), { ...SMALL_LOG, isRebuild: true })
+    assert(next.store.queues.hasBatches)
+    await next.expect([{ queueOffset: 2400, count: 1, physicalOffset: 3072 }], 2401)
+  })
+
+  it('is repaired on a full disk, and saved when there is space', async () => {
+    const { disk, stored } = await BatchStore.stopped(Array(30).fill(60), LARGE_FILES)
+    const path = `${QUEUE_DIR}/${offsetName(0)}`
+    overwrite(disk, path, 3 * CQ_ENTRY_BYTES, Buffer.alloc(2 * CQ_ENTRY_BYTES))
+    const test = new BatchStore(disk, LARGE_FILES)
+    const { freeBytes, totalBytes } = test.disk.space('/store')
+    test.disk.capacityBytes = totalBytes - freeBytes
+    await test.expect(stored, 1800)
+    assert.equal(test.disk.dataEndSync(path, 0), 30 * CQ_ENTRY_BYTES)
+    test.disk.capacityBytes = totalBytes
+    await new BatchStore(test.disk.copy(), LARGE_FILES).expect(stored, 1800)
+    await test.host.clock.advance(2000)
+    stored.push(...(await test.add([5, 0])))
+    new BatchStore(await test.stop(), LARGE_FILES).expectEntries(stored)
+  })
+
   it('loads dropped entries from the log after a failed sync', async () => {
     const test = new BatchStore()
     const stored = await test.add(MIXED)

@@ -1,20 +1,14 @@
-import { MqError, messageOf } from '../base/errors.ts'
+import { messageOf } from '../base/errors.ts'
 import { GroupClock } from '../base/group-clock.ts'
 import { WornDisk } from '../base/host/worn/worn-disk.ts'
-import type { Disk, DiskLock, DiskSpace, Host } from '../base/host.ts'
+import type { DiskLock, DiskSpace, Host } from '../base/host.ts'
 import { LOCK_FILE } from '../base/locked-disk.ts'
 import { runToEnd, type Steps } from '../base/steps.ts'
 import type { Turn } from '../base/turn.ts'
 import { WatchedClock } from '../base/watched-clock.ts'
 import { WorkSlices } from '../base/work-slices.ts'
 import { AppendPipeline } from './append/append-pipeline.ts'
-import {
-  type CopyRule,
-  DiskDurability,
-  type Durability,
-  type DurabilityEvents,
-  KernelDurability,
-} from './append/durability.ts'
+import { type CopyRule, type Durability, durabilityFor } from './append/durability.ts'
 import { Intake } from './append/intake.ts'
 import type { MessageDraft } from './append/message-draft.ts'
 import type { AppendWaiter } from './append/pending-appends.ts'
@@ -28,7 +22,7 @@ import { LogHoles } from './commit-log/log-holes.ts'
 import { LogReader } from './commit-log/log-reader.ts'
 import { LogRewriter } from './commit-log/log-rewriter.ts'
 import { UnsavedCopy } from './commit-log/unsaved-copy.ts'
-import type { ConsumeQueue, QueueLog } from './consume-queue/consume-queue.ts'
+import type { ConsumeQueue } from './consume-queue/consume-queue.ts'
 import { ConsumeQueueTable, type TopicQueues } from './consume-queue/consume-queue-table.ts'
 import { DelayLevels } from './consume-queue/delay-levels.ts'
 import type { EntryFields } from './consume-queue/queue-entry.ts'
@@ -45,8 +39,6 @@ import { type MarkListener, Redispatch } from './dispatch/redispatch.ts'
 import { FeatureLevel } from './feature-level.ts'
 import { BlockCache } from './files/block-cache.ts'
 import { EntryChecksums } from './files/entry-checksums.ts'
-import { FileFolders } from './files/file-folders.ts'
-import { FileSequence } from './files/file-sequence.ts'
 import { HandlePool } from './files/handle-pool.ts'
 import { QuickReads } from './files/quick-reads.ts'
 import { makeStoreDirs } from './files/store-dirs.ts'
@@ -60,6 +52,7 @@ import { countLimits, QueueRecords } from './read/queue-records.ts'
 import { RecordLookup } from './read/record-lookup.ts'
 import { SealedRecords } from './read/sealed-records.ts'
 import { AbortFile } from './recovery/abort-file.ts'
+import { saveBatchMark } from './recovery/batch-mark.ts'
 import { CheckpointWriter } from './recovery/checkpoint-writer.ts'
 import { IndexCatchUp } from './recovery/index-catch-up.ts'
 import { LogGuard } from './recovery/log-guard.ts'
@@ -72,13 +65,15 @@ import { DiskWatch } from './retention/disk-watch.ts'
 import type { Keeper } from './retention/keeper.ts'
 import { RecordAges } from './retention/record-ages.ts'
 import { Retention } from './retention/retention.ts'
-import { logSpaceOf, usedRatioOf } from './retention/retention-plan.ts'
+import { logSpaceOf } from './retention/retention-plan.ts'
 import type { Scrubber } from './scrub/scrubber.ts'
 import { storeScrubber } from './scrub/store-scrubber.ts'
 import type { Segments } from './segments/segments.ts'
 import { checkStoreFormat } from './store-format.ts'
+import { storeLogFiles } from './store-log-files.ts'
+import { storeQueueLog } from './store-queue-log.ts'
 import { storeSegments } from './store-segments.ts'
-import type { StoreSettings } from './store-settings.ts'
+import { checkStoreSettings, type StoreSettings } from './store-settings.ts'
 
 /**
  * Maximum duration of the last checkpoint: a longer one would delay the stop, and a start with
@@ -170,7 +165,6 @@ export class MessageStore {
   recovery: RecoveryReport | undefined
   readonly #host: Host
   readonly #handles: HandlePool
-  readonly #holes: LogHoles
   readonly #logReader: LogReader
   readonly #lookup: RecordLookup
   readonly #records: QueueRecords
@@ -213,7 +207,8 @@ export class MessageStore {
     this.#handles = new HandlePool(worn, settings.handlesMax)
     const files = { disk: worn, handles: this.#handles }
     const cache = new BlockCache(settings.cacheBytesMax)
-    this.log = new CommitLog(this.#logFiles(worn), settings.tailBytesMax, host.largeBuffers?.())
+    const logFiles = storeLogFiles(worn, this.#handles, settings)
+    this.log = new CommitLog(logFiles, settings.tailBytesMax, host.largeBuffers?.())
     const log = this.log
     const summedEnd = () => summedPositions(disk, rootDir, logger)
     this.checksums = new LogChecksums({ clock, disk: worn, logger, rootDir, log, summedEnd })
@@ -228,7 +223,6 @@ export class MessageStore {
     this.tagsCode = new TagsCode(this.delayLevels)
     this.sealed = new SealedRecords(segments, this.tagsCode)
     const holes = new LogHoles({ disk, rootDir, log: logger, files: log.files, damage })
-    this.#holes = holes
     const logReader = new LogReader(log, cache, quickReads, settings.readLimits)
     this.#logReader = logReader
     const confirmedEnd = (): number => this.#pipeline.confirmedEnd
@@ -245,11 +239,15 @@ export class MessageStore {
       lookup: this.#lookup,
       quick: quickReads,
     })
+    const queueLog = storeQueueLog(this, {
+      ...{ logger, holes, lookup: this.#lookup },
+      ...{ start: () => this.#start, checkpointer: () => this.#checkpointer, missing: () => this.#missing },
+    })
     this.queues = new ConsumeQueueTable({
       ...files,
       dir: QUEUES_FOLDER.pathIn(rootDir),
       fileBytes: settings.consumeQueueFileBytes,
-      log: this.#queueLog(),
+      log: queueLog,
       cache,
       quick: quickReads,
       logger,
@@ -308,7 +306,10 @@ export class MessageStore {
       ...parts,
       pipeline: this.#pipeline,
       watch: this.#watch,
-      beforePositions: keepConfirmed,
+      beforePositions: () => {
+        keepConfirmed()
+        if (queues.hasBatches) saveBatchMark(disk, rootDir, this.features.state.used)
+      },
       deletionsFrom,
     })
     const checkpointer = this.#checkpointer
@@ -343,7 +344,7 @@ export class MessageStore {
     this.#missing = new MissingEntries({
       log,
       damage,
-      queueLog: this.#queueLog(),
+      queueLog,
       checkpointedEnd: () => this.checkpointedEnd,
       logger,
       redispatch,
@@ -704,22 +705,9 @@ export class MessageStore {
     return offset > this.log.minOffset ? offset : this.expiredEnd
   }
 
-  /**
-   * Extends a queue to this offset if recovery has found damage that may have removed the messages
-   * before it: consumers have already passed them.
-   */
+  /** See `StoreStart.keepUpTo`. */
   keepUpTo(topic: string, queueId: number, queueOffset: number): void {
-    const lostMax = this.recovery?.lostCountMax ?? 0
-    const known = lostMax > 0 ? this.queues.existing(topic, queueId) : undefined
-    const lost = queueOffset - (known?.maxOffset ?? 0)
-    if (lost <= 0 || lost > lostMax) return
-    const queue = known ?? this.queues.queue(this.topic(topic), queueId)
-    queue.keepUpTo(queueOffset)
-    this.queues.markDirty(queue)
-    this.#host.log.warn(
-      { topic, queueId, queueOffset, lost },
-      'the last messages of a queue are lost; it continues after those that were consumed',
-    )
+    this.#start.keepUpTo({ topic, queueId }, queueOffset, this.recovery?.lostCountMax ?? 0)
   }
 
   /**
@@ -818,78 +806,20 @@ export class MessageStore {
     this.#lock?.release()
   }
 
-  #logFiles(disk: Disk): FileSequence {
-    const { commitLogDir: dir, commitLogDirs, commitLogFileBytes: fileBytes } = this.settings
-    const folders = commitLogDirs && new FileFolders(commitLogDirs, (each) => this.#isFull(each))
-    return new FileSequence({ disk, handles: this.#handles, dir, fileBytes, folders })
-  }
-
-  /** Whether new files of the log should be created in other folders, if there are any. */
-  #isFull(dir: string): boolean {
-    return usedRatioOf(this.#host.disk.space(dir)) > this.settings.retention.cleanForciblyRatio
-  }
-
   #makeDurability(): Durability {
-    const { clock } = this.#host
-    const { flushDiskType, flushIntervalMs, syncFlushTimeoutMs } = this.settings
-    const events: DurabilityEvents = {
+    return durabilityFor(this.settings, this.log, this.#host.clock, {
       confirmed: (position) => this.#stored(position),
       late: (position) => this.#pipeline.answerUnconfirmed(position, 'flushTimeout'),
       failed: (error) => {
         this.#intake.diskFailed(error, () => this.#durability?.written(this.log.writtenEnd))
         this.copyRule?.failed?.(error)
       },
-    }
-    if (flushDiskType === 'SYNC_FLUSH')
-      return new DiskDurability({ log: this.log, clock, timeoutMs: syncFlushTimeoutMs, events })
-    return new KernelDurability({ log: this.log, clock, intervalMs: flushIntervalMs, events })
+    })
   }
 
   #stored(position: number): void {
     this.storedEnd = position
     if (this.copyRule) this.copyRule.stored(position)
     else this.#pipeline.confirm(position)
-  }
-
-  #queueLog(): QueueLog {
-    const store = this
-    return {
-      get minOffset() {
-        return store.log.minOffset
-      },
-      get confirmedEnd() {
-        return store.#pipeline.confirmedEnd
-      },
-      get durableEnd() {
-        return store.log.durableEnd
-      },
-      get isRecovering() {
-        return store.#start.isRecovering
-      },
-      sealed: store.sealed,
-      entryChecksums: store.entryChecksums,
-      lostBetween: (from, end) => store.#holes.between(from, end),
-      holds: (queue, entry, isNoted) => store.#lookup.holds(queue, entry, isNoted),
-      notedEnd: ({ topic, queueId }) => store.#checkpointer.queueEnds.of(topic, queueId),
-      dispatchAgain: (queue, from, end) => {
-        store.#missing.complete(queue, from, end)
-        if (queue.files.hasLost(0)) store.#checkpointer.queueEnds.saveLost(queue, store.#host.log)
-      },
-      restoreStart: (queue, to) => {
-        const from = Math.max(store.log.minOffset, store.deletions.all.get(queue.topic) ?? 0)
-        store.#missing.restoreStart(queue, from, to)
-      },
-      recall: (queue, range) => store.#missing.recall(queue, range),
-    }
-  }
-}
-
-/** @throws MqError badSetting when sizes do not fit their formats */
-function checkStoreSettings(settings: StoreSettings): void {
-  if (settings.consumeQueueFileBytes % 20 !== 0) {
-    throw new MqError(
-      'badSetting',
-      `mappedFileSizeConsumeQueue must be a multiple of 20, got ${settings.consumeQueueFileBytes}`,
-    )
   }
 }

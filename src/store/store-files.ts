@@ -20,6 +20,7 @@ import {
   TWINS_FOLDER,
 } from './files/store-layout.ts'
 import { ABORT_FILE } from './recovery/abort-file.ts'
+import { FOREIGN_BATCHES_FILE } from './recovery/batch-mark.ts'
 import { LOG_FOLDERS_FILE } from './recovery/log-folders.ts'
 import { POSITIONS_FILE } from './recovery/recovery-positions.ts'
 import { CHECKPOINT_FILE } from './recovery/rocketmq-checkpoint.ts'
@@ -62,6 +63,7 @@ export const storeFiles: readonly StoreFile[] = [
   START_RESERVE_FILE,
   AGES_FILE,
   FORMAT_FILE,
+  FOREIGN_BATCHES_FILE,
   TRUNCATION_FILE,
   EXPIRED_FOLDER,
   REPLACED_FOLDER,

@@ -1,3 +1,4 @@
+import { MqError } from '../base/errors.ts'
 import type { SummedRange } from './checksums/summed-range.ts'
 import type { IndexShape } from './index/index-file.ts'
 import type { ReadLimits } from './read/message-reader.ts'
@@ -106,3 +107,13 @@ export type LogPlace = Pick<StoreSettings, 'commitLogDir' | 'commitLogDirs'>
 
 /** Folders of a store. */
 export type StorePlace = LogPlace & Pick<StoreSettings, 'rootDir'>
+
+/** @throws MqError badSetting when sizes do not fit their formats */
+export function checkStoreSettings(settings: StoreSettings): void {
+  if (settings.consumeQueueFileBytes % 20 !== 0) {
+    throw new MqError(
+      'badSetting',
+      `mappedFileSizeConsumeQueue must be a multiple of 20, got ${settings.consumeQueueFileBytes}`,
+    )
+  }
+}

@@ -1,5 +1,6 @@
 import type { Clock, Timer } from '../../base/host.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
+import type { StoreSettings } from '../store-settings.ts'
 
 /**
  * Decides when a message may be read and acknowledged, depending on the flush mode. It is notified
@@ -14,7 +15,7 @@ export interface Durability {
   stop(): void
 }
 
-export interface DurabilityEvents {
+interface DurabilityEvents {
   /** All records before `position` are as durable as the mode requires. */
   confirmed(position: number): void
   /** Records before `position` have waited longer than the mode allows. */
@@ -83,7 +84,7 @@ const FLUSH_BYTES = 32 * 1024 * 1024
  * ASYNC_FLUSH: confirms messages when the kernel has the bytes. Syncs them every `intervalMs`, or
  * sooner if there are many.
  */
-export class KernelDurability implements Durability {
+class KernelDurability implements Durability {
   readonly mayAnswerWritten = false
   readonly #log: CommitLog
   readonly #clock: Clock
@@ -132,7 +133,7 @@ export class KernelDurability implements Durability {
  * SYNC_FLUSH: confirms messages when the device has the bytes. Runs one datasync at a time; the
  * next one includes all messages that arrived in the meantime.
  */
-export class DiskDurability implements Durability {
+class DiskDurability implements Durability {
   readonly mayAnswerWritten = true
   readonly #log: CommitLog
   readonly #clock: Clock
@@ -184,4 +185,15 @@ export class DiskDurability implements Durability {
       this.#watch(this.#log.writtenEnd)
     })
   }
+}
+
+export function durabilityFor(
+  settings: StoreSettings,
+  log: CommitLog,
+  clock: Clock,
+  events: DurabilityEvents,
+): Durability {
+  return settings.flushDiskType === 'SYNC_FLUSH'
+    ? new DiskDurability({ log, clock, timeoutMs: settings.syncFlushTimeoutMs, events })
+    : new KernelDurability({ log, clock, intervalMs: settings.flushIntervalMs, events })
 }

@@ -1,10 +1,9 @@
 import { isOutOfFiles, MqError } from '../../base/errors.ts'
 import { firstIndex } from '../../base/first-index.ts'
 import { BLANK_BYTES } from '../../protocol/message/record-draft.ts'
-import type { EntryChecksums } from '../files/entry-checksums.ts'
 import type { FileSequence, HoleRule } from '../files/file-sequence.ts'
 import { EntryFiles } from './entry-files.ts'
-import type { QueueEnd } from './queue-ends.ts'
+import type { LogOfQueues } from './log-of-queues.ts'
 import {
   ANY_TAG,
   CQ_ENTRY_BYTES,
@@ -14,9 +13,8 @@ import {
   FILLER_SIZE,
   type QueueEntry,
 } from './queue-entry.ts'
-import { beginOf, entryOf, findEnd, findStart, isPossible } from './queue-search.ts'
+import { beginOf, entryOf, findCut, findEnd, findLast, findStart, isPossible } from './queue-search.ts'
 import { QueueTail } from './queue-tail.ts'
-import type { SealedEntries } from './sealed-entries.ts'
 
 /**
  * Capacity from which on the older half of the entries is dropped from memory once the files have
@@ -33,51 +31,7 @@ const UNSYNCED_ENTRIES_MAX = 64 * 1024
 /** Short and missing files are filled with zeros, which readers repair from the log. */
 const ANY_HOLES: HoleRule = { has: () => true, accepts: () => true }
 
-/** The functions of the log that a queue uses. */
-export interface QueueLog {
-  readonly minOffset: number
-  /** End offset of the last record that consumers may read. */
-  readonly confirmedEnd: number
-  /**
-   * Offset up to which the device has the log. Entries of later records are not written to files.
-   */
-  readonly durableEnd: number
-  /**
-   * Whether the log is being dispatched again after a crash: queue files may be short, damaged or
-   * missing.
-   */
-  readonly isRecovering: boolean
-  readonly sealed: SealedEntries<ConsumeQueue>
-  readonly entryChecksums: EntryChecksums
-  /** Start of the first lost file of the log between two offsets; undefined if there is none. */
-  lostBetween(from: number, end: number): number | undefined
-  /** See `RecordLookup.holds`. */
-  holds(queue: ConsumeQueue, entry: QueueEntry, isNoted: boolean): boolean
-  /** End of the queue at the last checkpoint; undefined if unknown. */
-  notedEnd(queue: { readonly topic: string; readonly queueId: number }): QueueEnd | undefined
-  /**
-   * Dispatches the records again that begin between `from` and `end` and belong after the queue's
-   * end.
-   */
-  dispatchAgain(queue: ConsumeQueue, from: number, end: number): void
-  /**
-   * Loads entries that the queue has dropped back into its memory, from the log.
-   * @param range queue offsets from `first` up to `end`, whose records begin from `from` on and
-   *   before `to`
-   * @throws MqError when that is too much to read
-   */
-  recall(queue: ConsumeQueue, range: EntryRange): void
-  /** Restores the entries before the first file, if the log has such records before the offset `to`. */
-  restoreStart(queue: ConsumeQueue, to: number): void
-}
-
-/** A range of a queue's entries, and the part of the log with their records. */
-export interface EntryRange {
-  readonly first: number
-  readonly end: number
-  readonly from: number
-  readonly to: number
-}
+export type QueueLog = LogOfQueues<ConsumeQueue>
 
 /** A queue, or all queues of a topic, in which consumers wait for messages. */
 export interface ArrivalSource {
@@ -204,11 +158,13 @@ export class ConsumeQueue implements ArrivalSource {
   open(): void {
     if (this.#isOpen) return
     this.#load()
-    const endFound = findEnd(this, this.#log, (entry) => this.#isHeld(entry))
+    const isHeld = (entry: QueueEntry | undefined): boolean => this.#isHeld(entry)
+    const endFound = findEnd(this, this.#log, isHeld)
     const endNoted = this.#log.notedEnd(this)?.queueOffset ?? 0
     // a damaged entry looks like the end
-    const endInFiles = endNoted > endFound && this.#isEntry(endNoted - 1) ? endNoted : endFound
-    const last = this.#lastHeld(endInFiles)
+    const isLonger = endNoted > endFound && isPossible(this.entries.at(endNoted - 1), this.#log)
+    const endInFiles = isLonger ? endNoted : endFound
+    const last = findLast(this, endInFiles, isHeld)
     const end = last ? endOf(last) : Math.min(endInFiles, beginOf(this))
     this.#isEndStale = end < endInFiles
     this.#setEnd(end)
@@ -371,15 +327,8 @@ export class ConsumeQueue implements ArrivalSource {
 
   /** Removes the entries of records at or after the end of the log, in memory and in the files. */
   cutAfter(logEnd: number): void {
-    let end = firstIndex(beginOf(this), this.maxOffset, (index) => {
-      const entry = entryOf(this, index)
-      return entry === undefined || entry.physicalOffset >= logEnd
-    })
-    if (end < this.maxOffset) {
-      // entries that repeat the last message only fill the gap before the first removed one
-      while (end > beginOf(this) + 1 && this.#isRepetition(end - 1)) end--
-      this.#cutTo(end)
-    }
+    const end = findCut(this, logEnd)
+    if (end < this.maxOffset) this.#cutTo(end)
     if (this.#isEndStale) this.#wipeEnd()
   }
 
@@ -556,16 +505,6 @@ export class ConsumeQueue implements ArrivalSource {
     return entry !== undefined && endOf(entry) === end && isPossible(entry, this.#log) && this.#isHeld(entry)
   }
 
-  /** The last entry that ends at or before `endMax`, and whose record is, or was, in the log. */
-  #lastHeld(endMax: number): QueueEntry | undefined {
-    for (let end = endMax; end > beginOf(this); ) {
-      const entry = this.entries.at(end - 1)
-      if (entry && endOf(entry) === end && this.#isHeld(entry)) return entry
-      end = entry?.queueOffset ?? end - 1
-    }
-    return undefined
-  }
-
   #isHeld(entry: QueueEntry | undefined): boolean {
     if (!entry || entry.bytes <= 0) return false
     if (entry.bytes === FILLER_SIZE) return true
@@ -574,16 +513,6 @@ export class ConsumeQueue implements ArrivalSource {
     // only the saved end can contradict the numbers in the entry of an expired batch
     if (entry.tagsCode === ANY_TAG && notedEnd !== undefined && notedEnd < endOf(entry)) return false
     return this.#log.holds(this, entry, notedEnd === endOf(entry))
-  }
-
-  /** Whether an entry begins at this offset that points to the record of the entry before. */
-  #isRepetition(index: number): boolean {
-    const entry = entryOf(this, index)
-    return entry?.queueOffset === index && entry.physicalOffset === entryOf(this, index - 1)?.physicalOffset
-  }
-
-  #isEntry(index: number): boolean {
-    return isPossible(this.entries.at(index), this.#log)
   }
 
   /** End offset of the last entry whose record is durable. */

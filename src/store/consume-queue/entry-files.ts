@@ -1,9 +1,11 @@
+import { isDiskFull } from '../../base/errors.ts'
 import { viewOf } from '../../protocol/bytes/byte-view.ts'
 import { type EntryChecksums, groupEnd, type OpenGroup } from '../files/entry-checksums.ts'
 import { type FileSequence, writeAll } from '../files/file-sequence.ts'
 import { entryInSlot, isNumbered, putInSlot, SlotSearch, spreadSlots } from './entry-slots.ts'
 import { CQ_ENTRY_BYTES, covers, endOf, fillerEntries, lostEntry, type QueueEntry } from './queue-entry.ts'
 import type { QueueTail } from './queue-tail.ts'
+import { UnwrittenSpreads } from './unwritten-spreads.ts'
 
 const scratch = Buffer.alloc(CQ_ENTRY_BYTES)
 const encoded = Buffer.alloc(1024 * CQ_ENTRY_BYTES)
@@ -34,6 +36,7 @@ export class EntryFiles {
   #spread: Set<number> | undefined
   /** Start offsets of files with entries that no datasync has confirmed. */
   #unsynced: Set<number> | undefined
+  #unwritten: UnwrittenSpreads | undefined
   #group: OpenGroup | undefined
 
   constructor(files: FileSequence, checksums: EntryChecksums) {
@@ -142,7 +145,9 @@ export class EntryFiles {
       const count = Math.min(to, fileFirst + this.fileSlots) - from
       this.spread(fileFirst)
       putInSlot(viewOf(scratch), 0, entry, from, fileFirst)
-      this.#write(Buffer.alloc(count * CQ_ENTRY_BYTES, scratch), from)
+      const unwritten = this.#unwritten?.from(from * CQ_ENTRY_BYTES)
+      if (unwritten) unwritten.fill(scratch, 0, count * CQ_ENTRY_BYTES)
+      else this.#write(Buffer.alloc(count * CQ_ENTRY_BYTES, scratch), from)
       from += count
     }
   }
@@ -151,6 +156,7 @@ export class EntryFiles {
   truncate(queueOffset: number): void {
     const position = this.#slotFor(queueOffset) * CQ_ENTRY_BYTES
     if (queueOffset !== this.#endOffset) this.#noteEnd(-1, -1)
+    this.#unwritten?.from(position)?.fill(0)
     this.#files.truncate(position)
     this.#isWiped = true
     if (this.#files.has(position)) this.noteUnsynced(this.#files.startOf(position))
@@ -170,6 +176,7 @@ export class EntryFiles {
   /** Iterates over the files to sync and removes each from the list. */
   *startsToSync(): Generator<number> {
     for (const start of [...(this.#unsynced ?? [])]) {
+      this.#unwritten?.write()
       this.#unsynced?.delete(start)
       if (this.#files.has(start)) yield start
     }
@@ -206,19 +213,22 @@ export class EntryFiles {
     if (!spread.equals(content)) {
       this.#noteEnd(-1, -1)
       this.#isWiped = false
-      const used = usedBytes(content)
-      const freeSlot = fileFirst + used / CQ_ENTRY_BYTES
-      try {
-        this.#write(spread.subarray(used, usedBytes(spread)), freeSlot)
-      } catch (error) {
-        // a full disk leaves the file as it was
-        this.#files.wipeFrom(freeSlot * CQ_ENTRY_BYTES)
-        throw error
-      }
-      this.#write(spread.subarray(0, used), fileFirst)
+      this.#overwrite(fileFirst * CQ_ENTRY_BYTES, spread)
     }
     this.#spread ??= new Set()
     this.#spread.add(fileFirst)
+  }
+
+  /** On a full disk, reads and repairs use the content in memory. Appends and syncs fail until it is written. */
+  #overwrite(start: number, content: Buffer): void {
+    this.#unwritten ??= new UnwrittenSpreads(this.#files)
+    this.#unwritten.contents.set(start, content)
+    this.noteUnsynced(start)
+    try {
+      this.#unwritten.write()
+    } catch (error) {
+      if (!isDiskFull(error)) throw error
+    }
   }
 
   #appendPlain(tail: QueueTail, from: number, end: number): number {
@@ -264,13 +274,13 @@ export class EntryFiles {
   }
 
   #write(entries: Buffer, slot: number): void {
-    if (entries.length === 0) return
     this.noteUnsynced(this.fileFirst(slot) * CQ_ENTRY_BYTES)
     this.#files.writeSync(entries, slot * CQ_ENTRY_BYTES)
   }
 
   /** Creates the file of a slot if needed. The first file of a queue gets filler entries before that slot. */
   #provideFile(slot: number): void {
+    this.#unwritten?.write()
     if (slot * CQ_ENTRY_BYTES < this.#files.endOffset) return
     const isFirst = this.#files.isEmpty
     const file = this.#files.create(this.fileFirst(slot) * CQ_ENTRY_BYTES)
@@ -287,11 +297,4 @@ export class EntryFiles {
     this.#group ??= { crc: 0, next: -1 }
     this.#checksums.extend(this.#group, { entries, first, offsetAt: 0 }, this.fileSlots, endsFile)
   }
-}
-
-/** Size up to the end of the last slot that is not empty. */
-function usedBytes(content: Buffer): number {
-  let end = content.length
-  while (end > 0 && content[end - 1] === 0) end--
-  return Math.ceil(end / CQ_ENTRY_BYTES) * CQ_ENTRY_BYTES
 }

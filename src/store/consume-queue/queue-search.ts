@@ -71,6 +71,31 @@ export function findEnd(queue: Queue, log: Log, isHeld: (entry: QueueEntry | und
   return files.firstOffset / CQ_ENTRY_BYTES
 }
 
+/** The last entry in the files that ends at or before `endMax`. @param isHeld see `findEnd` */
+export function findLast(
+  queue: Queue,
+  endMax: number,
+  isHeld: (entry: QueueEntry) => boolean,
+): QueueEntry | undefined {
+  for (let end = endMax; end > beginOf(queue); ) {
+    const entry = queue.entries.at(end - 1)
+    if (entry && endOf(entry) === end && isHeld(entry)) return entry
+    end = entry?.queueOffset ?? end - 1
+  }
+  return undefined
+}
+
+/** End of a queue without the records at or after a log position. */
+export function findCut(queue: Queue, logEnd: number): number {
+  let end = firstIndex(beginOf(queue), queue.maxOffset, (index) => {
+    const entry = entryOf(queue, index)
+    return entry === undefined || entry.physicalOffset >= logEnd
+  })
+  // entries that repeat the last message only fill the gap before the first removed one
+  while (end < queue.maxOffset && end > beginOf(queue) + 1 && isRepetition(queue, end - 1)) end--
+  return end
+}
+
 /** First offset whose message is still in the log, else `maxOffset`. */
 export function findStart(queue: Queue, log: Log): number {
   const begin = beginOf(queue)
@@ -130,4 +155,10 @@ function isOutOfOrder(queue: Queue, log: Log, index: number): boolean {
   if (!entry || entry.bytes <= EXPIRED_SIZE || entry.bytes === FILLER_SIZE) return false
   const before = entryOf(queue, entry.queueOffset - 1)
   return before !== undefined && isPossible(before, log) && before.physicalOffset > entry.physicalOffset
+}
+
+/** Whether an entry begins at this offset that points to the record of the entry before. */
+function isRepetition(queue: Queue, index: number): boolean {
+  const entry = entryOf(queue, index)
+  return entry?.queueOffset === index && entry.physicalOffset === entryOf(queue, index - 1)?.physicalOffset
 }

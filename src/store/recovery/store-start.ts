@@ -1,7 +1,7 @@
 import { bootMarkOf } from '../../base/boot-mark.ts'
 import type { Host } from '../../base/host.ts'
 import type { Steps } from '../../base/steps.ts'
-import { WHOLE_BATCHES } from '../../protocol/batch/stored-batch.ts'
+import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import type { AppendPipeline } from '../append/append-pipeline.ts'
 import type { LogChecksums } from '../checksums/log-checksums.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
@@ -20,6 +20,7 @@ import type { IndexService } from '../index/index-service.ts'
 import type { Segments } from '../segments/segments.ts'
 import type { StoreSettings } from '../store-settings.ts'
 import type { AbortFile } from './abort-file.ts'
+import { hasBatchMark } from './batch-mark.ts'
 import { type CheckpointWriter, NOTHING_DISPATCHED } from './checkpoint-writer.ts'
 import { foreignBatchQueues } from './foreign-batch-queues.ts'
 import type { LogGuard } from './log-guard.ts'
@@ -71,7 +72,7 @@ export class StoreStart {
     const { disk, clock, log: logger } = host
     const { endsAt, rootDir } = settings
     const { inventory } = checkpointer
-    queues.hasBatches = usedFeatures.includes(WHOLE_BATCHES.name)
+    queues.hasBatches = hasBatchMark(disk, rootDir, usedFeatures)
     // the end of the log is checked and removed as after a crash
     const wasCleanStop = !abort.isThere && endsAt === undefined
     const { mayBeTorn } = abort
@@ -130,6 +131,24 @@ export class StoreStart {
     yield* restoreSealedEnds(this.#parts)
     if (mayBeTorn) this.#renewBootMark()
     return report
+  }
+
+  /**
+   * Extends a queue to this offset if recovery has found damage that may have removed the messages
+   * before it: consumers have already passed them.
+   */
+  keepUpTo({ queueId, topic }: TopicQueue, queueOffset: number, lostMax: number): void {
+    const { host, queues } = this.#parts
+    const known = lostMax > 0 ? queues.existing(topic, queueId) : undefined
+    const lost = queueOffset - (known?.maxOffset ?? 0)
+    if (lost <= 0 || lost > lostMax) return
+    const queue = known ?? queues.queue(queues.topic(topic), queueId)
+    queue.keepUpTo(queueOffset)
+    queues.markDirty(queue)
+    host.log.warn(
+      { topic, queueId, queueOffset, lost },
+      'the last messages of a queue are lost; it continues after those that were consumed',
+    )
   }
 
   /** Removes the sign of a power loss, unless the next start needs it to find the open end again. */

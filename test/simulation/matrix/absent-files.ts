@@ -32,6 +32,7 @@ export const ABSENT: Readonly<Record<string, readonly string[]>> = {
     'ternmq/segment-runs/',
     'ternmq/segment-manifest/',
   ],
+  'no log of these replicas is from RocketMQ': ['ternmq/foreign-batches'],
   'only RocketMQ writes it': ['config/timercheck'],
   'the log is in its default folder': ['ternmq/log-folders'],
 }
