@@ -2,7 +2,7 @@ import { changedBytes } from '../../store/checksums/changed-byte.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { takesCalls } from '../calls/replica-calls.ts'
 import { commonEnd, type Epoch, lastWritten } from '../epochs.ts'
-import { usesSegments } from '../segments/copy-start.ts'
+import { storeBytesOf, usesSegments } from '../segments/copy-start.ts'
 import type { Member, Refusal, SlaveHello } from '../stream/handshake.ts'
 import { crcOfRecord } from '../stream/record-mark.ts'
 
@@ -92,8 +92,8 @@ function delayOf(hello: SlaveHello, { epochs, store }: Own): Refusal | undefined
     const mayStartOver = store.damage.problem === undefined
     const reason =
       `it is too far behind: it ends at ${end}, and the master's log begins at ${log.minOffset}. ` +
-      `It copies all messages again${mayStartOver ? '' : ' when the master has been repaired'}`
-    return { reason, isDiverged: false, commonEnd: same, mayStartOver }
+      `It copies all messages again${mayStartOver ? ', unless its disk is too full for them' : ' when the master has been repaired'}`
+    return { reason, isDiverged: false, commonEnd: same, mayStartOver, storeBytes: storeBytesOf(store) }
   }
   return {
     reason:

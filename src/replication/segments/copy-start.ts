@@ -6,6 +6,11 @@ export function usesSegments({ features }: Pick<MessageStore, 'features'>): bool
   return features.state.used.includes(SEGMENTS.name)
 }
 
+/** Size of the log and the segments. */
+export function storeBytesOf({ log, segments }: MessageStore): number {
+  return log.end - log.minOffset + segments.bytes
+}
+
 /**
  * Moves an empty log to the start of another one, and durably notes that the records before it must follow.
  * @throws the disk's error

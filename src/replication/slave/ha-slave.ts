@@ -10,6 +10,7 @@ import type { Epochs } from '../epochs.ts'
 import { noteExclusion } from '../exclusion.ts'
 import type { ReplicaTables } from '../replica-tables.ts'
 import type { ReplicationSettings } from '../replication-settings.ts'
+import { storeBytesOf } from '../segments/copy-start.ts'
 import type { KnownReplicas, LogBounds, Member, Refusal } from '../stream/handshake.ts'
 import { MasterComparison } from './master-comparison.ts'
 import { MasterLink } from './master-link.ts'
@@ -399,7 +400,10 @@ export class HaSlave implements CopyRule {
     this.refusal = refusal
     noteExclusion(this.#parts.host, this.#parts.store.settings.rootDir, refusal.reason)
     this.#link?.destroy()
-    if (refusal.mayStartOver) this.#parts.onStartOver?.()
+    const { onStartOver, store } = this.#parts
+    // a full slave must not give up its copy for one that cannot become complete
+    const fits = store.refusal === undefined || (refusal.storeBytes ?? 0) < storeBytesOf(store)
+    if (refusal.mayStartOver && fits) onStartOver?.()
   }
 
   #closed(link: MasterLink): void {

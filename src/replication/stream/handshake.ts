@@ -108,6 +108,8 @@ export interface Refusal {
   readonly commonEnd: number | undefined
   /** Whether the slave is only too far behind a complete master with segments, and may copy all of it again. */
   readonly mayStartOver?: boolean
+  /** The size of that copy. */
+  readonly storeBytes?: number
 }
 
 /** Where the master's log begins, and its `MessageStore.expiredEnd`. */
@@ -250,7 +252,10 @@ export function decodeRefusal(content: Buffer): Refusal {
     reason: fields.text('reason'),
     isDiverged: fields.flag('isDiverged'),
     commonEnd: fields.optionalInteger('commonEnd'),
-    ...(fields.flag('mayStartOver', false) && { mayStartOver: true }),
+    ...(fields.flag('mayStartOver', false) && {
+      mayStartOver: true,
+      storeBytes: fields.integer('storeBytes'),
+    }),
   }
 }
 
