@@ -10,8 +10,12 @@ import { StoreAdmin } from './admin/store-admin.ts'
 import { systemNames } from './admin/system-names.ts'
 import { AlertTable } from './alerts/alert-table.ts'
 import type { Alerting } from './alerts/alerting.ts'
+import { Carrier } from './carrying/carrier.ts'
+import { PartMigration } from './carrying/part-migration.ts'
+import { RetainedRecords } from './carrying/retained-records.ts'
 import { ClientRegistry } from './clients/client-registry.ts'
 import { GroupClaims } from './clients/group-claims.ts'
+import { Compactor } from './compaction/compactor.ts'
 import { Deduplication } from './dedup/deduplication.ts'
 import { delayDiversion } from './delay/delay-diversion.ts'
 import { DelaySchedule } from './delay/delay-schedule.ts'
@@ -53,8 +57,6 @@ import { Confirmations } from './replication/confirmations.ts'
 import { LogTakeover } from './replication/log-takeover.ts'
 import type { Replication } from './replication/replication.ts'
 import { TableCopies } from './replication/table-copies.ts'
-import { Compactor } from './retention/compactor.ts'
-import { RetainedRecords } from './retention/retained-records.ts'
 import { StartMover } from './retention/start-mover.ts'
 import { timeSwitches } from './retention/time-switches.ts'
 import { TopicKeeper } from './retention/topic-keeper.ts'
@@ -241,18 +243,20 @@ export class Broker extends Lifecycle {
     this.requestModes = new MessageRequestModes(core)
     this.history = new LogTakeover({ ...reading, epochs, host: this.host, replication })
     this.tableCopies = new TableCopies({ ...reading, metadata, ownCommits: this.history.ownCommits })
-    const compactor = new Compactor({ ...copying, random: random.fork('kept') })
+    const keeping = { ...copying, sizes: this.sizes, random: random.fork('kept') }
+    const carrier = new Carrier(keeping)
     this.keeper = new TopicKeeper({
       ...{ ...core, metadata, starts: retained.starts, sizes: this.sizes, startMover: this.startMover },
-      carriedFrom: () => compactor.carriedFrom(),
+      compactor: new Compactor({ ...keeping, log: new SparseLog(log, clock) }),
+      migration: new PartMigration(core),
       isTraced: (record, isKept) => mayBeCopy(record) || (isKept && this.dedup.isInWindow(record)),
     })
-    this.#followRetention(compactor, new DeletedUnread(core))
+    this.#followRetention(carrier, new DeletedUnread(core))
 
     // replicas get the tables in this order, and features start and stop in it
     this.register({ tables: [topics, policies.table, retained.starts.table, mappings, groups, offsets] })
     this.register({ tables: [this.offsetChanges] }, new Leftovers({ ...core, pops: this.pops }))
-    this.register(this.tableCopies.feature, this.startMover, compactor, offsetsAhead(core))
+    this.register(this.tableCopies.feature, this.startMover, carrier, offsetsAhead(core))
     this.register(timeSwitches(core), systemNames(core), this.closingQueues, this.stats)
     this.register(this.delays, this.timers, this.transactions, this.dedup, consumerFilters)
     this.register(this.pulls, this.pops, this.popRequests, this.popNotifications, this.requestModes)
@@ -288,7 +292,7 @@ export class Broker extends Lifecycle {
       : undefined
   }
 
-  #followRetention(compactor: Compactor, deletedUnread: DeletedUnread): void {
+  #followRetention(carrier: Carrier, deletedUnread: DeletedUnread): void {
     const neededFrom = async (minOffset: number): Promise<number> => {
       // a slave does not know which messages wait, so it keeps what its master has
       if (this.role.isSlave) return (await this.replication?.masterLogStart?.()) ?? 0
@@ -298,7 +302,7 @@ export class Broker extends Lifecycle {
     this.store.waitingFrom = async (minOffset, isForced) => {
       // a full disk could not store the messages again that wait for their delivery
       const end = isForced ? minOffset : Math.min(minOffset, await neededFrom(minOffset))
-      return this.keeper.canSort ? end : compactor.waitingFrom(end, isForced)
+      return this.keeper.canSort ? end : carrier.waitingFrom(end, isForced)
     }
     this.store.onDeleted = async () => {
       // the offsets of a slave are behind those of its master

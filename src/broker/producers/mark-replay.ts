@@ -25,7 +25,11 @@ export class MarkReplay implements MessageFilter {
   read(reader: MessageReader, queue: ConsumeQueue, queueOffset: number): ReplayedPart {
     this.#runs = []
     this.#next = queueOffset
-    const status = reader.read(queue, { queueOffset, countMax: 1, bytesMax: 0, filter: this, isWhole: true })
+    // compaction drops markers, and can drop the last batch of a producer
+    const isFromLog = queueOffset >= queue.logStart
+    const request = { queueOffset, countMax: 1, bytesMax: 0, filter: this, isWhole: true, isFromLog }
+    const isSealed = !isFromLog && queue.localStart < queue.logStart
+    const status = reader.read(queue, request, isSealed ? queue.logStart : undefined)
     return { runs: this.#runs, next: reader.nextBeginOffset, isLoading: status === 'loading' }
   }
 

@@ -207,8 +207,13 @@ export class ProducerQueues {
   /** @returns whether the store's reader must load the next records */
   #replayPart(state: QueueProducers): boolean {
     this.#replay ??= new MarkReplay()
-    const part = this.#replay.read(this.#parts.store.reader, state.queue, state.next)
+    const { reader, segments } = this.#parts.store
+    const { next, queue } = state
+    const part = this.#replay.read(reader, queue, next)
     state.replayed(part)
+    // a compacted run has a note. It may lack the last sequence of any producer, whose next batch would be refused
+    if (next < queue.logStart && segments.runsOf(queue).some(({ end, note }) => note !== '' && end > next))
+      state.ledger.forgetSilent(Number.POSITIVE_INFINITY)
     return part.isLoading
   }
 

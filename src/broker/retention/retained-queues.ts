@@ -1,12 +1,12 @@
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
-import type { RetainedRecords } from './retained-records.ts'
+import type { CarriedRecords } from './carried-records.ts'
 
 interface Parts {
   readonly store: MessageStore
   readonly topics: TopicTable
-  readonly retained: RetainedRecords
+  readonly retained: CarriedRecords
 }
 
 /** Visits the queues of a topic that have had messages. It opens each when its turn comes. */

@@ -1,18 +1,16 @@
 import { highestOf } from '../../base/lists.ts'
 import { runToEnd } from '../../base/steps.ts'
-import { RETAINED_TOPIC } from '../../protocol/model/names.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import { orIfUnreadable } from '../../store/consume-queue/unreadable-queues.ts'
 import type { ExpiredEnd } from '../../store/copy/expired-queues.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
-import { RetainedQueue } from './retained-format.ts'
-import type { RetainedRecords } from './retained-records.ts'
+import type { CarriedRecords } from './carried-records.ts'
 
 interface Parts {
   readonly store: MessageStore
   readonly topics: TopicTable
-  readonly retained: RetainedRecords
+  readonly retained: CarriedRecords
 }
 
 /**
@@ -45,7 +43,7 @@ export function settleQueues(parts: Parts, isWhole: boolean): ExpiredEnd[] {
     }
   }
   // a seal can outlive its blocks, and must not name those of another part
-  settle({ topic: RETAINED_TOPIC, queueId: RetainedQueue.BLOCKS }, endPiece)
+  settle(retained.parts.blockQueue, endPiece)
   return ends
 }
 

@@ -11,8 +11,8 @@ import { reservedMsOf } from '../../store/retention/retention-plan.ts'
 import type { BrokerFeature, ReplicaKind, Takeover } from '../lifecycle/broker-feature.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
 import type { QueueViews } from '../view/queue-views.ts'
+import type { CarriedRecords } from './carried-records.ts'
 import { usedQueuesOf } from './retained-queues.ts'
-import type { RetainedRecords } from './retained-records.ts'
 import { keptMsOf } from './retention-rule.ts'
 import { settleQueues } from './settle-queues.ts'
 import type { TopicPolicies } from './topic-policies.ts'
@@ -27,7 +27,7 @@ interface Parts {
   readonly log: Logger
   readonly topics: TopicTable
   readonly policies: TopicPolicies
-  readonly retained: RetainedRecords
+  readonly retained: CarriedRecords
   readonly views: QueueViews
   readonly sizes: TopicSizes
 }
@@ -141,7 +141,10 @@ export class StartMover implements BrokerFeature {
     const offset = first?.offset ?? (await this.#firstSince(queue, start, limitMs))
     const firstMs = first?.storedMs ?? (await store.search.storedMsAt(queue, offset)) ?? 0
     // offsets of replaced and aborted records have not expired. A group at one of them would be out of range
-    const end = offset > localStart ? offset : Math.min(offset, await retained.endBefore(queue, limitMs))
+    const end =
+      offset > localStart
+        ? await this.#beforeGap(queue, offset)
+        : Math.min(offset, await retained.endBefore(queue, limitMs))
     // records that have moved from the queue to a part meanwhile were in neither search
     if (queue.localStart !== localStart) return start
     this.#firstMs.set(queue, firstMs)
@@ -162,6 +165,15 @@ export class StartMover implements BrokerFeature {
       distance = 1
     }
     return first
+  }
+
+  /** Moves an offset back over the gap that segments have before it. */
+  async #beforeGap(queue: ConsumeQueue, offset: number): Promise<number> {
+    const { reads } = this.#parts.store.segments
+    const isGap = async (from: number): Promise<boolean> =>
+      (await reads.block(queue, from, offset)).records.length === 0
+    if (offset > queue.sealedEnd || !(await isGap(offset - 1))) return offset
+    return firstIndexAsync(queue.localStart, offset, isGap)
   }
 
   #failed(error: unknown): void {

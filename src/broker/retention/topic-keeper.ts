@@ -2,7 +2,7 @@ import type { Scope } from '../../base/scope.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import type { Keeper, KeepRules } from '../../store/retention/keeper.ts'
+import type { CompactionRound, Keeper, KeepRules } from '../../store/retention/keeper.ts'
 import { SEGMENTS } from '../../store/segments/segment-files.ts'
 import type { Producers } from '../producers/producers.ts'
 import { keepRulesOf } from './keep-rules.ts'
@@ -27,8 +27,9 @@ interface Parts {
   readonly producers: Producers
   readonly sizes: TopicSizes
   readonly startMover: { moveNow(): Promise<void> }
-  /** Log offset of the first carried part that is needed; infinite if there is none. */
-  readonly carriedFrom: () => Promise<number>
+  readonly compactor: { run: Keeper['compact'] }
+  /** See `PartMigration`. */
+  readonly migration: { run: Keeper['compact']; carriedFrom(): Promise<number> }
   readonly isTraced: Keeper['isTraced']
 }
 
@@ -63,6 +64,13 @@ export class TopicKeeper implements Keeper {
     return this.#parts.startMover.moveNow()
   }
 
+  async compact(round: CompactionRound): Promise<boolean> {
+    const { compactor, migration, policies } = this.#parts
+    if (!policies.isUsed) return false
+    const hasMoved = await migration.run(round)
+    return (await compactor.run(round)) || hasMoved
+  }
+
   async liveBytes(): Promise<number> {
     return (await this.#parts.sizes.ofStore()).liveBytes
   }
@@ -83,8 +91,8 @@ export class TopicKeeper implements Keeper {
   }
 
   async heldFrom(isUrgent: boolean): Promise<number> {
-    const { carriedFrom, producers } = this.#parts
-    const carried = await carriedFrom()
+    const { migration, producers } = this.#parts
+    const carried = await migration.carriedFrom()
     return isUrgent ? carried : Math.min(carried, producers.retainFrom())
   }
 

@@ -79,7 +79,7 @@ export class TopicSizes {
     const { store } = this.#parts
     const topic = store.topic(name)
     const size = { liveBytes: 0, deadBytes: 0 }
-    for (const queueId of orIfUnreadable([], () => this.#idsOf(topic))) {
+    for (const queueId of this.queueIdsOf(name)) {
       if (this.#slices.isDue()) await this.#slices.pause()
       if (!store.isOpen) throw shuttingDown()
       if (topic.isForgotten) break
@@ -90,6 +90,11 @@ export class TopicSizes {
       size.deadBytes += deadBytes
     }
     return size
+  }
+
+  /** The queues of a topic that may have records. Only the first call reads the disk. */
+  queueIdsOf(name: string): number[] {
+    return orIfUnreadable([], () => this.#idsOf(this.#parts.store.topic(name)))
   }
 
   /** Calls that overlap share one result. The first one opens all queues. */

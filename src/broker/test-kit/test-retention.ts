@@ -86,6 +86,11 @@ export function lastOfKeys(records: readonly TestRecord[]): TestRecord[] {
   return records.filter((record) => record.key === undefined || last.get(record.key) === record)
 }
 
+/** What is left when the tombstones have expired too. */
+export function stateOf(records: readonly TestRecord[]): TestRecord[] {
+  return lastOfKeys(records).filter(({ value }) => value !== null)
+}
+
 interface Options {
   readonly disk?: FaultyDisk
   readonly clock?: VirtualClock

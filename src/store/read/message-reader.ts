@@ -63,6 +63,8 @@ export interface ReadRequest {
   readonly budget?: ReadBudget
   /** Whether batches are returned, counted and filtered as they are stored. The first may begin before `queueOffset`. */
   readonly isWhole?: boolean | undefined
+  /** Whether to read records as they were before their compaction. The offset must be at least `logStart`. */
+  readonly isFromLog?: boolean
 }
 
 /** Records of a queue that come from outside the log, in its format. */
@@ -193,7 +195,7 @@ export class MessageReader {
     this.#begin(start ?? queue.localStart, end ?? queue.maxOffset)
     this.status = this.#statusOf(request.queueOffset, queue.nextOffset)
     if (this.status !== 'FOUND') return this.status
-    if (request.queueOffset < queue.sealedEnd) this.#collectSealed(queue, request)
+    if (request.queueOffset < queue.sealedEnd && !request.isFromLog) this.#collectSealed(queue, request)
     else this.#collect(queue, request)
     return this.status
   }

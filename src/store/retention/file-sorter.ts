@@ -44,6 +44,8 @@ export interface SortJob {
 }
 
 interface QueueState {
+  /** Earlier offsets are dead. */
+  readonly start: number
   /** Earlier offsets are dead, or in segments. */
   next: number
   /** Set from the first live offset on. */
@@ -131,13 +133,13 @@ export class FileSorter {
     store.damage.refuseWaiting(this.#start, this.#end)
   }
 
-  /** @returns whether the record is kept */
+  /** @returns whether the record is kept, or was compacted before */
   #take(record: RecordScan): boolean {
     const { keeper, rules } = this.#job
     const { count, physicalOffset, queueOffset, topic } = record
     if (physicalOffset < rules.deletedEnd(topic)) return false
     const state = this.#stateOf(topic, record.queueId)
-    if (queueOffset + count <= state.next) return false
+    if (queueOffset + count <= state.next) return !state.queue && queueOffset + count > state.start
     const queue = state.queue && queueOffset === state.next ? state.queue : this.#queueWith(record)
     if (!queue) return false
     const fate = keeper.fateOf(queue, record)
@@ -162,11 +164,10 @@ export class FileSorter {
     const known = states?.get(queueId)
     if (known) return known
     const { isExpired, rules, store } = this.#job
-    const next =
-      isExpired && !rules.isProtected(topic)
-        ? Number.POSITIVE_INFINITY
-        : Math.max(rules.startOf({ topic, queueId }), store.segments.sealedEnd({ topic, queueId }))
-    const state = { next, queue: undefined, writer: undefined }
+    const start =
+      isExpired && !rules.isProtected(topic) ? Number.POSITIVE_INFINITY : rules.startOf({ topic, queueId })
+    const next = Math.max(start, store.segments.sealedEnd({ topic, queueId }))
+    const state = { start, next, queue: undefined, writer: undefined }
     this.#topics.set(topic, (states ?? new Map()).set(queueId, state))
     return state
   }

@@ -1,6 +1,7 @@
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
+import type { Pressure } from './reclaim-plan.ts'
 
 /** Decides which records are alive. The broker implements it. */
 export interface Keeper {
@@ -12,6 +13,8 @@ export interface Keeper {
   readonly largestTopics: string
   /** Applies the retention of all topics now. */
   moveStarts(): Promise<void>
+  /** Compacts the queues that are due. Never rejects. @returns whether segments have changed */
+  compact(round: CompactionRound): Promise<boolean>
   /** Size of the live records in the log and in segments. */
   liveBytes(): Promise<number>
   /** Returns the present rules. Later changes leave the result as it is. */
@@ -27,6 +30,16 @@ export interface Keeper {
   fateOf(queue: ConsumeQueue, record: RecordScan): 'kept' | 'dropped' | 'undecided'
   /** Whether a start or a takeover looks for this record in the log. See `RecordTraces`. */
   isTraced(record: RecordScan, isKept: boolean): boolean
+}
+
+/** `asked`: an operator wants all space that can be freed. */
+export type Urgency = Pressure | 'asked'
+
+/** What the store gives to one round of compaction. */
+export interface CompactionRound {
+  readonly urgency: Urgency
+  /** Hurries a checkpoint up to a confirmed log offset. @returns whether there is one */
+  whenDurable(end: number): Promise<boolean>
 }
 
 /** The retention of all topics at one moment. */

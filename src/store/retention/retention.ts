@@ -210,6 +210,32 @@ export class Retention {
   }
 
   async #runWith(keeper: Keeper, isAsked: boolean): Promise<number> {
+    await this.#compact(keeper, isAsked)
+    let count = await this.#reclaim(keeper, isAsked)
+    // a compaction may have lacked the space that is free now
+    for (let before = Number.POSITIVE_INFINITY; this.needsSpace && this.usedRatio() < before; ) {
+      before = this.usedRatio()
+      if (await this.#compact(keeper, isAsked)) count += await this.#reclaim(keeper, isAsked)
+    }
+    if (!this.needsSpace) return count
+    const forcedFrom = this.#log.minOffset
+    await this.#expire({ isAsked, mayForce: true })
+    return count + (await this.#tidy(forcedFrom))
+  }
+
+  #compact(keeper: Keeper, isAsked: boolean): Promise<boolean> {
+    const { checkpointer } = this.#parts
+    return keeper.compact({
+      urgency: isAsked ? 'asked' : this.#reclaimer.pressure(),
+      whenDurable: async (end) => {
+        if (end > checkpointer.neededFrom) await checkpointer.hurry()
+        return end <= Math.min(checkpointer.neededFrom, this.#log.durableEnd)
+      },
+    })
+  }
+
+  /** Frees all that is dead, and sets `needsSpace`. @returns the number of deleted log files */
+  async #reclaim(keeper: Keeper, isAsked: boolean): Promise<number> {
     const { files, minOffset } = this.#log
     await this.#expire({ isAsked, mayForce: false })
     const isExhausted = await this.#reclaimer.reclaim(keeper, isAsked, async () => {
@@ -222,10 +248,7 @@ export class Retention {
     // queue and index files can free enough
     const count = await this.#tidy(minOffset)
     this.needsSpace = isExhausted && isNearlyFull(this.usedRatio(), this.#settings.retention)
-    if (!this.needsSpace) return count
-    const forcedFrom = this.#log.minOffset
-    await this.#expire({ isAsked, mayForce: true })
-    return count + (await this.#tidy(forcedFrom))
+    return count
   }
 
   /** Moves `expiredEnd` over the files that are due. */

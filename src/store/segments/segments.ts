@@ -132,6 +132,11 @@ export class Segments {
     return this.runsOf(queue).at(-1)?.end ?? 0
   }
 
+  /** No run can begin before this offset, which a commit has set. */
+  raisedStartOf(queue: TopicQueue): number {
+    return this.#table.visible(queue)?.start?.offset ?? 0
+  }
+
   /** First offset of a queue on this machine. */
   startOf(queue: TopicQueue & { readonly maxOffset: number }, logStart: number): number {
     const sealed = this.#table.visible(queue)

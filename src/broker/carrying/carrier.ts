@@ -1,4 +1,4 @@
-import { messageOf } from '../../base/errors.ts'
+import { MqError, messageOf } from '../../base/errors.ts'
 import type { Clock, Logger, Random } from '../../base/host.ts'
 import type { Scope } from '../../base/scope.ts'
 import type { StepRunner, Steps } from '../../base/steps.ts'
@@ -6,18 +6,19 @@ import { WorkSlices } from '../../base/work-slices.ts'
 import { RETAINED_TOPIC } from '../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
+import { keyMemoryOf } from '../compaction/compaction-rules.ts'
+import { KeyWalk } from '../compaction/key-walk.ts'
 import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
 import type { StoredTable } from '../metadata/metadata.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
 import type { Producers } from '../producers/producers.ts'
+import { usedQueuesOf } from '../retention/retained-queues.ts'
+import type { TopicPolicies } from '../retention/topic-policies.ts'
 import { shuttingDown } from '../shutting-down.ts'
 import type { QueueViews } from '../view/queue-views.ts'
-import { type Carry, CompactionJob, type JobParts } from './compaction-job.ts'
-import { RecordForm } from './record-form.ts'
+import { type Carry, CarryJob, type JobParts } from './carry-job.ts'
 import type { Part } from './retained-format.ts'
-import { usedQueuesOf } from './retained-queues.ts'
 import type { RetainedRecords } from './retained-records.ts'
-import type { TopicPolicies } from './topic-policies.ts'
 
 /** How long the deletion of files waits for a run. A longer run continues in the background. */
 const WAIT_MS_MAX = 2000
@@ -37,10 +38,6 @@ const PART_SHARE = 1 / 4
 
 /** Maximum number of offsets that one job adds to a compacted part. Each takes a bit of memory. */
 const OFFSETS_MAX = 2 ** 28
-
-/** Memory for the keys of a job: a share of the machine's, up to a limit. */
-const KEY_MEMORY_PART = 1 / 32
-const KEY_BYTES_MAX = 64 * 1024 * 1024
 
 interface Parts {
   readonly store: MessageStore
@@ -69,10 +66,10 @@ interface Survey {
 }
 
 /**
- * Carries the records that must be kept to the end of the log, before their files are deleted. Until then it
+ * Below level 5, carries the records that must be kept to the end of the log, before their files are deleted. Until then it
  * holds these files, also on a full disk. Slaves and followers only hold them: they copy the new parts.
  */
-export class Compactor implements BrokerFeature {
+export class Carrier implements BrokerFeature {
   readonly #parts: Parts
   readonly #steps: StepRunner
   #job: JobParts | undefined
@@ -92,9 +89,9 @@ export class Compactor implements BrokerFeature {
     this.#job ??= {
       ...parts,
       blocks: parts.retained.blocks,
-      form: new RecordForm(parts.producers),
+      walk: new KeyWalk(),
       slices: new WorkSlices(parts.clock),
-      keyMemoryBytes: Math.floor(Math.min(KEY_BYTES_MAX, parts.memoryBytes * KEY_MEMORY_PART)),
+      keyMemoryBytes: keyMemoryOf(parts.memoryBytes),
       until: (isDone) => this.#until(isDone),
       wake: () => this.#wake(),
     }
@@ -131,24 +128,6 @@ export class Compactor implements BrokerFeature {
     // a power loss must not take the new parts after the old ones are deleted
     if (keptBytes > 0 && at > store.log.minOffset) await store.log.datasync()
     return at
-  }
-
-  /** Log offset of the first part that is needed; infinite if there is none. */
-  carriedFrom(): Promise<number> {
-    return this.#steps.run(this.#findingFirstPart())
-  }
-
-  *#findingFirstPart(): Steps<number> {
-    const { retained } = this.#parts
-    let from = Number.POSITIVE_INFINITY
-    yield* retained.parts.updating()
-    for (const topic of [...retained.parts.topics]) {
-      for (const queue of usedQueuesOf(this.#parts, topic)) {
-        for (const { logAt } of retained.partsOf(queue)) from = Math.min(from, logAt)
-        yield
-      }
-    }
-    return from
   }
 
   /** After a stop, it says that all files are needed. */
@@ -218,7 +197,7 @@ export class Compactor implements BrokerFeature {
       }
       this.#retryMs = 0
     } catch (error) {
-      if (this.#parts.scope.isClosed) return
+      if (this.#parts.scope.isClosed || store.keeper?.canSort) return
       this.#retryMs = Math.min(Math.max(2 * this.#retryMs, RETRY_MS_MIN), RETRY_MS_MAX)
       this.#restsUntilMs = clock.monoMs() + this.#retryMs
       log.warn(
@@ -242,7 +221,7 @@ export class Compactor implements BrokerFeature {
         const lost = carry.queueFrom - Math.max(carry.parts.at(-1)?.end ?? carry.queueFrom, carry.from)
         if (lost > 0)
           log.error({ topic, queueId, lost }, 'log files were deleted before their records were kept')
-        const bytes = await new CompactionJob(this.#jobParts, carry).run()
+        const bytes = await new CarryJob(this.#jobParts, carry).run()
         log.info({ topic, queueId, from: carry.from, bytes }, 'carried retained records forward')
       }
     } catch (error) {
@@ -276,6 +255,7 @@ export class Compactor implements BrokerFeature {
   async #until(isDone: () => boolean): Promise<void> {
     for (;;) {
       if (this.#parts.scope.isClosed) throw shuttingDown()
+      if (this.#parts.store.keeper?.canSort) throw new MqError('busy', 'segments have replaced carrying')
       if (isDone()) return
       await this.#parts.scope.sleep(
         POLL_MS,

@@ -5,12 +5,12 @@ import type { MessageStore } from '../../store/message-store.ts'
 import type { RecordBlock } from '../../store/read/message-reader.ts'
 import { reservedMsOf } from '../../store/retention/retention-plan.ts'
 import type { SizedRange } from '../../store/sizes/queue-bytes.ts'
+import { StartOffsets } from '../retention/start-offsets.ts'
+import type { TopicPolicies, TopicPolicy } from '../retention/topic-policies.ts'
 import type { OffsetRange, QueueSource } from '../view/queue-source.ts'
 import { type Block, BlockReader } from './block-reader.ts'
 import type { Part, Reach } from './retained-format.ts'
 import { RetainedParts } from './retained-parts.ts'
-import { StartOffsets } from './start-offsets.ts'
-import type { TopicPolicies, TopicPolicy } from './topic-policies.ts'
 
 const NO_PARTS: readonly Part[] = []
 const NO_RECORDS = Buffer.alloc(0)
@@ -54,7 +54,18 @@ export class RetainedRecords implements QueueSource {
     // fileReservedTime was raised, and a full disk has then taken records that are younger than these
     if (!this.isKeeping(policy) && (parts.at(-1)?.end ?? 0) < queue.localStart) return NO_PARTS
     const start = this.starts.of(queue)
+    if (this.#areObsolete(queue, parts, start)) return NO_PARTS
     return (parts[0]?.end ?? 0) > start ? parts : parts.filter(({ end }) => end > start)
+  }
+
+  /** A store that sorts its log keeps all from `localStart` on without parts. */
+  #areObsolete(queue: ConsumeQueue, parts: readonly Part[], start: number): boolean {
+    const { keeper, segments } = this.#store
+    const first = parts.find(({ end }) => end > start)
+    if (!first || !keeper?.canSort) return false
+    const { localStart, maxOffset } = queue
+    const isUnseen = localStart === maxOffset && parts.some(({ end }) => end > maxOffset)
+    return !isUnseen && Math.max(first.from, start, segments.raisedStartOf(queue)) >= localStart
   }
 
   sizesOf(queue: ConsumeQueue): SizedRange[] {
@@ -131,7 +142,9 @@ export class RetainedRecords implements QueueSource {
       this.#cursors.set(part, { end: block.end, nextPiece: block.nextPiece })
       return { records: between(block.records, range), next: Math.min(block.end, range.end) }
     }
-    return { records: NO_RECORDS, next: range.end }
+    // the parts may have moved into segments meanwhile
+    const { next, records } = await this.#store.segments.reads.block(queue, from, range.end)
+    return { records, next: Math.min(next, range.end) }
   }
 }
 

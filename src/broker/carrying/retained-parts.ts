@@ -14,6 +14,7 @@ const NONE: readonly Part[] = []
  * have yet, or that a power loss has taken. A seal cannot: it follows them.
  */
 export class RetainedParts {
+  readonly blockQueue: TopicQueue = { topic: RETAINED_TOPIC, queueId: RetainedQueue.BLOCKS }
   readonly #store: MessageStore
   readonly #log: Logger
   readonly #record = new RecordScan()

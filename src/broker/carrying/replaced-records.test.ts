@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
-import { KeyTable } from './key-table.ts'
+import { KeyTable } from '../compaction/key-table.ts'
 import { ReplacedRecords } from './replaced-records.ts'
 
 describe('the search for replaced records', () => {

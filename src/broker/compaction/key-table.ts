@@ -10,6 +10,9 @@ const ENTRY_HEAD_BYTES = 9
 /** Memory for entries per slot, of which at most half are used. A slot has four bytes. */
 const ENTRY_BYTES_PER_SLOT = 12
 
+/** A table has room for at least one key per this much of its memory. */
+export const MEMORY_BYTES_PER_KEY = 100
+
 /** Returns a hash of 32 bits (FNV-1a, and the last step of MurmurHash3). */
 export function hashOf(key: Buffer, seed: number): number {
   let hash = seed | 0
@@ -50,11 +53,9 @@ export class KeyTable {
   /** Notes a record, by its number and size. */
   put(key: Buffer, hash: number, index: number, bytes: number): 'new' | 'replaced' | 'full' {
     const [entries, slots] = [this.#entries, this.#slots]
-    const length = key.length > KEY_BYTES_MAX ? HASHED : key.length
-    const stored = length === HASHED ? createHash('sha256').update(key).digest() : key
-    let slot = hash % slots.length
-    while (slots[slot] !== 0 && !this.#has((slots[slot] as number) - 1, length, stored))
-      slot = (slot + 1) % slots.length
+    const length = lengthOf(key)
+    const stored = storedFormOf(key)
+    const slot = this.#slotOf(length, stored, hash)
     let at = (slots[slot] as number) - 1
     const isNew = at < 0
     if (isNew) {
@@ -75,6 +76,20 @@ export class KeyTable {
     return isNew ? 'new' : 'replaced'
   }
 
+  /** The number of the last record of a key; -1 if there is none. */
+  indexOf(key: Buffer, hash: number): number {
+    const at = (this.#slots[this.#slotOf(lengthOf(key), storedFormOf(key), hash)] as number) - 1
+    return at < 0 ? -1 : this.#entries.readUInt32LE(at)
+  }
+
+  #slotOf(length: number, stored: Buffer, hash: number): number {
+    const slots = this.#slots
+    let slot = hash % slots.length
+    while (slots[slot] !== 0 && !this.#has((slots[slot] as number) - 1, length, stored))
+      slot = (slot + 1) % slots.length
+    return slot
+  }
+
   #has(at: number, length: number, stored: Buffer): boolean {
     const entries = this.#entries
     if (entries[at + 8] !== length) return false
@@ -82,4 +97,12 @@ export class KeyTable {
       if (entries[at + ENTRY_HEAD_BYTES + i] !== stored[i]) return false
     return true
   }
+}
+
+function lengthOf(key: Buffer): number {
+  return key.length > KEY_BYTES_MAX ? HASHED : key.length
+}
+
+function storedFormOf(key: Buffer): Buffer {
+  return key.length > KEY_BYTES_MAX ? createHash('sha256').update(key).digest() : key
 }

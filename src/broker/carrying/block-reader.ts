@@ -1,12 +1,9 @@
-import { MqError } from '../../base/errors.ts'
 import { firstIndexAsync } from '../../base/first-index.ts'
 import type { Logger } from '../../base/host.ts'
 import { recordsIn } from '../../protocol/message/record-scan.ts'
 import { RETAINED_TOPIC } from '../../protocol/model/names.ts'
-import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import type { MessageReader, ReadRequest } from '../../store/read/message-reader.ts'
-import { shuttingDown } from '../shutting-down.ts'
+import { QueueReads } from '../compaction/queue-reads.ts'
 import {
   type BlockHead,
   decodePiece,
@@ -16,10 +13,6 @@ import {
   RetainedQueue,
 } from './retained-format.ts'
 
-/** Limits of one read of a queue. */
-const READ_COUNT_MAX = 512
-const READ_BYTES_MAX = 128 * 1024
-
 export interface Block extends BlockHead {
   readonly records: Buffer
   /** Where the next block begins. */
@@ -27,45 +20,17 @@ export interface Block extends BlockHead {
   readonly pieceCount: number
 }
 
-/** Reads the blocks of parts, and the records of queues. The store counts and logs damaged ones, which are skipped. */
+/** Reads the blocks of parts. The store counts and logs damaged ones, which are skipped. */
 export class BlockReader {
+  readonly reads: QueueReads
   readonly #store: MessageStore
   readonly #log: Logger
-  #reader: MessageReader | undefined
 
-  constructor(parts: { store: MessageStore; log: Logger }) {
+  /** @param options see `QueueReads` */
+  constructor(parts: { store: MessageStore; log: Logger }, options = { awaitsRepairs: true }) {
+    this.reads = new QueueReads(parts.store, options)
     this.#store = parts.store
     this.#log = parts.log
-  }
-
-  /**
-   * Returns the first records from an offset on, and the offset of the next read.
-   * @throws MqError notFound if their file was deleted; the disk's error
-   */
-  async records(
-    queue: ConsumeQueue,
-    queueOffset: number,
-    queueEnd: number,
-  ): Promise<{ records: Buffer; next: number }> {
-    this.#reader ??= this.#store.makeReader(READ_COUNT_MAX, true)
-    const reader = this.#reader
-    const request: ReadRequest = {
-      queueOffset,
-      countMax: READ_COUNT_MAX,
-      bytesMax: READ_BYTES_MAX,
-      filter: undefined,
-    }
-    for (;;) {
-      if (!this.#store.isOpen) throw shuttingDown()
-      if (reader.read(queue, request, queueEnd) !== 'loading') break
-      await reader.load()
-    }
-    if (reader.status !== 'FOUND' && reader.status !== 'NO_MATCHED_MESSAGE')
-      throw new MqError('notFound', `the log has no offset ${queueOffset} of ${queue.topic}/${queue.queueId}`)
-    const records = Buffer.allocUnsafe(reader.slices.bytes)
-    reader.slices.copyTo(records, 0)
-    reader.slices.clear()
-    return { records, next: reader.nextBeginOffset }
   }
 
   /**
@@ -120,7 +85,7 @@ export class BlockReader {
   async #piece({ queueId, topic }: Part, at: number): Promise<Piece | undefined> {
     const blocks = this.#store.queues.queue(this.#store.topic(RETAINED_TOPIC), RetainedQueue.BLOCKS)
     if (at >= blocks.localStart && at < blocks.maxOffset)
-      for (const record of recordsIn((await this.records(blocks, at, at + 1)).records))
+      for (const record of recordsIn((await this.reads.first(blocks, { from: at, end: at + 1 })).records))
         return decodePiece(record)
     this.#log.error(
       { topic, queueId },

@@ -1,5 +1,5 @@
 import { MqError } from '../../base/errors.ts'
-import { hashOf, KeyTable } from './key-table.ts'
+import { hashOf, KeyTable } from '../compaction/key-table.ts'
 
 /** Visits a record with a key. @returns false to end the scan */
 export type KeyVisitor = (key: Buffer, index: number, bytes: number) => boolean

@@ -3,16 +3,15 @@ import type { Random } from '../../base/host.ts'
 import type { WorkSlices } from '../../base/work-slices.ts'
 import { RecordScan, recordsIn } from '../../protocol/message/record-scan.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
+import { haveTombstonesExpired, roomOf } from '../compaction/compaction-rules.ts'
+import type { KeyWalk } from '../compaction/key-walk.ts'
+import type { Producers } from '../producers/producers.ts'
+import type { TopicPolicy } from '../retention/topic-policies.ts'
 import type { BlockReader } from './block-reader.ts'
 import { PartWriter, type WriterParts } from './part-writer.ts'
-import type { RecordForm } from './record-form.ts'
 import { type KeyVisitor, ReplacedRecords } from './replaced-records.ts'
 import type { Part } from './retained-format.ts'
-import type { TopicPolicy } from './topic-policies.ts'
-
-/** Space that a job leaves free: a share of the disk, up to a limit. */
-const SPARE_PART = 1 / 50
-const SPARE_BYTES_MAX = 256 * 1024 * 1024
+import { unmarked } from './unmarked.ts'
 
 /** What becomes one new part: consecutive parts of a queue, and then records that the queue itself has. */
 export interface Carry {
@@ -29,7 +28,8 @@ export interface Carry {
 
 export interface JobParts extends WriterParts {
   readonly blocks: BlockReader
-  readonly form: RecordForm
+  readonly walk: KeyWalk
+  readonly producers: Producers
   readonly slices: WorkSlices
   readonly random: Random
   readonly keyMemoryBytes: number
@@ -43,7 +43,7 @@ interface Run {
 }
 
 /** Writes one part at the end of the log. If it fails or is killed, the old parts stay valid. */
-export class CompactionJob {
+export class CarryJob {
   readonly #parts: JobParts
   readonly #carry: Carry
   readonly #record = new RecordScan()
@@ -60,7 +60,7 @@ export class CompactionJob {
     const count = carry.parts.reduce((sum, part) => sum + part.count, end - queueFrom)
     this.#replaced = policy.isCompacted ? new ReplacedRecords(count) : undefined
     const { aloneEnd = 0, aloneSinceMs = 0 } = (policy.isCompacted && carry.parts[0]) || {}
-    const isWaiting = aloneEnd > from && time.ageMs(aloneSinceMs) < policy.tombstoneMs
+    const isWaiting = aloneEnd > from && !haveTombstonesExpired(time, aloneSinceMs, policy)
     this.#tombstonesEnd = isWaiting ? 0 : aloneEnd
     // a consumer that has just read an older value must still find its tombstone
     const nextEnd = policy.isCompacted ? Math.min(queue.localStart, end) : 0
@@ -82,8 +82,7 @@ export class CompactionJob {
       await this.#replaced.find(scan, keyMemoryBytes, random.u32())
       bytes -= this.#replaced.bytes
     }
-    const { freeBytes, totalBytes } = store.diskSpace()
-    if (bytes + Math.min(totalBytes * SPARE_PART, SPARE_BYTES_MAX) > freeBytes)
+    if (bytes > roomOf(store.diskSpace()))
       throw new MqError('notWritable', `the disk has no space for ${bytes} bytes`)
     const writer = new PartWriter(this.#parts, this.#carry.queue)
     const reached = await this.#write(writer)
@@ -100,7 +99,7 @@ export class CompactionJob {
       for (const record of recordsIn(run.records, this.#record)) {
         const index = run.indexOf(record, place++)
         if (!this.#counts(record, run)) continue
-        const key = this.#parts.form.keyOf(record)
+        const { key } = this.#parts.walk.read(record)
         if (key && !visit(key, index, record.bytes)) return bytes
         bytes += record.bytes
       }
@@ -118,7 +117,7 @@ export class CompactionJob {
         if (record.queueOffset > queueFrom && writer.logBytes >= bytesMax) return record.queueOffset
         if (!this.#counts(record, run) || !this.#survives(record, index)) continue
         if (writer.isFullFor(record.bytes)) await writer.flush()
-        writer.add(record, this.#parts.form.unmarked(record))
+        writer.add(record, unmarked(record))
       }
     }
     return end
@@ -126,12 +125,14 @@ export class CompactionJob {
 
   #counts(record: RecordScan, { isOfQueue }: Run): boolean {
     const { from, queue } = this.#carry
-    return record.queueOffset >= from && (!isOfQueue || this.#parts.form.isCommitted(queue, record))
+    return (
+      record.queueOffset >= from && (!isOfQueue || this.#parts.producers.fateOf(queue, record) !== 'dropped')
+    )
   }
 
   #survives(record: RecordScan, index: number): boolean {
-    const { form, store } = this.#parts
-    const isExpired = record.queueOffset < this.#tombstonesEnd && form.isTombstone(record)
+    const { store, walk } = this.#parts
+    const isExpired = record.queueOffset < this.#tombstonesEnd && walk.read(record).isTombstone
     if (!isExpired && !this.#replaced?.has(index)) return true
     return store.time.ageMs(record.storeTimestampMs) < this.#carry.policy.compactionLagMs
   }
@@ -150,7 +151,7 @@ export class CompactionJob {
       base += part.count
     }
     for (let from = queueFrom; from < end; ) {
-      const { next, records } = await blocks.records(queue, from, end)
+      const { next, records } = await blocks.reads.first(queue, { from, end })
       await this.#pause(records)
       yield { records, isOfQueue: true, indexOf: ({ queueOffset }) => base + queueOffset - queueFrom }
       from = next

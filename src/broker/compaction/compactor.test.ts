@@ -1,0 +1,169 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { CommittedRecords } from '../import/committed-records.ts'
+import { TestReclaim } from '../test-kit/test-reclaim.ts'
+import {
+  lastOfKeys,
+  putMany,
+  putRecord,
+  queueOf,
+  readRecords,
+  restart,
+  type TestRecord,
+  TestRetention,
+} from '../test-kit/test-retention.ts'
+
+const COMPACT = { 'cleanup.policy': 'compact' }
+const EAGER = { ...COMPACT, 'segment.ms': '1' }
+const USUAL = { level: 5, retention: { fileReservedHours: 72 } }
+
+function filesOf({ broker }: TestRetention): string[] {
+  return broker.store.segments.all.map(({ name }) => name)
+}
+
+describe('compaction', () => {
+  it('leaves new records alone by default', async () => {
+    const kept = new TestRetention(USUAL)
+    const sent = putMany(kept, kept.topic('T', COMPACT), 20, 2)
+    await kept.clock.advance(60_000)
+    assert.deepEqual([await kept.read('T'), filesOf(kept)], [sent, []])
+  })
+
+  it('waits for the dirty ratio, or for max.compaction.lag.ms', async () => {
+    const kept = new TestRetention(USUAL)
+    const queue = kept.topic('T', { ...EAGER, 'max.compaction.lag.ms': '100000' })
+    const sent = putMany(kept, queue, 30, 20)
+    await kept.clock.advance(11_000)
+    const files = filesOf(kept)
+    for (let round = 0; round < 8; round++) {
+      sent.push(...putMany(kept, queue, 2, 2))
+      await kept.clock.advance(10_000)
+    }
+    assert.deepEqual([filesOf(kept), (await kept.read('T')).length], [files, 36])
+    await kept.clock.advance(31_000)
+    assert.deepEqual(await kept.read('T'), lastOfKeys(sent))
+  })
+
+  it('gives each tombstone of an idle topic its own time, also after a restart', async () => {
+    let kept = new TestRetention(USUAL)
+    const queue = kept.topic('T', {
+      ...COMPACT,
+      'max.compaction.lag.ms': '1',
+      'delete.retention.ms': '100000',
+    })
+    putMany(kept, queue, 2, 2)
+    const tombstones: TestRecord[] = []
+    for (const key of ['k0', 'k1']) {
+      tombstones.push(kept.put(queue, key, null))
+      await kept.clock.advance(50_000)
+    }
+    kept = restart(kept, 'lost')
+    for (const [index, ms] of [0, 25_000, 50_000].entries()) {
+      await kept.clock.advance(ms)
+      assert.deepEqual(await kept.read('T'), tombstones.slice(index))
+    }
+    const files = filesOf(kept)
+    await kept.clock.advance(120_000)
+    assert.deepEqual([filesOf(kept), queueOf(kept.broker, 'T').localStart], [files, 0])
+  })
+
+  it('lets small queues share files, also if they become due one by one', async () => {
+    const kept = new TestRetention(USUAL)
+    const queues = Array.from({ length: 20 }, (_, index) => kept.topic(`T${index}`, EAGER))
+    for (const queue of queues) putMany(kept, queue, 1, 1)
+    await kept.clock.advance(11_000)
+    assert.equal(filesOf(kept).length, 1)
+    for (const queue of queues) {
+      putMany(kept, queue, 2, 1)
+      await kept.clock.advance(10_000)
+    }
+    assert.ok(filesOf(kept).length < 8)
+    for (const { topic } of queues)
+      assert.deepEqual(await kept.read(topic), [{ offset: 2, key: 'k0', value: 'v2' }])
+  })
+
+  it('writes a large run again only if it loses a record', async () => {
+    const kept = new TestRetention(USUAL)
+    const queue = kept.topic('T', COMPACT)
+    const sent = Array.from({ length: 20 }, (_, index) => kept.put(queue, `k${index}`, 'x'.repeat(3900)))
+    await kept.clean()
+    const [file = ''] = filesOf(kept)
+    for (const key of ['new', 'k7']) {
+      sent.push(kept.put(queue, key, 'v'))
+      await kept.clean()
+      assert.deepEqual(
+        [await kept.read('T'), filesOf(kept).includes(file)],
+        [lastOfKeys(sent), key === 'new'],
+      )
+    }
+  })
+
+  it('waits for the group, and gives up if the topic changes meanwhile', async () => {
+    const kept = new TestRetention(USUAL)
+    const sent = putMany(kept, kept.topic('T', EAGER), 5, 1)
+    await kept.clock.settle()
+    for (const isCommitted of [false, true]) {
+      const whenCommitted = async (): Promise<boolean> => {
+        if (isCommitted) kept.broker.policies.delete('T')
+        return isCommitted
+      }
+      kept.broker.store.copyRule = { waits: false, stored: () => undefined, whenCommitted }
+      await kept.clock.advance(21_000)
+      assert.deepEqual(await kept.read('T'), sent)
+    }
+    assert.equal(kept.broker.policies.of('T').isCompacted, false)
+  })
+
+  it('keeps the sequence of a producer whose last record it has dropped', async () => {
+    const kept = new TestRetention(USUAL)
+    const queue = kept.topic('T', EAGER)
+    const batch = { producerId: 1, epoch: 0, count: 1, isTransactional: false }
+    await kept.clock.advance(9000)
+    for (const [firstSequence, key] of ['a', 'b'].entries()) {
+      kept.broker.producers.check(queue, { ...batch, firstSequence })
+      const { offset } = kept.put(queue, key, 'v', `p 1 0 ${firstSequence} 0`)
+      kept.broker.producers.note(queue, { ...batch, firstSequence }, offset)
+    }
+    kept.put(queue, 'b', 'other')
+    await kept.clock.advance(2000)
+    const next = restart(kept, 'kill')
+    assert.equal((await next.read('T')).length, 2)
+    const kinds = [1, 2].map(
+      (firstSequence) =>
+        next.broker.producers.check(queueOf(next.broker, 'T'), { ...batch, firstSequence }).kind,
+    )
+    assert.deepEqual(kinds, ['duplicate', 'new'])
+  })
+
+  it('leaves gaps that an import does not take for losses', async () => {
+    const kept = new TestRetention(USUAL)
+    const queue = kept.topic('T', EAGER)
+    putMany(kept, queue, 20, 2)
+    await kept.clock.advance(11_000)
+    putMany(kept, queue, 2, 2)
+    await kept.clock.settle()
+    for (let offset = 0; offset < 22; ) {
+      const reading = new CommittedRecords(kept.broker).read(queue, offset, 100)
+      const { first, next } = await kept.clock.advanceUntilSettled(reading, 1000)
+      assert.ok(first === offset && next > offset)
+      offset = next
+    }
+  })
+
+  it('frees a filling disk before a message of another topic is deleted', async () => {
+    const full = new TestReclaim({ fileBytes: 256 * 1024 })
+    const { broker } = full.test
+    full.topic('plain')
+    full.topic('T', COMPACT)
+    await full.send('plain', 3)
+    const queue = queueOf(broker, 'T')
+    const sent: TestRecord[] = []
+    // the live records take more than half of the disk
+    for (let index = 0; index < 400; index++) {
+      sent.push(putRecord(broker, queue, { key: `k${index % 145}`, value: 'x'.repeat(60_000) }))
+      await full.clock.advance(500)
+    }
+    assert.equal((await readRecords(broker, queueOf(broker, 'plain'))).length, 3)
+    assert.deepEqual(lastOfKeys(await readRecords(broker, queue)), lastOfKeys(sent))
+  })
+})

@@ -1,0 +1,99 @@
+import { inflatedLater } from '../../protocol/batch/batch-compression.ts'
+import { BatchFault } from '../../protocol/batch/batch-fault.ts'
+import { BatchAt } from '../../protocol/batch/batch-layout.ts'
+import { messagesOf } from '../../protocol/batch/batch-messages.ts'
+import { RecordWalk } from '../../protocol/batch/record-walk.ts'
+import {
+  batchCompressionOf,
+  INFLATED_BYTES_MAX,
+  recordBatchOf,
+  recordsOf,
+} from '../../protocol/batch/stored-batch.ts'
+import { int32At } from '../../protocol/bytes/big-endian.ts'
+import { PropertyScan } from '../../protocol/message/property-scan.ts'
+import { RecordExtras } from '../../protocol/message/record-extras.ts'
+import { RecordScan } from '../../protocol/message/record-scan.ts'
+
+/** A batch with more bytes without its compression is inflated off the event loop, if its codec can. */
+const QUICK_BYTES_MAX = 1024 * 1024
+
+/** Visits the keys of the messages in a stored record. A key is the same in a batch and in a single record. */
+export class KeyWalk {
+  offset = 0
+  /** Valid until the next message. */
+  key: Buffer | undefined
+  isTombstone = false
+  /** The message's share of the stored record. */
+  bytes = 0
+  readonly #properties = new PropertyScan()
+  readonly #extras = new RecordExtras()
+  readonly #message = new RecordScan()
+  readonly #walk = new RecordWalk(true)
+  #form: 'single' | 'ended' | 'walk' | Iterator<Buffer, void> = 'ended'
+  #firstOffset = 0
+
+  /** Sets the fields from a record that is no batch. */
+  read({ bodyAt, bodyEnd, buffer, propertiesAt, propertiesEnd, queueOffset }: RecordScan): this {
+    this.#properties.read(buffer, propertiesAt, propertiesEnd)
+    this.#extras.read(this.#properties, buffer, bodyAt, bodyEnd)
+    const { isKeyNull, isValueNull, key, keyAt, keyEnd } = this.#extras
+    this.offset = queueOffset
+    this.key = isKeyNull ? undefined : key.subarray(keyAt, keyEnd)
+    this.isTombstone = isValueNull && !isKeyNull
+    return this
+  }
+
+  /**
+   * Begins a record, which must not change during the walk.
+   * @returns a promise that must be awaited before `next`, for a large batch. It rejects with BatchFault
+   */
+  begin(record: RecordScan): Promise<void> | undefined {
+    const batch = record.isBatch ? recordBatchOf(record) : undefined
+    this.#firstOffset = record.queueOffset
+    this.bytes = record.bytes / (batch ? int32At(batch, BatchAt.COUNT) : record.count)
+    if (batch) return this.#inflate(batch)
+    this.#form = record.isBatch ? messagesOf(record) : 'single'
+    if (!record.isBatch) this.read(record)
+    return undefined
+  }
+
+  /** @throws BatchFault */
+  next(): boolean {
+    const form = this.#form
+    if (form === 'walk') return this.#nextOfWalk()
+    if (typeof form === 'string') {
+      this.#form = 'ended'
+      return form === 'single'
+    }
+    const { done, value } = form.next()
+    if (done) return false
+    this.#message.readChecked(value, 0)
+    this.read(this.#message)
+    return true
+  }
+
+  #inflate(batch: Buffer): Promise<void> | undefined {
+    const begin = (records: Buffer): undefined =>
+      void this.#walk.begin(records, 0, records.length, int32At(batch, BatchAt.COUNT))
+    this.#form = 'walk'
+    try {
+      return begin(recordsOf(batch, QUICK_BYTES_MAX))
+    } catch (error) {
+      if (!(error instanceof BatchFault)) throw error
+      return inflatedLater(
+        batchCompressionOf(batch),
+        batch.subarray(BatchAt.RECORDS),
+        INFLATED_BYTES_MAX,
+      ).then(begin)
+    }
+  }
+
+  #nextOfWalk(): boolean {
+    if (!this.#walk.next()) return false
+    const { buffer, keyAt, keyBytes, offsetDelta, valueBytes } = this.#walk
+    this.offset = this.#firstOffset + offsetDelta
+    this.key = keyBytes < 0 ? undefined : buffer.subarray(keyAt, keyAt + keyBytes)
+    this.isTombstone = keyBytes >= 0 && valueBytes < 0
+    return true
+  }
+}
