@@ -91,7 +91,7 @@ export class MessagePopper {
     const state = offsets.of(request.group, topic.name)
     state.activity.wasPopped = true
     rememberSubscription(state, request, clock)
-    return { request, topic, filter, permit }
+    return { request, topic, filter, permit, chance: undefined }
   }
 
   /**
@@ -165,6 +165,7 @@ export class MessagePopper {
       }
       if (result.isLoading) break
     } while (!slices?.isDue())
+    if (!result.isLoading && !result.isUnfinished) pop.chance = undefined
     // return the messages found so far; the next pop gets the data that is being loaded
     if (!result.isLoading) return
     result.leaveRest()

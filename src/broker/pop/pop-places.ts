@@ -43,7 +43,8 @@ export class PopPlaces {
   ofPop(pop: Pop): Place[] {
     const { request, topic } = pop
     const { random, settings } = this.#parts
-    const chance = random.u32() % 100
+    pop.chance ??= random.u32() % 100
+    const { chance } = pop
     const isByPriority = !request.isOrdered && chance < this.#priorityFactor(request.group, topic)
     const all = this.#placesIn(pop, isByPriority ? 0 : chance, true)
     const { queueIds } = request

@@ -37,6 +37,8 @@ export interface Pop {
   readonly topic: Topic
   readonly filter: MessageFilter | undefined
   readonly permit: ReadPermit | undefined
+  /** Decides the order of its queues. Kept during a load, which would be in vain with another order. */
+  chance: number | undefined
 }
 
 /** A queue that a pop may take messages from. */

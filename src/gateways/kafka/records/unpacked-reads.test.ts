@@ -259,6 +259,18 @@ describe('the messages of whole batches', () => {
     assert.deepEqual(await pops.bodies(), ['b', 'c'])
   })
 
+  it('are popped from the queue whose batch was loaded for the pop', async (t) => {
+    const kafka = await TestKafka.open(t, { store, form: 'whole' })
+    const batch = batchOf(['a', 'x'.repeat(MIB)], { compression: 'lz4' })
+    kafka.test.topic('wide', 7)
+    await kafka.ask(PRODUCE, produceOf('wide', Array(7).fill(batch)))
+    const { broker } = kafka.test
+    const pop = broker.pops.popper.begin(new TestPops(kafka.test, { topic: 'wide', countMax: 1 }).request)
+    assert.ok(broker.pops.pop(pop, () => undefined).isLoading)
+    await kafka.settled(broker.store.reader.load())
+    assert.equal(broker.pops.pop(pop, () => undefined).count, 1)
+  })
+
   it('have positions if they are highly compressed, and are unpacked outside the read', async (t) => {
     const kafka = await opened(t)
     const values = Array.from({ length: 5000 }, () => 'x'.repeat(300))
