@@ -40,13 +40,13 @@ groups:
         annotations:
           summary: 'Requests wait {{ $value | humanizeDuration }} at {{ $labels.instance }}. See ternmq top.'
       - alert: TernMQDamagedStore
-        expr: ternmq_log_waiting_bytes + ternmq_log_lost_bytes + ternmq_scrub_failed > 0
+        expr: ternmq_log_waiting_bytes + ternmq_log_lost_bytes + ternmq_scrub_failed > 0 or ternmq_segment_waiting_ranges + ternmq_segment_lost_ranges > 0
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.instance }} has a damaged store. Run ternmq doctor.'
       - alert: TernMQRepairedLog
-        expr: increase(ternmq_log_repaired_bytes_total[1h]) > 0
+        expr: increase(ternmq_log_repaired_bytes_total[1h]) > 0 or increase(ternmq_segment_repaired_bytes_total[1h]) > 0
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} has repaired its log from another replica. Check its disk.'

@@ -308,6 +308,24 @@ export const brokerMetrics: readonly Metric<Scrape>[] = [
     [],
     ({ broker: { host } }) => one(host.fileRepairs?.logBytes ?? 0),
   ),
+  gauge(
+    'ternmq_segment_waiting_ranges',
+    'Damaged or missing ranges of queues in segments that wait for a copy from another replica',
+    [],
+    ({ broker: { store } }) => one(store.segments.damage.waiting.length),
+  ),
+  gauge(
+    'ternmq_segment_lost_ranges',
+    'Damaged or missing ranges of queues in segments that no replica could repair',
+    [],
+    ({ broker: { store } }) => one(store.segments.damage.lost.length),
+  ),
+  counter(
+    'ternmq_segment_repaired_bytes_total',
+    'Bytes that repairs have copied from other replicas into segments',
+    [],
+    ({ broker: { host } }) => one(host.fileRepairs?.segmentBytes ?? 0),
+  ),
   counter(
     'ternmq_repaired_files_total',
     'Damaged tables and state files that were repaired',

@@ -125,8 +125,16 @@ function checkDamage(brokerName: string, { clock, info, isMember }: BrokerState,
           ? 'No other member had them. This finding ends when their log file expires'
           : 'To remove them, stop the broker and run ternmq store rebuild'),
     )
-  const repairedBytes = info.get('logRepairedBytes')
-  if (repairedBytes !== undefined)
+  const lostTopics = info.get('segmentLostTopics')
+  if (lostTopics !== undefined)
+    report(
+      `segments of ${brokerName}`,
+      `messages of ${lostTopics} are damaged or missing, and have no other copy`,
+      'consumers get all other messages. Check the disk',
+    )
+  const repairedBytes =
+    Number(info.get('logRepairedBytes') ?? 0) + Number(info.get('segmentRepairedBytes') ?? 0)
+  if (repairedBytes > 0)
     report(
       `repairs of ${brokerName}`,
       `${repairedBytes} damaged bytes were replaced from other replicas. Warning: its disk may be failing`,

@@ -103,6 +103,8 @@ function damageOf(info: ReadonlyMap<string, string>): string | undefined {
   )
   if (incomplete !== undefined) return partsOfProblem(incomplete).reason
   if (lostBytes !== undefined) return `consumers skip messages within ${lostBytes} bytes of its log`
+  const lostTopics = info.get('segmentLostTopics')
+  if (lostTopics !== undefined) return `consumers skip damaged messages of ${lostTopics} in its segments`
   return failure && `the scrubber has failed: ${failure}`
 }
 

@@ -187,14 +187,22 @@ function damage({ count, newest }: DamagedRecords): Pairs {
   ]
 }
 
+const LOST_TOPICS_MAX = 10
+
 /** Not in RocketMQ. Each is only present if there is something to report. */
-function repairs({ damage, mender, scrubber }: MessageStore, { fileRepairs }: Broker['host']): Pairs {
+function repairs(
+  { damage, mender, scrubber, segments }: MessageStore,
+  { fileRepairs }: Broker['host'],
+): Pairs {
+  const lostTopics = [...new Set(segments.damage.lost.map(({ topic }) => topic))]
   const values = {
     logIncomplete: damage.problem,
     logLostBytes: mender.lostBytes,
     logRepairedBytes: fileRepairs?.logBytes,
     repairedFiles: fileRepairs?.count,
     repairedFileNewest: fileRepairs?.newest?.path,
+    segmentLostTopics: lostTopics.slice(0, LOST_TOPICS_MAX).join(', '),
+    segmentRepairedBytes: fileRepairs?.segmentBytes,
     scrubFailure: scrubber.status.failure,
     scrubbedTimestamp: scrubber.status.lastPassEndMs,
   }

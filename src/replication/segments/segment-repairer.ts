@@ -135,7 +135,10 @@ export class SegmentRepairer {
       if (parts.sources.pending.size > 0) return undefined
       const absent = this.#absent(parts.sources)
       if (absent !== undefined) return absent
-      host.log.error({ before }, 'no replica has some older messages: consumers skip them')
+      host.log.error(
+        { before },
+        'no replica is sure to have all older messages: consumers skip the missing ones',
+      )
     }
     damage.lacksSorted = false
     damage.expiredEnd = Math.max(damage.expiredEnd, wantedEnd)
@@ -214,7 +217,9 @@ export class SegmentRepairer {
     if (this.#isOver) throw new MqError('shuttingDown', 'the store is closed')
     this.#makeRoom()
     if (!store.hasSomeSpace) throw new MqError('notWritable', 'the disk is full or fails')
-    if (host.fileRepairs) host.fileRepairs.fetchedBytes += bytes
+    if (!host.fileRepairs || store.damage.lacksSorted) return
+    host.fileRepairs.fetchedBytes += bytes
+    host.fileRepairs.segmentBytes += bytes
   }
 
   #makeRoom(): void {
