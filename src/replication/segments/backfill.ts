@@ -22,7 +22,7 @@ export async function backfill(parts: CopyParts, before: number): Promise<boolea
   const { sources, store } = parts
   const source = sources.best
   if (!source) return false
-  let isComplete = true
+  let isComplete = !source.lacksSorted
   for (let after: string | undefined = ''; after !== undefined; ) {
     const list = await reachedList(parts, source, after)
     if (!list) return false
@@ -35,7 +35,11 @@ export async function backfill(parts: CopyParts, before: number): Promise<boolea
     })
     if (!store.isOpen) return false
     await continueQueues(parts, list.queues, before)
-    isComplete &&= holes.length === 0
+    if (holes.length > 0) {
+      // the source may have deleted their topics during the copy
+      if (!(await reachedList(parts, source, after))) return false
+      isComplete &&= holes.every(({ topic }) => isDeleted(parts, topic, before))
+    }
     after = list.next
   }
   const expiredEnd = Math.min(source.expiredEnd, store.expiredEnd)

@@ -35,7 +35,10 @@ export class Sources {
     const failures = ({ name }: Source): number => Number(parts.failing.has(name))
     sources.#usable.sort(
       (one, other) =>
-        failures(one) - failures(other) || one.expiredEnd - other.expiredEnd || other.logStart - one.logStart,
+        Number(one.lacksSorted) - Number(other.lacksSorted) ||
+        failures(one) - failures(other) ||
+        one.expiredEnd - other.expiredEnd ||
+        other.logStart - one.logStart,
     )
     return sources
   }
@@ -44,7 +47,7 @@ export class Sources {
     this.#parts = parts
   }
 
-  /** The replica that has kept the most. */
+  /** The replica that has kept the most. It is incomplete only if all are. */
   get best(): Source | undefined {
     return this.#usable[0]
   }
@@ -89,9 +92,9 @@ export class Sources {
       // it cannot catch up with this log, and counts as absent
       if (confirmedEnd > 0 && confirmedEnd < Math.min(logEnd, store.log.minOffset)) return
       this.#asked.push(name)
-      if (lacksSorted || confirmedEnd === 0) {
+      if (confirmedEnd === 0) {
         if (isMaster) this.pending.add(name)
-      } else if (confirmedEnd < logEnd) this.pending.add(name)
+      } else if (confirmedEnd < logEnd || (lacksSorted && isMaster)) this.pending.add(name)
       else this.#usable.push({ ...state, name, records })
     } catch (error) {
       this.failed(name, error)

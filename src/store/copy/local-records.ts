@@ -47,7 +47,7 @@ export class LocalRecords implements RecordSource {
   }
 
   async list(after: string): Promise<QueueList> {
-    const { clock, queues: table, segments } = this.#completeStore
+    const { clock, queues: table, segments } = this.#store
     const [lastTopic = '', lastId] = after.split(' ')
     const names = await table.folders.listNames(new WorkSlices(clock))
     const topics = [...new Set([...names, ...table.namesInMemory(), ...segments.topics()])]
@@ -70,7 +70,7 @@ export class LocalRecords implements RecordSource {
   async read(range: QueueRange): Promise<RecordPage> {
     for (;;) {
       const version = this.#versionOf(range)
-      const part = await (range.topic === TRACE_QUEUE.topic ? this.#readTraces(range) : this.#read(range))
+      const part = await (this.#store.damage.lacksSorted ? this.#readKnown(range) : this.#read(range))
       if (part && version === this.#versionOf(range)) return { ...part, version }
     }
   }
@@ -80,11 +80,6 @@ export class LocalRecords implements RecordSource {
     return this.#given
   }
 
-  get #completeStore(): MessageStore {
-    if (this.#store.damage.lacksSorted) throw new MqError('busy', 'it copies segments itself')
-    return this.#store
-  }
-
   #idsOf(topic: string): number[] {
     const { queues, segments } = this.#store
     const ids = new Set([...(queues.has(topic) ? queues.idsOf(topic) : []), ...segments.queueIdsOf(topic)])
@@ -92,12 +87,25 @@ export class LocalRecords implements RecordSource {
   }
 
   #versionOf(range: QueueRange): string {
-    const runs = this.#completeStore.segments.runsOf(range).filter(({ from }) => from < range.end)
+    const runs = this.#store.segments.runsOf(range).filter(({ from }) => from < range.end)
     return String(crc32Of(Buffer.from(runs.map(({ segment }) => segment.name).join())))
+  }
+
+  /** An incomplete store has its runs and its log. It cannot tell whether other offsets have records. */
+  async #readKnown(range: QueueRange): Promise<RecordPart | undefined> {
+    const { log, queues, segments } = this.#store
+    const { queueId, topic } = range
+    const logStart = topic === TRACE_QUEUE.topic ? log.minOffset : queues.existing(topic, queueId)?.logStart
+    const inLog = { from: Math.max(logStart ?? range.end, segments.sealedEnd(range)), end: range.end }
+    const known = segments.runsOf(range).find(({ end }) => end > range.from) ?? inLog
+    if (known.from > range.from) return emptyPart('missing', Math.min(known.from, range.end))
+    const part = await this.#read({ ...range, end: Math.min(known.end, range.end) })
+    return part?.kind === 'expired' ? emptyPart('missing', part.next) : part
   }
 
   /** @returns undefined if the read must be repeated */
   async #read(range: QueueRange): Promise<RecordPart | undefined> {
+    if (range.topic === TRACE_QUEUE.topic) return this.#readTraces(range)
     const { from, end } = range
     const sealedEnd = this.#store.segments.sealedEnd(range)
     const queue = this.#store.queues.existing(range.topic, range.queueId)

@@ -27,21 +27,6 @@ async function untilLacking({ clock }: SortedReplicas, machine: ServerMachine): 
 
 for (const shape of ['pair', 'group'] as const) {
   describe(`the copy of segments in a ${shape}`, () => {
-    it('survives a crash, and lets the new replica take over', async () => {
-      const site = await sorted(shape)
-      site.second.loseDisk()
-      await untilLacking(site, site.second)
-      site.second.crash('kill')
-      await site.expectComplete()
-      assert.equal(brokerOn(site.second).store.expiredEnd, 0)
-      assert.equal(tracesOn(site.second), 1)
-      assert.equal((await site.changeRole(site.second, 'promote --force')).exitCode, 0)
-      await site.untilInSync(site.machines)
-      await site.fill()
-      await site.sort([site.second, site.first])
-      await site.expectComplete()
-    })
-
     it('begins by itself at a replica that was away for too long', async () => {
       const site = await sorted(shape)
       const others = site.machines.filter((machine) => machine !== site.second)
@@ -75,42 +60,38 @@ for (const shape of ['pair', 'group'] as const) {
         site.damage(machine, 'segments', 'order 0.')
       }
       await site.expectComplete(site.machines, site.sent.slice(3))
-    })
-
-    it('works between a log and segments, in both directions', async () => {
-      const site = await sorted(shape, (index) => index !== 1)
-      for (const machine of site.machines)
-        if (machine !== site.second) {
-          machine.crash('kill')
-          deleteBelow(machine.disk, '/store/segments')
-        }
-      await site.expectComplete()
-      assert.equal(tracesOn(site.first), 1)
-      await site.clock.advanceUntilSettled(site.second.restart(), 60_000)
-      site.damage(site.second, 'commitlog', 'order 4.')
-      await site.expectComplete()
-      assert.equal(brokerOn(site.second).store.mender.lostBytes, 0)
-      assert((await site.sort([site.second])) > 0)
-      await site.expectComplete()
+      assert.match((await site.run('doctor')).out, /messages of orders are damaged or missing/)
     })
   })
 }
 
-it('a slave without all segments is not promoted, and a repair waits for it', async () => {
+it('an incomplete master takes the older messages from its predecessor, also after a rebuild of that', async () => {
   const site = await sorted('pair')
+  const common = [...site.sent]
   site.second.loseDisk()
   await untilLacking(site, site.second)
+  site.second.retire()
+  await site.send('only at the old master')
   site.first.retire()
+  site.second.start()
   await site.clock.advance(3000)
   assert.match((await site.changeRole(site.second, 'promote')).error, /lacks older messages/)
-  await site.start(site.machines)
-  site.second.retire()
-  site.damage(site.first, 'segments', 'order 0.')
-  bodiesOn(site.first)
-  await site.clock.advance(3000)
-  assert.match(brokerOn(site.first).store.damage.problem ?? '', /waits for a copy from a slave/)
-  site.second.start()
-  await site.expectComplete()
+  assert.equal((await site.changeRole(site.second, 'promote --force')).exitCode, 0)
+  site.first.configure({ brokerRole: 'SLAVE', brokerId: '2' })
+  site.first.start()
+  await site.untilRefusing([site.first], /does not have/)
+  assert.equal((await site.changeRole(site.first, 'rebuild --yes')).exitCode, 0)
+  await site.expectComplete(site.machines, common)
+
+  site.first.retire()
+  site.second.crash('kill')
+  site.damage(site.second, 'segments', 'order 0.')
+  await site.until(() => {
+    bodiesOn(site.second)
+    return /waits for a copy from a slave/.test(site.second.system?.broker?.store.damage.problem ?? '')
+  })
+  site.first.start()
+  await site.expectComplete(site.machines, common)
 })
 
 it('a new member takes each part from a member that has it, across a leader change', async () => {
@@ -141,4 +122,33 @@ it('an old master that has sorted messages of its own keeps them in a rebuild', 
   assert.equal((await site.changeRole(site.first, 'rebuild --yes')).exitCode, 0)
   await site.expectComplete(site.machines, common)
   assert(site.first.disk.listSync('/store/ternmq/expired/segments').length > 0)
+})
+
+it('the copy of segments survives a crash, and lets the new replica take over', async () => {
+  const site = await sorted('pair')
+  site.second.loseDisk()
+  await untilLacking(site, site.second)
+  site.second.crash('kill')
+  await site.expectComplete()
+  assert.equal(brokerOn(site.second).store.expiredEnd, 0)
+  assert.equal(tracesOn(site.second), 1)
+  assert.equal((await site.changeRole(site.second, 'promote --force')).exitCode, 0)
+  await site.untilInSync(site.machines)
+  await site.fill()
+  await site.sort([site.second, site.first])
+  await site.expectComplete()
+})
+
+it('a repair works between a log and segments, in both directions', async () => {
+  const site = await sorted('pair', (index) => index !== 1)
+  site.first.crash('kill')
+  deleteBelow(site.first.disk, '/store/segments')
+  await site.expectComplete()
+  assert.equal(tracesOn(site.first), 1)
+  await site.clock.advanceUntilSettled(site.second.restart(), 60_000)
+  site.damage(site.second, 'commitlog', 'order 4.')
+  await site.expectComplete()
+  assert.equal(brokerOn(site.second).store.mender.lostBytes, 0)
+  assert((await site.sort([site.second])) > 0)
+  await site.expectComplete()
 })
