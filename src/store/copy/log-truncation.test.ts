@@ -10,6 +10,7 @@ import { recordsIn } from '../../protocol/message/record-scan.ts'
 import { endOfData } from '../commit-log/cut-tail.ts'
 import { deleteBelow } from '../files/delete-below.ts'
 import { storeFiles } from '../store-files.ts'
+import { callSites } from '../test-kit/test-call-sites.ts'
 import { imageOf, type Outcome } from '../test-kit/test-crash.ts'
 import { TEST_START_MS, TestStore, testHost, testSettings } from '../test-kit/test-store.ts'
 import { LogTruncation } from './log-truncation.ts'
@@ -175,13 +176,17 @@ async function withSegment(): Promise<FaultyDisk> {
   return disk
 }
 
+/** The calls at which `crashesOf` has crashed. */
+const cutSites = new Set<string>()
+
 /** Yields the disks after a kill or a power loss at each point of a job. */
 async function* crashesOf(disk: FaultyDisk, job: (image: FaultyDisk) => unknown): AsyncGenerator<FaultyDisk> {
   for (let point = 0, isOver = false; !isOver; point++) {
-    const image = disk.afterProcessKill()
+    const image = disk.copy({ clock: new VirtualClock(TEST_START_MS), record: true })
     image.crashAt(point)
     try {
       await job(image)
+      for (const { site } of image.ops) cutSites.add(site)
     } catch (error) {
       if (!image.hasCrashed) throw error
     }
@@ -192,11 +197,20 @@ async function* crashesOf(disk: FaultyDisk, job: (image: FaultyDisk) => unknown)
 
 describe('the replaced files of a replica', () => {
   const aside = '/store/ternmq/replaced'
+  const hasBothNames = (disk: FaultyDisk): boolean =>
+    disk.listSync('/store/segments').some((name) => disk.statSync(`${aside}/segments/${name}`))
 
   it('are set aside, and later deleted, despite a crash at any point [sweep]', async () => {
     const disk = await withSegment()
     new LogTruncation(disk, '/store').planStartOver(1)
+    let doubled: FaultyDisk | undefined
     for await (const next of crashesOf(disk, finish)) {
+      // only a second attempt can find a file with two names
+      if (hasBothNames(next)) doubled ??= next.copy()
+      await expectAside(next)
+    }
+    for await (const next of crashesOf(doubled ?? assert.fail(), finish)) await expectAside(next)
+    async function expectAside(next: FaultyDisk): Promise<void> {
       const { store } = await opened(next)
       assert.deepEqual([store.log.end, store.segments.isEmpty], [0, true])
       for (const folder of ['commitlog', 'segments', 'ternmq/segment-manifest'])
@@ -230,5 +244,13 @@ describe('the replaced files of a replica', () => {
         disk.afterProcessKill().listSync('/store/segments'),
       )
     }
+  })
+
+  it('have a crash point at each call that changes the disk [sweep]', () => {
+    const sites = callSites('store', (name) => /^copy\/(replaced-files|replica-segments)\.js$/.test(name))
+    assert.deepEqual(
+      sites.filter((site) => !cutSites.has(site)),
+      [],
+    )
   })
 })

@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict'
-import { readdirSync, readFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
 import { readNewest, replaceFile, replaceFileSync, replaceFileWithPieces } from '../../base/atomic-file.ts'
 import { messageOf } from '../../base/errors.ts'
@@ -8,6 +7,7 @@ import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { runToEnd } from '../../base/steps.ts'
 import { Twin } from '../../base/twin.ts'
 import { QueueInventory } from '../consume-queue/queue-inventory.ts'
+import { callSites } from '../test-kit/test-call-sites.ts'
 import {
   allowanceOf,
   crashPoints,
@@ -85,27 +85,6 @@ describe('Recovery that dies during any operation of its disk', () => {
     }
   })
 })
-
-/**
- * Calls that change a disk, by their position in the compiled code of a folder:
- * `store/commit-log/commit-log.js:12`.
- */
-function callSites(folder: string, isIncluded: (name: string) => boolean): string[] {
-  const url = new URL(`../../${folder}/`, import.meta.url)
-  const names = readdirSync(url, { recursive: true, encoding: 'utf8' })
-    .map((name) => name.replaceAll('\\', '/'))
-    .filter((name) => name.endsWith('.js') && isIncluded(name))
-  return names.flatMap((name) => {
-    const lines = readFileSync(new URL(name, url), 'utf8').split('\n')
-    return lines.flatMap((line, index) => {
-      const isCode = !/^\s*(\/\*|\*|\/\/)/.test(line)
-      return isCode && CHANGE.test(line) ? [`${folder}/${name}:${index + 1}`] : []
-    })
-  })
-}
-
-const CHANGE =
-  /(disk|file|copy)\.(write|writeSync|datasync|datasyncSync|truncateSync|renameSync|unlink|unlinkSync|mkdirSync|rmdirSync|syncDir|syncDirSync|lockSync|openSync\(.*('create'|mode))/i
 
 /** Replaces a file of `old` by three pieces, unless the process dies at this point. */
 async function replacedInPieces(crash?: { index: number; share: number }): Promise<FaultyDisk> {

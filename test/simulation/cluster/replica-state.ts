@@ -1,3 +1,8 @@
+import type { Broker } from '#ternmq/broker/broker.ts'
+import { crc32Of } from '#ternmq/protocol/bytes/crc32.ts'
+import { recordsIn } from '#ternmq/protocol/message/record-scan.ts'
+import { AwaitsRepair } from '#ternmq/store/commit-log/log-damage.ts'
+import type { Range } from '#ternmq/store/files/range-set.ts'
 import { contentOf, firstDifference, pathsIn } from '../machine/file-faults.ts'
 import type { ServerMachine } from './server-machine.ts'
 
@@ -13,7 +18,7 @@ export function differenceOf(states: readonly (readonly string[])[]): string | u
   return undefined
 }
 
-/** Compares the log files on the disks from a log offset on. The brokers do not notice it. */
+/** Compares the log files on the disks from a log offset on. Where a replica has sorted them, it compares the records. */
 export function logDifferenceOf(machines: readonly ServerMachine[], from = 0): string | undefined {
   const end = machines[0]?.system?.broker?.store.log.end ?? Number.POSITIVE_INFINITY
   for (const path of new Set(machines.flatMap(({ disk }) => pathsIn(disk, LOG_FOLDER)))) {
@@ -27,7 +32,44 @@ export function logDifferenceOf(machines: readonly ServerMachine[], from = 0): s
     if (other)
       return `${path} of ${first.address} and ${other.address} differ at byte ${firstDifference(content, read(other))}`
   }
-  return undefined
+  return sortedDifferenceOf(
+    machines.flatMap(({ system }) => system?.broker ?? []),
+    from,
+  )
+}
+
+function sortedDifferenceOf(brokers: readonly Broker[], from: number): string | undefined {
+  const end = Math.max(...brokers.map(({ store }) => store.log.minOffset))
+  if (end <= from) return undefined
+  const topics = new Set(
+    brokers.flatMap(({ store }) => [...store.queues.namesInMemory(), ...store.segments.topics()]),
+  )
+  try {
+    return differenceOf(
+      brokers.map((broker) => [...topics].flatMap((topic) => [...liveRecords(broker, topic, { from, end })])),
+    )
+  } catch (error) {
+    if (error instanceof AwaitsRepair) return error.message
+    throw error
+  }
+}
+
+/** Describes the records from a range of the log that each replica must have, however far it has sorted or compacted. */
+function* liveRecords(
+  { policies, store, views }: Broker,
+  topic: string,
+  { end, from }: Range,
+): Generator<string> {
+  if (!store.queues.has(topic) || policies.of(topic).isCompacted) return
+  for (const queue of store.queues.allOf(topic))
+    for (let offset = views.of(queue).start; offset < queue.maxOffset; offset++) {
+      const position = queue.entrySync(offset)?.physicalOffset ?? -1
+      const bytes = position >= from && position < end && store.recordOf(queue, offset)
+      if (!bytes) continue
+      for (const record of recordsIn(bytes))
+        if (store.keeper?.fateOf(queue, record) !== 'dropped')
+          yield `${topic}/${queue.queueId} ${offset} with CRC ${crc32Of(bytes)}`
+    }
 }
 
 /** Each replica sorts at its own time. */

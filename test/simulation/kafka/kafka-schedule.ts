@@ -77,7 +77,9 @@ export class KafkaSchedule {
     }
     const log = countingLog(timedLog(notes.log, clock), notes, failed)
     const network = new SimulatedNetwork(clock, random.fork('network'))
-    const world = { clock, log, network, random: random.fork('machines') }
+    // without segments and whole batches
+    const level = seed % 5 === 4 ? 4 : undefined
+    const world = { clock, level, log, network, random: random.fork('machines') }
     const namesrv = `${NAMESRV}:9876`
     const more = {
       namesrvAddr: namesrv,

@@ -4,6 +4,7 @@ import type { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net
 import type { PowerLossOutcome } from '#ternmq/base/host/simulated/unsynced.ts'
 import type { VirtualClock } from '#ternmq/base/host/simulated/virtual-clock.ts'
 import type { Host, Logger } from '#ternmq/base/host.ts'
+import { RELEASE } from '#ternmq/base/release.ts'
 import { noteNewPath } from '../declared-files.ts'
 import { labelledLog } from '../timed-log.ts'
 import { ProcessClock } from './process-clock.ts'
@@ -22,6 +23,8 @@ export interface World {
   readonly network: SimulatedNetwork
   readonly random: SeededRandom
   readonly log: Logger
+  /** The highest feature level of the programs. Default: the newest. */
+  readonly level?: number | undefined
 }
 
 /** A machine with one process. After a crash, the next process uses the same disk. */
@@ -86,11 +89,12 @@ export class Machine {
   }
 
   #newHost(): Host {
-    const { network, random, log } = this.#world
+    const { level = RELEASE.level, network, random, log } = this.#world
     return {
       clock: this.clock,
       disk: this.disk,
       log: labelledLog(log, () => ({ on: this.address })),
+      release: { ...RELEASE, level },
       memoryBytes: 1024 ** 3,
       bootId: String(this.#powerLosses),
       net: new ProcessNet(network.net(this.address), this.process),

@@ -92,6 +92,8 @@ export class RaftSchedule {
       log,
       network: new SimulatedNetwork(clock, random.fork('network')),
       random: random.fork('machines'),
+      // without segments
+      level: seed % 5 === 4 ? 4 : undefined,
     }
     const namesrv = `${NAMESRV}:9876`
     this.#random = random
