@@ -150,7 +150,7 @@ describe('compaction', () => {
     }
   })
 
-  it('frees a filling disk before a message of another topic is deleted', async () => {
+  it('frees a filling disk before a message of another topic is deleted [sweep]', async () => {
     const full = new TestReclaim({ fileBytes: 256 * 1024 })
     const { broker } = full.test
     full.topic('plain')

@@ -11,7 +11,6 @@ const none = (reason: string): Effect => ({ kind: 'none', note: `has no effect: 
 const ENFORCED: Effect = { kind: 'enforced' }
 const ONE_LEVEL = none('the broker compresses at the default level')
 const SHARED_LOG = none('all topics share the log files')
-const LATE_COMPACTION = none('records are compacted when their log file expires')
 const ONE_FORMAT = none('all batches have format 2')
 const NO_REASSIGNMENTS = none('partitions are not reassigned')
 const NO_TIERS = none('there is no tiered storage')
@@ -36,7 +35,7 @@ export const KAFKA_EFFECTS: ReadonlyMap<string, Effect> = new Map(
     'leader.replication.throttled.replicas': NO_REASSIGNMENTS,
     'local.retention.bytes': NO_TIERS,
     'local.retention.ms': NO_TIERS,
-    'max.compaction.lag.ms': LATE_COMPACTION,
+    'max.compaction.lag.ms': ENFORCED,
     'max.message.bytes': ENFORCED,
     'message.downconversion.enable': ONE_FORMAT,
     'message.format.version': ONE_FORMAT,
@@ -44,7 +43,7 @@ export const KAFKA_EFFECTS: ReadonlyMap<string, Effect> = new Map(
     'message.timestamp.before.max.ms': ENFORCED,
     'message.timestamp.difference.max.ms': ENFORCED,
     'message.timestamp.type': ENFORCED,
-    'min.cleanable.dirty.ratio': LATE_COMPACTION,
+    'min.cleanable.dirty.ratio': ENFORCED,
     'min.compaction.lag.ms': ENFORCED,
     'min.insync.replicas': ENFORCED,
     preallocate: SHARED_LOG,
@@ -53,13 +52,10 @@ export const KAFKA_EFFECTS: ReadonlyMap<string, Effect> = new Map(
     'remote.storage.enable': ENFORCED,
     'retention.bytes': ENFORCED,
     'retention.ms': ENFORCED,
-    'segment.bytes': {
-      kind: 'partial',
-      note: 'only limits the size of a batch: all topics share the log files',
-    },
+    'segment.bytes': ENFORCED,
     'segment.index.bytes': SHARED_LOG,
     'segment.jitter.ms': SHARED_LOG,
-    'segment.ms': SHARED_LOG,
+    'segment.ms': ENFORCED,
     'ternmq.key.index': ENFORCED,
     'ternmq.whole.batches': ENFORCED,
     'unclean.leader.election.enable': none('only an operator promotes a replica that may lack records'),
