@@ -28,7 +28,7 @@ import { SETTLED_DAMAGE_FILE } from './recovery/settled-damage.ts'
 import { AGES_FILE } from './retention/ages-note.ts'
 import { RESERVE_FILE, START_RESERVE_FILE } from './retention/reserve-file.ts'
 import { SCRUB_FILE } from './scrub/scrubber.ts'
-import { MANIFEST_FOLDER, RUNS_FOLDER, SEGMENTS_FOLDER } from './segments/segment-files.ts'
+import { MANIFEST_FOLDER, RUNS_FOLDER } from './segments/segment-files.ts'
 import { FORMAT_FILE } from './store-format.ts'
 
 /** The files of this layer. A reset of the log removes them in this order. */
@@ -38,7 +38,6 @@ export const storeFiles: readonly StoreFile[] = [
   INDEX_FOLDER,
   CHECKSUMS_FOLDER,
   ENTRY_CHECKSUMS_FOLDER,
-  SEGMENTS_FOLDER,
   RUNS_FOLDER,
   MANIFEST_FOLDER,
   SCRUB_FILE,

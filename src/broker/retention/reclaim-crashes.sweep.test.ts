@@ -81,7 +81,11 @@ describe('a crash at each change of the disk', () => {
         assert.deepEqual(await bodiesOf(next, step.kept), bodies, place)
         await cleanLog(next.test)
         assert.deepEqual(await bodiesOf(next, step.kept), bodies, place)
-        assert.equal(next.disk.listSync('/store/segments').length, next.store.segments.all.length, place)
+        assert.equal(
+          next.disk.listSync('/store/commitlog/segments').length,
+          next.store.segments.all.length,
+          place,
+        )
       }
     })
   }

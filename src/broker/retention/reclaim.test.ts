@@ -142,7 +142,7 @@ describe('reclaiming', () => {
       await run.test.broker.startMover.moveNow()
       await run.clock.advance(1000)
       const { liveBytes } = await run.test.broker.sizes.ofStore()
-      const bytes = ['commitlog', 'segments', 'consumequeue', 'index'].reduce(
+      const bytes = ['commitlog', 'consumequeue', 'index'].reduce(
         (sum, name) => sum + bytesIn(run, `/store/${name}`),
         0,
       )

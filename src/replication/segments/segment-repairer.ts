@@ -130,7 +130,7 @@ export class SegmentRepairer {
     if (this.#isOver) return undefined
     if (isComplete) {
       host.log.info({ before }, 'copied the segments of other replicas')
-      deleteReplaced(host.disk, store.settings.rootDir)
+      deleteReplaced(host.disk, store.settings)
     } else {
       if (parts.sources.pending.size > 0) return undefined
       const absent = this.#absent(parts.sources)
@@ -225,7 +225,7 @@ export class SegmentRepairer {
   #makeRoom(): void {
     const { host, store } = this.#parts
     if (store.damage.lacksSorted && store.diskUsedRatio() > store.settings.retention.cleanForciblyRatio)
-      deleteReplaced(host.disk, store.settings.rootDir)
+      deleteReplaced(host.disk, store.settings)
   }
 }
 

@@ -42,7 +42,9 @@ describe('the catalogue of store files', () => {
     assert.deepEqual(sorted(catalogue.removedBy('logReset')), [
       'consumequeue',
       'index',
-      ...own(`${ABOUT_LOG} holes epochs.json checksums entry-checksums scrub damage.json`).sort(),
+      ...own(
+        `${ABOUT_LOG} holes epochs.json checksums entry-checksums scrub damage.json segment-manifest segment-runs`,
+      ).sort(),
     ])
     assert.deepEqual(catalogue.toFollowers, own('timers dedup'))
   })

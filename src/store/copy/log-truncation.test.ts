@@ -197,8 +197,9 @@ async function* crashesOf(disk: FaultyDisk, job: (image: FaultyDisk) => unknown)
 
 describe('the replaced files of a replica', () => {
   const aside = '/store/ternmq/replaced'
+  const place = { rootDir: '/store', commitLogDir: '/store/commitlog' }
   const hasBothNames = (disk: FaultyDisk): boolean =>
-    disk.listSync('/store/segments').some((name) => disk.statSync(`${aside}/segments/${name}`))
+    disk.listSync('/store/commitlog/segments').some((name) => disk.statSync(`${aside}/segments/${name}`))
 
   it('are set aside, and later deleted, despite a crash at any point [sweep]', async () => {
     const disk = await withSegment()
@@ -213,7 +214,7 @@ describe('the replaced files of a replica', () => {
     async function expectAside(next: FaultyDisk): Promise<void> {
       const { store } = await opened(next)
       assert.deepEqual([store.log.end, store.segments.isEmpty], [0, true])
-      for (const folder of ['commitlog', 'segments', 'ternmq/segment-manifest'])
+      for (const folder of ['commitlog', 'commitlog/segments', 'ternmq/segment-manifest'])
         assert.deepEqual(
           next.listSync(`${aside}/${folder}`),
           disk.afterProcessKill().listSync(`/store/${folder}`),
@@ -221,8 +222,8 @@ describe('the replaced files of a replica', () => {
     }
     const replaced = disk.afterProcessKill()
     await finish(replaced)
-    for await (const next of crashesOf(replaced, (image) => deleteReplaced(image, '/store'))) {
-      deleteReplaced(next, '/store')
+    for await (const next of crashesOf(replaced, (image) => deleteReplaced(image, place))) {
+      deleteReplaced(next, place)
       assert.equal(next.statSync(aside), undefined)
     }
   })
@@ -240,8 +241,8 @@ describe('the replaced files of a replica', () => {
     for await (const next of crashesOf(disk, open)) {
       assert(open(next).store.damage.lacksSorted)
       assert.deepEqual(
-        next.listSync(`${aside}/segments`),
-        disk.afterProcessKill().listSync('/store/segments'),
+        next.listSync(`${aside}/commitlog/segments`),
+        disk.afterProcessKill().listSync('/store/commitlog/segments'),
       )
     }
   })

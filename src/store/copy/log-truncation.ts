@@ -13,9 +13,9 @@ import { filesIn } from '../files/file-folders.ts'
 import { writeAll } from '../files/file-sequence.ts'
 import { MessageStore } from '../message-store.ts'
 import { ABORT_FILE } from '../recovery/abort-file.ts'
-import { MANIFEST_FOLDER, SEGMENTS, SEGMENTS_FOLDER } from '../segments/segment-files.ts'
+import { SEGMENTS, segmentDirs } from '../segments/segment-files.ts'
 import { allLogDirs, type StoreSettings } from '../store-settings.ts'
-import { REPLACED_FOLDER, setAside } from './replaced-files.ts'
+import { REPLACED_FOLDER, setAside, setSegmentsAside } from './replaced-files.ts'
 
 const READ_BYTES = 4 * 1024 * 1024
 
@@ -99,7 +99,7 @@ export class LogTruncation {
 
   /** Tells an operator about `keepsSegments`. */
   get segmentsNote(): string {
-    return `Its segments may have messages that its group lacks, and are in ${this.expiredDir} now. Delete them when you do not need them.`
+    return `Its segments may have messages that its group lacks, and are in ${this.expiredDir} now, or in expired/ of the log's folder if that is on another disk. Delete them when you do not need them.`
   }
 
   /** Called when the slave is complete, or an operator accepts that it is not. */
@@ -126,6 +126,7 @@ export class LogTruncation {
     if (plan.endsAt === 0) {
       this.#setAside(plan, settings)
       this.#removeLog(host, settings, this.#keptIn(plan))
+      for (const dir of segmentDirs(settings)) this.#empty(dir)
       this.#remove(files.removedBy('logReset'))
     } else {
       const store = new MessageStore(host, turn, { ...settings, endsAt: plan.endsAt })
@@ -166,11 +167,9 @@ export class LogTruncation {
   #setAside({ isReplaced, keepsSegments }: Plan, settings: StoreSettings): void {
     if (!isReplaced && !keepsSegments) return
     const rootDir = this.#rootDir
-    const aside = (isReplaced ? REPLACED_FOLDER : EXPIRED_FOLDER).pathIn(rootDir)
-    for (const folder of [SEGMENTS_FOLDER, MANIFEST_FOLDER])
-      setAside(this.#disk, { rootDir, dir: folder.pathIn(rootDir), target: folder.pathIn(aside) })
+    setSegmentsAside(this.#disk, settings, isReplaced ? REPLACED_FOLDER : EXPIRED_FOLDER)
     for (const dir of isReplaced ? allLogDirs(settings) : [])
-      setAside(this.#disk, { rootDir, dir, target: `${aside}/commitlog` })
+      setAside(this.#disk, { rootDir, dir, target: `${REPLACED_FOLDER.pathIn(rootDir)}/commitlog` })
   }
 
   #keptIn({ isExpired, isKept }: Plan): string | undefined {

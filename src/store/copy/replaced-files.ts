@@ -1,7 +1,11 @@
+import { basename, dirname } from 'node:path'
 import { errnoOf } from '../../base/errors.ts'
 import type { Disk } from '../../base/host.ts'
 import { StoreFile } from '../../base/store-file.ts'
 import { deleteBelow } from '../files/delete-below.ts'
+import { LOG_FOLDER } from '../files/store-layout.ts'
+import { MANIFEST_FOLDER, RUNS_FOLDER, segmentDirIn } from '../segments/segment-files.ts'
+import { allLogDirs, type StorePlace } from '../store-settings.ts'
 
 export const REPLACED_FOLDER = new StoreFile('ternmq/replaced/', {
   about: 'old log and segments of a replica that was too far behind, until its new copy is complete',
@@ -34,14 +38,41 @@ export function setAside(
   disk.syncDirSync(target)
   // a power loss can leave both names of a file, and a rename between them does nothing
   for (const name of disk.listSync(dir))
-    if (disk.statSync(`${target}/${name}`)) disk.unlinkSync(`${dir}/${name}`)
+    if (disk.statSync(`${target}/${name}`)?.isDirectory === false) disk.unlinkSync(`${dir}/${name}`)
+}
+
+/**
+ * Durably moves all segments and their manifest into a folder, which gets the layout of a store. Those on another
+ * file system move into a folder of the same name in their folder of the log.
+ */
+export function setSegmentsAside(disk: Disk, place: StorePlace, folder: StoreFile): void {
+  const { rootDir } = place
+  const aside = folder.pathIn(rootDir)
+  const moves = [
+    ...allLogDirs(place).flatMap((logDir) => [
+      { rootDir, dir: segmentDirIn(logDir), target: segmentDirIn(LOG_FOLDER.pathIn(aside)) },
+      { rootDir: logDir, dir: segmentDirIn(logDir), target: `${logDir}/${basename(aside)}` },
+    ]),
+    ...[RUNS_FOLDER, MANIFEST_FOLDER].map((each) => ({
+      rootDir,
+      dir: each.pathIn(rootDir),
+      target: each.pathIn(aside),
+    })),
+  ]
+  for (const move of moves) {
+    setAside(disk, move)
+    if (disk.statSync(move.dir)) disk.syncDirSync(move.dir)
+  }
 }
 
 /** Frees the space of `REPLACED_FOLDER`. */
-export function deleteReplaced(disk: Disk, rootDir: string): void {
-  const dir = REPLACED_FOLDER.pathIn(rootDir)
-  if (!disk.statSync(dir)) return
-  deleteBelow(disk, dir)
-  disk.rmdirSync(dir)
-  disk.syncDirSync(`${rootDir}/ternmq`)
+export function deleteReplaced(disk: Disk, place: StorePlace): void {
+  const aside = REPLACED_FOLDER.pathIn(place.rootDir)
+  if (!disk.statSync(aside)) return
+  for (const dir of [...allLogDirs(place).map((logDir) => `${logDir}/${basename(aside)}`), aside]) {
+    if (!disk.statSync(dir)) continue
+    deleteBelow(disk, dir)
+    disk.rmdirSync(dir)
+    disk.syncDirSync(dirname(dir))
+  }
 }

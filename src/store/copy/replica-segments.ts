@@ -3,14 +3,13 @@ import type { Host } from '../../base/host.ts'
 import type { Steps } from '../../base/steps.ts'
 import type { LogDamage } from '../commit-log/log-damage.ts'
 import type { FeatureLevel } from '../feature-level.ts'
-import { MANIFEST_FOLDER, RUNS_FOLDER, SEGMENTS_FOLDER } from '../segments/segment-files.ts'
 import type { Segments } from '../segments/segments.ts'
 import { checkStoreFormat } from '../store-format.ts'
 import type { StoreSettings } from '../store-settings.ts'
-import { REPLACED_FOLDER, setAside } from './replaced-files.ts'
+import { REPLACED_FOLDER, setSegmentsAside } from './replaced-files.ts'
 
 interface Store {
-  readonly settings: Pick<StoreSettings, 'endsAt' | 'rootDir'>
+  readonly settings: StoreSettings
   readonly features: FeatureLevel
   readonly damage: LogDamage
   readonly segments: Segments
@@ -36,11 +35,7 @@ export function* openingSegments(host: Host, { damage, features, segments, setti
     damage.load()
     damage.lacksSorted = true
     damage.save()
-    for (const folder of [SEGMENTS_FOLDER, RUNS_FOLDER, MANIFEST_FOLDER]) {
-      const dir = folder.pathIn(rootDir)
-      setAside(disk, { rootDir, dir, target: folder.pathIn(aside) })
-      if (disk.statSync(dir)) disk.syncDirSync(dir)
-    }
+    setSegmentsAside(disk, settings, REPLACED_FOLDER)
     yield* segments.opening()
   }
   const cutAt = settings.endsAt

@@ -2,7 +2,8 @@
 import { StoreFile } from '../../base/store-file.ts'
 
 export const LOG_FOLDER = new StoreFile('commitlog/', {
-  about: 'records of all messages, unless `storePathCommitLog` names other folders',
+  about:
+    'records of all messages, with the sorted ones in `segments/`, unless `storePathCommitLog` names other folders',
   detectedBy: 'checksums',
   repairedFrom: 'replica',
   backup: 'log',

@@ -6,6 +6,7 @@ import { firstFew } from '../../base/written/first-few.ts'
 import { messagesOf } from '../../protocol/batch/batch-messages.ts'
 import { RecordScan, recordsIn } from '../../protocol/message/record-scan.ts'
 import { HandlePool } from '../files/handle-pool.ts'
+import type { StorePlace } from '../store-settings.ts'
 import { type Manifest, type ManifestEntry, namedRuns } from './manifest.ts'
 import { ManifestFile } from './manifest-file.ts'
 import { type Run, type Segment, TRACE_TOPIC } from './run.ts'
@@ -40,10 +41,10 @@ export class OfflineSegments {
   readonly #search: SegmentSearch
 
   /** @throws as `manifestIn` */
-  constructor(disk: Disk, rootDir: string, options: Options = {}) {
-    const { deletedTopics, entries = manifestIn(disk, rootDir)?.segments ?? [], pathOf } = options
+  constructor(disk: Disk, place: StorePlace, options: Options = {}) {
+    const { deletedTopics, entries = manifestIn(disk, place)?.segments ?? [], pathOf } = options
     this.#handles = new HandlePool(new WornDisk(disk, SILENT_LOG), HANDLES_MAX)
-    const folder = new SegmentFolder({ disk, log: SILENT_LOG }, rootDir, this.#handles, pathOf)
+    const folder = new SegmentFolder({ disk, log: SILENT_LOG }, place, this.#handles, pathOf)
     this.#table = new RunTable(({ lastPosition, topic }) => lastPosition < (deletedTopics?.get(topic) ?? -1))
     this.#pieces = new SegmentPieces(folder)
     this.#search = new SegmentSearch(this.#table, this.#damage)
@@ -114,10 +115,10 @@ export class OfflineSegments {
  * @returns undefined if the store has never sorted
  * @throws MqError storeUnreadable if the manifest is lost
  */
-export function manifestIn(disk: Disk, rootDir: string): Manifest | undefined {
-  const file = new ManifestFile(disk, rootDir)
+export function manifestIn(disk: Disk, place: StorePlace): Manifest | undefined {
+  const file = new ManifestFile(disk, place.rootDir)
   const manifest = file.read()
-  if (!manifest && segmentNamesIn(disk, rootDir).size > 0) throw file.lostError()
+  if (!manifest && segmentNamesIn(disk, place).size > 0) throw file.lostError()
   return manifest
 }
 

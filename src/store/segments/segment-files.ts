@@ -1,18 +1,12 @@
 import type { Disk } from '../../base/host.ts'
 import type { Feature } from '../../base/release.ts'
 import { StoreFile } from '../../base/store-file.ts'
+import { LOG_FOLDER } from '../files/store-layout.ts'
+import { allLogDirs, type LogPlace, type StorePlace } from '../store-settings.ts'
 
 export const SEGMENTS: Feature = { name: 'segments', level: 5 }
 
 // A backup does not copy these folders as they are, but what the manifest names at its cut.
-
-export const SEGMENTS_FOLDER = new StoreFile('segments/', {
-  about: 'records that were sorted by queue',
-  detectedBy: 'checksums',
-  repairedFrom: 'replica',
-  backup: 'leftOut',
-  removedBy: 'logReset',
-})
 
 export const RUNS_FOLDER = new StoreFile('ternmq/segment-runs/', {
   about: 'a copy of the directory of each segment, which shows what a missing segment had',
@@ -30,8 +24,18 @@ export const MANIFEST_FOLDER = new StoreFile('ternmq/segment-manifest/', {
   removedBy: 'logReset',
 })
 
+/** Segments replace files of the log, so they are on its disks, and move with its folders. */
+export function segmentDirIn(logDir: string): string {
+  return `${logDir}/segments`
+}
+
+export function segmentDirs(place: LogPlace): string[] {
+  return allLogDirs(place).map(segmentDirIn)
+}
+
+/** For a store whose log is in the default folder. */
 export function segmentPath(rootDir: string, name: string): string {
-  return `${SEGMENTS_FOLDER.pathIn(rootDir)}/${name}`
+  return `${segmentDirIn(LOG_FOLDER.pathIn(rootDir))}/${name}`
 }
 
 export function runsPath(rootDir: string, name: string): string {
@@ -48,7 +52,9 @@ export function logEndOf(name: string): number {
 }
 
 /** Names of segments and of copied directories, whether the manifest has them or not. */
-export function segmentNamesIn(disk: Disk, rootDir: string): Set<string> {
-  const names = [SEGMENTS_FOLDER, RUNS_FOLDER].flatMap((folder) => disk.listSync(folder.pathIn(rootDir)))
+export function segmentNamesIn(disk: Disk, place: StorePlace): Set<string> {
+  const names = [...segmentDirs(place), RUNS_FOLDER.pathIn(place.rootDir)].flatMap((dir) =>
+    disk.listSync(dir),
+  )
   return new Set(names.filter(isSegmentName))
 }

@@ -4,6 +4,7 @@ import type { File, Host } from '../../base/host.ts'
 import { readWorn } from '../../base/twin.ts'
 import { offsetName } from '../files/file-sequence.ts'
 import type { HandlePool } from '../files/handle-pool.ts'
+import { type StorePlace, writableLogDirs } from '../store-settings.ts'
 import { overwrite, overwriteSync } from './file-writes.ts'
 import type { ManifestEntry } from './manifest.ts'
 import { isSealed, unsealJson } from './sealed-json.ts'
@@ -12,9 +13,9 @@ import {
   MANIFEST_FOLDER,
   RUNS_FOLDER,
   runsPath,
-  SEGMENTS_FOLDER,
+  segmentDirIn,
+  segmentDirs,
   segmentNamesIn,
-  segmentPath,
 } from './segment-files.ts'
 
 type SegmentHost = Pick<Host, 'disk' | 'log'>
@@ -30,18 +31,19 @@ export class SegmentFolder {
   /** New folders before their sync. If that fails, another one proves nothing, so they are created again. */
   readonly #unsyncedDirs = new Set<string>()
   readonly #host: SegmentHost
-  readonly #rootDir: string
+  readonly #place: StorePlace
   readonly #handles: HandlePool
+  readonly #segmentDirs: readonly string[]
+  readonly #writableDirs: readonly string[]
+  /** The folders in which files were found, if there are several. */
+  readonly #foundDirs = new Map<string, string>()
 
-  constructor(
-    host: SegmentHost,
-    rootDir: string,
-    handles: HandlePool,
-    pathOf = (name: string): string => segmentPath(rootDir, name),
-  ) {
-    this.pathOf = pathOf
+  constructor(host: SegmentHost, place: StorePlace, handles: HandlePool, pathOf?: (name: string) => string) {
+    this.pathOf = pathOf ?? ((name) => `${this.#dirOf(name)}/${name}`)
     this.#host = host
-    this.#rootDir = rootDir
+    this.#place = place
+    this.#segmentDirs = segmentDirs(place)
+    this.#writableDirs = writableLogDirs(place).map(segmentDirIn)
     this.#handles = handles
   }
 
@@ -49,9 +51,9 @@ export class SegmentFolder {
     if (this.isClosed) throw new MqError('shuttingDown', 'the store is being closed')
   }
 
-  /** Names in either folder. */
+  /** Names in any folder. */
   list(): Set<string> {
-    return segmentNamesIn(this.#host.disk, this.#rootDir)
+    return segmentNamesIn(this.#host.disk, this.#place)
   }
 
   /** 0 if the file is missing. */
@@ -61,7 +63,7 @@ export class SegmentFolder {
 
   makeDirs(): void {
     const { disk } = this.#host
-    const dirs = [...this.#dirs, MANIFEST_FOLDER.pathIn(this.#rootDir)]
+    const dirs = [...this.#writtenDirs, MANIFEST_FOLDER.pathIn(this.#place.rootDir)]
     for (const dir of this.#unsyncedDirs)
       if (disk.statSync(dir) && disk.listSync(dir).length === 0) disk.rmdirSync(dir)
     for (const dir of dirs.filter((each) => !disk.statSync(each))) {
@@ -74,16 +76,19 @@ export class SegmentFolder {
 
   create(logEnd: number, random: Host['random']): { name: string; file: File } {
     const { disk } = this.#host
-    if (this.#unsyncedDirs.size > 0 || this.#dirs.some((dir) => !disk.statSync(dir))) this.makeDirs()
+    if (this.#unsyncedDirs.size > 0 || this.#writtenDirs.some((dir) => !disk.statSync(dir))) this.makeDirs()
     const name = `${offsetName(logEnd)}-${random.bytes(8).toString('hex')}`
     if (this.#pathsOf(name).some((path) => disk.statSync(path))) return this.create(logEnd, random)
-    const file = disk.openSync(this.pathOf(name), 'create')
+    const dir = this.#writableDirs.reduce((best, each) =>
+      disk.space(each).freeBytes > disk.space(best).freeBytes ? each : best,
+    )
+    const file = disk.openSync(`${dir}/${name}`, 'create')
     this.drafts.add(name)
     return { name, file }
   }
 
   async syncNames(): Promise<void> {
-    for (const dir of this.#dirs) await this.#host.disk.syncDir(dir)
+    for (const dir of this.#writtenDirs) await this.#host.disk.syncDir(dir)
   }
 
   /** @returns the number of bytes; 0 if the file is missing */
@@ -112,29 +117,30 @@ export class SegmentFolder {
   /** An open handle hides that its file was deleted or replaced. */
   reopen(name: string): void {
     this.#handles.close(this.pathOf(name))
+    this.#foundDirs.delete(name)
   }
 
   saveDirectory(name: string, sealed: Buffer): Promise<void> {
     this.refuseClosed()
-    return overwrite(this.#host.disk, runsPath(this.#rootDir, name), sealed)
+    return overwrite(this.#host.disk, runsPath(this.#place.rootDir, name), sealed)
   }
 
   /** @throws MqError storeUnreadable if all three copies are damaged */
   directoryOf(entry: ManifestEntry): { directory: Directory; isCopied: boolean } {
     const { name } = entry
-    const copy = unsealJson<Directory>(readWorn(this.#host.disk, runsPath(this.#rootDir, name)))
+    const copy = unsealJson<Directory>(readWorn(this.#host.disk, runsPath(this.#place.rootDir, name)))
     const directory = copy?.name === name ? copy : unsealJson<Directory>(this.#directoryInFile(entry))
     if (directory?.name === name) return { directory, isCopied: directory === copy }
     throw new MqError(
       'storeUnreadable',
-      `${this.#pathsOf(name).join(' and ')} are both damaged or missing. Put one of them back, restore a backup, or start this replica with an empty store`,
+      `${this.pathOf(name)} and ${runsPath(this.#place.rootDir, name)} are both damaged or missing. Put one of them back, restore a backup, or start this replica with an empty store`,
     )
   }
 
   /** @returns whether the copy of the directory had to be written */
   copyDirectory(entry: ManifestEntry): boolean {
     const { disk } = this.#host
-    const path = runsPath(this.#rootDir, entry.name)
+    const path = runsPath(this.#place.rootDir, entry.name)
     const sealed = this.#directoryInFile(entry)
     if (!sealed || readWorn(disk, path)?.subarray(0, sealed.length).equals(sealed)) return false
     if (unsealJson<Directory>(sealed)?.name !== entry.name) return false
@@ -197,11 +203,24 @@ export class SegmentFolder {
     return [both.subarray(0, directoryBytes), both.subarray(directoryBytes)].find(isSealed)
   }
 
+  #dirOf(name: string): string {
+    const dirs = this.#segmentDirs
+    if (dirs.length > 1 && !this.#foundDirs.has(name)) {
+      const found = dirs.find((dir) => this.#host.disk.statSync(`${dir}/${name}`))
+      if (found) this.#foundDirs.set(name, found)
+    }
+    return this.#foundDirs.get(name) ?? (dirs[0] as string)
+  }
+
   #pathsOf(name: string): string[] {
     return this.#dirs.map((dir) => `${dir}/${name}`)
   }
 
   get #dirs(): string[] {
-    return [SEGMENTS_FOLDER.pathIn(this.#rootDir), RUNS_FOLDER.pathIn(this.#rootDir)]
+    return [...this.#segmentDirs, RUNS_FOLDER.pathIn(this.#place.rootDir)]
+  }
+
+  get #writtenDirs(): string[] {
+    return [...this.#writableDirs, RUNS_FOLDER.pathIn(this.#place.rootDir)]
   }
 }

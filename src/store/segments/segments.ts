@@ -4,6 +4,7 @@ import { runToEnd, type Steps } from '../../base/steps.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import { HandlePool } from '../files/handle-pool.ts'
+import type { StorePlace } from '../store-settings.ts'
 import {
   EMPTY_MANIFEST,
   entryOf,
@@ -27,7 +28,7 @@ import { SegmentWriter, type WriterOptions } from './segment-writer.ts'
 
 interface Parts {
   readonly host: Pick<Host, 'clock' | 'disk' | 'fileRepairs' | 'log' | 'random'>
-  readonly rootDir: string
+  readonly place: StorePlace
   readonly handles?: HandlePool
   readonly log?: { readonly minOffset: number; readonly end: number }
   /** End of the log when a topic was last deleted. */
@@ -62,11 +63,11 @@ export class Segments {
   #commitCount = 0
 
   constructor(parts: Parts) {
-    const { deletedEnd, hasReplicas = () => false, host, rootDir } = parts
+    const { deletedEnd, hasReplicas = () => false, host, place } = parts
     this.#parts = parts
     this.#handles = parts.handles ?? new HandlePool(host.disk)
-    this.#folder = new SegmentFolder(host, rootDir, this.#handles)
-    this.#file = new ManifestFile(host.disk, rootDir)
+    this.#folder = new SegmentFolder(host, place, this.#handles)
+    this.#file = new ManifestFile(host.disk, place.rootDir)
     this.#table = new RunTable(({ lastPosition, topic }) => lastPosition < (deletedEnd?.(topic) ?? -1))
     this.#pieces = new SegmentPieces(this.#folder)
     this.damage = new SegmentDamage(host.log, hasReplicas)
@@ -253,7 +254,7 @@ export class Segments {
   /** Writes the copy of a directory again if it is damaged. */
   mendDirectory(segment: Segment): void {
     if (segment.named.length > 0 && this.#folder.copyDirectory(entryOf(segment)))
-      this.#repaired(runsPath(this.#parts.rootDir, segment.name))
+      this.#repaired(runsPath(this.#parts.place.rootDir, segment.name))
   }
 
   #repaired(path: string): void {

@@ -9,7 +9,7 @@ import type { SegmentChange } from '../segments/run-change.ts'
 import { storedKeysOf } from '../segments/segment-keys.ts'
 import type { WriterOptions } from '../segments/segment-writer.ts'
 import { Segments } from '../segments/segments.ts'
-import { TEST_START_MS, testHost } from './test-store.ts'
+import { TEST_START_MS, testHost, testSettings } from './test-store.ts'
 
 /** Returns records of three queues of `T` in log order, with gaps and batches. */
 export function randomRecords(seed: number, count: number): RecordScan[] {
@@ -47,7 +47,7 @@ export function emptyStoreDisk(record = false): FaultyDisk {
     record,
     capacityBytes: 64 * 1024 * 1024,
   })
-  disk.mkdirSync('/store/ternmq')
+  for (const dir of ['/store/ternmq', '/store/commitlog']) disk.mkdirSync(dir)
   for (const dir of ['/', '/store']) disk.syncDirSync(dir)
   return disk
 }
@@ -58,12 +58,12 @@ export class TestSegments {
   readonly segments: Segments
   readonly #clock = new VirtualClock(TEST_START_MS)
 
-  constructor(disk = emptyStoreDisk(), hasReplicas = false) {
+  constructor(disk = emptyStoreDisk(), hasReplicas = false, place = testSettings()) {
     this.disk = disk
     const host = testHost(disk, this.#clock)
     this.segments = new Segments({
       host,
-      rootDir: '/store',
+      place,
       keysOf: storedKeysOf,
       hasReplicas: () => hasReplicas,
     })
@@ -117,6 +117,6 @@ export class TestSegments {
 
   /** Paths of the segments on the disk. */
   files(): string[] {
-    return this.disk.listSync('/store/segments').map((name) => `/store/segments/${name}`)
+    return this.disk.listSync('/store/commitlog/segments').map((name) => `/store/commitlog/segments/${name}`)
   }
 }

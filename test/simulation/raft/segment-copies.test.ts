@@ -38,7 +38,7 @@ for (const shape of ['pair', 'group'] as const) {
       assert((await site.sort(others)) > end)
       site.second.start()
       await untilLacking(site, site.second)
-      assert(site.second.disk.listSync('/store/ternmq/replaced/segments').length > 0)
+      assert(site.second.disk.listSync('/store/ternmq/replaced/commitlog/segments').length > 0)
       await site.expectComplete()
       assert.equal(site.second.disk.statSync('/store/ternmq/replaced'), undefined)
     })
@@ -47,17 +47,17 @@ for (const shape of ['pair', 'group'] as const) {
   describe(`the repair of segments in a ${shape}`, () => {
     it('exchanges damaged blocks, restores missing files, and skips what nobody has', async () => {
       const site = await sorted(shape)
-      site.damage(site.first, 'segments', 'order 0.')
-      site.damage(site.second, 'segments', 'order 4.')
+      site.damage(site.first, 'commitlog/segments', 'order 0.')
+      site.damage(site.second, 'commitlog/segments', 'order 4.')
       await site.expectComplete()
-      for (const folder of ['segments', 'ternmq/segment-manifest']) {
+      for (const folder of ['commitlog/segments', 'ternmq/segment-manifest']) {
         site.first.crash('kill')
         deleteBelow(site.first.disk, `/store/${folder}`)
         await site.expectComplete()
       }
       for (const machine of site.machines) {
         machine.crash('kill')
-        site.damage(machine, 'segments', 'order 0.')
+        site.damage(machine, 'commitlog/segments', 'order 0.')
       }
       await site.expectComplete(site.machines, site.sent.slice(3))
       assert.match((await site.run('doctor')).out, /messages of orders are damaged or missing/)
@@ -85,7 +85,7 @@ it('an incomplete master takes the older messages from its predecessor, also aft
 
   site.first.retire()
   site.second.crash('kill')
-  site.damage(site.second, 'segments', 'order 0.')
+  site.damage(site.second, 'commitlog/segments', 'order 0.')
   await site.until(() => {
     bodiesOn(site.second)
     return /waits for a copy from a slave/.test(site.second.system?.broker?.store.damage.problem ?? '')
@@ -96,8 +96,8 @@ it('an incomplete master takes the older messages from its predecessor, also aft
 
 it('a new member takes each part from a member that has it, across a leader change', async () => {
   const site = await sorted('group')
-  site.damage(site.first, 'segments', 'order 0.')
-  site.damage(site.machines[2] ?? assert.fail(), 'segments', 'order 4.')
+  site.damage(site.first, 'commitlog/segments', 'order 0.')
+  site.damage(site.machines[2] ?? assert.fail(), 'commitlog/segments', 'order 4.')
   site.second.loseDisk()
   await untilLacking(site, site.second)
   site.first.crash('kill')
@@ -121,7 +121,7 @@ it('an old master that has sorted messages of its own keeps them in a rebuild', 
   await site.untilRefusing([site.first], /does not have/)
   assert.equal((await site.changeRole(site.first, 'rebuild --yes')).exitCode, 0)
   await site.expectComplete(site.machines, common)
-  assert(site.first.disk.listSync('/store/ternmq/expired/segments').length > 0)
+  assert(site.first.disk.listSync('/store/ternmq/expired/commitlog/segments').length > 0)
 })
 
 it('the copy of segments survives a crash, and lets the new replica take over', async () => {
@@ -142,7 +142,7 @@ it('the copy of segments survives a crash, and lets the new replica take over', 
 it('a repair works between a log and segments, in both directions', async () => {
   const site = await sorted('pair', (index) => index !== 1)
   site.first.crash('kill')
-  deleteBelow(site.first.disk, '/store/segments')
+  deleteBelow(site.first.disk, '/store/commitlog/segments')
   await site.expectComplete()
   assert.equal(tracesOn(site.first), 1)
   await site.clock.advanceUntilSettled(site.second.restart(), 60_000)
