@@ -2,6 +2,7 @@ import { clusterSchedules } from './cluster/cluster-schedules.ts'
 import { kafkaSchedules } from './kafka/kafka-schedules.ts'
 import { raftSchedules } from './raft/raft-schedules.ts'
 import { replicationSchedules } from './replication/replication-schedules.ts'
+import { retentionSchedules } from './retention/retention-schedules.ts'
 import type { ScheduleKind } from './schedule-kind.ts'
 import { storeSchedules } from './store/store-schedules.ts'
 
@@ -12,6 +13,7 @@ export const scheduleKinds: readonly ScheduleKind[] = [
   clusterSchedules,
   raftSchedules,
   kafkaSchedules,
+  retentionSchedules,
 ]
 
 /** @throws RangeError if there is no kind of this name */

@@ -8,7 +8,7 @@ import { AddOffsetsToTxn, AddPartitionsToTxn } from '../transactions/add-to-tran
 import { TxnOffsetCommit } from '../transactions/commit-offsets.ts'
 import { EndTxn } from '../transactions/end-transaction.ts'
 import { InitProducerId } from '../transactions/init-producer-id.ts'
-import { batchOf } from './test-batches.ts'
+import { batchOf, type TestRecord } from './test-batches.ts'
 import { fetchedBatches } from './test-fetches.ts'
 
 /** Sends a request, and returns the error code that `codeOf` finds in its response. It may repeat it. */
@@ -55,7 +55,7 @@ export class TestProducer {
     return this.ask(AddPartitionsToTxn, { ...this.#fields, topics: [{ name, partitions }] }, firstCodeOf)
   }
 
-  send(name: string, index: number, values: readonly string[]): Promise<number | undefined> {
+  send(name: string, index: number, values: readonly (TestRecord | string)[]): Promise<number | undefined> {
     const { producerEpoch: epoch, producerId, transactionalId } = this
     const key = `${name} ${index}`
     const sequence = this.#sequences.get(key) ?? 0
