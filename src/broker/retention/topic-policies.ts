@@ -157,10 +157,14 @@ export class TopicPolicies {
     return policy
   }
 
-  /** Gives a setting of `ADOPTABLE` its full effect. */
+  /** Gives a setting of `ADOPTABLE` its full effect. It always writes the policy, which syncs the journal. */
   adopt(topic: string, name: string): void {
-    const { adopted, configs, timeSwitches } = this.table.get(topic) ?? DEFAULT_POLICY
-    if (!adopted.includes(name)) this.table.set(topic, policyOf(configs, timeSwitches, [...adopted, name]))
+    const policy = this.table.get(topic) ?? DEFAULT_POLICY
+    const { adopted, configs, timeSwitches } = policy
+    this.table.set(
+      topic,
+      adopted.includes(name) ? policy : policyOf(configs, timeSwitches, [...adopted, name]),
+    )
   }
 
   /**

@@ -105,6 +105,18 @@ describe('the retention of a topic', () => {
     assert.deepEqual(await starts(kept), [10, 10])
   })
 
+  it('lets no deleted record return after a power loss', async () => {
+    const kept = new TestRetention({ ...USUAL, level: 5 })
+    update(kept, '')
+    putMany(kept, queueOf(kept.broker, 'T'), 10, 10)
+    await kept.clock.advance(20_000)
+    for (const offset of [3, 6]) {
+      kept.broker.topicRetention.deleteRecords('T', new Map([[0, offset]]))
+      await kept.clock.advance(10)
+    }
+    assert.deepEqual(await starts(restart(kept, 'lost')), [6, 6])
+  })
+
   it('deletes nothing for a size that the disk has damaged', async () => {
     const kept = new TestRetention(USUAL)
     putMany(kept, kept.topic('T', { 'retention.bytes': '100000', 'retention.ms': '-1' }), 300, 1)

@@ -58,8 +58,9 @@ export class TopicRetention {
 
   /** Deletes the records before these offsets, by queue id. */
   deleteRecords(topic: string, offsets: ReadonlyMap<number, number>): void {
-    this.#parts.policies.adopt(topic, DELETED_RECORDS)
     this.#parts.starts.raise(topic, offsets)
+    // start offsets alone are not synced, and no setting would move these again after a power loss
+    this.#parts.policies.adopt(topic, DELETED_RECORDS)
   }
 
   /** The settings without a time that the attribute gives. A cluster file then has that time once, as it was set. */
