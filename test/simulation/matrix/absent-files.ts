@@ -27,11 +27,6 @@ export const ABSENT: Readonly<Record<string, readonly string[]>> = {
     'restored-settings/',
   ],
   'only a real process writes them': ['ternmq/lock-owner*', 'tls/self-signed.pem', '.gitignore'],
-  'no log file of these replicas is sorted; src/store/segments/segments.test.ts damages them': [
-    'segments/',
-    'ternmq/segment-runs/',
-    'ternmq/segment-manifest/',
-  ],
   'no log of these replicas is from RocketMQ': ['ternmq/foreign-batches'],
   'only RocketMQ writes it': ['config/timercheck'],
   'the log is in its default folder': ['ternmq/log-folders'],

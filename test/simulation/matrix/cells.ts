@@ -34,9 +34,14 @@ export interface Cell {
 export const WITH_LOG = 'with-log'
 
 /** All cells of a role. The seed chooses the damaged bytes, and the ending if the cell exists with both. */
-export function cellsOf(role: Role, images: StoreImages, seed: number): Cell[] {
+export function cellsOf(
+  role: Role,
+  images: StoreImages,
+  seed: number,
+  files: readonly StoreFile[] = declared.all,
+): Cell[] {
   const cells = new Map<string, Cell>()
-  for (const cell of ENDINGS.flatMap((ending) => cellsAfter({ role, images, ending }, seed)))
+  for (const cell of ENDINGS.flatMap((ending) => cellsAfter({ role, images, ending }, seed, files)))
     if (!cells.has(cell.name) || (below(new SeededRandom(cell.name), 2) + seed) % 2 === 0)
       cells.set(cell.name, cell)
   return [...cells.values()]
@@ -48,19 +53,25 @@ export function withLogFaults(cells: readonly Cell[], seed: number): Cell[] {
   return cells.flatMap((cell) => {
     if (!cell.damage || cell.file === LOG_FOLDER) return []
     const name = `${cell.name}:${WITH_LOG}`
-    const choices = ofLog.filter(({ ending, role }) => role === cell.role && ending === cell.ending)
+    const choices = ofLog.filter(
+      ({ ending, images, role }) => images === cell.images && role === cell.role && ending === cell.ending,
+    )
     const logDamage = choices[below(new SeededRandom(`${name} ${seed}`), choices.length)]?.damage
     return logDamage ? [{ ...cell, name, logDamage }] : []
   })
 }
 
-function cellsAfter(base: Pick<Cell, 'role' | 'images' | 'ending'>, seed: number): Cell[] {
+function cellsAfter(
+  base: Pick<Cell, 'role' | 'images' | 'ending'>,
+  seed: number,
+  files: readonly StoreFile[],
+): Cell[] {
   const { ending, images, role } = base
   const own = (disks: readonly FaultyDisk[]): FaultyDisk => disks[ROLES[role].index] as FaultyDisk
   const disks = { disk: own(images[ending]), earlier: images.earlier.map(own) }
   // only a second fault would make a start read a `.bak`
   const paths = pathsIn(disks.disk).filter((path) => !path.endsWith('.bak'))
-  const damaged = declared.all.flatMap((file) =>
+  const damaged = files.flatMap((file) =>
     placesOf(paths.filter((path) => file.covers(path))).flatMap(([place, path]) =>
       FILE_FAULTS.flatMap((fault): Cell[] => {
         const name = `${role}:${place}:${fault}`
@@ -74,7 +85,7 @@ function cellsAfter(base: Pick<Cell, 'role' | 'images' | 'ending'>, seed: number
 
 /** The first, middle and last file of each kind, each file once. Paths of one kind differ only in numbers. */
 function placesOf(paths: readonly string[]): (readonly [place: string, path: string])[] {
-  const kindOf = (path: string): string => path.replace(/\d+/g, 'N')
+  const kindOf = (path: string): string => path.replace(/\d+(-[\da-f]{16}$)?/g, 'N')
   return [...new Set(paths.map(kindOf))].flatMap((kind) => {
     const files = paths
       .filter((path) => kindOf(path) === kind)

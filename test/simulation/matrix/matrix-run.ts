@@ -8,6 +8,7 @@ import { ABSENT, coverageProblems } from './absent-files.ts'
 import { runCell } from './cell-run.ts'
 import { type Cell, cellsOf, ROLES, type Role, WITH_LOG, withLogFaults } from './cells.ts'
 import type { Shape } from './replicas.ts'
+import { SEGMENT_FILES } from './sorted-data.ts'
 import { buildImages, type StoreImages } from './store-images.ts'
 
 /** Number of cells with `--short`. */
@@ -67,12 +68,19 @@ export async function runMatrix(print: (line: string) => void, options: MatrixOp
 }
 
 async function allCells(roles: readonly Role[], seed: number): Promise<Cell[]> {
-  const built: Partial<Record<Shape, StoreImages>> = {}
+  const built: Partial<Record<Shape, Record<'plain' | 'sorted', StoreImages>>> = {}
   const cells: Cell[] = []
   for (const role of roles) {
     const { shape } = ROLES[role]
-    built[shape] ??= await buildImages(shape, silent)
-    cells.push(...cellsOf(role, built[shape], seed))
+    built[shape] ??= {
+      plain: await buildImages(shape, silent),
+      sorted: await buildImages(shape, silent, { isSorted: true }),
+    }
+    const { plain, sorted } = built[shape]
+    cells.push(
+      ...cellsOf(role, plain, seed),
+      ...cellsOf(role, sorted, seed, SEGMENT_FILES).filter(({ file }) => file),
+    )
   }
   return cells
 }

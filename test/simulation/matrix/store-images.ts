@@ -4,6 +4,7 @@ import type { ServerMachine } from '../cluster/server-machine.ts'
 import { KafkaData, type Producers } from './kafka-data.ts'
 import { ADMIN, Replicas, type Shape } from './replicas.ts'
 import { fillRocketmq, ROUNDS, TOPICS } from './rocketmq-data.ts'
+import { sortLog } from './sorted-data.ts'
 import { fillTables, tablesOf } from './table-data.ts'
 
 /** How the processes have ended. A kill leaves changes in journals, and a stop in the files themselves. */
@@ -27,7 +28,11 @@ export interface StoreImages extends Readonly<Record<Ending, readonly FaultyDisk
 }
 
 /** Fills replicas in three rounds, with checkpoints and a leader change between them. */
-export async function buildImages(shape: Shape, log: Logger): Promise<StoreImages> {
+export async function buildImages(
+  shape: Shape,
+  log: Logger,
+  { isSorted = false } = {},
+): Promise<StoreImages> {
   const replicas = new Replicas(shape, { seed: shape, log })
   const { clock, machines } = replicas
   const leader = machines[LEADER] as ServerMachine
@@ -37,7 +42,12 @@ export async function buildImages(shape: Shape, log: Logger): Promise<StoreImage
   const fill = async (round: number): Promise<void> => {
     const client = await replicas.connect(ADMIN)
     if (round === 0) for (const topic of TOPICS) await client.admin.createTopic({ topic, queueCount: 1 })
+    // the open transactions of Kafka hold all later files
+    const sorts = isSorted && round === 0
+    if (sorts) await sortLog(client, replicas, 'JunkBefore')
+    if (sorts) earlier.push(copies())
     await fillRocketmq(client, replicas, round)
+    if (sorts) await sortLog(client, replicas, 'JunkAfter')
     earlier.push(copies())
     await fillTables(client, replicas, round)
     producers.push(await new KafkaData(replicas).fill(round))

@@ -1,6 +1,8 @@
 import type { DiskOp } from '#ternmq/base/host/simulated/disk-faults.ts'
 import type { FaultyDisk } from '#ternmq/base/host/simulated/faulty-disk.ts'
 import { below, fraction } from '#ternmq/base/host/simulated/random-range.ts'
+import { RUNS_FOLDER, SEGMENTS_FOLDER } from '#ternmq/store/segments/segment-files.ts'
+import { LOG_FOLDER } from '../cluster/replica-state.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
 import { STORE } from '../declared-files.ts'
 import { draw } from '../draw.ts'
@@ -11,12 +13,28 @@ import type { RetentionSite } from './retention-site.ts'
 import { isStep, type Job, jobOf } from './segment-jobs.ts'
 
 /** With weights. */
-export const aimedFaults = { kill: 2, powerLoss: 4, blackout: 1, diskError: 1.5, stop: 1, handOver: 2, isolation: 1.5, damage: 3, lostDisk: 1.5 } as const
+export const aimedFaults = {
+  kill: 2,
+  powerLoss: 4,
+  blackout: 1,
+  diskError: 1.5,
+  stop: 1,
+  handOver: 2,
+  isolation: 1.5,
+  damage: 3,
+  lostDisk: 1.5,
+} as const
 
 type Fault = keyof typeof aimedFaults
 
 /** Rare jobs get a fault more often. */
-const CHANCES: Readonly<Record<Job, number>> = { sort: 0.2, compaction: 0.3, rewrite: 0.5, copy: 0.6, migration: 0.7 }
+const CHANCES: Readonly<Record<Job, number>> = {
+  sort: 0.2,
+  compaction: 0.3,
+  rewrite: 0.5,
+  copy: 0.6,
+  migration: 0.7,
+}
 
 /** A few more than a job with one segment has. */
 const STEPS_MAX = 16
@@ -66,7 +84,13 @@ export class AimedFaults {
     this.#watched.add(disk)
     disk.fail((op) => this.isOn && this.#fails(machine, op), draw(random, { EIO: 1, ENOSPC: 1 }))
     // clients and other jobs act between the steps
-    disk.slowDown(isStep, () => new Promise((resolve) => void clock.after(below(random, this.#held.delete(disk) ? HOLD_MS_MAX : 20), resolve)))
+    disk.slowDown(
+      isStep,
+      () =>
+        new Promise(
+          (resolve) => void clock.after(below(random, this.#held.delete(disk) ? HOLD_MS_MAX : 20), resolve),
+        ),
+    )
   }
 
   /** @returns whether the call gets an error */
@@ -83,7 +107,8 @@ export class AimedFaults {
     log.info({ on: machine.address, fault, job: aim.job, call: `${op.kind} ${op.path}` }, 'EVENT')
     for (const what of [fault, `fault in a ${aim.job}`, `${fault} in a ${aim.job}`]) this.#tally.add(what)
     this.#restsUntilMs = clock.monoMs() + REST_MS
-    if (fault === 'kill' || fault === 'powerLoss' || fault === 'blackout') machine.disk.crashAt(op.index, below(random, 3) / 2)
+    if (fault === 'kill' || fault === 'powerLoss' || fault === 'blackout')
+      machine.disk.crashAt(op.index, below(random, 3) / 2)
     else this.#held.add(machine.disk)
     this.#due.push(() => this.#isAllowed(fault) && this.#begin(fault, machine))
     return fault === 'diskError'
@@ -94,7 +119,8 @@ export class AimedFaults {
     const isResting = clock.monoMs() < this.#restsUntilMs && job !== 'copy' && job !== 'migration'
     this.#tally.add(`${job} in a ${this.#site.plan.shape}`)
     this.#aims.delete(machine.disk)
-    if (!isResting && fraction(random) < CHANCES[job]) this.#aims.set(machine.disk, { job, stepsLeft: below(random, STEPS_MAX) })
+    if (!isResting && fraction(random) < CHANCES[job])
+      this.#aims.set(machine.disk, { job, stepsLeft: below(random, STEPS_MAX) })
   }
 
   #isAllowed(fault: Fault): boolean {
@@ -124,19 +150,32 @@ export class AimedFaults {
 
   #isolate(machine: ServerMachine): void {
     const { clock, network, random } = this.#world
-    for (const other of this.#site.machines) if (other !== machine) network.partition(machine.address, other.address)
+    for (const other of this.#site.machines)
+      if (other !== machine) network.partition(machine.address, other.address)
     clock.after(1000 + below(random, 4000), () => network.healAll())
   }
 
   /** A single broker can repair only the copies of directories. The newest log files can have unconfirmed records. */
   #damage(machine: ServerMachine): void {
     const { log, random } = this.#world
-    const folder = this.#site.plan.shape === 'single' ? 'ternmq/segment-runs/' : draw(random, { 'commitlog/segments/': 3, 'commitlog/': 1 })
-    const isOfLog = folder === 'commitlog/'
-    const fault = draw(random, { flipped: 2, zeroed: 2, truncated: isOfLog ? 0 : 1, deleted: isOfLog ? 0 : 1 })
+    const folder =
+      this.#site.plan.shape === 'single'
+        ? RUNS_FOLDER.pattern
+        : draw(random, { [SEGMENTS_FOLDER.pattern]: 3, [LOG_FOLDER]: 1 })
+    const isOfLog = folder === LOG_FOLDER
+    const fault = draw(random, {
+      flipped: 2,
+      zeroed: 2,
+      truncated: isOfLog ? 0 : 1,
+      deleted: isOfLog ? 0 : 1,
+    })
     if (fault === 'truncated' || fault === 'deleted') machine.crash('kill')
     const { disk } = machine
-    const paths = disk.statSync(STORE + folder) ? pathsIn(disk, folder).filter((each) => !each.includes('/', folder.length)).slice(0, isOfLog ? -3 : undefined) : []
+    const paths = disk.statSync(STORE + folder)
+      ? pathsIn(disk, folder)
+          .filter((each) => !each.includes('/', folder.length))
+          .slice(0, isOfLog ? -3 : undefined)
+      : []
     const path = paths[below(random, paths.length)]
     const damage = path === undefined ? undefined : planDamage({ disk, earlier: [] }, { fault, path }, random)
     if (!damage) return

@@ -38,7 +38,13 @@ export class LeaderLink {
   constructor(parts: LinkParts) {
     const { clock, log, net } = parts.host
     this.#parts = parts
-    this.#remoting = new RemotingClient({ clock, log, net, turn: new Turn(clock), dispatcher: new RequestDispatcher(log) })
+    this.#remoting = new RemotingClient({
+      clock,
+      log,
+      net,
+      turn: new Turn(clock),
+      dispatcher: new RequestDispatcher(log),
+    })
   }
 
   /** Of the broker that has responded last. Undefined after a failure. */
@@ -57,7 +63,11 @@ export class LeaderLink {
   }
 
   /** @returns undefined without a response */
-  async kafka<Request, Response>(api: Api<Request, Response>, request: Draft<Request>, version?: number): Promise<Response | undefined> {
+  async kafka<Request, Response>(
+    api: Api<Request, Response>,
+    request: Draft<Request>,
+    version?: number,
+  ): Promise<Response | undefined> {
     await this.#connect()
     const kafka = this.#session?.kafka
     if (!kafka) return undefined
@@ -79,19 +89,27 @@ export class LeaderLink {
   }
 
   /** The same with any broker. */
-  async rocketmqAt({ host, port }: Seat, code: number, fields: Fields = {}, body: Buffer = Buffer.alloc(0)): Promise<RemotingCommand | undefined> {
+  async rocketmqAt(
+    { host, port }: Seat,
+    code: number,
+    fields: Fields = {},
+    body: Buffer = Buffer.alloc(0),
+  ): Promise<RemotingCommand | undefined> {
     const extFields = Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, String(value)]))
     try {
       return await this.#remoting.invoke(`${host}:${port}`, { code, extFields, body }, REQUEST_MS_MAX)
     } catch (error) {
-      if (error instanceof MqError && (error.kind === 'connectionLost' || error.kind === 'timeout')) return undefined
+      if (error instanceof MqError && (error.kind === 'connectionLost' || error.kind === 'timeout'))
+        return undefined
       throw error
     }
   }
 
   /** Never resolves after `close`, which ends all loops. */
   pause(delayMs: number): Promise<void> {
-    return new Promise((resolve) => void this.#parts.host.clock.after(delayMs, () => this.#isClosed || resolve()))
+    return new Promise(
+      (resolve) => void this.#parts.host.clock.after(delayMs, () => this.#isClosed || resolve()),
+    )
   }
 
   drop(): undefined {
@@ -108,9 +126,11 @@ export class LeaderLink {
   async #connect(): Promise<void> {
     const seat = this.#session || this.#isClosed ? undefined : await this.#parts.leader()
     if (!seat) return
-    this.#session = await this.#parts.host.net.connect({ host: seat.host, port: seat.kafkaPort }, REQUEST_MS_MAX).then(
-      (connection) => ({ seat, kafka: new TestKafkaClient(connection) }),
-      () => undefined,
-    )
+    this.#session = await this.#parts.host.net
+      .connect({ host: seat.host, port: seat.kafkaPort }, REQUEST_MS_MAX)
+      .then(
+        (connection) => ({ seat, kafka: new TestKafkaClient(connection) }),
+        () => undefined,
+      )
   }
 }

@@ -34,7 +34,8 @@ export class RetentionLoad {
     this.#isSending = true
     this.#loops = this.#clients.map(async (client) => {
       try {
-        for (; this.#isSending; await client.link.pause(below(this.#parts.random, pauseMsMax))) await client.act()
+        for (; this.#isSending; await client.link.pause(below(this.#parts.random, pauseMsMax)))
+          await client.act()
       } catch (error) {
         this.#failure ??= error
       }
@@ -64,7 +65,8 @@ export class RetentionLoad {
       client.link.drop()
       const readings = await client.read()
       if (typeof readings === 'string') return `I31: ${client.plan.name} is not readable: ${readings}`
-      for (const reading of [readings.kafka, readings.rocketmq]) outstanding ??= client.ledger.outstanding(reading, FILE_BYTES)
+      for (const reading of [readings.kafka, readings.rocketmq])
+        outstanding ??= client.ledger.outstanding(reading, FILE_BYTES)
       this.liveBytes += readings.bytes
     }
     return outstanding

@@ -31,7 +31,12 @@ export class RetentionSchedule {
     const random = new SeededRandom(`retention ${seed}`)
     const clock = this.#clock
     const log = timedLog(notes.log, clock)
-    const world = { clock, log, network: new SimulatedNetwork(clock, random.fork('network')), random: random.fork('machines') }
+    const world = {
+      clock,
+      log,
+      network: new SimulatedNetwork(clock, random.fork('network')),
+      random: random.fork('machines'),
+    }
     const isOld = seed % 4 === 3
     const plan = {
       shape: SHAPES[seed % SHAPES.length] ?? 'single',
@@ -45,7 +50,12 @@ export class RetentionSchedule {
     this.#site = new RetentionSite(world, plan)
     this.#faults = new AimedFaults(world, this.#site, notes.tally)
     const brokerMs = plan.isExpiring ? 0 : Number.POSITIVE_INFINITY
-    this.#load = new RetentionLoad({ ...this.#site.access, random: random.fork('load'), tally: notes.tally, brokerMs })
+    this.#load = new RetentionLoad({
+      ...this.#site.access,
+      random: random.fork('load'),
+      tally: notes.tally,
+      brokerMs,
+    })
   }
 
   /** @throws an error if an invariant is violated */
@@ -70,7 +80,8 @@ export class RetentionSchedule {
   async #operate(rounds: number): Promise<void> {
     for (let round = 0; round < rounds; round++) {
       await this.#advance(1000 + below(this.#random, 3000))
-      for (const machine of this.#site.machines) if (below(this.#random, 2) === 0) void this.#site.cleanLog(machine)
+      for (const machine of this.#site.machines)
+        if (below(this.#random, 2) === 0) void this.#site.cleanLog(machine)
     }
   }
 

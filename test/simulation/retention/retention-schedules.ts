@@ -18,6 +18,9 @@ export const retentionSchedules: ScheduleKind = {
     ...TOPIC_PLANS.flatMap(({ actions }) => Object.keys(actions)),
     'damage in commitlog/segments/',
   ],
-  rare: [...JOBS.flatMap((job) => ['kill', 'powerLoss', 'isolation'].map((fault) => `${fault} in a ${job}`)), 'damage in commitlog/'],
+  rare: [
+    ...JOBS.flatMap((job) => ['kill', 'powerLoss', 'isolation'].map((fault) => `${fault} in a ${job}`)),
+    'damage in commitlog/',
+  ],
   run: (seed, notes) => new RetentionSchedule(seed, notes).run(),
 }

@@ -40,18 +40,27 @@ export class RetentionSite {
     const { capacityBytes, isExpiring, isOld, shape } = plan
     const shared = {
       ...{ ...flags, ...loadSettings, namesrvAddr: `${NAMESRV}:9876`, kafkaListenPort: String(KAFKA_PORT) },
-      ...{ connectionsPerAddressMax: '1000', brokerName: 'kept', ...(isExpiring && { fileReservedTime: '0' }) },
+      ...{
+        connectionsPerAddressMax: '1000',
+        brokerName: 'kept',
+        ...(isExpiring && { fileReservedTime: '0' }),
+      },
     }
     this.plan = plan
     this.namesrv = new ServerMachine(world, NAMESRV, { part: 'namesrv', flags, capacityBytes })
     this.machines = HOSTS.slice(0, SHAPES.indexOf(shape) + 1).map(
-      (host, index) => new ServerMachine(world, host, { part: 'broker', capacityBytes, flags: { ...shared, ...roleOf(shape, index) } }),
+      (host, index) =>
+        new ServerMachine(world, host, {
+          part: 'broker',
+          capacityBytes,
+          flags: { ...shared, ...roleOf(shape, index) },
+        }),
     )
     for (const { disk } of isOld ? this.machines : []) {
-disk.mkdirSync(`${STORE}ternmq`)
-for (const dir of ['/', STORE]) disk.syncDirSync(dir)
-writeStoreFormat(disk, flags.storePathRootDir, { ...FIRST_LEVEL, level: 4 })
-}
+      disk.mkdirSync(`${STORE}ternmq`)
+      for (const dir of ['/', STORE]) disk.syncDirSync(dir)
+      writeStoreFormat(disk, flags.storePathRootDir, { ...FIRST_LEVEL, level: 4 })
+    }
     const { host } = new Machine(world, '127.0.0.2', capacityBytes)
     this.access = { host, leader: async () => this.leading && seatOf(this.leading) }
     this.#operator = new LeaderLink(this.access)
@@ -74,7 +83,8 @@ writeStoreFormat(disk, flags.storePathRootDir, { ...FIRST_LEVEL, level: 4 })
     const status = system.broker?.replication?.status()
     const listed = status?.raft?.members ?? (status ? [status.self, ...status.slaves] : [])
     if (listed.length < this.machines.length) return `${listed.length} replicas are listed`
-    if (status?.raft?.members.some(({ role }) => role !== 'LEADER' && role !== 'FOLLOWER')) return 'not all members vote'
+    if (status?.raft?.members.some(({ role }) => role !== 'LEADER' && role !== 'FOLLOWER'))
+      return 'not all members vote'
     const unsound = listed.find(({ isInSync, problem }) => !isInSync || problem !== '')
     return unsound && `${unsound.address} is not in sync: ${unsound.problem}`
   }
@@ -82,7 +92,9 @@ writeStoreFormat(disk, flags.storePathRootDir, { ...FIRST_LEVEL, level: 4 })
   /** Requests a planned change. Like the other commands, it returns why it has failed. */
   handTo(machine: ServerMachine): Promise<string | undefined> {
     return this.plan.shape === 'group'
-      ? this.#command(this.leading, RequestCode.TERN_TRANSFER_LEADER, { name: `n${this.machines.indexOf(machine)}` })
+      ? this.#command(this.leading, RequestCode.TERN_TRANSFER_LEADER, {
+          name: `n${this.machines.indexOf(machine)}`,
+        })
       : this.#command(machine, RequestCode.TERN_PROMOTE_SLAVE, { isForced: 'true' })
   }
 
@@ -91,7 +103,10 @@ writeStoreFormat(disk, flags.storePathRootDir, { ...FIRST_LEVEL, level: 4 })
   }
 
   upgrade(): Promise<string | undefined> {
-    return this.#command(this.leading, RequestCode.TERN_RAISE_FEATURE_LEVEL, { level: '5', adoptsRetention: 'true' })
+    return this.#command(this.leading, RequestCode.TERN_RAISE_FEATURE_LEVEL, {
+      level: '5',
+      adoptsRetention: 'true',
+    })
   }
 
   /** Gives a replica an empty disk. A former master must not return with the role of its settings. */
@@ -100,7 +115,11 @@ writeStoreFormat(disk, flags.storePathRootDir, { ...FIRST_LEVEL, level: 4 })
     machine.loseDisk()
   }
 
-  async #command(machine: ServerMachine | undefined, code: number, fields: Record<string, string>): Promise<string | undefined> {
+  async #command(
+    machine: ServerMachine | undefined,
+    code: number,
+    fields: Record<string, string>,
+  ): Promise<string | undefined> {
     const response = machine && (await this.#operator.rocketmqAt(seatOf(machine), code, fields))
     return response?.code === ResponseCode.SUCCESS ? undefined : (response?.remark ?? 'there is no response')
   }
@@ -118,5 +137,11 @@ function roleOf(shape: SitePlan['shape'], index: number): Record<string, string>
       ...{ brokerRole: index === 0 ? 'SYNC_MASTER' : 'SLAVE', brokerId: String(index) },
     }
   const dLegerPeers = HOSTS.map((host, each) => `n${each}-${host}:40911`).join(';')
-  return { enableDLegerCommitLog: 'true', dLegerPeers, dLegerSelfId: `n${index}`, haSecret: 'secret', raftAckFrom: 'DISK' }
+  return {
+    enableDLegerCommitLog: 'true',
+    dLegerPeers,
+    dLegerSelfId: `n${index}`,
+    haSecret: 'secret',
+    raftAckFrom: 'DISK',
+  }
 }

@@ -21,9 +21,9 @@ export function jobOf({ kind, path }: DiskOp): Job | undefined {
   const { stack = '' } = new Error()
   Error.stackTraceLimit = limit
   const found = JOBS.find((job) => FRAMES[job].test(stack))
-// this fails the run. The program would take an exception for a fault of the disk
-if (!found) void Promise.reject(new Error(`an unknown job writes a segment: ${stack}`))
-return found
+  // this fails the run. The program would take an exception for a fault of the disk
+  if (!found) void Promise.reject(new Error(`an unknown job writes a segment: ${stack}`))
+  return found
 }
 
 /** Whether a call writes segments, or deletes what they replace. */

@@ -21,7 +21,14 @@ const { NONE } = ErrorCode
 const KEY_COUNT = 24
 const TIMER_MS_MAX = 8000
 
-const SEND = { producerGroup: 'writers', defaultTopic: 'TBW102', defaultTopicQueueNums: 1, queueId: 0, sysFlag: 0, flag: 0 }
+const SEND = {
+  producerGroup: 'writers',
+  defaultTopic: 'TBW102',
+  defaultTopicQueueNums: 1,
+  queueId: 0,
+  sysFlag: 0,
+  flag: 0,
+}
 
 export interface ClientParts extends LinkParts {
   readonly random: Random
@@ -60,8 +67,15 @@ export class TopicClient {
   async create(): Promise<void> {
     const { name } = this.plan
     const configs = configsOf(this.plan, below(this.#parts.random, 3) > 0)
-    const code = await this.link.ask(CreateTopics, { topics: [{ name, partitionCount: 1, configs }] }, ({ topics }) => topics[0]?.errorCode)
-    assert(code === NONE || code === ErrorCode.TOPIC_ALREADY_EXISTS, `the creation of ${name} got the error ${code}`)
+    const code = await this.link.ask(
+      CreateTopics,
+      { topics: [{ name, partitionCount: 1, configs }] },
+      ({ topics }) => topics[0]?.errorCode,
+    )
+    assert(
+      code === NONE || code === ErrorCode.TOPIC_ALREADY_EXISTS,
+      `the creation of ${name} got the error ${code}`,
+    )
   }
 
   /** Reads only after an acknowledgement, because a leader that was replaced can still serve its old state. */
@@ -70,7 +84,10 @@ export class TopicClient {
     const action = draw(random, this.plan.actions as Record<Action, number>)
     const seat = this.link.seat
     const isDone = await this.#actions[action]()
-    host.log.debug({ topic: this.plan.name, action, isDone, start: this.ledger.start, end: this.ledger.end }, 'ACTED')
+    host.log.debug(
+      { topic: this.plan.name, action, isDone, start: this.ledger.start, end: this.ledger.end },
+      'ACTED',
+    )
     if (!isDone) return this.link.drop()
     tally.add(action)
     if (seat !== this.link.seat || below(random, 12) === 0) await this.read()
@@ -87,20 +104,27 @@ export class TopicClient {
 
   #newRecord(mayDelete: boolean): Sent {
     const { host, random } = this.#parts
-    const value = random.bytes(mayDelete && below(random, 4) === 0 ? 0 : 1 + below(random, this.plan.valueBytesMax))
+    const value = random.bytes(
+      mayDelete && below(random, 4) === 0 ? 0 : 1 + below(random, this.plan.valueBytesMax),
+    )
     // some keys are rare, so that their records pass through many compactions
     const key = `key-${below(random, 1 + below(random, KEY_COUNT))}`
     return this.ledger.add({ key, value, sentMs: host.clock.nowMs() })
   }
 
   #newBatch(): Sent[] {
-    return Array.from({ length: 1 + below(this.#parts.random, 5) }, () => this.#newRecord(this.plan.isCompacted === true))
+    return Array.from({ length: 1 + below(this.#parts.random, 5) }, () =>
+      this.#newRecord(this.plan.isCompacted === true),
+    )
   }
 
   async #produce(): Promise<boolean> {
     const records = this.#newBatch()
     const compression = draw(this.#parts.random, { none: 3, gzip: 1 })
-    const response = await this.link.kafka(PRODUCE, produceOf(this.plan.name, [batchOf(records.map(recordOf), { compression })]))
+    const response = await this.link.kafka(
+      PRODUCE,
+      produceOf(this.plan.name, [batchOf(records.map(recordOf), { compression })]),
+    )
     const result = response?.topics[0]?.partitions[0]
     if (result?.errorCode === NONE) this.ledger.acknowledged(records, result.baseOffset)
     return result?.errorCode === NONE
@@ -108,7 +132,11 @@ export class TopicClient {
 
   async #send(delayMs: number): Promise<boolean> {
     const sent = this.#newRecord(false)
-    const properties = Object.entries({ [ID]: sent.id, KEYS: sent.key, ...(delayMs > 0 && { TIMER_DELAY_MS: delayMs }) })
+    const properties = Object.entries({
+      [ID]: sent.id,
+      KEYS: sent.key,
+      ...(delayMs > 0 && { TIMER_DELAY_MS: delayMs }),
+    })
       .map(([name, value]) => `${name}\x01${value}\x02`)
       .join('')
     const fields = { ...SEND, topic: this.plan.name, bornTimestamp: Math.floor(sent.sentMs), properties }
@@ -134,7 +162,11 @@ export class TopicClient {
       for (const sent of records) sent.state = state
     }
     mark('uncommitted')
-    if (!(await this.#as(name, (producer) => producer.add(name, [0]))) || !(await this.#sendBatch(name, records))) return false
+    if (
+      !(await this.#as(name, (producer) => producer.add(name, [0]))) ||
+      !(await this.#sendBatch(name, records))
+    )
+      return false
     await this.link.pause(below(this.#parts.random, 1000))
     const isCommit = below(this.#parts.random, 3) > 0
     const isEnded = await this.#as(name, (producer) => producer.end(isCommit))
@@ -161,7 +193,11 @@ export class TopicClient {
   async #trim(): Promise<boolean> {
     const { ledger, link, plan } = this
     const offset = Math.max(ledger.start, ledger.end - below(this.#parts.random, 10))
-    const code = await link.ask(DeleteRecords, { topics: [{ name: plan.name, partitions: [{ partition: 0, offset }] }] }, firstCodeOf)
+    const code = await link.ask(
+      DeleteRecords,
+      { topics: [{ name: plan.name, partitions: [{ partition: 0, offset }] }] },
+      firstCodeOf,
+    )
     assert.equal(code, NONE, `the deletion of ${plan.name} before ${offset} got the error ${code}`)
     ledger.start = offset
     return true
@@ -172,7 +208,10 @@ export class TopicClient {
     const request = { topics: [{ name: this.plan.name }] }
     for (let code: number | undefined; code !== NONE; await this.create()) {
       code = await this.link.ask(DeleteTopics, request, ({ topics }) => topics[0]?.errorCode)
-      assert(code === NONE || code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `a deletion got the error ${code}`)
+      assert(
+        code === NONE || code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+        `a deletion got the error ${code}`,
+      )
     }
     this.ledger.topicDeleted()
     return true

@@ -51,13 +51,21 @@ export class TopicLedger {
   }
 
   add(record: Pick<Sent, 'key' | 'value' | 'sentMs'>): Sent {
-    const sent: Sent = { ...record, id: `${this.#plan.name}-${this.#sent.size}`, state: 'unknown', offset: undefined }
+    const sent: Sent = {
+      ...record,
+      id: `${this.#plan.name}-${this.#sent.size}`,
+      state: 'unknown',
+      offset: undefined,
+    }
     this.#sent.set(sent.id, sent)
     return sent
   }
 
   acknowledged(records: readonly Sent[], offset: number): void {
-    assert(offset >= this.end, `I2: ${records[0]?.id} got the offset ${offset}, but its queue had reached ${this.end}`)
+    assert(
+      offset >= this.end,
+      `I2: ${records[0]?.id} got the offset ${offset}, but its queue had reached ${this.end}`,
+    )
     for (const [index, sent] of records.entries()) {
       sent.offset = offset + index
       if (sent.state === 'unknown') sent.state = 'stored'
@@ -101,13 +109,18 @@ export class TopicLedger {
   outstanding({ endedMs, records }: Reading, fileBytes: number): string | undefined {
     const { isCompacted, keptBytes, keptMs, name } = this.#plan
     const isExpired = ({ sentMs }: Sent, ms = Number.POSITIVE_INFINITY): boolean => endedMs - sentMs >= ms
-    const due = [...this.#sent.values()].find((sent) => sent.state === 'due' && !isExpired(sent, this.#keptMs))
+    const due = [...this.#sent.values()].find(
+      (sent) => sent.state === 'due' && !isExpired(sent, this.#keptMs),
+    )
     if (due) return `I31: the timer ${due.id} is not delivered`
     const read = records.flatMap(({ id }) => this.#sent.get(id) ?? [])
     if (read.some((sent) => isExpired(sent, keptMs))) return `I33: ${name} has expired records`
-    if (isCompacted && new Set(read.map(({ key }) => key)).size < read.length) return `I33: ${name} is not compacted`
+    if (isCompacted && new Set(read.map(({ key }) => key)).size < read.length)
+      return `I33: ${name} is not compacted`
     const bytes = read.reduce((sum, { value }) => sum + value.length, 0)
-    return keptBytes !== undefined && bytes > keptBytes + fileBytes ? `I33: ${name} has ${bytes} bytes` : undefined
+    return keptBytes !== undefined && bytes > keptBytes + fileBytes
+      ? `I33: ${name} has ${bytes} bytes`
+      : undefined
   }
 
   #kept(reading: Reading): Sent[] {
@@ -126,12 +139,17 @@ export class TopicLedger {
   /** An old tombstone may be missing only together with all values of its key. */
   #lastOfKeys(newestFirst: readonly Sent[], { beganMs, endedMs, records }: Reading): Sent[] {
     const readKeys = new Set(records.map(({ id }) => this.#sent.get(id)?.key))
-    const doubtful = [...this.#sent.values()].filter(({ state, value }) => state === 'unknown' && value.length === 0)
+    const doubtful = [...this.#sent.values()].filter(
+      ({ state, value }) => state === 'unknown' && value.length === 0,
+    )
     return newestFirst.filter((sent) => {
       const { key, sentMs, value } = sent
       if (newestFirst.find((each) => each.key === key) !== sent) return false
-      if (endedMs - sentMs < TOMBSTONE_MS || (readKeys.has(key) && endedMs - beganMs < TOMBSTONE_MS)) return true
-      return value.length > 0 && !doubtful.some((each) => each.key === key && each.sentMs + LATE_MS_MAX > sentMs)
+      if (endedMs - sentMs < TOMBSTONE_MS || (readKeys.has(key) && endedMs - beganMs < TOMBSTONE_MS))
+        return true
+      return (
+        value.length > 0 && !doubtful.some((each) => each.key === key && each.sentMs + LATE_MS_MAX > sentMs)
+      )
     })
   }
 }

@@ -22,20 +22,38 @@ const forever = { keptMs: Number.POSITIVE_INFINITY }
 export const TOPIC_PLANS: readonly TopicPlan[] = [
   { name: 'plain', valueBytesMax: 100, actions: { produce: 1, send: 2 } },
   { name: 'short', keptMs: 4000, valueBytesMax: 3000, actions: { produce: 4, send: 1, timer: 1 } },
-  { name: 'long', keptMs: 30 * DAY_MS, valueBytesMax: 100, actions: { idempotent: 1, transact: 2, timer: 2 } },
+  {
+    name: 'long',
+    keptMs: 30 * DAY_MS,
+    valueBytesMax: 100,
+    actions: { idempotent: 1, transact: 2, timer: 2 },
+  },
   { name: 'sized', ...forever, keptBytes: 30_000, valueBytesMax: 2000, actions: { produce: 4, send: 1 } },
   { name: 'trimmed', ...forever, valueBytesMax: 4000, actions: { idempotent: 5, transact: 2, trim: 1 } },
   { name: 'recreated', ...forever, valueBytesMax: 4000, actions: { produce: 7, send: 1, recreate: 1 } },
-  { name: 'table', ...forever, isCompacted: true, valueBytesMax: 1500, actions: { idempotent: 3, transact: 2, send: 1 } },
+  {
+    name: 'table',
+    ...forever,
+    isCompacted: true,
+    valueBytesMax: 1500,
+    actions: { idempotent: 3, transact: 2, send: 1 },
+  },
 ]
 
 /** The settings of a topic, with Kafka's names. */
-export function configsOf({ isCompacted, keptBytes, keptMs }: TopicPlan, isWhole: boolean): { name: string; value: string }[] {
+export function configsOf(
+  { isCompacted, keptBytes, keptMs }: TopicPlan,
+  isWhole: boolean,
+): { name: string; value: string }[] {
   const configs = {
     ...(!isWhole && { 'ternmq.whole.batches': false }),
     ...(keptMs !== undefined && { 'retention.ms': Number.isFinite(keptMs) ? keptMs : -1 }),
     ...(keptBytes !== undefined && { 'retention.bytes': keptBytes }),
-    ...(isCompacted && { 'cleanup.policy': 'compact', 'max.compaction.lag.ms': 2000, 'delete.retention.ms': TOMBSTONE_MS }),
+    ...(isCompacted && {
+      'cleanup.policy': 'compact',
+      'max.compaction.lag.ms': 2000,
+      'delete.retention.ms': TOMBSTONE_MS,
+    }),
   }
   return Object.entries(configs).map(([name, value]) => ({ name, value: String(value) }))
 }

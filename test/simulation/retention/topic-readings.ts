@@ -60,9 +60,13 @@ async function startOf(link: LeaderLink, topic: string): Promise<number | undefi
 async function fetchAll(link: LeaderLink, topic: string): Promise<Content | string> {
   const records: Read[] = []
   for (let offset = await startOf(link, topic); offset !== undefined; ) {
-    const response = await link.kafka(Fetch, fetchOf(topic, [offset], { isolationLevel: 1, partitionMaxBytes: 40_000 }))
+    const response = await link.kafka(
+      Fetch,
+      fetchOf(topic, [offset], { isolationLevel: 1, partitionMaxBytes: 40_000 }),
+    )
     const partition = response && partitionsOf(response)[0]
-    if (partition?.errorCode !== ErrorCode.NONE) return `the fetch at ${offset} gets the error ${partition?.errorCode}`
+    if (partition?.errorCode !== ErrorCode.NONE)
+      return `the fetch at ${offset} gets the error ${partition?.errorCode}`
     const batches = fetchedBatches(partition)
     const committed = new Set(committedRecords(partition).map((record) => record.offset))
     for (const { headers, offset: at, value } of batches.flatMap((batch) => batch.records))
@@ -76,7 +80,11 @@ async function fetchAll(link: LeaderLink, topic: string): Promise<Content | stri
   return 'its start is unknown'
 }
 
-async function pullAll(link: LeaderLink, topic: string, endMin: number): Promise<(Content & { bytes: number }) | string> {
+async function pullAll(
+  link: LeaderLink,
+  topic: string,
+  endMin: number,
+): Promise<(Content & { bytes: number }) | string> {
   const records: Read[] = []
   let bytes = 0
   for (let offset = 0; ; ) {
