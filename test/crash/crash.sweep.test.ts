@@ -3,6 +3,7 @@ import { describe, it } from 'node:test'
 import { runCrashCycles } from './crash-cycles.ts'
 import { featureTable } from './features/feature-tally.ts'
 import { summaryText } from './ledger.ts'
+import { runRetentionKills } from './retention-kills.ts'
 
 describe('a broker that is killed under load', () => {
   for (const flush of ['async', 'sync'] as const) {
@@ -13,6 +14,10 @@ describe('a broker that is killed under load', () => {
       assert(isClean, summaryText(ledger.summary))
     })
   }
+
+  it('keeps what retention keeps while it sorts and compacts (more cycles: npm run test:crash -- --retention)', async (t) => {
+    t.diagnostic(await runRetentionKills(t, { cycles: 3 }))
+  })
 
   it('keeps the guarantees of all features (more cycles: npm run test:crash -- --features)', async (t) => {
     const { tallies, isClean, findings } = await runCrashCycles({

@@ -9,11 +9,14 @@
 import assert from 'node:assert/strict'
 import { parseArgs } from 'node:util'
 import { runSuite } from '../harness/report.ts'
+import { Ending } from '../harness/test-end.ts'
 import { runCrashCycles } from './crash-cycles.ts'
 import { featureTable } from './features/feature-tally.ts'
 import { type Ledger, summaryText } from './ledger.ts'
+import { runRetentionKills } from './retention-kills.ts'
 
 const help = `npm run test:crash -- [--cycles COUNT] [--flush async|sync|both] [--features] [--seed TEXT]
+npm run test:crash -- --retention   kills a broker while it sorts and compacts; takes --cycles and --seed
 npm run test:crash -- loss          runs the audit of the client during crashes, with TernMQ and with RocketMQ
 npm run test:crash -- replication   kills, suspends and disconnects a master and its slave, which then takes over
 `
@@ -23,6 +26,7 @@ const { values } = parseArgs({
     cycles: { type: 'string', default: '100' },
     flush: { type: 'string', default: 'both' },
     features: { type: 'boolean', default: false },
+    retention: { type: 'boolean', default: false },
     seed: { type: 'string' },
     help: { type: 'boolean', default: false },
   },
@@ -38,8 +42,14 @@ if (!Number.isSafeInteger(cycles) || cycles < 1 || modes.length === 0) {
   process.exit(2)
 }
 await runSuite('crash', async (report) => {
-  for (const flush of modes) await report.check(`${flush} flush`, () => runCycles(flush))
+  if (values.retention) await report.check('retention', runRetention)
+  else for (const flush of modes) await report.check(`${flush} flush`, () => runCycles(flush))
 })
+
+function runRetention(): Promise<string> {
+  const ending = new Ending()
+  return runRetentionKills(ending, { cycles, seed: values.seed }).finally(() => ending.run())
+}
 
 async function runCycles(flush: (typeof modes)[number]): Promise<string> {
   const onCycle = ({ summary }: Ledger): void => {

@@ -30,6 +30,8 @@ export interface GroupOptions {
   /** Whether each member has a disk of its own, which can be full. */
   readonly hasDisks?: boolean
   readonly settings?: Readonly<Record<string, string>>
+  /** Unlike `settings`, they replace those of `Site`. */
+  readonly flags?: Readonly<Record<string, string>>
 }
 
 /** A Raft group whose members are processes. */
@@ -71,7 +73,7 @@ export class Group {
       })
       return { name, machine, site, address: `${machine.host}:${ports.broker}` }
     })
-    await Promise.all(members.map(({ site }) => site.start({ brokerName, namesrvAddr })))
+    await Promise.all(members.map(({ site }) => site.start({ brokerName, namesrvAddr, ...options.flags })))
     const group = new Group(lab, brokerName, members)
     await group.untilWhole()
     return group
@@ -122,6 +124,15 @@ export class Group {
         throw new Error(`${error.message}: ${JSON.stringify(views)}`, { cause: error })
       },
     )
+  }
+
+  /** Requests a hand-over, unless this member leads. @returns whether it does */
+  async handTo(member: Member): Promise<boolean> {
+    await this.untilWhole()
+    if (this.leader === member) return true
+    const request = { code: RequestCode.TERN_TRANSFER_LEADER, extFields: { name: member.name } }
+    await this.#requests.ask(this.leader.address, request, PATIENCE_MS)
+    return false
   }
 
   /** Waits until one of the followers leads. */

@@ -3,12 +3,14 @@ import { rollingRestart, shortPauses, twoGroups } from './default-clients.ts'
 import { registrations } from './registrations.ts'
 import type { Scenario } from './scenario.ts'
 import { underFaults } from './under-faults.ts'
+import { whileSorting } from './while-sorting.ts'
 
 /** All scenarios, in the order in which they run. */
 export const scenarios: readonly Scenario[] = [
   { name: 'checker', about: 'Porcupine rejects wrong histories', run: checkerCases },
   { name: 'nameservers', about: "mqadmin clusterList, also at RocketMQ's NameServer", run: registrations },
   { name: 'faults', about: 'faults of the leader under load, with an audit and Porcupine', run: underFaults },
+  { name: 'sorting', about: 'kills and changes of the leader while segments are written', run: whileSorting },
   { name: 'pauses', about: 'a SIGSTOP of 500 ms starts no election', isLong: true, run: shortPauses },
   { name: 'rolling', about: 'no send fails in a rolling restart', isLong: true, run: rollingRestart },
   { name: 'two-groups', about: 'no send fails while a leader is killed', isLong: true, run: twoGroups },
