@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { LocalRecords } from '../../store/copy/local-records.ts'
 import { CommittedRecords } from '../import/committed-records.ts'
 import { TestReclaim } from '../test-kit/test-reclaim.ts'
 import {
@@ -41,6 +42,22 @@ describe('compaction', () => {
     }
     assert.deepEqual([filesOf(kept), (await kept.read('T')).length], [files, 36])
     await kept.clock.advance(31_000)
+    assert.deepEqual(await kept.read('T'), lastOfKeys(sent))
+  })
+
+  it('waits while another replica copies the queue', async () => {
+    const kept = new TestRetention(USUAL)
+    const queue = kept.topic('T', EAGER)
+    const sent = putMany(kept, queue, 4, 2)
+    await kept.clock.advance(11_000)
+    sent.push(...putMany(kept, queue, 4, 2))
+    const source = new LocalRecords(kept.broker.store, true)
+    const pageAt = (from: number) =>
+      kept.clock.advanceUntilSettled(source.read({ topic: 'T', queueId: 0, from, end: 8 }), 1000)
+    const { next, version } = await pageAt(0)
+    await kept.clock.advance(21_000)
+    assert.equal((await pageAt(next)).version, version)
+    await kept.clock.advance(21_000)
     assert.deepEqual(await kept.read('T'), lastOfKeys(sent))
   })
 

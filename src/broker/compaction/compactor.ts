@@ -99,7 +99,14 @@ export class Compactor {
     const lastMsOf = ({ queue }: Plan): number => this.#attempts.get(queue)?.beganMs ?? -1
     return plans
       .filter((plan) => urgency === 'asked' || !this.#isResting(plan))
+      .filter(({ queue }) => urgency === 'full' || !this.#isBeingCopied(queue))
       .sort((one, other) => lastMsOf(one) - lastMsOf(other))
+  }
+
+  /** Each compaction makes another replica begin its copy of the queue again. */
+  #isBeingCopied(queue: ConsumeQueue): boolean {
+    const { clock, segments } = this.#parts.store
+    return clock.monoMs() < (segments.damage.copiedUntilMs.get(queue) ?? 0)
   }
 
   #isResting({ dirty, dirtyBytes, queue, reason }: Plan): boolean {

@@ -83,6 +83,20 @@ describe('reclaiming', () => {
     assert.equal(await cleanLog(run.test), 1)
   })
 
+  it('leaves a replica behind only on a nearly full disk', async () => {
+    const { run } = await withOrders()
+    run.store.copyRule = {
+      waits: false,
+      stored: (position) => run.store.confirm(position),
+      sortableEnd: (isNearlyFull) => (isNearlyFull ? Number.POSITIVE_INFINITY : 0),
+    }
+    await assert.rejects(sortEarly(run.test), /begins at 0/)
+    for (const usedRatio of [0.8, 0.85]) {
+      run.disk.space = () => ({ totalBytes: 100 * MIB, freeBytes: (1 - usedRatio) * 100 * MIB + KIB })
+      assert.equal((await cleanLog(run.test)) > 0, usedRatio > 0.8)
+    }
+  })
+
   it('frees a deleted topic, and gives none of its records to a successor', async () => {
     const { plain, run } = await withOrders()
     run.topic('gone')

@@ -370,7 +370,7 @@ export class RunningMember {
       // after the present call of the store, and before the next request
       onRefusal: () => void Promise.resolve().then(this.#considerHandOver),
       forcibleEnd: () => this.#view.forcibleEnd,
-      sortableEnd: (isDiskFilling) => this.#view.sortableEnd(isDiskFilling),
+      sortableEnd: (isNearlyFull) => this.#view.sortableEnd(isNearlyFull),
       events: {
         serve: () => this.#serve(),
         changed: () => this.#changed(),

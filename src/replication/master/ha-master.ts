@@ -132,9 +132,9 @@ export class HaMaster implements CopyRule {
     return this.slaves.map(({ ackedEnd }) => ackedEnd)
   }
 
-  sortableEnd(isDiskFilling: boolean): number {
+  sortableEnd(isNearlyFull: boolean): number {
     const end = this.#sortLimit.endFor(this.replicaEnds(), (this.#parts.count?.value ?? 1) - 1)
-    return isDiskFilling ? Number.POSITIVE_INFINITY : end
+    return isNearlyFull ? Number.POSITIVE_INFINITY : end
   }
 
   async whenCommitted(): Promise<boolean> {

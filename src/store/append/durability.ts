@@ -69,7 +69,7 @@ export interface CopyRule {
   /** Returns the offset up to which a full disk may delete messages that have not expired. Default: all. */
   forcibleEnd?(): number
   /** Returns the offset up to which replicas allow the log to be sorted before it expires. Default: all. */
-  sortableEnd?(isDiskFilling: boolean): number
+  sortableEnd?(isNearlyFull: boolean): number
   /**
    * Waits until the tables, as they are at the call, are committed in the group. Default: they are.
    * @returns false if nothing may be destroyed because of them

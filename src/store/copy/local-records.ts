@@ -21,6 +21,7 @@ import {
 const PAGE_BYTES = 512 * 1024
 const PAGE_RECORDS = 4096
 const LIST_QUEUES = 4096
+const NEXT_PAGE_MS_MAX = 30_000
 
 /** Queues that are opened per turn. */
 const SLICE_QUEUES = 32
@@ -71,8 +72,16 @@ export class LocalRecords implements RecordSource {
     for (;;) {
       const version = this.#versionOf(range)
       const part = await (this.#store.damage.lacksSorted ? this.#readKnown(range) : this.#read(range))
-      if (part && version === this.#versionOf(range)) return { ...part, version }
+      if (!part || version !== this.#versionOf(range)) continue
+      if (part.next < range.end) this.#expectMore(range)
+      return { ...part, version }
     }
+  }
+
+  #expectMore({ queueId, topic }: QueueRange): void {
+    const { clock, queues, segments } = this.#store
+    const queue = topic === TRACE_QUEUE.topic ? undefined : queues.existing(topic, queueId)
+    if (queue) segments.damage.copiedUntilMs.set(queue, clock.monoMs() + NEXT_PAGE_MS_MAX)
   }
 
   get #store(): MessageStore {

@@ -89,12 +89,12 @@ export class Reclaimer {
    * That of the fuller disk: segments are in the store's folder, and the log may be elsewhere.
    * @throws the disk's error
    */
-  pressure(): Pressure {
+  pressure(limits = this.#parts.store.settings.retention): Pressure {
     const { disk } = this.#parts.host
     const { settings } = this.#parts.store
     const [own, log] = [disk.space(settings.rootDir), logSpaceOf(disk, settings)]
     const space = usedRatioOf(own) > usedRatioOf(log) ? own : log
-    return pressureOf(space, settings.commitLogFileBytes, settings.retention)
+    return pressureOf(space, settings.commitLogFileBytes, limits)
   }
 
   /**
@@ -243,7 +243,10 @@ export class Reclaimer {
     const { checkpointer, store } = this.#parts
     const { log } = store
     const end = log.minOffset + log.files.fileBytes
-    const isCopied = (): boolean => end <= (store.copyRule?.sortableEnd?.(isFilling) ?? end)
+    // a replica that is left behind copies the whole store, so diskMaxUsedSpaceRatio is no reason for that
+    const isNearlyFull =
+      isFilling && this.pressure({ ...store.settings.retention, maxUsedRatio: 1 }) !== 'none'
+    const isCopied = (): boolean => end <= (store.copyRule?.sortableEnd?.(isNearlyFull) ?? end)
     if (end > store.confirmedEnd || !isCopied() || end > (await basis.keeper.heldFrom(isFilling)))
       return 'held'
     if (end > checkpointer.neededFrom) await checkpointer.hurry()

@@ -1,4 +1,5 @@
 import type { Logger } from '../../base/host.ts'
+import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import { RangeSet } from '../files/range-set.ts'
 import type { QueueRange, Run, Segment } from './run.ts'
 
@@ -12,6 +13,8 @@ type State = 'waiting' | 'lost'
 export class SegmentDamage {
   /** Called when a range begins to wait. */
   onWaiting: () => void = () => undefined
+  /** Monotonic time until which another replica may ask for the next page of a `ConsumeQueue`. */
+  readonly copiedUntilMs = new WeakMap<TopicQueue, number>()
   readonly #logger: Logger
   readonly #hasReplicas: () => boolean
   /** By the index of the run. */
