@@ -7,7 +7,7 @@ import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { LOG_FOLDER } from '#ternmq/store/files/store-layout.ts'
-import { SEGMENTS_FOLDER } from '#ternmq/store/segments/segment-files.ts'
+import { segmentDirIn } from '#ternmq/store/segments/segment-files.ts'
 import { silentLog } from '#ternmq/store/test-kit/test-store.ts'
 import { BrokerProcess } from '../harness/broker-process.ts'
 import type { TestEnd } from '../harness/test-end.ts'
@@ -69,7 +69,7 @@ export class RetentionKills {
 
   /** Begins a fault as soon as this store has created, written or deleted segment files a few times. */
   async whileWriting(dir: string, fault: () => Promise<unknown>): Promise<void> {
-    const folder = SEGMENTS_FOLDER.pathIn(dir)
+    const folder = segmentDirIn(LOG_FOLDER.pathIn(dir))
     const readings = this.#tally.of('reading')
     await this.#until(() =>
       this.#tally.of('reading') > readings + 3 ? undefined : 'clients make no progress',
@@ -115,7 +115,7 @@ export class RetentionKills {
 
 /** The size of all log files and segments. */
 function recordBytesIn(dir: string): number {
-  return [LOG_FOLDER.pathIn(dir), SEGMENTS_FOLDER.pathIn(dir)]
+  return [LOG_FOLDER.pathIn(dir), segmentDirIn(LOG_FOLDER.pathIn(dir))]
     .flatMap((folder) =>
       readdirSync(folder).map((name) => statSync(join(folder, name), { throwIfNoEntry: false })),
     )

@@ -126,15 +126,6 @@ export class Group {
     )
   }
 
-  /** Requests a hand-over, unless this member leads. @returns whether it does */
-  async handTo(member: Member): Promise<boolean> {
-    await this.untilWhole()
-    if (this.leader === member) return true
-    const request = { code: RequestCode.TERN_TRANSFER_LEADER, extFields: { name: member.name } }
-    await this.#requests.ask(this.leader.address, request, PATIENCE_MS)
-    return false
-  }
-
   /** Waits until one of the followers leads. */
   async untilReplaced(): Promise<void> {
     const leads = async (member: Member) => (await this.statusAt(member))?.leader === member.name

@@ -11,6 +11,7 @@ import { unlistedFile } from './entry-groups.ts'
 import { KafkaData } from './kafka-data.ts'
 import { Replicas } from './replicas.ts'
 import { ROUNDS, RocketmqCheck } from './rocketmq-data.ts'
+import { SEGMENT_FILES } from './sorted-data.ts'
 import { LEADER } from './store-images.ts'
 import { tablesOf, userOf } from './table-data.ts'
 
@@ -106,7 +107,7 @@ function checkKept(cell: Cell, machine: ServerMachine): void {
   const lost = kept.find((line) => !tables.has(line) && !CHANGING.test(line))
   assert(lost === undefined, `a table has lost ${lost}`)
   const before = images[ending][0] ?? assert.fail()
-  for (const path of pathsIn(before, LOG_FOLDER)) {
+  for (const path of pathsIn(before, LOG_FOLDER).filter((each) => !SEGMENT_FILES.test(each))) {
     const old = contentOf(before, path) ?? assert.fail()
     const end = usedBytesOf(old)
     assert(

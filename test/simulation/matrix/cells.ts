@@ -34,14 +34,9 @@ export interface Cell {
 export const WITH_LOG = 'with-log'
 
 /** All cells of a role. The seed chooses the damaged bytes, and the ending if the cell exists with both. */
-export function cellsOf(
-  role: Role,
-  images: StoreImages,
-  seed: number,
-  files: readonly StoreFile[] = declared.all,
-): Cell[] {
+export function cellsOf(role: Role, images: StoreImages, seed: number, wanted = /./): Cell[] {
   const cells = new Map<string, Cell>()
-  for (const cell of ENDINGS.flatMap((ending) => cellsAfter({ role, images, ending }, seed, files)))
+  for (const cell of ENDINGS.flatMap((ending) => cellsAfter({ role, images, ending }, seed, wanted)))
     if (!cells.has(cell.name) || (below(new SeededRandom(cell.name), 2) + seed) % 2 === 0)
       cells.set(cell.name, cell)
   return [...cells.values()]
@@ -61,17 +56,13 @@ export function withLogFaults(cells: readonly Cell[], seed: number): Cell[] {
   })
 }
 
-function cellsAfter(
-  base: Pick<Cell, 'role' | 'images' | 'ending'>,
-  seed: number,
-  files: readonly StoreFile[],
-): Cell[] {
+function cellsAfter(base: Pick<Cell, 'role' | 'images' | 'ending'>, seed: number, wanted: RegExp): Cell[] {
   const { ending, images, role } = base
   const own = (disks: readonly FaultyDisk[]): FaultyDisk => disks[ROLES[role].index] as FaultyDisk
   const disks = { disk: own(images[ending]), earlier: images.earlier.map(own) }
   // only a second fault would make a start read a `.bak`
-  const paths = pathsIn(disks.disk).filter((path) => !path.endsWith('.bak'))
-  const damaged = files.flatMap((file) =>
+  const paths = pathsIn(disks.disk).filter((path) => wanted.test(path) && !path.endsWith('.bak'))
+  const damaged = declared.all.flatMap((file) =>
     placesOf(paths.filter((path) => file.covers(path))).flatMap(([place, path]) =>
       FILE_FAULTS.flatMap((fault): Cell[] => {
         const name = `${role}:${place}:${fault}`

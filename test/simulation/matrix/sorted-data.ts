@@ -1,11 +1,10 @@
 import assert from 'node:assert/strict'
 import type { Client } from '#ternmq/client/index.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
-import { MANIFEST_FOLDER, RUNS_FOLDER, SEGMENTS_FOLDER } from '#ternmq/store/segments/segment-files.ts'
 import type { Replicas } from './replicas.ts'
 
 /** Their cells have images of their own, in which the first round of RocketMQ's messages is sorted. */
-export const SEGMENT_FILES = [SEGMENTS_FOLDER, RUNS_FOLDER, MANIFEST_FOLDER]
+export const SEGMENT_FILES = /\/segment(s|-runs|-manifest)\//
 
 /** Completes the log file with a topic that is then deleted, and lets all replicas sort what they had before. */
 export async function sortLog(client: Client, replicas: Replicas, topic: string): Promise<void> {

@@ -1,7 +1,7 @@
 import type { DiskOp } from '#ternmq/base/host/simulated/disk-faults.ts'
 import type { FaultyDisk } from '#ternmq/base/host/simulated/faulty-disk.ts'
 import { below, fraction } from '#ternmq/base/host/simulated/random-range.ts'
-import { RUNS_FOLDER, SEGMENTS_FOLDER } from '#ternmq/store/segments/segment-files.ts'
+import { RUNS_FOLDER } from '#ternmq/store/segments/segment-files.ts'
 import { LOG_FOLDER } from '../cluster/replica-state.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
 import { STORE } from '../declared-files.ts'
@@ -161,7 +161,7 @@ export class AimedFaults {
     const folder =
       this.#site.plan.shape === 'single'
         ? RUNS_FOLDER.pattern
-        : draw(random, { [SEGMENTS_FOLDER.pattern]: 3, [LOG_FOLDER]: 1 })
+        : draw(random, { 'commitlog/segments/': 3, [LOG_FOLDER]: 1 })
     const isOfLog = folder === LOG_FOLDER
     const fault = draw(random, {
       flipped: 2,
