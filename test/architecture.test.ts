@@ -145,7 +145,7 @@ const belowViews = [
   {
     names: /\blocalStart\b/,
     allowed: [
-      /^src\/(store|broker\/(view|retention|producers))\//,
+      /^src\/(store|broker\/(view|retention|carrying|compaction|producers))\//,
       // internal queues, which never leave the local log
       /^src\/broker\/(delay|timer|transaction)\//,
       /\/(revive-log|state-log|pending-delays|parked-count)\.ts$/,

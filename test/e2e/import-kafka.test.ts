@@ -171,34 +171,35 @@ describe('the import of Kafka topics (TERN_GET_COMMITTED_RANGES, TERN_READ_COMMI
     assert.deepEqual(target.side.offsets('billing'), [3])
   })
 
-  it('copies the retained records of a compacted topic, with its settings', async (t) => {
-    const [source, target] = [await KafkaSide.start(t, EXPIRING), await KafkaSide.start(t)]
-    asOlderSettings(source.side.system.broker ?? assert.fail())
-    await source.create({ 'cleanup.policy': 'compact' })
-    const headers = [
-      ['b', 'text'],
-      ['a', Buffer.of(255)],
-      ['c', null],
-    ] as const
-    await source.produce([
-      { key: 'a', value: 'replaced' },
-      { key: Buffer.of(0, 255), value: '', headers, timeDelta: 5 },
-      { key: 'b', value: 'replaced' },
-      { key: 'a', value: 'last', timeDelta: 7 },
-      { key: 'b', value: null },
-    ])
-    await source.commit(2)
-    await source.expire()
-    await source.produce([{ key: 'c', value: 'new' }])
-    for (const messages of [4, 0]) {
-      const result = await target.side.import(source.side, ['--topics', 'orders'])
-      assert.deepEqual([result.state, result.messages, result.notTaken], ['complete', messages, []])
-    }
-    assert.deepEqual(await target.values(), ['', 'last', 'null', 'new'])
-    assert.deepEqual(await target.records(), await source.records())
-    assert.deepEqual(target.settings, { 'cleanup.policy': 'compact' })
-    assert.deepEqual(target.side.offsets('billing'), [1])
-  })
+  for (const level of [4, 5])
+    it(`copies the retained records of a compacted topic at level ${level}, with its settings`, async (t) => {
+      const [source, target] = [await KafkaSide.start(t, EXPIRING), await KafkaSide.start(t)]
+      if (level === 4) asOlderSettings(source.side.system.broker ?? assert.fail())
+      await source.create({ 'cleanup.policy': 'compact' })
+      const headers = [
+        ['b', 'text'],
+        ['a', Buffer.of(255)],
+        ['c', null],
+      ] as const
+      await source.produce([
+        { key: 'a', value: 'replaced' },
+        { key: Buffer.of(0, 255), value: '', headers, timeDelta: 5 },
+        { key: 'b', value: 'replaced' },
+        { key: 'a', value: 'last', timeDelta: 7 },
+        { key: 'b', value: null },
+      ])
+      await source.commit(2)
+      await source.expire()
+      await source.produce([{ key: 'c', value: 'new' }])
+      for (const messages of [4, 0]) {
+        const result = await target.side.import(source.side, ['--topics', 'orders'])
+        assert.deepEqual([result.state, result.messages, result.notTaken], ['complete', messages, []])
+      }
+      assert.deepEqual(await target.values(), ['', 'last', 'null', 'new'])
+      assert.deepEqual(await target.records(), await source.records())
+      assert.deepEqual(target.settings, { 'cleanup.policy': 'compact' })
+      assert.deepEqual(target.side.offsets('billing'), [1])
+    })
 
   it('deletes what an older source hides from Kafka consumers, unless a group has not read it', async (t) => {
     const [source, target] = [await KafkaSide.start(t), await KafkaSide.start(t)]

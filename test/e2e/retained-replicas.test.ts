@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
-import { describe, it } from 'node:test'
+import { describe, it, type TestContext } from 'node:test'
+import { RELEASE, type Release } from '#ternmq/base/release.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
 import {
   lastOfKeys,
@@ -22,6 +23,16 @@ import { TestSystem } from '../harness/test-system.ts'
 const FILE_BYTES = 65_536
 const WAIT_MS_MAX = 30_000
 const EXPIRING = { mappedFileSizeCommitLog: String(FILE_BYTES), fileReservedTime: '0' }
+
+/** The last release that carries records, and the one that sorts them. */
+const RELEASES: readonly Release[] = [{ ...RELEASE, version: '0.5.0', level: 4 }, RELEASE]
+
+async function startedGroup(t: TestContext, release: Release): Promise<RaftGroup> {
+  const group = await RaftGroup.create(t, 3, EXPIRING)
+  for (const member of group.members) member.release = release
+  await group.startAll()
+  return group
+}
 
 function brokerOf({ system }: { readonly system: System | undefined }): Broker {
   return system?.broker ?? assert.fail('the broker does not run')
@@ -47,7 +58,7 @@ async function expire(broker: Broker, end: number): Promise<void> {
   await until(
     async () => {
       await broker.store.deleteExpired()
-      return queueOf(broker, 'state').localStart === end
+      return queueOf(broker, 'state').logStart === end
     },
     { withinMs: WAIT_MS_MAX },
   )
@@ -57,122 +68,132 @@ function read(broker: Broker): Promise<TestRecord[]> {
   return readRecords(broker, queueOf(broker, 'state'))
 }
 
-describe('retained records', () => {
-  it('are at each member of a Raft group, also at one that begins empty, and after changes of leader [sweep]', async (t) => {
-    const group = await RaftGroup.start(t, 3, EXPIRING)
-    createTopics(brokerOf(await group.settled()))
-    const sent: TestRecord[] = []
-    for (const keys of [50, 20]) {
-      sent.push(...send(brokerOf(await group.settled()), 100, keys))
-      await group.settled()
-      // a stop writes the checkpoint without which no file is deleted
-      for (const member of group.members) {
-        await member.stop()
+for (const release of RELEASES)
+  describe(`retained records, at level ${release.level}`, () => {
+    it('are at each member of a Raft group, also at one that begins empty, and after changes of leader [sweep]', async (t) => {
+      const group = await startedGroup(t, release)
+      createTopics(brokerOf(await group.settled()))
+      const sent: TestRecord[] = []
+      for (const keys of [50, 20]) {
+        sent.push(...send(brokerOf(await group.settled()), 100, keys))
+        await group.settled()
+        // a stop writes the checkpoint without which no file is deleted
+        for (const member of group.members) {
+          await member.stop()
+          await group.startAll()
+        }
+        const leader = await group.settled()
+        if (release !== RELEASE) assert.equal(await brokerOf(group.follower).store.deleteExpired(), 0)
+        for (const member of [leader, ...group.followers]) {
+          await expire(brokerOf(member), sent.length)
+          assert.deepEqual(await read(brokerOf(member)), lastOfKeys(sent), member.name)
+        }
+        assert.deepEqual(await read(brokerOf(await group.crashLeader())), lastOfKeys(sent))
         await group.startAll()
       }
-      const leader = await group.settled()
-      assert.equal(await brokerOf(group.follower).store.deleteExpired(), 0)
-      for (const member of [leader, ...group.followers]) {
-        await expire(brokerOf(member), sent.length)
-        assert.deepEqual(await read(brokerOf(member)), lastOfKeys(sent), member.name)
-      }
-      assert.deepEqual(await read(brokerOf(await group.crashLeader())), lastOfKeys(sent))
+      const index = group.members.indexOf(group.follower)
+      await group.member(index).stop()
+      const empty = await group.prepare(index)
       await group.startAll()
-    }
-    const index = group.members.indexOf(group.follower)
-    await group.member(index).stop()
-    const empty = await group.prepare(index)
-    await group.startAll()
-    await group.transfer(empty)
-    await group.settled()
-    assert.deepEqual(await read(brokerOf(empty)), lastOfKeys(sent))
-    assert.equal(send(brokerOf(empty), 1, 1)[0]?.offset, sent.length)
+      await until(() => !brokerOf(empty).store.damage.lacksSorted, { withinMs: WAIT_MS_MAX })
+      await group.transfer(empty)
+      await group.settled()
+      assert.deepEqual(await read(brokerOf(empty)), lastOfKeys(sent))
+      assert.equal(send(brokerOf(empty), 1, 1)[0]?.offset, sent.length)
+    })
+
+    it('are at a slave, and at a new one that becomes the master without ever having seen their queue', async (t) => {
+      const test = await TestSystem.start(t)
+      const [master, slave, late] = (await groupOf(t, test, 3)) as [GroupBroker, GroupBroker, GroupBroker]
+      for (const each of [master, slave, late]) each.release = release
+      const hasAll = (copy: GroupBroker): Promise<void> =>
+        until(
+          () =>
+            !brokerOf(copy).store.damage.lacksSorted &&
+            brokerOf(copy).store.confirmedEnd === brokerOf(master).store.log.end,
+          {
+            withinMs: WAIT_MS_MAX,
+          },
+        )
+      for (const each of [master, slave]) await each.start(EXPIRING)
+      createTopics(brokerOf(master))
+      const sent = send(brokerOf(master), 100, 30)
+      await hasAll(slave)
+      for (const each of [slave, master]) await each.stop()
+      for (const each of [master, slave]) await each.start(EXPIRING)
+      // as on a full disk, which does not wait for the master
+      if (release !== RELEASE) assert.equal(await brokerOf(slave).store.waitingFrom(2 * FILE_BYTES, true), 0)
+      await expire(brokerOf(master), sent.length)
+      await expire(brokerOf(slave), sent.length)
+      assert.deepEqual(await read(brokerOf(slave)), lastOfKeys(sent))
+      await late.start(EXPIRING)
+      await hasAll(late)
+      for (const each of [slave, master]) await each.stop()
+      const { error, out } = await new TestCli(test).run('broker', 'promote', late.address)
+      assert.match(out, /is the master now/, error)
+      assert.deepEqual(await read(brokerOf(late)), lastOfKeys(sent))
+      assert.equal(send(brokerOf(late), 1, 1)[0]?.offset, sent.length)
+    })
   })
 
-  it('are at a slave, and at a new one that becomes the master without ever having seen their queue', async (t) => {
-    const test = await TestSystem.start(t)
-    const [master, slave, late] = (await groupOf(t, test, 3)) as [GroupBroker, GroupBroker, GroupBroker]
-    const hasAll = (copy: GroupBroker): Promise<void> =>
-      until(() => brokerOf(copy).store.confirmedEnd === brokerOf(master).store.log.end, {
+for (const release of RELEASES)
+  describe(`a copy that has lost the folder of its queues, at level ${release.level}`, () => {
+    async function checkContinues(broker: Broker, sent: readonly TestRecord[]): Promise<TestRecord[]> {
+      assert.deepEqual(await read(broker), lastOfKeys(sent))
+      const added = send(broker, 1, 1)
+      assert.equal(added[0]?.offset, sent.length)
+      return added
+    }
+
+    for (const stop of ['stop', 'crash'] as const)
+      it(`has the retained records when it leads its Raft group after a ${stop} [sweep]`, async (t) => {
+        const group = await startedGroup(t, release)
+        createTopics(brokerOf(await group.settled()))
+        const sent = send(brokerOf(await group.settled()), 100, 30)
+        await group.settled()
+        for (const member of group.members) {
+          await member.stop()
+          await group.startAll()
+        }
+        for (const member of [await group.settled(), ...group.followers])
+          await expire(brokerOf(member), sent.length)
+        const { follower } = group
+        await follower[stop]()
+        deleteBelow(follower.disk, '/store/consumequeue')
+        await group.startAll()
+        await group.transfer(follower)
+        await group.settled()
+        const added = await checkContinues(brokerOf(follower), sent)
+        await group.settled()
+        for (const member of group.followers) {
+          await until(() => queueOf(brokerOf(member), 'state').maxOffset === sent.length + 1, {
+            withinMs: WAIT_MS_MAX,
+          })
+          assert.deepEqual(await read(brokerOf(member)), [...lastOfKeys(sent), ...added])
+        }
+      })
+
+    it('has them as a slave that becomes the master while the old one is down', async (t) => {
+      const test = await TestSystem.start(t)
+      const [master, slave] = (await groupOf(t, test, 2)) as [GroupBroker, GroupBroker]
+      for (const each of [master, slave]) each.release = release
+      for (const each of [master, slave]) await each.start(EXPIRING)
+      createTopics(brokerOf(master))
+      const sent = send(brokerOf(master), 100, 30)
+      await until(() => brokerOf(slave).store.confirmedEnd === brokerOf(master).store.log.end, {
         withinMs: WAIT_MS_MAX,
       })
-    for (const each of [master, slave]) await each.start(EXPIRING)
-    createTopics(brokerOf(master))
-    const sent = send(brokerOf(master), 100, 30)
-    await hasAll(slave)
-    for (const each of [slave, master]) await each.stop()
-    for (const each of [master, slave]) await each.start(EXPIRING)
-    // as on a full disk, which does not wait for the master
-    assert.equal(await brokerOf(slave).store.waitingFrom(2 * FILE_BYTES, true), 0)
-    await expire(brokerOf(master), sent.length)
-    await expire(brokerOf(slave), sent.length)
-    assert.deepEqual(await read(brokerOf(slave)), lastOfKeys(sent))
-    await late.start(EXPIRING)
-    await hasAll(late)
-    for (const each of [slave, master]) await each.stop()
-    const { error, out } = await new TestCli(test).run('broker', 'promote', late.address)
-    assert.match(out, /is the master now/, error)
-    assert.deepEqual(await read(brokerOf(late)), lastOfKeys(sent))
-    assert.equal(send(brokerOf(late), 1, 1)[0]?.offset, sent.length)
-  })
-})
-
-describe('a copy that has lost the folder of its queues', () => {
-  async function checkContinues(broker: Broker, sent: readonly TestRecord[]): Promise<TestRecord[]> {
-    assert.deepEqual(await read(broker), lastOfKeys(sent))
-    const added = send(broker, 1, 1)
-    assert.equal(added[0]?.offset, sent.length)
-    return added
-  }
-
-  for (const stop of ['stop', 'crash'] as const)
-    it(`has the retained records when it leads its Raft group after a ${stop} [sweep]`, async (t) => {
-      const group = await RaftGroup.start(t, 3, EXPIRING)
-      createTopics(brokerOf(await group.settled()))
-      const sent = send(brokerOf(await group.settled()), 100, 30)
-      await group.settled()
-      for (const member of group.members) {
-        await member.stop()
-        await group.startAll()
-      }
-      for (const member of [await group.settled(), ...group.followers])
-        await expire(brokerOf(member), sent.length)
-      const { follower } = group
-      await follower[stop]()
-      deleteBelow(follower.disk, '/store/consumequeue')
-      await group.startAll()
-      await group.transfer(follower)
-      await group.settled()
-      const added = await checkContinues(brokerOf(follower), sent)
-      await group.settled()
-      for (const member of group.followers) {
-        await until(() => queueOf(brokerOf(member), 'state').maxOffset === sent.length + 1, {
-          withinMs: WAIT_MS_MAX,
-        })
-        assert.deepEqual(await read(brokerOf(member)), [...lastOfKeys(sent), ...added])
-      }
+      for (const each of [slave, master]) await each.stop()
+      for (const each of [master, slave]) await each.start(EXPIRING)
+      for (const each of [master, slave]) await expire(brokerOf(each), sent.length)
+      for (const each of [slave, master]) await each.stop()
+      deleteBelow(slave.disk, '/store/consumequeue')
+      await slave.start(EXPIRING)
+      const { error, out } = await new TestCli(test).run('broker', 'promote', slave.address, '--force')
+      assert.match(out, /is the master now/, error)
+      await checkContinues(brokerOf(slave), sent)
     })
-
-  it('has them as a slave that becomes the master while the old one is down', async (t) => {
-    const test = await TestSystem.start(t)
-    const [master, slave] = (await groupOf(t, test, 2)) as [GroupBroker, GroupBroker]
-    for (const each of [master, slave]) await each.start(EXPIRING)
-    createTopics(brokerOf(master))
-    const sent = send(brokerOf(master), 100, 30)
-    await until(() => brokerOf(slave).store.confirmedEnd === brokerOf(master).store.log.end, {
-      withinMs: WAIT_MS_MAX,
-    })
-    for (const each of [slave, master]) await each.stop()
-    for (const each of [master, slave]) await each.start(EXPIRING)
-    for (const each of [master, slave]) await expire(brokerOf(each), sent.length)
-    for (const each of [slave, master]) await each.stop()
-    deleteBelow(slave.disk, '/store/consumequeue')
-    await slave.start(EXPIRING)
-    const { error, out } = await new TestCli(test).run('broker', 'promote', slave.address, '--force')
-    assert.match(out, /is the master now/, error)
-    await checkContinues(brokerOf(slave), sent)
   })
-})
 
 describe('a queue whose messages have all expired', () => {
   it('continues at its offset at a new slave that becomes the master', async (t) => {
@@ -221,9 +242,14 @@ describe('a Kafka transaction whose records have expired', () => {
     await master.start(EXPIRING)
     await expire(brokerOf(master), 6)
     await late.start(EXPIRING)
-    await until(() => brokerOf(late).store.confirmedEnd === brokerOf(master).store.log.end, {
-      withinMs: WAIT_MS_MAX,
-    })
+    await until(
+      () =>
+        !brokerOf(late).store.damage.lacksSorted &&
+        brokerOf(late).store.confirmedEnd === brokerOf(master).store.log.end,
+      {
+        withinMs: WAIT_MS_MAX,
+      },
+    )
     await until(() => brokerOf(late).feature(kafkaState).producerTransactions.all.has('tx'), {
       withinMs: WAIT_MS_MAX,
     })
