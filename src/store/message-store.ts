@@ -59,6 +59,7 @@ import { LogGuard } from './recovery/log-guard.ts'
 import { MissingEntries } from './recovery/missing-entries.ts'
 import type { RecoveryReport } from './recovery/recovery.ts'
 import { POSITIONS_FILE, summedPositions } from './recovery/recovery-positions.ts'
+import { salvagingSegments } from './recovery/segment-salvage.ts'
 import { SETTLED_DAMAGE_FILE } from './recovery/settled-damage.ts'
 import { StoreStart } from './recovery/store-start.ts'
 import { DiskWatch } from './retention/disk-watch.ts'
@@ -353,7 +354,6 @@ export class MessageStore {
     const reads = { ...parts, sealed, clock, damaged, redispatch, lookup: this.#lookup }
     this.#records = new QueueRecords({
       ...{ ...reads, logger, holes, damage, confirmedEnd, reader: logReader, tagsCode: this.tagsCode },
-      features: this.features,
       deletedEnd: (topic) => this.deletions.all.get(topic) ?? 0,
     })
     const { entryAudit, entryRepair } = this.#records
@@ -403,8 +403,9 @@ export class MessageStore {
     this.#lock = disk.lockSync(LOCK_FILE.pathIn(rootDir))
     try {
       this.#watch.prepareStart()
-      yield* openingSegments(this.#host, this)
+      const hasLostSegments = yield* openingSegments(this.#host, this)
       const report = yield* this.#start.recover(lostLog, format?.used)
+      if (hasLostSegments) yield* salvagingSegments(this.#host, this)
       this.damaged.settled = SETTLED_DAMAGE_FILE.in(disk, rootDir).read() ?? []
       yield* this.checksums.open(report.scannedFrom, this.settings.committedEnd === undefined)
       this.features.open(format, this.log.end)

@@ -236,7 +236,7 @@ export const settings = {
   ),
   acceptHole: flag(
     false,
-    'start although files in the middle of the commit log are missing. Their messages are lost',
+    'start although segments, or files in the middle of the commit log, are missing. Their messages are lost',
   ),
   acceptLostLog: flag(
     false,

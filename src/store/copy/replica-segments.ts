@@ -18,14 +18,30 @@ interface Store {
 /**
  * Opens the segments, without those that depend on a part of the log that is cut off.
  * A replica that cannot tell which of them are valid sets all aside, and copies them again.
+ * @returns whether `salvagingSegments` must follow the recovery
  * @throws MqError storeUnreadable without replicas; the disk's error
  */
-export function* openingSegments(host: Host, { damage, features, segments, settings }: Store): Steps {
+export function* openingSegments(
+  host: Host,
+  { damage, features, segments, settings }: Store,
+): Steps<boolean> {
   const { disk, log } = host
+  const cutAt = settings.endsAt
+  // the store that cuts the log of a replica does not know its group
+  const isReplica = damage.hasReplicas() || (cutAt !== undefined && !settings.isRebuild)
   try {
     yield* segments.opening()
+    // its disk may only be unmounted, and consumers would skip its messages for good
+    const [missing] = isReplica ? [] : segments.missingPaths()
+    if (missing)
+      throw new MqError(
+        'storeUnreadable',
+        `${missing} is missing; restore it, or start without it with --accept-hole`,
+      )
   } catch (error) {
-    if (!(error instanceof MqError && error.kind === 'storeUnreadable' && damage.hasReplicas())) throw error
+    if (!(error instanceof MqError && error.kind === 'storeUnreadable')) throw error
+    if (!isReplica && settings.acceptsHole) return true
+    if (!isReplica) throw error
     const { rootDir } = settings
     const aside = REPLACED_FOLDER.pathIn(rootDir)
     log.error(
@@ -38,9 +54,9 @@ export function* openingSegments(host: Host, { damage, features, segments, setti
     setSegmentsAside(disk, settings, REPLACED_FOLDER)
     yield* segments.opening()
   }
-  const cutAt = settings.endsAt
-  if (cutAt === undefined || (segments.isEmpty && segments.expiredEnd === undefined)) return
+  if (cutAt === undefined || (segments.isEmpty && segments.expiredEnd === undefined)) return false
   // a commit checks the feature level
   features.open(checkStoreFormat(host, settings.rootDir), cutAt)
   segments.commitSync({ cutAt })
+  return false
 }

@@ -1,12 +1,11 @@
 import type { BatchMessages } from '../../protocol/batch/batch-messages.ts'
-import { hasBatchFlag, WHOLE_BATCHES } from '../../protocol/batch/stored-batch.ts'
+import { hasBatchFlag } from '../../protocol/batch/stored-batch.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
 import { isFolderName } from '../consume-queue/queue-folders.ts'
 import { orIfUnreadable } from '../consume-queue/unreadable-queues.ts'
-import type { FeatureLevel } from '../feature-level.ts'
 import type { BatchCache } from './batch-cache.ts'
 import { batchHeadsBefore } from './batch-heads.ts'
 import type { RecordLookup } from './record-lookup.ts'
@@ -15,7 +14,6 @@ export interface MessageLookupParts {
   readonly log: CommitLog
   readonly queues: ConsumeQueueTable
   readonly lookup: RecordLookup
-  readonly features: FeatureLevel
   readonly confirmedEnd: () => number
   /** Log offset before which the records of a topic are deleted. */
   readonly deletedEnd: (topic: string) => number
@@ -108,13 +106,9 @@ export class MessageLookup {
     return this.#batches.unpackQuickly(this.#scanned(stored)) ?? this.#batches.load(stored)
   }
 
-  get #hasBatches(): boolean {
-    return this.#parts.features.state.used.includes(WHOLE_BATCHES.name)
-  }
-
   /** False if a single record may be a forged one at the position of a batch's message. */
   #isOutsideBatches(stored: Buffer): boolean {
-    return !this.#hasBatches || orIfUnreadable(false, () => this.#isGenuine(stored))
+    return !this.#parts.queues.hasBatches || orIfUnreadable(false, () => this.#isGenuine(stored))
   }
 
   #batchAround(position: number): BatchMessages | undefined {
@@ -126,10 +120,8 @@ export class MessageLookup {
   }
 
   #headsBefore(position: number): Iterable<{ at: number; bytes: number }> {
-    const { confirmedEnd, log } = this.#parts
-    // the batches of a RocketMQ master come without the feature
-    const mayBeInBatch = this.#hasBatches || this.#batches.bytes > 0
-    return mayBeInBatch && position > log.minOffset && position < confirmedEnd()
+    const { confirmedEnd, log, queues } = this.#parts
+    return queues.hasBatches && position > log.minOffset && position < confirmedEnd()
       ? batchHeadsBefore(log, position)
       : []
   }

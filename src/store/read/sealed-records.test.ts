@@ -9,7 +9,7 @@ import { INVENTORY_FILE } from '../consume-queue/queue-inventory.ts'
 import { deleteBelow } from '../files/delete-below.ts'
 import { segmentPath } from '../segments/segment-files.ts'
 import { emptyStoreDisk } from '../test-kit/test-segments.ts'
-import { type StoredMessage, TestStore, testHost } from '../test-kit/test-store.ts'
+import { type StoredMessage, TestStore, testHost, testSettings } from '../test-kit/test-store.ts'
 
 const COUNT = 30
 
@@ -17,8 +17,8 @@ const COUNT = 30
 class SealingStore extends TestStore {
   readonly disk: FaultyDisk
 
-  constructor(disk = emptyStoreDisk()) {
-    super(testHost(disk))
+  constructor(disk = emptyStoreDisk(), acceptsHole = false) {
+    super(testHost(disk), testSettings({ acceptsHole }))
     this.disk = disk
     this.store.open()
   }
@@ -118,6 +118,32 @@ describe('MessageStore with segments', () => {
     })
     await next.assertHas(all, kept)
     assert.equal((await next.send({ topic: 'T' })).queueOffset, COUNT)
+  })
+
+  it('starts without a segment or a manifest only if that is accepted', async () => {
+    const test = new SealingStore()
+    await test.fill()
+    const kept = await test.seal()
+    await test.expireLog()
+    await test.settled(test.store.close())
+    const [files, runs, manifest] = ['commitlog/segments', 'ternmq/segment-runs', 'ternmq/segment-manifest']
+    for (const lost of [[manifest], [manifest, runs], [files], [files, runs]]) {
+      const disk = test.disk.copy()
+      for (const dir of lost) deleteBelow(disk, `/store/${dir}`)
+      assert.throws(() => new SealingStore(disk), /--accept-hole/)
+      const next = await new SealingStore(disk, true).restarted()
+      assert.deepEqual(await next.records('T'), lost.includes(files) ? [] : kept)
+      assert.equal(next.queue.maxOffset, COUNT)
+    }
+  })
+
+  it('does not let a rebuilt manifest hide the log', async () => {
+    const test = new SealingStore()
+    const all = await test.fill()
+    await test.seal()
+    await test.settled(test.store.close())
+    deleteBelow(test.disk, '/store/ternmq/segment-manifest')
+    assert.deepEqual(await new SealingStore(test.disk, true).records('T'), all)
   })
 
   it('does not show the log again before a raised start', async () => {

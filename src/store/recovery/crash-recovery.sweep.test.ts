@@ -217,8 +217,8 @@ describe('The crash points', () => {
     const disks = await damagedDisks()
     const more = [...(await replacedInPieces()).ops, ...listedOnFullDisk().ops, ...(await twinned()).ops]
     for (const { site } of [...disks.flatMap(opsOfStart), ...more, ...(await summed()).ops]) cut.add(site)
-    // a tool that inspects a store takes its lock and changes nothing else; log-truncation.test.ts has its
-    // own crash points
+    // a tool that inspects a store takes its lock and changes nothing else; log-truncation.test.ts and
+    // segments.sweep.test.ts have their own crash points
     const others = [
       'store-inspector.js',
       'copy/log-truncation.js',
@@ -227,7 +227,7 @@ describe('The crash points', () => {
       'files/delete-below.js',
     ]
     const isPart = (name: string): boolean => !name.includes('.test.') && !others.includes(name)
-    const own = callSites('store', (name) => isPart(name) && !name.startsWith('test-kit/'))
+    const own = callSites('store', (name) => isPart(name) && !/^(test-kit|segments)\//.test(name))
     const sites = [...own, ...callSites('base', (name) => name === 'atomic-file.js' || name === 'twin.js')]
     t.diagnostic(`${cut.size} of ${sites.length} call sites`)
     assert.deepEqual(

@@ -49,7 +49,7 @@ export class ManifestFile {
   lostError(): MqError {
     return new MqError(
       'storeUnreadable',
-      `both files in ${this.dir} are damaged or missing. Put one of them back, restore a backup, or start this replica with an empty store`,
+      `both files in ${this.dir} are damaged or missing. Put one of them back, restore a backup, or rebuild them with --accept-hole. Deleted messages can return then`,
     )
   }
 

@@ -19,6 +19,11 @@ export function sealJson(value: unknown): Buffer {
   return sealed
 }
 
+/** Size of a sealed value. @param length begins with one of its two lengths */
+export function sealedBytes(length: Buffer): number {
+  return HEAD_BYTES + length.readUInt32BE(0) + TAIL_BYTES
+}
+
 /** Whether the bytes begin with an intact value. */
 export function isSealed(sealed: Buffer): boolean {
   if (sealed.length < HEAD_BYTES || sealed.readInt32BE(0) !== MAGIC) return false

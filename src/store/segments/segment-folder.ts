@@ -7,7 +7,7 @@ import type { HandlePool } from '../files/handle-pool.ts'
 import { type StorePlace, writableLogDirs } from '../store-settings.ts'
 import { overwrite, overwriteSync } from './file-writes.ts'
 import type { ManifestEntry } from './manifest.ts'
-import { isSealed, unsealJson } from './sealed-json.ts'
+import { isSealed, sealedBytes, unsealJson } from './sealed-json.ts'
 import type { Directory } from './segment-directory.ts'
 import {
   MANIFEST_FOLDER,
@@ -18,6 +18,7 @@ import {
   segmentNamesIn,
 } from './segment-files.ts'
 
+type FileEntry = Pick<ManifestEntry, 'name' | 'bytes' | 'directoryBytes'>
 type SegmentHost = Pick<Host, 'disk' | 'log'>
 
 /** The files of segments, and the copies of their directories. Methods throw the disk's errors. */
@@ -125,15 +126,25 @@ export class SegmentFolder {
     return overwrite(this.#host.disk, runsPath(this.#place.rootDir, name), sealed)
   }
 
+  /** Takes the place of a lost manifest. `directoryOf` shows whether the result is right. */
+  guessEntry(name: string): FileEntry {
+    const bytes = this.sizeOf(name)
+    const copy = readWorn(this.#host.disk, runsPath(this.#place.rootDir, name))
+    if (copy && isSealed(copy)) return { name, bytes, directoryBytes: sealedBytes(copy.subarray(4)) }
+    const length = Buffer.alloc(4)
+    this.readSync(name, length, Math.max(bytes - length.length, 0))
+    return { name, bytes, directoryBytes: Math.min(sealedBytes(length), Math.floor(bytes / 2)) }
+  }
+
   /** @throws MqError storeUnreadable if all three copies are damaged */
-  directoryOf(entry: ManifestEntry): { directory: Directory; isCopied: boolean } {
+  directoryOf(entry: FileEntry): { directory: Directory; isCopied: boolean } {
     const { name } = entry
     const copy = unsealJson<Directory>(readWorn(this.#host.disk, runsPath(this.#place.rootDir, name)))
     const directory = copy?.name === name ? copy : unsealJson<Directory>(this.#directoryInFile(entry))
     if (directory?.name === name) return { directory, isCopied: directory === copy }
     throw new MqError(
       'storeUnreadable',
-      `${this.pathOf(name)} and ${runsPath(this.#place.rootDir, name)} are both damaged or missing. Put one of them back, restore a backup, or start this replica with an empty store`,
+      `${this.pathOf(name)} and ${runsPath(this.#place.rootDir, name)} are both damaged or missing. Put one of them back, restore a backup, or start without its messages with --accept-hole`,
     )
   }
 
@@ -197,7 +208,7 @@ export class SegmentFolder {
     this.#host.log.warn({ name, error: messageOf(error) }, 'could not delete a segment; retrying later')
   }
 
-  #directoryInFile({ bytes, directoryBytes, name }: ManifestEntry): Buffer | undefined {
+  #directoryInFile({ bytes, directoryBytes, name }: FileEntry): Buffer | undefined {
     const both = Buffer.alloc(2 * directoryBytes)
     this.readSync(name, both, bytes - both.length)
     return [both.subarray(0, directoryBytes), both.subarray(directoryBytes)].find(isSealed)

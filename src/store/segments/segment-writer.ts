@@ -15,7 +15,7 @@ export interface WriterOptions {
   readonly label?: string
   /** Size of the records that are sorted in memory. */
   readonly bufferBytes?: number
-  /** Maximum size of the records of a file and of a block, unless one record is larger. */
+  /** Maximum size of the records of a file and of a block, unless one record is larger. See `FILE_QUEUES`. */
   readonly fileBytes?: number
   readonly blockBytes?: number
 }
@@ -26,6 +26,13 @@ const DEFAULTS = {
   fileBytes: 64 * 1024 * 1024,
   blockBytes: 64 * 1024,
 }
+
+/**
+ * Each run needs memory as long as it exists. So if the records of more queues than this are mixed, files grow in
+ * proportion, up to a factor.
+ */
+const FILE_QUEUES = 64
+const FILE_FACTOR_MAX = 16
 
 interface Parts {
   readonly folder: SegmentFolder
@@ -104,7 +111,9 @@ export class SegmentWriter {
 
   /** Empties the buffer. */
   async flush(): Promise<void> {
-    for (const stream of this.#streams) if (stream.places.length > 0) await this.#writeBlocks(stream)
+    const buffered = this.#streams.filter(({ places }) => places.length > 0)
+    const factor = Math.min(Math.ceil(buffered.length / FILE_QUEUES), FILE_FACTOR_MAX)
+    for (const stream of buffered) await this.#writeBlocks(stream, factor * this.#options.fileBytes)
     this.#bufferedBytes = 0
   }
 
@@ -151,13 +160,12 @@ export class SegmentWriter {
     this.#buffer = grown
   }
 
-  async #writeBlocks(stream: Stream): Promise<void> {
+  async #writeBlocks(stream: Stream, fileBytes: number): Promise<void> {
     const { folder, slices } = this.#parts
     for (const block of blocksOf(this.#buffer, stream.places, this.#options.blockBytes)) {
       folder.refuseClosed()
       const open = this.#builder
-      if (open && (open.areTablesFull || open.bytes + block.length > this.#options.fileBytes))
-        await this.#finishFile()
+      if (open && (open.areTablesFull || open.bytes + block.length > fileBytes)) await this.#finishFile()
       const [builder, run] = [this.#open(), this.#runOf(stream)]
       builder.addBlock(run, block)
       stream.from = run.end

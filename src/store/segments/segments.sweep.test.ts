@@ -2,6 +2,8 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { errnoOf } from '../../base/errors.ts'
 import type { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
+import { deleteBelow } from '../files/delete-below.ts'
+import { callSites } from '../test-kit/test-call-sites.ts'
 import { crashPoints, imageOf, outcomesOf } from '../test-kit/test-crash.ts'
 import { emptyStoreDisk, randomRecords, TestSegments, textsOf } from '../test-kit/test-segments.ts'
 
@@ -55,7 +57,54 @@ async function runUntilFailure(index: number): Promise<{ test: TestSegments; don
   return { test, doneCount }
 }
 
+/** Fails to create its folders at first. Then starts with an unnamed file, and without the copies of directories. */
+async function runTroubled(test: TestSegments, onCommitted = (): void => undefined): Promise<void> {
+  const { disk } = test
+  const few = records.slice(0, 3)
+  let syncCount = 0
+  disk.fail(({ kind }) => kind === 'syncDir' && syncCount++ === 0, 'EIO')
+  await assert.rejects(test.add(few))
+  await test.add(records, { expiredEnd: 1 })
+  onCommitted()
+  const writer = test.segments.writer({ logEnd: 2 ** 39 })
+  for (const record of few) writer.add(record)
+  await test.settled(writer.finish())
+  deleteBelow(disk, '/store/ternmq/segment-runs')
+  new TestSegments(disk).segments.close()
+}
+
+async function troubledOperations(): Promise<FaultyDisk['ops']> {
+  const test = new TestSegments(emptyStoreDisk(true))
+  const { opCount } = test.disk
+  await runTroubled(test)
+  return test.disk.ops.slice(opCount)
+}
+
 describe('Segments under faults of the disk', () => {
+  it('have a crash point at every call in their code that changes the disk', async () => {
+    const cut = new Set([...(await operations()), ...(await troubledOperations())].map(({ site }) => site))
+    const sites = callSites('store/segments', (name) => !name.includes('.test.'))
+    assert.deepEqual(
+      sites.filter((site) => !cut.has(site)),
+      [],
+    )
+  })
+
+  it('lose nothing if the process dies while it repairs their folders', async () => {
+    for (const point of crashPoints(await troubledOperations())) {
+      const test = new TestSegments()
+      test.disk.crashAt(point.index, point.share)
+      const allowed = [0, 1]
+      try {
+        await runTroubled(test, () => void allowed.shift())
+      } catch (error) {
+        if (!test.disk.hasCrashed) throw error
+      }
+      for (const outcome of ['kill', 'lost'] as const)
+        await examine(imageOf(test.disk, outcome), allowed, JSON.stringify({ point, outcome }))
+    }
+  })
+
   it('have all of a commit or nothing, wherever the process dies', async () => {
     for (const point of crashPoints(await operations())) {
       const test = new TestSegments()

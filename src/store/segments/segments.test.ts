@@ -3,9 +3,10 @@ import { describe, it } from 'node:test'
 import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
-import type { RecordScan } from '../../protocol/message/record-scan.ts'
+import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { AwaitsRepair } from '../commit-log/log-damage.ts'
-import { randomRecords, TestSegments, textsOf } from '../test-kit/test-segments.ts'
+import { emptyStoreDisk, randomRecords, TestSegments, textsOf } from '../test-kit/test-segments.ts'
+import { testSettings } from '../test-kit/test-store.ts'
 import type { QueueRange } from './run.ts'
 import { runsPath } from './segment-files.ts'
 import { querySegments } from './segment-keys.ts'
@@ -138,6 +139,36 @@ describe('Segments', () => {
     for (const path of MANIFESTS) disk.unlinkSync(path)
     assert.throws(() => new TestSegments(disk), { kind: 'storeUnreadable' })
     assert.equal(test.files().length, 1)
+  })
+
+  it('go to the disk of the log with the most space, and are found on any', async (t) => {
+    const [disk, records] = [emptyStoreDisk(), randomRecords(1, 20)]
+    const on = (writable: string[], readOnly: string[]): TestSegments =>
+      new TestSegments(disk, false, testSettings({ commitLogDirs: { writable, readOnly } }))
+    const counts = (): number[] => ['/a', '/b'].map((dir) => disk.listSync(`${dir}/segments`).length)
+    t.mock.method(disk, 'space', (path: string) => ({
+      totalBytes: 9,
+      freeBytes: path.startsWith('/b') ? 2 : 1,
+    }))
+    await on(['/a', '/b'], []).add(records)
+    assert.deepEqual(counts(), [0, 1])
+    const next = on(['/a'], ['/b'])
+    assert.deepEqual(next.texts(), textsOf(records))
+    await next.add(records)
+    assert.deepEqual([counts(), next.texts()], [[1, 0], textsOf(records)])
+  })
+
+  it('grow with the number of mixed queues, so that these get few runs', async () => {
+    const [test, few] = [new TestSegments(), randomRecords(1, 12).filter(({ queueId }) => queueId === 0)]
+    const records = few.flatMap((record) =>
+      Array.from({ length: 256 }, (_, queueId) => Object.assign(new RecordScan(), record, { queueId })),
+    )
+    const bytes = records.reduce((sum, record) => sum + record.bytes, 0)
+    await test.add(records, {}, { bufferBytes: bytes, fileBytes: bytes / 4 })
+    assert.deepEqual(
+      test.segments.all.map(({ runs }) => runs.length),
+      [256],
+    )
   })
 
   it('start and free space on a disk without a free byte', async () => {

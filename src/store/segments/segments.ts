@@ -50,7 +50,7 @@ export class Segments {
   readonly #parts: Parts
   readonly #handles: HandlePool
   readonly #folder: SegmentFolder
-  readonly #file: ManifestFile
+  readonly #copies: ManifestFile
   readonly #table: RunTable
   readonly #pieces: SegmentPieces
   /** Files of failed commits. The disk may name them until another commit succeeds. */
@@ -67,7 +67,7 @@ export class Segments {
     this.#parts = parts
     this.#handles = parts.handles ?? new HandlePool(host.disk)
     this.#folder = new SegmentFolder(host, place, this.#handles)
-    this.#file = new ManifestFile(host.disk, place.rootDir)
+    this.#copies = new ManifestFile(host.disk, place.rootDir)
     this.#table = new RunTable(({ lastPosition, topic }) => lastPosition < (deletedEnd?.(topic) ?? -1))
     this.#pieces = new SegmentPieces(this.#folder)
     this.damage = new SegmentDamage(host.log, hasReplicas)
@@ -102,6 +102,12 @@ export class Segments {
 
   get isClosed(): boolean {
     return this.#folder.isClosed
+  }
+
+  /** Paths of the segments whose file is missing or empty. */
+  missingPaths(): string[] {
+    const folder = this.#folder
+    return this.damage.worn.flatMap(({ name }) => (folder.sizeOf(name) === 0 ? folder.pathOf(name) : []))
   }
 
   /** The runs of each queue that has some. */
@@ -164,10 +170,10 @@ export class Segments {
     const { fileRepairs, log } = this.#parts.host
     try {
       this.#folder.makeDirs()
-      this.#file.syncFound()
-      const damaged = this.#file.findDamaged()
+      this.#copies.syncFound()
+      const damaged = this.#copies.findDamaged()
       // also if the copies look equal: after a failed sync, the device may have other content
-      this.#file.writeSync(this.#manifest)
+      this.#copies.writeSync(this.#manifest)
       for (const path of damaged) fileRepairs?.add(path)
       this.#sweepUnnamed()
       for (const segment of this.#uncopied.splice(0)) yield this.mendDirectory(segment)
@@ -223,7 +229,7 @@ export class Segments {
       for (; !step.done; step = steps.next()) if (slices.isDue()) await slices.pause()
       const { manifest, runs } = step.value
       this.#prepareFor(change)
-      await this.#file.write(manifest)
+      await this.#copies.write(manifest)
       this.#committed(manifest, runs.apply())
     })
     await this.#folder.sweep()
@@ -234,7 +240,7 @@ export class Segments {
     this.#refuseBusy()
     const { manifest, runs } = runToEnd(this.#planning(change, this.#startsOf(change)))
     this.#prepareFor(change)
-    this.#file.writeSync(manifest)
+    this.#copies.writeSync(manifest)
     this.#committed(manifest, runs.apply())
     this.#folder.sweepSync()
   }
@@ -243,10 +249,10 @@ export class Segments {
   async mendManifest(): Promise<void> {
     await this.#inOrder(async () => {
       const manifest = this.#manifest
-      const damaged = manifest ? this.#file.findDamaged() : []
+      const damaged = manifest ? this.#copies.findDamaged() : []
       if (!manifest || damaged.length === 0) return
       this.#folder.makeDirs()
-      await this.#file.write(manifest)
+      await this.#copies.write(manifest)
       for (const path of damaged) this.#repaired(path)
     })
   }
@@ -264,9 +270,9 @@ export class Segments {
   }
 
   *#loading(): Steps {
-    const manifest = this.#file.read()
+    const manifest = this.#copies.read()
     // the first manifest is durable before the first segment is created
-    if (!manifest && this.#folder.list().size > 0) throw this.#file.lostError()
+    if (!manifest && this.#folder.list().size > 0) throw this.#copies.lostError()
     if (!manifest) return
     const segments: Segment[] = []
     this.#uncopied = []
@@ -323,10 +329,10 @@ export class Segments {
     this.#folder.refuseClosed()
     this.#parts.beforeUse?.()
     if (this.#manifest) return
-    if (this.#file.read()?.segments.length)
-      throw new MqError('internal', `${this.#file.dir} names segments that were not loaded`)
+    if (this.#copies.read()?.segments.length)
+      throw new MqError('internal', `${this.#copies.dir} names segments that were not loaded`)
     this.#folder.makeDirs()
-    this.#file.writeSync(EMPTY_MANIFEST)
+    this.#copies.writeSync(EMPTY_MANIFEST)
     this.#manifest = EMPTY_MANIFEST
   }
 
