@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { FIRST_LEVEL } from '../../protocol/model/group-features.ts'
 import { cleanLog, deleteRecords, sortEarly, TestReclaim } from '../test-kit/test-reclaim.ts'
 
 const KIB = 1024
@@ -65,6 +66,17 @@ describe('reclaiming', () => {
     )
     assert.ok((await cleanLog(run.test)) + (await cleanLog(run.test)) > 0)
     assert.deepEqual(await run.test.bodies('plain'), [...plain, ...later])
+  })
+
+  it('keeps an expired file if a RocketMQ slave lowers the level before it is sorted', async () => {
+    const { orders, run } = await withOrders(ONE_MINUTE)
+    await run.send('plain', 4, 3000)
+    await run.clock.advance(61_000)
+    const { features, waitingFrom } = run.store
+    run.store.waitingFrom = (end, isForced) =>
+      waitingFrom(end, isForced).finally(() => features.follow(FIRST_LEVEL))
+    await cleanLog(run.test)
+    assert.deepEqual(await run.test.bodies('orders'), orders)
   })
 
   it('destroys nothing that the group has not committed or copied', async () => {

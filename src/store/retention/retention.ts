@@ -273,6 +273,10 @@ export class Retention {
     const { count: old, reason } = this.#plan(states, ends, hour, settings)
     const reservedMs = reservedMsOf(retention)
     const due = reason === 'expired' ? recordAges.expiredCount(starts, sorted, old, reservedMs) : old
+    // `waitingFrom` holds kept records only while they cannot be sorted, and an older replica can lower the level
+    const { keeper } = this.#parts.store
+    const couldSort = keeper?.canSort
+    const isOutdated = (): boolean => this.#isStopped || keeper?.canSort !== couldSort
     const free = await this.#withoutWaiting(ends.slice(0, due), reason !== 'expired')
     // deletes no more unexpired files than the disk needs
     const isDue = (): boolean => reason === 'expired' || this.usedRatio() > retention.cleanForciblyRatio
@@ -280,7 +284,7 @@ export class Retention {
     let unexpired = 0
     try {
       for (const [index, end] of free.entries()) {
-        if (this.#isStopped || !isDue() || !(await this.#expireTo(end, reason))) break
+        if (isOutdated() || !isDue() || !(await this.#expireTo(end, reason))) break
         this.#hasFreed = true
         if ((agesMs[index] ?? 0) < reservedMs) unexpired++
       }
