@@ -1,7 +1,7 @@
 import { MqError } from '../base/errors.ts'
 import type { SummedRange } from './checksums/summed-range.ts'
 import type { IndexShape } from './index/index-file.ts'
-import type { ReadLimits } from './read/message-reader.ts'
+import type { ReadLimits } from './read/read-limits.ts'
 
 export type FlushDiskType = 'ASYNC_FLUSH' | 'SYNC_FLUSH'
 

@@ -199,7 +199,9 @@ describe('the replaced files of a replica', () => {
   const aside = '/store/ternmq/replaced'
   const place = { rootDir: '/store', commitLogDir: '/store/commitlog' }
   const hasBothNames = (disk: FaultyDisk): boolean =>
-    disk.listSync('/store/commitlog/segments').some((name) => disk.statSync(`${aside}/segments/${name}`))
+    disk
+      .listSync('/store/commitlog/segments')
+      .some((name) => disk.statSync(`${aside}/commitlog/segments/${name}`))
 
   it('are set aside, and later deleted, despite a crash at any point [sweep]', async () => {
     const disk = await withSegment()

@@ -16,6 +16,7 @@ import { BatchReading } from './batch-reading.ts'
 import type { DamagedRecords, RecordPlace } from './damaged-records.ts'
 import type { EntryAudit } from './entry-audit.ts'
 import type { EntryRepair } from './entry-repair.ts'
+import type { ReadLimits } from './read-limits.ts'
 import type { SealedRecords } from './sealed-records.ts'
 
 /**
@@ -72,21 +73,6 @@ export interface RecordBlock {
   readonly records: Buffer
   /** Offset of the next block. Offsets before it that `records` lacks have no record any more. */
   readonly next: number
-}
-
-/**
- * Limits of one read (MessageStoreConfig maxTransfer... and similar;
- * docs/protocol/requests.md#pull-limits).
- */
-export interface ReadLimits {
-  readonly hotCountMax: number
-  readonly hotBytesMax: number
-  readonly coldCountMax: number
-  readonly coldBytesMax: number
-  /** Distance from the end of the log beyond which a message counts as cold. */
-  readonly hotDistanceBytes: number
-  /** Whether the next block of the log is loaded before a reader needs it. Default: true. */
-  readonly readsAhead?: boolean
 }
 
 /**

@@ -5,7 +5,8 @@ import { BatchCache } from './batch-cache.ts'
 import { EntryAudit } from './entry-audit.ts'
 import { EntryRepair, type EntryRepairParts } from './entry-repair.ts'
 import { MessageLookup, type MessageLookupParts } from './message-lookup.ts'
-import { MessageReader, type ReadLimits } from './message-reader.ts'
+import { MessageReader } from './message-reader.ts'
+import type { ReadLimits } from './read-limits.ts'
 import type { SealedRecords } from './sealed-records.ts'
 
 interface Parts extends EntryRepairParts, MessageLookupParts {
