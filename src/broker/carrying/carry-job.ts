@@ -54,13 +54,12 @@ export class CarryJob {
 
   constructor(parts: JobParts, carry: Carry) {
     const { end, from, policy, queue, queueFrom } = carry
-    const { time } = parts.store
     this.#parts = parts
     this.#carry = carry
     const count = carry.parts.reduce((sum, part) => sum + part.count, end - queueFrom)
     this.#replaced = policy.isCompacted ? new ReplacedRecords(count) : undefined
     const { aloneEnd = 0, aloneSinceMs = 0 } = (policy.isCompacted && carry.parts[0]) || {}
-    const isWaiting = aloneEnd > from && !haveTombstonesExpired(time, aloneSinceMs, policy)
+    const isWaiting = aloneEnd > from && !haveTombstonesExpired(parts.store, aloneSinceMs, policy)
     this.#tombstonesEnd = isWaiting ? 0 : aloneEnd
     // a consumer that has just read an older value must still find its tombstone
     const nextEnd = policy.isCompacted ? Math.min(queue.localStart, end) : 0

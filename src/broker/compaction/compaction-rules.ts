@@ -51,11 +51,11 @@ export function reasonOf(dirt: Dirt, policy: TopicPolicy, urgency: Urgency): Rea
  * @param aloneMs store time from which on no reader could get such a value
  */
 export function haveTombstonesExpired(
-  time: { ageMs(storedMs: number): number },
+  store: { expiryTime(ageMs: number): number },
   aloneMs: number | undefined,
   policy: TopicPolicy,
 ): boolean {
-  return aloneMs !== undefined && time.ageMs(aloneMs) >= policy.tombstoneMs
+  return aloneMs !== undefined && aloneMs <= store.expiryTime(policy.tombstoneMs)
 }
 
 /** Whether a result by the first policy is also valid by the second. */

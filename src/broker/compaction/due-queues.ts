@@ -82,7 +82,7 @@ export class DueQueues {
     if (clean.some(({ bytes, lastStoredMs }) => bytes > 0 && this.#isYoung(lastStoredMs, policy)))
       return undefined
     const from = clean.at(-1)?.end ?? start
-    const isExpired = clean.some((run) => haveTombstonesExpired(store.time, aloneMsOf(run), policy))
+    const isExpired = clean.some((run) => haveTombstonesExpired(store, aloneMsOf(run), policy))
     const idle = { queue, policy, start, clean, dirty: { from, end: from }, dirtyBytes: 0 }
     const dirt = from < stableEnd ? await this.#dirtOf(idle, stableEnd) : undefined
     const reason = dirt && reasonOf(dirt, policy, urgency)
@@ -104,7 +104,7 @@ export class DueQueues {
       ? stableEnd
       : Math.min(
           stableEnd,
-          await search.offsetByTime(queue, time.timeBefore(policy.compactionLagMs) + 1, 'LOWER'),
+          await search.offsetByTime(queue, this.#parts.store.expiryTime(policy.compactionLagMs) + 1, 'LOWER'),
         )
     if (end <= from) return undefined
     const logFrom = Math.max(from, queue.sealedEnd)
@@ -114,7 +114,7 @@ export class DueQueues {
   }
 
   #isYoung(storedMs: number, { compactionLagMs }: TopicPolicy): boolean {
-    return compactionLagMs > 0 && this.#parts.store.time.ageMs(storedMs) < compactionLagMs
+    return compactionLagMs > 0 && storedMs > this.#parts.store.expiryTime(compactionLagMs)
   }
 
   /** A damaged record counts as stored when it was first looked up. */

@@ -118,7 +118,7 @@ export class QueueCompaction {
 
   #stretchOf(run: Run): Stretch {
     const { policy, start } = this.#plan
-    const dropsTombstones = haveTombstonesExpired(this.#parts.store.time, aloneMsOf(run), policy)
+    const dropsTombstones = haveTombstonesExpired(this.#parts.store, aloneMsOf(run), policy)
     return { from: Math.max(run.from, start), end: run.end, dropsTombstones }
   }
 
