@@ -26,6 +26,7 @@ export async function backfill(parts: CopyParts, before: number): Promise<boolea
   for (let after: string | undefined = ''; after !== undefined; ) {
     const list = await reachedList(parts, source, after)
     if (!list) return false
+    await takeExpiredEnd(parts, source)
     const holes = await RangeCopy.run(parts, async (copy) => {
       const slices = new WorkSlices(store.clock, SLICE_QUEUES)
       for (const listed of list.queues) {
@@ -42,10 +43,14 @@ export async function backfill(parts: CopyParts, before: number): Promise<boolea
     }
     after = list.next
   }
+  return isComplete
+}
+
+/** This precedes the records. Those of a copy that is never completed would otherwise count as expired. */
+async function takeExpiredEnd({ store }: CopyParts, source: Source): Promise<void> {
   const expiredEnd = Math.min(source.expiredEnd, store.expiredEnd)
   if (store.damage.lacksSorted && expiredEnd !== store.segments.expiredEnd)
     await store.segments.exclusive(() => store.segments.commit({ expiredEnd }))
-  return isComplete
 }
 
 /** The log comes first. Only then do the queues here show which of the listed offsets are before it. */
