@@ -50,6 +50,18 @@ describe('the segments of a replica', () => {
     assert.deepEqual(await copy.bodies(QUEUE.topic, 0), ['b=1', 'c=1'])
   })
 
+  it('are repaired after a pause if the disk was full', async (t) => {
+    const { copy, group } = await pair()
+    const full = Object.assign(new Error('no space'), { code: 'ENOSPC' })
+    const { mock } = t.mock.method(copy.store.segments, 'commit', () => Promise.reject(full))
+    damage(copy, 1)
+    await group.clock.advance(5000)
+    assert.equal(mock.callCount(), 1)
+    mock.restore()
+    await group.clock.advance(11_000)
+    assert.equal(copy.store.damage.problem, undefined)
+  })
+
   it('hold a master that needs a damaged part, until no replica has it', async () => {
     const { copy, group, source } = await pair()
     for (const test of [source, copy]) damage(test, 1)

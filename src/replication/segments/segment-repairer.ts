@@ -1,4 +1,4 @@
-import { MqError, messageOf } from '../../base/errors.ts'
+import { isDiskFull, MqError, messageOf } from '../../base/errors.ts'
 import type { Timer } from '../../base/host.ts'
 import { highestOf } from '../../base/lists.ts'
 import { LocalRecords, within } from '../../store/copy/local-records.ts'
@@ -12,6 +12,9 @@ import { ASK_AGAIN_MS, awaiting, type RepairParts } from './repair-parts.ts'
 import { Sources } from './sources.ts'
 
 const ROUND_MS = 500
+
+/** Pause after a full disk. Each attempt fills it again, which can make other writes fail. */
+const FULL_MS = 15_000
 
 /** A replica that runs connects within this time after a start, so it does not count as absent before. */
 const CONNECT_MS_MAX = 10_000
@@ -97,6 +100,7 @@ export class SegmentRepairer {
   async #run(): Promise<void> {
     const { host, store } = this.#parts
     let obstacle: string | undefined
+    let pauseMs = ROUND_MS
     for (const step of [() => this.#repair(), () => this.#backfill()]) {
       if (this.#isOver) return
       try {
@@ -104,6 +108,7 @@ export class SegmentRepairer {
         if (awaited !== undefined) obstacle ??= awaiting(awaited)
       } catch (error) {
         obstacle = `the copy fails: ${messageOf(error)}. It is tried again`
+        if (isDiskFull(error)) pauseMs = FULL_MS
       }
     }
     if (this.#isOver) return
@@ -112,7 +117,7 @@ export class SegmentRepairer {
     store.damage.sortedObstacle = obstacle
     store.damage.tryToSave()
     this.#timer = undefined
-    this.#arm(ROUND_MS)
+    this.#arm(pauseMs)
   }
 
   /** @returns the absent replicas that it waits for */
