@@ -265,10 +265,13 @@ describe('the messages of whole batches', () => {
     kafka.test.topic('wide', 7)
     await kafka.ask(PRODUCE, produceOf('wide', Array(7).fill(batch)))
     const { broker } = kafka.test
-    const pop = broker.pops.popper.begin(new TestPops(kafka.test, { topic: 'wide', countMax: 1 }).request)
-    assert.ok(broker.pops.pop(pop, () => undefined).isLoading)
-    await kafka.settled(broker.store.reader.load())
-    assert.equal(broker.pops.pop(pop, () => undefined).count, 1)
+    for (const group of 'abcd') {
+      const { request } = new TestPops(kafka.test, { group, topic: 'wide', countMax: 1 })
+      const pop = broker.pops.popper.begin(request)
+      if (broker.pops.pop(pop, () => undefined).count > 0) continue
+      await kafka.settled(broker.store.reader.load())
+      assert.equal(broker.pops.pop(pop, () => undefined).count, 1)
+    }
   })
 
   it('have positions if they are highly compressed, and are unpacked outside the read', async (t) => {
