@@ -5,6 +5,10 @@ import type { Report } from './doctor/report.ts'
 export interface StoreReport {
   readonly logFileBytes: number
   readonly records: number
+  /** Messages of batches after their first one, which `records` does not count. */
+  readonly batchedMessages: number
+  /** The segments. `messages` are those that the log no longer has. */
+  readonly sorted: { readonly files: number; readonly messages: number; readonly problems: readonly string[] }
   readonly minOffset: number
   readonly end: number
   readonly isDamaged: boolean
@@ -38,6 +42,8 @@ export interface StoreReport {
 /** A complete message that a start or a rebuild has cut off the log. */
 export interface SetAsideMessage {
   readonly message: MessageExt
+  /** Whether it is from a segment, which has only committed records, and no markers. */
+  readonly isSorted?: boolean
   /** Marks this message, and all before it in the same file, as restored. */
   restored(): void
 }
@@ -95,8 +101,10 @@ export interface StoreTool {
    * false.
    */
   dump(dir: string, from: number, visit: (message: MessageExt) => boolean): void
-  /** Messages in `ternmq/cut`. The store may be in use. */
+  /** Messages in `ternmq/cut`, or in the folder of `segmentsAside`. The store may be in use. */
   setAside(dir: string): Iterable<SetAsideMessage>
+  /** The folder with the segments that `ternmq broker rebuild` has kept; undefined without them. */
+  segmentsAside(dir: string): string | undefined
   /**
    * Deletes consume queues and key index, and builds them again from the log. All complete messages
    * stay.

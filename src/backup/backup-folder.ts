@@ -9,6 +9,7 @@ import {
   decodeManifest,
   type Manifest,
   type Piece,
+  type SegmentFile,
   type Stored,
   sealed,
   storedIn,
@@ -18,8 +19,8 @@ import {
 const NUMBER_DIGITS = 8
 const [MANIFESTS, LOG, FILES] = ['backups', 'log', 'files']
 
-/** The pieces that an unfinished backup has, by `SavedStore.dir`. */
-export type Unfinished = Readonly<Record<string, readonly Piece[]>>
+/** What an unfinished backup has: pieces by `SavedStore.dir`, and segments by that with `/segments`. */
+export type Unfinished = Readonly<Record<string, readonly (Piece | SegmentFile)[]>>
 
 /**
  * The folder with the backups of one store. Its files get their names when they are complete and

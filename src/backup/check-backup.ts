@@ -75,8 +75,8 @@ function addUses(
     uses.set(path, use)
   }
   for (const saved of manifest.settingFiles) add(saved, 0)
-  for (const { files, log } of manifest.stores) {
-    for (const saved of files) add(saved, 0)
+  for (const { files, log, segments } of manifest.stores) {
+    for (const saved of [...files, ...(segments?.files ?? [])]) add(saved, 0)
     for (const piece of log?.pieces ?? []) add(piece, log?.fileBytes ?? 0)
   }
 }

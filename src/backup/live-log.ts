@@ -9,6 +9,7 @@ import { LogWalk } from '../store/commit-log/log-walk.ts'
 import { type LogBytes, lastWhole } from '../store/commit-log/whole-records.ts'
 import { filesIn } from '../store/files/file-folders.ts'
 import { summedPositions } from '../store/recovery/recovery-positions.ts'
+import type { HeldFiles } from './held-files.ts'
 import { CHUNK_BYTES } from './job.ts'
 import type { LogMark, SavedLog } from './manifest.ts'
 
@@ -25,28 +26,29 @@ export function whileThere<Result>(read: () => Result): Result {
   }
 }
 
-interface ChecksumPlace {
+interface Store {
   readonly rootDir: string
   readonly logger: Logger
+  readonly held: HeldFiles
 }
 
 /**
  * The files that a log has at one moment, read without a lock while its broker may write, cut and delete
- * them. Only one is open at a time, because the disk does not get the space of an open file back: the
- * broker would delete further messages for it. All methods throw `StoreMoved` if a file is gone.
+ * them. Besides `HeldFiles`, only one is open at a time, because the disk does not get the space of an open file
+ * back: the broker would delete further messages for it. All methods throw `StoreMoved` if a file is gone.
  */
 export class LiveLog implements LogBytes {
   readonly files: SavedLog['files']
   /** 0 without files. */
   readonly fileBytes: number
   readonly #disk: Disk
-  readonly #store: ChecksumPlace
+  readonly #store: Store
   #check: BlockCheck | undefined
   readonly #paths = new Map<number, string>()
   #open: { readonly start: number; readonly file: File } | undefined
 
   /** @throws MqError storeUnreadable */
-  constructor(disk: Disk, dirs: readonly string[], store: ChecksumPlace) {
+  constructor(disk: Disk, dirs: readonly string[], store: Store) {
     this.#store = store
     this.#disk = disk
     const list = (): string[] => dirs.flatMap((dir) => filesIn(disk, dir).map((name) => `${dir}/${name}`))
@@ -117,12 +119,9 @@ export class LiveLog implements LogBytes {
   readRawSync(target: Buffer, offset: number): number {
     if (!this.has(offset)) return 0
     const start = this.startOf(offset)
-    if (this.#open?.start !== start) {
-      this.close()
-      this.#open = { start, file: whileThere(() => this.#disk.openSync(this.pathOf(start), 'read')) }
-    }
+    const file = this.#store.held.get(this.pathOf(start)) ?? this.#opened(start)
     const part = target.subarray(0, Math.min(target.length, start + this.fileBytes - offset))
-    part.fill(0, this.#open.file.readSync(part, offset - start))
+    part.fill(0, file.readSync(part, offset - start))
     return part.length
   }
 
@@ -173,6 +172,17 @@ export class LiveLog implements LogBytes {
     return end === 0 ? undefined : { from, end, crc: this.#crcOf(from, end) }
   }
 
+  /** The last record of each file that ends before an offset. A cut of the log within a file changes it. */
+  fileTailsBefore(offset: number): LogMark[] {
+    return this.files.flatMap(({ start }) => {
+      const fileEnd = start + this.fileBytes
+      const last = fileEnd <= offset && lastWhole(this, fileEnd - 1, Number.POSITIVE_INFINITY)
+      if (!last) return []
+      const [from, end] = [last.at, last.at + last.bytes]
+      return { from, end, crc: this.#crcOf(from, end) }
+    })
+  }
+
   /** Whether the log has the bytes of a mark. */
   holds({ crc, end, from }: LogMark): boolean {
     return this.has(from) && this.startOf(end - 1) === this.startOf(from) && this.#crcOf(from, end) === crc
@@ -199,6 +209,14 @@ export class LiveLog implements LogBytes {
   close(): void {
     this.#open?.file.closeSync()
     this.#open = undefined
+  }
+
+  #opened(start: number): File {
+    if (this.#open?.start !== start) {
+      this.close()
+      this.#open = { start, file: whileThere(() => this.#disk.openSync(this.pathOf(start), 'read')) }
+    }
+    return this.#open.file
   }
 
   #crcOf(from: number, end: number): number {

@@ -4,19 +4,22 @@ import type { File, Host } from '../base/host.ts'
 import { pushAll } from '../base/lists.ts'
 import type { LockedDisk } from '../base/locked-disk.ts'
 import { offsetName } from '../store/files/file-sequence.ts'
+import { logEndOf } from '../store/segments/segment-files.ts'
 import { BackupFolder } from './backup-folder.ts'
 import type { BackupSettings } from './backup-settings.ts'
 import { lockFolder } from './folder-lock.ts'
 import type { Job } from './job.ts'
 import {
-  BACKUP_FORMAT,
   bytesIn,
+  formatOf,
   type Manifest,
   type Piece,
   piecesIn,
   type SavedStore,
+  type SegmentFile,
   type SettingFile,
   type Stored,
+  segmentFilesIn,
   storedIn,
 } from './manifest.ts'
 import { refuseUnfinishedRestore } from './restore-mark.ts'
@@ -102,7 +105,7 @@ class BackupRun {
   readonly #problems: string[] = []
   /** Paths of the files that this run has written. */
   readonly #copied = new Set<string>()
-  readonly #unfinished: Record<string, readonly Piece[]>
+  readonly #unfinished: Record<string, readonly (Piece | SegmentFile)[]>
 
   constructor(host: Host, job: Job, order: BackupOrder, folder: BackupFolder) {
     this.#host = host
@@ -122,12 +125,15 @@ class BackupRun {
     const early = isOverfull ? folder.prune(keep, this.#unfinished) : { numbers: [], bytes: 0 }
     const stores: SavedStore[] = []
     for (const [dir, backup] of backups) {
-      const known = this.#unfinished[dir] ?? previous?.stores.find((each) => each.dir === dir)?.log?.pieces
-      stores.push(await backup.run(known ?? []))
+      const saved = previous?.stores.find((each) => each.dir === dir)
+      const pieces = this.#unfinished[dir]?.filter((each) => 'from' in each) ?? saved?.log?.pieces
+      const segments =
+        this.#unfinished[`${dir}/segments`]?.filter((each) => 'path' in each) ?? saved?.segments?.files
+      stores.push(await backup.run(pieces ?? [], segments ?? []))
       pushAll(this.#problems, backup.problems)
     }
     const manifest: Manifest = {
-      ...{ format: BACKUP_FORMAT, beganMs, storePathCommitLog: config.storePathCommitLog },
+      ...{ format: formatOf(stores), beganMs, storePathCommitLog: config.storePathCommitLog },
       ...{ storePathRootDir: resolve(config.storePathRootDir), stores },
       settingFiles: await this.#saveSettingFiles(),
     }
@@ -138,11 +144,15 @@ class BackupRun {
     const copiedBytes = bytesIn(
       [...all].flatMap(([path, stored]) => (this.#copied.has(path) ? [stored] : [])),
     )
-    const reported = new Set(previous ? piecesIn(previous).map(({ sha256 }) => sha256) : [])
+    const reported = new Set(previous ? [...piecesIn(previous), ...segmentFilesIn(previous)].map(keyOf) : [])
     return {
       ...{ number, manifest, deleted, copiedBytes, keptBytes: bytesIn([...all.values()]) - copiedBytes },
-      problems: [...this.#problems, ...damageIn(manifest, ({ sha256 }) => !reported.has(sha256))],
-      knownProblems: damageIn(manifest, ({ sha256 }) => reported.has(sha256)),
+      problems: [
+        ...this.#problems,
+        ...shortLogsIn(manifest),
+        ...damageIn(manifest, (each) => !reported.has(keyOf(each))),
+      ],
+      knownProblems: damageIn(manifest, (each) => reported.has(keyOf(each))),
     }
   }
 
@@ -166,10 +176,10 @@ class BackupRun {
     const { config } = this.#order
     const backups = new Map<string, StoreBackup>()
     for (const source of sourcesOf(disk, config)) {
-      const onCopied = (stored: Stored, pieces?: readonly Piece[]): void => {
+      const onCopied = (stored: Stored, all?: readonly (Piece | SegmentFile)[]): void => {
         this.#copied.add(this.#folder.pathOf(stored))
-        if (!pieces) return
-        this.#unfinished[source.dir] = pieces
+        if (!all) return
+        this.#unfinished['from' in stored ? source.dir : `${source.dir}/segments`] = all
         this.#folder.noteUnfinished(this.#unfinished)
       }
       const backup = new StoreBackup(
@@ -223,8 +233,41 @@ class BackupRun {
   }
 }
 
+/** All missing segments have the same content. */
+function keyOf(copy: Piece | SegmentFile): string {
+  return 'path' in copy ? `${copy.path} ${copy.sha256}` : copy.sha256
+}
+
 /** Describes the records that were damaged in the store when they were copied. */
-export function damageIn(manifest: Manifest, isChosen: (piece: Piece) => boolean): string[] {
+export function damageIn(manifest: Manifest, isChosen: (copy: Piece | SegmentFile) => boolean): string[] {
+  const inSegments = manifest.stores.flatMap(({ dir, segments }) =>
+    (segments?.files ?? [])
+      .filter((file) => file.fault !== undefined && isChosen(file))
+      .map(
+        ({ fault, path }) =>
+          `${path} of ${dir || 'the store'} is damaged or missing: ${fault}. The backup has all other messages`,
+      ),
+  )
+  return [...logDamageIn(manifest, isChosen), ...inSegments]
+}
+
+/** Describes the logs that have lost records on which their segments depend. */
+export function shortLogsIn({ stores }: Manifest): string[] {
+  return stores.flatMap(({ dir, log, segments }) => {
+    if (!log || !segments) return []
+    const { end, fileBytes } = log
+    // the blank at the end of a file has no record
+    const fileEnd = end - (end % fileBytes) + fileBytes
+    const isShort = segments.list.segments
+      .map(({ name }) => logEndOf(name))
+      .some((at) => at > end && at !== fileEnd)
+    return isShort
+      ? `the log of ${dir || 'the store'} has lost its end after offset ${end}. Compacted topics can lack keys that an earlier backup has`
+      : []
+  })
+}
+
+function logDamageIn(manifest: Manifest, isChosen: (piece: Piece) => boolean): string[] {
   return manifest.stores.flatMap(({ dir, log }) =>
     (log?.pieces ?? [])
       .filter(isChosen)

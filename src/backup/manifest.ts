@@ -1,9 +1,11 @@
 import { createHash } from 'node:crypto'
 import { MqError } from '../base/errors.ts'
+import type { Manifest as SegmentList } from '../store/segments/manifest.ts'
+import { isSegmentName } from '../store/segments/segment-files.ts'
 import type { StoreSettings } from '../store/store-settings.ts'
 
 /** Increases with each change of a backup's folder that an earlier version would misread. */
-export const BACKUP_FORMAT = 1
+const BACKUP_FORMAT = 2
 
 /** Bytes in a file of the backup. */
 export interface Stored {
@@ -45,6 +47,8 @@ export interface Piece extends Stored {
   /** Where the next piece begins. After a blank, that is more than `from + bytes`. */
   readonly end: number
   readonly records: number
+  /** Messages of batches after their first one, which `records` does not count. Undefined without batches. */
+  readonly batchedMessages?: number | undefined
   readonly damage: readonly Damage[]
   /** Its first record. Undefined without records. */
   readonly head?: LogMark | undefined
@@ -72,6 +76,18 @@ export interface SavedLog {
   readonly shape: QueueShape
 }
 
+/** A segment, or the copy of its directory. See `pathsOf`. */
+export interface SegmentFile extends SavedFile {
+  /** What was wrong with it in the store. */
+  readonly fault?: string | undefined
+}
+
+/** The sorted records of a store. They depend on nothing after the end of the saved log. */
+export interface SavedSegments {
+  readonly list: SegmentList
+  readonly files: readonly SegmentFile[]
+}
+
 /** The store of one broker, or the folder above those of `--shards` and `--replicas`. */
 export interface SavedStore {
   /** Below `storePathRootDir`: empty, `shard-1`, `replica-0` or `shard-1/replica-0`. */
@@ -85,6 +101,8 @@ export interface SavedStore {
   readonly files: readonly SavedFile[]
   /** Undefined without a broker. */
   readonly log?: SavedLog | undefined
+  /** Undefined if the store has never sorted. */
+  readonly segments?: SavedSegments | undefined
 }
 
 /** All that one backup consists of. */
@@ -97,6 +115,13 @@ export interface Manifest {
   readonly storePathCommitLog: string
   readonly stores: readonly SavedStore[]
   readonly settingFiles: readonly SettingFile[]
+}
+
+/** The lowest format that has all of these stores, so that older programs restore what they can. */
+export function formatOf(stores: readonly SavedStore[]): number {
+  const isNew = ({ log, segments }: SavedStore): boolean =>
+    segments !== undefined || (log?.pieces ?? []).some(({ batchedMessages }) => batchedMessages !== undefined)
+  return stores.some(isNew) ? BACKUP_FORMAT : 1
 }
 
 export function sha256Of(bytes: Buffer): string {
@@ -127,6 +152,8 @@ export function decodeManifest(content: Buffer, path: string): Manifest | undefi
     throw new MqError('storeTooNew', `${path} has format ${manifest.format}, which needs a newer TernMQ`)
   const isSafe =
     manifest.stores.every(({ dir, files }) => STORE_DIR.test(dir) && files.every(isBelow)) &&
+    segmentFilesIn(manifest).every(isBelow) &&
+    segmentsIn(manifest).every(({ name }) => isSegmentName(name)) &&
     manifest.settingFiles.every(({ setting }) => /^\w+$/.test(setting)) &&
     storedIn(manifest).every(({ sha256 }) => /^[0-9a-f]{64}$/.test(sha256))
   return isSafe ? manifest : undefined
@@ -142,15 +169,28 @@ export function piecesIn({ stores }: Manifest): Piece[] {
   return stores.flatMap(({ log }) => log?.pieces ?? [])
 }
 
+export function segmentsIn({ stores }: Manifest): SegmentList['segments'] {
+  return stores.flatMap(({ segments }) => segments?.list.segments ?? [])
+}
+
+export function segmentFilesIn({ stores }: Manifest): SegmentFile[] {
+  return stores.flatMap(({ segments }) => segments?.files ?? [])
+}
+
 /** Everything that a backup needs besides its manifest. */
 export function storedIn(manifest: Manifest): (Piece | SavedFile | SettingFile)[] {
-  return [...manifest.settingFiles, ...manifest.stores.flatMap(({ files }) => files), ...piecesIn(manifest)]
+  return [
+    ...manifest.settingFiles,
+    ...manifest.stores.flatMap(({ files }) => files),
+    ...segmentFilesIn(manifest),
+    ...piecesIn(manifest),
+  ]
 }
 
 export function bytesIn(all: readonly Stored[]): number {
   return all.reduce((sum, { bytes }) => sum + bytes, 0)
 }
 
-export function recordsIn(pieces: readonly Piece[]): number {
-  return pieces.reduce((sum, { records }) => sum + records, 0)
+export function messagesIn(pieces: readonly Piece[]): number {
+  return pieces.reduce((sum, { batchedMessages = 0, records }) => sum + records + batchedMessages, 0)
 }

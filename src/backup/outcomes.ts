@@ -4,7 +4,7 @@ import type { BackupOutcome } from './backup-command.ts'
 import type { BackupFolder } from './backup-folder.ts'
 import type { CheckResult } from './check-backup.ts'
 import type { BackupResult } from './make-backup.ts'
-import { bytesIn, type Manifest, piecesIn, recordsIn, storedIn } from './manifest.ts'
+import { bytesIn, type Manifest, messagesIn, piecesIn, segmentsIn, storedIn } from './manifest.ts'
 import type { RestoreOrder, RestoreResult } from './restore-backup.ts'
 
 export function backupOutcome(clock: Clock, dir: string, result: BackupResult): BackupOutcome {
@@ -70,7 +70,7 @@ export function restoreOutcome(clock: Clock, { config }: RestoreOrder, result: R
   const { storePathCommitLog, storePathRootDir } = config
   const time = localText(clock.localTime(manifest.beganMs))
   const lines = [
-    `Restored backup ${number} of ${time} to ${storePathRootDir}: ${counted(records, 'message')}.`,
+    `Restored backup ${number} of ${time} to ${storePathRootDir}: ${messagesText(records, manifest)}.`,
     ...settingFiles.map(({ path, was }) => `${was} is in ${path}. Copy it to its place, if it is not there.`),
     ...(manifest.storePathCommitLog !== '' && storePathCommitLog === ''
       ? [
@@ -109,8 +109,9 @@ function summaryOf(clock: Clock, number: number, manifest: Manifest): object {
   const { beganMs, settingFiles, storePathCommitLog, storePathRootDir } = manifest
   return {
     ...{ number, began: isoText(clock.localTime(beganMs), beganMs), beganMs },
-    ...{ messages: recordsIn(piecesIn(manifest)), bytes: bytesIn(storedIn(manifest)) },
+    ...{ messages: messagesIn(piecesIn(manifest)), bytes: bytesIn(storedIn(manifest)) },
     ...{ storePathRootDir, storePathCommitLog, settingFiles: settingFiles.map(({ path }) => path) },
+    segments: segmentsIn(manifest).length,
     stores: manifest.stores.flatMap(({ brokerName, dir, log, raftGroup, raftTerm }) =>
       log
         ? [{ dir, brokerName, logFrom: log.files[0]?.start ?? 0, logEnd: log.end, raftGroup, raftTerm }]
@@ -121,8 +122,13 @@ function summaryOf(clock: Clock, number: number, manifest: Manifest): object {
 
 function contentText(manifest: Manifest): string {
   const names = manifest.stores.map(({ brokerName }) => brokerName).filter((name) => name !== '')
-  const messages = counted(recordsIn(piecesIn(manifest)), 'message')
+  const messages = messagesText(messagesIn(piecesIn(manifest)), manifest)
   return `${messages}${names.length > 0 ? ` of ${names.join(', ')}` : ''}, ${sizeText(bytesIn(storedIn(manifest)))}`
+}
+
+function messagesText(logMessages: number, manifest: Manifest): string {
+  const { length } = segmentsIn(manifest)
+  return counted(logMessages, 'message') + (length > 0 ? ` in the log and ${counted(length, 'segment')}` : '')
 }
 
 /** What decides between the backups of the members of a Raft group. */

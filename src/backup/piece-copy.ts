@@ -1,5 +1,6 @@
 import { crc32OfAll } from '../protocol/bytes/crc32.ts'
 import { BLANK_BYTES } from '../protocol/message/record-draft.ts'
+import type { RecordScan } from '../protocol/message/record-scan.ts'
 import { LogWalk } from '../store/commit-log/log-walk.ts'
 import type { BackupFolder, NewFile } from './backup-folder.ts'
 import { CHUNK_BYTES, type Job } from './job.ts'
@@ -26,6 +27,7 @@ export class PieceCopy {
   /** Offset after the bytes that were taken. */
   #at: number
   #records = 0
+  #batchedMessages: number | undefined
   #lastRecordAt = -1
   #head: LogMark | undefined
   #tail: LogMark | undefined
@@ -54,6 +56,7 @@ export class PieceCopy {
       return await file.keep(folder, (stored) => ({
         ...{ from: this.#from, end, ...stored, records: this.#records, damage: this.#damage },
         ...{ head: this.#head, tail: this.#tail },
+        ...(this.#batchedMessages !== undefined && { batchedMessages: this.#batchedMessages }),
       }))
     } finally {
       file.close()
@@ -81,11 +84,16 @@ export class PieceCopy {
       this.#head ??= { from: this.#at, end: walk.end, crc: crc32OfAll([whole]) }
       this.#lastRecordAt = this.#at
       this.#at = walk.end
-      this.#records++
+      this.#count(record)
       if (whole.length > this.#chunk.length) await this.#write(file, whole)
       else this.#chunkBytes += whole.copy(this.#chunk, this.#chunkBytes)
     }
     return this.#at
+  }
+
+  #count({ count, isBatch }: RecordScan): void {
+    this.#records++
+    if (isBatch) this.#batchedMessages = (this.#batchedMessages ?? 0) + count - 1
   }
 
   /** Damaged bytes are copied too: the records after them keep their offsets, and a restore sets them aside. */

@@ -13,20 +13,26 @@ import { offsetName, writeAll } from '../store/files/file-sequence.ts'
 import { MessageStore } from '../store/message-store.ts'
 import { ABORT_FILE } from '../store/recovery/abort-file.ts'
 import { logSpaceOf, usedRatioOf } from '../store/retention/retention-plan.ts'
+import { ManifestFile } from '../store/segments/manifest-file.ts'
+import { OfflineSegments } from '../store/segments/offline-segments.ts'
+import { RUNS_FOLDER } from '../store/segments/segment-files.ts'
 import { allLogDirs, type StoreSettings, writableLogDirs } from '../store/store-settings.ts'
 import { BackupFolder } from './backup-folder.ts'
 import type { BackupSettings } from './backup-settings.ts'
 import { readStored } from './check-backup.ts'
 import { lockFolder } from './folder-lock.ts'
 import type { Job } from './job.ts'
-import { damageIn } from './make-backup.ts'
+import { damageIn, shortLogsIn } from './make-backup.ts'
 import {
   bytesIn,
   type Manifest,
   type Piece,
+  piecesIn,
   type SavedFile,
   type SavedLog,
+  type SavedSegments,
   type SavedStore,
+  segmentFilesIn,
   storedIn,
 } from './manifest.ts'
 import { RESTORED_SETTINGS_FOLDER } from './restore-mark.ts'
@@ -51,7 +57,7 @@ export interface RestoreOrder {
 export interface RestoreResult {
   readonly number: number
   readonly manifest: Manifest
-  /** Whole records in the restored logs. */
+  /** Messages in the restored logs. A batch in a damaged file counts as one. */
   readonly records: number
   /** Files that were outside of the store. */
   readonly settingFiles: readonly { readonly setting: string; readonly was: string; readonly path: string }[]
@@ -86,7 +92,13 @@ export async function restoreBackup(host: Host, job: Job, order: RestoreOrder): 
     const restored = await run.write(disk, manifest)
     const warnings = spaceWarnings(host, config, manifest)
     target.finish(disk)
-    return { number, manifest, ...restored, knownProblems: damageIn(manifest, () => true), warnings }
+    return {
+      number,
+      manifest,
+      ...restored,
+      knownProblems: [...shortLogsIn(manifest), ...damageIn(manifest, () => true)],
+      warnings,
+    }
   } finally {
     disk.release()
   }
@@ -145,7 +157,8 @@ class RestoreRun {
 
   /** Finds the damage that can be found quickly, before anything is written. */
   async checkAhead(manifest: Manifest): Promise<void> {
-    const all = storedIn(manifest).filter((stored) => !('from' in stored) || !this.#folder.has(stored))
+    const large = new Set<Piece | SavedFile>([...piecesIn(manifest), ...segmentFilesIn(manifest)])
+    const all = storedIn(manifest).filter((stored) => !large.has(stored) || !this.#folder.has(stored))
     this.#job.begin('checking tables', bytesIn(all))
     for (const stored of all)
       if (!(await this.#read(stored, {}))) this.#damaged.add(this.#folder.pathOf(stored))
@@ -169,7 +182,7 @@ class RestoreRun {
   }
 
   /** @returns the number of records */
-  async #writeStore(disk: Disk, { dir, files, log }: SavedStore): Promise<number> {
+  async #writeStore(disk: Disk, { dir, files, log, segments }: SavedStore): Promise<number> {
     const { config } = this.#order
     const settings = config.storeAt(dir)
     const paths = new Set(files.map(({ path }) => path))
@@ -185,6 +198,7 @@ class RestoreRun {
       for (const saved of some) await this.#writeFile(disk, saved, `${settings.rootDir}/${saved.path}`)
     }
     await writeFiles(true)
+    if (segments) await this.#writeSegments(disk, settings, segments)
     const records = log && log.files.length > 0 ? await this.#writeLog(disk, settings, log) : 0
     await writeFiles(false)
     if (log) {
@@ -193,6 +207,24 @@ class RestoreRun {
       await writing(disk, sign, () => Promise.resolve())
     }
     return records
+  }
+
+  async #writeSegments(disk: Disk, settings: StoreSettings, { files, list }: SavedSegments): Promise<void> {
+    const dirs = writableLogDirs(settings)
+    for (const dir of dirs) this.#makeDir(disk, dir)
+    const emptier = (one: string, other: string): string =>
+      disk.space(other).freeBytes > disk.space(one).freeBytes ? other : one
+    this.#job.begin('restoring segments', bytesIn(files))
+    for (const saved of files) {
+      const dir = saved.path.startsWith(RUNS_FOLDER.pattern) ? settings.rootDir : dirs.reduce(emptier)
+      await this.#writeFile(disk, saved, `${dir}/${saved.path}`)
+    }
+    const written = new OfflineSegments(disk, settings, { entries: list.segments })
+    written.close()
+    const file = new ManifestFile(disk, settings.rootDir)
+    this.#makeDir(disk, file.dir)
+    // their loss was reported, and no broker would start with them
+    file.writeSync({ ...list, segments: list.segments.filter(({ name }) => !written.unreadable.has(name)) })
   }
 
   /** @returns the number of records */
@@ -208,19 +240,20 @@ class RestoreRun {
       byFile.set(start, [...(byFile.get(start) ?? []), piece])
     }
     this.#job.begin('restoring the log', bytesIn(pieces))
+    let batchedMessages = 0
     for (const [start, own] of byFile)
       await writing(disk, pathOf(start), async (file) => {
         file.truncateSync(fileBytes)
         for (const piece of own) {
           const take = (chunk: Buffer, at: number): void => writeAll(file, chunk, piece.from - start + at)
-          await this.#read(piece, { fileBytes, take })
+          if (await this.#read(piece, { fileBytes, take })) batchedMessages += piece.batchedMessages ?? 0
         }
       })
     const records = await this.#rebuild(disk, settings, log)
     // retention counts from these times
     for (const { modifiedMs, start } of log.files)
       if (disk.statSync(pathOf(start))) this.#host.disk.setModifiedSync?.(pathOf(start), modifiedMs)
-    return records
+    return records + batchedMessages
   }
 
   /** Builds queues and key index as `ternmq store rebuild` does. That checks each record again. */

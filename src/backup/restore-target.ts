@@ -9,6 +9,7 @@ import { syncOuterDir } from '../store/files/store-dirs.ts'
 import { INDEX_FOLDER, LOG_FOLDER, QUEUES_FOLDER } from '../store/files/store-layout.ts'
 import { ABORT_FILE } from '../store/recovery/abort-file.ts'
 import { CHECKPOINT_FILE } from '../store/recovery/rocketmq-checkpoint.ts'
+import { isSegmentName, segmentDirIn } from '../store/segments/segment-files.ts'
 import { allLogDirs } from '../store/store-settings.ts'
 import type { BackupSettings } from './backup-settings.ts'
 import { RESTORE_MARK_FILE, RESTORED_SETTINGS_FOLDER } from './restore-mark.ts'
@@ -47,7 +48,7 @@ export class RestoreTarget {
     const begun = this.#begunLogDirs(disk)
     const inLogs = this.#logDirs
       .filter((dir) => !begun?.includes(dir))
-      .flatMap((dir) => filesIn(disk, dir).map((name) => `${dir}/${name}`))
+      .flatMap((dir) => [...filesIn(disk, dir).map((name) => `${dir}/${name}`), ...segmentsIn(disk, dir)])
     const found = (begun ? undefined : this.#firstFile(disk, this.#rootDir)) ?? inLogs[0]
     if (found === undefined) return
     throw new MqError(
@@ -96,6 +97,7 @@ export class RestoreTarget {
   /** Folders of other settings may belong to another store by now. */
   #emptyLog(disk: Disk, dir: string): void {
     if (!this.#logDirs.includes(dir) || !disk.statSync(dir)) return
+    for (const path of segmentsIn(disk, dir)) this.#remove(disk, path)
     for (const name of disk.listSync(dir).filter(isInSequence)) disk.unlinkSync(`${dir}/${name}`)
     disk.syncDirSync(dir)
   }
@@ -124,4 +126,12 @@ export class RestoreTarget {
     const below = path.slice(this.#rootDir.length + 1)
     return /^(lock|\.gitignore|ternmq\/lock-owner.*)$/.test(below) || resolve(path) === this.#configFile
   }
+}
+
+function segmentsIn(disk: Disk, commitLogDir: string): string[] {
+  const dir = segmentDirIn(commitLogDir)
+  return disk
+    .listSync(dir)
+    .filter(isSegmentName)
+    .map((name) => `${dir}/${name}`)
 }

@@ -16,43 +16,59 @@ import { offsetName } from '../store/files/file-sequence.ts'
 import { refuseForeignStore } from '../store/recovery/foreign-store.ts'
 import { findLostLog } from '../store/recovery/lost-log.ts'
 import { POSITIONS_FILE, usablePositions } from '../store/recovery/recovery-positions.ts'
+import type { Manifest as SegmentList } from '../store/segments/manifest.ts'
 import { checkStoreFormat } from '../store/store-format.ts'
 import { allLogDirs, type StoreSettings } from '../store/store-settings.ts'
 import type { BackupFolder } from './backup-folder.ts'
+import { HeldFiles } from './held-files.ts'
 import type { Job } from './job.ts'
 import { LiveLog, StoreMoved, whileThere } from './live-log.ts'
-import type { LogMark, Piece, SavedFile, SavedLog, SavedStore, Stored } from './manifest.ts'
+import type { LogMark, Piece, SavedFile, SavedLog, SavedStore, SegmentFile, Stored } from './manifest.ts'
 import { continues, PieceChain } from './piece-chain.ts'
 import { QueueFacts } from './queue-facts.ts'
+import { SegmentCopies } from './segment-copies.ts'
 import { faultOf, type OpenFile, openStateFiles, policyMarkOf, saveFile } from './state-files.ts'
 import { raftPlaceOf, refuseIncomplete, type Source } from './store-layout.ts'
 
 /** How often a step begins again because the broker has changed its files. */
 const ATTEMPTS_MAX = 100
 
+/** After this many, a store that sorts is copied from `HeldFiles`: its files may go faster than they are copied. */
+const UNHELD_ATTEMPTS = 2
+
 export interface StoreBackupParts {
   readonly disk: Disk
   readonly folder: BackupFolder
   readonly job: Job
   readonly files: FileCatalogue
-  /** Called with each file that is new in the backup. For a piece, `pieces` has all of the log so far. */
-  readonly onCopied: (stored: Stored, pieces?: readonly Piece[]) => void
+  /** Called with each file that is new in the backup. For a piece or a segment, `all` has those of its kind so far. */
+  readonly onCopied: (stored: Stored, all?: readonly (Piece | SegmentFile)[]) => void
 }
 
 /** A store at one moment. */
 interface Cut {
   readonly files: readonly OpenFile[]
   readonly log: LiveLog
+  readonly segments: SegmentList | undefined
   /** The last record of the log. */
   readonly last: LogMark | undefined
-  readonly deletedTopics: ReadonlyMap<string, number>
+  /** Further records that the log has unless it is cut. */
+  readonly tails: readonly LogMark[]
+  readonly facts: Pick<SavedLog, 'deletedTopics' | 'queueStarts' | 'shape'>
   /** Offset that the log had reached at a checkpoint before. */
   readonly notedEnd: number
 }
 
+interface Copying {
+  readonly chain: PieceChain
+  readonly copies: SegmentCopies
+  readonly isHolding: boolean
+}
+
 /**
  * Backs up one store without the help of its broker, and changes nothing in it. The result is a state that a
- * kill could have left, because the end of the log is read after the tables (docs/operations/backup.md#the-cut).
+ * kill could have left, because the end of the log is read after the tables and the list of segments
+ * (docs/operations/backup.md#the-cut).
  */
 export class StoreBackup {
   /** What is wrong with the store, besides damaged records. */
@@ -62,12 +78,14 @@ export class StoreBackup {
   readonly #settings: StoreSettings
   /** Reads a lost page as zeros, so that only its messages are lost. */
   readonly #worn: WornDisk
+  readonly #held: HeldFiles
 
   constructor(parts: StoreBackupParts, source: Source) {
     this.#parts = parts
     this.#source = source
     this.#settings = source.settings
     this.#worn = new WornDisk(parts.disk, SILENT_LOG)
+    this.#held = new HeldFiles(this.#worn, source.settings)
   }
 
   get brokerName(): string {
@@ -109,38 +127,47 @@ export class StoreBackup {
 
   /**
    * @param known pieces of this log that the folder has
+   * @param knownSegments the same for segments
    * @throws MqError busy; the disk's error
    */
-  async run(known: readonly Piece[]): Promise<SavedStore> {
+  async run(known: readonly Piece[], knownSegments: readonly SegmentFile[]): Promise<SavedStore> {
     const { disk, folder, job, onCopied } = this.#parts
     const { dir, hasBroker } = this.#source
     const chain = new PieceChain({ folder, job, onCopied: (pieces, piece) => onCopied(piece, pieces) }, known)
     const store = { dir, brokerName: this.brokerName }
-    return this.#repeat(async () => {
+    const source = { disk: this.#worn, place: this.#settings, held: this.#held }
+    const copies = new SegmentCopies(
+      { ...source, folder, job, onCopied: (files, file) => onCopied(file, files) },
+      knownSegments,
+    )
+    return this.#repeat(async (attempt) => {
       this.problems = []
       if (!hasBroker) return { ...store, files: await this.#save(this.#openFiles()) }
+      const isHolding = attempt > UNHELD_ATTEMPTS && copies.list() !== undefined
       // the bulk comes before the cut, so that retention has little time to delete what the cut needs
+      await copies.copyAhead()
       const lastAt = await this.#withLog(async (log) => {
         chain.follow(log)
         chain.dropRepaired(log)
-        await chain.extend(log, log.completeEnd)
+        if (!isHolding) await chain.extend(log, log.completeEnd)
         return log.findLastRecord()
       })
       // after the bulk, which can take long, and before the end of the log, which must reach this term
       const place = raftPlaceOf(disk, this.#settings.rootDir)
-      const cut = await this.#cut(lastAt)
+      const copying = { chain, copies, isHolding }
+      const cut = await this.#cut(lastAt, copying)
       try {
-        const files = await this.#save(cut.files)
-        const log = await this.#saveLog(cut, chain)
+        const saved = await this.#saveCut(cut, copying)
         refuseIncomplete(disk, this.#settings.rootDir)
         const exclusion = exclusionOf(disk, this.#settings.rootDir)
         if (exclusion !== undefined)
           this.problems.push(
             `${this.#settings.rootDir} does not copy its group, so back up another replica too: ${exclusion}`,
           )
-        return { ...store, ...place, files, log }
+        return { ...store, ...place, ...saved }
       } finally {
         cut.log.close()
+        this.#held.release()
       }
     })
   }
@@ -149,7 +176,7 @@ export class StoreBackup {
    * @param lastAt offset of a record near the end of the log
    * @throws StoreMoved
    */
-  async #cut(lastAt: number): Promise<Cut> {
+  async #cut(lastAt: number, { copies, isHolding }: Copying): Promise<Cut> {
     const { disk, job } = this.#parts
     const deletions = (): ReadonlyMap<string, number> => deletedTopicsIn(disk, this.#settings.rootDir)
     const notedEnd = this.#notedEnd ?? 0
@@ -159,8 +186,15 @@ export class StoreBackup {
     }))
     const deletedTopics = deletions()
     await job.breathe()
+    refuseIncomplete(disk, this.#settings.rootDir)
+    // after the start of the log and before its end: it has all that was sorted, and nothing that later records caused
+    const segments = copies.list()
     const files = this.#openFiles()
     try {
+      if (isHolding) this.#held.hold(copies.missingPaths(segments))
+      // tables forget aborts and carried parts that newer segments have made obsolete
+      if (JSON.stringify(copies.list()) !== JSON.stringify(segments))
+        throw new StoreMoved('the segments have changed')
       await job.breathe()
       return await this.#withLog(async (log) => {
         const last = log.lastRecordFrom(before.lastAt)
@@ -171,10 +205,19 @@ export class StoreBackup {
         if (log.firstOffset !== before.firstOffset) throw new StoreMoved('a file of the log has expired')
         if (policyMarkOf(files) !== this.#policyMark())
           throw new StoreMoved('topic settings or the format have changed')
-        return { files, log, last, deletedTopics, notedEnd }
+        if (isHolding)
+          this.#held.hold(
+            log.files.map(({ start }) => log.pathOf(start)),
+            log.fileBytes,
+          )
+        // a held file keeps its records although a cut of the log has deleted it
+        const tails = isHolding ? log.fileTailsBefore(last?.from ?? 0) : []
+        const facts = await this.#factsOf(log, last, deletedTopics)
+        return { files, log, segments, last, tails, facts, notedEnd }
       })
     } catch (error) {
       for (const { file } of files) file.closeSync()
+      this.#held.release()
       throw error
     }
   }
@@ -218,30 +261,40 @@ export class StoreBackup {
   }
 
   /** @throws StoreMoved */
-  async #saveLog(cut: Cut, chain: PieceChain): Promise<SavedLog> {
-    const { deletedTopics, last, log } = cut
-    const { consumeQueueFileBytes, delayLevels, index, rootDir } = this.#settings
+  async #saveCut(
+    cut: Cut,
+    { chain, copies }: Copying,
+  ): Promise<Pick<SavedStore, 'files' | 'log' | 'segments'>> {
+    const { facts, last, log, tails } = cut
+    const files = await this.#save(cut.files)
+    const segments = cut.segments && (await copies.save(cut.segments))
     const end = last?.end ?? log.firstOffset
     chain.follow(log)
     await chain.extend(log, end)
+    log.close()
+    if (last && ![...tails, last].every((mark) => log.holds(mark))) throw new StoreMoved('the log was cut')
+    const { pieces } = chain
+    this.problems = [...this.problems, ...this.#lossesOf(cut, pieces)]
+    const logFiles = log.files.filter(({ start }, at) => at === 0 || start < end)
+    return { files, segments, log: { fileBytes: log.fileBytes, files: logFiles, end, pieces, ...facts } }
+  }
+
+  /** @throws StoreMoved */
+  async #factsOf(
+    log: LiveLog,
+    last: LogMark | undefined,
+    deletedTopics: ReadonlyMap<string, number>,
+  ): Promise<Cut['facts']> {
+    const { consumeQueueFileBytes, delayLevels, index, rootDir } = this.#settings
     const facts = new QueueFacts(this.#worn, rootDir)
     const shape = { consumeQueueFileBytes, index, delayLevels: facts.delayLevels(log, delayLevels) }
     log.close()
     const queueStarts = await facts.starts(this.#parts.job, log.firstOffset, deletedTopics)
-    // also shows that retention has not gone beyond the cut, and taken entries of queues with it
-    if (last && !log.holds(last)) throw new StoreMoved('the log was cut')
-    const files = log.files.filter(({ start }, at) => at === 0 || start < end)
-    this.problems = [...this.problems, ...facts.unreadable, ...this.#lossesOf(cut, chain.pieces)]
-    const { fileBytes } = log
-    return {
-      fileBytes,
-      files,
-      end,
-      pieces: chain.pieces,
-      deletedTopics: [...deletedTopics],
-      queueStarts,
-      shape,
-    }
+    // entries of queues go with their log file
+    if (last && !this.#worn.statSync(log.pathOf(last.from)))
+      throw new StoreMoved('the end of the log was deleted')
+    this.problems = [...this.problems, ...facts.unreadable]
+    return { deletedTopics: [...deletedTopics], queueStarts, shape }
   }
 
   /** Signs of messages that the store had, and that the backup does not have. */
@@ -285,6 +338,7 @@ export class StoreBackup {
     const log = new LiveLog(this.#worn, allLogDirs(this.#settings), {
       rootDir: this.#settings.rootDir,
       logger: SILENT_LOG,
+      held: this.#held,
     })
     try {
       return await use(log)
@@ -293,10 +347,10 @@ export class StoreBackup {
     }
   }
 
-  async #repeat<Result>(step: () => Promise<Result>): Promise<Result> {
+  async #repeat<Result>(step: (attempt: number) => Promise<Result>): Promise<Result> {
     for (let attempt = 1; ; attempt++) {
       try {
-        return await step()
+        return await step(attempt)
       } catch (cause) {
         if (!(cause instanceof StoreMoved)) throw cause
         if (attempt === ATTEMPTS_MAX)

@@ -6,9 +6,10 @@ import { hasMetadata } from '../broker/metadata/metadata.ts'
 import { type Found, RaftFolder } from '../replication/raft/log/raft-folder.ts'
 import { isMemberStore, replicasIn } from '../replication/replica-folder.ts'
 import { TRUNCATION_FILE } from '../store/copy/log-truncation.ts'
-import { hasLogOrQueues } from '../store/files/store-dirs.ts'
 import { JOURNAL_FOLDER } from '../store/files/store-layout.ts'
+import { hasMessageFiles } from '../store/message-files.ts'
 import { POSITIONS_FILE } from '../store/recovery/recovery-positions.ts'
+import { lacksSorted } from '../store/sorted-inspection.ts'
 import { allLogDirs, type StorePlace, type StoreSettings } from '../store/store-settings.ts'
 import type { BackupSettings } from './backup-settings.ts'
 import type { SavedStore } from './manifest.ts'
@@ -46,7 +47,7 @@ export function sourcesOf(disk: Disk, config: BackupSettings): Source[] {
 function hasBroker(disk: Disk, place: StorePlace): boolean {
   const { rootDir } = place
   const signs = [POSITIONS_FILE.path, JOURNAL_FOLDER.path, 'config/topics.json']
-  return hasLogOrQueues(disk, place) || signs.some((path) => disk.statSync(`${rootDir}/${path}`))
+  return hasMessageFiles(disk, place) || signs.some((path) => disk.statSync(`${rootDir}/${path}`))
 }
 
 /**
@@ -93,8 +94,8 @@ function compareRanks(one: readonly number[], other: readonly number[]): number 
  * @throws MqError storeUnreadable
  */
 export function refuseIncomplete(disk: Disk, rootDir: string): void {
-  const isCut = TRUNCATION_FILE.existsIn(disk, rootDir)
-  if (!isCut && (!isMemberStore(disk, rootDir) || rankOf(disk, rootDir).length > 0)) return
+  const isCopying = TRUNCATION_FILE.existsIn(disk, rootDir) || lacksSorted(disk, rootDir)
+  if (!isCopying && (!isMemberStore(disk, rootDir) || rankOf(disk, rootDir).length > 0)) return
   throw new MqError(
     'storeUnreadable',
     `${rootDir} is incomplete: its broker has to copy its master or its Raft group first. Wait until ternmq broker replication shows it in sync, or back up another broker of the group`,

@@ -35,8 +35,9 @@ import {
   usablePositions,
 } from './recovery/recovery-positions.ts'
 import { startGapRule } from './recovery/start-gap-rule.ts'
+import { inspectSorted, type SortedInspection, sortedMessages } from './sorted-inspection.ts'
 import { checkStoreFormat } from './store-format.ts'
-import { allLogDirs, type LogPlace } from './store-settings.ts'
+import { allLogDirs, type LogPlace, type StorePlace } from './store-settings.ts'
 
 const HANDLES_MAX = 64
 
@@ -58,7 +59,7 @@ const WRONG_MAX = 10_000
 export interface InspectedQueue {
   readonly topic: string
   readonly queueId: number
-  /** Messages of the queue in the log. */
+  /** Messages of the queue in the log, and before it in segments. */
   messages: number
   /** Offsets of the first and the last of them. */
   minOffset: number
@@ -74,6 +75,9 @@ export interface StoreInspection {
   readonly logFileBytes: number
   readonly queueFileBytes: number
   readonly records: number
+  /** Messages of batches after their first one, which `records` does not count. */
+  readonly batchedMessages: number
+  readonly sorted: SortedInspection
   readonly minOffset: number
   /** Offset at which a start would end the log. */
   readonly end: number
@@ -177,7 +181,7 @@ export class StoreInspector {
   }
 
   /**
-   * Reads the whole log, and compares each message with its queue.
+   * Reads the log and the segments, and compares each message of the log with its queue.
    * @throws MqError storeUnreadable, storeTooNew, storeLocked while a process uses the store
    */
   inspect(): StoreInspection {
@@ -192,7 +196,7 @@ export class StoreInspector {
   }
 
   /**
-   * Calls `visit` for each message of the log from an offset on, until it returns false.
+   * Calls `visit` for each message from a log offset on, also for sorted ones, until it returns false.
    * @throws as `inspect`
    */
   visit(from: number, visit: (record: RecordScan) => boolean): void {
@@ -200,6 +204,8 @@ export class StoreInspector {
     const lock = this.#disk.lockSync(LOCK_FILE.pathIn(this.#rootDir))
     try {
       const files = this.#logFiles()
+      for (const sorted of sortedMessages(this.#disk, this.#place, from, files.firstOffset))
+        if (!visit(sorted)) return
       // the position can be that of a message in a batch
       const before = files.has(from)
         ? lastWhole(files, from, Number.POSITIVE_INFINITY, from - BATCH_COUNT_MAX)
@@ -251,11 +257,12 @@ export class StoreInspector {
     const { record } = walk
     this.#misplaced = new Set()
     this.#copies = this.#findCopies()
-    let [firstStoredMs, lastStoredMs, deletedMessages, strayCount] = [0, 0, 0, 0]
+    let [firstStoredMs, lastStoredMs, deletedMessages, strayCount, batchedMessages] = [0, 0, 0, 0, 0]
     while (walk.next()) {
       firstStoredMs ||= record.storeTimestampMs
       lastStoredMs = record.storeTimestampMs
       const { topic, queueId } = record
+      batchedMessages += record.count - 1
       if (!isQueued(record)) continue
       if (record.physicalOffset < (deletedTopics.get(topic) ?? 0)) {
         deletedMessages += record.count
@@ -278,10 +285,15 @@ export class StoreInspector {
       count(queue, record)
       if (placement === 'wrong') queue.wrongEntries++
     }
+    const sorted = inspectSorted(this.#disk, this.#place, files.firstOffset, (each) =>
+      countSorted(queues, each),
+    )
     return {
       logFileBytes: files.fileBytes,
       queueFileBytes,
       records: walk.recordCount - strayCount,
+      batchedMessages,
+      sorted,
       minOffset: files.firstOffset,
       end: walk.end,
       isDamaged: walk.isBad,
@@ -293,11 +305,8 @@ export class StoreInspector {
       misplaced: this.#misplaced,
       deletedMessages,
       wasKilled,
-      missing: findLostLog(
-        { disk: this.#disk, worn: this.#worn },
-        { rootDir: this.#rootDir, ...this.#log },
-        this.#noted?.dispatched,
-      )?.sign,
+      missing: findLostLog({ disk: this.#disk, worn: this.#worn }, this.#place, this.#noted?.dispatched)
+        ?.sign,
       unreadable: [...this.#unreadable.values()],
       firstStoredMs,
       lastStoredMs,
@@ -309,8 +318,7 @@ export class StoreInspector {
   /** Walks through the log like a start that has lost its queues. */
   #walk(files: FileSequence, wasCleanStop: boolean, onGap: (gap: LogGap) => void): LogWalk {
     const from = files.firstOffset
-    const place = { rootDir: this.#rootDir, ...this.#log }
-    const positions = fittingPositions({ disk: this.#disk, place, files }, this.#noted)
+    const positions = fittingPositions({ disk: this.#disk, place: this.#place, files }, this.#noted)
     const ends = new QueueEnds(this.#disk, QUEUE_ENDS_FILE.pathIn(this.#rootDir))
     ends.load(SILENT, { deletedTopics: new Map(), topics: [] })
     const arePositionsOld = positions !== undefined && ends.reaches(positions.dispatched)
@@ -323,6 +331,10 @@ export class StoreInspector {
         onGap,
       ),
     )
+  }
+
+  get #place(): StorePlace {
+    return { rootDir: this.#rootDir, ...this.#log }
   }
 
   get #noted(): Positions | undefined {
@@ -478,6 +490,16 @@ function count(queue: InspectedQueue, record: RecordScan): void {
   queue.messages += record.count
   if (record.queueOffset !== queue.maxOffset + 1) queue.holes++
   queue.maxOffset = record.queueOffset + record.count - 1
+}
+
+/** Gaps in segments are no holes: compaction and aborts leave them. */
+function countSorted(queues: Map<string, InspectedQueue>, message: RecordScan): void {
+  const key = `${message.topic}/${message.queueId}`
+  const queue = queues.get(key) ?? newQueue(message)
+  queues.set(key, queue)
+  queue.messages++
+  queue.minOffset = Math.min(queue.minOffset, message.queueOffset)
+  queue.maxOffset = Math.max(queue.maxOffset, message.queueOffset)
 }
 
 function compareQueues(one: InspectedQueue, other: InspectedQueue): number {

@@ -75,12 +75,13 @@ function transactionsIn(messages: Iterable<SetAsideMessage>): {
   const open = new Map<string, number[]>()
   const [mark, properties] = [new ProducerMark(), new PropertyScan()]
   let [index, markedCount] = [-1, 0]
-  for (const { message } of messages) {
+  for (const { isSorted, message } of messages) {
     const { propertiesBytes, queueId, topic } = message
     index++
     properties.read(propertiesBytes, 0, propertiesBytes.length)
     if (!mark.read(properties) || mark.kind === 'plain') continue
     markedCount++
+    if (isSorted && !mark.isMarker) continue
     uncommitted.add(index)
     const key = `${mark.producerId} ${topic} ${queueId}`
     if (mark.kind === 'commit') for (const each of open.get(key) ?? []) uncommitted.delete(each)

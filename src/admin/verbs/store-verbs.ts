@@ -36,7 +36,8 @@ const check = verb('store', 'check', {
       })
     const columns = ['topic', 'queue', 'messages', 'firstOffset', 'lastOffset', 'holes', 'wrongEntries']
     const note = noteOf(report, (ms) => localText(clock.localTime(ms)))
-    return { ...table(rows, columns, note), failure: failureOf(report) }
+    const failures = [failureOf(report), sortedFailureOf(report)].filter((each) => each !== undefined)
+    return { ...table(rows, columns, note), failure: failures.join('. Also, ') || undefined }
   },
 })
 
@@ -107,6 +108,11 @@ const bringBack = verb('store', 'restore', {
   worksOffline: ({ send }) => !send,
   async run(context, input) {
     const { dir: path, rate, send, topic } = input
+    const sortedDir = context.store.segmentsAside(path)
+    if (sortedDir !== undefined)
+      context.warn(
+        `A rebuild has also kept older messages in segments. ternmq store restore ${sortedDir} lists them`,
+      )
     const delivered = deliveredIn(context.store.setAside(path))
     const how = { isPreview: !send, topic, rate, delivered }
     const committed = committedOnly(context, () => context.store.setAside(path))
@@ -215,6 +221,12 @@ function failureOf(report: StoreReport): string | undefined {
   return `the files of queues are damaged in ${counted(wrong, 'place')}. Consumers get these messages too, as the broker finds them in the log. ternmq store rebuild repairs the files`
 }
 
+function sortedFailureOf({ sorted: { problems } }: StoreReport): string | undefined {
+  return problems.length > 1
+    ? `${problems[0]}. The segments have ${counted(problems.length - 1, 'other problem')}`
+    : problems[0]
+}
+
 function noteOf(report: StoreReport, timeText: (ms: number) => string): string {
   const { records, minOffset, end, logFileBytes, wasKilled, firstStoredMs, lastStoredMs } = report
   const times = records === 0 ? '' : `, stored from ${timeText(firstStoredMs)} to ${timeText(lastStoredMs)}`
@@ -224,5 +236,8 @@ function noteOf(report: StoreReport, timeText: (ms: number) => string): string {
   const killed = wasKilled
     ? '. The broker was not stopped cleanly: its next start recovers the store. Until then, the newest messages can count as wrongEntries'
     : ''
-  return `${counted(records, 'message')} from ${minOffset} to ${end}, files of ${logFileBytes} bytes${times}${deleted}${damaged}${killed}`
+  const { files, messages } = report.sorted
+  const sorted =
+    files === 0 ? '' : `, and ${counted(messages, 'older message')} in ${counted(files, 'segment')}`
+  return `${counted(records + report.batchedMessages, 'message')} from ${minOffset} to ${end}, files of ${logFileBytes} bytes${times}${deleted}${damaged}${sorted}${killed}`
 }

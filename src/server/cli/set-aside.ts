@@ -1,4 +1,6 @@
+import { resolve } from 'node:path'
 import type { SetAsideMessage } from '../../admin/store-tool.ts'
+import { withSlashes } from '../../base/host/real/slashes.ts'
 import { WornDisk } from '../../base/host/worn/worn-disk.ts'
 import type { Disk, File, Host } from '../../base/host.ts'
 import { messagesOf } from '../../protocol/batch/batch-messages.ts'
@@ -7,7 +9,12 @@ import { CUT_FOLDER } from '../../store/commit-log/cut-tail.ts'
 import { passAll } from '../../store/commit-log/log-gap.ts'
 import { LogWalk } from '../../store/commit-log/log-walk.ts'
 import type { LogBytes } from '../../store/commit-log/whole-records.ts'
+import { EXPIRED_FOLDER } from '../../store/copy/log-truncation.ts'
 import { writeAll } from '../../store/files/file-sequence.ts'
+import { LOG_FOLDER } from '../../store/files/store-layout.ts'
+import { LOG_FOLDERS_FILE } from '../../store/recovery/log-folders.ts'
+import { OfflineSegments } from '../../store/segments/offline-segments.ts'
+import { MANIFEST_FOLDER, segmentDirIn } from '../../store/segments/segment-files.ts'
 
 /** Digits of the offset in a file `*.restored`. */
 const NOTE_BYTES = 20
@@ -21,6 +28,8 @@ export function* setAsideMessages(
   { disk, log }: Pick<Host, 'disk' | 'log'>,
   storeDir: string,
 ): Generator<SetAsideMessage> {
+  const [whole, suffix] = [withSlashes(resolve(storeDir)), `/${EXPIRED_FOLDER.path}`]
+  if (whole.endsWith(suffix)) yield* sortedAside({ disk, log }, whole.slice(0, -suffix.length))
   const dir = CUT_FOLDER.pathIn(storeDir)
   if (!disk.statSync(dir)) return
   const worn = new WornDisk(disk, log)
@@ -45,6 +54,43 @@ export function* setAsideMessages(
     } finally {
       file.closeSync()
     }
+  }
+}
+
+/** See `StoreTool.segmentsAside`. */
+export function segmentsAside(disk: Disk, storeDir: string): string | undefined {
+  const dir = EXPIRED_FOLDER.pathIn(storeDir)
+  return disk.listSync(MANIFEST_FOLDER.pathIn(dir)).length > 0 ? dir : undefined
+}
+
+/** @throws MqError storeUnreadable if their manifest is lost */
+function* sortedAside(
+  { disk, log }: Pick<Host, 'disk' | 'log'>,
+  storeDir: string,
+): Generator<SetAsideMessage> {
+  const rootDir = EXPIRED_FOLDER.pathIn(storeDir)
+  const commitLogDir = LOG_FOLDER.pathIn(rootDir)
+  // segments on another file system stay there: see `setSegmentsAside`
+  const logDirs = LOG_FOLDERS_FILE.in(disk, storeDir).read() ?? [{ dir: LOG_FOLDER.pathIn(storeDir) }]
+  const pathOf = (name: string): string =>
+    logDirs.map(({ dir }) => `${dir}/expired/${name}`).find((path) => disk.statSync(path)) ??
+    `${segmentDirIn(commitLogDir)}/${name}`
+  const segments = new OfflineSegments(disk, { rootDir, commitLogDir }, { pathOf })
+  try {
+    const [missing] = [
+      ...segments.unreadable.keys(),
+      ...segments.all.flatMap(({ name }) => (disk.statSync(pathOf(name)) ? [] : name)),
+    ]
+    if (missing !== undefined)
+      log.warn({ path: pathOf(missing) }, 'a segment is damaged or missing; its messages are left out')
+    // the segments of another rebuild get another note
+    const path = `${rootDir}/${segments.all[0]?.name}`
+    for (const { at, buffer, physicalOffset } of segments.messages(restoredIn(disk, path))) {
+      const restored = (): void => noteRestored(disk, path, physicalOffset + 1)
+      yield { message: decodeMessage(buffer, at), isSorted: true, restored }
+    }
+  } finally {
+    segments.close()
   }
 }
 

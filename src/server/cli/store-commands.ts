@@ -25,7 +25,7 @@ import { readConfig } from '../config/config.ts'
 import { WINDOWS_SIZES } from '../config/file-sizes.ts'
 import { examineInstallation } from '../installation/installation.ts'
 import { moveMisplaced } from './misplaced-files.ts'
-import { setAsideMessages } from './set-aside.ts'
+import { segmentsAside, setAsideMessages } from './set-aside.ts'
 
 /** Commands for the store of a broker that is stopped. */
 export function storeTool(host: Host): StoreTool {
@@ -63,6 +63,7 @@ export function storeTool(host: Host): StoreTool {
       if (!disk.statSync(`${dir}/ternmq`)) inspectorOf(dir)
       return setAsideMessages({ disk, log: host.log }, dir)
     },
+    segmentsAside: (dir) => segmentsAside(disk, dir),
     convert: (conversion, notify) => convert(host, conversion, notify),
     examine: (file, report, notify) => examineInstallation(host, { file, report, notify }),
     rebuild: async (dir, delayLevels) => {
@@ -70,7 +71,7 @@ export function storeTool(host: Host): StoreTool {
       checkLevels(delayLevels)
       const inspector = inspectorOf(dir)
       const settings = settingsFor(host, dir, inspector)
-      const { delays, misplaced } = inspector.inspect()
+      const { batchedMessages, delays, misplaced } = inspector.inspect()
       const store = new MessageStore({ ...host, disk }, new Turn(host.clock), {
         ...settings,
         // as it was locked: settings have other separators on Windows
@@ -85,11 +86,11 @@ export function storeTool(host: Host): StoreTool {
       // the log does not
       deleteBelow(disk, `${dir}/index`)
       moveMisplaced({ disk, log: host.log }, dir)
-      const { cut, gapCount, scannedRecords: records } = openForRebuild(store)
+      const { cut, gapCount, scannedRecords } = openForRebuild(store)
       await store.close()
       const assumedLevels = delayLevels === undefined ? unknownLevelsIn(delays) : []
       return {
-        records,
+        records: scannedRecords + batchedMessages,
         setAside: gapCount + (cut ? 1 : 0),
         ...(assumedLevels.length > 0 && { assumedLevels }),
       }

@@ -7,6 +7,7 @@ import { ledgerFolders, refuseLedgerStore } from '../../replication/dledger/ledg
 import { filesIn } from '../../store/files/file-folders.ts'
 import { MessageStore } from '../../store/message-store.ts'
 import { refuseForeignLog } from '../../store/recovery/foreign-log.ts'
+import { OfflineSegments } from '../../store/segments/offline-segments.ts'
 import { StoreInspector } from '../../store/store-inspector.ts'
 import { allLogDirs } from '../../store/store-settings.ts'
 import { logPlaceOf, storeSettingsOf } from '../config/broker-config.ts'
@@ -88,7 +89,12 @@ function checkFormat(machine: Host, config: LiveConfig): string {
       'badSetting',
       `the files of the log have ${logFileBytes} bytes: set mappedFileSizeCommitLog=${logFileBytes}`,
     )
+  const segments = new OfflineSegments(disk, store)
+  segments.close()
+  const [problem] = segments.unreadable.values()
+  if (problem !== undefined) throw new MqError('storeUnreadable', problem)
+  const sorted = segments.all.length > 0 ? ', and its segments' : ''
   const dirs = allLogDirs(store)
   const count = dirs.reduce((sum, dir) => sum + filesIn(disk, dir).length, 0)
-  return `TernMQ reads the log in ${dirs.join(', ')} (${count} ${count === 1 ? 'file' : 'files'})`
+  return `TernMQ reads the log in ${dirs.join(', ')} (${count} ${count === 1 ? 'file' : 'files'})${sorted}`
 }

@@ -1,13 +1,13 @@
 import type { Disk } from '../../base/host.ts'
 import { isMemberStore, replicasIn } from '../../replication/replica-folder.ts'
-import { hasLogOrQueues } from '../../store/files/store-dirs.ts'
+import { hasMessageFiles } from '../../store/message-files.ts'
 import { logPlaceOf } from '../config/broker-config.ts'
 import type { Config } from '../config/settings.ts'
 import { withStoreOf } from './broker-plans.ts'
 
-/** Whether a store has a log, or queues. */
+/** Whether a store has a log, queues or segments. */
 export function holdsMessages(disk: Disk, config: Config): boolean {
-  return hasLogOrQueues(disk, { rootDir: config.storePathRootDir, ...logPlaceOf(config) })
+  return hasMessageFiles(disk, { rootDir: config.storePathRootDir, ...logPlaceOf(config) })
 }
 
 /** Whether a start has something to continue with here: messages, or a Raft group. */

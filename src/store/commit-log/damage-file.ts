@@ -1,4 +1,3 @@
-import type { Disk } from '../../base/host.ts'
 import { jsonLine } from '../../base/saved-state.ts'
 import { StateFile } from '../../base/store-file.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
@@ -32,14 +31,6 @@ export const DAMAGE_FILE = new StateFile<DamageNote>('ternmq/damage.json', {
   removedBy: 'logReset',
   codec: { encode: jsonLine, decode },
 })
-
-/**
- * Whether a replica still has to copy the segments of its group.
- * @throws MqError storeUnreadable
- */
-export function lacksSorted(disk: Disk, rootDir: string): boolean {
-  return DAMAGE_FILE.in(disk, rootDir).read()?.lacksSorted ?? false
-}
 
 function decode(content: Buffer): DamageNote {
   const fields = JsonFields.ofFile(content, 'list of damage')

@@ -2,7 +2,6 @@ import { dirname } from 'node:path'
 import { messageOf } from '../../base/errors.ts'
 import type { Disk, Host } from '../../base/host.ts'
 import { allLogDirs, type StorePlace } from '../store-settings.ts'
-import { hasFiles } from './file-folders.ts'
 import { INDEX_FOLDER, QUEUES_FOLDER } from './store-layout.ts'
 
 /**
@@ -30,10 +29,4 @@ export function syncOuterDir({ disk, log }: Pick<Host, 'disk' | 'log'>, dir: str
   } catch (error) {
     log.debug({ dir, error: messageOf(error) }, 'could not sync the folder')
   }
-}
-
-/** Whether a store has a log, or queues. */
-export function hasLogOrQueues(disk: Disk, place: StorePlace): boolean {
-  const isLogThere = allLogDirs(place).some((dir) => hasFiles(disk, dir))
-  return isLogThere || disk.listSync(QUEUES_FOLDER.pathIn(place.rootDir)).length > 0
 }

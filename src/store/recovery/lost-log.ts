@@ -5,6 +5,7 @@ import { int64At } from '../../protocol/bytes/big-endian.ts'
 import { CQ_ENTRY_BYTES, EXPIRED_SIZE, entryAt, FILLER_SIZE } from '../consume-queue/queue-entry.ts'
 import { filesIn } from '../files/file-folders.ts'
 import { INDEX_FOLDER, LOG_FOLDER, QUEUES_FOLDER } from '../files/store-layout.ts'
+import { logEndOf, segmentNamesIn } from '../segments/segment-files.ts'
 import { allLogDirs, type StorePlace } from '../store-settings.ts'
 import { LOG_FOLDERS_FILE, type NotedFolder } from './log-folders.ts'
 
@@ -59,10 +60,14 @@ export function findLostLog(
     notedEnd,
   }
   const foundEnd = highestOf(logDirs.map((dir) => endOfLog(disk, dir)))
-  return foundEnd > 0 ? findLostPart(worn, known, foundEnd) : findWholeLog(worn, known)
+  return foundEnd > 0 ? findLostPart(worn, known, foundEnd) : findWholeLog(worn, place, known)
 }
 
-function findWholeLog(disk: Disk, { rootDir, logDirs, noted, notedEnd }: KnownLog): LostLog | undefined {
+function findWholeLog(
+  disk: Disk,
+  place: StorePlace,
+  { rootDir, logDirs, noted, notedEnd }: KnownLog,
+): LostLog | undefined {
   const queues = queuesIn(disk, QUEUES_FOLDER.pathIn(rootDir))
   const others = [LOG_FOLDER.pathIn(rootDir), ...noted.map(({ dir }) => dir)]
   const found = [...new Set(others)]
@@ -70,10 +75,18 @@ function findWholeLog(disk: Disk, { rootDir, logDirs, noted, notedEnd }: KnownLo
     .map((dir) => ({ dir, end: endOfLog(disk, dir) }))
     .filter((each) => each.end > 0)
   const indexedEnd = indexEnd(disk, INDEX_FOLDER.pathIn(rootDir))
-  const end = Math.max(notedEnd ?? 0, queues.end, indexedEnd, highestOf(found.map((each) => each.end)))
+  const sortedEnd = highestOf([...segmentNamesIn(disk, place)].map(logEndOf), 0)
+  const end = Math.max(
+    notedEnd ?? 0,
+    queues.end,
+    indexedEnd,
+    sortedEnd,
+    highestOf(found.map((each) => each.end)),
+  )
   if (end === 0) return undefined
   const signs = [
     ...(queues.count > 0 ? [`${rootDir}/consumequeue has ${queues.count} queues with messages`] : []),
+    ...(sortedEnd > 0 ? [`${rootDir} has sorted messages`] : []),
     ...(found.length > 0 ? [`there is a log in ${found.map(({ dir }) => dir).join(',')}`] : []),
   ]
   const sign = signs.join(', and ') || `${rootDir} is the store of a log that ended at offset ${end}`

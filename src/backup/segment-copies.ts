@@ -1,0 +1,159 @@
+import { errnoOf, MqError } from '../base/errors.ts'
+import type { Disk, File } from '../base/host.ts'
+import { deletedTopicsIn } from '../store/consume-queue/queue-inventory.ts'
+import type { ManifestEntry, Manifest as SegmentList } from '../store/segments/manifest.ts'
+import { manifestIn, OfflineSegments } from '../store/segments/offline-segments.ts'
+import { RUNS_FOLDER, runsPath, segmentDirs } from '../store/segments/segment-files.ts'
+import type { StorePlace } from '../store/store-settings.ts'
+import type { BackupFolder } from './backup-folder.ts'
+import type { HeldFiles } from './held-files.ts'
+import type { Job } from './job.ts'
+import { StoreMoved } from './live-log.ts'
+import type { SavedSegments, SegmentFile } from './manifest.ts'
+
+/** The broker overwrites both copies of its list in place, so a read can find both torn. */
+const READS_MAX = 5
+
+interface Parts {
+  readonly disk: Disk
+  readonly place: StorePlace
+  readonly held: HeldFiles
+  readonly folder: BackupFolder
+  readonly job: Job
+  /** Called after each new file, with all files. */
+  readonly onCopied: (files: readonly SegmentFile[], file: SegmentFile) => void
+}
+
+/** The segments of one store that a backup has so far. A segment never changes, so its name identifies it. */
+export class SegmentCopies {
+  readonly #parts: Parts
+  /** By `pathsOf`. */
+  readonly #files = new Map<string, SegmentFile>()
+
+  /** @param known those of earlier backups. Damaged ones are copied again: an operator may have replaced them */
+  constructor(parts: Parts, known: readonly SegmentFile[]) {
+    this.#parts = parts
+    for (const file of known)
+      if (file.fault === undefined && parts.folder.has(file)) this.#files.set(file.path, file)
+  }
+
+  /**
+   * The store's manifest as it is now; undefined if it has none.
+   * @throws MqError storeUnreadable
+   */
+  list(): SegmentList | undefined {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return manifestIn(this.#parts.disk, this.#parts.place)
+      } catch (error) {
+        if (!(error instanceof MqError) || attempt === READS_MAX) throw error
+      }
+    }
+  }
+
+  /** The files that `save` has to read. */
+  missingPaths(list: SegmentList | undefined): string[] {
+    return this.#missing(list).map((entry) => this.#find(entry))
+  }
+
+  /** Copies the present segments, except those that the broker drops meanwhile. */
+  async copyAhead(): Promise<void> {
+    for (const entry of this.#begin(this.list())) await this.#copy(entry)
+  }
+
+  /** @throws StoreMoved; the disk's error */
+  async save(list: SegmentList): Promise<SavedSegments> {
+    for (const entry of this.#begin(list))
+      if (!(await this.#copy(entry))) throw new StoreMoved('a segment was replaced')
+    return { list, files: list.segments.flatMap(pathsOf).flatMap((path) => this.#files.get(path) ?? []) }
+  }
+
+  #missing(list: SegmentList | undefined): ManifestEntry[] {
+    return list?.segments.filter((entry) => pathsOf(entry).some((path) => !this.#files.has(path))) ?? []
+  }
+
+  #begin(list: SegmentList | undefined): ManifestEntry[] {
+    const missing = this.#missing(list)
+    const totalBytes = missing.reduce((sum, { bytes, directoryBytes }) => sum + bytes + directoryBytes, 0)
+    if (missing.length > 0) this.#parts.job.begin('copying segments', totalBytes)
+    return missing
+  }
+
+  /** @returns false if the broker has dropped it */
+  async #copy(entry: ManifestEntry): Promise<boolean> {
+    const [path, directoryPath] = pathsOf(entry)
+    if (!this.#files.has(path)) {
+      const file = await this.#copyFile(this.#find(entry), path, entry.bytes)
+      const isNamed = (): boolean => this.list()?.segments.some(({ name }) => name === entry.name) ?? false
+      if (file.bytes < entry.bytes && !isNamed()) return false
+      this.#add({ ...file, fault: this.#faultOf(entry, file) })
+    }
+    const original = runsPath(this.#parts.place.rootDir, entry.name)
+    // it needs no check: a start replaces a bad one from its segment
+    if (!this.#files.has(directoryPath))
+      this.#add(await this.#copyFile(original, directoryPath, entry.directoryBytes))
+    return true
+  }
+
+  /** Any of its possible paths if it is missing. */
+  #find({ name }: ManifestEntry): string {
+    const { disk, held, place } = this.#parts
+    const paths = segmentDirs(place).map((dir) => `${dir}/${name}`)
+    return paths.find((path) => held.get(path) ?? disk.statSync(path)) ?? (paths[0] as string)
+  }
+
+  #add(file: SegmentFile): void {
+    this.#files.set(file.path, file)
+    this.#parts.onCopied([...this.#files.values()], file)
+  }
+
+  /** The copy is short if the file is missing, or is deleted meanwhile. */
+  async #copyFile(original: string, path: string, bytes: number): Promise<SegmentFile> {
+    const { folder, job } = this.#parts
+    const readSync = (target: Buffer, at: number): number => this.#read(original, target, at)
+    const copy = folder.create()
+    try {
+      for await (const chunk of job.chunksOf({ readSync }, bytes)) copy.add(chunk)
+      return await copy.keep(folder, (stored) => ({ path, ...stored }))
+    } finally {
+      copy.close()
+    }
+  }
+
+  /** Leaves no file open, because a deleted one must not keep its space during a wait. */
+  #read(path: string, target: Buffer, at: number): number {
+    const held = this.#parts.held.get(path)
+    if (held) return held.readSync(target, at)
+    let file: File | undefined
+    try {
+      file = this.#parts.disk.openSync(path, 'read')
+      return file.readSync(target, at)
+    } catch (error) {
+      if (errnoOf(error) !== 'ENOENT') throw error
+      return 0
+    } finally {
+      file?.closeSync()
+    }
+  }
+
+  /** Checks the copy, because a second read of the original could return other bytes. */
+  #faultOf(entry: ManifestEntry, file: SegmentFile): string | undefined {
+    const { disk, folder, place } = this.#parts
+    const segments = new OfflineSegments(disk, place, {
+      entries: [entry],
+      deletedTopics: deletedTopicsIn(disk, place.rootDir),
+      pathOf: () => folder.pathOf(file),
+    })
+    try {
+      const [segment] = segments.all
+      return segment ? segments.faultOf(segment) : 'it has lost all its messages'
+    } finally {
+      segments.close()
+    }
+  }
+}
+
+/** The first is below any folder of the log, the second below the store. */
+function pathsOf({ name }: ManifestEntry): [segment: string, directory: string] {
+  return [`segments/${name}`, RUNS_FOLDER.pattern + name]
+}

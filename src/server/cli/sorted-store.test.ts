@@ -1,0 +1,81 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { BrokerFixture } from '../../broker/test-kit/broker-fixture.ts'
+import { sortEarly } from '../../broker/test-kit/test-reclaim.ts'
+import { setAside } from '../../store/copy/replaced-files.ts'
+import { deleteBelow } from '../../store/files/delete-below.ts'
+import { filesIn } from '../../store/files/file-folders.ts'
+import { hasMessageFiles } from '../../store/message-files.ts'
+import { overwriteSync } from '../../store/segments/file-writes.ts'
+import { storeTool } from './store-commands.ts'
+
+const store = { commitLogFileBytes: 65536, consumeQueueFileBytes: 4000, index: undefined }
+
+/** A stopped broker with `a` to `f` in three sorted queues, and `g` in the log. */
+async function sorted(): Promise<BrokerFixture> {
+  const test = BrokerFixture.open({ store })
+  test.topic('t', 3)
+  for (const [index, body] of [...'abcdef'].entries())
+    await test.send({ topic: 't', queueId: index % 3, body })
+  await sortEarly(test)
+  await test.send({ topic: 't', body: 'g' })
+  await test.close()
+  return test
+}
+
+describe('the sorted messages of a stopped broker', () => {
+  it('are counted and checked', async () => {
+    const { host } = await sorted()
+    const tool = storeTool(host)
+    const report = tool.check('/store')
+    assert.deepEqual(report.sorted, { files: 1, messages: 6, problems: [] })
+    const queue = report.queues.find(({ topic }) => topic === 't')
+    assert.deepEqual([queue?.messages, queue?.minOffset, queue?.maxOffset, queue?.holes], [3, 0, 2, 0])
+    overwriteSync(
+      host.disk,
+      `/store/commitlog/segments/${host.disk.listSync('/store/commitlog/segments')[0]}`,
+      Buffer.alloc(40),
+    )
+    assert.match(tool.check('/store').sorted.problems.join(), /t\/0 from offset 0 to 1\./)
+  })
+
+  it('are dumped in the order of the log', async () => {
+    const { host } = await sorted()
+    let bodies = ''
+    storeTool(host).dump('/store', 1, ({ body, topic }) => {
+      if (topic === 't') bodies += body
+      return true
+    })
+    assert.equal(bodies, 'bcdefg')
+  })
+
+  it('stay in a rebuild of lost queues', async () => {
+    const { clock, host } = await sorted()
+    deleteBelow(host.disk, '/store/consumequeue')
+    await clock.advanceUntilSettled(storeTool(host).rebuild('/store'), 60_000)
+    const test = BrokerFixture.open({ host, store })
+    assert.deepEqual([...(await test.bodies('t', 0)), ...(await test.bodies('t', 1))], [...'adgbe'])
+  })
+
+  it('are restored once after they were set aside, and not before', async () => {
+    const { host } = await sorted()
+    const tool = storeTool(host)
+    assert.deepEqual([...tool.setAside('/store')], [])
+    for (const dir of ['commitlog/segments', 'ternmq/segment-manifest'])
+      setAside(host.disk, { rootDir: '/store', dir: `/store/${dir}`, target: `/store/ternmq/expired/${dir}` })
+    for (const expected of ['abcdef', 'def', '']) {
+      const left = [...tool.setAside(tool.segmentsAside('/store') ?? '')]
+      assert.equal(left.map(({ message }) => message.body).join(''), expected)
+      left[2]?.restored()
+    }
+  })
+
+  it('show that a store is not empty, and that its log is lost', async () => {
+    const { host } = await sorted()
+    for (const dir of ['consumequeue', 'index', 'ternmq']) deleteBelow(host.disk, `/store/${dir}`)
+    for (const name of filesIn(host.disk, '/store/commitlog'))
+      host.disk.unlinkSync(`/store/commitlog/${name}`)
+    assert.ok(hasMessageFiles(host.disk, { rootDir: '/store', commitLogDir: '/store/commitlog' }))
+    assert.throws(() => BrokerFixture.open({ host, store }), /has sorted messages/)
+  })
+})
