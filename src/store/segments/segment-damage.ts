@@ -40,9 +40,14 @@ export class SegmentDamage {
     return this.#segments.size > 0 && !this.#ranges('waiting').next().done
   }
 
-  /** Segments with a damaged table or directory. They should be written again. */
+  /** Segments with a damaged table or directory, or whose damaged blocks are all replaced. They should be written again. */
   get worn(): Segment[] {
-    return [...this.#worn]
+    const repaired = [...this.#segments].filter(
+      ([segment, runs]) =>
+        [...runs.values()].some(({ lost, waiting }) => lost.size + waiting.size > 0) &&
+        segment.runs.every((run) => this.stateOf(run, run) === undefined),
+    )
+    return [...new Set([...this.#worn, ...repaired.map(([segment]) => segment)])]
   }
 
   overlaps(range: QueueRange): boolean {
