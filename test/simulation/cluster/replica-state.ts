@@ -23,6 +23,8 @@ export function logDifferenceOf(machines: readonly ServerMachine[], from = 0): s
   const end = machines[0]?.system?.broker?.store.log.end ?? Number.POSITIVE_INFINITY
   for (const path of new Set(machines.flatMap(({ disk }) => pathsIn(disk, LOG_FOLDER)))) {
     const start = startOf(path)
+    // each replica has segments of its own
+    if (Number.isNaN(start)) continue
     const [first, ...others] = machines.filter((machine) => !hasSorted(machine, start))
     if (!first || start < from || start >= end) continue
     const read = ({ disk }: ServerMachine): Buffer =>

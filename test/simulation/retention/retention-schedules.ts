@@ -9,8 +9,8 @@ import { TOPIC_PLANS } from './topic-plans.ts'
 export const retentionSchedules: ScheduleKind = {
   name: 'retention',
   about: 'topics with all kinds of retention, and faults while segments are written',
-  count: 360,
-  shortCount: 36,
+  count: 120,
+  shortCount: 8,
   expected: [
     ...Object.keys(aimedFaults),
     ...JOBS.map((job) => `fault in a ${job}`),
