@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 
 const CHANGE =
-  /(disk|file|copy)\.(write|writeSync|datasync|datasyncSync|truncateSync|renameSync|unlink|unlinkSync|mkdirSync|rmdirSync|syncDir|syncDirSync|lockSync|openSync\(.*('create'|mode))/i
+  /(disk|file|copy)\.(write|writeSync|datasync|datasyncSync|truncateSync|renameSync|unlink|unlinkSync|mkdirSync|rmdirSync|syncDir|syncDirSync|lockSync|openSync\(.*(['"]create['"]|mode))/i
 
 /**
  * Calls that change a disk, by their position in the compiled code of a folder:
