@@ -38,6 +38,29 @@ describe('Output', () => {
     assert.deepEqual(Buffer.concat(written), all)
   })
 
+  for (const isFlushedFirst of [false, true])
+    it(`keeps uncopied bytes that are released ${isFlushedFirst ? 'after' : 'before'} the flush until they are accepted`, () => {
+      const taken = new Set<Buffer>()
+      const take = (bytes: number): Buffer => [...taken.add(Buffer.alloc(bytes))].at(-1) as Buffer
+      const output = new Output({ take, release: (buffer) => assert.ok(taken.delete(buffer)) })
+      const { connection, written } = sink(false)
+      const memory = output.take(4).fill('bbdd')
+      output.append(Buffer.from('a'))
+      output.appendUncopied(memory.subarray(0, 2))
+      output.append(Buffer.from('c'))
+      output.appendUncopied(memory.subarray(2))
+      assert.equal(output.bytes, 6)
+      if (isFlushedFirst) output.flush(connection)
+      output.release(memory)
+      output.flush(connection)
+      assert.deepEqual(written.map(String), ['a', 'bb', 'c', 'dd'])
+      output.drained(1)
+      assert.deepEqual([...taken], [memory])
+      output.drained()
+      output.release(output.take(1))
+      assert.equal(taken.size, 0)
+    })
+
   it('reuses buffers after the kernel has accepted their bytes', () => {
     const output = new Output(new BufferPool())
     const { connection } = sink(false)

@@ -3,25 +3,34 @@ import { empty } from '../base/empty.ts'
 import type { Connection } from '../base/host.ts'
 import { POOLED_BYTES, SMALL_BYTES, WIDE_BYTES } from './buffer-pool.ts'
 
+/** Fewer bytes are copied, which is cheaper than a write of their own. */
+export const UNCOPIED_BYTES_MIN = 128 * 1024
+
+interface Part {
+  readonly bytes: Buffer
+  /** Returns to the pool when the kernel has accepted all bytes up to these. Undefined for uncopied bytes. */
+  readonly buffer: Buffer | undefined
+}
+
 /**
  * Output of a connection. It collects the bytes of a turn, and sends them at its end with one write
  * per buffer. Buffers return to the pool when the kernel has accepted their bytes, which saves work
  * for the garbage collector.
  */
-export class Output {
+export class Output implements Buffers {
   /** Buffer for the next bytes, after `reserve`. */
   buffer: Buffer = NONE
   /** End of the bytes in `buffer`. Writers advance it. */
   at = 0
   readonly #pool: Buffers
-  /** Full buffers in order, and the ends of their bytes. */
-  readonly #full: Buffer[] = []
-  readonly #fullEnds: number[] = []
+  /** The bytes before those in `buffer`, in order. */
+  readonly #full: Part[] = []
   #fullBytes = 0
-  /** Sent buffers that the kernel has not accepted yet, and the ends of their bytes. */
-  readonly #unsent: Buffer[] = []
-  readonly #unsentEnds: number[] = []
+  /** Sent parts that the kernel has not accepted yet. */
+  readonly #unsent: Part[] = []
   #unsentBytes = 0
+  /** Parts in both lists that come from `appendUncopied`. */
+  #uncopiedCount = 0
 
   constructor(pool: Buffers) {
     this.#pool = pool
@@ -48,49 +57,58 @@ export class Output {
       this.#pool.release(buffer)
       return
     }
-    if (at > 0) {
-      this.#full.push(buffer)
-      this.#fullEnds.push(at)
-      this.#fullBytes += at
-    } else if (buffer.length > 0) this.#pool.release(buffer)
+    this.#endBuffer()
     // output beyond a large buffer is usually several more responses, and a wide buffer sends them
     // in one write
     this.buffer = this.#pool.take(buffer.length < POOLED_BYTES ? bytes : Math.max(bytes, WIDE_BYTES))
-    this.at = 0
   }
 
-  append(bytes: Buffer): void {
-    this.reserve(bytes.length)
-    bytes.copy(this.buffer, this.at)
-    this.at += bytes.length
+  append(bytes: Buffer, from = 0, end: number = bytes.length): void {
+    this.reserve(end - from)
+    this.at += bytes.copy(this.buffer, this.at, from, end)
+  }
+
+  /** Returns memory in which the caller prepares bytes for `appendUncopied`. */
+  take(bytes: number): Buffer {
+    return this.#pool.take(bytes)
+  }
+
+  /** @param bytes in memory from `take` that is not released yet. They must not change any more */
+  appendUncopied(bytes: Buffer): void {
+    this.#endBuffer()
+    this.#full.push({ bytes, buffer: undefined })
+    this.#fullBytes += bytes.length
+    this.#uncopiedCount++
+  }
+
+  /** Takes back memory from `take`. It is reused when the kernel has accepted all uncopied bytes. */
+  release(buffer: Buffer): void {
+    if (this.#uncopiedCount === 0) this.#pool.release(buffer)
+    else (this.#full.length > 0 ? this.#full : this.#unsent).push({ bytes: NONE, buffer })
   }
 
   /** Passes all buffers to the connection. */
   flush(connection: Pick<Connection, 'write'>): void {
-    for (let i = 0; i < this.#full.length; i++) {
-      this.#write(connection, this.#full[i] as Buffer, this.#fullEnds[i] as number)
-    }
+    for (const { buffer, bytes } of this.#full) this.#write(connection, bytes, buffer)
     empty(this.#full)
-    empty(this.#fullEnds)
     this.#fullBytes = 0
     const { buffer, at } = this
     this.buffer = NONE
     this.at = 0
-    if (at > 0) this.#write(connection, buffer, at)
+    if (at > 0) this.#write(connection, buffer.subarray(0, at), buffer)
     else if (buffer.length > 0) this.#pool.release(buffer)
   }
 
   /** Called when the kernel has accepted all but the last `bufferedBytes`. */
   drained(bufferedBytes = 0): void {
     let count = 0
-    for (const end of this.#unsentEnds) {
-      if (this.#unsentBytes - end < bufferedBytes) break
-      this.#unsentBytes -= end
-      this.#pool.release(this.#unsent[count++] as Buffer)
+    for (const { buffer, bytes } of this.#unsent) {
+      if (this.#unsentBytes - bytes.length < bufferedBytes) break
+      this.#unsentBytes -= bytes.length
+      this.#accepted(buffer)
+      count++
     }
-    if (count === 0) return
-    this.#unsent.splice(0, count)
-    this.#unsentEnds.splice(0, count)
+    if (count > 0) this.#unsent.splice(0, count)
   }
 
   /** Returns all buffers to the pool, after the connection is closed. */
@@ -99,13 +117,27 @@ export class Output {
     this.drained()
   }
 
-  #write(connection: Pick<Connection, 'write'>, buffer: Buffer, end: number): void {
-    if (connection.write(buffer.subarray(0, end))) this.#pool.release(buffer)
+  #endBuffer(): void {
+    const { at, buffer } = this
+    this.buffer = NONE
+    this.at = 0
+    this.#fullBytes += at
+    if (at > 0) this.#full.push({ bytes: buffer.subarray(0, at), buffer })
+    else if (buffer.length > 0) this.#pool.release(buffer)
+  }
+
+  #write(connection: Pick<Connection, 'write'>, bytes: Buffer, buffer: Buffer | undefined): void {
+    const isAccepted = bytes.length > 0 ? connection.write(bytes) : this.#unsent.length === 0
+    if (isAccepted) this.#accepted(buffer)
     else {
-      this.#unsent.push(buffer)
-      this.#unsentEnds.push(end)
-      this.#unsentBytes += end
+      this.#unsent.push({ bytes, buffer })
+      this.#unsentBytes += bytes.length
     }
+  }
+
+  #accepted(buffer: Buffer | undefined): void {
+    if (buffer) this.#pool.release(buffer)
+    else this.#uncopiedCount--
   }
 }
 

@@ -96,12 +96,8 @@ export class KafkaConnection extends PeerConnection {
     const { output } = this
     const places = this.#places
     place.isReady = true
-    if (frame && place === places[0]) {
-      const { size } = frame
-      output.reserve(size)
-      frame.copyTo(output.buffer, output.at)
-      output.at += size
-    } else if (frame) this.keep(place, frame)
+    if (frame && place === places[0]) frame.moveTo(output)
+    else if (frame) this.keep(place, frame)
     while (places[0]?.isReady) {
       const { bytes } = places.shift() as Place
       if (bytes) {

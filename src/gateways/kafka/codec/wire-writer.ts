@@ -1,11 +1,12 @@
 import { empty } from '../../../base/empty.ts'
+import { type Output, UNCOPIED_BYTES_MIN } from '../../../transport/output.ts'
 
 const FIRST_BYTES = 4096
 
 /** A larger buffer is not kept for the next message. */
 const KEPT_BYTES_MAX = 256 * 1024
 
-/** Longer values are copied only once, by `copyTo`. */
+/** Longer values are copied only once, by `moveTo` or `take`. */
 const COPIED_BYTES_MAX = 512
 
 const STRING_BYTES_MAX = 0x7fff
@@ -24,6 +25,8 @@ export class WireWriter {
   /** Long values, and the places in `#buffer` before which they belong. */
   readonly #inserts: Buffer[] = []
   readonly #insertsAt: number[] = []
+  /** The inserts that `moveTo` does not copy. */
+  readonly #uncopied: Buffer[] = []
   #insertedBytes = 0
   #errorTextsLength = 0
 
@@ -40,6 +43,7 @@ export class WireWriter {
     this.#insertedBytes = 0
     empty(this.#inserts)
     empty(this.#insertsAt)
+    empty(this.#uncopied)
     if (this.#buffer.length > KEPT_BYTES_MAX) this.#buffer = Buffer.allocUnsafeSlow(FIRST_BYTES)
     return this
   }
@@ -94,7 +98,7 @@ export class WireWriter {
     return this.#errorTextsLength <= ERROR_TEXTS_LENGTH_MAX
   }
 
-  /** The value must not change before `copyTo`. */
+  /** The value must not change before `moveTo` or `take`. */
   bytes(value: Buffer | null): void {
     this.length(value === null ? -1 : value.length)
     if (value !== null) this.raw(value)
@@ -112,6 +116,12 @@ export class WireWriter {
     this.#insertedBytes += value.length
   }
 
+  /** Like `raw`, for bytes in memory from `Output.take`. */
+  prepared(value: Buffer): void {
+    this.raw(value)
+    if (value.length >= UNCOPIED_BYTES_MIN) this.#uncopied.push(value)
+  }
+
   noTags(): void {
     if (this.isFlexible) this.int8(0)
   }
@@ -121,23 +131,33 @@ export class WireWriter {
     this.#buffer.writeInt32BE(this.size - 4, 0)
   }
 
-  /** Copies all `size` bytes, and begins again. */
-  copyTo(target: Buffer, targetAt: number): void {
-    let [from, at] = [0, targetAt]
-    for (let index = 0; index < this.#inserts.length; index++) {
+  /** Appends all `size` bytes, and begins again. */
+  moveTo(output: Output): void {
+    if (this.#uncopied.length === 0) output.reserve(this.size)
+    let from = 0
+    for (const [index, insert] of this.#inserts.entries()) {
       const end = this.#insertsAt[index] as number
-      at += this.#buffer.copy(target, at, from, end)
-      at += (this.#inserts[index] as Buffer).copy(target, at)
+      output.append(this.#buffer, from, end)
+      if (this.#uncopied.includes(insert)) output.appendUncopied(insert)
+      else output.append(insert)
       from = end
     }
-    this.#buffer.copy(target, at, from, this.#at)
+    output.append(this.#buffer, from, this.#at)
     this.begin()
   }
 
-  /** Like `copyTo`, to a new buffer. */
+  /** Like `moveTo`, to a new buffer. */
   take(): Buffer {
     const bytes = Buffer.allocUnsafe(this.size)
-    this.copyTo(bytes, 0)
+    let [from, at] = [0, 0]
+    for (const [index, insert] of this.#inserts.entries()) {
+      const end = this.#insertsAt[index] as number
+      at += this.#buffer.copy(bytes, at, from, end)
+      at += insert.copy(bytes, at)
+      from = end
+    }
+    this.#buffer.copy(bytes, at, from, this.#at)
+    this.begin()
     return bytes
   }
 

@@ -1,21 +1,17 @@
-import type { Buffers } from '../../../base/buffers.ts'
-import type { PeerConnection } from '../../../transport/peer-connection.ts'
+import type { Output } from '../../../transport/output.ts'
 
 const NONE = Buffer.alloc(0)
 
-/** The memory for the batches of one response. It counts for the connection until `release`. */
+/** The memory for the batches of one response. It comes from the output of the connection, which sends large pieces without a copy. */
 export class BatchMemory {
   /** The next bytes go to `at` in `buffer`. Writers advance it. */
   buffer: Buffer = NONE
   at = 0
-  readonly #pool: Buffers
-  readonly #connection: Pick<PeerConnection, 'countMemory'>
+  readonly #output: Output
   readonly #taken: Buffer[] = []
-  #takenBytes = 0
 
-  constructor(pool: Buffers, connection: Pick<PeerConnection, 'countMemory'>) {
-    this.#pool = pool
-    this.#connection = connection
+  constructor(output: Output) {
+    this.#output = output
   }
 
   has(bytes: number): boolean {
@@ -24,17 +20,13 @@ export class BatchMemory {
 
   /** Continues in a new buffer of at least this size. */
   renew(bytes: number): void {
-    this.buffer = this.#pool.take(bytes)
+    this.buffer = this.#output.take(bytes)
     this.at = 0
     this.#taken.push(this.buffer)
-    this.#takenBytes += this.buffer.length
-    this.#connection.countMemory(this.buffer.length)
   }
 
   release(): void {
-    for (const buffer of this.#taken.splice(0)) this.#pool.release(buffer)
-    this.#connection.countMemory(-this.#takenBytes)
-    this.#takenBytes = 0
+    for (const buffer of this.#taken.splice(0)) this.#output.release(buffer)
     this.buffer = NONE
   }
 }

@@ -8,6 +8,7 @@ import { ByteView, setInt64, viewOf } from '../../../protocol/bytes/byte-view.ts
 import { putVarint, varintBytes } from '../../../protocol/bytes/varint.ts'
 import { ProducerMark } from '../../../protocol/message/producer-mark.ts'
 import { RecordScan } from '../../../protocol/message/record-scan.ts'
+import { UNCOPIED_BYTES_MIN } from '../../../transport/output.ts'
 import { RecordContent } from '../records/record-content.ts'
 import { timeOf } from '../records/record-time.ts'
 import type { BatchMemory } from './batch-memory.ts'
@@ -160,7 +161,9 @@ export class BatchWriter {
     const bytes = batch.length
     if (bytes > this.#allowedBytes) return 0
     this.#endBatch(memory)
-    this.#makeRoom(target, memory, bytes)
+    // a large read stays in one piece, which is sent without another copy
+    const isLarge = this.takenBytes === 0 && this.#expectedBytes >= UNCOPIED_BYTES_MIN
+    this.#makeRoom(target, memory, isLarge ? Math.max(bytes, this.#expectedBytes) : bytes)
     const { at, buffer } = memory
     const view = this.#view.of(buffer)
     buffer.set(batch, at)

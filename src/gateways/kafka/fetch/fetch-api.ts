@@ -15,7 +15,7 @@ import {
   withDefault,
 } from '../codec/schema.ts'
 
-/** Record batches in several pieces of memory. They are read as one. */
+/** Record batches in several pieces of a `BatchMemory`. They are read as one. */
 const batches: Type<readonly Buffer[]> = {
   fallback: [],
   read: (reader) => {
@@ -25,7 +25,7 @@ const batches: Type<readonly Buffer[]> = {
   write: (writer, value) => {
     const pieces = value as readonly Buffer[]
     writer.length(pieces.reduce((sum, { length }) => sum + length, 0))
-    for (const piece of pieces) writer.raw(piece)
+    for (const piece of pieces) writer.prepared(piece)
   },
 }
 

@@ -1,5 +1,4 @@
 import { QueueWatches } from '../../../broker/pull/queue-watches.ts'
-import { BufferPool } from '../../../transport/buffer-pool.ts'
 import { defineHandler, type Feature } from '../call.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { Draft } from '../codec/schema.ts'
@@ -23,7 +22,6 @@ export function fetchFeature(given: GatewayParts, coordinator: GroupCoordinator)
     watches: new QueueWatches({ clock: host.clock, arrivals, topics, addWork }),
     writer: new BatchWriter(),
     groups: coordinator.fetching,
-    pool: new BufferPool(),
     random: host.random.fork('kafka-fetch'),
   }
   const sessions = new FetchSessions(host, parts.watches)

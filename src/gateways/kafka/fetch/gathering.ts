@@ -1,4 +1,3 @@
-import type { Buffers } from '../../../base/buffers.ts'
 import type { Random } from '../../../base/host.ts'
 import { STEPS_PER_READING, WorkSlices } from '../../../base/work-slices.ts'
 import { copyFilterOf } from '../../../broker/retry/copy-filter.ts'
@@ -27,7 +26,6 @@ const ZSTD_VERSION_MIN = 10
 /** What all fetches of a gateway share. */
 export interface GatheringParts extends GatewayParts {
   readonly writer: BatchWriter
-  readonly pool: Buffers
   readonly random: Random
 }
 
@@ -53,7 +51,7 @@ export class Gathering {
     this.#parts = parts
     this.#connection = connection
     this.#request = request
-    this.#memory = new BatchMemory(parts.pool, connection)
+    this.#memory = new BatchMemory(connection.output)
     this.#slices = new WorkSlices(parts.broker.host.clock, Number.POSITIVE_INFINITY)
   }
 
