@@ -1,6 +1,6 @@
 import { nativeChecksums } from '../../base/host/real/native-checksums.ts'
 import { ByteView } from '../bytes/byte-view.ts'
-import { fillCrcTable, useForLongCopies } from '../bytes/crc32.ts'
+import { fillCrcTable, useForLongRanges } from '../bytes/crc32.ts'
 
 const CASTAGNOLI = 0x82f63b78
 
@@ -29,7 +29,7 @@ function loaded(): (bytes: Buffer) => number {
   const native = nativeChecksums()
   if (!native) return (bytes) => byLoop(bytes, 0, bytes.length)
   // the log needs a CRC-32 for each record of these batches
-  useForLongCopies(native.crc32)
+  useForLongRanges(native.crc32)
   return native.crc32c
 }
 

@@ -38,7 +38,7 @@ const sourceView = new ByteView()
  * integer.
  */
 export function crc32Of(source: Buffer, at = 0, end: number = source.length): number {
-  if (end - at > LOOP_BYTES_MAX) return crc32OfZlib(source.subarray(at, end))
+  if (end - at > LOOP_BYTES_MAX) return crc32OfLong(source.subarray(at, end))
   if (table[1] === 0) fillCrcTable(table, POLYNOMIAL)
   const view = sourceView.of(source)
   let crc = -1
@@ -64,11 +64,11 @@ export function crc32OfAll(parts: readonly Buffer[], before = 0): number {
   return crc
 }
 
-let crc32OfLongCopy: (bytes: Uint8Array) => number = crc32OfZlib
+let crc32OfLong: (bytes: Uint8Array) => number = crc32OfZlib
 
-/** Gives `copyWithCrc` a faster CRC-32 than that of zlib, in a process that has loaded one. */
-export function useForLongCopies(crc32: (bytes: Uint8Array) => number): void {
-  crc32OfLongCopy = crc32
+/** Gives `crc32Of` and `copyWithCrc` a faster CRC-32 than that of zlib, in a process that has loaded one. */
+export function useForLongRanges(crc32: (bytes: Uint8Array) => number): void {
+  crc32OfLong = crc32
 }
 
 /**
@@ -86,7 +86,7 @@ export function copyWithCrc(
     // `copy` and `subarray` would each make such a view
     const bytes = new Uint8Array(source.view.buffer, source.view.byteOffset + from, end - from)
     target.buffer.set(bytes, at)
-    return crc32OfLongCopy(bytes)
+    return crc32OfLong(bytes)
   }
   if (table[1] === 0) fillCrcTable(table, POLYNOMIAL)
   const into = target.view

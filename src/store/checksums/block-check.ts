@@ -5,6 +5,7 @@ import { bulkCrc } from '../files/bulk-crc.ts'
 import { RangeSet } from '../files/range-set.ts'
 import { CHECKED_BYTES, type ReadCheck, type Verdict } from '../files/read-check.ts'
 import { changedBytes } from './changed-byte.ts'
+import { joinedCrc } from './joined-crc.ts'
 import { overlaps, RecordSurvey, type Span } from './record-survey.ts'
 import type { SumTable } from './sum-table.ts'
 
@@ -82,7 +83,7 @@ export class BlockCheck implements ReadCheck {
     const end = offset + bytes.length
     let verdict: Verdict = 'intact'
     this.validate(offset, end)
-    for (let block = table.blockOf(offset), next = 0; block < end; block = next) {
+    for (let block = this.#intactEnd(bytes, offset), next = 0; block < end; block = next) {
       next = table.after(block)
       const sumEnd = block + table.find(block)
       if (sumEnd < Math.min(end, next)) verdict = 'unknown'
@@ -90,6 +91,25 @@ export class BlockCheck implements ReadCheck {
         return 'damaged'
     }
     return verdict
+  }
+
+  /**
+   * Checks the full blocks at the start of `bytes` with one CRC, because a call of native code costs more than a block.
+   * @returns the first block that must be checked on its own
+   */
+  #intactEnd(bytes: Buffer, offset: number): number {
+    const table = this.#table
+    const first = table.blockOf(offset)
+    if (first < offset) return first
+    let crc = 0
+    let at = 0
+    for (
+      ;
+      at + CHECKED_BYTES <= bytes.length && table.find(offset + at) === CHECKED_BYTES;
+      at += CHECKED_BYTES
+    )
+      crc = joinedCrc(crc, table.crc)
+    return at > 0 && bulkCrc(bytes, 0, at) === crc ? offset + at : offset
   }
 
   /** Whether checksums show that a range is intact. */

@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib'
 import { nativeChecksums } from '../../base/host/real/native-checksums.ts'
-import { useForLongCopies } from '../../protocol/bytes/crc32.ts'
+import { useForLongRanges } from '../../protocol/bytes/crc32.ts'
 
 /** Loading the faster code takes some milliseconds, which a nearly idle broker never gets back. */
 let bytesUntilNative = 8 * 1024 * 1024
@@ -20,5 +20,5 @@ function count(bytes: number): void {
   const native = bytesUntilNative <= 0 ? nativeChecksums() : undefined
   if (!native) return
   compute = native.crc32
-  useForLongCopies(native.crc32)
+  useForLongRanges(native.crc32)
 }

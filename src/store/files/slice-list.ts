@@ -1,5 +1,8 @@
 import { empty } from '../../base/empty.ts'
 
+/** Memory for a larger copy is not kept. */
+const JOINED_BYTES_MAX = 128 * 1024
+
 /** Ranges of buffers that form one run of bytes: the messages of a pull, without copying them. */
 export class SliceList {
   readonly buffers: Buffer[] = []
@@ -7,6 +10,7 @@ export class SliceList {
   readonly ends: number[] = []
   count = 0
   bytes = 0
+  #joined: Buffer | undefined
 
   clear(): void {
     // drops the buffers, so that the last pull does not keep a chunk of the tail in memory
@@ -48,17 +52,17 @@ export class SliceList {
     return (this.ends[last] as number) - (this.starts[last] as number) >= bytes
   }
 
-  /** The last `bytes` as one range: in their slice if they are contiguous, otherwise in a copy. */
+  /** The last `bytes` as one range: in their slice if they are contiguous, otherwise in a copy that the next call reuses. */
   lastRange(bytes: number): { readonly buffer: Buffer; readonly at: number } {
     const last = this.count - 1
     const buffer = this.buffers[last]
     if (buffer && this.isLastWhole(bytes)) return { buffer, at: (this.ends[last] as number) - bytes }
-    return { buffer: this.copyOfLast(bytes), at: 0 }
+    return { buffer: this.#copyOfLast(bytes), at: 0 }
   }
 
-  /** Copies the last `bytes`. */
-  copyOfLast(bytes: number): Buffer {
-    const copy = Buffer.allocUnsafe(bytes)
+  #copyOfLast(bytes: number): Buffer {
+    this.#joined ??= Buffer.allocUnsafeSlow(JOINED_BYTES_MAX)
+    const copy = bytes <= JOINED_BYTES_MAX ? this.#joined.subarray(0, bytes) : Buffer.allocUnsafe(bytes)
     let to = bytes
     for (let i = this.count - 1; to > 0; i--) {
       const end = this.ends[i] as number
