@@ -250,9 +250,9 @@ function loadBroker(build) {
   })
 }
 
-/** Puts the Raft engine where src/base/host/real/raft-module.ts looks for it. */
+/** Puts the WebAssembly modules where raft-module.ts and lz4-block.ts look for them. */
 function copyEngine(folder) {
-  copyFileSync('engine/raft.wasm', `${folder}/raft.wasm`)
+  for (const name of ['raft.wasm', 'lz4.wasm']) copyFileSync(`engine/${name}`, `${folder}/${name}`)
 }
 
 /** Escapes other characters than ASCII: bundles are read as Latin-1, which is faster. */

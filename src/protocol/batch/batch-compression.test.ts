@@ -36,6 +36,14 @@ function samples(): [BatchCompression, Buffer][] {
 }
 
 describe('the compression of a batch', () => {
+  it('is removed into memory that later batches do not change', () => {
+    for (const [compression, bytes] of samples()) {
+      const records = inflated(compression, bytes, 2 ** 20)
+      inflated('lz4', requiredCodec('lz4').compress(Buffer.alloc(100)), 2 ** 20)
+      assert.deepEqual(records, CONTENT)
+    }
+  })
+
   it('is removed up to the limit, and not beyond it', async () => {
     const tooLarge = { fault: 'tooLarge' }
     for (const [name, bytes] of samples()) {

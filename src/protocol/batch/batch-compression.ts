@@ -3,6 +3,7 @@ import { gunzip, gunzipSync, gzipSync } from 'node:zlib'
 import { MqError, messageOf } from '../../base/errors.ts'
 import { isPortableLz4 } from '../../base/host/real/lz4-frame.ts'
 import { isBeyondLimit } from '../../base/host/real/optional-codecs.ts'
+import { keptBytes } from '../../base/own-memory.ts'
 import { requiredCodec } from '../message/message-body.ts'
 import { BatchFault } from './batch-fault.ts'
 import type { BatchCompression } from './batch-layout.ts'
@@ -17,19 +18,43 @@ const XERIAL_HEADER_BYTES = 16
 /** snappy-java's blocks have at least 1 KiB of content. Each needs a call of the library. */
 const BLOCK_BYTES_MIN = 1024
 
+/** Larger contents get new memory. */
+const REUSED_BYTES = 1024 * 1024
+
+/** Inflates into reused memory where the codec can. With a new buffer for each batch, garbage collection takes half of the time. */
+export class Inflater {
+  #memory: Buffer | undefined
+
+  /** Like `inflated`. The result is valid until the next call. */
+  inflate(compression: BatchCompression, bytes: Buffer, bytesMax: number): Buffer {
+    if (compression === 'none') return bytes
+    try {
+      if (compression === 'gzip') return gunzipSync(bytes, { maxOutputLength: bytesMax })
+      if (compression === 'snappy' && isXerial(bytes)) return ofXerial(bytes, bytesMax)
+      const codec = requiredCodec(compression)
+      this.#memory ??= Buffer.allocUnsafeSlow(REUSED_BYTES)
+      const target = bytesMax < REUSED_BYTES ? this.#memory.subarray(0, bytesMax) : this.#memory
+      const size = codec.decompressInto?.(bytes, target)
+      return size === undefined ? codec.decompress(bytes, bytesMax) : target.subarray(0, size)
+    } catch (error) {
+      throw faultOf(error, compression, bytesMax)
+    }
+  }
+
+  /** Returns a result of `inflate` in memory that does not change. */
+  keep(records: Buffer): Buffer {
+    return records.buffer === this.#memory?.buffer ? keptBytes(records) : records
+  }
+}
+
+const inflater = new Inflater()
+
 /**
  * Returns the records of a batch without their compression.
  * @throws BatchFault tooLarge if they have more than `bytesMax`; invalid, noCodec
  */
 export function inflated(compression: BatchCompression, bytes: Buffer, bytesMax: number): Buffer {
-  if (compression === 'none') return bytes
-  try {
-    if (compression === 'gzip') return gunzipSync(bytes, { maxOutputLength: bytesMax })
-    if (compression === 'snappy' && isXerial(bytes)) return ofXerial(bytes, bytesMax)
-    return requiredCodec(compression).decompress(bytes, bytesMax)
-  } catch (error) {
-    throw faultOf(error, compression, bytesMax)
-  }
+  return inflater.keep(inflater.inflate(compression, bytes, bytesMax))
 }
 
 /**

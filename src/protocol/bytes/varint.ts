@@ -33,6 +33,14 @@ export class VarintReader {
 
   /** Reads a 32-bit integer. */
   varint(): number {
+    const { at, buffer } = this
+    const first = at < this.end ? (buffer[at] as number) : 0x80
+    if (first >= 0x80) return this.#longVarint()
+    this.at = at + 1
+    return (first >> 1) ^ -(first & 1)
+  }
+
+  #longVarint(): number {
     const { buffer, end } = this
     let value = 0
     for (let shift = 0; shift <= 28 && this.at < end; shift += 7) {
@@ -46,6 +54,7 @@ export class VarintReader {
   /** Reads a 64-bit integer. Values beyond 52 bits are rounded. */
   varlong(): number {
     const { buffer, end } = this
+    if (this.at < end && (buffer[this.at] as number) < 0x80) return this.varint()
     let value = 0
     for (let scale = 1; scale <= 2 ** 63 && this.at < end; scale *= 128) {
       const byte = buffer[this.at++] as number

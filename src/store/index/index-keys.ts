@@ -1,12 +1,13 @@
 import { MqError } from '../../base/errors.ts'
+import { Inflater } from '../../protocol/batch/batch-compression.ts'
 import { BatchAt } from '../../protocol/batch/batch-layout.ts'
 import { HeaderChoice, isPlainKey } from '../../protocol/batch/header-choice.ts'
 import { RecordWalk } from '../../protocol/batch/record-walk.ts'
 import {
+  batchCompressionOf,
   INDEXED,
   INFLATED_BYTES_MAX,
   recordBatchOf,
-  recordsOf,
   rocketmqBatchOf,
 } from '../../protocol/batch/stored-batch.ts'
 import { byteAt, int32At } from '../../protocol/bytes/big-endian.ts'
@@ -20,6 +21,7 @@ const LETTER_T = 84
 const NUMBER_SIGN = 35
 
 const headers = new HeaderChoice()
+const inflater = new Inflater()
 const ofEntry = new PropertyScan()
 
 /** Where in `hashes` a hash with these low bits was added last. Only a hint, so all instances share it. */
@@ -94,7 +96,8 @@ export class IndexKeys {
   }
 
   #addRecords(topicHash: number, batch: Buffer): void {
-    const records = recordsOf(batch, INFLATED_BYTES_MAX)
+    const compression = batchCompressionOf(batch)
+    const records = inflater.inflate(compression, batch.subarray(BatchAt.RECORDS), INFLATED_BYTES_MAX)
     const walk = new RecordWalk(true).begin(records, 0, records.length, int32At(batch, BatchAt.COUNT))
     while (walk.next()) this.addRecord(topicHash, walk)
   }

@@ -1,3 +1,5 @@
+import { LZ4_BLOCK_BYTES_MAX, lz4BlockContent } from './lz4-block.ts'
+
 const MAGIC = 0x184d2204
 /** The magic numbers of frames without content differ in their last four bits. */
 const SKIPPABLE_MAGIC = 0x184d2a5
@@ -7,13 +9,6 @@ const MATCH_BYTES_MIN = 4
 
 /** Of Java's Kafka client and librdkafka: independent blocks of 64 KiB without checksums. */
 const PLAIN_HEADER = Buffer.from('04224d18604082', 'hex')
-const PLAIN_BLOCK_BYTES_MAX = 64 * 1024
-
-/** No byte of a block stands for more. */
-const RATIO_MAX = 255
-
-/** A block with the size limit for its content before it. Allocated on first use. */
-let sizedBlock: Buffer | undefined
 
 interface Lz4Frame {
   readonly bytes: Buffer
@@ -35,30 +30,24 @@ export function* lz4Frames(bytes: Buffer): Generator<Lz4Frame> {
 
 /**
  * Decodes one frame with the usual header. Its blocks have a size limit, so their sequences need not be measured first.
- * @param decode the package's function for a block that begins with its size limit. Its errors are passed on
- * @returns undefined for all other data, and if the content may exceed `bytesMax`
+ * @returns the size of the content; undefined for all other data, and if it may not fit
  */
-export function plainLz4Content(
-  bytes: Buffer,
-  bytesMax: number,
-  decode: (block: Buffer) => Buffer,
-): Buffer | undefined {
+export function decodePlainLz4(bytes: Buffer, target: Buffer): number | undefined {
   let at = PLAIN_HEADER.length
   if (bytes.length < at + 4 || PLAIN_HEADER.compare(bytes, 0, at) !== 0) return undefined
-  sizedBlock ??= Buffer.allocUnsafeSlow(4 + PLAIN_BLOCK_BYTES_MAX)
-  const contents: Buffer[] = []
+  let size = 0
+  let blocksLeft = target.length / LZ4_BLOCK_BYTES_MAX
   for (let header = bytes.readInt32LE(at); header !== 0; header = bytes.readInt32LE(at)) {
     const length = header & 0x7fff_ffff
     const block = bytes.subarray(at + 4, at + 4 + length)
     at += 4 + length
-    if (length > PLAIN_BLOCK_BYTES_MAX || at + 4 > bytes.length) return undefined
-    if ((contents.length + 1) * PLAIN_BLOCK_BYTES_MAX > bytesMax) return undefined
-    sizedBlock.writeUInt32LE(Math.min(length * RATIO_MAX, PLAIN_BLOCK_BYTES_MAX))
-    sizedBlock.set(block, 4)
-    contents.push(header < 0 ? Buffer.from(block) : decode(sizedBlock.subarray(0, 4 + length)))
+    if (length > LZ4_BLOCK_BYTES_MAX || at + 4 > bytes.length || --blocksLeft < 0) return undefined
+    const content = header < 0 ? block : lz4BlockContent(block)
+    if (!content?.length) return undefined
+    target.set(content, size)
+    size += content.length
   }
-  if (at + 4 < bytes.length) return undefined
-  return contents.length === 1 ? contents[0] : Buffer.concat(contents)
+  return at + 4 === bytes.length ? size : undefined
 }
 
 /** Whether Java's consumers can read valid LZ4 data. It must be one frame with independent blocks. */

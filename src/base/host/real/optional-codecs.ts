@@ -1,15 +1,20 @@
 import { createRequire } from 'node:module'
 import { errnoOf, messageOf } from '../../errors.ts'
 import { installed } from './installed-package.ts'
-import { lz4Frames, plainLz4Content } from './lz4-frame.ts'
+import { decodePlainLz4, lz4Frames } from './lz4-frame.ts'
 import { zstdFrames, zstdStatedBytes } from './zstd-frame.ts'
 import { zstdPackage } from './zstd-package.ts'
 
-/** A compression that is not always available. Both methods throw the errors of their library. */
+/** A compression that is not always available. Its methods throw the errors of their library. */
 export interface OptionalCodec {
   compress(bytes: Buffer): Buffer
   /** @throws Error if the data is damaged or would be larger than `bytesMax` when decompressed (`isBeyondLimit`) */
   decompress(bytes: Buffer, bytesMax: number): Buffer
+  /**
+   * A shortcut for usual data, without new memory.
+   * @returns the size of the content; undefined if `decompress` must decide
+   */
+  decompressInto?(bytes: Buffer, target: Buffer): number | undefined
 }
 
 /** What must be installed to use a codec. */
@@ -34,7 +39,6 @@ const FRAME_BYTES_MIN = 16 * 1024
 interface Lz4Package {
   compressFrameSync(bytes: Buffer): Buffer
   decompressFrameSync(bytes: Buffer): Buffer
-  uncompressSync(block: Buffer): Buffer
 }
 
 interface SnappyPackage {
@@ -65,15 +69,14 @@ export function isBeyondLimit(error: unknown): boolean {
 function lz4Codec(): OptionalCodec | undefined {
   const lz4 = installed('lz4-napi') as Lz4Package | undefined
   if (!lz4) return undefined
-  const ofAnyFrames = frameByFrame(lz4Frames, ({ bytes, contentBytes }, bytesMax) => {
-    // the package has no size limit
-    checkSize(contentBytes, bytesMax)
-    return lz4.decompressFrameSync(bytes)
-  })
   return {
     compress: (bytes) => lz4.compressFrameSync(bytes),
-    decompress: (bytes, bytesMax) =>
-      plainLz4Content(bytes, bytesMax, lz4.uncompressSync) ?? ofAnyFrames(bytes, bytesMax),
+    decompress: frameByFrame(lz4Frames, ({ bytes, contentBytes }, bytesMax) => {
+      // the package has no size limit
+      checkSize(contentBytes, bytesMax)
+      return lz4.decompressFrameSync(bytes)
+    }),
+    decompressInto: decodePlainLz4,
   }
 }
 
@@ -126,6 +129,11 @@ function zstdOfPackage(): OptionalCodec | undefined {
         throw new Error('invalid Zstandard data', { cause })
       }
     }),
+    decompressInto: (bytes, target) => {
+      const [first] = zstdFrames(bytes)
+      const isUsual = first?.length === bytes.length && zstdStatedBytes(bytes) <= target.length
+      return isUsual ? zstd.decompressInto(bytes, target) : undefined
+    },
   }
 }
 

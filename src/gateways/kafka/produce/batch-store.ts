@@ -1,5 +1,5 @@
 import { STEPS_PER_READING, WorkSlices } from '../../../base/work-slices.ts'
-import { inflated, inflatedLater } from '../../../protocol/batch/batch-compression.ts'
+import { Inflater, inflatedLater } from '../../../protocol/batch/batch-compression.ts'
 import { BatchFault } from '../../../protocol/batch/batch-fault.ts'
 import { BatchAt } from '../../../protocol/batch/batch-layout.ts'
 import { BATCH_COUNT_MAX, INFLATED_BYTES_MAX } from '../../../protocol/batch/stored-batch.ts'
@@ -31,6 +31,7 @@ const ALL = Number.POSITIVE_INFINITY
 export class BatchStore {
   readonly #parts: GatewayParts
   readonly #slices: WorkSlices
+  readonly #inflater = new Inflater()
   readonly #small: BatchAppender
   #large: BatchAppender | undefined
   /** Resolves when all large batches so far have ended. */
@@ -50,7 +51,7 @@ export class BatchStore {
   storeSmall(batch: AdmittedBatch): number | undefined {
     const isWhole = this.#isWhole(batch)
     if (batch.header.count > (isWhole ? SMALL_WHOLE_COUNT_MAX : SMALL_COUNT_MAX)) return undefined
-    const records = smallRecordsOf(batch)
+    const records = smallRecordsOf(batch, this.#inflater)
     if (!records) return undefined
     const compression = isWhole && newCompressionOf(batch, records)
     if (compression && records.length > SMALL_RECOMPRESSED_BYTES_MAX) return undefined
@@ -139,11 +140,11 @@ function sentRecordsOf({ sent }: AdmittedBatch): Buffer {
 }
 
 /** Undefined if they are too large. */
-function smallRecordsOf(batch: AdmittedBatch): Buffer | undefined {
+function smallRecordsOf(batch: AdmittedBatch, inflater: Inflater): Buffer | undefined {
   const bytes = sentRecordsOf(batch)
   if (bytes.length > SMALL_BYTES_MAX) return undefined
   try {
-    return inflated(batch.header.compression, bytes, SMALL_BYTES_MAX)
+    return inflater.inflate(batch.header.compression, bytes, SMALL_BYTES_MAX)
   } catch (error) {
     if (error instanceof BatchFault && error.fault === 'tooLarge') return undefined
     throw error

@@ -1,0 +1,38 @@
+import { readFileSync } from 'node:fs'
+
+/** Limit of a block, and of its content. */
+export const LZ4_BLOCK_BYTES_MAX = 64 * 1024
+
+/** The exports of engine/lz4. */
+interface Decoder {
+  readonly memory: { readonly buffer: ArrayBuffer }
+  input(): number
+  output(): number
+  decode(length: number): number
+}
+
+/** The part of the JavaScript API that is used here. Node's types lack it. */
+declare const WebAssembly: {
+  Module: new (bytes: Buffer) => object
+  Instance: new (module: object) => { readonly exports: Decoder }
+}
+
+let decoder: Decoder | undefined
+
+/**
+ * Decodes an independent block. Unlike the package lz4-napi, which has the same library, it allocates no memory.
+ * @returns a view that is valid until the next call; undefined if the block is invalid
+ */
+export function lz4BlockContent(block: Uint8Array): Uint8Array | undefined {
+  decoder ??= loaded()
+  const { buffer } = decoder.memory
+  new Uint8Array(buffer, decoder.input(), LZ4_BLOCK_BYTES_MAX).set(block)
+  const size = decoder.decode(block.length)
+  return size < 0 ? undefined : new Uint8Array(buffer, decoder.output(), size)
+}
+
+/** The build puts the file beside this module, and beside each bundle that contains it. */
+function loaded(): Decoder {
+  const code = new WebAssembly.Module(readFileSync(new URL('lz4.wasm', import.meta.url)))
+  return new WebAssembly.Instance(code).exports
+}
