@@ -102,14 +102,17 @@ class Load {
 
 interface Taken {
   readonly number: number
-  readonly logFrom: number
+  readonly expiredEnd: number
   /** The queues when the backup began, and when it had ended. */
   readonly before: readonly QueueState[]
   readonly after: readonly QueueState[]
   readonly delayed: readonly Sent[]
 }
 
-async function compare(restored: BrokerFixture, { after, before, delayed, logFrom }: Taken): Promise<void> {
+async function compare(
+  restored: BrokerFixture,
+  { after, before, delayed, expiredEnd }: Taken,
+): Promise<void> {
   const { offsets, store } = restored.broker
   for (const [index, { queueId, topic }] of QUEUES.entries()) {
     const [first, last] = [before[index], after[index]] as [QueueState, QueueState]
@@ -122,7 +125,7 @@ async function compare(restored: BrokerFixture, { after, before, delayed, logFro
     assert.ok(committed >= first.committed && committed <= last.committed, `offset of ${topic}/${queueId}`)
     const expected = first.sent
       .slice(0, end)
-      .flatMap(({ body, physicalOffset }, offset) => (physicalOffset >= logFrom ? [[offset, body]] : []))
+      .flatMap(({ body, physicalOffset }, offset) => (physicalOffset >= expiredEnd ? [[offset, body]] : []))
     const found = await restored.messages(topic, queueId)
     assert.deepEqual(
       found.map(({ body, queueOffset }) => [queueOffset, body.toString()]),
@@ -133,7 +136,7 @@ async function compare(restored: BrokerFixture, { after, before, delayed, logFro
   const delivered = await restored.bodies(LATER)
   assert.equal(new Set(delivered).size, delivered.length, 'a delayed message was delivered twice')
   for (const { body, physicalOffset } of delayed)
-    assert.ok(physicalOffset < logFrom || delivered.includes(body), `${body} was not delivered`)
+    assert.ok(physicalOffset < expiredEnd || delivered.includes(body), `${body} was not delivered`)
 }
 
 /** Makes three backups of a broker under load, which is stopped then. */
@@ -155,8 +158,12 @@ async function takeBackups(machine: TestMachine, random: SeededRandom, isSpread:
     const [before, delayed] = [load.state, [...load.delayed]]
     const { manifest, number, problems } = await machine.backup({ config })
     assert.deepEqual(problems, [])
-    const logFrom = manifest.stores[0]?.log?.files[0]?.start ?? 0
-    taken.push({ number, logFrom, before, after: load.state, delayed })
+    const { log, segments } = manifest.stores[0] ?? assert.fail()
+    const expiredEnd = Math.min(
+      log?.files[0]?.start ?? 0,
+      segments?.list.expiredEnd ?? Number.POSITIVE_INFINITY,
+    )
+    taken.push({ number, expiredEnd, before, after: load.state, delayed })
   }
   await load.test.close()
   return taken
@@ -176,7 +183,7 @@ async function runSeed(seed: number): Promise<number> {
     await compare(restored, each)
     await restored.close()
   }
-  return taken.filter(({ logFrom }) => logFrom > 0).length
+  return taken.filter(({ expiredEnd }) => expiredEnd > 0).length
 }
 
 describe('backups during sends, commits, deletions of topics and retention', () => {
