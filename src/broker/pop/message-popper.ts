@@ -1,5 +1,6 @@
 import { MqError } from '../../base/errors.ts'
 import type { Clock, Random } from '../../base/host.ts'
+import { POP_SPAN_MAX } from '../../protocol/body/batch-ack.ts'
 import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { aliasOf } from '../../protocol/message/pop-alias.ts'
@@ -277,6 +278,12 @@ export class MessagePopper {
       const wanted = { queueOffset, countMax, bytesMax: Number.MAX_SAFE_INTEGER, filter, budget }
       const status = this.#readFor(popQueue.group, view, wanted)
       if (copies?.stop) return this.#endAtStop(pop, view, copies, status)
+      if (status === 'FOUND' && reader.nextBeginOffset - queueOffset > POP_SPAN_MAX) {
+        // a batch ack has a bit for each offset, also for those that compaction has emptied
+        const { at, buffer } = reader.slices.lastRange(reader.slices.bytes)
+        popQueue.moveTo(int64At(buffer, at + 20))
+        return reader.count === 1 ? status : this.#read(pop, popQueue, view, reader.count >> 1)
+      }
       const isMoved = reader.nextBeginOffset !== queueOffset
       const isElsewhere = ELSEWHERE.includes(status)
       if ((isElsewhere || status === 'loading') && isMoved) popQueue.moveTo(reader.nextBeginOffset)

@@ -17,6 +17,7 @@ import type { SubscriptionGroupTable } from '../metadata/subscription-group-tabl
 import type { TopicTable } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets, GroupTopicState } from '../offsets/consumer-offsets.ts'
 import type { OffsetQueries } from '../offsets/offset-queries.ts'
+import type { TopicPolicies } from '../retention/topic-policies.ts'
 import type { MessageRetry } from '../retry/message-retry.ts'
 import type { RetryOwners } from '../retry/retry-owners.ts'
 import type { Role } from '../role.ts'
@@ -64,6 +65,7 @@ interface Parts {
   readonly views: QueueViews
   readonly stats: BrokerStats
   readonly topics: TopicTable
+  readonly policies: TopicPolicies
   readonly retryOwners: RetryOwners
   readonly groups: SubscriptionGroupTable
   readonly claims: GroupClaims

@@ -23,8 +23,9 @@ export interface BatchAck {
   readonly offsetDiffs: readonly number[]
 }
 
-/** Maximum size of the bit set. A pop reads far fewer messages from a queue. */
-const BIT_SET_BYTES_MAX = 8192
+/** The messages of one pop from a queue are within so many offsets from its start. */
+export const POP_SPAN_MAX = 65_536
+const BIT_SET_BYTES_MAX = POP_SPAN_MAX / 8
 
 /** Encodes the body of BATCH_ACK_MESSAGE. */
 export function encodeBatchAcks(brokerName: string, acks: readonly BatchAck[]): Buffer {

@@ -14,6 +14,7 @@ import type { BrokerSettings } from '../../broker-settings.ts'
 import type { SubscriptionGroupTable } from '../../metadata/subscription-group-table.ts'
 import type { TopicTable } from '../../metadata/topic-table.ts'
 import type { ConsumerOffsets, GroupTopicState } from '../../offsets/consumer-offsets.ts'
+import type { TopicPolicies } from '../../retention/topic-policies.ts'
 import type { RetryOwners } from '../../retry/retry-owners.ts'
 import type { MessageCopier } from '../../send/message-copier.ts'
 import type { BrokerCounters } from '../../stats/broker-counters.ts'
@@ -39,6 +40,7 @@ interface Parts {
   readonly scope: Scope
   readonly log: Logger
   readonly topics: TopicTable
+  readonly policies: TopicPolicies
   readonly retryOwners: RetryOwners
   readonly groups: SubscriptionGroupTable
   readonly copier: MessageCopier
@@ -108,7 +110,7 @@ export class Redelivery {
 
   /** @returns false if the message must be loaded first */
   #deliverOne(point: PopCheckPoint, offset: number): boolean {
-    const { store, views } = this.#parts
+    const { policies, store, views } = this.#parts
     const view = views.at(point, 'log', 'stable')
     if (view && !view.isReady) {
       this.#load(point, view.whenReady())
@@ -131,6 +133,9 @@ export class Redelivery {
       return false
     }
     if (record === 'damaged') this.#skip(point, offset, 'its record is damaged')
+    // a later message of its key has replaced it
+    else if (status === 'NO_MATCHED_MESSAGE' && policies.of(point.topic).isCompacted)
+      this.#settle(point, offset)
     else if (!record) this.#skip(point, offset, 'it no longer exists')
     // the offsets of a lost check point are guessed
     else if (view.isSkipped(record))
@@ -211,10 +216,15 @@ export class Redelivery {
 
   /** Skips a message that cannot be redelivered, so that it does not block the others (R14). */
   #skip(point: PopCheckPoint, offset: number, reason: string): void {
-    const { counters, inFlight, log, reviveLog } = this.#parts
+    const { counters, log } = this.#parts
     const { group, queueId, topic } = point
     counters.skipped++
     log.warn({ group, topic, queueId, offset, reason }, 'skipped a popped message that cannot be redelivered')
+    this.#settle(point, offset)
+  }
+
+  #settle(point: PopCheckPoint, offset: number): void {
+    const { inFlight, reviveLog } = this.#parts
     point.settle(offset)
     reviveLog.settle(point, offset, (isStored) => {
       if (isStored) inFlight.settled(point, offset)
