@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { POP_SPAN_MAX } from '../../protocol/body/batch-ack.ts'
 import { LocalRecords } from '../../store/copy/local-records.ts'
 import { CommittedRecords } from '../import/committed-records.ts'
+import { TestPops } from '../test-kit/test-pops.ts'
 import { TestReclaim } from '../test-kit/test-reclaim.ts'
 import {
   lastOfKeys,
@@ -164,6 +166,51 @@ describe('compaction', () => {
       const { first, next } = await kept.clock.advanceUntilSettled(reading, 1000)
       assert.ok(first === offset && next > offset)
       offset = next
+    }
+  })
+
+  it('ends the retries of a popped message that it has dropped, without an alarm', async () => {
+    const kept = new TestRetention(USUAL)
+    putMany(kept, kept.topic('orders', EAGER), 4, 2)
+    await kept.clock.settle()
+    const pops = new TestPops(kept.test, { invisibleMs: 20_000 })
+    assert.equal((await pops.bodies()).length, 4)
+    await kept.clock.advance(25_000)
+    assert.deepEqual([await pops.bodies(), kept.broker.counters.skipped], [['v2', 'v3'], 0])
+  })
+
+  it('leaves no gap within a pop that a batch ack cannot span', async () => {
+    const kept = new TestRetention(USUAL)
+    const { pops, store } = kept.broker
+    const queue = kept.topic('orders', EAGER)
+    const end = 2 * POP_SPAN_MAX
+    await store.expiredQueues.continueAt([{ topic: 'orders', queueId: 0, end }])
+    putMany(kept, queue, 2, 2)
+    await kept.clock.settle()
+    const writer = store.segments.writer({ logEnd: store.confirmedEnd })
+    writer.beginRun(queue, 0)
+    writer.endRun(queue, end)
+    await store.segments.commit({ add: await writer.finish() })
+    await kept.clock.advance(11_000)
+    assert.deepEqual([queue.localStart, queue.sealedEnd, (await kept.read('orders')).length], [0, end + 2, 2])
+    const { queues } = pops.pop(pops.popper.begin(new TestPops(kept.test).request), () => undefined)
+    assert.deepEqual([queues[0]?.startOffset, queues[0]?.queueOffsets[0]], [end, end])
+  })
+
+  it('gives way when the disk fills, but not twice in a row', async () => {
+    const kept = new TestRetention(USUAL)
+    const sent = putMany(kept, kept.topic('T', COMPACT), 600, 1)
+    await kept.clock.advance(11_000)
+    const round = { urgency: 'asked', hasFilled: () => true, whenDurable: async () => true } as const
+    const { producers } = kept.broker
+    const fateOf = producers.fateOf.bind(producers)
+    producers.fateOf = (queue, record) => {
+      if (record.queueOffset === 0) kept.put(queueOf(kept.broker, 'filler'), undefined, 'x'.repeat(1000))
+      return fateOf(queue, record)
+    }
+    for (const left of [sent, lastOfKeys(sent)]) {
+      await kept.clock.advanceUntilSettled(kept.broker.keeper.compact(round), 5000)
+      assert.equal((await kept.read('T')).length, left.length)
     }
   })
 

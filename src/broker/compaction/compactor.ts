@@ -24,6 +24,9 @@ const RETRY_MS = 60_000
 const FUTILE_GROWTH = 1.25
 const FUTILE_REST_FACTOR = 100
 
+/** Growth of the log after which a round looks at the disk, as a share of a log file. */
+const CHECK_PART = 1 / 64
+
 const STEPS_PER_SLICE = 8192
 const STEPS_PER_QUEUE = 32
 
@@ -48,6 +51,8 @@ export class Compactor {
   readonly #attempts = new WeakMap<ConsumeQueue, Attempt>()
   #due: DueQueues | undefined
   #restsUntilMs = 0
+  /** Whether the last round was ended for a full disk. The next one is not, or a large queue might never finish. */
+  #hasGivenWay = false
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -76,11 +81,11 @@ export class Compactor {
       if (roomOf(store.diskSpace()) <= 0)
         throw new MqError('notWritable', 'the disk has no space for a segment')
       output = await SegmentOutput.open(store, round, 'compacted')
-      const parts = this.#compactionParts()
+      const parts = this.#compactionParts(round)
       for (const plan of plans) {
         if (parts.slices.isDue(STEPS_PER_QUEUE)) await parts.slices.pause()
         if (store.isOpen && !plan.queue.isDeleted) await this.#compact(parts, plan, output)
-        if (store.clock.monoMs() > deadlineMs) break
+        if (this.#hasGivenWay || store.clock.monoMs() > deadlineMs) break
       }
       await output.commit()
     } catch (error) {
@@ -137,8 +142,10 @@ export class Compactor {
     }
   }
 
-  #compactionParts(): CompactionParts {
+  #compactionParts(round: CompactionRound): CompactionParts {
     const { memoryBytes, random, store } = this.#parts
+    let checkedEnd = this.#hasGivenWay ? Number.POSITIVE_INFINITY : store.log.end
+    this.#hasGivenWay = false
     return {
       ...this.#parts,
       reads: new QueueReads(store, { awaitsRepairs: false }),
@@ -146,6 +153,12 @@ export class Compactor {
       slices: new WorkSlices(store.clock, STEPS_PER_SLICE),
       keyMemoryBytes: keyMemoryOf(memoryBytes),
       seed: random.u32(),
+      giveWay: () => {
+        if (store.log.end - checkedEnd < store.log.files.fileBytes * CHECK_PART) return
+        checkedEnd = store.log.end
+        this.#hasGivenWay = round.hasFilled()
+        if (this.#hasGivenWay) throw new MqError('busy', 'the disk is nearly full, so files are freed first')
+      },
     }
   }
 

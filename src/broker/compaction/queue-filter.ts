@@ -24,6 +24,8 @@ export interface FilterParts {
   readonly slices: WorkSlices
   readonly keyMemoryBytes: number
   readonly seed: number
+  /** @throws MqError busy if the freeing of files must not wait any longer */
+  readonly giveWay: () => void
 }
 
 /** Offsets of a queue whose tombstones have the same fate. */
@@ -168,12 +170,13 @@ export class QueueFilter {
   }
 
   async *#blocks(range: OffsetRange): AsyncGenerator<Buffer, void, void> {
-    const { reads, slices, store } = this.#parts
+    const { giveWay, reads, slices, store } = this.#parts
     const { queue } = this.#plan
     for await (const block of reads.all(queue, range)) {
       if (slices.isDue(STEPS_PER_READING + block.length / BYTES_PER_STEP)) await slices.pause()
       if (!store.isOpen) throw shuttingDown()
       if (queue.isDeleted) throw new MqError('busy', `topic ${queue.topic} was deleted`)
+      giveWay()
       yield block
     }
   }

@@ -10,7 +10,7 @@ import { roomOf } from './compaction-rules.ts'
 const COMMIT_BYTES = 56 * 1024 * 1024
 
 /** Space for a segment with its indexes, as a multiple of its records. */
-const SPACE_FACTOR = 1.125
+export const SPACE_FACTOR = 1.125
 
 /** Share of the free space that one round may take. */
 const GROWTH_PART = 1 / 8

@@ -38,6 +38,8 @@ export type Urgency = Pressure | 'asked'
 /** What the store gives to one round of compaction. */
 export interface CompactionRound {
   readonly urgency: Urgency
+  /** Whether the disk has become `full` during the round. Nothing is freed until the round ends. */
+  hasFilled(): boolean
   /** Hurries a checkpoint up to a confirmed log offset. @returns whether there is one */
   whenDurable(end: number): Promise<boolean>
 }

@@ -210,8 +210,10 @@ export class Retention {
   }
 
   async #runWith(keeper: Keeper, isAsked: boolean): Promise<number> {
+    // a compaction can take long
+    let count = this.#reclaimer.pressure() === 'full' ? await this.#reclaim(keeper, isAsked) : 0
     await this.#compact(keeper, isAsked)
-    let count = await this.#reclaim(keeper, isAsked)
+    count += await this.#reclaim(keeper, isAsked)
     // a compaction may have lacked the space that is free now
     for (let before = Number.POSITIVE_INFINITY; this.needsSpace && this.usedRatio() < before; ) {
       before = this.usedRatio()
@@ -225,8 +227,10 @@ export class Retention {
 
   #compact(keeper: Keeper, isAsked: boolean): Promise<boolean> {
     const { checkpointer } = this.#parts
+    const pressure = this.#reclaimer.pressure()
     return keeper.compact({
-      urgency: isAsked ? 'asked' : this.#reclaimer.pressure(),
+      urgency: isAsked ? 'asked' : pressure,
+      hasFilled: () => pressure !== 'full' && this.#reclaimer.pressure() === 'full',
       whenDurable: async (end) => {
         if (end > checkpointer.neededFrom) await checkpointer.hurry()
         return end <= Math.min(checkpointer.neededFrom, this.#log.durableEnd)
