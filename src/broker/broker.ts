@@ -57,6 +57,7 @@ import { Confirmations } from './replication/confirmations.ts'
 import { LogTakeover } from './replication/log-takeover.ts'
 import type { Replication } from './replication/replication.ts'
 import { TableCopies } from './replication/table-copies.ts'
+import { refuseLostPolicies } from './retention/lost-policies.ts'
 import { StartMover } from './retention/start-mover.ts'
 import { timeSwitches } from './retention/time-switches.ts'
 import { TopicKeeper } from './retention/topic-keeper.ts'
@@ -124,6 +125,7 @@ export class Broker extends Lifecycle {
   readonly views: QueueViews
   readonly sizes: TopicSizes
   readonly startMover: StartMover
+  readonly migration: PartMigration
   readonly keeper: TopicKeeper
   readonly sender: MessageSender
   readonly dedup: Deduplication
@@ -245,16 +247,18 @@ export class Broker extends Lifecycle {
     this.tableCopies = new TableCopies({ ...reading, metadata, ownCommits: this.history.ownCommits })
     const keeping = { ...copying, sizes: this.sizes, random: random.fork('kept') }
     const carrier = new Carrier(keeping)
+    this.migration = new PartMigration(core)
     this.keeper = new TopicKeeper({
       ...{ ...core, metadata, starts: retained.starts, sizes: this.sizes, startMover: this.startMover },
       compactor: new Compactor({ ...keeping, log: new SparseLog(log, clock) }),
-      migration: new PartMigration(core),
+      migration: this.migration,
       isTraced: (record, isKept) => mayBeCopy(record) || (isKept && this.dedup.isInWindow(record)),
     })
     this.#followRetention(carrier, new DeletedUnread(core))
 
     // replicas get the tables in this order, and features start and stop in it
     this.register({ tables: [topics, policies.table, retained.starts.table, mappings, groups, offsets] })
+    this.register({ checkTables: () => refuseLostPolicies(store, policies) })
     this.register({ tables: [this.offsetChanges] }, new Leftovers({ ...core, pops: this.pops }))
     this.register(this.tableCopies.feature, this.startMover, carrier, offsetsAhead(core))
     this.register(timeSwitches(core), systemNames(core), this.closingQueues, this.stats)

@@ -42,6 +42,14 @@ describe('carried records at level 5', () => {
     assert.deepEqual([seals.maxOffset, kept.problems], [sealCount, []])
   })
 
+  it('prevent the upgrade while the disk has no space for their copy', async () => {
+    const { broker, clock } = (await carried()).kept
+    const check = () => clock.advanceUntilSettled(broker.migration.requireRoom(), 1000)
+    await check()
+    broker.store.diskSpace = () => ({ totalBytes: 1_000_000, freeBytes: 101_000 })
+    await assert.rejects(check(), /needs 1 MiB .* has 0 MiB/)
+  })
+
   it('move at a slave that has never seen their queue, once its master has used segments', async () => {
     const { all, kept } = await carried()
     await kept.test.close()

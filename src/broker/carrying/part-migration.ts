@@ -8,12 +8,16 @@ import { recordsIn } from '../../protocol/message/record-scan.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { CompactionRound } from '../../store/retention/keeper.ts'
-import { SegmentOutput } from '../compaction/segment-output.ts'
+import { bytesBelow } from '../../store/retention/reclaim-plan.ts'
+import { roomOf } from '../compaction/compaction-rules.ts'
+import { SegmentOutput, SPACE_FACTOR } from '../compaction/segment-output.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
 import { usedQueuesOf } from '../retention/retained-queues.ts'
 import { BlockReader } from './block-reader.ts'
 import type { Part } from './retained-format.ts'
 import type { RetainedRecords } from './retained-records.ts'
+
+const MIB = 1024 * 1024
 
 interface Parts {
   readonly store: MessageStore
@@ -55,6 +59,26 @@ export class PartMigration {
   /** Log offset of the first part that is needed; infinite if there is none. */
   async carriedFrom(): Promise<number> {
     return (await this.#steps.run(this.#finding()))[0]?.logAt ?? Number.POSITIVE_INFINITY
+  }
+
+  /**
+   * The parts of queues are mixed in the log, so it may not shrink before all have moved.
+   * @throws MqError refused if the move has not begun, and would fill this broker's disk
+   */
+  async requireRoom(): Promise<void> {
+    const { store } = this.#parts
+    if (store.keeper?.canSort) return
+    const carried = await this.#steps.run(this.#finding())
+    const neededBytes = sizeOf(carried.flatMap(({ parts }) => parts)) * SPACE_FACTOR
+    const space = store.diskSpace()
+    const usableBytes = bytesBelow(space, store.settings.retention.warningRatio)
+    const roomBytes = Math.max(Math.min(roomOf(space), usableBytes), 0)
+    if (neededBytes <= roomBytes) return
+    throw new MqError(
+      'refused',
+      `each replica needs ${Math.ceil(neededBytes / MIB)} MiB to move carried records into segments, but this broker has ` +
+        `${Math.floor(roomBytes / MIB)} MiB below diskSpaceWarningLevelRatio. Add space, or delete records or topics`,
+    )
   }
 
   /** Never rejects. @returns whether it has moved anything */
@@ -124,7 +148,7 @@ export class PartMigration {
   async #move({ parts, queue }: Carried, output: SegmentOutput): Promise<void> {
     const end = queue.localStart
     const moved = parts.filter(({ from }) => from < end)
-    const bytes = moved.reduce((sum, { logBytes }) => sum + logBytes, 0)
+    const bytes = sizeOf(moved)
     if (output.isFullFor(bytes)) {
       await output.commit()
       output.refuseGrown()
@@ -148,4 +172,8 @@ export class PartMigration {
       }
     }
   }
+}
+
+function sizeOf(parts: readonly Part[]): number {
+  return parts.reduce((sum, { logBytes }) => sum + logBytes, 0)
 }

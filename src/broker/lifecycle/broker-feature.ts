@@ -31,6 +31,8 @@ export interface BrokerFeature extends DeletionListener {
    * @param load reads the file of a table, because the tables are not open yet
    */
   watchedTopics?(load: (table: StoredTable) => Steps): Steps<Iterable<string>>
+  /** Throws MqError storeUnreadable if the tables do not fit the store. Nothing has expired yet. */
+  checkTables?(): void
   /** Called when the store and the tables are open. Nothing may be added to the log yet. */
   opened?(): void
   follow?(kind: ReplicaKind): void

@@ -118,10 +118,15 @@ export abstract class Lifecycle {
     const { settings } = this.store
     if (!settings.acceptsLostLog) refuseForeignLog(disk, settings, () => this.metadata.isThere)
     this.store.watchedTopics = () => this.#watchedTopics()
-    const report = yield* this.store.opening(this.metadata.opening())
+    const report = yield* this.store.opening(this.#openingTables())
     this.store.scrubber.add({ name: 'tables', check: () => this.metadata.scrub() })
     for (const feature of this.#features) feature.opened?.()
     return report
+  }
+
+  *#openingTables(): Steps {
+    yield* this.metadata.opening()
+    for (const feature of this.#features) feature.checkTables?.()
   }
 
   /** Begins to work as a master or a slave. */

@@ -4,6 +4,9 @@ import type { KeepRules } from '../../store/retention/keeper.ts'
 import type { StartOffsets } from './start-offsets.ts'
 import type { TopicPolicies, TopicPolicy } from './topic-policies.ts'
 
+/** The class of the topics that no setting protects. */
+export const DEFAULT_CLASS = 'default'
+
 /** Copies the policies, start offsets and deletions as they are now. */
 export function keepRulesOf(store: MessageStore, policies: TopicPolicies, starts: StartOffsets): KeepRules {
   const classes = new Map<string, string>()
@@ -20,7 +23,7 @@ export function keepRulesOf(store: MessageStore, policies: TopicPolicies, starts
       topic === RETAINED_TOPIC ? Number.POSITIVE_INFINITY : (offsets.get(topic)?.get(queueId) ?? 0),
     isProtected: (topic) => classes.has(topic),
     deletedEnd: (topic) => deletions.get(topic) ?? 0,
-    classOf: (topic) => classes.get(topic) ?? 'default',
+    classOf: (topic) => classes.get(topic) ?? DEFAULT_CLASS,
     isOutdated: (topic) =>
       deletions.get(topic) !== store.deletions.all.get(topic) ||
       (policies.of(topic).isProtected && !classes.has(topic)) ||
