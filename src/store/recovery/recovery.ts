@@ -302,7 +302,14 @@ function* indexUpTo(parts: RecoveryParts, index: IndexService, end: number): Ste
   const indexedEnd = index.nextOffset
   if (indexedEnd >= end) return
   const redo = new Redispatch(parts)
-  const walk = new LogWalk(files, Math.max(files.startOf(indexedEnd), files.firstOffset), passAll(end))
+  const rule = passAll(end, (gap) => {
+    const { damage } = parts
+    if (gap.end <= indexedEnd || !damage.hasReplicas()) return
+    damage.add(gap)
+    // only a needed repair indexes its records
+    if (damage.waiting.overlaps(gap.from, gap.end)) damage.need()
+  })
+  const walk = new LogWalk(files, Math.max(files.startOf(indexedEnd), files.firstOffset), rule)
   yield* eachRecord(walk, end, (record) => {
     if (record.physicalOffset >= indexedEnd) indexRecord(index, redo, record)
   })

@@ -88,3 +88,15 @@ describe('a start with old positions after a clean stop', () => {
         assert.deepEqual(await next.bodies('T'), [...BODIES, ...later.filter((body) => body !== damaged)])
       })
 })
+
+it('needs the repair of a damaged record that a rebuilt index lacks', async () => {
+  for (const isIndexLost of [true, false]) {
+    const disk = await written(true)
+    disk.corrupt(`/store/commitlog/${'0'.repeat(20)}`, 88, 1)
+    if (isIndexLost) deleteBelow(disk, '/store/index')
+    const { store } = new TestStore(testHost(disk))
+    store.damage.hasReplicas = () => true
+    store.open()
+    assert.equal(store.damage.isNeeded, isIndexLost)
+  }
+})
