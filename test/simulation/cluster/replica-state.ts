@@ -21,10 +21,8 @@ export function differenceOf(states: readonly (readonly string[])[]): string | u
 /** Compares the log files on the disks from a log offset on. Where a replica has sorted them, it compares the records. */
 export function logDifferenceOf(machines: readonly ServerMachine[], from = 0): string | undefined {
   const end = machines[0]?.system?.broker?.store.log.end ?? Number.POSITIVE_INFINITY
-  for (const path of new Set(machines.flatMap(({ disk }) => pathsIn(disk, LOG_FOLDER)))) {
+  for (const path of new Set(machines.flatMap(({ disk }) => pathsIn(disk, LOG_FOLDER).filter(isLogFile)))) {
     const start = startOf(path)
-    // each replica has segments of its own
-    if (Number.isNaN(start)) continue
     const [first, ...others] = machines.filter((machine) => !hasSorted(machine, start))
     if (!first || start < from || start >= end) continue
     const read = ({ disk }: ServerMachine): Buffer =>
@@ -78,6 +76,11 @@ function* liveRecords(
 function hasSorted({ system }: ServerMachine, start: number): boolean {
   const store = system?.broker?.store
   return store !== undefined && store.expiredEnd <= start && start < store.log.minOffset
+}
+
+/** The segments are below the same folder. */
+export function isLogFile(path: string): boolean {
+  return path.startsWith(LOG_FOLDER) && !Number.isNaN(startOf(path))
 }
 
 /** The log offset at which a log file begins. */

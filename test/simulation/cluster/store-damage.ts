@@ -13,7 +13,7 @@ import {
   planDamage,
 } from '../machine/file-faults.ts'
 import type { World } from '../machine/machine.ts'
-import { LOG_FOLDER, startOf } from './replica-state.ts'
+import { isLogFile, LOG_FOLDER, startOf } from './replica-state.ts'
 import type { ServerMachine } from './server-machine.ts'
 
 /** What a device can do to a file that is open. */
@@ -111,7 +111,9 @@ export class StoreDamage {
     if (!store || process.isDead || (folder !== LOG_FOLDER && this.#hit.has(machine))) return undefined
     const anyOf = <Item>(items: readonly Item[]): Item | undefined => items[below(random, items.length)]
     const paths = pathsIn(disk).filter(
-      (path) => path.startsWith(folder ?? '') && !isUnused(path, store.confirmedEnd),
+      (path) =>
+        (folder === LOG_FOLDER ? isLogFile(path) : path.startsWith(folder ?? '')) &&
+        !isUnused(path, store.confirmedEnd),
     )
     const file = anyOf(declared.all.filter((each) => paths.some((path) => each.covers(path))))
     const [path, fault] = [anyOf(paths.filter((each) => file?.covers(each))), anyOf(faults)]
@@ -121,7 +123,7 @@ export class StoreDamage {
 
   #note(machine: ServerMachine, { at, fault, path }: Damage): void {
     this.#world.log.info({ address: machine.address, path, fault, at }, 'DAMAGE')
-    const content = path.startsWith(LOG_FOLDER) && contentOf(machine.disk, path)
+    const content = isLogFile(path) && contentOf(machine.disk, path)
     const end = machine.system?.broker?.store.log.end ?? 0
     if (content) this.#unrepaired.set(machine, { path, content: content.subarray(0, end - startOf(path)) })
     else this.#hit.add(machine)
@@ -129,6 +131,6 @@ export class StoreDamage {
 }
 
 function isUnused(path: string, logEnd: number): boolean {
-  if (path.startsWith(LOG_FOLDER)) return startOf(path) >= logEnd
+  if (isLogFile(path)) return startOf(path) >= logEnd
   return path.endsWith('.bak') || declared.find(path)?.rules.detectedBy === 'nothing'
 }
