@@ -71,7 +71,7 @@ export class QueueView {
     this.#isolation = isolation
   }
 
-  get #scope(): ViewScope {
+  #scope(): ViewScope {
     const asked = this.#askedScope
     return asked === 'topic' || this.#parts.hasOneScope(this.queue.topic) ? 'topic' : asked
   }
@@ -79,9 +79,9 @@ export class QueueView {
   /** First offset that can be read. */
   get start(): number {
     const { sources } = this.#parts
-    if (this.#scope === 'log') return this.#firstOf(sources.log)
+    if (this.#scope() === 'log') return this.#firstOf(sources.log)
     const topicStart = this.#fromTopicStart(this.#firstOf(sources.topic))
-    return this.#scope === 'topic' ? topicStart : Math.min(topicStart, this.#firstOf(sources.log))
+    return this.#scope() === 'topic' ? topicStart : Math.min(topicStart, this.#firstOf(sources.log))
   }
 
   /** Offset before which reads end. */
@@ -93,7 +93,7 @@ export class QueueView {
   get stableEnd(): number {
     const end = this.#parts.transactions.stableEnd(this.queue)
     // the first records of an open transaction may have been deleted
-    return end < this.queue.maxOffset && this.#scope === 'topic' ? this.#fromTopicStart(end) : end
+    return end < this.queue.maxOffset && this.#scope() === 'topic' ? this.#fromTopicStart(end) : end
   }
 
   /** False for a while after a start, when `end` is still too low. */
@@ -140,7 +140,7 @@ export class QueueView {
     const { sources, store, transactions } = this.#parts
     if (store.copyRule?.holdsReads) return this.#hold(request, into)
     // most pulls and pops see the queue as the store has it
-    const isPlain = this.#scope === 'log' && sources.log.length === 0 && transactions.isUnused
+    const isPlain = this.#scope() === 'log' && sources.log.length === 0 && transactions.isUnused
     return isPlain ? into.read(this.queue, request, end) : this.#read(request, into, end ?? this.end)
   }
 
@@ -215,7 +215,7 @@ export class QueueView {
   #rangeFrom(from: number): SourceRange | undefined {
     let end = this.queue.localStart
     if (from >= end) return undefined
-    for (const source of this.#parts.sources[this.#scope === 'log' ? 'log' : 'topic'].toReversed()) {
+    for (const source of this.#parts.sources[this.#scope() === 'log' ? 'log' : 'topic'].toReversed()) {
       const start = source.startOf(this.queue) ?? end
       if (start <= from) return { source, from, end }
       end = Math.min(end, start)

@@ -74,6 +74,10 @@ export class BlockCheck implements ReadCheck {
     return verdict === 'damaged' || this.#findings.size > 0 ? this.#examine(bytes, offset) : verdict
   }
 
+  isIntact(bytes: Buffer, offset: number): boolean {
+    return this.#findings.size === 0 && this.judge(bytes, offset) === 'intact'
+  }
+
   /**
    * Compares bytes with the checksums of their place. The rest of their first and last block is read from the log.
    * @throws the disk's error

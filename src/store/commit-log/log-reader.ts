@@ -11,6 +11,9 @@ import { UpcomingRecords } from './upcoming-records.ts'
 /** Bytes read at once from a part of the log that is no longer in the tail's memory. */
 export const LOG_BLOCK_BYTES = 128 * 1024
 
+/** One bit for each page of a block. */
+const ALL_PAGES = -1
+
 /** Blocks that one read may load synchronously. */
 const QUICK_BLOCKS_MAX = 16
 
@@ -31,7 +34,7 @@ const RUNS_MAX = 48
  * are read synchronously where that is fast, otherwise asynchronously and ahead of the reader.
  * Of large and scattered records, only their own pages are read.
  * Files are never read beyond the durable end: the rest is in memory, and after a failed datasync
- * only there. Cached blocks are compared with their checksums page by page, when a page is first used.
+ * only there. A cached block is compared with its checksums when it is first used: as a whole, or else page by page.
  */
 export class LogReader {
   /** Set by the caller before it locates the records of these entries. */
@@ -262,7 +265,8 @@ export class LogReader {
     const at = (31 - Math.clz32(open & -open)) * CHECKED_BYTES
     const pagesEnd = Math.min((32 - Math.clz32(open)) * CHECKED_BYTES, block.bytes)
     if (!this.#verify(block.buffer.subarray(at, pagesEnd), start + at)) return false
-    block.checked |= open
+    const isFirstUse = block.checked === 0 && block.bytes === LOG_BLOCK_BYTES
+    block.checked |= isFirstUse && this.#log.files.check?.isIntact?.(block.buffer, start) ? ALL_PAGES : open
     return true
   }
 

@@ -99,6 +99,7 @@ export class TailMemory {
 
   /** Returns the chunk that contains the byte at this log offset. */
   find(offset: number): TailChunk | undefined {
+    if (offset < (this.#chunks[0]?.base ?? 0)) return undefined
     for (let i = this.#chunks.length - 1; i >= 0; i--) {
       const chunk = this.#chunks[i] as TailChunk
       if (chunk.base <= offset) return offset < chunk.base + chunk.used ? chunk : undefined

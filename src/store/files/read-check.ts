@@ -14,6 +14,8 @@ export interface ReadCheck {
    * @throws the disk's error
    */
   verify(bytes: Buffer, offset: number): Verdict
+  /** Like `verify`, but it neither examines nor reports damage. False in case of doubt. */
+  isIntact?(bytes: Buffer, offset: number): boolean
   /** Whether `verify` has found a record in this range to be damaged, although it may pass its own check. */
   isDamaged(from: number, end: number): boolean
 }

@@ -435,14 +435,14 @@ export class MessageReader {
     if (!this.#log.locate(offset, this.#runBytes, slices)) return 0
     const entries = { buffer: this.#entries.foundBuffer, at: entryAt, count }
     const isWhole =
-      this.#isAsWritten ||
+      this.#isAsWritten() ||
       !this.#damaged ||
       this.#damaged.isRunWhole(
         queue,
         queueOffset,
         entries,
         slices.lastRange(this.#runBytes),
-        this.#isVerified,
+        this.#isVerified(),
       )
     if (!isWhole || this.#failsChecksum(offset, this.#runBytes)) {
       slices.cutTo(countBefore, endBefore, bytesBefore)
@@ -525,7 +525,7 @@ export class MessageReader {
       slices.add(Buffer.alloc(bytes), 0, bytes)
     }
     // an entry and a record that this process has written and still has in memory need no check
-    const isKnown = this.#isAsWritten && queueOffset >= queue.trustedFrom
+    const isKnown = this.#isAsWritten() && queueOffset >= queue.trustedFrom
     const isWhole =
       isKnown ||
       this.#isLastWhole(queue, this.#entries.foundSpan ?? { queueOffset, count: 1, physicalOffset, bytes })
@@ -538,11 +538,11 @@ export class MessageReader {
   }
 
   /** A copy of a damaged log has gaps in memory too. */
-  get #isAsWritten(): boolean {
+  #isAsWritten(): boolean {
     return this.#log.isFromTail && this.#damage.isNone
   }
 
-  get #isVerified(): boolean {
+  #isVerified(): boolean {
     return this.#log.isVerified && this.#damage.isNone
   }
 
@@ -577,7 +577,7 @@ export class MessageReader {
     const damaged = this.#damaged
     if (!damaged) return true
     const { buffer, at } = this.slices.lastRange(place.bytes)
-    return damaged.isWhole(queue, place, buffer, at, this.#isVerified)
+    return damaged.isWhole(queue, place, buffer, at, this.#isVerified())
   }
 
   /**
