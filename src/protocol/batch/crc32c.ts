@@ -4,8 +4,8 @@ import { fillCrcTable, useForLongRanges } from '../bytes/crc32.ts'
 
 const CASTAGNOLI = 0x82f63b78
 
-/** Up to this many bytes, a call of native code saves too little to load it. */
-const LOOP_BYTES_MAX = 2048
+/** Up to this many bytes, the loop is faster than a call of native code. */
+const LOOP_BYTES_MAX = 512
 
 /** Bytes per iteration of the loop. */
 const STEP = 16

@@ -54,6 +54,10 @@ export class ProducerMarkWriter {
   readonly #common = new ByteView()
   readonly #target = new ByteView()
   #commonBytes = 0
+  /** What `#common` was written for. */
+  #producerId = -1
+  #epoch = -1
+  #isTransactional = false
   #firstSequence = 0
   #count = 0
 
@@ -62,10 +66,15 @@ export class ProducerMarkWriter {
   }
 
   begin({ count, epoch, firstSequence, isTransactional, producerId }: ProducerBatch): void {
-    const text = `${PRODUCER_MARK}\u0001${isTransactional ? 't' : 'p'} ${producerId} ${epoch} `
-    this.#commonBytes = this.#common.buffer.write(text, 'latin1')
     this.#firstSequence = firstSequence
     this.#count = count
+    if (producerId === this.#producerId && epoch === this.#epoch && isTransactional === this.#isTransactional)
+      return
+    const text = `${PRODUCER_MARK}\u0001${isTransactional ? 't' : 'p'} ${producerId} ${epoch} `
+    this.#commonBytes = this.#common.buffer.write(text, 'latin1')
+    this.#producerId = producerId
+    this.#epoch = epoch
+    this.#isTransactional = isTransactional
   }
 
   /**

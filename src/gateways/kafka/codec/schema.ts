@@ -152,7 +152,7 @@ export function struct<Fields extends Record<string, Type<unknown>>>(
   }))
   const fallback = Object.fromEntries(list.map(({ name, type }) => [name, type.fallback]))
   const read = (reader: WireReader, version: number): Value => {
-    const value = { ...fallback }
+    const value: Record<string, unknown> = {}
     for (const { name, type } of list) value[name] = type.read(reader, version)
     reader.skipTags()
     return value as Value

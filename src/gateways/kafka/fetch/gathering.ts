@@ -74,11 +74,11 @@ export class Gathering {
    * the partitions take turns here, and a random one begins.
    */
   async read(partitions: readonly FetchedPartition[]): Promise<void> {
-    const isTakingTurns = this.#request.maxBytes > this.#bytesMax
+    const isTakingTurns = this.#request.maxBytes > this.#bytesMax()
     let open = isTakingTurns ? this.#rotated(partitions) : partitions
     if (this.#connection.room?.isTight && open[0]) await this.#room(open[0])
     while (open.length > 0) {
-      const shareBytes = (this.#bytesMax - this.bytes) / (isTakingTurns ? open.length : 1)
+      const shareBytes = (this.#bytesMax() - this.bytes) / (isTakingTurns ? open.length : 1)
       for (const partition of open) {
         if (this.#isAtLimit()) return
         await this.#readPart(partition, shareBytes)
@@ -94,7 +94,7 @@ export class Gathering {
     this.#memory.release()
   }
 
-  get #bytesMax(): number {
+  #bytesMax(): number {
     return this.#connection.room?.isTight ? SMALL_ITEM_BYTES : RESPONSE_BYTES_MAX
   }
 
@@ -105,7 +105,7 @@ export class Gathering {
   #isAtLimit(): boolean {
     const { bytes } = this
     const isReached =
-      bytes > 0 && (bytes >= this.#request.maxBytes || bytes + this.#wastedBytes >= this.#bytesMax)
+      bytes > 0 && (bytes >= this.#request.maxBytes || bytes + this.#wastedBytes >= this.#bytesMax())
     if (!isReached && !this.#connection.isClosed) return false
     this.isComplete = true
     return true
@@ -172,7 +172,7 @@ export class Gathering {
       return loading.then(() => partition.continueAt(next))
     }
     writer.write(ranges, partition, this.#memory, {
-      bytesMax: Math.min(allowedBytes, this.#bytesMax - this.bytes),
+      bytesMax: Math.min(allowedBytes, this.#bytesMax() - this.bytes),
       // a consumer must get past a record that is larger than its limits
       firstBytesMax: this.bytes === 0 ? Number.POSITIVE_INFINITY : allowedBytes,
       allowsZstd: this.#allowsZstd,

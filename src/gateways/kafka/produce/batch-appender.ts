@@ -67,7 +67,7 @@ export class BatchAppender {
 
   /** Whether the sequences of the batch's queue are known. */
   get isKnown(): boolean {
-    return this.#present.header.producerId < 0 || this.#broker.producers.isKnown(this.#sender.queue)
+    return this.#present().header.producerId < 0 || this.#broker.producers.isKnown(this.#sender.queue)
   }
 
   /** The rest of a batch that was stored singly before a crash is not whole. A pause can lower the feature level. */
@@ -113,7 +113,7 @@ export class BatchAppender {
    * @throws Refusal INVALID_RECORD, INVALID_TIMESTAMP, MESSAGE_TOO_LARGE, RECORD_LIST_TOO_LARGE
    */
   check(stepsMax: number): boolean {
-    const batch = this.#present
+    const batch = this.#present()
     const walk = this.#walk
     for (let steps = 0; steps < stepsMax; steps += stepsOf(1, walk.bytes)) {
       if (!walk.next()) return this.#checkSize()
@@ -129,12 +129,12 @@ export class BatchAppender {
    * @throws Refusal, MqError busy
    */
   judge(): boolean {
-    const { header, sent } = this.#present
+    const { header, sent } = this.#present()
     const { producers } = this.#broker
     const { queue } = this.#sender
     this.#storedCount = 0
     if (header.producerId < 0) return true
-    if (header.isTransactional) sent.quorum = verifyTransactional(this.#parts, this.#present)
+    if (header.isTransactional) sent.quorum = verifyTransactional(this.#parts, this.#present())
     const verdict = producers.check(queue, header)
     if (verdict.kind === 'new') return true
     if (verdict.kind === 'rest') {
@@ -142,7 +142,7 @@ export class BatchAppender {
       this.#storedOffset = verdict.firstOffset
       return true
     }
-    if (verdict.kind !== 'duplicate') throw refusalOf(verdict.kind, this.#present)
+    if (verdict.kind !== 'duplicate') throw refusalOf(verdict.kind, this.#present())
     const { refusal } = this.#broker.confirmations
     if (refusal !== undefined && verdict.endOffset > queue.maxOffset)
       throw new Refusal(ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND, refusal)
@@ -161,7 +161,7 @@ export class BatchAppender {
    * @throws as `open`
    */
   appendWhole(): void {
-    const { header, policy, sent } = this.#present
+    const { header, policy, sent } = this.#present()
     const whole = this.#whole as Buffer
     this.#admit()
     this.#place()
@@ -176,13 +176,13 @@ export class BatchAppender {
    * @throws Refusal MESSAGE_TOO_LARGE, NOT_ENOUGH_REPLICAS, MqError notMaster, notWritable, busy
    */
   open(isStaged: boolean): void {
-    const { header, sent } = this.#present
-    this.#checkFits(this.#singlesBytesMax, this.#sender.bytesMax)
+    const { header, sent } = this.#present()
+    this.#checkFits(this.#singlesBytesMax(), this.#sender.bytesMax)
     this.#admit()
     const count = header.count - this.#storedCount
     this.#isStaged = isStaged
-    if (isStaged) this.#sender.stage(count, this.#singlesBytesMax, sent)
-    else this.#sender.reserve(count, this.#singlesBytesMax, sent)
+    if (isStaged) this.#sender.stage(count, this.#singlesBytesMax(), sent)
+    else this.#sender.reserve(count, this.#singlesBytesMax(), sent)
     this.#place()
     if (header.producerId >= 0) this.#marks.begin(header)
     this.#walk.begin(this.#records, 0, this.#records.length, header.count)
@@ -190,7 +190,7 @@ export class BatchAppender {
 
   /** @returns whether all records are written */
   write(stepsMax: number): boolean {
-    const { header, policy, sent } = this.#present
+    const { header, policy, sent } = this.#present()
     const walk = this.#walk
     const form = this.#form
     for (let steps = 0; steps < stepsMax; steps += stepsOf(1, walk.bytes)) {
@@ -227,21 +227,21 @@ export class BatchAppender {
     this.#whole = undefined
   }
 
-  get #present(): AdmittedBatch {
+  #present(): AdmittedBatch {
     return this.#batch as AdmittedBatch
   }
 
   /** Upper limit for the size of the checked records as single messages. */
-  get #singlesBytesMax(): number {
+  #singlesBytesMax(): number {
     return (
       this.#check.bytesMax +
-      this.#present.header.count * (this.#sender.overheadBytes + PRODUCER_MARK_BYTES_MAX)
+      this.#present().header.count * (this.#sender.overheadBytes + PRODUCER_MARK_BYTES_MAX)
     )
   }
 
   /** @throws Refusal NOT_ENOUGH_REPLICAS */
   #admit(): void {
-    const { sent } = this.#present
+    const { sent } = this.#present()
     const { refusal } = this.#broker.confirmations
     // this code tells the client that nothing of the batch is stored
     if (this.#storedCount === 0 && refusal !== undefined)
@@ -261,7 +261,7 @@ export class BatchAppender {
 
   /** Notes the offset and the append time that the batch would get now. */
   #place(): void {
-    const { policy, sent, topic } = this.#present
+    const { policy, sent, topic } = this.#present()
     if (this.#broker.policies.of(topic.name).hasAppendTime !== policy.hasAppendTime)
       throw new MqError('busy', 'message.timestamp.type has changed. Try again')
     if (policy.hasAppendTime) sent.logAppendTimeMs = this.#broker.store.nextStoreTimestampMs
@@ -269,7 +269,7 @@ export class BatchAppender {
   }
 
   #noteAppended(): void {
-    const { header, sent } = this.#present
+    const { header, sent } = this.#present()
     const { queue } = this.#sender
     const storedCount = this.#storedCount
     if (header.producerId >= 0) this.#broker.producers.note(queue, header, this.#offset, storedCount)
@@ -281,7 +281,7 @@ export class BatchAppender {
 
   /** Gives a repeated batch the append time of its original, which is readable when it is confirmed. */
   #withOriginalTime<Outcome>(confirmed: Promise<Outcome>): Promise<Outcome> {
-    const { sent, topic } = this.#present
+    const { sent, topic } = this.#present()
     const { policies, store } = this.#broker
     const { queue } = this.#sender
     sent.logAppendTimeMs = NO_TIME
@@ -295,7 +295,7 @@ export class BatchAppender {
 
   /** `flush.messages` counts by offsets. A `flush.ms` that the broker's own interval does not meet syncs each batch. */
   #noteSync(): void {
-    const { header, policy, sent } = this.#present
+    const { header, policy, sent } = this.#present()
     const { unsyncedCountMax, unsyncedMsMax } = policy
     sent.needsSync =
       (sent.baseOffset % unsyncedCountMax) + header.count >= unsyncedCountMax ||
@@ -303,11 +303,11 @@ export class BatchAppender {
   }
 
   #checkSize(): true {
-    const { header, policy, sent } = this.#present
+    const { header, policy, sent } = this.#present()
     if (policy.isUncompressed)
       checkBatchBytes(this.#parts, policy, BatchAt.RECORDS + this.#records.length, 'the uncompressed batch')
     // readers that need single messages unpack all of a whole batch
-    this.#checkFits(this.#singlesBytesMax, STORED_BYTES_MAX)
+    this.#checkFits(this.#singlesBytesMax(), STORED_BYTES_MAX)
     const whole = this.#whole
     if (!whole) return true
     if (whole !== sent.bytes) checkBatchBytes(this.#parts, policy, whole.length, 'the recompressed batch')

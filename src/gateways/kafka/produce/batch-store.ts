@@ -6,7 +6,7 @@ import { BATCH_COUNT_MAX, INFLATED_BYTES_MAX } from '../../../protocol/batch/sto
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
-import { BatchAppender } from './batch-appender.ts'
+import { BatchAppender, stepsOf } from './batch-appender.ts'
 import { newCompressionOf, recompressed, recompressedLater } from './recompression.ts'
 import type { AdmittedBatch } from './sent-batch.ts'
 
@@ -21,6 +21,9 @@ const SMALL_RECOMPRESSED_BYTES_MAX = 64 * 1024
 /** Steps of a large batch between two readings of the clock, and in one slice. */
 const STEPS_AT_ONCE = 128
 const READINGS_PER_SLICE = 64
+
+/** Records that are only checked count as this share of their steps. */
+const CHECK_SHARE = 1 / 4
 
 const ALL = Number.POSITIVE_INFINITY
 
@@ -72,6 +75,13 @@ export class BatchStore {
     } finally {
       appender.release()
     }
+  }
+
+  /** The work of `storeSmall` for records of this size. */
+  stepsOf(batch: AdmittedBatch, bytes: number): number {
+    const { header, policy } = batch
+    const isSlow = header.compression === 'gzip' || policy.configs.has('compression.type')
+    return stepsOf(header.count, bytes) * (this.#isWhole(batch) && !isSlow ? CHECK_SHARE : 1)
   }
 
   /** Like `storeSmall`, for any batch. Its bytes must not change meanwhile. */

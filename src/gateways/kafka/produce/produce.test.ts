@@ -418,7 +418,7 @@ describe('Produce with large batches', () => {
 
   it('stores the many batches of one request in several turns', async (t) => {
     const kafka = await opened(t)
-    const partitions = numbered(12).map(() => ({ index: 0, records: batchOf(numbered(500)) }))
+    const partitions = numbered(20).map(() => ({ index: 0, records: batchOf(numbered(500)) }))
     const { store } = kafka.test.broker
     const ends = new Set<number>()
     store.copyRule = {

@@ -5,7 +5,6 @@ import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { type ErrorFields, errorFieldsOf, Refusal } from '../refusal.ts'
 import { admitted } from './admission.ts'
-import { stepsOf } from './batch-appender.ts'
 import type { BatchStore } from './batch-store.ts'
 import type { FirstBatches } from './first-batches.ts'
 import type { ProduceRequest, ProduceResponse } from './produce-api.ts'
@@ -151,7 +150,7 @@ export class RunningProduce implements BatchOwner {
           return false
         }
         quota.charge(batch, bytes)
-        steps += BATCH_STEPS + stepsOf(batch.header.count, bytes)
+        steps += BATCH_STEPS + batches.stepsOf(batch, bytes)
       } catch (error) {
         this.#refuse(sent, error)
         // a few bytes may have been inflated to many
