@@ -11,7 +11,8 @@ const { packages } = JSON.parse(
   execFileSync('cargo', ['metadata', '--locked', '--format-version=1'], options),
 )
 const crate = dirname(packages.find(({ name }) => name === 'lz4_flex').manifest_path)
-const sysroot = execFileSync('rustc', ['--print', 'sysroot'], options).trim()
+// the compiler that cargo uses
+const sysroot = execFileSync(process.env.RUSTC ?? 'rustc', ['--print', 'sysroot'], options).trim()
 // these folders would be in the texts of panics
 const flags = [`--remap-path-prefix=${crate}=lz4_flex`, `--remap-path-prefix=${sysroot}=rust`]
 const folder = mkdtempSync(join(tmpdir(), 'ternmq-lz4-'))

@@ -107,3 +107,8 @@ export function isOutOfFiles(error: unknown): boolean {
 function isError(error: unknown): error is Error {
   return error instanceof Error || Object.prototype.toString.call(error) === '[object Error]'
 }
+
+/** Whether an operation has failed only because it must wait. */
+export function isBusy(error: unknown): boolean {
+  return error instanceof MqError && error.kind === 'busy'
+}

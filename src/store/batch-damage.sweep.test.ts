@@ -98,6 +98,23 @@ describe('Damage in a store with batches', () => {
     }
   })
 
+  async function expectLoss(image: FaultyDisk, lost: Stored, kind: string): Promise<void> {
+    const others = stored.filter((record) => record !== lost)
+    const starts = {
+      plain: new BatchStore(image),
+      rebuild: new BatchStore(image, { isRebuild: true }),
+      lost: new BatchStore(withoutQueues(image)),
+    }
+    for (const [start, test] of Object.entries(starts)) {
+      const name = `${kind} of ${lost.queueOffset}, ${start}`
+      // a damaged last record can claim more offsets than it had
+      const end = Math.max(endAfter(stored), lost === stored.at(-1) ? test.queue.maxOffset : 0)
+      await test.expect(others, end, name)
+      if (start === 'plain') assert.equal(test.store.damaged.count, lost.count, name)
+      assert.equal(new BatchStore(await test.stop()).queue.maxOffset, end, name)
+    }
+  }
+
   it('loses only a damaged batch, and never its offsets', async () => {
     const log = readFile(disk.afterProcessKill(), LOG_FILE) ?? assert.fail()
     for (const lost of stored.filter((_, index) => [5, 31, 70, 71].includes(index))) {
@@ -111,22 +128,9 @@ describe('Damage in a store with batches', () => {
         more: [countAt, 2],
         fewer: [countAt, 1],
       } as const
-      const others = stored.filter((record) => record !== lost)
       for (const [kind, [position, bit]] of Object.entries(flips)) {
         const image = changed((each) => each.corrupt(LOG_FILE, position, bit))
-        const starts = {
-          plain: new BatchStore(image),
-          rebuild: new BatchStore(image, { isRebuild: true }),
-          lost: new BatchStore(withoutQueues(image)),
-        }
-        for (const [start, test] of Object.entries(starts)) {
-          const name = `${kind} of ${lost.queueOffset}, ${start}`
-          // a damaged last record can claim more offsets than it had
-          const end = Math.max(endAfter(stored), lost === stored.at(-1) ? test.queue.maxOffset : 0)
-          await test.expect(others, end, name)
-          if (start === 'plain') assert.equal(test.store.damaged.count, lost.count, name)
-          assert.equal(new BatchStore(await test.stop()).queue.maxOffset, end, name)
-        }
+        await expectLoss(image, lost, kind)
       }
     }
   })

@@ -285,9 +285,7 @@ export class StoreInspector {
       count(queue, record)
       if (placement === 'wrong') queue.wrongEntries++
     }
-    const sorted = inspectSorted(this.#disk, this.#place, files.firstOffset, (each) =>
-      countSorted(queues, each),
-    )
+    const sorted = this.#inspectSorted(files.firstOffset, queues)
     return {
       logFileBytes: files.fileBytes,
       queueFileBytes,
@@ -299,20 +297,25 @@ export class StoreInspector {
       isDamaged: walk.isBad,
       reason: walk.reason,
       messagesBehind: wasKilled || walk.isBad ? countRecords(files, walk.end, endOfData(files, walk.end)) : 0,
-      gaps: gaps.map(({ from, end, reason }) => {
-        return { from, end, reason, isSetAside: this.#isSetAside(from) }
-      }),
+      gaps: gaps.map(({ from, end, reason }) => ({ from, end, reason, isSetAside: this.#isSetAside(from) })),
       misplaced: this.#misplaced,
       deletedMessages,
       wasKilled,
-      missing: findLostLog({ disk: this.#disk, worn: this.#worn }, this.#place, this.#noted?.dispatched)
-        ?.sign,
+      missing: this.#signOfLostLog(),
       unreadable: [...this.#unreadable.values()],
       firstStoredMs,
       lastStoredMs,
       delays: this.#delays,
       queues: [...queues.values()].sort(compareQueues),
     }
+  }
+
+  #inspectSorted(logStart: number, queues: Map<string, InspectedQueue>): SortedInspection {
+    return inspectSorted(this.#disk, this.#place, logStart, (each) => countSorted(queues, each))
+  }
+
+  #signOfLostLog(): string | undefined {
+    return findLostLog({ disk: this.#disk, worn: this.#worn }, this.#place, this.#noted?.dispatched)?.sign
   }
 
   /** Walks through the log like a start that has lost its queues. */

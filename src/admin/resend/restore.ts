@@ -83,12 +83,25 @@ function transactionsIn(messages: Iterable<SetAsideMessage>): {
     markedCount++
     if (isSorted && !mark.isMarker) continue
     uncommitted.add(index)
-    const key = `${mark.producerId} ${topic} ${queueId}`
-    if (mark.kind === 'commit') for (const each of open.get(key) ?? []) uncommitted.delete(each)
-    if (mark.isMarker) open.delete(key)
-    else if (!open.get(key)?.push(index)) open.set(key, [index])
+    for (const each of committedBy(mark, { index, key: `${mark.producerId} ${topic} ${queueId}` }, open))
+      uncommitted.delete(each)
   }
   return { committedCount: markedCount - uncommitted.size, uncommitted }
+}
+
+/** Updates the open transactions with a marked message. Returns the indexes of the messages that it commits. */
+function committedBy(
+  mark: ProducerMark,
+  { index, key }: { index: number; key: string },
+  open: Map<string, number[]>,
+): readonly number[] {
+  const indexes = open.get(key) ?? []
+  if (mark.isMarker) open.delete(key)
+  else {
+    indexes.push(index)
+    open.set(key, indexes)
+  }
+  return mark.kind === 'commit' ? indexes : []
 }
 
 /**

@@ -152,8 +152,9 @@ async function checkListed(
       raft !== undefined && !isSteady(raft, (await reportOf(cluster, clock, broker)).status?.raft)
     await checkPorts(context, { ...broker, info, lacksLeader, isUnsteady }, name, report)
     await checkRefusedTopics(context, { ...broker, info }, report)
-    if (isMaster(broker)) await checkKafkaTransactions(cluster, broker, report)
-    if (isMaster(broker)) await checkRetention(cluster, broker, report)
+    if (!isMaster(broker)) return true
+    await checkKafkaTransactions(cluster, broker, report)
+    await checkRetention(cluster, broker, report)
     return true
   } catch (error) {
     if (isForbidden(error)) {

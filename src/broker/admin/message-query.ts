@@ -102,10 +102,26 @@ export class MessageQuery {
    * @throws MqError notFound if the broker has no index
    */
   async byKey(query: KeyQuery): Promise<Buffer[]> {
-    const { index, search, segments } = this.#store
-    if (!index) throw new MqError('notFound', 'the broker has no message index (messageIndexEnable is off)')
     const wanted = Math.min(Math.max(query.countMax, 0), QUERY_COUNT_MAX)
     const countMax = query.isUniqueKey ? UNIQUE_QUERY_COUNT_MAX : wanted
+    const offsets = await this.#offsetsWith(query, countMax)
+    const found: Buffer[] = []
+    let bytes = 0
+    for (const physicalOffset of offsets) {
+      for await (const { isAll, record } of this.#matchesAt(physicalOffset, query)) {
+        bytes += record.length
+        if (found.length > 0 && bytes > RESPONSE_BYTES_MAX) return found.reverse()
+        found.push(isAll ? this.#withUniqueKey(record, query) : record)
+        if (found.length === countMax) return found.reverse()
+      }
+    }
+    return found.reverse()
+  }
+
+  /** The log offsets of the records that may have the key. */
+  async #offsetsWith(query: KeyQuery, countMax: number): Promise<Iterable<number>> {
+    const { index, search, segments } = this.#store
+    if (!index) throw new MqError('notFound', 'the broker has no message index (messageIndexEnable is off)')
     if (countMax === 0) return []
     const storedMsAt = (physicalOffset: number): Promise<number | undefined> =>
       search.storedMs(physicalOffset)
@@ -114,26 +130,21 @@ export class MessageQuery {
     pushAll(hits, sorted)
     if (sorted.length > 0) hits.sort((one, other) => other.physicalOffset - one.physicalOffset)
     // a message may have the key twice, in KEYS and as its unique key
-    const offsets = new Set(hits.map(({ physicalOffset }) => physicalOffset))
-    const found: Buffer[] = []
-    let bytes = 0
-    for (const physicalOffset of offsets) {
-      if (found.length === countMax) break
-      const stored = await search.storedAt(physicalOffset)
-      if (!stored || !this.#isInScope(stored, query) || this.#isDeleted(stored, physicalOffset)) continue
-      // the unique key of a batch stands for all its messages
-      const isAll = !query.isTag && this.#uniqueKeyOf(stored) === query.key
-      for await (const record of search.matching(
-        stored,
-        (properties) => isAll || hasKey(properties, query),
-      )) {
-        if (query.isHidden?.(record) || this.#producers.isHidden(record)) continue
-        bytes += record.length
-        if (found.length > 0 && bytes > RESPONSE_BYTES_MAX) return found.reverse()
-        if (found.push(isAll ? this.#withUniqueKey(record, query) : record) === countMax) break
-      }
-    }
-    return found.reverse()
+    return new Set(hits.map(({ physicalOffset }) => physicalOffset))
+  }
+
+  /** The visible messages of a stored record that have the key, last first. */
+  async *#matchesAt(
+    physicalOffset: number,
+    query: KeyQuery,
+  ): AsyncGenerator<{ record: Buffer; isAll: boolean }> {
+    const { search } = this.#store
+    const stored = await search.storedAt(physicalOffset)
+    if (!stored || !this.#isInScope(stored, query) || this.#isDeleted(stored, physicalOffset)) return
+    // the unique key of a batch stands for all its messages
+    const isAll = !query.isTag && this.#uniqueKeyOf(stored) === query.key
+    for await (const record of search.matching(stored, (properties) => isAll || hasKey(properties, query)))
+      if (!query.isHidden?.(record) && !this.#producers.isHidden(record)) yield { record, isAll }
   }
 
   /** Whether a record has the requested topic and time. The index only contains hashes and seconds. */

@@ -6,7 +6,12 @@ import { PropertyName } from '../../protocol/message/message-properties.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import { STEPS_MAX } from '../../protocol/sql/sql-evaluation.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
-import { ANY_TAG, type EntryFields, positionOf } from '../../store/consume-queue/queue-entry.ts'
+import {
+  ANY_TAG,
+  type EntryFields,
+  positionOf,
+  type QueueEntry,
+} from '../../store/consume-queue/queue-entry.ts'
 import type { MessageFilter } from '../../store/read/message-reader.ts'
 import type { Broker } from '../broker.ts'
 import { subscriptionOf } from '../pull/implicit-subscription.ts'
@@ -49,9 +54,8 @@ export class QueueRange {
     let [readBytes, steps] = [0, 0]
     for (let offset = Math.max(first, queue.localStart); offset < end; offset++) {
       const stored = queue.entrySync(offset)
-      if (!stored) continue
-      const isBatch = stored.tagsCode === ANY_TAG
-      const entry = isBatch ? this.#entryOfMessage(positionOf(stored, offset)) : stored
+      const isBatch = stored?.tagsCode === ANY_TAG
+      const entry = this.#entryOfMessage(stored, offset)
       if (!entry) continue
       if (isBatch || accepts?.matchesRecord) readBytes += entry.bytes + READ_BYTES
       if ((readBytes > RECORD_BYTES_MAX || steps > STEPS_MAX) && queueData.length > 0) break
@@ -72,8 +76,10 @@ export class QueueRange {
     }
   }
 
-  /** Returns the entry that a message of a batch would have if it were stored singly. */
-  #entryOfMessage(physicalOffset: number): EntryFields | undefined {
+  /** Returns the entry that a message has, or would have if it were stored singly. */
+  #entryOfMessage(stored: QueueEntry | undefined, offset: number): EntryFields | undefined {
+    if (!stored || stored.tagsCode !== ANY_TAG) return stored
+    const physicalOffset = positionOf(stored, offset)
     const record = this.#broker.store.recordAt(physicalOffset)
     if (!record) return undefined
     const tag = decodeMessage(record).properties.get(PropertyName.TAGS) ?? ''

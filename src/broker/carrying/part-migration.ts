@@ -1,4 +1,4 @@
-import { MqError, messageOf } from '../../base/errors.ts'
+import { isBusy, MqError, messageOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import { lowestOf } from '../../base/lists.ts'
 import type { Scope } from '../../base/scope.ts'
@@ -8,9 +8,10 @@ import { recordsIn } from '../../protocol/message/record-scan.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { CompactionRound } from '../../store/retention/keeper.ts'
+import { SPACE_FACTOR } from '../../store/segments/segment-format.ts'
 import { bytesBelow } from '../../store/retention/reclaim-plan.ts'
 import { roomOf } from '../compaction/compaction-rules.ts'
-import { SegmentOutput, SPACE_FACTOR } from '../compaction/segment-output.ts'
+import { SegmentOutput } from '../compaction/segment-output.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
 import { usedQueuesOf } from '../retention/retained-queues.ts'
 import { BlockReader } from './block-reader.ts'
@@ -96,7 +97,7 @@ export class PartMigration {
         log.info({ queues: carried.length }, 'moved carried records into segments')
       })
     } catch (error) {
-      const level = error instanceof MqError && error.kind === 'busy' ? 'info' : 'warn'
+      const level = isBusy(error) ? 'info' : 'warn'
       if (!scope.isClosed)
         log[level](
           { error: messageOf(error) },

@@ -1,4 +1,4 @@
-import { MqError } from '../../base/errors.ts'
+import { isBusy, MqError } from '../../base/errors.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import { RETAINED_TOPIC } from '../../protocol/model/names.ts'
@@ -144,7 +144,7 @@ export class PartWriter implements AppendWaiter {
       const logAt = store.appendToFreeSpace(this.#draft, this, bytes)
       this.#logAt ??= logAt
     } catch (error) {
-      if (error instanceof MqError && error.kind === 'busy') return false
+      if (isBusy(error)) return false
       throw error
     }
     this.#unconfirmedBytes += bytes

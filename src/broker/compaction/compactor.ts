@@ -1,4 +1,4 @@
-import { MqError, messageOf } from '../../base/errors.ts'
+import { isBusy, MqError, messageOf } from '../../base/errors.ts'
 import type { Logger, Random } from '../../base/host.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
@@ -136,7 +136,7 @@ export class Compactor {
       const untilMs = attempt.beganMs + (clock.monoMs() - attempt.beganMs) * FUTILE_REST_FACTOR
       attempt.futile = { end: dirty.end, bytes: dirtyBytes, untilMs }
     } catch (error) {
-      attempt.hasFailed = !isWaiting(error)
+      attempt.hasFailed = !isBusy(error)
       if (isWriting) throw error
       this.#report(queue.topic, error)
     }
@@ -165,13 +165,6 @@ export class Compactor {
   #report(topic: string | undefined, error: unknown): void {
     const { log, store } = this.#parts
     if (store.isOpen)
-      log[isWaiting(error) ? 'info' : 'warn'](
-        { topic, error: messageOf(error) },
-        'could not compact; retrying',
-      )
+      log[isBusy(error) ? 'info' : 'warn']({ topic, error: messageOf(error) }, 'could not compact; retrying')
   }
-}
-
-function isWaiting(error: unknown): boolean {
-  return error instanceof MqError && error.kind === 'busy'
 }

@@ -59,7 +59,7 @@ export class DueQueues {
     const { policies, store } = this.#parts
     const plans: Plan[] = []
     for (const topic of policies.topics()) {
-      for (const queueId of policies.of(topic).isCompacted ? this.#parts.sizes.queueIdsOf(topic) : []) {
+      for (const queueId of this.#compactedIdsOf(topic)) {
         if (this.#slices.isDue()) await this.#slices.pause()
         if (!store.isOpen) throw shuttingDown()
         const plan = await this.#planOf(topic, queueId, urgency).catch((error) => void onError(topic, error))
@@ -68,6 +68,11 @@ export class DueQueues {
     }
     const due = plans.filter(({ reason }) => reason !== undefined)
     return due.length > 0 ? [...due, ...scatteredOf(plans.filter(({ reason }) => reason === undefined))] : due
+  }
+
+  #compactedIdsOf(topic: string): number[] {
+    const { policies, sizes } = this.#parts
+    return policies.of(topic).isCompacted ? sizes.queueIdsOf(topic) : []
   }
 
   async #planOf(topic: string, queueId: number, urgency: Urgency): Promise<Plan | undefined> {

@@ -6,6 +6,7 @@ import { RecordWalk } from '../../protocol/batch/record-walk.ts'
 import {
   batchCompressionOf,
   INFLATED_BYTES_MAX,
+  QUICK_BYTES_MAX,
   recordBatchOf,
   recordsOf,
 } from '../../protocol/batch/stored-batch.ts'
@@ -13,9 +14,6 @@ import { int32At } from '../../protocol/bytes/big-endian.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RecordExtras } from '../../protocol/message/record-extras.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
-
-/** A batch with more bytes without its compression is inflated off the event loop, if its codec can. */
-const QUICK_BYTES_MAX = 1024 * 1024
 
 /** Visits the keys of the messages in a stored record. A key is the same in a batch and in a single record. */
 export class KeyWalk {

@@ -57,41 +57,51 @@ export class QueueFilter {
 
   /** Reads the dirty keys, as many as fit into the memory. */
   async readKeys(): Promise<void> {
+    for await (const block of this.#blocks(this.#plan.dirty)) if (!(await this.#readKeysIn(block))) return
+  }
+
+  /** @returns false if the table is full */
+  async #readKeysIn(block: Buffer): Promise<boolean> {
     const { slices, walk } = this.#parts
-    for await (const block of this.#blocks(this.#plan.dirty)) {
-      for (const record of recordsIn(block)) {
-        if (!this.#isCommitted(record)) {
-          this.droppedDirtyBytes += record.bytes
-          continue
+    for (const record of recordsIn(block)) {
+      if (!this.#isCommitted(record)) {
+        this.droppedDirtyBytes += record.bytes
+        continue
+      }
+      const inflating = walk.begin(record)
+      if (inflating) await inflating
+      while (walk.next()) {
+        if (!this.#put(record)) {
+          this.dirtyEnd = record.queueOffset
+          return false
         }
-        const inflating = walk.begin(record)
-        if (inflating) await inflating
-        while (walk.next()) {
-          if (!this.#put(record)) {
-            this.dirtyEnd = record.queueOffset
-            return
-          }
-          if (slices.isDue()) await slices.pause()
-        }
+        if (slices.isDue()) await slices.pause()
       }
     }
+    return true
   }
 
   /** Estimates the size of the clean messages that do not survive. It stops when that exceeds `enoughBytes`. */
   async droppedBytes(stretch: Stretch, enoughBytes: number): Promise<number> {
-    const { slices, walk } = this.#parts
     let bytes = 0
     if (!this.#table && !stretch.dropsTombstones) return bytes
     for await (const block of this.#blocks(stretch)) {
-      for (const record of recordsIn(block)) {
-        const inflating = walk.begin(record)
-        if (inflating) await inflating
-        while (walk.next()) {
-          if (!this.#survives(stretch)) bytes += walk.bytes
-          if (slices.isDue()) await slices.pause()
-        }
-      }
+      bytes += await this.#droppedBytesIn(block, stretch)
       if (bytes > enoughBytes) break
+    }
+    return bytes
+  }
+
+  async #droppedBytesIn(block: Buffer, stretch: Stretch): Promise<number> {
+    const { slices, walk } = this.#parts
+    let bytes = 0
+    for (const record of recordsIn(block)) {
+      const inflating = walk.begin(record)
+      if (inflating) await inflating
+      while (walk.next()) {
+        if (!this.#survives(stretch)) bytes += walk.bytes
+        if (slices.isDue()) await slices.pause()
+      }
     }
     return bytes
   }

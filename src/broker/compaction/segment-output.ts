@@ -3,14 +3,12 @@ import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { CompactionRound } from '../../store/retention/keeper.ts'
+import { SPACE_FACTOR } from '../../store/segments/segment-format.ts'
 import type { SegmentWriter } from '../../store/segments/segment-writer.ts'
 import { roomOf } from './compaction-rules.ts'
 
 /** A commit is due at this size. It is a little less than one file, and bounds the extra space of a compaction. */
 const COMMIT_BYTES = 56 * 1024 * 1024
-
-/** Space for a segment with its indexes, as a multiple of its records. */
-export const SPACE_FACTOR = 1.125
 
 /** Share of the free space that one round may take. */
 const GROWTH_PART = 1 / 8

@@ -1,9 +1,8 @@
 import { byteAt, int32At, uint16At } from '../../protocol/bytes/big-endian.ts'
 import type { PropertyScan } from '../../protocol/message/property-scan.ts'
-import { RECORD_BYTES_MIN, RecordMagic } from '../../protocol/message/record-draft.ts'
+import { RECORD_BYTES_MIN, RecordMagic, SYS_FLAG_AT } from '../../protocol/message/record-draft.ts'
 import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
 
-const SYS_FLAG_AT = 36
 const BORN_HOST_AT = 48
 const IPV4_HOST_BYTES = 8
 const IPV6_HOST_BYTES = 20

@@ -5,12 +5,11 @@
 import type { Feature } from '../../base/release.ts'
 import { byteAt, int32At, uint16At } from '../bytes/big-endian.ts'
 import { BATCH_ENTRY_BYTES_MIN } from '../message/message-batch.ts'
+import { SYS_FLAG_AT } from '../message/record-draft.ts'
 import type { RecordScan } from '../message/record-scan.ts'
 import { MessageSysFlag } from '../message/sys-flag.ts'
 import { inflated } from './batch-compression.ts'
 import { BATCH_MAGIC, BatchAt, type BatchCompression, BatchFlag, COMPRESSIONS } from './batch-layout.ts'
-
-const SYS_FLAG_AT = 36
 
 export const WHOLE_BATCHES: Feature = { name: 'whole-batches', level: 5 }
 
@@ -19,6 +18,9 @@ export const BATCH_COUNT_MAX = 131_072
 
 /** Limit of the records of a batch without their compression. */
 export const INFLATED_BYTES_MAX = 16 * 1024 * 1024
+
+/** A batch with more bytes without its compression is unpacked in a turn of its own. */
+export const QUICK_BYTES_MAX = 1024 * 1024
 
 /** Property of a Kafka batch that has keys for the index. Without it, dispatch leaves the batch compressed. */
 export const INDEXED = 'TERN_KEYS'

@@ -1,7 +1,7 @@
 import { byteAt } from '../bytes/big-endian.ts'
 
 /** Limited by the format of queue entries. */
-const BATCH_COUNT_MAX = 2 ** 27
+const INNER_NUM_MAX = 2 ** 27
 
 const NAME = Buffer.from('INNER_NUM\u0001')
 const SEPARATOR = 2
@@ -26,7 +26,7 @@ function countAt(properties: Buffer, from: number, end: number): number {
   for (let at = from; at < end && properties[at] !== SEPARATOR; at++) {
     const digit = byteAt(properties, at) - DIGIT_0
     count = count * 10 + digit
-    if (digit < 0 || digit > 9 || count > BATCH_COUNT_MAX) return 0
+    if (digit < 0 || digit > 9 || count > INNER_NUM_MAX) return 0
   }
   return count
 }

@@ -16,6 +16,7 @@ export const RecordMagic = { V1: 0xdaa320a7 | 0, V2: 0xdaa320ab | 0, BLANK: 0xcb
  */
 export const MAGIC_BEGIN = Buffer.from([0xda, 0xa3, 0x20])
 export const MAGIC_AT = 4
+export const SYS_FLAG_AT = 36
 
 /** Size of a V1 record with IPv4 hosts and without body, topic and properties. */
 export const RECORD_BYTES_MIN = 91

@@ -37,22 +37,25 @@ export function* setAsideMessages(
     const path = `${dir}/${name}`
     const file = worn.openSync(path, 'read')
     try {
-      const copy = new CutCopy(file, Number(name.split('-')[0]))
-      const restoredEnd = restoredIn(disk, path)
-      // the note can point into a batch, so the walk cannot begin there
-      const walk = new LogWalk(copy, copy.begin, passAll(copy.fileBytes))
-      while (walk.next()) {
-        const { end, record } = walk
-        const lastAt = record.physicalOffset + record.count - 1
-        for (const bytes of end > restoredEnd ? messagesOf(record) : []) {
-          const message = decodeMessage(bytes, 0)
-          const at = message.commitLogOffset
-          if (at >= restoredEnd)
-            yield { message, restored: () => noteRestored(disk, path, at < lastAt ? at + 1 : end) }
-        }
-      }
+      yield* unrestoredIn(disk, path, new CutCopy(file, Number(name.split('-')[0])))
     } finally {
       file.closeSync()
+    }
+  }
+}
+
+function* unrestoredIn(disk: Disk, path: string, copy: CutCopy): Generator<SetAsideMessage> {
+  const restoredEnd = restoredIn(disk, path)
+  // the note can point into a batch, so the walk cannot begin there
+  const walk = new LogWalk(copy, copy.begin, passAll(copy.fileBytes))
+  while (walk.next()) {
+    const { end, record } = walk
+    const lastAt = record.physicalOffset + record.count - 1
+    for (const bytes of end > restoredEnd ? messagesOf(record) : []) {
+      const message = decodeMessage(bytes, 0)
+      const at = message.commitLogOffset
+      if (at >= restoredEnd)
+        yield { message, restored: () => noteRestored(disk, path, at < lastAt ? at + 1 : end) }
     }
   }
 }

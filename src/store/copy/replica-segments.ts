@@ -31,13 +31,7 @@ export function* openingSegments(
   const isReplica = damage.hasReplicas() || (cutAt !== undefined && !settings.isRebuild)
   try {
     yield* segments.opening()
-    // its disk may only be unmounted, and consumers would skip its messages for good
-    const [missing] = isReplica ? [] : segments.missingPaths()
-    if (missing)
-      throw new MqError(
-        'storeUnreadable',
-        `${missing} is missing; restore it, or start without it with --accept-hole`,
-      )
+    if (!isReplica) refuseMissing(segments)
   } catch (error) {
     if (!(error instanceof MqError && error.kind === 'storeUnreadable')) throw error
     if (!isReplica && settings.acceptsHole) return true
@@ -59,4 +53,14 @@ export function* openingSegments(
   features.open(checkStoreFormat(host, settings.rootDir), cutAt)
   segments.commitSync({ cutAt })
   return false
+}
+
+/** The disk of a missing segment may only be unmounted, and consumers would skip its messages for good. */
+function refuseMissing(segments: Segments): void {
+  const [missing] = segments.missingPaths()
+  if (missing)
+    throw new MqError(
+      'storeUnreadable',
+      `${missing} is missing; restore it, or start without it with --accept-hole`,
+    )
 }

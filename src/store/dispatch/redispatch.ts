@@ -172,7 +172,7 @@ export class Redispatch {
       const isThere = entry?.physicalOffset === physicalOffset
       // a queue that was completed from the log already has this record and later ones
       if (isThere && endOf(record) < end) continue
-      const isLast = endOf(record) === end || (entry !== undefined && endOf(entry) === end)
+      const isLast = [record, entry].some((each) => each && endOf(each) === end)
       // a topic that was deleted and created again begins at 0; a damaged record is replaced
       const isFree = isThere || queueOffset === 0 || (isLast && isIn(rules.gaps, entry))
       if (!queue || (queueOffset < end && !isFree)) this.#strays.add(record)

@@ -1,6 +1,6 @@
 import { dirname } from 'node:path'
 import { messageOf } from '../../base/errors.ts'
-import type { Disk, Host } from '../../base/host.ts'
+import type { Host } from '../../base/host.ts'
 import { allLogDirs, type StorePlace } from '../store-settings.ts'
 import { INDEX_FOLDER, QUEUES_FOLDER } from './store-layout.ts'
 

@@ -7,6 +7,7 @@ import { BatchMessages } from '../../protocol/batch/batch-messages.ts'
 import {
   batchCompressionOf,
   INFLATED_BYTES_MAX,
+  QUICK_BYTES_MAX,
   recordBatchOf,
   recordsOf,
 } from '../../protocol/batch/stored-batch.ts'
@@ -16,9 +17,6 @@ import { RecordScan } from '../../protocol/message/record-scan.ts'
 /** Room for two of the largest batches. */
 const CACHE_BYTES_MAX = 40 * 1024 * 1024
 const CACHE_COUNT_MAX = 2048
-
-/** A batch with more bytes without its compression is unpacked in a turn of its own. */
-const QUICK_BYTES_MAX = 1024 * 1024
 
 const MESSAGES_PER_SLICE = 4096
 const BODY_CRC_AT = 8

@@ -1,6 +1,7 @@
 import type { Logger } from '../../base/host.ts'
 import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
 import { RecordCheck } from '../../protocol/message/record-check.ts'
+import { SYS_FLAG_AT } from '../../protocol/message/record-draft.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
@@ -27,8 +28,6 @@ const KNOWN_MAX = 100_000
  * very many.
  */
 const LINES_MAX = 1000
-
-const SYS_FLAG_AT = 36
 
 /**
  * Checks records read from the log's files, where a disk may have changed them. Readers skip

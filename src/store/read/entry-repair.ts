@@ -177,9 +177,7 @@ export class EntryRepair {
     const { confirmedEnd, deletedEnd, log, queues, redispatch } = this.#parts
     const before = first > queue.logStart ? queue.logEntry(first - 1) : undefined
     // the intact entries can be those of the same batch, in other slots
-    const from = before
-      ? before.physicalOffset + (endOf(before) > first ? 0 : before.bytes)
-      : Math.max(log.minOffset, deletedEnd(queue.topic))
+    const from = before ? searchStart(before, first) : Math.max(log.minOffset, deletedEnd(queue.topic))
     const after = end < queue.maxOffset ? queue.logEntry(end) : undefined
     const to = after && after.physicalOffset + (after.queueOffset < end ? after.bytes : 0)
     const walk = new LogWalk(log.files, from, passAll(to ?? confirmedEnd()))
@@ -249,4 +247,9 @@ function* lastAlike(queue: ConsumeQueue, from: number, step: 1 | -1): Generator<
   let last = from
   for (; isRepetition(last + step); last += step) yield
   return last
+}
+
+/** The log offset at which the search for a queue offset begins, from the intact entry before it. */
+function searchStart(before: QueueEntry, first: number): number {
+  return before.physicalOffset + (endOf(before) > first ? 0 : before.bytes)
 }

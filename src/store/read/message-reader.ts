@@ -226,29 +226,33 @@ export class MessageReader {
 
   /** @returns the offset of the first message that was not taken */
   #takeBlock({ next, records }: RecordBlock, request: ReadRequest): number {
-    const { slices } = this
     this.#noteLimits(request)
     for (const record of recordsIn(records)) {
-      const { at, bytes, queueOffset } = record
-      if (queueOffset >= this.maxOffset) break
+      if (record.queueOffset >= this.maxOffset) break
       if (endOf(record) <= request.queueOffset) continue
-      if (record.isBatch && !request.isWhole) {
-        const batch = this.#mayUnpack(this.#hotFrom) ? this.#batches.unpack(record) : undefined
-        const from = Math.max(queueOffset, request.queueOffset)
-        const taken = batch ? this.#takeMessages(batch, from, this.#hotFrom, request) : from
-        if (taken < endOf(record)) return taken
-        continue
-      }
-      if (!record.isBatch && !mayMatch(request, record.buffer, record)) continue
-      // the block is in memory, so the limits for hot messages apply
-      if ((this.count > 0 && !this.#hasRoom(this.#hotFrom, bytes)) || isOutOfTime(request))
-        return Math.max(queueOffset, request.queueOffset)
-      const { count, bytes: bytesBefore, lastEnd } = slices
-      slices.add(records, at, at + bytes)
-      if (this.#lastPasses(request, bytes)) this.count++
-      else slices.cutTo(count, lastEnd, bytesBefore)
+      const taken = this.#takeOfBlock(record, request)
+      if (taken < endOf(record)) return taken
     }
     return Math.min(next, this.maxOffset)
+  }
+
+  /** @returns the offset of the first message that was not taken */
+  #takeOfBlock(record: RecordScan, request: ReadRequest): number {
+    const { slices } = this
+    const { at, buffer, bytes, isBatch } = record
+    const from = Math.max(record.queueOffset, request.queueOffset)
+    if (isBatch && !request.isWhole) {
+      const batch = this.#mayUnpack(this.#hotFrom) && this.#batches.unpack(record)
+      return batch ? this.#takeMessages(batch, from, this.#hotFrom, request) : from
+    }
+    if (!isBatch && !mayMatch(request, buffer, record)) return endOf(record)
+    // the block is in memory, so the limits for hot messages apply
+    if ((this.count > 0 && !this.#hasRoom(this.#hotFrom, bytes)) || isOutOfTime(request)) return from
+    const { count, bytes: bytesBefore, lastEnd } = slices
+    slices.add(buffer, at, at + bytes)
+    if (this.#lastPasses(request, bytes)) this.count++
+    else slices.cutTo(count, lastEnd, bytesBefore)
+    return endOf(record)
   }
 
   /** @param appendedEnd end of the queue with the messages that are not confirmed yet */
@@ -509,16 +513,10 @@ export class MessageReader {
   ): boolean {
     if (!this.#isInLog(physicalOffset, bytes)) return this.#isRecordLost(queue, queueOffset)
     if (physicalOffset === this.#failedAt && this.#entryRepair.isRecordLost(queue, queueOffset)) return true
-    if (this.count === 1) this.#noteLimits(request)
-    if (this.count > 0 && !this.#hasRoom(physicalOffset, bytes)) return false
-    if (isOutOfTime(request)) return false
     const { slices } = this
     const { count, bytes: bytesBefore } = slices
     const endBefore = slices.lastEnd
-    if (!this.#log.locate(physicalOffset, bytes, slices)) {
-      if (this.count === 0) this.#loadRecords(physicalOffset, bytes, request)
-      return false
-    }
+    if (!this.#addUnchecked(physicalOffset, bytes, request)) return false
     if (this.#failsChecksum(physicalOffset, bytes)) {
       // zeros fail every check, also that of a caller
       slices.cutTo(count, endBefore, bytesBefore)
@@ -535,6 +533,16 @@ export class MessageReader {
     else slices.cutTo(count, endBefore, bytesBefore)
     if (!isWhole) this.#failedAt = physicalOffset
     return isWhole || this.#isRecordLost(queue, queueOffset)
+  }
+
+  /** Adds a record to `slices`, unless it exceeds a limit or must be loaded. */
+  #addUnchecked(physicalOffset: number, bytes: number, request: ReadRequest): boolean {
+    if (this.count === 1) this.#noteLimits(request)
+    if (this.count > 0 && !this.#hasRoom(physicalOffset, bytes)) return false
+    if (isOutOfTime(request)) return false
+    if (this.#log.locate(physicalOffset, bytes, this.slices)) return true
+    if (this.count === 0) this.#loadRecords(physicalOffset, bytes, request)
+    return false
   }
 
   /** A copy of a damaged log has gaps in memory too. */

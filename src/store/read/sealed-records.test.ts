@@ -7,7 +7,6 @@ import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import { QUEUE_ENDS_FILE } from '../consume-queue/queue-ends.ts'
 import { INVENTORY_FILE } from '../consume-queue/queue-inventory.ts'
 import { deleteBelow } from '../files/delete-below.ts'
-import { segmentPath } from '../segments/segment-files.ts'
 import { emptyStoreDisk } from '../test-kit/test-segments.ts'
 import { type StoredMessage, TestStore, testHost, testSettings } from '../test-kit/test-store.ts'
 
@@ -183,7 +182,7 @@ describe('MessageStore with segments', () => {
     const kept = await test.seal()
     await test.expireLog()
     damage.hasReplicas = () => true
-    test.disk.corrupt(segmentPath('/store', segments.all[0]?.name ?? ''), 100, 1)
+    test.disk.corrupt(`/store/commitlog/segments/${segments.all[0]?.name}`, 100, 1)
     await test.settled(scrubber.runPass())
     const range = { topic: 'T', queueId: 0, from: 0, end: 4 }
     assert.deepEqual(segments.damage.waiting, [range])

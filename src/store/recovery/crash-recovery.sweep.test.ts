@@ -4,10 +4,10 @@ import { readNewest, replaceFile, replaceFileSync, replaceFileWithPieces } from 
 import { messageOf } from '../../base/errors.ts'
 import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
+import { callSites } from '../../base/host/test-kit/test-call-sites.ts'
 import { runToEnd } from '../../base/steps.ts'
 import { Twin } from '../../base/twin.ts'
 import { QueueInventory } from '../consume-queue/queue-inventory.ts'
-import { callSites } from '../test-kit/test-call-sites.ts'
 import {
   allowanceOf,
   crashPoints,

@@ -118,19 +118,32 @@ export class StoreStart {
       },
     })
     yield* this.#restoreExpiredEnds()
-    for (const { queueId, topic, ...end } of foreign)
-      if (end.lastRecordAt < log.minOffset && !inventory.deletedTopics.has(topic))
-        queues.continueAt(queues.queue(queues.topic(topic), queueId), end)
+    this.#continueForeign(foreign)
     checkpointer.recovered(report.wereQueuesRebuilt ? checkpointer.readPositions() : positions)
     this.isRecovering = false
     this.#noteDamage(report, report.end < writtenEnd || this.#wasLonger(report, noted))
+    this.#completeQueues(report, shortQueues)
+    yield* restoreSealedEnds(this.#parts)
+    if (mayBeTorn) this.#renewBootMark()
+    return report
+  }
+
+  /** Keeps the ends of RocketMQ's batch queues whose records have all expired. */
+  #continueForeign(foreign: ReturnType<typeof foreignBatchQueues>): void {
+    const { checkpointer, log, queues } = this.#parts
+    const { inventory } = checkpointer
+    for (const { queueId, topic, ...end } of foreign)
+      if (end.lastRecordAt < log.minOffset && !inventory.deletedTopics.has(topic))
+        queues.continueAt(queues.queue(queues.topic(topic), queueId), end)
+  }
+
+  #completeQueues(report: RecoveryReport, shortQueues: readonly ConsumeQueue[]): void {
+    const { checkpointer, queues } = this.#parts
+    const { inventory } = checkpointer
     if (!report.wereQueuesRebuilt)
       for (const queue of shortQueues)
         queue.completeBetween(inventory.deletedTopics.get(queue.topic) ?? 0, report.scannedFrom)
     for (const queue of queues.open()) queue.completeBefore(report.scannedFrom)
-    yield* restoreSealedEnds(this.#parts)
-    if (mayBeTorn) this.#renewBootMark()
-    return report
   }
 
   /**

@@ -1,4 +1,4 @@
-import { isDiskFull, MqError, messageOf } from '../../base/errors.ts'
+import { isBusy, isDiskFull, messageOf } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
 import type { Feature } from '../../base/release.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
@@ -6,6 +6,7 @@ import type { CopyRule } from '../append/durability.ts'
 import type { TopicDeletions } from '../consume-queue/topic-deletions.ts'
 import type { Segment } from '../segments/run.ts'
 import { SEGMENTS } from '../segments/segment-files.ts'
+import { SPACE_FACTOR } from '../segments/segment-format.ts'
 import type { StoreSettings } from '../store-settings.ts'
 import { FileSorter, type SortedStore } from './file-sorter.ts'
 import type { Keeper } from './keeper.ts'
@@ -21,9 +22,6 @@ import {
 import { ReclaimStep, type StepBasis } from './reclaim-step.ts'
 import { logSpaceOf, usedRatioOf } from './retention-plan.ts'
 import { surveySegments } from './segment-survey.ts'
-
-/** Space for a segment with its indexes, as a multiple of its records. */
-const SPACE_FACTOR = 1.125
 
 /** How long dead bytes that cannot be freed yet delay the deletion of unexpired messages. */
 const PATIENCE_MS = 60_000
@@ -103,20 +101,22 @@ export class Reclaimer {
    * @throws the disk's error
    */
   async expire(keeper: Keeper, end: number, deleteFile: () => Promise<void>): Promise<boolean> {
-    const { log } = this.#parts.store
-    const outcome = await this.#attempt(async () => {
-      const isInLog = end > log.minOffset
-      if (isInLog && end > (await keeper.heldFrom(true))) return 'held'
-      const basis = await this.#basis(keeper, end, true)
-      if (isInLog && basis.rules.hasProtected) {
-        if (!(await this.#hasRoomToSort(basis))) return 'exhausted'
-        await new ReclaimStep(basis).sort()
-      } else if (this.#hasSorted) await new ReclaimStep(basis).drop()
-      if (isInLog && !basis.rules.hasProtected && keeper.rules().hasProtected) return 'held'
-      if (isInLog) await deleteFile()
-      return 'freed'
-    })
+    const outcome = await this.#attempt(() => this.#expire(keeper, end, deleteFile))
     return outcome === 'freed'
+  }
+
+  async #expire(keeper: Keeper, end: number, deleteFile: () => Promise<void>): Promise<Outcome> {
+    const { log } = this.#parts.store
+    const isInLog = end > log.minOffset
+    if (isInLog && end > (await keeper.heldFrom(true))) return 'held'
+    const basis = await this.#basis(keeper, end, true)
+    if (isInLog && basis.rules.hasProtected) {
+      if (!(await this.#hasRoomToSort(basis))) return 'exhausted'
+      await new ReclaimStep(basis).sort()
+    } else if (this.#hasSorted) await new ReclaimStep(basis).drop()
+    if (isInLog && !basis.rules.hasProtected && keeper.rules().hasProtected) return 'held'
+    if (isInLog) await deleteFile()
+    return 'freed'
   }
 
   /**
@@ -151,8 +151,7 @@ export class Reclaimer {
       if (outcome === 'freed') this.#reported = undefined
       return outcome
     } catch (error) {
-      const isWaiting = error instanceof MqError && error.kind === 'busy'
-      if (store.isOpen) this.#report(isWaiting ? 'info' : 'warn', messageOf(error))
+      if (store.isOpen) this.#report(isBusy(error) ? 'info' : 'warn', messageOf(error))
       return isDiskFull(error) ? 'exhausted' : 'held'
     }
   }
@@ -255,8 +254,8 @@ export class Reclaimer {
       if (!(await this.#hasRoomToSort(basis))) return 'exhausted'
       await new ReclaimStep(basis).sort()
     } catch (error) {
-      if (!(error instanceof MqError && error.kind === 'busy')) throw error
-      this.#report('info', error.message)
+      if (!isBusy(error)) throw error
+      this.#report('info', messageOf(error))
       return 'held'
     }
     // a new replica may have begun to copy this file

@@ -32,15 +32,23 @@ export async function surveySegments(
     const expired = rules.isProtected(topic) ? 0 : expiredOffsetOf(runs, expiredEnd)
     const offset = Math.min(Math.max(rules.startOf(first), expired), runs.at(-1)?.end ?? 0)
     if (offset > first.from) starts.push({ topic, queueId, offset })
-    for (const { bytes, end, from, segment } of runs) {
-      if (end <= offset) continue
-      const live = offset <= from ? bytes : Math.ceil((bytes * (end - offset)) / (end - from))
-      liveBytes.set(segment, (liveBytes.get(segment) ?? 0) + live)
-      if (topic !== TRACE_QUEUE.topic) messageBytes += live
-    }
+    const bytes = addLive(liveBytes, runs, offset)
+    if (topic !== TRACE_QUEUE.topic) messageBytes += bytes
     if (slices.isDue()) await slices.pause()
   }
   return { starts, liveBytes, messageBytes, dead: segments.all.filter((segment) => !liveBytes.has(segment)) }
+}
+
+/** Adds the size of the runs from an offset on to their segments, and returns the sum. */
+function addLive(liveBytes: Map<Segment, number>, runs: readonly Run[], offset: number): number {
+  let sum = 0
+  for (const { bytes, end, from, segment } of runs) {
+    if (end <= offset) continue
+    const live = offset <= from ? bytes : Math.ceil((bytes * (end - offset)) / (end - from))
+    liveBytes.set(segment, (liveBytes.get(segment) ?? 0) + live)
+    sum += live
+  }
+  return sum
 }
 
 /** The offset after the last run that has only expired records. */

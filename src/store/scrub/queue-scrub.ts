@@ -117,22 +117,28 @@ export class QueueScrub implements ScrubCheck {
       const entry = entries.decode(group.entries, at, slot)
       const queueOffset = Math.max(slot, entry.queueOffset)
       // a spread file repeats the entry of a batch
-      if (isRight && entry.count > 1 && isRepetition(group.entries, at)) continue
-      if (slot < startSlot) continue
+      if (slot < startSlot || (isRight && entry.count > 1 && isRepetition(group.entries, at))) continue
       const record = await this.#parts.search.storedAt(entry.physicalOffset)
       yield { bytes: Math.max(record?.length ?? 0, SEEK_BYTES) }
       if (slot >= queue.maxOffset) return
       const hasExpired = queueOffset >= logStart && queueOffset < queue.logStart
       if (hasExpired || this.#matches(queue, entry, record)) continue
       isRight = false
-      // a wrong entry does not show its offsets reliably
-      entries.spread(slot)
-      if (queueOffset < queue.logStart || queueOffset >= queue.maxOffset) continue
-      await this.#repair(queue, queueOffset).catch((error) => {
-        if (!(error instanceof AwaitsRepair)) throw error
-      })
+      await this.#repairSlot(queue, { queueOffset, slot })
     }
     if (isRight) this.#parts.entryChecksums.add(group)
+  }
+
+  async #repairSlot(
+    queue: ConsumeQueue,
+    { queueOffset, slot }: { queueOffset: number; slot: number },
+  ): Promise<void> {
+    // a wrong entry does not show its offsets reliably
+    queue.entries.spread(slot)
+    if (queueOffset < queue.logStart || queueOffset >= queue.maxOffset) return
+    await this.#repair(queue, queueOffset).catch((error) => {
+      if (!(error instanceof AwaitsRepair)) throw error
+    })
   }
 
   #matches(queue: ConsumeQueue, entry: QueueEntry, record: Buffer | undefined): boolean {

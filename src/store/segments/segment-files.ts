@@ -1,7 +1,6 @@
 import type { Disk } from '../../base/host.ts'
 import type { Feature } from '../../base/release.ts'
 import { StoreFile } from '../../base/store-file.ts'
-import { LOG_FOLDER } from '../files/store-layout.ts'
 import { allLogDirs, type LogPlace, type StorePlace } from '../store-settings.ts'
 
 export const SEGMENTS: Feature = { name: 'segments', level: 5 }
@@ -31,11 +30,6 @@ export function segmentDirIn(logDir: string): string {
 
 export function segmentDirs(place: LogPlace): string[] {
   return allLogDirs(place).map(segmentDirIn)
-}
-
-/** For a store whose log is in the default folder. */
-export function segmentPath(rootDir: string, name: string): string {
-  return `${segmentDirIn(LOG_FOLDER.pathIn(rootDir))}/${name}`
 }
 
 export function runsPath(rootDir: string, name: string): string {

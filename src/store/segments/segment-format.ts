@@ -31,6 +31,9 @@ export interface Table {
   readonly valueCount: number
 }
 
+/** Space for a segment with its indexes, as a multiple of its records. */
+export const SPACE_FACTOR = 1.125
+
 export const ROW_VALUES = 6
 export const PAGE_VALUES = 85 * ROW_VALUES
 const VALUE_BYTES = 8

@@ -19,28 +19,45 @@ export async function entryBytes(
   queue: ConsumeQueue,
   { end, from }: { readonly from: number; readonly end: number },
 ): Promise<number> {
-  let [sum, believedBytes, lastAt] = [0, BELIEVED_BYTES, -1]
+  const sum: Sum = { bytes: 0, believedBytes: BELIEVED_BYTES, lastAt: -1 }
   for (let offset = from; offset < Math.min(end, queue.maxOffset); ) {
     const isInMemory = offset >= queue.tail.from
     const entries = isInMemory
       ? inMemory(queue, offset, end)
       : await inFile(queue, offset, Math.min(end, queue.tail.from))
-    if (entries.length === 0) offset += SKIPPED_OFFSETS
-    for (const entry of entries) {
-      const { bytes, physicalOffset } = entry
-      offset = endOf(entry)
-      // the entries of lost records repeat the one before them
-      if (offset > end || bytes <= 0 || bytes === FILLER_SIZE || physicalOffset === lastAt) continue
-      if (bytes > believedBytes && !isInMemory) {
-        const head = await read(log, physicalOffset, 4)
-        if (!head || int32At(head, 0) !== bytes) continue
-        believedBytes = 2 * bytes
-      }
-      sum += bytes
-      lastAt = physicalOffset
-    }
+    const last = entries.at(-1)
+    offset = last ? endOf(last) : offset + SKIPPED_OFFSETS
+    await addEntries(sum, entries, end, isInMemory ? undefined : log)
   }
-  return sum
+  return sum.bytes
+}
+
+interface Sum {
+  bytes: number
+  believedBytes: number
+  /** Log offset of the last record that was counted. */
+  lastAt: number
+}
+
+/** @param log confirms unusual sizes; undefined for entries from memory */
+async function addEntries(
+  sum: Sum,
+  entries: readonly QueueEntry[],
+  end: number,
+  log: FileSequence | undefined,
+): Promise<void> {
+  for (const entry of entries) {
+    const { bytes, physicalOffset } = entry
+    // the entries of lost records repeat the one before them
+    if (endOf(entry) > end || bytes <= 0 || bytes === FILLER_SIZE || physicalOffset === sum.lastAt) continue
+    if (log && bytes > sum.believedBytes) {
+      const head = await read(log, physicalOffset, 4)
+      if (!head || int32At(head, 0) !== bytes) continue
+      sum.believedBytes = 2 * bytes
+    }
+    sum.bytes += bytes
+    sum.lastAt = physicalOffset
+  }
 }
 
 function inMemory({ maxOffset, tail }: ConsumeQueue, from: number, end: number): QueueEntry[] {

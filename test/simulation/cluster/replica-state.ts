@@ -2,6 +2,7 @@ import type { Broker } from '#ternmq/broker/broker.ts'
 import { crc32Of } from '#ternmq/protocol/bytes/crc32.ts'
 import { recordsIn } from '#ternmq/protocol/message/record-scan.ts'
 import { AwaitsRepair } from '#ternmq/store/commit-log/log-damage.ts'
+import type { ConsumeQueue } from '#ternmq/store/consume-queue/consume-queue.ts'
 import type { Range } from '#ternmq/store/files/range-set.ts'
 import { contentOf, firstDifference, pathsIn } from '../machine/file-faults.ts'
 import type { ServerMachine } from './server-machine.ts'
@@ -65,11 +66,19 @@ function* liveRecords(
     for (let offset = views.of(queue).start; offset < queue.maxOffset; offset++) {
       const position = queue.entrySync(offset)?.physicalOffset ?? -1
       const bytes = position >= from && position < end && store.recordOf(queue, offset)
-      if (!bytes) continue
-      for (const record of recordsIn(bytes))
-        if (store.keeper?.fateOf(queue, record) !== 'dropped')
-          yield `${topic}/${queue.queueId} ${offset} with CRC ${crc32Of(bytes)}`
+      if (bytes) yield* keptLines(store, queue, offset, bytes)
     }
+}
+
+function* keptLines(
+  store: Broker['store'],
+  queue: ConsumeQueue,
+  offset: number,
+  bytes: Buffer,
+): Generator<string> {
+  for (const record of recordsIn(bytes))
+    if (store.keeper?.fateOf(queue, record) !== 'dropped')
+      yield `${queue.topic}/${queue.queueId} ${offset} with CRC ${crc32Of(bytes)}`
 }
 
 /** Each replica sorts at its own time. */

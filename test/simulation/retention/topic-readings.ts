@@ -69,15 +69,22 @@ async function fetchAll(link: LeaderLink, topic: string): Promise<Content | stri
       return `the fetch at ${offset} gets the error ${partition?.errorCode}`
     const batches = fetchedBatches(partition)
     const committed = new Set(committedRecords(partition).map((record) => record.offset))
-    for (const { headers, offset: at, value } of batches.flatMap((batch) => batch.records))
-      if (at >= offset && committed.has(at))
-        records.push({ id: String(new Map(headers).get(ID)), offset: at, value: value ?? Buffer.alloc(0) })
+    for (const record of batches.flatMap((batch) => batch.records))
+      if (record.offset >= offset && committed.has(record.offset)) records.push(readOf(record))
     const next: number = batches.at(-1)?.nextOffset ?? offset
     if (next >= partition.highWatermark) return { records, end: partition.highWatermark }
     if (next <= offset) return `the fetch waits at ${offset}`
     offset = next
   }
   return 'its start is unknown'
+}
+
+function readOf({
+  headers,
+  offset,
+  value,
+}: ReturnType<typeof fetchedBatches>[number]['records'][number]): Read {
+  return { id: String(new Map(headers).get(ID)), offset, value: value ?? Buffer.alloc(0) }
 }
 
 async function pullAll(

@@ -255,24 +255,24 @@ describe('a fetch session', () => {
           test.topic('orders')
         },
       ]
+      const consume = (each: PartitionResponse): void => {
+        const { errorCode, partition } = each
+        const next = errorCode
+          ? producers.queue(partition).maxOffset
+          : fetchedBatches(each).at(-1)?.nextOffset
+        if (next !== undefined && below(4) > 0) changed.set(partition, next)
+        known.set(partition, { ...each, errorCode: 0, records: [], abortedTransactions: null })
+      }
       for (let step = 0; step < 150; step++) {
         if (step > 0) await actions[below(actions.length)]?.(below(5))
-        for (const entry of changed) offsets.set(...entry)
-        for (const partition of forgotten) for (const map of [offsets, known]) map.delete(partition)
+        applyChanges({ changed, forgotten, known, offsets })
         const forgottenTopics = [{ topic: 'orders', partitions: forgotten.splice(0) }]
         const response = await consumer.fetch({ isolationLevel, topics: topicsAt(changed), forgottenTopics })
         changed.clear()
         for (const each of partitionsOf(response)) known.set(each.partition, each)
         const full = partitionsOf(await kafka.ask(Fetch, { isolationLevel, topics: topicsAt(offsets) }))
         assert.deepEqual(comparable([...known.values()]), comparable(full), `step ${step}`)
-        for (const each of full) {
-          const { errorCode, partition } = each
-          const next = errorCode
-            ? producers.queue(partition).maxOffset
-            : fetchedBatches(each).at(-1)?.nextOffset
-          if (next !== undefined && below(4) > 0) changed.set(partition, next)
-          known.set(partition, { ...each, errorCode: 0, records: [], abortedTransactions: null })
-        }
+        full.forEach(consume)
       }
     })
 })
@@ -281,4 +281,15 @@ function comparable(partitions: readonly PartitionResponse[]): PartitionResponse
   return partitions
     .map((each) => ({ ...each, abortedTransactions: each.abortedTransactions ?? [] }))
     .sort((a, b) => a.partition - b.partition)
+}
+
+function applyChanges(client: {
+  changed: ReadonlyMap<number, number>
+  forgotten: readonly number[]
+  known: Map<number, PartitionResponse>
+  offsets: Map<number, number>
+}): void {
+  const { changed, forgotten, known, offsets } = client
+  for (const entry of changed) offsets.set(...entry)
+  for (const partition of forgotten) for (const map of [offsets, known]) map.delete(partition)
 }

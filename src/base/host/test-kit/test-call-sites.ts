@@ -8,7 +8,7 @@ const CHANGE =
  * `store/commit-log/commit-log.js:12`.
  */
 export function callSites(folder: string, isIncluded: (name: string) => boolean): string[] {
-  const url = new URL(`../../${folder}/`, import.meta.url)
+  const url = new URL(`../../../${folder}/`, import.meta.url)
   const names = readdirSync(url, { recursive: true, encoding: 'utf8' })
     .map((name) => name.replaceAll('\\', '/'))
     .filter((name) => name.endsWith('.js') && isIncluded(name))
