@@ -109,6 +109,15 @@ describe('reclaiming', () => {
     }
   })
 
+  it('sorts nothing if only the disk of the log lacks the space for it', async () => {
+    const { run } = await withOrders(ONE_MINUTE)
+    await run.send('plain', 4, 3000)
+    await run.clock.advance(61_000)
+    const { commitLogDir } = run.store.settings
+    run.disk.space = (dir) => ({ totalBytes: 100 * MIB, freeBytes: dir === commitLogDir ? 0 : 90 * MIB })
+    assert.deepEqual([await cleanLog(run.test), run.store.segments.isEmpty], [0, true])
+  })
+
   it('frees a deleted topic, and gives none of its records to a successor', async () => {
     const { plain, run } = await withOrders()
     run.topic('gone')

@@ -84,7 +84,7 @@ export class Reclaimer {
   }
 
   /**
-   * That of the fuller disk: segments are in the store's folder, and the log may be elsewhere.
+   * That of the fuller disk: sorting also frees queues and index, which may not be on that of the log.
    * @throws the disk's error
    */
   pressure(limits = this.#parts.store.settings.retention): Pressure {
@@ -215,7 +215,7 @@ export class Reclaimer {
     const { fileBytes } = log.files
     const logBytes = this.#measuredEnd - log.minOffset
     const liveBytes = Math.min(Math.max(this.#liveBytes - survey.messageBytes, 0), logBytes)
-    const { totalBytes } = this.#parts.host.disk.space(settings.rootDir)
+    const { totalBytes } = logSpaceOf(this.#parts.host.disk, settings)
     const spareBytes = totalBytes * (1 - settings.retention.warningRatio)
     return {
       pressure,
@@ -277,7 +277,7 @@ export class Reclaimer {
 
   #hasRoom(recordBytes: number): boolean {
     const { host, store } = this.#parts
-    return recordBytes * SPACE_FACTOR <= host.disk.space(store.settings.rootDir).freeBytes
+    return recordBytes * SPACE_FACTOR <= logSpaceOf(host.disk, store.settings).freeBytes
   }
 
   /** Whether the newest log file becomes complete before messages are refused. */
