@@ -265,7 +265,8 @@ export class DiskWatch {
   }
 }
 
-function reserveBytesOf(space: DiskSpace): number {
+/** Space for metadata. A full disk accepts messages again when it has this much above `FREE_BYTES_MIN`. */
+export function reserveBytesOf(space: DiskSpace): number {
   const part = space.totalBytes / RESERVE_PART
   return Math.min(RESERVE_BYTES_MAX, Math.ceil(part / PAGE_BYTES) * PAGE_BYTES)
 }

@@ -1,5 +1,7 @@
 import type { DiskSpace } from '../../base/host.ts'
 import type { RetentionSettings } from '../store-settings.ts'
+import { reserveBytesOf } from './disk-watch.ts'
+import { FREE_BYTES_MIN } from './retention-plan.ts'
 
 /** `filling`: dead bytes are freed if that is cheap. `full`: the next step would cost messages. */
 export type Pressure = 'none' | 'filling' | 'full'
@@ -68,8 +70,11 @@ export function hasDeadLog({ fileBytes, log, pressure }: ReclaimState<Usage>): b
 export function pressureOf(space: DiskSpace, fileBytes: number, settings: RetentionSettings): Pressure {
   const fullRatio = Math.min(settings.cleanForciblyRatio, settings.warningRatio)
   if (space.totalBytes === 0) return 'none'
-  if (bytesBelow(space, fullRatio) < 0) return 'full'
-  return bytesBelow(space, Math.min(settings.maxUsedRatio, fullRatio)) < fileBytes ? 'filling' : 'none'
+  // on a small disk, or with high ratios, messages are refused before any ratio is reached
+  const usableBytes = space.freeBytes - FREE_BYTES_MIN - reserveBytesOf(space)
+  const leftBytes = Math.min(bytesBelow(space, fullRatio), usableBytes)
+  if (leftBytes < 0) return 'full'
+  return Math.min(leftBytes, bytesBelow(space, settings.maxUsedRatio)) < fileBytes ? 'filling' : 'none'
 }
 
 /** Bytes that can be written until this share of a disk is used. */
