@@ -67,7 +67,7 @@ export class RetentionLoad {
       if (typeof readings === 'string') return `I31: ${client.plan.name} is not readable: ${readings}`
       for (const reading of [readings.kafka, readings.rocketmq])
         outstanding ??= client.ledger.outstanding(reading, FILE_BYTES)
-      this.liveBytes += readings.bytes
+      this.liveBytes += readings.bytes + client.systemBytes
     }
     return outstanding
   }

@@ -76,7 +76,7 @@ export class RetentionSchedule {
     await this.#audit()
   }
 
-  /** The periodic passes of a broker are too rare for so short a run. */
+  /** The periodic passes of a broker are too rare for so short a run, so this requests more. */
   async #operate(rounds: number): Promise<void> {
     for (let round = 0; round < rounds; round++) {
       await this.#advance(1000 + below(this.#random, 3000))

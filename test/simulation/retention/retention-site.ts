@@ -143,5 +143,6 @@ function roleOf(shape: SitePlan['shape'], index: number): Record<string, string>
     dLegerSelfId: `n${index}`,
     haSecret: 'secret',
     raftAckFrom: 'DISK',
+    raftLingerMs: '1000',
   }
 }

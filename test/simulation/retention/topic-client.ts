@@ -21,6 +21,9 @@ const { NONE } = ErrorCode
 const KEY_COUNT = 24
 const TIMER_MS_MAX = 8000
 
+/** A record of a system topic, without the body of a timer. A transaction has at least two. */
+const SYSTEM_RECORD_BYTES = 200
+
 const SEND = {
   producerGroup: 'writers',
   defaultTopic: 'TBW102',
@@ -39,6 +42,8 @@ export interface ClientParts extends LinkParts {
 
 /** The only client of a topic. It does one thing at a time, so its ledger knows what each reading must have. */
 export class TopicClient {
+  /** What its timers and transactions have added to system topics, which have the broker's retention. */
+  systemBytes = 0
   readonly plan: TopicPlan
   readonly link: LeaderLink
   readonly ledger: TopicLedger
@@ -142,8 +147,10 @@ export class TopicClient {
     const fields = { ...SEND, topic: this.plan.name, bornTimestamp: Math.floor(sent.sentMs), properties }
     const response = await this.link.rocketmq(RequestCode.SEND_MESSAGE, fields, sent.value)
     if (response?.code !== ResponseCode.SUCCESS) return false
-    if (delayMs > 0) sent.state = 'due'
-    else this.ledger.acknowledged([sent], Number(response.extFields.queueOffset))
+    if (delayMs > 0) {
+      sent.state = 'due'
+      this.systemBytes += SYSTEM_RECORD_BYTES + sent.value.length
+    } else this.ledger.acknowledged([sent], Number(response.extFields.queueOffset))
     return true
   }
 
@@ -170,6 +177,7 @@ export class TopicClient {
     await this.link.pause(below(this.#parts.random, 1000))
     const isCommit = below(this.#parts.random, 3) > 0
     const isEnded = await this.#as(name, (producer) => producer.end(isCommit))
+    this.systemBytes += 2 * SYSTEM_RECORD_BYTES
     if (isCommit) mark(isEnded ? 'stored' : 'unknown')
     return isEnded
   }
