@@ -284,12 +284,17 @@ export class MessagePopper {
         popQueue.moveTo(int64At(buffer, at + 20))
         return reader.count === 1 ? status : this.#read(pop, popQueue, view, reader.count >> 1)
       }
-      const isMoved = reader.nextBeginOffset !== queueOffset
-      const isElsewhere = ELSEWHERE.includes(status)
-      if ((isElsewhere || status === 'loading') && isMoved) popQueue.moveTo(reader.nextBeginOffset)
-      if (!isElsewhere || !isMoved) return status
-      if (status === 'NO_MATCHED_MESSAGE' && this.#isSpentAfter(pop, queueOffset)) return status
+      if (!this.#skip(pop, popQueue, status, queueOffset)) return status
     }
+  }
+
+  /** Moves the position past what the last read has skipped. Returns whether to read again. */
+  #skip(pop: Pop, popQueue: PopQueue, status: ReadStatus, from: number): boolean {
+    const { nextBeginOffset } = this.#parts.store.reader
+    if (nextBeginOffset === from) return false
+    const isElsewhere = ELSEWHERE.includes(status)
+    if (isElsewhere || status === 'loading') popQueue.moveTo(nextBeginOffset)
+    return isElsewhere && !(status === 'NO_MATCHED_MESSAGE' && this.#isSpentAfter(pop, from))
   }
 
   /** Counts the entries that the last read has skipped. Returns whether the filter must pause. */

@@ -9,8 +9,8 @@ import { RecordWalk } from './record-walk.ts'
 import {
   batchCompressionOf,
   INFLATED_BYTES_MAX,
-  recordBatchOf,
   padded,
+  recordBatchOf,
   recordsOf,
   rocketmqBatchOf,
 } from './stored-batch.ts'

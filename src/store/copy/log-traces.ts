@@ -5,7 +5,7 @@ import { neededWalk } from '../damage/needed-walk.ts'
 import { RecordTraces } from '../damage/record-traces.ts'
 import type { Range } from '../files/range-set.ts'
 import type { MessageStore } from '../message-store.ts'
-import { emptyPart, type RecordPart } from '../copy/record-source.ts'
+import { emptyPart, type RecordPart } from './record-source.ts'
 
 const WALK_BYTES = 512 * 1024
 

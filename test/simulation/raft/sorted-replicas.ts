@@ -1,7 +1,7 @@
-import { tracedIn } from '#ternmq/store/damage/record-traces.ts'
 import assert from 'node:assert/strict'
 import type { Broker } from '#ternmq/broker/broker.ts'
 import { ABSENT_MS_MAX } from '#ternmq/replication/segments/sort-limit.ts'
+import { tracedIn } from '#ternmq/store/damage/record-traces.ts'
 import { storedMessages } from '#ternmq/testing/stored-messages.ts'
 import type { CliRun } from '../../harness/test-cli.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'

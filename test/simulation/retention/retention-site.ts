@@ -1,6 +1,6 @@
-import { FIRST_LEVEL } from '#ternmq/protocol/model/group-features.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { ResponseCode } from '#ternmq/protocol/frame/response-code.ts'
+import { FIRST_LEVEL } from '#ternmq/protocol/model/group-features.ts'
 import { writeStoreFormat } from '#ternmq/store/store-format.ts'
 // a server loads it on demand, which would take real time
 import '#ternmq/gateways/kafka/gateway-code.ts'
