@@ -78,6 +78,13 @@ export class AimedFaults {
     for (const machine of this.#site.machines) if (!this.#watched.has(machine.disk)) this.#watch(machine)
   }
 
+  /** Gives a replica an empty disk if the others are complete, so that it must copy their segments. */
+  loseDisk(): void {
+    if (!this.#victim || !this.#isAllowed('lostDisk')) return
+    this.#world.log.info({ on: this.#victim.address, fault: 'lostDisk' }, 'EVENT')
+    this.#site.replace(this.#victim)
+  }
+
   #watch(machine: ServerMachine): void {
     const { clock, random } = this.#world
     const { disk } = machine

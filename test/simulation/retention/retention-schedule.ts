@@ -67,13 +67,25 @@ export class RetentionSchedule {
     await this.#until(() => site.problem)
     await this.#finish(this.#load.start(PAUSE_MS_MAX))
     await this.#operate(5)
-    if (site.plan.isOld) await this.#until(() => site.upgrade())
-    await this.#operate(10)
+    if (site.plan.isOld) await this.#upgrade()
+    await this.#operate(4)
+    this.#faults.loseDisk()
+    await this.#operate(5)
     this.#faults.isOn = false
     this.#notes.log.info({}, 'FAULTS END')
     await this.#until(() => site.problem)
     await this.#finish(this.#load.stop())
     await this.#audit()
+  }
+
+  /** Lets log files expire first, so that there are carried records to migrate. */
+  async #upgrade(): Promise<void> {
+    const site = this.#site
+    await this.#until(async () => {
+      const { leading } = site
+      if (leading?.system?.broker?.store.log.minOffset) return site.upgrade()
+      return `no log file expires: ${leading && (await site.cleanLog(leading))}`
+    }, 1000)
   }
 
   /** The periodic passes of a broker are too rare for so short a run, so this requests more. */

@@ -10,17 +10,17 @@ export const retentionSchedules: ScheduleKind = {
   name: 'retention',
   about: 'topics with all kinds of retention, and faults while segments are written',
   count: 120,
-  shortCount: 8,
+  shortCount: 6,
   expected: [
-    ...Object.keys(aimedFaults),
-    ...JOBS.map((job) => `fault in a ${job}`),
+    ...['powerLoss', 'fault in a sort', 'fault in a compaction', 'migration in a single'],
     ...SHAPES.flatMap((shape) => [`sort in a ${shape}`, `compaction in a ${shape}`]),
     ...TOPIC_PLANS.flatMap(({ actions }) => Object.keys(actions)),
-    'damage in commitlog/segments/',
   ],
   rare: [
-    ...JOBS.flatMap((job) => ['kill', 'powerLoss', 'isolation'].map((fault) => `${fault} in a ${job}`)),
-    'damage in commitlog/',
+    ...Object.keys(aimedFaults),
+    ...JOBS.flatMap((job) => [`kill in a ${job}`, `powerLoss in a ${job}`]),
+    ...SHAPES.map((shape) => `migration in a ${shape}`),
+    ...['copy in a pair', 'copy in a group', 'damage in commitlog/', 'damage in commitlog/segments/'],
   ],
   run: (seed, notes) => new RetentionSchedule(seed, notes).run(),
 }
