@@ -1,4 +1,4 @@
-// Builds the LZ4 decoder (engine/README.md) into engine/lz4.wasm.
+// Builds the LZ4 decoder (engine/README.md) into engine/lz4.wasm, or into the file that is its argument.
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -21,7 +21,10 @@ try {
     ...options,
     env: { ...process.env, CARGO_ENCODED_RUSTFLAGS: flags.join('\x1f') },
   })
-  writeFileSync('engine/lz4.wasm', readFileSync(join(folder, TARGET, 'release/ternmq_lz4.wasm')))
+  writeFileSync(
+    process.argv[2] ?? 'engine/lz4.wasm',
+    readFileSync(join(folder, TARGET, 'release/ternmq_lz4.wasm')),
+  )
 } finally {
   rmSync(folder, { recursive: true })
 }

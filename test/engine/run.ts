@@ -1,10 +1,13 @@
 // `npm run test:faults -- engine`: compares the committed Raft engine with a new build of its source, and
-// with etcd's engine (engine/README.md).
+// with etcd's engine (engine/README.md). It compares the LZ4 decoder with a new build too.
 import assert from 'node:assert/strict'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
+import { compressSync } from 'lz4-napi'
+import { lz4BlockContent, lz4DecoderOf } from '#ternmq/base/host/real/lz4-block.ts'
+import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { runChaos } from '#ternmq/replication/raft/engine/test-kit/test-chaos.ts'
 import { WasmEngine } from '#ternmq/replication/raft/engine/wasm-engine.ts'
 import { compileEngine } from '#ternmq/replication/raft/engine/wasm-instance.ts'
@@ -15,7 +18,7 @@ import { rebuiltEngine, runTool } from './rebuilt.ts'
 import { type CreateEngine, runScenario } from './scenario.ts'
 
 const help = `npm run test:faults -- engine [options]
-  --only rebuilt|etcd   compare only with a new build, or only with etcd's engine
+  --only PART           rebuilt: with a new build; etcd: with etcd's engine; lz4: the LZ4 decoder with a new build
   --seed N              first seed (default 1)
   --seeds N             number of seeds (default 20)
   --cache FOLDER        keep the new build there, until its source or the compiler changes
@@ -33,7 +36,7 @@ const { values } = parseArgs({
   },
 })
 const committed: CreateEngine = (options) => new WasmEngine(options)
-const parts = { rebuilt: compareWithRebuilt, etcd: compareWithEtcd }
+const parts = { rebuilt: compareWithRebuilt, etcd: compareWithEtcd, lz4: compareLz4 }
 const chosen = Object.entries(parts).filter(([name]) => (values.only ?? name) === name)
 
 if (values.help) process.stdout.write(help)
@@ -81,6 +84,23 @@ async function compareWithEtcd(report: Report, folder: string): Promise<void> {
       assert.deepEqual(state, expected[step])
   })
   etcd.close()
+}
+
+async function compareLz4(report: Report, folder: string): Promise<void> {
+  const file = join(folder, 'lz4.wasm')
+  await runTool(process.execPath, ['scripts/lz4.mjs', file], '.')
+  const rebuilt = lz4DecoderOf(readFileSync(file))
+  await forEachSeed(report, 'lz4', (seed) => {
+    const random = new SeededRandom(seed)
+    const content = Uint8Array.from(random.bytes(1 + (random.u32() % 50_000)), (byte) => byte & 3)
+    // the package puts the size before the block
+    const block = compressSync(Buffer.from(content)).subarray(4)
+    assert.deepEqual(lz4BlockContent(block), content)
+    for (let changes = 0; changes < 10; changes++) {
+      assert.deepEqual(lz4BlockContent(block, rebuilt), lz4BlockContent(block), 'run node scripts/lz4.mjs')
+      block[random.u32() % block.length] = random.u32()
+    }
+  })
 }
 
 async function forEachSeed(report: Report, part: string, check: (seed: number) => void): Promise<void> {

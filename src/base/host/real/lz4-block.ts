@@ -17,14 +17,13 @@ declare const WebAssembly: {
   Instance: new (module: object) => { readonly exports: Decoder }
 }
 
-let decoder: Decoder | undefined
+let shipped: Decoder | undefined
 
 /**
  * Decodes an independent block. Unlike the package lz4-napi, which has the same library, it allocates no memory.
  * @returns a view that is valid until the next call; undefined if the block is invalid
  */
-export function lz4BlockContent(block: Uint8Array): Uint8Array | undefined {
-  decoder ??= loaded()
+export function lz4BlockContent(block: Uint8Array, decoder: Decoder = loaded()): Uint8Array | undefined {
   const { buffer } = decoder.memory
   new Uint8Array(buffer, decoder.input(), LZ4_BLOCK_BYTES_MAX).set(block)
   const size = decoder.decode(block.length)
@@ -33,6 +32,10 @@ export function lz4BlockContent(block: Uint8Array): Uint8Array | undefined {
 
 /** The build puts the file beside this module, and beside each bundle that contains it. */
 function loaded(): Decoder {
-  const code = new WebAssembly.Module(readFileSync(new URL('lz4.wasm', import.meta.url)))
-  return new WebAssembly.Instance(code).exports
+  shipped ??= lz4DecoderOf(readFileSync(new URL('lz4.wasm', import.meta.url)))
+  return shipped
+}
+
+export function lz4DecoderOf(wasm: Buffer): Decoder {
+  return new WebAssembly.Instance(new WebAssembly.Module(wasm)).exports
 }
