@@ -147,7 +147,7 @@ describe('a slave', () => {
     await consumer.close()
     assert.equal(offsetAt(slave.broker), COUNT)
     const progress = await cli.json<{ committed: number }[]>('group', 'progress', 'g')
-    assert.equal(progress[0]?.committed, COUNT)
+    assert.equal(progress[0]?.committed, COUNT, JSON.stringify(progress))
 
     await slave.stop()
     const again = await system.startSlave()

@@ -63,7 +63,7 @@ export interface ProducerOptions {
   readonly compressBytesMin?: number
   /**
    * Compression method. All clients can read `zlib`. `lz4` requires the package lz4-napi, `zstd`
-   * requires Node.js 22.15 or @bokuweb/zstd-wasm, and both require RocketMQ 5 clients as consumers.
+   * requires Node.js 22.15 or zstd-wasm, and both require RocketMQ 5 clients as consumers.
    * Default: `zlib`.
    */
   readonly compression?: BodyCompression
