@@ -3,8 +3,8 @@ export class FileRepairs {
   /** Bytes of the log that were replaced, and that other replicas have sent for it. */
   logBytes = 0
   fetchedBytes = 0
-  /** Bytes that were written into segments instead of damaged ones. */
-  segmentBytes = 0
+  /** Bytes that were written into segments instead of damaged ones. Optional for hosts of older programs. */
+  segmentBytes?: number = 0
   /** Tables and state files. */
   count = 0
   newest: { readonly path: string; readonly atMs: number } | undefined

@@ -224,7 +224,7 @@ export class SegmentRepairer {
     if (!store.hasSomeSpace) throw new MqError('notWritable', 'the disk is full or fails')
     if (!host.fileRepairs || store.damage.lacksSorted) return
     host.fileRepairs.fetchedBytes += bytes
-    host.fileRepairs.segmentBytes += bytes
+    host.fileRepairs.segmentBytes = (host.fileRepairs.segmentBytes ?? 0) + bytes
   }
 
   #makeRoom(): void {
