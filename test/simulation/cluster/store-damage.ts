@@ -1,3 +1,4 @@
+import { basename } from 'node:path'
 import { PAGE_BYTES } from '#ternmq/base/host/simulated/page-image.ts'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Disk } from '#ternmq/base/host.ts'
@@ -27,12 +28,14 @@ interface Unrepaired {
 }
 
 /**
- * Damages files of running replicas, and knows which logs are not repaired yet. The caller ensures that all
- * replicas are complete before, so that each message keeps an intact copy.
+ * Damages files of running replicas, and knows which logs and segments are not repaired yet. The caller ensures
+ * that all replicas are complete before, so that each message keeps an intact copy.
  */
 export class StoreDamage {
   readonly #world: World
   readonly #unrepaired = new Map<ServerMachine, Unrepaired>()
+  /** The names of damaged segments. */
+  readonly #segments = new Map<ServerMachine, string>()
   readonly #earlier = new Map<ServerMachine, Disk[]>()
   /** Machines with a damaged file other than the log. A second fault could hit the twin of that file. */
   readonly #hit = new Set<ServerMachine>()
@@ -42,7 +45,7 @@ export class StoreDamage {
     this.#world = world
   }
 
-  /** Whether each damaged log file has its content again, or has expired. */
+  /** Whether each damaged log file has its content again, or has expired, and each damaged segment is replaced. */
   get isRepaired(): boolean {
     for (const [machine, { content, path }] of this.#unrepaired) {
       const log = machine.process.isDead ? undefined : machine.system?.broker?.store.log
@@ -50,7 +53,12 @@ export class StoreDamage {
       const found = contentOf(machine.disk, path)?.subarray(0, content.length)
       if (found ? found.equals(content) : log.minOffset > startOf(path)) this.#unrepaired.delete(machine)
     }
-    return this.#unrepaired.size === 0
+    for (const [machine, name] of this.#segments) {
+      const store = machine.process.isDead ? undefined : machine.system?.broker?.store
+      if (!store || store.damage.lacksSorted || store.segments.damage.isWaiting) continue
+      if (store.segments.all.every((each) => each.name !== name)) this.#segments.delete(machine)
+    }
+    return this.#unrepaired.size === 0 && this.#segments.size === 0
   }
 
   /** The log offset from which on the disk of a machine is intact. */
@@ -127,6 +135,7 @@ export class StoreDamage {
     const end = machine.system?.broker?.store.log.end ?? 0
     if (content) this.#unrepaired.set(machine, { path, content: content.subarray(0, end - startOf(path)) })
     else this.#hit.add(machine)
+    if (path.startsWith(LOG_FOLDER) && !isLogFile(path)) this.#segments.set(machine, basename(path))
   }
 }
 
