@@ -325,7 +325,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a member that may have lost entries votes',
     part: 'raft',
-    seed: 112,
+    seed: 16,
     file: 'replication/raft/elections.js',
     find: 'return !isInDoubt && !isBefore(last, positionMin);',
     replace: 'return true;',
