@@ -18,7 +18,7 @@ it('commands set, show and adopt the retention of topics', async (t) => {
   assert.match(await outOf('topic describe orders'), /retention +30 d, 1 GiB\/queue/)
 
   asOlderSettings(broker)
-  assert.match(await outOf('topic summary'), /3 d \(broker\)/)
+  assert.match(await outOf('topic summary'), / offsets .*3 d \(broker\)/s)
   await cli.json('topic', 'create', 'orders', '--retention', '30d')
   assert.match(await outOf('doctor --read-only'), /adopts them: orders \(retention.bytes=\d+\)/)
   const ofOlderTool = { code: RequestCode.TERN_RAISE_FEATURE_LEVEL, extFields: { level: '5' } }

@@ -39,6 +39,14 @@ describe('doctor', () => {
     )
   })
 
+  it('advises what also frees the space of topics with a retention', () => {
+    for (const commitLogDiskRatio of ['0.8', '0.91'])
+      assert.match(
+        JSON.stringify(findings('disk of b', { commitLogDiskRatio })),
+        /retention of the largest topics/,
+      )
+  })
+
   it('warns of a disk that `cluster problems` reports, and passes', () => {
     const [row] = findings('disk of b', { commitLogDiskRatio: '0.8' })
     assert.equal(row?.ok, 'yes')

@@ -159,8 +159,10 @@ function checkDamage(brokerName: string, { clock, info, isMember }: BrokerState,
     )
 }
 
-const FILLING =
-  '. Warning: above diskSpaceCleanForciblyRatio the broker deletes unexpired messages. Free disk space, or lower fileReservedTime'
+const KEEP_LESS =
+  'lower the retention of the largest topics (ternmq topic list --sizes). If they have none, lower fileReservedTime'
+
+const FILLING = `. Warning: above diskSpaceCleanForciblyRatio the broker deletes unexpired messages. Free disk space, or ${KEEP_LESS}`
 
 /**
  * Checks disk usage. If the log and the rest of the store are on different disks, a full one is
@@ -183,7 +185,7 @@ function checkDisks(brokerName: string, info: Info, report: Report): void {
       `disk of ${brokerName}`,
       `${percent} % in use${each.length === 0 ? '' : `: ${each.join(', ')}`}${warning}`,
       isFull
-        ? 'free disk space, or lower fileReservedTime. Above diskSpaceWarningLevelRatio the broker refuses messages'
+        ? `free disk space, or ${KEEP_LESS}. Above diskSpaceWarningLevelRatio the broker refuses messages`
         : '',
     )
   }

@@ -14,7 +14,7 @@ export const STORAGE_SHOWN = {
 /** Size and retention of a topic on all its brokers. The limits are left out if the brokers differ. */
 export function storageCells(parts: readonly Placed<TopicReport>[]): Row {
   const retentions = parts.flatMap(({ report }) => report.retention ?? [])
-  const texts = new Set(retentions.map(retentionText))
+  const texts = new Set(parts.flatMap(({ report }) => markedRetention(report) ?? []))
   const common = texts.size === 1 ? retentions[0] : undefined
   return {
     sizeBytes: sumOf(parts.map(({ report }) => report.sizeBytes)),
@@ -25,6 +25,11 @@ export function storageCells(parts: readonly Placed<TopicReport>[]): Row {
     isCompacted: common?.isCompacted,
     hasOwnRetention: common?.isOwn,
   }
+}
+
+/** A setting of an older release keeps its old effect, so the broker's time alone would mislead. */
+function markedRetention({ retention, unadopted }: TopicReport): string | undefined {
+  return retention && `${retentionText(retention)}${unadopted ? `, with older setting ${unadopted}` : ''}`
 }
 
 /** `storageCells` by topic. */

@@ -42,7 +42,7 @@ const brokerSummary = verb('broker', 'summary', {
 })
 
 const topicSummary = verb('topic', 'summary', {
-  about: 'show queues, messages, rate, largest lag, size and retention of all topics',
+  about: 'show queues, offsets, rate, largest lag, size and retention of all topics',
   empty: 'No topics exist. Create one with ternmq topic create.',
   options: {
     topic: text('topic', 'only this topic'),
@@ -65,7 +65,7 @@ const topicSummary = verb('topic', 'summary', {
         'sizeBytes',
         'retention',
       ]),
-      shown: { inPerSecond: { heading: 'in/s' }, ...STORAGE_SHOWN },
+      shown: { messages: { heading: 'offsets' }, inPerSecond: { heading: 'in/s' }, ...STORAGE_SHOWN },
       spare: ['perm', 'type', 'lastStored', 'retention', 'sizeBytes'],
     }
   },
