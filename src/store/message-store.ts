@@ -262,6 +262,7 @@ export class MessageStore {
     this.index =
       shape &&
       new IndexService({
+        logFileBytes: settings.commitLogFileBytes,
         disk: worn,
         clock,
         log: logger,

@@ -47,6 +47,20 @@ describe('reclaiming', () => {
     assert.deepEqual([run.store.segments.all.length, run.problems], [1, []])
   })
 
+  it('deletes an index file that is not full when its records have left the log', async () => {
+    const { run } = await withOrders({ index: { slotCount: 100_000, entryCount: 1000 } })
+    const [first] = run.disk.listSync('/store/index')
+    // the first round leaves its own keys in the log
+    for (let round = 0; round < 2; round++) await sortEarly(run.test)
+    assert.ok(first && !run.disk.listSync('/store/index').includes(first))
+    await run.send('orders', 1)
+    const query = { topic: 'orders', key: '10', beginMs: 0, endMs: 2 ** 50, countMax: 9 }
+    for (const { problems, store } of [run, run.after('kill')]) {
+      assert.equal((await store.index?.query(query))?.length, 1)
+      assert.doesNotMatch(problems.join(), /key index/)
+    }
+  })
+
   it('lets no sorted record expire because the clock is set', async () => {
     const { plain, run } = await withOrders()
     await sortEarly(run.test)
@@ -230,6 +244,17 @@ describe('a filling disk', () => {
     })
   }
 
+  it('warns of a loss only for the file that had records without a setting', async () => {
+    const { run } = await withOrders({ capacityBytes, fileBytes: MIB / 2 })
+    for (; run.store.refusal === undefined; await run.clock.advance(1000))
+      await run.send('orders', 3, 100_000)
+    await run.clock.advance(12_000)
+    const warnings = run.problems.filter((text) => text.includes('younger than'))
+    assert.ok(run.store.expiredEnd > MIB)
+    assert.equal(warnings.length, 1)
+    assert.match(warnings.join(), /deleted 1 log file .*"topics":"plain"/)
+  })
+
   it('says at the first start and in its refusal that one log file does not fit', async () => {
     const { run } = await withOrders({ capacityBytes, fileBytes: 2 * capacityBytes })
     assert.match(run.problems.join(), /smaller mappedFileSizeCommitLog/)
@@ -245,7 +270,7 @@ describe('a filling disk', () => {
       await run.clock.advance(1000)
     }
     assert.deepEqual(await run.test.bodies('orders'), orders)
-    assert.match(run.problems.join(), /younger than 72 hours/)
+    assert.match(run.problems.join(), /younger than 72 hours.*"topics":"plain"/)
     assert.ok(run.store.diskUsedRatio() > 0.75)
   })
 })

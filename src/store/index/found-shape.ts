@@ -11,12 +11,19 @@ const NEXT_ENTRY_AT = 36
  * differ from the settings. The files do not contain these numbers. A full file has as many entries
  * as fit; for other files, either the slots or the entries must be as configured.
  * @param paths paths of all files, oldest first: all but the last are full
+ * @param narrow the `narrowShape` of the settings
  * @returns undefined if no shape fits
  */
-export function foundShape(disk: Disk, paths: readonly string[], set: IndexShape): IndexShape | undefined {
+export function foundShape(
+  disk: Disk,
+  paths: readonly string[],
+  set: IndexShape,
+  narrow: IndexShape,
+): IndexShape | undefined {
   const [first] = paths
   const bytes = first === undefined ? undefined : disk.statSync(first)?.sizeBytes
   if (first === undefined || bytes === undefined || bytes === IndexFile.bytesOf(set)) return set
+  if (bytes === IndexFile.bytesOf(narrow)) return set
   const file = disk.openSync(first, 'read')
   try {
     const nextEntry = numberAt(file, NEXT_ENTRY_AT)

@@ -21,6 +21,19 @@ const PAGE_SLOTS = 1024
 const PAGE_BYTES = PAGE_SLOTS * SLOT_BYTES
 const TAIL_ENTRIES = 4096
 
+/** A narrow file has one slot for this many bytes of a log file, but enough for short chains. */
+const LOG_BYTES_PER_SLOT = 32
+const NARROW_SLOTS_MIN = 65_536
+
+/**
+ * The shape of new files in a store that sorts its log. A few thousand keys write all pages of slots, which must
+ * therefore be smaller than a log file. The size of a file tells its shape: an odd count is unlike the usual settings.
+ */
+export function narrowShape({ entryCount, slotCount }: IndexShape, logFileBytes: number): IndexShape {
+  const narrow = Math.max(logFileBytes / LOG_BYTES_PER_SLOT, NARROW_SLOTS_MIN) | 1
+  return { entryCount, slotCount: Math.min(slotCount, narrow) }
+}
+
 const NO_VIEW = viewOf(Buffer.alloc(0))
 
 /** Maximum number of adjacent pages in one write. */
@@ -107,14 +120,16 @@ export class IndexFile {
     return index
   }
 
-  /** @throws MqError storeUnreadable when the size of the file does not match the shape */
-  static open(disk: Disk, path: string, shape: IndexShape): IndexFile {
+  /** @throws MqError storeUnreadable when the size of the file matches neither shape */
+  static open(disk: Disk, path: string, shape: IndexShape, narrow = shape): IndexFile {
     const file = disk.openSync(path, 'write')
-    if (file.sizeSync() !== IndexFile.bytesOf(shape)) {
+    const bytes = file.sizeSync()
+    const found = [shape, narrow].find((each) => IndexFile.bytesOf(each) === bytes)
+    if (!found) {
       file.closeSync()
       throw new MqError('storeUnreadable', `index file ${path} must have ${IndexFile.bytesOf(shape)} bytes`)
     }
-    const index = new IndexFile(path, file, shape)
+    const index = new IndexFile(path, file, found)
     index.#readHeader()
     return index
   }
@@ -128,9 +143,9 @@ export class IndexFile {
   }
 
   /** See `IndexService.endFileAbove`. */
-  endAbove(bytes: number): void {
+  endAbove(bytes: number, slotCountMax: number): void {
     const bytesMax = Math.max(bytes, this.#shape.slotCount * SLOT_BYTES)
-    this.#isEnded ||= this.nextEntry * ENTRY_BYTES > bytesMax
+    this.#isEnded ||= this.nextEntry * ENTRY_BYTES > bytesMax || this.#shape.slotCount > slotCountMax
     if (this.#isEnded && !this.isDirty) this.release()
   }
 

@@ -4,6 +4,7 @@ import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
 import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { javaHashCode } from '../../protocol/bytes/java-hash.ts'
+import { imageOf } from '../test-kit/test-crash.ts'
 import { silentLog, TEST_START_MS } from '../test-kit/test-store.ts'
 import { indexHash, topicKeyHash } from './index-keys.ts'
 import { type IndexPosition, IndexService } from './index-service.ts'
@@ -55,6 +56,62 @@ async function offsets(
 function newestFirst(count: number, from = 1): number[] {
   return Array.from({ length: count }, (_, i) => from + count - 1 - i)
 }
+
+describe('the index of a store that sorts', () => {
+  const wide = { slotCount: 100_000, entryCount: 20 }
+
+  it('continues in a file with fewer slots, and opens both kinds', async () => {
+    const { disk, index } = bench(undefined, wide)
+    index.open(undefined, false)
+    for (const at of [1, 2]) put(index, at, ['all'])
+    await index.trim(2, 0)
+    put(index, 3, ['all'])
+    await index.flush(4)
+    const [first = 0, second = first] = index.files.map(({ path }) => disk.statSync(path)?.sizeBytes)
+    assert.ok(second < first)
+    for (const kept of [[3, 2, 1], [3]]) {
+      const next = bench(disk.copy(), wide).index
+      next.open(index.position, true)
+      assert.deepEqual(await offsets(next, 'all'), kept)
+      await index.trim(3, 0)
+    }
+  })
+
+  it('ends a file that spans more than a log file, before any of it is dead', async () => {
+    const { index } = bench()
+    index.open(undefined, false)
+    for (const at of [1, 2]) put(index, at, ['all'])
+    await index.trim(0, 0)
+    put(index, 3, ['all'])
+    assert.equal(index.files.length, 2)
+  })
+
+  it('loses no key in a crash at any disk call while its last file is replaced', async () => {
+    const { disk, index } = bench(undefined, wide)
+    index.open(undefined, false)
+    put(index, 1, ['old'])
+    await index.flush(2)
+    const saved = index.position
+    const crashes: [FaultyDisk, IndexPosition][] = []
+    disk.fail(() => {
+      for (const outcome of ['kill', 'lost', `torn ${crashes.length}`] as const)
+        for (const position of [saved, index.position])
+          crashes.push([imageOf(disk.copy(), outcome), position])
+      return false
+    }, 'EIO')
+    await index.trim(2, 0)
+    assert.equal(index.files.length, 0)
+    put(index, 2, ['new'])
+    await index.flush(3)
+    assert.ok(index.position.file > saved.file && crashes.length > 0)
+    for (const [image, position] of crashes) {
+      const next = bench(image, wide).index
+      next.open(position, true)
+      if (next.nextOffset <= 2) put(next, 2, ['new'])
+      assert.deepEqual(await offsets(next, 'new'), [2])
+    }
+  })
+})
 
 describe('IndexService', () => {
   it('creates its next file at once after the clock was set back by a year', async () => {

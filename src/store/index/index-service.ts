@@ -5,7 +5,7 @@ import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
 import { javaHashCode } from '../../protocol/bytes/java-hash.ts'
 import type { EntryChecksums } from '../files/entry-checksums.ts'
 import { foundShape } from './found-shape.ts'
-import { IndexFile, type IndexShape } from './index-file.ts'
+import { IndexFile, type IndexShape, narrowShape } from './index-file.ts'
 import type { IndexKeys } from './index-keys.ts'
 import { indexHash, topicKeyHash, topicTagHash } from './index-keys.ts'
 import type { IndexHit, IndexPeriod } from './index-search.ts'
@@ -54,7 +54,12 @@ export class IndexService {
   readonly #log: Logger
   readonly #dir: string
   readonly #checksums: EntryChecksums | undefined
+  readonly #logFileBytes: number
   #shape: IndexShape
+  /** Whether new files have the `narrowShape`. */
+  #isNarrow = false
+  /** The last file that `trim` has deleted. A saved position may name it, so new files need later names. */
+  #trimmedName = ''
   /** Oldest first. */
   #files: IndexFile[] = []
   #isFlushing = false
@@ -71,8 +76,10 @@ export class IndexService {
     log: Logger
     dir: string
     shape: IndexShape
+    logFileBytes?: number
     checksums?: EntryChecksums
   }) {
+    this.#logFileBytes = parts.logFileBytes ?? 0
     this.#checksums = parts.checksums
     this.#disk = parts.disk
     this.#clock = parts.clock
@@ -268,19 +275,45 @@ export class IndexService {
     }
   }
 
-  /** Ends the newest file if its entries exceed this size and that of its slots, so that it can be deleted soon. */
+  /**
+   * Ends the newest file if it is not narrow, or if its entries exceed this size and that of its slots, so that it can
+   * be deleted soon. Only for a store that has sorted its log: RocketMQ cannot read the files that follow.
+   */
   endFileAbove(bytes: number): void {
-    this.#files.at(-1)?.endAbove(bytes)
+    this.#isNarrow = true
+    this.#files.at(-1)?.endAbove(bytes, this.#narrowShape.slotCount)
+  }
+
+  /**
+   * Like `deleteBefore`, for a store that has sorted its log. Also deletes the newest file, or calls `endFileAbove` if
+   * it is partly dead or spans more than a log file.
+   * A start whose position names the deleted file indexes the log again.
+   */
+  async trim(minOffset: number, bytes: number): Promise<void> {
+    this.#isNarrow = true
+    await this.deleteBefore(minOffset)
+    const newest = this.#files.at(-1)
+    if (!newest) return
+    if (newest.beginOffset < Math.max(minOffset, newest.endOffset - this.#logFileBytes))
+      this.endFileAbove(bytes)
+    const isInUse = this.#isFlushing || this.failure !== undefined || this.#files.length > 1
+    if (isInUse || newest.endOffset >= minOffset) return
+    this.#trimmedName = this.#newestName
+    this.#position = { ...NO_POSITION, logEnd: this.#position.logEnd }
+    await this.#deleteOldest(minOffset)
   }
 
   /** Deletes the files that have only messages before `minOffset`. The newest file is kept. */
   async deleteBefore(minOffset: number): Promise<void> {
-    while (this.#files.length > 1 && (this.#files[0] as IndexFile).endOffset < minOffset) {
-      const oldest = this.#files.shift() as IndexFile
-      oldest.close()
-      await this.#disk.unlink(oldest.path)
-      this.#log.info({ path: oldest.path, minOffset }, 'deleted an index file whose messages have expired')
-    }
+    while (this.#files.length > 1 && (this.#files[0] as IndexFile).endOffset < minOffset)
+      await this.#deleteOldest(minOffset)
+  }
+
+  async #deleteOldest(minOffset: number): Promise<void> {
+    const oldest = this.#files.shift() as IndexFile
+    oldest.close()
+    await this.#disk.unlink(oldest.path)
+    this.#log.info({ path: oldest.path, minOffset }, 'deleted an index file whose messages have expired')
   }
 
   /**
@@ -324,7 +357,7 @@ export class IndexService {
     this.#adoptShape()
     for (const name of this.#names()) {
       if (position && name > position.file) this.#delete(name)
-      else this.#add(IndexFile.open(this.#disk, this.#pathOf(name), this.#shape))
+      else this.#add(IndexFile.open(this.#disk, this.#pathOf(name), this.#shape, this.#narrowShape))
     }
     if (position === undefined) return
     const newest = this.#files.at(-1)
@@ -341,11 +374,15 @@ export class IndexService {
   #adoptShape(): void {
     const set = this.#shape
     const paths = this.#names().map((name) => this.#pathOf(name))
-    const found = foundShape(this.#disk, paths, set)
+    const found = foundShape(this.#disk, paths, set, this.#narrowShape)
     if (found === undefined || found === set) return
     this.#shape = found
     const text = 'the existing key index differs from maxHashSlotNum and maxIndexNum; keeping its values'
     this.#log.warn({ ...found }, text)
+  }
+
+  get #narrowShape(): IndexShape {
+    return narrowShape(this.#shape, this.#logFileBytes)
   }
 
   #add(file: IndexFile): void {
@@ -357,7 +394,8 @@ export class IndexService {
     const newest = this.#files.at(-1)
     if (newest && !newest.isFull) return newest
     this.#boundUnflushed()
-    const next = IndexFile.create(this.#disk, this.#pathOf(this.#nextName()), this.#shape, newest)
+    const shape = this.#isNarrow ? this.#narrowShape : this.#shape
+    const next = IndexFile.create(this.#disk, this.#pathOf(this.#nextName()), shape, newest)
     this.#add(next)
     this.#hasNewNames = true
     return next
@@ -403,7 +441,7 @@ export class IndexService {
    * Current local time as yyyyMMddHHmmssSSS, or the last name plus one if the clock was set back.
    */
   #nextName(): string {
-    const last = this.#newestName
+    const last = this.#newestName || this.#trimmedName
     const time = this.#clock.localTime(this.#clock.nowMs())
     const two = [time.month, time.day, time.hour, time.minute, time.second].map((part) =>
       String(part).padStart(2, '0'),

@@ -44,6 +44,8 @@ export interface SortJob {
 }
 
 interface QueueState {
+  /** Offsets from this one on are dead only because the file expires. */
+  readonly expiresFrom: number
   /** Earlier offsets are dead. */
   readonly start: number
   /** Earlier offsets are dead, or in segments. */
@@ -57,6 +59,8 @@ interface QueueState {
 export class FileSorter {
   /** The damaged parts of the file that no replica has. */
   readonly lost: LogGap[] = []
+  /** The topics with records that are dropped only because the file expires. */
+  readonly expiredTopics = new Set<string>()
   readonly #job: SortJob
   readonly #start: number
   readonly #end: number
@@ -139,6 +143,7 @@ export class FileSorter {
     const { count, physicalOffset, queueOffset, topic } = record
     if (physicalOffset < rules.deletedEnd(topic)) return false
     const state = this.#stateOf(topic, record.queueId)
+    if (queueOffset + count > state.expiresFrom) this.expiredTopics.add(topic)
     if (queueOffset + count <= state.next) return !state.queue && queueOffset + count > state.start
     const queue = state.queue && queueOffset === state.next ? state.queue : this.#queueWith(record)
     if (!queue) return false
@@ -164,10 +169,12 @@ export class FileSorter {
     const known = states?.get(queueId)
     if (known) return known
     const { isExpired, rules, store } = this.#job
-    const start =
-      isExpired && !rules.isProtected(topic) ? Number.POSITIVE_INFINITY : rules.startOf({ topic, queueId })
+    const expires = isExpired && !rules.isProtected(topic)
+    const keptFrom = rules.startOf({ topic, queueId })
+    const start = expires ? Number.POSITIVE_INFINITY : keptFrom
+    const expiresFrom = expires ? keptFrom : Number.POSITIVE_INFINITY
     const next = Math.max(start, store.segments.sealedEnd({ topic, queueId }))
-    const state = { start, next, queue: undefined, writer: undefined }
+    const state = { expiresFrom, start, next, queue: undefined, writer: undefined }
     this.#topics.set(topic, (states ?? new Map()).set(queueId, state))
     return state
   }

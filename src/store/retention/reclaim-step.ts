@@ -28,8 +28,8 @@ export class ReclaimStep {
     await this.#commit([], [])
   }
 
-  /** Afterwards nothing needs the oldest log file. */
-  async sort(): Promise<void> {
+  /** Afterwards nothing needs the oldest log file. @returns `FileSorter.expiredTopics` */
+  async sort(): Promise<ReadonlySet<string>> {
     const { host, store } = this.#basis
     await this.#settle()
     const sorter = new FileSorter(this.#basis)
@@ -43,6 +43,7 @@ export class ReclaimStep {
     }
     for (const { end, from, reason } of sorter.lost)
       host.log.error({ from, end, reason }, 'a sorted log file had a damaged part; its messages are lost')
+    return sorter.expiredTopics
   }
 
   /** Replaces a segment by its live records. @returns the new segments */

@@ -49,6 +49,12 @@ export interface ReclaimerParts {
   readonly checkpointer: { readonly neededFrom: number; hurry(): Promise<void> }
 }
 
+/** What the expiry of one file has deleted. */
+export interface Loss {
+  /** The topics that had live records. Undefined if the file was deleted without reading it. */
+  topics?: readonly string[]
+}
+
 /** `held`: dead bytes can be freed later. `growing`: they can when the newest log file is complete. */
 type Outcome = 'freed' | 'held' | 'growing' | 'exhausted'
 
@@ -97,25 +103,27 @@ export class Reclaimer {
 
   /**
    * Lets the log expire up to the end of a sorted file, or of the oldest one, which `deleteFile` then deletes.
-   * @returns false if that must wait
+   * @returns undefined if that must wait
    * @throws the disk's error
    */
-  async expire(keeper: Keeper, end: number, deleteFile: () => Promise<void>): Promise<boolean> {
-    const outcome = await this.#attempt(() => this.#expire(keeper, end, deleteFile))
-    return outcome === 'freed'
+  async expire(keeper: Keeper, end: number, deleteFile: () => Promise<void>): Promise<Loss | undefined> {
+    const loss: Loss = {}
+    const outcome = await this.#attempt(() => this.#expire(keeper, end, deleteFile, loss))
+    return outcome === 'freed' ? loss : undefined
   }
 
-  async #expire(keeper: Keeper, end: number, deleteFile: () => Promise<void>): Promise<Outcome> {
+  async #expire(keeper: Keeper, end: number, deleteFile: () => Promise<void>, loss: Loss): Promise<Outcome> {
     const { log } = this.#parts.store
     const isInLog = end > log.minOffset
     if (isInLog && end > (await keeper.heldFrom(true))) return 'held'
     const basis = await this.#basis(keeper, end, true)
     if (isInLog && basis.rules.hasProtected) {
       if (!(await this.#hasRoomToSort(basis))) return 'exhausted'
-      await new ReclaimStep(basis).sort()
+      loss.topics = [...basis.survey.expiredTopics, ...(await new ReclaimStep(basis).sort())]
     } else if (this.#hasSorted) await new ReclaimStep(basis).drop()
     if (isInLog && !basis.rules.hasProtected && keeper.rules().hasProtected) return 'held'
     if (isInLog) await deleteFile()
+    else loss.topics = [...basis.survey.expiredTopics]
     return 'freed'
   }
 

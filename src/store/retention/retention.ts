@@ -1,13 +1,14 @@
 import { messageOf } from '../../base/errors.ts'
 import type { DiskSpace, Host, Timer } from '../../base/host.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
+import { firstFew } from '../../base/written/first-few.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { IndexService } from '../index/index-service.ts'
 import type { RetentionSettings, StoreSettings } from '../store-settings.ts'
 import type { Keeper } from './keeper.ts'
 import { LogAges, type TimedStore } from './log-ages.ts'
 import { bytesBelow } from './reclaim-plan.ts'
-import { type ReclaimedStore, Reclaimer, type ReclaimerParts } from './reclaimer.ts'
+import { type Loss, type ReclaimedStore, Reclaimer, type ReclaimerParts } from './reclaimer.ts'
 import type { RecordAges } from './record-ages.ts'
 import {
   type FileState,
@@ -251,6 +252,9 @@ export class Retention {
     })
     // queue and index files can free enough
     const count = await this.#tidy(minOffset)
+    const { index, segments } = this.#parts.store
+    if (segments.expiredEnd !== undefined && !this.#isStopped)
+      await index?.trim(this.#log.minOffset, files.fileBytes * INDEX_PART)
     this.needsSpace = isExhausted && isNearlyFull(this.usedRatio(), this.#settings.retention)
     return count
   }
@@ -285,25 +289,26 @@ export class Retention {
     // deletes no more unexpired files than the disk needs
     const isDue = (): boolean => reason === 'expired' || this.usedRatio() > retention.cleanForciblyRatio
     const dir = files.dirOf(files.firstOffset)
-    let unexpired = 0
+    const losses: Loss[] = []
     try {
       for (const [index, end] of free.entries()) {
-        if (isOutdated() || !isDue() || !(await this.#expireTo(end, reason))) break
+        const loss = !isOutdated() && isDue() && (await this.#expireTo(end, reason))
+        if (!loss) break
         this.#hasFreed = true
-        if ((agesMs[index] ?? 0) < reservedMs) unexpired++
+        if ((agesMs[index] ?? 0) < reservedMs) losses.push(loss)
       }
     } finally {
-      if (unexpired > 0) this.#warnAboutUnexpired(dir, unexpired)
+      this.#warnAboutUnexpired(dir, losses)
     }
   }
 
-  /** @returns false if the file must stay */
-  async #expireTo(end: number, reason: string): Promise<boolean> {
+  /** @returns undefined if the file must stay */
+  async #expireTo(end: number, reason: string): Promise<Loss | undefined> {
     const { keeper } = this.#reclaimer
     if (keeper) return this.#reclaimer.expire(keeper, end, () => this.#deleteFirst(reason))
-    if (end <= this.#log.minOffset) return false
+    if (end <= this.#log.minOffset) return undefined
     await this.#deleteFirst(reason)
-    return true
+    return {}
   }
 
   async #deleteFirst(reason: string): Promise<void> {
@@ -367,11 +372,15 @@ export class Retention {
   }
 
   /** Logs the deletion of unexpired messages: consumers may still need them. */
-  #warnAboutUnexpired(dir: string, logFiles: number): void {
+  #warnAboutUnexpired(dir: string, losses: readonly Loss[]): void {
+    const logFiles = losses.filter(({ topics }) => topics?.length !== 0).length
+    if (logFiles === 0) return
+    const names = [...new Set(losses.flatMap(({ topics }) => topics ?? []))]
+    const named = losses.every(({ topics }) => topics) && { topics: firstFew(names).join(', ') }
     const { cleanForciblyRatio, fileReservedHours } = this.#settings.retention
     const limit = `${Math.round(cleanForciblyRatio * 100)} % (diskSpaceCleanForciblyRatio)`
     this.#host.log.warn(
-      { dir, logFiles, minOffset: this.#log.minOffset },
+      { dir, logFiles, minOffset: this.#log.minOffset, ...named },
       `the disk was more than ${limit} full: deleted ${logFiles} log ${logFiles === 1 ? 'file' : 'files'} with messages ` +
         `that were younger than ${fileReservedHours} hours (fileReservedTime)${this.#parts.store.keeper?.hasRules ? '. Topics with a retention of their own keep theirs' : ''}`,
     )

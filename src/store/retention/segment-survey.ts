@@ -14,6 +14,8 @@ export interface SegmentSurvey {
   /** The sum of these, without traces. */
   readonly messageBytes: number
   readonly dead: Segment[]
+  /** The topics with records that are dead only because of `expiredEnd`. */
+  readonly expiredTopics: ReadonlySet<string>
 }
 
 /** Applies rules to all runs. Call it in `Segments.exclusive`. */
@@ -24,6 +26,7 @@ export async function surveySegments(
 ): Promise<SegmentSurvey> {
   const starts: SegmentSurvey['starts'] = []
   const liveBytes = new Map<Segment, number>()
+  const expiredTopics = new Set<string>()
   let messageBytes = 0
   for (const runs of [...segments.queues()]) {
     const [first] = runs
@@ -32,11 +35,19 @@ export async function surveySegments(
     const expired = rules.isProtected(topic) ? 0 : expiredOffsetOf(runs, expiredEnd)
     const offset = Math.min(Math.max(rules.startOf(first), expired), runs.at(-1)?.end ?? 0)
     if (offset > first.from) starts.push({ topic, queueId, offset })
+    if (expired > Math.max(rules.startOf(first), first.from)) expiredTopics.add(topic)
     const bytes = addLive(liveBytes, runs, offset)
     if (topic !== TRACE_QUEUE.topic) messageBytes += bytes
     if (slices.isDue()) await slices.pause()
   }
-  return { starts, liveBytes, messageBytes, dead: segments.all.filter((segment) => !liveBytes.has(segment)) }
+  expiredTopics.delete(TRACE_QUEUE.topic)
+  return {
+    starts,
+    expiredTopics,
+    liveBytes,
+    messageBytes,
+    dead: segments.all.filter((segment) => !liveBytes.has(segment)),
+  }
 }
 
 /** Adds the size of the runs from an offset on to their segments, and returns the sum. */
