@@ -100,9 +100,11 @@ export class MetadataJournal {
     return this.#addedBytes
   }
 
-  /** Whether all urgent changes are durable. If their sync has failed, it begins again. */
+  /** Whether all urgent changes are durable. Begins their sync if none is under way or due. */
   ensureSynced(): boolean {
-    if (!this.#isSyncing && !this.isHeld && !this.#syncsAtOnce) void this.#syncSoon()
+    // no flush follows if `release` has written all lines
+    const isFlushDue = this.#syncsAtOnce && (this.#linesEnd > 0 || this.#earlier.length > 0)
+    if (!this.#isSyncing && !this.isHeld && !isFlushDue) void this.#syncSoon()
     return this.#unsynced.length === 0
   }
 
