@@ -36,6 +36,8 @@ async function adopt(t: TestContext): Promise<void> {
     await cli.json('topic', 'create', 'reserved', '--queues', '1', '--attributes', '+reserve.time=720')
     for (const topic of Object.keys(UNTOUCHED))
       for (const body of ['a', 'b', 'c']) await client.producer().send({ topic, body })
+    // KafkaJS deletes only in topics whose leaders it has cached
+    await admin.fetchTopicOffsets('trimmed')
     await admin.deleteTopicRecords({ topic: 'trimmed', partitions: [{ partition: 0, offset: '1' }] })
   } finally {
     await admin.disconnect()
