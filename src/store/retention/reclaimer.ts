@@ -128,7 +128,7 @@ export class Reclaimer {
   }
 
   /**
-   * Drops, sorts and rewrites files as long as the plan says so.
+   * Drops, sorts and rewrites files until `planReclaim` finds no more work.
    * @param isAsked whether to free as much as on a filling disk
    * @param deleteFile deletes the oldest log file
    * @returns whether only the deletion of unexpired messages can free more
