@@ -168,7 +168,7 @@ describe('a backup of segments', () => {
     const { machine, test } = await sorted()
     for (const copy of 'ab') machine.disk.unlinkSync(`/store/ternmq/segment-manifest/${copy}`)
     await assert.rejects(machine.backup(), /damaged or missing/)
-    test.broker.store.damage.lacksSorted = true
+    test.broker.store.damage.sorted.isIncomplete = true
     test.broker.store.damage.save()
     await assert.rejects(machine.backup(), /is incomplete/)
   })

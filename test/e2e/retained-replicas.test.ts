@@ -95,7 +95,7 @@ for (const release of RELEASES)
       await group.member(index).stop()
       const empty = await group.prepare(index)
       await group.startAll()
-      await until(() => !brokerOf(empty).store.damage.lacksSorted, { withinMs: WAIT_MS_MAX })
+      await until(() => !brokerOf(empty).store.damage.sorted.isIncomplete, { withinMs: WAIT_MS_MAX })
       await group.transfer(empty)
       await group.settled()
       assert.deepEqual(await read(brokerOf(empty)), lastOfKeys(sent))
@@ -109,7 +109,7 @@ for (const release of RELEASES)
       const hasAll = (copy: GroupBroker): Promise<void> =>
         until(
           () =>
-            !brokerOf(copy).store.damage.lacksSorted &&
+            !brokerOf(copy).store.damage.sorted.isIncomplete &&
             brokerOf(copy).store.confirmedEnd === brokerOf(master).store.log.end,
           {
             withinMs: WAIT_MS_MAX,
@@ -244,7 +244,7 @@ describe('a Kafka transaction whose records have expired', () => {
     await late.start(EXPIRING)
     await until(
       () =>
-        !brokerOf(late).store.damage.lacksSorted &&
+        !brokerOf(late).store.damage.sorted.isIncomplete &&
         brokerOf(late).store.confirmedEnd === brokerOf(master).store.log.end,
       {
         withinMs: WAIT_MS_MAX,

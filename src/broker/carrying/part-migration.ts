@@ -111,7 +111,7 @@ export class PartMigration {
   /** A replica that is catching up can lack parts, which then follow later in the log. */
   async #movable(): Promise<Carried[]> {
     const { role, store } = this.#parts
-    const carried = store.damage.lacksSorted ? [] : await this.#steps.run(this.#finding())
+    const carried = store.damage.sorted.isIncomplete ? [] : await this.#steps.run(this.#finding())
     if (carried.length === 0 || !role.isSlave) return carried
     this.#sinceMs ??= store.time.nowMs()
     const lastFileMs = await store.search.storedMs(store.log.files.startOf(store.confirmedEnd - 1))

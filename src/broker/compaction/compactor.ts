@@ -98,7 +98,7 @@ export class Compactor {
   /** The queues that have waited longest come first. */
   async #plans({ urgency }: CompactionRound): Promise<Plan[]> {
     const { store } = this.#parts
-    if (!store.isOpen || store.damage.lacksSorted) return []
+    if (!store.isOpen || store.damage.sorted.isIncomplete) return []
     this.#due ??= new DueQueues(this.#parts)
     const plans = await this.#due.find(urgency, (topic, error) => this.#report(topic, error))
     const lastMsOf = ({ queue }: Plan): number => this.#attempts.get(queue)?.beganMs ?? -1

@@ -82,7 +82,7 @@ export class SegmentOutput {
     if (add.length === 0) return
     if (
       !this.#store.isOpen ||
-      this.#store.damage.lacksSorted ||
+      this.#store.damage.sorted.isIncomplete ||
       ![...this.conditions].every((holds) => holds())
     )
       throw new MqError('busy', 'a topic has changed while its segment was written')

@@ -87,7 +87,11 @@ export class TopicKeeper implements Keeper {
       if (polls === POLLS_MAX || scope.isClosed) return false
       await scope.sleep(POLL_MS)
     }
-    return ((await store.copyRule?.whenCommitted?.()) ?? true) && !scope.isClosed && !store.damage.lacksSorted
+    return (
+      ((await store.copyRule?.whenCommitted?.()) ?? true) &&
+      !scope.isClosed &&
+      !store.damage.sorted.isIncomplete
+    )
   }
 
   async heldFrom(isUrgent: boolean): Promise<number> {

@@ -11,7 +11,7 @@ const WAIT_MS_MAX = 2000
  */
 export async function whenReadable(store: MessageStore): Promise<void> {
   await waitUntil(store.clock, () => !store.copyRule?.holdsReads || !store.isOpen, WAIT_MS_MAX)
-  if (store.damage.lacksSorted)
+  if (store.damage.sorted.isIncomplete)
     throw new MqError('busy', 'consumers wait until this broker has copied the older messages of its group')
   if (store.copyRule?.holdsReads)
     throw new MqError(

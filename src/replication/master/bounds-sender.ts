@@ -16,7 +16,7 @@ export class BoundsSender {
     if (!link.member || !usesSegments(this.#store)) return
     const { damage, expiredEnd, log } = this.#store
     const frame = encodeControl(ControlKind.BOUNDS, { logStart: log.minOffset, expiredEnd })
-    if (damage.lacksSorted || this.#sent.get(link)?.equals(frame)) return
+    if (damage.sorted.isIncomplete || this.#sent.get(link)?.equals(frame)) return
     this.#sent.set(link, frame)
     link.sendChanges(frame)
   }

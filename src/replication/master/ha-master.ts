@@ -138,7 +138,7 @@ export class HaMaster implements CopyRule {
   }
 
   async whenCommitted(): Promise<boolean> {
-    return !this.#parts.store.damage.lacksSorted
+    return !this.#parts.store.damage.sorted.isIncomplete
   }
 
   endOf(replicaId: string): number {
@@ -161,7 +161,10 @@ export class HaMaster implements CopyRule {
   }
 
   get holdsReads(): boolean {
-    return (this.#held !== undefined && this.#held.recoveredEnd > 0) || this.#parts.store.damage.lacksSorted
+    return (
+      (this.#held !== undefined && this.#held.recoveredEnd > 0) ||
+      this.#parts.store.damage.sorted.isIncomplete
+    )
   }
 
   /** Changes `copiesNeeded`, also for the messages that wait. */

@@ -49,7 +49,7 @@ export async function backfill(parts: CopyParts, before: number): Promise<boolea
 /** This precedes the records. Those of a copy that is never completed would otherwise count as expired. */
 async function takeExpiredEnd({ store }: CopyParts, source: Source): Promise<void> {
   const expiredEnd = Math.min(source.expiredEnd, store.expiredEnd)
-  if (store.damage.lacksSorted && expiredEnd !== store.segments.expiredEnd)
+  if (store.damage.sorted.isIncomplete && expiredEnd !== store.segments.expiredEnd)
     await store.segments.exclusive(() => store.segments.commit({ expiredEnd }))
 }
 

@@ -17,7 +17,7 @@ export function storeBytesOf({ log, segments }: MessageStore): number {
  */
 export function beginCopyAt(store: MessageStore, offset: number): void {
   if (offset > 0 && usesSegments(store)) {
-    store.damage.lacksSorted = true
+    store.damage.sorted.isIncomplete = true
     store.damage.save()
     store.segments.damage.onWaiting()
   }

@@ -119,7 +119,7 @@ export class RangeCopy {
 
   #isInLog(range: QueueRange): boolean {
     const { damage, isOpen, queues, segments } = this.#parts.store
-    if (!isOpen || damage.lacksSorted || range.topic === TRACE_QUEUE.topic) return false
+    if (!isOpen || damage.sorted.isIncomplete || range.topic === TRACE_QUEUE.topic) return false
     const queue = queues.existing(range.topic, range.queueId)
     return queue !== undefined && range.from >= Math.max(queue.logStart, segments.sealedEnd(range))
   }

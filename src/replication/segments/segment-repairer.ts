@@ -42,7 +42,7 @@ export class SegmentRepairer {
     const { calls, host, isMaster = false, store } = parts
     this.#parts = parts
     this.#own = new LocalRecords(store, isMaster)
-    store.damage.waitingSorted = () => store.segments.damage.waiting
+    store.damage.sorted.waiting = () => store.segments.damage.waiting
     serveRecords(calls, (peer) => {
       this.#askedMs.set(peer, host.clock.monoMs())
       return this.#own
@@ -84,7 +84,10 @@ export class SegmentRepairer {
 
   get #needsBackfill(): boolean {
     const { damage } = this.#parts.store
-    return damage.lacksSorted || (this.#wantedEnd > damage.expiredEnd && damage.overlaps(0, this.#wantedEnd))
+    return (
+      damage.sorted.isIncomplete ||
+      (this.#wantedEnd > damage.expiredEnd && damage.overlaps(0, this.#wantedEnd))
+    )
   }
 
   #arm(delayMs: number): void {
@@ -92,7 +95,7 @@ export class SegmentRepairer {
     const { isWaiting, lost } = store.segments.damage
     this.#waitingSinceMs = isWaiting ? (this.#waitingSinceMs ?? host.clock.monoMs()) : undefined
     const hasDamage =
-      isWaiting || store.damage.neededSorted.length > 0 || (lost.length > 0 && store.damage.hasReplicas())
+      isWaiting || store.damage.sorted.needed.length > 0 || (lost.length > 0 && store.damage.hasReplicas())
     if (!this.#isOver && (hasDamage || this.#needsBackfill))
       this.#timer ??= host.clock.after(delayMs, () => void this.#run())
   }
@@ -112,9 +115,9 @@ export class SegmentRepairer {
       }
     }
     if (this.#isOver) return
-    if (obstacle !== undefined && obstacle !== store.damage.sortedObstacle)
+    if (obstacle !== undefined && obstacle !== store.damage.sorted.obstacle)
       host.log.warn({}, `messages in segments are missing, and ${obstacle}`)
-    store.damage.sortedObstacle = obstacle
+    store.damage.sorted.obstacle = obstacle
     store.damage.tryToSave()
     this.#timer = undefined
     this.#arm(pauseMs)
@@ -145,7 +148,7 @@ export class SegmentRepairer {
         'no replica is sure to have all older messages: consumers skip the missing ones',
       )
     }
-    damage.lacksSorted = false
+    damage.sorted.isIncomplete = false
     damage.expiredEnd = Math.max(damage.expiredEnd, wantedEnd)
     return undefined
   }
@@ -154,7 +157,7 @@ export class SegmentRepairer {
   async #repair(): Promise<string | undefined> {
     const { host, isCompacted, store } = this.#parts
     const { damage, segments } = store
-    const needed = damage.neededSorted
+    const needed = damage.sorted.needed
     const waiting = [...segments.damage.waiting, ...needed]
     const ranges = [...waiting, ...(this.#mayAskAgain() ? segments.damage.lost : [])]
     if (ranges.length === 0) return undefined
@@ -171,7 +174,7 @@ export class SegmentRepairer {
     })
     if (this.#isOver) return undefined
     const left = holes.filter((hole) => within(hole, waiting).length > 0)
-    damage.neededSorted = left.filter((hole) => within(hole, needed).length > 0)
+    damage.sorted.needed = left.filter((hole) => within(hole, needed).length > 0)
     if (holes.length === 0)
       host.log.warn({ ranges: ranges.length }, 'repaired segments from other replicas; check the disk')
     if (left.length === 0 || parts.sources.pending.size > 0) return undefined
@@ -189,9 +192,9 @@ export class SegmentRepairer {
       'no replica has a damaged part of a segment: consumers skip its messages',
     )
     // the next start would find them again, and be held again
-    const drop = [...damage.neededSorted]
+    const drop = [...damage.sorted.needed]
     if (drop.length > 0) await segments.exclusive(() => segments.commit({ drop }))
-    damage.neededSorted = []
+    damage.sorted.needed = []
   }
 
   #mayAskAgain(): boolean {
@@ -206,7 +209,7 @@ export class SegmentRepairer {
   #absent({ answered }: Sources): string | undefined {
     const { host, isMaster, othersThan, store, waitsForAbsent } = this.#parts
     // a new replica must not pass for complete because its connection was lost for a moment
-    const isCutOff = store.damage.lacksSorted && answered.length === 0 && !isMaster
+    const isCutOff = store.damage.sorted.isIncomplete && answered.length === 0 && !isMaster
     const isEarly = host.clock.monoMs() - this.#startedMs < CONNECT_MS_MAX
     return waitsForAbsent() || isCutOff || isEarly ? othersThan(answered) : undefined
   }
@@ -222,14 +225,17 @@ export class SegmentRepairer {
     if (this.#isOver) throw new MqError('shuttingDown', 'the store is closed')
     this.#makeRoom()
     if (!store.hasSomeSpace) throw new MqError('notWritable', 'the disk is full or fails')
-    if (!host.fileRepairs || store.damage.lacksSorted) return
+    if (!host.fileRepairs || store.damage.sorted.isIncomplete) return
     host.fileRepairs.fetchedBytes += bytes
     host.fileRepairs.segmentBytes = (host.fileRepairs.segmentBytes ?? 0) + bytes
   }
 
   #makeRoom(): void {
     const { host, store } = this.#parts
-    if (store.damage.lacksSorted && store.diskUsedRatio() > store.settings.retention.cleanForciblyRatio)
+    if (
+      store.damage.sorted.isIncomplete &&
+      store.diskUsedRatio() > store.settings.retention.cleanForciblyRatio
+    )
       deleteReplaced(host.disk, store.settings)
   }
 }

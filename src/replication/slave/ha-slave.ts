@@ -190,11 +190,11 @@ export class HaSlave implements CopyRule {
 
   /** A diverged slave keeps what only it may have. */
   async whenCommitted(): Promise<boolean> {
-    return !this.#parts.store.damage.lacksSorted && !this.refusal?.isDiverged
+    return !this.#parts.store.damage.sorted.isIncomplete && !this.refusal?.isDiverged
   }
 
   get holdsReads(): boolean {
-    return this.#parts.store.damage.lacksSorted
+    return this.#parts.store.damage.sorted.isIncomplete
   }
 
   /** Only the master's tables can release what the topics keep on a full disk. They come before the log. */

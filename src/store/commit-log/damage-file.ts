@@ -9,7 +9,7 @@ export interface SortedRange extends Range {
   readonly queueId: number
 }
 
-/** See `LogDamage` for the fields. */
+/** See `LogDamage` and `MissingSorted` for the fields. */
 export interface DamageNote {
   readonly waiting: readonly Range[]
   readonly lost: readonly Range[]

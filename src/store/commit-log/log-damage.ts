@@ -3,7 +3,8 @@ import type { Host } from '../../base/host.ts'
 import type { SavedState } from '../../base/saved-state.ts'
 import { type Range, RangeSet } from '../files/range-set.ts'
 import type { CommitLog } from './commit-log.ts'
-import { DAMAGE_FILE, type DamageNote, type SortedRange } from './damage-file.ts'
+import { DAMAGE_FILE, type DamageNote } from './damage-file.ts'
+import { MissingSorted } from './missing-sorted.ts'
 
 /** Thrown at a reader of damaged data that another replica may have. It must try again. */
 export class AwaitsRepair extends MqError {
@@ -24,14 +25,7 @@ export class LogDamage {
   readonly lost = new RangeSet()
   /** The log before this offset has expired at another replica, or is in segments here. Its absence is no loss. */
   expiredEnd = 0
-  /** Whether other replicas may have records from before the start of this log that its segments lack. */
-  lacksSorted = false
-  /** Returns the damaged parts of segments that another replica may have. Set by their repairer. */
-  waitingSorted: () => readonly SortedRange[] = () => []
-  /** Those of them that the state of a master depends on. */
-  neededSorted: readonly SortedRange[] = []
-  /** Like `obstacle`, for segments. */
-  sortedObstacle: string | undefined
+  readonly sorted = new MissingSorted()
   /** Whether the log may have been longer than this store knows. */
   isEndOpen = false
   /** Whether a master without a sign of a loss waits for one slave, because its store may be an old copy. Not saved. */
@@ -92,7 +86,7 @@ export class LogDamage {
 
   /** Whether this store must not serve as a master or leader before a repair of its log or segments. */
   get holdsMaster(): boolean {
-    return this.isNeeded || this.lacksSorted || this.neededSorted.length > 0
+    return this.isNeeded || this.sorted.holdsMaster
   }
 
   get ranges(): readonly Range[] {
@@ -102,21 +96,12 @@ export class LogDamage {
   /** What this replica lacks, and what to do; undefined if nothing waits. */
   get problem(): string | undefined {
     const [first] = this.waiting.ranges
-    if (!first && !this.isEndInDoubt) return this.#sortedProblem
+    const { obstacle, problem } = this.sorted
+    if (!first && !this.isEndInDoubt) return problem && withObstacle(problem, obstacle)
     const what = first
       ? `${this.waiting.size} bytes of its log are damaged or missing, from offset ${first.from} on`
       : 'the end of its log may be missing'
-    return withObstacle(what, this.obstacle ?? this.sortedObstacle)
-  }
-
-  get #sortedProblem(): string | undefined {
-    if (this.lacksSorted)
-      return withObstacle('it lacks older messages that are in segments', this.sortedObstacle)
-    const first = this.neededSorted[0] ?? this.waitingSorted()[0]
-    return (
-      first &&
-      withObstacle(`messages of ${first.topic} in its segments are damaged or missing`, this.sortedObstacle)
-    )
+    return withObstacle(what, this.obstacle ?? obstacle)
   }
 
   overlaps(from: number, end: number): boolean {
@@ -149,9 +134,7 @@ export class LogDamage {
   /** Sets `holdsMaster` until nothing waits. */
   need(): void {
     this.#isNeeded = true
-    const sorted = this.waitingSorted()
-    if (sorted.length > 0)
-      this.neededSorted = sorted.map(({ topic, queueId, from, end }) => ({ topic, queueId, from, end }))
+    this.sorted.need()
     this.tryToSave()
   }
 
@@ -186,10 +169,10 @@ export class LogDamage {
     if (!note) return
     for (const range of note.rewritten) this.#rewritten.add(range)
     for (const range of note.suspects) this.#suspects.add(range)
-    this.lacksSorted ||= note.lacksSorted
+    this.sorted.isIncomplete ||= note.lacksSorted
     this.#hasLacked = note.lacksSorted
     if (!this.hasReplicas()) return
-    this.neededSorted = note.neededSorted
+    this.sorted.needed = note.neededSorted
     for (const range of note.lost) this.lost.add(range)
     for (const range of note.waiting) this.add(range)
     this.expiredEnd = note.expiredEnd
@@ -208,9 +191,9 @@ export class LogDamage {
     const note = this.#note
     const text = JSON.stringify(note)
     const isWanted = this.hasReplicas() || !this.#rewritten.isEmpty || !this.#suspects.isEmpty
-    if ((text === this.#saved || !isWanted) && this.lacksSorted === this.#hasLacked) return
+    if ((text === this.#saved || !isWanted) && this.sorted.isIncomplete === this.#hasLacked) return
     this.#file.replaceSync(note)
-    this.#hasLacked = this.lacksSorted
+    this.#hasLacked = this.sorted.isIncomplete
     this.#saved = text
   }
 
@@ -233,8 +216,8 @@ export class LogDamage {
       expiredEnd,
       isNeeded,
       isEndOpen,
-      lacksSorted: this.lacksSorted,
-      neededSorted: this.neededSorted,
+      lacksSorted: this.sorted.isIncomplete,
+      neededSorted: this.sorted.needed,
     }
   }
 }

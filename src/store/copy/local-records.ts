@@ -42,7 +42,7 @@ export class LocalRecords implements RecordSource {
       logStart: log.minOffset,
       confirmedEnd,
       expiredEnd,
-      lacksSorted: damage.lacksSorted,
+      lacksSorted: damage.sorted.isIncomplete,
       isMaster: this.#isMaster,
     }
   }
@@ -71,7 +71,7 @@ export class LocalRecords implements RecordSource {
   async read(range: QueueRange): Promise<RecordPage> {
     for (;;) {
       const version = this.#versionOf(range)
-      const part = await (this.#store.damage.lacksSorted ? this.#readKnown(range) : this.#read(range))
+      const part = await (this.#store.damage.sorted.isIncomplete ? this.#readKnown(range) : this.#read(range))
       if (!part || version !== this.#versionOf(range)) continue
       if (part.next < range.end) this.#expectMore(range)
       return { ...part, version }

@@ -241,7 +241,7 @@ describe('the replaced files of a replica', () => {
       return test
     }
     for await (const next of crashesOf(disk, open)) {
-      assert(open(next).store.damage.lacksSorted)
+      assert(open(next).store.damage.sorted.isIncomplete)
       assert.deepEqual(
         next.listSync(`${aside}/commitlog/segments`),
         disk.afterProcessKill().listSync('/store/commitlog/segments'),

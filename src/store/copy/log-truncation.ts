@@ -133,8 +133,8 @@ export class LogTruncation {
       await recovery.run(store.opening())
       try {
         // a segment that the cut has invalidated can have had older records too
-        store.damage.lacksSorted ||= store.features.state.used.includes(SEGMENTS.name)
-        if (store.damage.lacksSorted) store.damage.save()
+        store.damage.sorted.isIncomplete ||= store.features.state.used.includes(SEGMENTS.name)
+        if (store.damage.sorted.isIncomplete) store.damage.save()
       } finally {
         await store.close()
       }

@@ -13,7 +13,7 @@ export interface SourceState {
   readonly logStart: number
   readonly confirmedEnd: number
   readonly expiredEnd: number
-  /** See `LogDamage`. */
+  /** See `MissingSorted.isIncomplete`. */
   readonly lacksSorted: boolean
   /** Slaves reach each other only through the repair of their master, so they wait for that. */
   readonly isMaster: boolean

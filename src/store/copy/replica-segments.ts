@@ -43,7 +43,7 @@ export function* openingSegments(
       'the list of segments is lost; copying them from other replicas',
     )
     damage.load()
-    damage.lacksSorted = true
+    damage.sorted.isIncomplete = true
     damage.save()
     setSegmentsAside(disk, settings, REPLACED_FOLDER)
     yield* segments.opening()

@@ -96,7 +96,7 @@ export class Retention {
   /** Deletions of topics before this log offset can be forgotten. Later ones still hide timers or runs. */
   get deletionsFrom(): number {
     const { damage, segments } = this.#parts.store
-    return damage.lacksSorted ? 0 : Math.min(this.expiredEnd, segments.deletionsNeededFrom())
+    return damage.sorted.isIncomplete ? 0 : Math.min(this.expiredEnd, segments.deletionsNeededFrom())
   }
 
   /** See `MessageStore.expiryTime`. */

@@ -55,7 +55,7 @@ export class StoreDamage {
     }
     for (const [machine, name] of this.#segments) {
       const store = machine.process.isDead ? undefined : machine.system?.broker?.store
-      if (!store || store.damage.lacksSorted || store.segments.damage.isWaiting) continue
+      if (!store || store.damage.sorted.isIncomplete || store.segments.damage.isWaiting) continue
       if (store.segments.all.every((each) => each.name !== name)) this.#segments.delete(machine)
     }
     return this.#unrepaired.size === 0 && this.#segments.size === 0

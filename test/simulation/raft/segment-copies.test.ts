@@ -20,7 +20,7 @@ async function sorted(shape: Shape, sorts = (_: number): boolean => true): Promi
 async function untilLacking({ clock }: SortedReplicas, machine: ServerMachine): Promise<void> {
   const isLacking = (): boolean => {
     const store = machine.system?.broker?.store
-    return store?.damage.lacksSorted === true && !store.log.files.isEmpty
+    return store?.damage.sorted.isIncomplete === true && !store.log.files.isEmpty
   }
   assert(await clock.advanceUntil(isLacking, 30_000))
 }

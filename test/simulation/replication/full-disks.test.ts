@@ -46,7 +46,7 @@ async function startPair(clicksMs: number, slaveBytes: number) {
     caughtUp: () =>
       scene.until(() => {
         const store = slave.system?.broker?.store
-        return store?.confirmedEnd === broker.store.log.end && !store.damage.lacksSorted
+        return store?.confirmedEnd === broker.store.log.end && !store.damage.sorted.isIncomplete
       }),
   }
 }
