@@ -1,6 +1,7 @@
 import { MqError } from '../../base/errors.ts'
 import { STEPS_PER_READING, type WorkSlices } from '../../base/work-slices.ts'
 import { thinnedRecord } from '../../protocol/batch/batch-rewrite.ts'
+import type { KeyWalk } from '../../protocol/batch/key-walk.ts'
 import { RecordScan, recordsIn } from '../../protocol/message/record-scan.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { Producers } from '../producers/producers.ts'
@@ -8,7 +9,6 @@ import { shuttingDown } from '../shutting-down.ts'
 import type { OffsetRange } from '../view/queue-source.ts'
 import type { Plan } from './due-queues.ts'
 import { hashOf, KeyTable, MEMORY_BYTES_PER_KEY } from './key-table.ts'
-import type { KeyWalk } from './key-walk.ts'
 import type { QueueReads } from './queue-reads.ts'
 
 /** The table has offsets of 32 bits, counted from the first dirty one. */

@@ -1,19 +1,19 @@
-import { inflatedLater } from '../../protocol/batch/batch-compression.ts'
-import { BatchFault } from '../../protocol/batch/batch-fault.ts'
-import { BatchAt } from '../../protocol/batch/batch-layout.ts'
-import { messagesOf } from '../../protocol/batch/batch-messages.ts'
-import { RecordWalk } from '../../protocol/batch/record-walk.ts'
+import { int32At } from '../bytes/big-endian.ts'
+import { PropertyScan } from '../message/property-scan.ts'
+import { RecordExtras } from '../message/record-extras.ts'
+import { RecordScan } from '../message/record-scan.ts'
+import { inflatedLater } from './batch-compression.ts'
+import { BatchFault } from './batch-fault.ts'
+import { BatchAt } from './batch-layout.ts'
+import { messagesOf } from './batch-messages.ts'
+import { RecordWalk } from './record-walk.ts'
 import {
   batchCompressionOf,
   INFLATED_BYTES_MAX,
   QUICK_BYTES_MAX,
   recordBatchOf,
   recordsOf,
-} from '../../protocol/batch/stored-batch.ts'
-import { int32At } from '../../protocol/bytes/big-endian.ts'
-import { PropertyScan } from '../../protocol/message/property-scan.ts'
-import { RecordExtras } from '../../protocol/message/record-extras.ts'
-import { RecordScan } from '../../protocol/message/record-scan.ts'
+} from './stored-batch.ts'
 
 /** Visits the keys of the messages in a stored record. A key is the same in a batch and in a single record. */
 export class KeyWalk {
