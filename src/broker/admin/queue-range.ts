@@ -12,7 +12,7 @@ import {
   positionOf,
   type QueueEntry,
 } from '../../store/consume-queue/queue-entry.ts'
-import type { MessageFilter } from '../../store/read/message-reader.ts'
+import type { MessageFilter } from '../../store/read/read-request.ts'
 import type { Broker } from '../broker.ts'
 import { subscriptionOf } from '../pull/implicit-subscription.ts'
 

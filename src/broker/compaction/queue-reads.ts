@@ -1,7 +1,8 @@
 import { MqError } from '../../base/errors.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import type { MessageReader, ReadRequest, RecordBlock } from '../../store/read/message-reader.ts'
+import type { MessageReader } from '../../store/read/message-reader.ts'
+import type { ReadRequest, RecordBlock } from '../../store/read/read-request.ts'
 import { shuttingDown } from '../shutting-down.ts'
 import type { OffsetRange } from '../view/queue-source.ts'
 

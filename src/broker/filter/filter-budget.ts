@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/host.ts'
 import { PacedWork } from '../../base/paced-work.ts'
 import { STEPS_MAX } from '../../protocol/sql/sql-evaluation.ts'
-import type { MessageFilter, ReadBudget } from '../../store/read/message-reader.ts'
+import type { MessageFilter, ReadBudget } from '../../store/read/read-request.ts'
 
 /** A filter is light if its last message took at most this many steps, some 20 µs. */
 const LIGHT_STEPS_MAX = 500

@@ -4,7 +4,7 @@ import { groupOfTopic, isRetryTopic } from '../../protocol/model/names.ts'
 import { ExpressionType, type SubscriptionData } from '../../protocol/model/subscription-data.ts'
 import { tagCodesOf } from '../../protocol/model/tag-expression.ts'
 import { compileSql } from '../../protocol/sql/compiled-sql.ts'
-import type { MessageFilter } from '../../store/read/message-reader.ts'
+import type { MessageFilter } from '../../store/read/read-request.ts'
 import type { ConsumerFilters } from './consumer-filters.ts'
 import { ExactTagFilter, RetryMessageFilter, SqlMessageFilter, TagFilter } from './message-filter.ts'
 

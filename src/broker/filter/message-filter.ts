@@ -2,7 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import type { CompiledSql } from '../../protocol/sql/compiled-sql.ts'
-import type { MessageFilter } from '../../store/read/message-reader.ts'
+import type { MessageFilter } from '../../store/read/read-request.ts'
 import { readRecordProperties } from './record-properties.ts'
 
 /** Steps of finding a record and its properties. */

@@ -1,4 +1,4 @@
-import type { MessageFilter } from '../../store/read/message-reader.ts'
+import type { MessageFilter } from '../../store/read/read-request.ts'
 import type { Topic } from '../metadata/topic-table.ts'
 import type { ReadPermit } from '../view/read-permit.ts'
 import type { PopCheckPoint } from './check-points/check-point.ts'

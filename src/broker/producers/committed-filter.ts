@@ -1,4 +1,4 @@
-import type { MessageFilter, ReadBudget, ReadRequest } from '../../store/read/message-reader.ts'
+import type { MessageFilter, ReadBudget, ReadRequest } from '../../store/read/read-request.ts'
 import type { AbortedRanges } from './aborted-ranges.ts'
 import type { MarkReader } from './mark-reader.ts'
 

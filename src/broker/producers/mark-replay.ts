@@ -1,6 +1,7 @@
 import { sequenceAfter } from '../../protocol/message/producer-mark.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
-import type { MessageFilter, MessageReader } from '../../store/read/message-reader.ts'
+import type { MessageReader } from '../../store/read/message-reader.ts'
+import type { MessageFilter } from '../../store/read/read-request.ts'
 import { MarkReader } from './mark-reader.ts'
 import type { MarkedRun } from './producer-state.ts'
 

@@ -6,7 +6,7 @@ import type { SubscriptionData } from '../../protocol/model/subscription-data.ts
 import type { SubscriptionGroupConfig } from '../../protocol/model/subscription-group-config.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import type { MessageFilter, ReadStatus } from '../../store/read/message-reader.ts'
+import type { MessageFilter, ReadStatus } from '../../store/read/read-request.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
 import type { ClientRegistry } from '../clients/client-registry.ts'
 import type { GroupClaims } from '../clients/group-claims.ts'

@@ -1,11 +1,7 @@
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { ownerIn } from '../../protocol/model/retry-owner.ts'
-import type {
-  MessageFilter,
-  MessageReader,
-  ReadRequest,
-  ReadStatus,
-} from '../../store/read/message-reader.ts'
+import type { MessageReader } from '../../store/read/message-reader.ts'
+import type { MessageFilter, ReadRequest, ReadStatus } from '../../store/read/read-request.ts'
 import type { QueueView } from '../view/queue-view.ts'
 import type { RetryOwners } from './retry-owners.ts'
 import { scanned } from './retry-record.ts'

@@ -3,7 +3,7 @@ import { MqError } from '../../base/errors.ts'
 import type { Clock } from '../../base/host.ts'
 import { recordsIn } from '../../protocol/message/record-scan.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
-import type { RecordBlock } from '../../store/read/message-reader.ts'
+import type { RecordBlock } from '../../store/read/read-request.ts'
 import type { Broker } from '../broker.ts'
 import type { OffsetRange, QueueSource } from '../view/queue-source.ts'
 

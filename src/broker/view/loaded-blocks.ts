@@ -1,6 +1,6 @@
 import type { Clock } from '../../base/host.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
-import type { RecordBlock } from '../../store/read/message-reader.ts'
+import type { RecordBlock } from '../../store/read/read-request.ts'
 import { loadBlock, type QueueSource, type SourceRange } from './queue-source.ts'
 
 /** How long a block waits for its reader, which may have gone. */

@@ -1,7 +1,7 @@
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
-import type { RecordBlock } from '../../store/read/message-reader.ts'
+import type { RecordBlock } from '../../store/read/read-request.ts'
 
 /**
  * Which retention applies to a reader (docs/operations/retention.md).

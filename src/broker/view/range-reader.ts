@@ -1,6 +1,7 @@
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import type { MessageFilter, MessageReader } from '../../store/read/message-reader.ts'
+import type { MessageReader } from '../../store/read/message-reader.ts'
+import type { MessageFilter } from '../../store/read/read-request.ts'
 import type { QueueView } from './queue-view.ts'
 import { RecordCursor } from './record-cursor.ts'
 

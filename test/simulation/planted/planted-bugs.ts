@@ -102,8 +102,8 @@ export const plantedBugs: readonly PlantedBug[] = [
     part: 'replication',
     seed: 4,
     file: 'store/message-store.js',
-    find: "this.#pipeline.answerUnconfirmed(position, 'replicaTimeout');\n        this.#pipeline.confirm(",
-    replace: 'this.#pipeline.confirm(',
+    find: "this.pipeline.answerUnconfirmed(position, 'replicaTimeout');\n        this.pipeline.confirm(",
+    replace: 'this.pipeline.confirm(',
   },
   {
     name: 'a slave reports what it has not stored yet',

@@ -1,0 +1,269 @@
+import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
+import type { LogDamage } from '../commit-log/log-damage.ts'
+import type { LogHoles } from '../commit-log/log-holes.ts'
+import { LOG_BLOCK_BYTES, type LogReader } from '../commit-log/log-reader.ts'
+import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
+import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
+import { ANY_TAG, CQ_ENTRY_BYTES, FILLER_SIZE } from '../consume-queue/queue-entry.ts'
+import type { QueueReads } from '../consume-queue/queue-reads.ts'
+import type { SliceList } from '../files/slice-list.ts'
+import type { DamagedRecords, RecordPlace } from './damaged-records.ts'
+import type { EntryAudit } from './entry-audit.ts'
+import type { EntryRepair } from './entry-repair.ts'
+import type { MessageFilter, ReadRequest } from './read-request.ts'
+import { isOutOfTime, type ReadSelection } from './read-selection.ts'
+
+export interface EntryReadingParts {
+  readonly queues: ConsumeQueueTable
+  readonly log: LogReader
+  readonly holes: LogHoles
+  readonly damage: LogDamage
+  /** Checks records that come from files, and skips damaged ones. Without it, the caller must do so. */
+  readonly damaged: DamagedRecords | undefined
+  readonly entryRepair: EntryRepair
+  readonly entryAudit: EntryAudit
+  readonly logEnd: () => number
+}
+
+/** Adds the log's records for the entries that `QueueReads` has just found to a selection, and checks them. */
+export class EntryReading {
+  /** Whether the entries just found may have wrong tags codes. The filter then gets those of their records. */
+  isDoubted = false
+  readonly #selection: ReadSelection
+  readonly #slices: SliceList
+  readonly #entries: QueueReads
+  readonly #log: LogReader
+  readonly #holes: LogHoles
+  readonly #damage: LogDamage
+  readonly #damaged: DamagedRecords | undefined
+  readonly #entryRepair: EntryRepair
+  readonly #entryAudit: EntryAudit
+  readonly #logEnd: () => number
+  /** Total size of the last run that was measured. */
+  #runBytes = 0
+  /** Whether this read has found a damaged record in a run. It then reads records one by one. */
+  #isCareful = false
+  /** Log offset of the last record that has failed its check in this read. All offsets of a lost batch may point there. */
+  #failedAt = -1
+
+  constructor(parts: EntryReadingParts, selection: ReadSelection) {
+    this.#selection = selection
+    this.#slices = selection.slices
+    this.#entries = parts.queues.reads
+    this.#log = parts.log
+    this.#damage = parts.damage
+    this.#holes = parts.holes
+    this.#damaged = parts.damaged
+    this.#entryRepair = parts.entryRepair
+    this.#entryAudit = parts.entryAudit
+    this.#logEnd = parts.logEnd
+  }
+
+  /** Called before each read. */
+  begin(): void {
+    this.#isCareful = false
+    this.#failedAt = -1
+  }
+
+  /**
+   * Adds messages of the entries just found.
+   * @returns the offset of the first message that was not taken, `end` when all were
+   */
+  takeFound(queue: ConsumeQueue, from: number, end: number, request: ReadRequest): number {
+    const { filter } = request
+    const buffer = this.#entries.foundBuffer
+    const holes = this.#holes.isNone ? undefined : this.#holes
+    this.#log.upcoming.set(queue, this.#entries.following, CQ_ENTRY_BYTES)
+    let at = this.#entries.foundAt
+    for (let offset = from; offset < end; offset++, at += CQ_ENTRY_BYTES) {
+      const bytes = int32At(buffer, at + 8)
+      if (bytes === FILLER_SIZE) continue
+      const physicalOffset = int64At(buffer, at)
+      const isOther = filter && !this.isDoubted && !mayHave(filter, int64At(buffer, at + 12))
+      if (isOther && this.#isInLog(physicalOffset, bytes)) continue
+      if (holes?.isLost(physicalOffset)) continue
+      const more = this.#takeRun(queue, offset, at, end - offset, request) - 1
+      if (more > 0) {
+        offset += more
+        at += more * CQ_ENTRY_BYTES
+      } else if (!this.#take(queue, offset, physicalOffset, bytes, at, request)) return offset
+    }
+    return end
+  }
+
+  /**
+   * Adds a run of records at once, from an entry on: as many consecutive records as the limits
+   * allow, if all are in memory and none needs a look at its content.
+   * @returns the number of records; 0 if there would be only one
+   */
+  #takeRun(
+    queue: ConsumeQueue,
+    queueOffset: number,
+    entryAt: number,
+    entryCount: number,
+    request: ReadRequest,
+  ): number {
+    if (this.#isCareful || this.isDoubted || request.filter?.matchesRecord || !this.#holes.isNone) return 0
+    if (!this.#isFollowed(entryAt, entryCount)) return 0
+    if (this.#selection.count < 2) this.#selection.noteLimits(request)
+    const offset = int64At(this.#entries.foundBuffer, entryAt)
+    const countMax = this.#selection.countMaxAt(offset) - this.#selection.count
+    const bytesMax = this.#selection.bytesMaxAt(offset) - this.#slices.bytes
+    const count = this.#measureRun(entryAt, Math.min(entryCount, countMax), bytesMax, request.filter)
+    if (count < 2) return 0
+    const slices = this.#slices
+    const { count: countBefore, bytes: bytesBefore } = slices
+    const endBefore = slices.lastEnd
+    if (!this.#log.locate(offset, this.#runBytes, slices)) return 0
+    const entries = { buffer: this.#entries.foundBuffer, at: entryAt, count }
+    const isWhole =
+      this.#isAsWritten() ||
+      !this.#damaged ||
+      this.#damaged.isRunWhole(
+        queue,
+        queueOffset,
+        entries,
+        slices.lastRange(this.#runBytes),
+        this.#isVerified(),
+      )
+    if (!isWhole || this.#failsChecksum(offset, this.#runBytes)) {
+      slices.cutTo(countBefore, endBefore, bytesBefore)
+      this.#isCareful = true
+      return 0
+    }
+    this.#selection.count += count
+    return count
+  }
+
+  /** Whether the record of the next entry directly follows that of this one. */
+  #isFollowed(entryAt: number, entryCount: number): boolean {
+    const buffer = this.#entries.foundBuffer
+    const end = int64At(buffer, entryAt) + int32At(buffer, entryAt + 8)
+    return entryCount > 1 && int64At(buffer, entryAt + CQ_ENTRY_BYTES) === end
+  }
+
+  /** Counts the consecutive records from an entry on, and sets `#runBytes` to their total size. */
+  #measureRun(
+    entryAt: number,
+    countMax: number,
+    bytesMax: number,
+    filter: MessageFilter | undefined,
+  ): number {
+    const buffer = this.#entries.foundBuffer
+    const offset = int64At(buffer, entryAt)
+    const end = entryAt + countMax * CQ_ENTRY_BYTES
+    const runBytesMax = Math.min(bytesMax, LOG_BLOCK_BYTES)
+    let runBytes = 0
+    let at = entryAt
+    for (; at < end; at += CQ_ENTRY_BYTES) {
+      const bytes = int32At(buffer, at + 8)
+      if (int64At(buffer, at) !== offset + runBytes || bytes <= 0 || runBytes + bytes > runBytesMax) break
+      if (filter && !filter.mayMatch(int64At(buffer, at + 12))) break
+      runBytes += bytes
+    }
+    this.#runBytes = runBytes
+    return (at - entryAt) / CQ_ENTRY_BYTES
+  }
+
+  /**
+   * Adds one message, or skips a damaged one. Returns false when the batch is full, the message is
+   * not in memory, or the filter has no time.
+   */
+  #take(
+    queue: ConsumeQueue,
+    queueOffset: number,
+    physicalOffset: number,
+    bytes: number,
+    entryAt: number,
+    request: ReadRequest,
+  ): boolean {
+    if (!this.#isInLog(physicalOffset, bytes)) return this.isRecordLost(queue, queueOffset)
+    if (physicalOffset === this.#failedAt && this.#entryRepair.isRecordLost(queue, queueOffset)) return true
+    const slices = this.#slices
+    const { count, bytes: bytesBefore } = slices
+    const endBefore = slices.lastEnd
+    if (!this.#addUnchecked(physicalOffset, bytes, request)) return false
+    if (this.#failsChecksum(physicalOffset, bytes)) {
+      // zeros fail every check, also that of a caller
+      slices.cutTo(count, endBefore, bytesBefore)
+      slices.add(Buffer.alloc(bytes), 0, bytes)
+    }
+    // an entry and a record that this process has written and still has in memory need no check
+    const isKnown = this.#isAsWritten() && queueOffset >= queue.trustedFrom
+    const isWhole =
+      isKnown ||
+      this.#isLastWhole(queue, this.#entries.foundSpan ?? { queueOffset, count: 1, physicalOffset, bytes })
+    const isOther =
+      isWhole && this.isDoubted && !mayHave(request.filter, this.#lastTagsCode(queue, bytes, entryAt))
+    if (isWhole && !isOther && this.#selection.lastPasses(request, bytes)) this.#selection.count++
+    else slices.cutTo(count, endBefore, bytesBefore)
+    if (!isWhole) this.#failedAt = physicalOffset
+    return isWhole || this.isRecordLost(queue, queueOffset)
+  }
+
+  /** Adds a record to `slices`, unless it exceeds a limit or must be loaded. */
+  #addUnchecked(physicalOffset: number, bytes: number, request: ReadRequest): boolean {
+    if (this.#selection.count === 1) this.#selection.noteLimits(request)
+    if (!this.#selection.hasRoom(physicalOffset, bytes)) return false
+    if (isOutOfTime(request)) return false
+    if (this.#log.locate(physicalOffset, bytes, this.#slices)) return true
+    if (this.#selection.count === 0) this.#loadRecords(physicalOffset, bytes, request)
+    return false
+  }
+
+  /** A copy of a damaged log has gaps in memory too. */
+  #isAsWritten(): boolean {
+    return this.#log.isFromTail && this.#damage.isNone
+  }
+
+  #isVerified(): boolean {
+    return this.#log.isVerified && this.#damage.isNone
+  }
+
+  #failsChecksum(physicalOffset: number, bytes: number): boolean {
+    return !this.#log.isFromTail && !this.#log.isVerified && this.#log.isDamaged(physicalOffset, bytes)
+  }
+
+  /** Tags code of the last record added. */
+  #lastTagsCode(queue: ConsumeQueue, bytes: number, entryAt: number): number {
+    const found = int64At(this.#entries.foundBuffer, entryAt + 12)
+    const { buffer, at } = this.#slices.lastRange(bytes)
+    return this.#damaged ? this.#entryAudit.tagsCodeOf(queue, found, buffer, at) : found
+  }
+
+  /** Whether the entry points to a valid range of the log. A disk may have damaged the entry. */
+  #isInLog(physicalOffset: number, bytes: number): boolean {
+    return bytes > 0 && physicalOffset >= this.#log.minOffset && physicalOffset + bytes <= this.#logEnd()
+  }
+
+  /**
+   * Whether the record of an entry is known to be lost. As long as that is not known, `load` finds
+   * it out.
+   */
+  isRecordLost(queue: ConsumeQueue, queueOffset: number): boolean {
+    if (this.#entryRepair.isRecordLost(queue, queueOffset)) return true
+    this.#selection.load ??= () => this.#entryRepair.repair(queue, queueOffset)
+    return false
+  }
+
+  /** Whether the last record added is whole. */
+  #isLastWhole(queue: ConsumeQueue, place: RecordPlace): boolean {
+    const damaged = this.#damaged
+    if (!damaged) return true
+    const { buffer, at } = this.#slices.lastRange(place.bytes)
+    return damaged.isWhole(queue, place, buffer, at, this.#isVerified())
+  }
+
+  #loadRecords(physicalOffset: number, bytes: number, request: ReadRequest): void {
+    this.#selection.noteLimits(request)
+    this.#selection.load ??= this.#log.loaderOf(physicalOffset, bytes, {
+      countMax: this.#selection.countMaxAt(physicalOffset),
+      bytesMax: this.#selection.bytesMaxAt(physicalOffset),
+    })
+  }
+}
+
+/** The entry of a batch does not show the tags of its messages. */
+function mayHave(filter: MessageFilter | undefined, tagsCode: number): boolean {
+  return tagsCode === ANY_TAG || !filter || filter.mayMatch(tagsCode)
+}

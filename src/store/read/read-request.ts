@@ -1,0 +1,55 @@
+/**
+ * Result of reading a queue. The names are those of RocketMQ's GetMessageStatus, except 'loading':
+ * call `load`, then read again.
+ */
+export type ReadStatus =
+  | 'FOUND'
+  | 'NO_MATCHED_MESSAGE'
+  | 'MESSAGE_WAS_REMOVING'
+  | 'OFFSET_OVERFLOW_ONE'
+  | 'OFFSET_OVERFLOW_BADLY'
+  | 'OFFSET_TOO_SMALL'
+  | 'NO_MESSAGE_IN_QUEUE'
+  | 'loading'
+
+/** Decides which messages of a queue a reader gets. */
+export interface MessageFilter {
+  /** Checks the tags code of the queue entry only. False skips the message. */
+  mayMatch(tagsCode: number): boolean
+  /**
+   * Checks the whole record, at `[at, end)` of `source`. False skips the message. Called if
+   * `mayMatch` has accepted the entry. Not defined by filters that need only the entry.
+   */
+  matchesRecord?(source: Buffer, at: number, end: number): boolean
+  /** Cost of the last `matchesRecord`, in the steps that a `ReadBudget` counts. */
+  readonly steps?: number
+}
+
+/** Limits the records that filters check. A read ends before the first one that it has no time for. */
+export interface ReadBudget {
+  isSpent(filter: MessageFilter): boolean
+  /** Calls `matchesRecord` and counts its cost. */
+  matches(filter: MessageFilter, source: Buffer, at: number, end: number): boolean
+}
+
+export interface ReadRequest {
+  readonly queueOffset: number
+  readonly countMax: number
+  /**
+   * Maximum total size of the messages. The first message is always returned.
+   */
+  readonly bytesMax: number
+  readonly filter: MessageFilter | undefined
+  readonly budget?: ReadBudget
+  /** Whether batches are returned, counted and filtered as they are stored. The first may begin before `queueOffset`. */
+  readonly isWhole?: boolean | undefined
+  /** Whether to read records as they were before their compaction. The offset must be at least `logStart`. */
+  readonly isFromLog?: boolean
+}
+
+/** Records of a queue that come from outside the log, in its format. */
+export interface RecordBlock {
+  readonly records: Buffer
+  /** Offset of the next block. Offsets before it that `records` lacks have no record any more. */
+  readonly next: number
+}
