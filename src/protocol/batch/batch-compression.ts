@@ -61,9 +61,11 @@ export function inflated(compression: BatchCompression, bytes: Buffer, bytesMax:
  * The reverse of `inflated`. All clients read Snappy without a framing.
  * @throws MqError notSupported if the codec is not installed
  */
-export function compressed(compression: BatchCompression, bytes: Buffer): Buffer {
+export function compressed(compression: BatchCompression, bytes: Buffer, level?: number): Buffer {
   if (compression === 'none') return bytes
-  return compression === 'gzip' ? gzipSync(bytes) : requiredCodec(compression).compress(bytes)
+  return compression === 'gzip'
+    ? gzipSync(bytes, { level })
+    : requiredCodec(compression).compress(bytes, level)
 }
 
 /** Like `inflated`, for a large batch. gzip is several times slower than the others, so it runs off the event loop. */

@@ -6,10 +6,12 @@ type Effect =
   | { readonly kind: 'enforced'; readonly note?: never }
   | { readonly kind: 'partial' | 'none'; readonly note: string }
 
+/** zstd runs on the event loop, and its highest levels need seconds for 1 MiB. */
+export const ZSTD_LEVEL_MAX = 9
+
 const none = (reason: string): Effect => ({ kind: 'none', note: `has no effect: ${reason}` })
 
 const ENFORCED: Effect = { kind: 'enforced' }
-const ONE_LEVEL = none('the broker compresses at the default level')
 const SHARED_LOG = none('all topics share the log files')
 const ONE_FORMAT = none('all batches have format 2')
 const NO_REASSIGNMENTS = none('partitions are not reassigned')
@@ -20,12 +22,12 @@ export const KAFKA_EFFECTS: ReadonlyMap<string, Effect> = new Map(
   Object.entries({
     'cleanup.policy': ENFORCED,
     'compression.gzip.level': ENFORCED,
-    'compression.lz4.level': ONE_LEVEL,
+    'compression.lz4.level': none("the broker's LZ4 library has one level"),
     'compression.type': {
       kind: 'partial',
       note: 'compresses only in a topic with ternmq.whole.batches: single records have no compression',
     },
-    'compression.zstd.level': ONE_LEVEL,
+    'compression.zstd.level': ENFORCED,
     'delete.retention.ms': ENFORCED,
     'file.delete.delay.ms': SHARED_LOG,
     'flush.messages': ENFORCED,
@@ -73,6 +75,8 @@ export function kafkaNoteOf(
 ): string | undefined {
   if (name === 'max.message.bytes' && Number(value) > bytesMax)
     return `counts as ${bytesMax}: a record must fit into one RocketMQ frame and one log file`
+  if (name === 'compression.zstd.level' && Number(value) > ZSTD_LEVEL_MAX)
+    return `counts as ${ZSTD_LEVEL_MAX}: a higher level would delay all clients of the broker`
   if (name === 'compression.type' && value === 'uncompressed') return undefined
   return value === KAFKA_SETTINGS.get(name)?.fallback ? undefined : KAFKA_EFFECTS.get(name)?.note
 }

@@ -7,7 +7,8 @@ import { zstdPackage } from './zstd-package.ts'
 
 /** A compression that is not always available. Its methods throw the errors of their library. */
 export interface OptionalCodec {
-  compress(bytes: Buffer): Buffer
+  /** @param level only the library of zstd has levels */
+  compress(bytes: Buffer, level?: number): Buffer
   /** @throws Error if the data is damaged or would be larger than `bytesMax` when decompressed (`isBeyondLimit`) */
   decompress(bytes: Buffer, bytesMax: number): Buffer
   /**
@@ -31,7 +32,10 @@ const BEYOND_LIMIT = 'ERR_BUFFER_TOO_LARGE'
 const ZSTD_FULL = 'code -70'
 
 /** The default level of Node.js and zstd-jni. */
-const ZSTD_LEVEL = 3
+export const ZSTD_LEVEL = 3
+
+/** ZSTD_c_compressionLevel. */
+const ZSTD_LEVEL_PARAMETER = 100
 
 /** A frame counts as at least this much content, because node:zlib takes a buffer of this size for each. */
 const FRAME_BYTES_MIN = 16 * 1024
@@ -47,7 +51,7 @@ interface SnappyPackage {
 }
 
 interface ZlibWithZstd {
-  zstdCompressSync(bytes: Buffer): Buffer
+  zstdCompressSync(bytes: Buffer, options: { readonly params: Record<number, number> }): Buffer
   zstdDecompressSync(bytes: Buffer, options: { readonly maxOutputLength: number }): Buffer
 }
 
@@ -106,7 +110,9 @@ function zstdCodec(): OptionalCodec | undefined {
   if (!hasZstd(zlib)) return zstdOfPackage()
   const { zstdCompressSync, zstdDecompressSync } = zlib
   return {
-    compress: (bytes) => zstdCompressSync(bytes),
+    compress: (bytes, level = ZSTD_LEVEL) =>
+      // node:zlib ignores a parameter with the value -1
+      zstdCompressSync(bytes, { params: { [ZSTD_LEVEL_PARAMETER]: level === -1 ? -2 : level } }),
     decompress: frameByFrame(zstdFrames, (bytes, maxOutputLength) =>
       zstdDecompressSync(bytes, { maxOutputLength }),
     ),
@@ -117,7 +123,7 @@ function zstdOfPackage(): OptionalCodec | undefined {
   const zstd = zstdPackage()
   if (!zstd) return undefined
   return {
-    compress: (bytes) => bufferOf(zstd.compress(bytes, ZSTD_LEVEL)),
+    compress: (bytes, level = ZSTD_LEVEL) => bufferOf(zstd.compress(bytes, level)),
     decompress: frameByFrame(zstdFrames, (bytes, bytesMax) => {
       const stated = zstdStatedBytes(bytes)
       checkSize(stated, bytesMax)

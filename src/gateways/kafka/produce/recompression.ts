@@ -1,11 +1,16 @@
 import { promisify } from 'node:util'
-import { gzip, gzipSync } from 'node:zlib'
+import { gzip } from 'node:zlib'
+import { ZSTD_LEVEL } from '../../../base/host/real/optional-codecs.ts'
 import { compressed, isPortable } from '../../../protocol/batch/batch-compression.ts'
 import { BatchAt, type BatchCompression, COMPRESSIONS } from '../../../protocol/batch/batch-layout.ts'
 import { withRecords } from '../../../protocol/batch/batch-rewrite.ts'
+import { ZSTD_LEVEL_MAX } from '../../../protocol/model/kafka-setting-effects.ts'
 import type { AdmittedBatch } from './sent-batch.ts'
 
 const GZIP_LEVEL_MAX = 9
+
+/** zstd runs on the event loop, so larger records get at most its default level. */
+const SLOW_ZSTD_BYTES_MAX = 2 * 1024 * 1024
 
 /** The compression that a whole batch must get. Undefined if it is stored as it came. */
 export function newCompressionOf(
@@ -25,8 +30,7 @@ export function newCompressionOf(
  * @param records those of the batch, not compressed
  */
 export function recompressed(batch: AdmittedBatch, records: Buffer, compression: BatchCompression): Buffer {
-  const bytes =
-    compression === 'gzip' ? gzipSync(records, gzipOptionsOf(batch)) : compressed(compression, records)
+  const bytes = compressed(compression, records, levelOf(batch, records, compression))
   return withRecords(batch.sent.bytes, bytes, compression)
 }
 
@@ -37,9 +41,18 @@ export async function recompressedLater(
   compression: BatchCompression,
 ): Promise<Buffer> {
   if (compression !== 'gzip') return recompressed(batch, records, compression)
-  return withRecords(batch.sent.bytes, await promisify(gzip)(records, gzipOptionsOf(batch)), compression)
+  const bytes = await promisify(gzip)(records, { level: levelOf(batch, records, compression) })
+  return withRecords(batch.sent.bytes, bytes, compression)
 }
 
-function gzipOptionsOf({ policy }: AdmittedBatch): { level: number } {
-  return { level: Math.min(Number(policy.configs.get('compression.gzip.level') ?? -1), GZIP_LEVEL_MAX) }
+/** Undefined for the default of the codec. */
+function levelOf(
+  { policy }: AdmittedBatch,
+  records: Buffer,
+  compression: BatchCompression,
+): number | undefined {
+  const level = policy.configs.get(`compression.${compression}.level`)
+  if (level === undefined) return undefined
+  if (compression === 'gzip') return Math.min(Number(level), GZIP_LEVEL_MAX)
+  return Math.min(Number(level), records.length > SLOW_ZSTD_BYTES_MAX ? ZSTD_LEVEL : ZSTD_LEVEL_MAX)
 }

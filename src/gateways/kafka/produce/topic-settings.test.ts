@@ -137,6 +137,7 @@ describe('the settings of a topic', () => {
       /^max.message.bytes of T counts .*segment.jitter.ms of T has no effect/,
     )
     assert.match(kafkaDialect.topicSettings?.noteOf?.('max.message.bytes', '20000000') ?? '', /15728640/)
+    assert.match(kafkaDialect.topicSettings?.noteOf?.('compression.zstd.level', '10') ?? '', /counts as 9/)
     const { resources } = await kafka.ask(DescribeConfigs, {
       includeDocumentation: true,
       resources: [{ type: 2, name: 'T', keys: Object.keys(configs) }],

@@ -145,6 +145,22 @@ describe('a whole batch', () => {
     )
   })
 
+  it('gets the compression level of its topic, unless that is too slow', async (t) => {
+    const kafka = await opened(t, 4 * 1024 * 1024)
+    const text = Array.from({ length: 2000 }, (_, index) => `order ${index ** 2 % 977}`).join()
+    const sizeAt = async (type: string, level: number, value = text): Promise<number> => {
+      await configure(kafka, { 'compression.type': type, [`compression.${type}.level`]: String(level) })
+      const offset = await send(kafka, batchOf([value], { compression: 'lz4' }))
+      return Buffer.concat((await fetched(kafka, offset)).records).length
+    }
+    assert.notEqual(await sizeAt('gzip', 1), await sizeAt('gzip', 9))
+    assert.ok((await sizeAt('zstd', -1)) > (await sizeAt('zstd', 3)))
+    assert.notEqual(await sizeAt('zstd', 9), await sizeAt('zstd', 3))
+    assert.equal(await sizeAt('zstd', 22), await sizeAt('zstd', 9))
+    const large = text.padEnd(2 * 1024 * 1024)
+    assert.equal(await sizeAt('zstd', 9, large), await sizeAt('zstd', 3, large))
+  })
+
   it("is compressed again if Java's consumers could not read its LZ4", async (t) => {
     const kafka = await opened(t)
     const records = recordBytesOf(['a', 'b'.repeat(300_000)])
