@@ -1,5 +1,6 @@
 import { counted, isoText, localText } from '../admin/output/rows.ts'
 import type { Clock } from '../base/host.ts'
+import { sizeText } from '../base/written/amounts.ts'
 import type { BackupOutcome } from './backup-command.ts'
 import type { BackupFolder } from './backup-folder.ts'
 import type { CheckResult } from './check-backup.ts'
@@ -136,10 +137,4 @@ function memberText({ stores }: Manifest): string {
   const own = stores.find(({ dir }) => dir === '')
   if (own?.raftGroup === undefined) return ''
   return `, Raft group ${own.raftGroup}, term ${own.raftTerm}, log end ${own.log?.end ?? 0}`
-}
-
-function sizeText(bytes: number): string {
-  const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB']
-  const power = Math.min(Math.floor(Math.log2(Math.max(bytes, 1)) / 10), units.length - 1)
-  return `${(bytes / 1024 ** power).toFixed(power === 0 ? 0 : 1)} ${units[power]}`
 }

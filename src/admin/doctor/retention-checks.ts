@@ -1,6 +1,7 @@
+import { sizeText } from '../../base/written/amounts.ts'
 import { firstFew } from '../../base/written/first-few.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
-import { retentionText, sizeText } from '../output/retention-text.ts'
+import { retentionText } from '../output/retention-text.ts'
 import { topicSizesAt } from '../reports/broker-reports.ts'
 import type { Report } from './report.ts'
 

@@ -1,6 +1,7 @@
+import { sizeText } from '../../base/written/amounts.ts'
 import type { TopicReport } from '../../protocol/body/reports.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
-import { retentionText, sizeText } from '../output/retention-text.ts'
+import { retentionText } from '../output/retention-text.ts'
 import type { Row, Value } from '../verb.ts'
 import { topicSizesAt } from './broker-reports.ts'
 import { byName, type Placed, sumOf } from './merge.ts'

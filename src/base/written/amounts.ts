@@ -27,6 +27,12 @@ export function sizeBytesOf(text: string): number | undefined {
   return scaled(text, UNIT_BYTES)
 }
 
+/** A rounded size for people, such as `512 B` or `1.5 GiB`. */
+export function sizeText(bytes: number): string {
+  const [unit, factor] = [...UNIT_BYTES].findLast(([, each]) => each <= bytes) ?? ['B', 1]
+  return `${Number((bytes / factor).toFixed(1))} ${unit}`
+}
+
 function scaled(text: string, units: ReadonlyMap<string, number>): number | undefined {
   const [, whole, fraction = '', unit = ''] = /^(\d+)(?:\.(\d+))? ?([A-Za-z]+)$/.exec(text) ?? []
   const factor = units.get(unit)
