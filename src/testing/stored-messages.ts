@@ -16,8 +16,7 @@ export function storedMessages(broker: Broker, topic: string): ReceivedMessage[]
     if (!queue) continue
     const messageQueue = { topic, brokerName: settings.brokerName, queueId }
     for (let offset = broker.views.of(queue).start; offset < queue.maxOffset; offset++) {
-      const entry = queue.entrySync(offset)
-      const record = entry && store.recordAt(entry.physicalOffset)
+      const record = queue.entrySync(offset) && store.recordOf(queue, offset)
       if (!record) continue
       const range = { at: 0, end: record.length }
       pushAll(messages, readMessages(Buffer.from(record), range, messageQueue, parseTagExpression('*')))
@@ -37,7 +36,7 @@ export function lagOf(broker: Broker, group: string, topic: string): number {
   let lag = 0
   for (let queueId = 0; queueId < queueCount; queueId++) {
     const queue = store.queues.existing(topic, queueId)
-    if (queue) lag += queue.maxOffset - (committed?.get(queueId) ?? broker.views.of(queue).start)
+    if (queue) lag += queue.maxOffset - Math.max(committed?.get(queueId) ?? 0, broker.views.of(queue).start)
   }
   return lag
 }
