@@ -193,7 +193,7 @@ export class Broker extends Lifecycle {
       sources: [retained],
       scopeOf: (group) => claims.scopeOf(group),
     })
-    this.messages = new MessageQuery(store, this.producers)
+    this.messages = new MessageQuery(store, producers, this.topicRetention)
     this.retryOwners = new RetryOwners({ ...base, messages: this.messages, log: new SparseLog(log, clock) })
     const core = { ...base, retained, producers, stats, views: this.views, retryOwners: this.retryOwners }
     this.sizes = new TopicSizes(core)

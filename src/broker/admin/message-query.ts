@@ -9,6 +9,7 @@ import type { MessageStore } from '../../store/message-store.ts'
 import { querySegments } from '../../store/segments/segment-keys.ts'
 import { DeletionMarks } from '../metadata/deletion-marks.ts'
 import type { Producers } from '../producers/producers.ts'
+import type { TopicRetention } from '../retention/topic-retention.ts'
 
 /**
  * Maximum number of results of a query by key (maxMsgsNumBatch), and by unique key
@@ -40,6 +41,8 @@ interface KeyQuery {
   readonly endMs: number
   /** Whether the reader's policies hide a record. Default: none. */
   readonly isHidden?: (record: Buffer) => boolean
+  /** Whether to find messages before the start of their queue too. Not for results that a client gets. */
+  readonly includesDeleted?: boolean
 }
 
 /** Finds single messages by log offset or by key. Of Kafka's transactions it finds the committed records only. */
@@ -47,10 +50,12 @@ export class MessageQuery {
   readonly #store: MessageStore
   readonly #marks: DeletionMarks
   readonly #producers: Producers
+  readonly #retention: TopicRetention
   readonly #record = new RecordScan()
   readonly #properties = new PropertyScan()
 
-  constructor(store: MessageStore, producers: Producers) {
+  constructor(store: MessageStore, producers: Producers, retention: TopicRetention) {
+    this.#retention = retention
     this.#producers = producers
     this.#store = store
     this.#marks = new DeletionMarks(store)
@@ -60,9 +65,12 @@ export class MessageQuery {
   at(physicalOffset: number): Buffer | undefined {
     const record = this.#store.recordAt(physicalOffset)
     const copy = record && Buffer.from(record)
-    return copy && !this.#producers.isHidden(copy) && !this.#isDeleted(copy, physicalOffset)
-      ? copy
-      : undefined
+    return copy && this.#isShown(copy) && !this.#isDeleted(copy, physicalOffset) ? copy : undefined
+  }
+
+  #isShown(message: Buffer, includesDeleted = false): boolean {
+    this.#record.readChecked(message, 0)
+    return (includesDeleted || !this.#retention.isDeleted(this.#record)) && !this.#producers.isHidden(message)
   }
 
   /** Whether a record was deleted with its topic, or with the topic that it waited for. */
@@ -144,7 +152,7 @@ export class MessageQuery {
     // the unique key of a batch stands for all its messages
     const isAll = !query.isTag && this.#uniqueKeyOf(stored) === query.key
     for await (const record of search.matching(stored, (properties) => isAll || hasKey(properties, query)))
-      if (!query.isHidden?.(record) && !this.#producers.isHidden(record)) yield { record, isAll }
+      if (!query.isHidden?.(record) && this.#isShown(record, query.includesDeleted)) yield { record, isAll }
   }
 
   /** Whether a record has the requested topic and time. The index only contains hashes and seconds. */

@@ -175,7 +175,14 @@ export class DeadLetterCounts {
     }
     const others = origin === undefined ? [] : [origin, ...retryOwners.namesOf(group, origin)]
     for (const topic of [retryTopicOf(group), ...others.filter((name) => topics.get(name))]) {
-      const found = await messages.byKey({ topic, key, isUniqueKey: true, countMax: 0, ...times })
+      const found = await messages.byKey({
+        topic,
+        key,
+        isUniqueKey: true,
+        includesDeleted: true,
+        countMax: 0,
+        ...times,
+      })
       const originals = found.map((each) => this.#propertiesOf(each)?.optionalText(COPIED_FROM) ?? '')
       if (originals.some((id) => logOffsetOf(id) === physicalOffset || formerIds.includes(id)))
         return this.#close(physicalOffset)

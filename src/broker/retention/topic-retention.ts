@@ -1,3 +1,4 @@
+import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import {
   longerRetention,
   RESERVE_TIME,
@@ -54,6 +55,11 @@ export class TopicRetention {
   readonly hasOneScope = (topic: string): boolean => {
     const { isAdopted, ownsExpiry } = this.#parts.policies.of(topic)
     return isAdopted && (ownsExpiry || this.#parts.starts.table.get(topic) !== undefined)
+  }
+
+  /** Whether a message is deleted for all readers. The store has it until its space is freed. */
+  isDeleted(message: Pick<RecordScan, 'queueId' | 'queueOffset' | 'topic'>): boolean {
+    return message.queueOffset < this.#parts.starts.of(message) && this.hasOneScope(message.topic)
   }
 
   /** Deletes the records before these offsets, by queue id. */

@@ -10,7 +10,13 @@ import { propertyOf, scanned } from './retry-record.ts'
 /** Maximum number of earlier copies that are read for one retry. */
 const COPIES_MAX = 64
 
-const ANY_ONE = { isUniqueKey: false, countMax: 1, beginMs: 0, endMs: Number.MAX_SAFE_INTEGER }
+const ANY_ONE = {
+  isUniqueKey: false,
+  includesDeleted: true,
+  countMax: 1,
+  beginMs: 0,
+  endMs: Number.MAX_SAFE_INTEGER,
+}
 
 export interface TracerParts {
   readonly store: MessageStore

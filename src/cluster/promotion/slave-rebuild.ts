@@ -1,12 +1,11 @@
 import { MqError } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
-import { RequestCode } from '../../protocol/frame/request-code.ts'
-import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import { adviceForOnlyCopy } from '../../replication/master/admission.ts'
 import { findCommonEnd } from '../../replication/slave/common-part.ts'
 import { CUT_FOLDER } from '../../store/commit-log/cut-tail.ts'
 import type { LogTruncation } from '../../store/copy/log-truncation.ts'
 import type { MessageStore } from '../../store/message-store.ts'
+import { answerAt, isAnswerFor } from '../master-slave/last-record.ts'
 import type { SlaveReplication } from '../master-slave/slave-replication.ts'
 import type { GroupRequests } from '../registration/group-requests.ts'
 
@@ -100,10 +99,8 @@ export class SlaveRebuild {
     const { requests, store } = this.#parts
     const { log } = store
     const range = { from: Math.max(start, log.minOffset), end: log.end }
-    return findCommonEnd(log.files, range, async (offset) => {
-      const fields = { offset: String(offset) }
-      const { body, code } = await requests.invoke(master, RequestCode.VIEW_MESSAGE_BY_ID, fields)
-      return code === ResponseCode.SUCCESS ? body : undefined
-    })
+    return findCommonEnd(log.files, range, async (offset, record) =>
+      isAnswerFor(await answerAt(requests, master, offset), record),
+    )
   }
 }

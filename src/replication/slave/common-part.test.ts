@@ -25,10 +25,9 @@ describe('findCommonEnd', () => {
       for (let i = 0; i < 500; i++) await test.send({ topic: 'orders', body: `more ${i}` })
       const { files } = alone.store.log
       let requests = 0
-      const found = await findCommonEnd(files, { from: 0, end: alone.store.log.end }, async (offset) => {
+      const found = await findCommonEnd(files, { from: 0, end: alone.store.log.end }, async (at, record) => {
         requests++
-        const record = test.store.recordAt(offset)
-        return record && Buffer.from(record)
+        return test.store.recordAt(at)?.equals(record) === true
       })
       assert.equal(found, common === 0 ? undefined : end)
       assert.ok(requests < 40, `${requests} requests`)

@@ -6,13 +6,13 @@ import type { FileSequence } from '../../store/files/file-sequence.ts'
  * if both logs have one at the same offset, everything before it is the same too.
  * @param from start of the log that both have
  * @param end end of this log
- * @param masterRecord returns the record of the master at an offset; undefined if none begins there
+ * @param masterHas whether the master has this record at this offset
  * @returns undefined when they have no record in common
  */
 export async function findCommonEnd(
   files: FileSequence,
   { from, end }: { readonly from: number; readonly end: number },
-  masterRecord: (offset: number) => Promise<Buffer | undefined>,
+  masterHas: (offset: number, record: Buffer) => Promise<boolean>,
 ): Promise<number | undefined> {
   let same: number | undefined
   let [low, high] = [from, end]
@@ -21,7 +21,7 @@ export async function findCommonEnd(
     const at = nextWhole(files, middle, high)
     const record = Buffer.alloc(at < high ? wholeBytesAt(files, at) : 0)
     files.readSync(record, at)
-    if (at < high && (await masterRecord(at))?.equals(record)) {
+    if (at < high && (await masterHas(at, record))) {
       same = at + record.length
       low = same
     } else high = middle

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import type { Broker } from '../../broker/broker.ts'
 import { BrokerFixture } from '../../broker/test-kit/broker-fixture.ts'
 import { endsAlike } from '../../cluster/master-slave/last-record.ts'
-import type { RemotingCommand } from '../../protocol/frame/remoting-command.ts'
+import { TestGateway } from '../../gateways/rocketmq/test-kit/test-gateway.ts'
 import { topicConfig } from '../../protocol/model/topic-config.ts'
 import { CUT_FOLDER } from '../../store/commit-log/cut-tail.ts'
 import { offsetName, writeAll } from '../../store/files/file-sequence.ts'
@@ -10,9 +11,10 @@ import { StoreInspector } from '../../store/store-inspector.ts'
 import { setAsideMessages } from './set-aside.ts'
 
 /** Returns a broker whose log has only one batch. */
-async function withBatch(): Promise<BrokerFixture> {
-  const test = BrokerFixture.open()
-  test.broker.topics.put(topicConfig('T', { attributes: new Map([['queue.type', 'BatchCQ']]) }))
+async function withBatch(test = BrokerFixture.open()): Promise<BrokerFixture> {
+  test.broker.topics.put(
+    topicConfig('T', { writeQueueNums: 1, attributes: new Map([['queue.type', 'BatchCQ']]) }),
+  )
   const messages = [...'abc'].map((id) => ({
     body: Buffer.from(id),
     properties: new Map([['UNIQ_KEY', id]]),
@@ -47,16 +49,23 @@ describe('a batch that is read without its queue', () => {
     }
   })
 
-  it('is recognised at the end of the log of another broker', async () => {
-    const test = await withBatch()
-    const { messages, store } = test.broker
-    for (const position of [0, 1]) {
-      const invoke = async () => ({ code: 0, body: messages.at(position) }) as RemotingCommand
-      assert.equal(
-        await endsAlike({ invoke }, store.log, { address: '', logEnd: store.log.end }),
-        position === 0,
-      )
-    }
-    await test.close()
-  })
+  for (const [state, change] of Object.entries<(broker: Broker) => void>({
+    'while it is kept': () => undefined,
+    'after its deletion': ({ topicRetention }) => topicRetention.deleteRecords('T', new Map([[0, 3]])),
+    'after the deletion of its topic': ({ deletions }) => deletions.deleteTopic('T'),
+  }))
+    it(`is recognised at the end of the log of another broker ${state}`, async (t) => {
+      const gateway = await TestGateway.open()
+      t.after(() => gateway.close())
+      const { broker } = await withBatch(gateway.test)
+      const other = { address: '', logEnd: broker.store.log.end }
+      const client = await gateway.connect()
+      change(broker)
+      assert.equal(broker.messages.at(0) !== undefined, state === 'while it is kept')
+      for (const offset of ['0', '1']) {
+        const invoke = async (_: string, code: number) =>
+          (await client.ask(code, { offset })).response ?? assert.fail()
+        assert.equal(await endsAlike({ invoke }, broker.store.log, other), offset === '0')
+      }
+    })
 })

@@ -296,6 +296,22 @@ describe('the messages of whole batches', () => {
     assert.equal(kafka.test.broker.messages.at(last.commitLogOffset + 1), undefined)
   })
 
+  it('are not found by id or key after their deletion, like single ones', async (t) => {
+    const kafka = await opened(t)
+    const { messages, topicRetention } = kafka.test.broker
+    for (const topic of ['whole', 'split']) {
+      await send(kafka, topic, batchOf(['a', 'b', 'c'].map((value) => ({ key: 'k', value }))))
+      const all = await read(kafka, topic, 32)
+      topicRetention.deleteRecords(topic, new Map([[0, 2]]))
+      const byId = all.filter(({ commitLogOffset }) => messages.at(commitLogOffset))
+      const byKey = await query(kafka, topic, 'k', false)
+      assert.deepEqual(
+        [byId, byKey].map((found) => found.map(({ queueOffset }) => queueOffset)),
+        [[2], [2]],
+      )
+    }
+  })
+
   it('are not hidden by a value that looks like a record', async (t) => {
     const kafka = await opened(t)
     const { messages, store } = kafka.test.broker

@@ -5,6 +5,7 @@ import type { Broker } from '../../../broker/broker.ts'
 import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
+import { recordStampOf } from '../../../protocol/message/record-stamp.ts'
 import type { Senders } from '../guard/senders.ts'
 
 /** Field that marks a key as a unique key (MixAll.UNIQUE_MSG_QUERY_FLAG). */
@@ -28,7 +29,13 @@ export function messageHandlers(broker: Broker, senders: Senders): HandlerFamily
       const offset = request.integer('offset')
       const body = messages.at(offset)
       if (body) return { body }
-      return { code: ResponseCode.SYSTEM_ERROR, remark: `can not find message by the offset, ${offset}` }
+      // brokers compare their logs with this request, which must also work for deleted records and markers
+      const hidden = broker.store.recordAt(offset)
+      return {
+        code: ResponseCode.SYSTEM_ERROR,
+        remark: `can not find message by the offset, ${offset}`,
+        ...(hidden && { extFields: { stamp: recordStampOf(hidden) } }),
+      }
     },
     [RequestCode.QUERY_MESSAGE]: async (request) => {
       const found = await permittedByKey(broker, senders.callerOf(request), {
