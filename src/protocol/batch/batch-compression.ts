@@ -3,6 +3,7 @@ import { gunzip, gunzipSync, gzipSync } from 'node:zlib'
 import { MqError, messageOf } from '../../base/errors.ts'
 import { isPortableLz4 } from '../../base/host/real/lz4-frame.ts'
 import { isBeyondLimit } from '../../base/host/real/optional-codecs.ts'
+import { zstdFrames, zstdWindowBytes } from '../../base/host/real/zstd-frame.ts'
 import { keptBytes } from '../../base/own-memory.ts'
 import { requiredCodec } from '../message/message-body.ts'
 import { BatchFault } from './batch-fault.ts'
@@ -17,6 +18,9 @@ const XERIAL_HEADER_BYTES = 16
 
 /** snappy-java's blocks have at least 1 KiB of content. Each needs a call of the library. */
 const BLOCK_BYTES_MIN = 1024
+
+/** The limit of streaming decoders, as in Kafka, its Java consumer and node:zlib. The package has none. */
+const ZSTD_WINDOW_BYTES_MAX = 128 * 1024 * 1024
 
 /** Larger contents get new memory. */
 const REUSED_BYTES = 1024 * 1024
@@ -84,18 +88,34 @@ export async function inflatedLater(
 
 /**
  * Whether all consumers can read data that `inflated` has accepted. Some read only its first stream or frame.
- * @param contentBytes its size without the compression
+ * @param content the result of `inflated`
  */
-export function isPortable(compression: BatchCompression, bytes: Buffer, contentBytes: number): boolean {
-  if (compression === 'lz4') return isPortableLz4(bytes)
+export function isPortable(compression: BatchCompression, bytes: Buffer, content: Buffer): boolean {
+  if (compression === 'lz4') return isPortableLz4(bytes, content)
+  if (compression === 'zstd') return zstdFrames(bytes).next().value?.length === bytes.length
   // a stream ends with the size of its content
   if (compression === 'gzip')
-    return bytes.length >= 4 && bytes.readUInt32LE(bytes.length - 4) === contentBytes
+    return bytes.length >= 4 && bytes.readUInt32LE(bytes.length - 4) === content.length
   if (compression !== 'snappy' || !isXerial(bytes)) return true
   let at = XERIAL_HEADER_BYTES
   // the magic of another stream looks like a length beyond the end
   while (at < bytes.length) at += 4 + bytes.readUInt32BE(at)
   return at === bytes.length
+}
+
+/**
+ * Checks new data that `inflated` has accepted. Stored batches of 0.6.0 may have any window.
+ * @throws BatchFault invalid
+ */
+export function checkZstdWindows(bytes: Buffer): void {
+  for (const frame of zstdFrames(bytes)) {
+    const windowBytes = zstdWindowBytes(frame)
+    if (windowBytes > ZSTD_WINDOW_BYTES_MAX)
+      throw new BatchFault(
+        'invalid',
+        `the batch has a zstd window of ${windowBytes} bytes, more than ${ZSTD_WINDOW_BYTES_MAX}: use a smaller one`,
+      )
+  }
 }
 
 function isXerial(bytes: Buffer, at = 0): boolean {

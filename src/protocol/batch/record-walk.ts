@@ -25,11 +25,11 @@ export class RecordWalk {
   readonly #reader = new VarintReader()
   #recordsEnd = 0
   #count = 0
-  readonly #allowsGaps: boolean
+  readonly #isStored: boolean
 
-  /** @param allowsGaps whether compaction may have removed records */
-  constructor(allowsGaps = false) {
-    this.#allowsGaps = allowsGaps
+  /** @param isStored allows the gaps of compaction, and the overlong varints that 0.6.0 accepts */
+  constructor(isStored = false) {
+    this.#isStored = isStored
   }
 
   /** @param buffer has `count` records between `at` and `end`, not compressed */
@@ -40,6 +40,7 @@ export class RecordWalk {
     this.end = at
     this.#recordsEnd = end
     this.#count = count
+    this.#reader.hasOverflow = false
     return this
   }
 
@@ -52,6 +53,8 @@ export class RecordWalk {
     if (this.index + 1 === this.#count) {
       if (at < this.#recordsEnd)
         throw invalid(`the batch has more than the ${this.#count} records that it states`)
+      if (this.#reader.hasOverflow && !this.#isStored)
+        throw invalid('a varint of the batch has too many bits')
       return false
     }
     const index = ++this.index
@@ -61,6 +64,9 @@ export class RecordWalk {
     if (reader.isDamaged) throw invalid(`record ${index} has an invalid length`)
     this.end = reader.at
     this.bytes = this.end - at
+    // sarama cannot read such a record
+    if (this.buffer[this.end - length - 1] === 0 && !this.#isStored)
+      throw invalid(`the length of record ${index} is an overlong varint`)
     // the byte of attributes has no meaning
     reader.begin(this.buffer, this.end - length + 1, this.end)
     this.timeDelta = reader.varlong()
@@ -68,7 +74,7 @@ export class RecordWalk {
     this.#readContent(reader)
     if (reader.isDamaged || reader.at !== this.end || this.headerCount < 0)
       throw invalid(`the fields of record ${index} do not match its length`)
-    if (offsetDelta !== this.offsetDelta + 1 && !(this.#allowsGaps && offsetDelta > this.offsetDelta))
+    if (offsetDelta !== this.offsetDelta + 1 && !(this.#isStored && offsetDelta > this.offsetDelta))
       throw invalid(`record ${index} has the offset delta ${offsetDelta}`)
     this.offsetDelta = offsetDelta
     return true

@@ -22,6 +22,8 @@ export class VarintReader {
   at = 0
   end = 0
   isDamaged = false
+  /** Set by a varint with more bits than its type. Java ignores them, and Go's clients fail. `begin` keeps it. */
+  hasOverflow = false
 
   begin(buffer: Buffer, at: number, end: number): this {
     this.buffer = buffer
@@ -43,12 +45,13 @@ export class VarintReader {
   #longVarint(): number {
     const { buffer, end } = this
     let value = 0
-    for (let shift = 0; shift <= 28 && this.at < end; shift += 7) {
+    for (let shift = 0; shift < 28 && this.at < end; shift += 7) {
       const byte = buffer[this.at++] as number
       value |= (byte & 0x7f) << shift
       if (byte < 0x80) return (value >>> 1) ^ -(value & 1)
     }
-    return this.#fail()
+    const last = this.#lastByte(0x0f)
+    return last < 0 ? this.#fail() : ((value | (last << 28)) >>> 1) ^ -(value & 1)
   }
 
   /** Reads a 64-bit integer. Values beyond 52 bits are rounded. */
@@ -56,12 +59,20 @@ export class VarintReader {
     const { buffer, end } = this
     if (this.at < end && (buffer[this.at] as number) < 0x80) return this.varint()
     let value = 0
-    for (let scale = 1; scale <= 2 ** 63 && this.at < end; scale *= 128) {
+    for (let scale = 1; scale < 2 ** 63 && this.at < end; scale *= 128) {
       const byte = buffer[this.at++] as number
       value += (byte & 0x7f) * scale
-      if (byte < 0x80) return value % 2 === 0 ? value / 2 : -(value + 1) / 2
+      if (byte < 0x80) return signedOf(value)
     }
-    return this.#fail()
+    const last = this.#lastByte(0x01)
+    return last < 0 ? this.#fail() : signedOf(value + last * 2 ** 63)
+  }
+
+  /** Reads the last byte that a varint may have. @returns -1 if the varint does not end there */
+  #lastByte(byteMax: number): number {
+    const byte = this.at < this.end ? (this.buffer[this.at++] as number) : 0x80
+    if (byte > byteMax) this.hasOverflow = true
+    return byte < 0x80 ? byte : -1
   }
 
   /**
@@ -81,4 +92,8 @@ export class VarintReader {
     this.at = this.end
     return 0
   }
+}
+
+function signedOf(zigzag: number): number {
+  return zigzag % 2 === 0 ? zigzag / 2 : -(zigzag + 1) / 2
 }

@@ -44,7 +44,10 @@ describe('a plain LZ4 frame', () => {
       ])
     assert.ok(decoded(frameOf(2)).equals(Buffer.concat([content, content])))
     assertRefused(frameOf(5), isBeyondLimit)
-    assert.deepEqual([frameOf(2), Buffer.concat([one, one])].map(isPortableLz4), [true, false])
+    assert.deepEqual(
+      [frameOf(2), Buffer.concat([one, one])].map((bytes) => isPortableLz4(bytes, content)),
+      [true, false],
+    )
   })
 
   it('is refused if it is cut, or if a block has too much content', () => {

@@ -6,6 +6,8 @@ const SKIPPABLE_MAGIC = 0x184d2a5
 const [HAS_DICTIONARY, HAS_CHECKSUM, HAS_SIZE, HAS_BLOCK_CHECKSUMS] = [0x01, 0x04, 0x08, 0x10]
 const HAS_INDEPENDENT_BLOCKS = 0x20
 const MATCH_BYTES_MIN = 4
+/** A block must end with so many literals. The package does not check that, but lz4-java does. */
+const LAST_LITERAL_BYTES = 5
 
 /** Of Java's Kafka client and librdkafka: independent blocks of 64 KiB without checksums. */
 const PLAIN_HEADER = Buffer.from('04224d18604082', 'hex')
@@ -51,13 +53,21 @@ export function decodePlainLz4(bytes: Buffer, target: Buffer): number | undefine
 }
 
 /** Whether Java's consumers can read valid LZ4 data. It must be one frame with independent blocks. */
-export function isPortableLz4(bytes: Buffer): boolean {
+export function isPortableLz4(bytes: Buffer, content: Buffer): boolean {
   const flags = bytes[4] ?? 0
   if ((flags & HAS_INDEPENDENT_BLOCKS) === 0 || bytes.readUInt32LE(0) !== MAGIC) return false
   let at = PLAIN_HEADER.length + (flags & HAS_SIZE ? 8 : 0)
-  while (at + 4 <= bytes.length && bytes.readUInt32LE(at) !== 0)
-    at += (flags & HAS_BLOCK_CHECKSUMS ? 8 : 4) + (bytes.readUInt32LE(at) & 0x7fff_ffff)
-  return at + (flags & HAS_CHECKSUM ? 8 : 4) === bytes.length
+  let blockBytes = 0
+  while (at + 4 <= bytes.length && bytes.readUInt32LE(at) !== 0) {
+    blockBytes = bytes.readUInt32LE(at) & 0x7fff_ffff
+    at += (flags & HAS_BLOCK_CHECKSUMS ? 8 : 4) + blockBytes
+  }
+  if (at + (flags & HAS_CHECKSUM ? 8 : 4) !== bytes.length) return false
+  const end = at - (flags & HAS_BLOCK_CHECKSUMS ? 4 : 0)
+  // a short block has a token before its literals
+  for (let back = Math.min(LAST_LITERAL_BYTES, blockBytes - 1); back > 0; back--)
+    if (bytes[end - back] !== content[content.length - back]) return false
+  return true
 }
 
 class FrameReader {

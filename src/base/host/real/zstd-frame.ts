@@ -5,6 +5,7 @@ const SIZE_BYTES = [0, 2, 4, 8]
 const MAGIC = 0xfd2fb528
 const BLOCK_HEADER_BYTES = 3
 const RLE_BLOCK = 1
+const IS_ONE_SEGMENT = 0x20
 
 /** The magic numbers of frames without content differ in their last four bits. */
 const SKIPPABLE_MAGIC = 0x184d2a5
@@ -17,7 +18,7 @@ const FRAME_BYTES_MIN = 8
  * first frame, and a part of one that is cut, without an error.
  * @throws RangeError if the bytes are not complete frames
  */
-export function* zstdFrames(bytes: Buffer): Generator<Buffer> {
+export function* zstdFrames(bytes: Buffer): Generator<Buffer, undefined> {
   let at = 0
   do {
     if (at + FRAME_BYTES_MIN > bytes.length) throw cut()
@@ -54,9 +55,16 @@ export function zstdStatedBytes(bytes: Buffer): number {
   return end - at === 2 ? size + 256 : size
 }
 
+/** Returns the memory that a streaming decoder needs for a frame (RFC 8878, 3.1.1.1.2). */
+export function zstdWindowBytes(frame: Buffer): number {
+  if (frame.readUInt8(4) & IS_ONE_SEGMENT) return zstdStatedBytes(frame)
+  const window = frame.readUInt8(5)
+  return 2 ** (10 + (window >> 3)) * (1 + (window & 7) / 8)
+}
+
 /** The size of the content is the last field of the header. */
 function sizeFieldOf(descriptor: number): { readonly at: number; readonly end: number } {
-  const isOneSegment = (descriptor & 0x20) !== 0
+  const isOneSegment = (descriptor & IS_ONE_SEGMENT) !== 0
   const at = 5 + Number(!isOneSegment) + (DICTIONARY_BYTES[descriptor & 3] ?? 0)
   return { at, end: at + (SIZE_BYTES[descriptor >> 6] || Number(isOneSegment)) }
 }

@@ -3,6 +3,7 @@ import { remoteOf } from '../../../base/peer.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { hasAppendTimeAt } from '../../../broker/retention/topic-policies.ts'
 import { BATCH_PROPERTIES_BYTES_MAX, RecordSender } from '../../../broker/send/record-sender.ts'
+import { checkZstdWindows } from '../../../protocol/batch/batch-compression.ts'
 import { BatchAt } from '../../../protocol/batch/batch-layout.ts'
 import { RecordWalk } from '../../../protocol/batch/record-walk.ts'
 import { StoredForm } from '../../../protocol/batch/stored-form.ts'
@@ -78,10 +79,11 @@ export class BatchAppender {
   /**
    * @param records those of the batch, not compressed
    * @param whole the batch as it is to be stored; undefined for single messages. Its header may be changed
-   * @throws MqError notWritable, topicNotExist
+   * @throws MqError notWritable, topicNotExist; BatchFault invalid
    */
   begin(batch: AdmittedBatch, records: Buffer, whole: Buffer | undefined): void {
     const { header, sent, topic } = batch
+    if (header.compression === 'zstd') checkZstdWindows(sent.bytes.subarray(BatchAt.RECORDS))
     const { connection } = sent.owner.call
     let bornHost = bornHosts.get(connection)
     if (!bornHost) {

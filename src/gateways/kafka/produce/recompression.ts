@@ -21,7 +21,7 @@ export function newCompressionOf(
   const wanted = policy.isUncompressed ? 'none' : COMPRESSIONS.find((each) => each === type)
   if (wanted !== undefined && wanted !== header.compression) return wanted
   // such a batch would stop some consumers of its partition
-  const isKept = isPortable(header.compression, sent.bytes.subarray(BatchAt.RECORDS), records.length)
+  const isKept = isPortable(header.compression, sent.bytes.subarray(BatchAt.RECORDS), records)
   return isKept ? undefined : header.compression
 }
 

@@ -166,7 +166,9 @@ describe('a whole batch', () => {
     const records = recordBytesOf(['a', 'b'.repeat(300_000)])
     const frames = [records.subarray(0, 5), records.subarray(5)].map((part) => compressed('lz4', part))
     await send(kafka, batchAround(Buffer.concat(frames), 2, { compression: 'lz4' }))
-    assert.ok(isPortableLz4(Buffer.concat((await fetched(kafka, 0)).records).subarray(BatchAt.RECORDS)))
+    assert.ok(
+      isPortableLz4(Buffer.concat((await fetched(kafka, 0)).records).subarray(BatchAt.RECORDS), records),
+    )
     assert.equal((await valuesFrom(kafka, 0)).length, 2)
   })
 
