@@ -20,7 +20,9 @@ function missing(log: readonly Logged[], { from = 0, minOffset = 0 } = {}): numb
     else lost.popped(queue, each[0] ?? 0, each)
   }
   const isNone = lost.isNone
-  const found = [...lost.all()].flatMap(([, queueOffsets]) => queueOffsets)
+  const found = [...lost.all()]
+    .flatMap(([, ranges]) => ranges)
+    .flatMap(({ end, from }) => Array.from({ length: end - from }, (_, index) => from + index))
   if (found.length > 0) assert(!isNone)
   return found
 }
@@ -43,6 +45,14 @@ describe('LostPops', () => {
     assert.deepEqual(missing([[0, 1], 'damaged', { settled: [3] }, rest]), [2, 4, 5])
     assert.deepEqual(missing([[0, 1], 'damaged', rest, { settled: [3, 5] }]), [2, 4])
     assert.deepEqual(missing([[0, 1], 'damaged', [4], [3], rest]), [2, 5])
+  })
+
+  it('keeps a long gap as one range', () => {
+    const queue = new PopQueue(new GroupTopicState('group', 'topic', () => undefined), 0)
+    const lost = new LostPops()
+    lost.watch(queue, { from: 0, end: 2 ** 40 }, 0)
+    lost.settled(queue, [0])
+    assert.deepEqual([...lost.all()], [[queue, [{ from: 1, end: 2 ** 40 }]]])
   })
 
   it('searches only the range in which messages may be held', () => {

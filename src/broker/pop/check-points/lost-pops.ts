@@ -1,4 +1,5 @@
 import type { PopRange } from '../../../protocol/body/consumer-offsets-body.ts'
+import { type Range, RangeSet } from '../../../store/files/range-set.ts'
 import type { PopQueue } from './pop-queue.ts'
 
 /** What the revive log contains so far about the pops of a queue. */
@@ -10,8 +11,8 @@ interface Trail {
   /** Number of gaps in the log that have been handled for this queue. */
   gapCount: number
   /** Messages at or after `end` that were acknowledged. */
-  readonly settled: Set<number>
-  readonly lost: Set<number>
+  readonly settled: RangeSet
+  readonly lost: RangeSet
 }
 
 /**
@@ -30,7 +31,7 @@ export class LostPops {
    */
   watch(queue: PopQueue, { from, end }: PopRange, minOffset: number): void {
     const trail = { end: Math.max(from, minOffset), poppedEnd: end, gapCount: 0 }
-    this.#trails.set(queue, { ...trail, settled: new Set(), lost: new Set() })
+    this.#trails.set(queue, { ...trail, settled: new RangeSet(), lost: new RangeSet() })
   }
 
   /** Called where records of the revive log are missing. */
@@ -46,7 +47,7 @@ export class LostPops {
     const trail = this.#trails.get(queue)
     if (!trail) return
     if (trail.gapCount < this.#gapCount) lose(trail, startOffset)
-    for (const offset of queueOffsets) trail.lost.delete(offset)
+    for (const offset of queueOffsets) find(trail, offset)
     const end = (queueOffsets.at(-1) ?? -1) + 1
     if (end <= trail.end) return
     trail.end = end
@@ -60,8 +61,8 @@ export class LostPops {
     const trail = this.#trails.get(queue)
     if (!trail) return
     for (const offset of queueOffsets) {
-      if (offset >= trail.end) trail.settled.add(offset)
-      else trail.lost.delete(offset)
+      if (offset >= trail.end) trail.settled.add({ from: offset, end: offset + 1 })
+      else find(trail, offset)
     }
   }
 
@@ -70,16 +71,20 @@ export class LostPops {
     return this.#gapCount === 0 && [...this.#trails.values()].every(({ end, poppedEnd }) => end >= poppedEnd)
   }
 
-  /** Yields the missing messages of each queue, in ascending order. */
-  *all(): Generator<[queue: PopQueue, queueOffsets: number[]]> {
+  /** Yields the missing offsets of each queue, in ascending order. After a compaction, most may have no message. */
+  *all(): Generator<[queue: PopQueue, ranges: readonly Range[]]> {
     for (const [queue, trail] of this.#trails) {
       lose(trail, trail.poppedEnd)
-      if (trail.lost.size > 0) yield [queue, [...trail.lost].sort((one, other) => one - other)]
+      if (!trail.lost.isEmpty) yield [queue, trail.lost.ranges]
     }
   }
 }
 
 /** Marks the messages from the end of a trail to this offset as lost, except acknowledged ones. */
 function lose(trail: Trail, offset: number): void {
-  for (let lost = trail.end; lost < offset; lost++) if (!trail.settled.has(lost)) trail.lost.add(lost)
+  for (const range of trail.settled.outside({ from: trail.end, end: offset })) trail.lost.add(range)
+}
+
+function find({ lost }: Trail, offset: number): void {
+  if (!lost.isEmpty) lost.delete({ from: offset, end: offset + 1 })
 }

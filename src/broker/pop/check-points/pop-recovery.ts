@@ -12,6 +12,7 @@ import {
   popRetryTopicV2Of,
 } from '../../../protocol/model/names.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
+import { storedOffsets } from '../../../store/read/stored-offsets.ts'
 import { DeletionMarks } from '../../metadata/deletion-marks.ts'
 import type { ConsumerOffsets } from '../../offsets/consumer-offsets.ts'
 import { propertyOf } from '../../retry/retry-record.ts'
@@ -155,7 +156,8 @@ export class PopRecovery {
   /** @returns number of these messages */
   #holdLost(lost: LostPops): number {
     let count = 0
-    for (const [queue, queueOffsets] of lost.all()) {
+    for (const [queue, ranges] of lost.all()) {
+      const queueOffsets = ranges.flatMap((range) => [...storedOffsets(this.#store.segments, queue, range)])
       count += queueOffsets.length
       for (let at = 0; at < queueOffsets.length; at += POINT_MESSAGES_MAX)
         this.#hold(queue, queueOffsets.slice(at, at + POINT_MESSAGES_MAX))
