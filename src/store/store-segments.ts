@@ -29,6 +29,10 @@ export function storeSegments(host: Host, store: Store, handles: HandlePool): Se
     reaches: ({ queueId, topic }, offset) => store.queues.reaches(topic, queueId, offset),
     hasReplicas: () => damage.hasReplicas(),
     keysOf: settings.index && storedKeysOf,
-    beforeUse: () => features.use(SEGMENTS),
+    beforeUse: () => {
+      if (features.state.used.includes(SEGMENTS.name)) return
+      features.use(SEGMENTS)
+      host.log.info({}, 'the store now uses segments, which RocketMQ and TernMQ before 0.6.0 cannot read')
+    },
   })
 }

@@ -17,6 +17,8 @@ export interface RetentionSettings {
   readonly isCleanForciblyEnabled: boolean
   /** Used share of the disk above which messages are rejected. */
   readonly warningRatio: number
+  /** Whether a deleted topic alone is a reason to write the first segment. Default: true. */
+  readonly freesDeletedTopics?: boolean
 }
 
 export interface ScrubSettings {

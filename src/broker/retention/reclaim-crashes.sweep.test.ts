@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Outcome } from '../../store/test-kit/test-crash.ts'
-import { cleanLog, deleteRecords, sortEarly, TestReclaim } from '../test-kit/test-reclaim.ts'
+import { cleanLog, deleteRecords, sortEarly, TestReclaim, withDeadEntries } from '../test-kit/test-reclaim.ts'
 
 const EXPIRY_MS = 30_000
 const CHANGES = /write|sync|truncate|rename|unlink|mkdir/
@@ -53,7 +53,10 @@ async function bodiesOf({ test }: TestReclaim, topics: readonly string[]): Promi
 }
 
 /** Cleans the log, and returns what a crash leaves before each change of the disk, and at the end. */
-async function imagesOfCleaning(run: TestReclaim): Promise<Map<string, () => TestReclaim>> {
+async function imagesOfCleaning(
+  run: TestReclaim,
+  paths = /segment|commitlog|format/,
+): Promise<Map<string, () => TestReclaim>> {
   const images = new Map<string, () => TestReclaim>()
   const take = (place: string): void => {
     const other = images.size % 4 === 0 ? 'lost' : (`torn ${images.size}` as const)
@@ -62,7 +65,7 @@ async function imagesOfCleaning(run: TestReclaim): Promise<Map<string, () => Tes
   }
   run.disk.fail(({ index, kind, path }) => {
     // checkpoints have their own sweep
-    if (CHANGES.test(kind) && /segment|commitlog|format/.test(path)) take(`${index}: ${kind} ${path}`)
+    if (CHANGES.test(kind) && paths.test(path)) take(`${index}: ${kind} ${path}`)
     return false
   }, 'EIO')
   await cleanLog(run.test)
@@ -71,6 +74,22 @@ async function imagesOfCleaning(run: TestReclaim): Promise<Map<string, () => Tes
 }
 
 describe('a crash at each change of the disk', () => {
+  it('in the packing of queue and index files loses no entry, and leaves no file behind', async () => {
+    const { bodies, run } = await withDeadEntries()
+    const images = await imagesOfCleaning(run, /consumequeue|index/)
+    assert.match([...images.keys()].join(), /rename \/store\/index.*rename \/store\/consumequeue/)
+    for (const [place, start] of images) {
+      const next = start()
+      const added = await next.send('orders', 1)
+      await next.clock.advance(11_000)
+      await cleanLog(next.test)
+      assert.deepEqual(await next.test.bodies('orders'), [...bodies, ...added], place)
+      for (const key of ['398', '399', '400']) assert.equal(await next.hitsOf('orders', key), 1, place)
+      const names = ['index', 'consumequeue/orders/0'].flatMap((dir) => next.disk.listSync(`/store/${dir}`))
+      assert.doesNotMatch([...names, ...next.problems].join(), /\.tmp|index|queue|entries/, place)
+    }
+  })
+
   for (const [name, step] of Object.entries(STEPS)) {
     it(`in ${name} loses nothing, and leaves no file behind`, async () => {
       const { bodies, run } = await prepared(step)

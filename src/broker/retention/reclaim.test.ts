@@ -16,12 +16,6 @@ async function withOrders(options?: ConstructorParameters<typeof TestReclaim>[0]
   return { run, orders: await run.send('orders', 10), plain: await run.send('plain', 10) }
 }
 
-function bytesIn(run: TestReclaim, path: string): number {
-  const stat = run.disk.statSync(path)
-  if (!stat?.isDirectory) return stat ? run.disk.dataEndSync(path, 0) : 0
-  return run.disk.listSync(path).reduce((sum, name) => sum + bytesIn(run, `${path}/${name}`), 0)
-}
-
 describe('reclaiming', () => {
   it('leaves the format of a store without settings, also after the deletion of a small topic', async () => {
     const run = new TestReclaim(ONE_MINUTE)
@@ -192,7 +186,7 @@ describe('reclaiming', () => {
       await run.clock.advance(1000)
       const { liveBytes } = await run.test.broker.sizes.ofStore()
       const bytes = ['commitlog', 'consumequeue', 'index'].reduce(
-        (sum, name) => sum + bytesIn(run, `/store/${name}`),
+        (sum, name) => sum + run.bytesIn(`/store/${name}`),
         0,
       )
       assert.ok(bytes <= 2 * liveBytes + 3 * fileBytes, `${bytes} bytes for ${liveBytes} after ${second} s`)

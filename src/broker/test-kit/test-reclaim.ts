@@ -9,6 +9,7 @@ import { BrokerFixture, type StoreSettings, TEST_START_MS, testHost, testSetting
 
 interface Options {
   readonly fileBytes?: number
+  readonly queueFileBytes?: number
   readonly capacityBytes?: number
   readonly dedupWindowMs?: number
   readonly index?: StoreSettings['index']
@@ -38,6 +39,16 @@ export async function sortEarly(test: BrokerFixture): Promise<void> {
   assert.ok(log.minOffset >= end, `the log begins at ${log.minOffset}, before ${end}`)
 }
 
+/** Returns a broker whose next cleaning packs a queue file and an index file. Of `orders`, it keeps 395 to 399. */
+export async function withDeadEntries(): Promise<{ run: TestReclaim; bodies: string[] }> {
+  const run = new TestReclaim({ queueFileBytes: 10_000, index: { slotCount: 50, entryCount: 10_000 } })
+  run.topic('orders')
+  const bodies = await run.send('orders', 400)
+  await run.clock.advance(11_000)
+  run.test.broker.retained.starts.raise('orders', new Map([[0, 395]]))
+  return { run, bodies: bodies.slice(395) }
+}
+
 /** A broker with RocketMQ's retention settings and small log files. */
 export class TestReclaim {
   readonly test: BrokerFixture
@@ -61,7 +72,12 @@ export class TestReclaim {
     this.test = BrokerFixture.open({
       host: testHost(this.disk, clock, { ...silentLog, warn: note, error: note }),
       settings: { dedupWindowMs },
-      store: { commitLogFileBytes: fileBytes, consumeQueueFileBytes: 4000, index, retention },
+      store: {
+        commitLogFileBytes: fileBytes,
+        consumeQueueFileBytes: options.queueFileBytes ?? 4000,
+        index,
+        retention,
+      },
     })
     this.store = this.test.broker.store
   }
@@ -79,6 +95,19 @@ export class TestReclaim {
     for (const body of bodies) this.test.put({ topic, body, properties: { KEYS: body.slice(0, 16).trim() } })
     await this.clock.settle()
     return bodies
+  }
+
+  /** Size of a file or folder, without the sparse ends of files. */
+  bytesIn(path: string): number {
+    const stat = this.disk.statSync(path)
+    if (!stat?.isDirectory) return stat ? this.disk.dataEndSync(path, 0) : 0
+    return this.disk.listSync(path).reduce((sum, name) => sum + this.bytesIn(`${path}/${name}`), 0)
+  }
+
+  /** Number of records that the key index has for a key. */
+  async hitsOf(topic: string, key: string): Promise<number> {
+    const hits = await this.store.index?.query({ topic, key, beginMs: 0, endMs: 2 ** 50, countMax: 9 })
+    return new Set(hits?.map(({ physicalOffset }) => physicalOffset)).size
   }
 
   /** Returns a function that starts another broker on the disk as a crash would leave it now. */

@@ -195,6 +195,9 @@ export function storeSettingsOf(
       get isCleanForciblyEnabled() {
         return config.cleanFileForciblyEnable
       },
+      get freesDeletedTopics() {
+        return config.freeDeletedTopics
+      },
       get warningRatio() {
         return config.diskSpaceWarningLevelRatio / 100
       },

@@ -285,6 +285,12 @@ export const settings = {
     integer(90, percent, 'disk usage above which new messages are refused'),
   ),
   cleanFileForciblyEnable: dynamic(flag(true, 'delete files before they expire if the disk is nearly full')),
+  freeDeletedTopics: dynamic(
+    flag(
+      true,
+      'free the space of deleted topics early, which can create segments. RocketMQ cannot open a store with segments',
+    ),
+  ),
   // topics and groups
   autoCreateTopicEnable: flag(
     true,

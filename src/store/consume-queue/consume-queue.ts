@@ -86,7 +86,7 @@ export class ConsumeQueue implements ArrivalSource {
    */
   #lastRecordAt = -1
   /** Entries below this offset are in the files. */
-  #flushedOffset = 0
+  flushedOffset = 0
   /** Entries below this offset are durable. */
   #syncedOffset = 0
   /**
@@ -145,7 +145,7 @@ export class ConsumeQueue implements ArrivalSource {
   }
 
   get hasUnflushed(): boolean {
-    return this.#flushedOffset < this.maxOffset
+    return this.flushedOffset < this.maxOffset
   }
 
   /**
@@ -321,7 +321,7 @@ export class ConsumeQueue implements ArrivalSource {
    */
   repair(entry: QueueEntry): void {
     this.tail.replace(entry)
-    this.entries.replace(entry, this.#flushedOffset)
+    this.entries.replace(entry, this.flushedOffset)
     this.#logStartOf = -1
   }
 
@@ -342,10 +342,10 @@ export class ConsumeQueue implements ArrivalSource {
     if (this.#isDeleted) return false
     if (this.#isInDoubt) this.reloadUnsynced()
     const durableOffset = this.#durableOffset()
-    const end = Math.min(durableOffset, this.tail.endAfter(this.#flushedOffset, countMax))
-    if (this.#isEndStale && this.#flushedOffset < end) this.#wipeEnd()
-    while (this.#flushedOffset < end)
-      this.#flushedOffset = this.entries.append(this.tail, this.#flushedOffset, end)
+    const end = Math.min(durableOffset, this.tail.endAfter(this.flushedOffset, countMax))
+    if (this.#isEndStale && this.flushedOffset < end) this.#wipeEnd()
+    while (this.flushedOffset < end)
+      this.flushedOffset = this.entries.append(this.tail, this.flushedOffset, end)
     return end < durableOffset
   }
 
@@ -354,7 +354,7 @@ export class ConsumeQueue implements ArrivalSource {
    * @throws the disk's error; the remaining files are synced by the next call
    */
   async sync(): Promise<void> {
-    const flushedOffset = this.#flushedOffset
+    const flushedOffset = this.flushedOffset
     for (const start of this.entries.startsToSync()) {
       try {
         await this.files.datasync(start)
@@ -365,7 +365,7 @@ export class ConsumeQueue implements ArrivalSource {
       }
     }
     // the queue may have been cut in the meantime
-    if (!this.#isInDoubt) this.#syncedOffset = Math.min(flushedOffset, this.#flushedOffset)
+    if (!this.#isInDoubt) this.#syncedOffset = Math.min(flushedOffset, this.flushedOffset)
     if (!this.#isDeleted && this.files.hasNewNames) await this.files.syncNamesLater()
   }
 
@@ -397,7 +397,7 @@ export class ConsumeQueue implements ArrivalSource {
     }
     // the filler entries of the first file may be lost too
     if (isBegun && !hasRecord) this.entries.clear()
-    this.#flushedOffset = synced
+    this.flushedOffset = synced
     this.#isEndStale = true
     this.#isInDoubt = false
   }
@@ -467,7 +467,7 @@ export class ConsumeQueue implements ArrivalSource {
   #setEnd(end: number): void {
     this.maxOffset = end
     this.nextOffset = end
-    this.#flushedOffset = end
+    this.flushedOffset = end
     this.#syncedOffset = end
     this.#isInDoubt = false
     this.tail.clear(end)
@@ -519,7 +519,7 @@ export class ConsumeQueue implements ArrivalSource {
   #durableOffset(): number {
     const { durableEnd } = this.#log
     return firstIndex(
-      this.#flushedOffset,
+      this.flushedOffset,
       this.maxOffset,
       (index) => this.tail.recordEndOf(index) > durableEnd,
     )
@@ -535,7 +535,7 @@ export class ConsumeQueue implements ArrivalSource {
     const { tail } = this
     if (tail.capacity >= TAIL_ENTRIES_MAX) this.#tryToFlush()
     const isKept = tail.capacity < UNSYNCED_ENTRIES_MAX && !this.#log.isRecovering
-    const savedOffset = isKept ? this.#syncedOffset : this.#flushedOffset
+    const savedOffset = isKept ? this.#syncedOffset : this.flushedOffset
     const isHalfSaved = tail.countFrom(savedOffset) < tail.capacity / 2
     // keeps the newer half: most readers are close to the end
     if (tail.capacity >= TAIL_ENTRIES_KEPT && isHalfSaved) tail.keepLast(tail.capacity / 2)
@@ -595,14 +595,14 @@ export class ConsumeQueue implements ArrivalSource {
     this.#logStartOf = -1
     this.#lastRecordAt = -1
     this.#syncedOffset = Math.min(this.#syncedOffset, end)
-    if (this.#flushedOffset <= end) return
-    this.#flushedOffset = end
+    if (this.flushedOffset <= end) return
+    this.flushedOffset = end
     this.#wipeEnd()
   }
 
   /** Replaces everything after the last flushed entry in the files with zeros. */
   #wipeEnd(): void {
-    this.entries.truncate(this.#flushedOffset)
+    this.entries.truncate(this.flushedOffset)
     this.#isEndStale = false
   }
 }

@@ -23,6 +23,8 @@ export class EntryFiles {
   isNew = false
   /** Entries below this offset may stand for damaged records, and have any tags code. */
   doubtedEnd = 0
+  /** Number of calls of `replaceFirst`, each of which moves entries to other slots. */
+  packCount = 0
   readonly #files: FileSequence
   readonly #checksums: EntryChecksums
   /** Slot of the entry that was found last. */
@@ -46,6 +48,11 @@ export class EntryFiles {
 
   get hasUnsynced(): boolean {
     return this.#unsynced !== undefined && this.#unsynced.size > 0
+  }
+
+  /** Whether only memory has the content of a spread file. */
+  get hasUnwritten(): boolean {
+    return (this.#unwritten?.contents.size ?? 0) > 0
   }
 
   /** Number of slots in a file. */
@@ -160,6 +167,16 @@ export class EntryFiles {
     this.#files.truncate(position)
     this.#isWiped = true
     if (this.#files.has(position)) this.noteUnsynced(this.#files.startOf(position))
+  }
+
+  /** Replaces the first file by one with the result of `packSlots`. */
+  replaceFirst(path: string): void {
+    this.#files.replaceFirst(path)
+    this.#spread?.delete(this.#files.firstOffset / CQ_ENTRY_BYTES)
+    this.#noteEnd(-1, -1)
+    this.#group = undefined
+    this.hasNumbered = true
+    this.packCount++
   }
 
   /** Deletes all files. */

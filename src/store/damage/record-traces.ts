@@ -1,3 +1,5 @@
+import { PropertyName } from '../../protocol/message/message-properties.ts'
+import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RecordDraft } from '../../protocol/message/record-draft.ts'
 import { RecordScan, recordsIn } from '../../protocol/message/record-scan.ts'
 import type { Range } from '../files/range-set.ts'
@@ -7,6 +9,9 @@ import type { Segments } from '../segments/segments.ts'
 /** Exists only in segments. Its offsets are log offsets, so they are the same at all replicas. */
 export const TRACE_QUEUE = { topic: TRACE_TOPIC, queueId: 0 } as const
 
+/** All that a start reads of a copy that has the position of its original. */
+const COPY_PROPERTIES = [PropertyName.REAL_TOPIC, PropertyName.TIMER_DEL_UNIQKEY, PropertyName.UNIQ_KEY]
+
 /**
  * Encodes traces. Only the copy of a timer message shows that it was delivered, and the copy's topic may drop it long
  * before the timer message expires. So sorting leaves a trace: a record whose body is the copy without its body.
@@ -14,6 +19,7 @@ export const TRACE_QUEUE = { topic: TRACE_TOPIC, queueId: 0 } as const
 export class RecordTraces {
   readonly #draft = new RecordDraft()
   readonly #trace = new RecordScan()
+  readonly #properties = new PropertyScan()
   #buffer = Buffer.alloc(0)
 
   constructor() {
@@ -24,7 +30,8 @@ export class RecordTraces {
   }
 
   /** The result is valid until the next call. */
-  of({ at, bodyAt, bodyEnd, buffer, bytes, physicalOffset, storeTimestampMs }: RecordScan): RecordScan {
+  of(record: RecordScan): RecordScan {
+    const { at, bodyAt, bodyEnd, buffer, bytes, physicalOffset, storeTimestampMs } = record
     const draft = this.#draft
     draft.bodyEnd = bytes - (bodyEnd - bodyAt)
     if (draft.body.length < draft.bodyEnd) {
@@ -33,6 +40,8 @@ export class RecordTraces {
     }
     const headBytes = buffer.copy(draft.body, 0, at, bodyAt)
     buffer.copy(draft.body, headBytes, bodyEnd, at + bytes)
+    if (record.preparedTransactionOffset > 0 && !record.isBatch)
+      draft.bodyEnd = this.#putCopyProperties(record, headBytes + record.propertiesAt - bodyEnd)
     draft.body.writeInt32BE(draft.bodyEnd, 0)
     draft.body.writeInt32BE(0, headBytes - 4)
     draft.queueOffset = physicalOffset
@@ -41,6 +50,20 @@ export class RecordTraces {
     draft.put(this.#buffer, 0, physicalOffset + bytes - 1)
     this.#trace.readChecked(this.#buffer, 0)
     return this.#trace
+  }
+
+  /** With all its properties, a trace could be larger than the original that it lives for. @returns their end */
+  #putCopyProperties({ buffer, propertiesAt, propertiesEnd }: RecordScan, at: number): number {
+    const [{ body }, properties] = [this.#draft, this.#properties]
+    properties.read(buffer, propertiesAt, propertiesEnd)
+    let end = at
+    for (let index = 0; index < properties.count; index++) {
+      if (!properties.isAnyOf(index, COPY_PROPERTIES)) continue
+      const pairEnd = Math.min(properties.valueEnd(index) + 1, propertiesEnd)
+      end += buffer.copy(body, end, properties.pairAt(index), pairEnd)
+    }
+    body.writeUInt16BE(end - at, at - 2)
+    return end
   }
 }
 

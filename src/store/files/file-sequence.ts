@@ -299,6 +299,13 @@ export class FileSequence {
     this.syncNames()
   }
 
+  /** Renames a file to the first one. Reads that are under way still get the former content. */
+  replaceFirst(path: string): void {
+    this.#handles.close(this.pathOf(this.firstOffset))
+    this.#disk.renameSync(path, this.pathOf(this.firstOffset))
+    this.#hasNewNames = true
+  }
+
   /** Drops cached paths: a new file with the same start may be created in another folder. */
   #deleted(start: number): void {
     this.#hasNewNames = true

@@ -134,6 +134,10 @@ export class IndexFile {
     return index
   }
 
+  get slotCount(): number {
+    return this.#shape.slotCount
+  }
+
   get isDirty(): boolean {
     return this.#dirtyPages.size > 0 || this.#unsaved !== undefined || this.nextEntry !== this.#flushedEntry
   }

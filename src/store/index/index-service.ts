@@ -1,3 +1,4 @@
+import { temporaryOf } from '../../base/atomic-file.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Clock, Disk, Logger } from '../../base/host.ts'
 import { pushAll } from '../../base/lists.ts'
@@ -8,7 +9,8 @@ import { foundShape } from './found-shape.ts'
 import { IndexFile, type IndexShape, narrowShape } from './index-file.ts'
 import type { IndexKeys } from './index-keys.ts'
 import { indexHash, topicKeyHash, topicTagHash } from './index-keys.ts'
-import type { IndexHit, IndexPeriod } from './index-search.ts'
+import { packIndexFile } from './index-packing.ts'
+import { ENTRY_BYTES, type IndexHit, type IndexPeriod } from './index-search.ts'
 
 /**
  * Maximum number of full files that wait for a flush. Beyond it, the oldest is written
@@ -18,7 +20,7 @@ const UNFLUSHED_FULL_MAX = 4
 
 const WRITES_PER_SLICE = 64
 
-/** How often a rebuild looks whether a flush has ended. */
+/** How often a rebuild or `pack` looks whether a flush has ended. */
 const FLUSH_POLL_MS = 50
 
 /** State up to which the index is durable. Saved with the store's positions. */
@@ -58,8 +60,9 @@ export class IndexService {
   #shape: IndexShape
   /** Whether new files have the `narrowShape`. */
   #isNarrow = false
-  /** The last file that `trim` has deleted. A saved position may name it, so new files need later names. */
+  /** The last name that `trim` or `pack` has removed. A saved position may have it, so new files need later names. */
   #trimmedName = ''
+  #packCount = 0
   /** Oldest first. */
   #files: IndexFile[] = []
   #isFlushing = false
@@ -131,8 +134,7 @@ export class IndexService {
    * @throws the disk's error
    */
   async rebuildFrom(file: IndexFile, damage: string): Promise<void> {
-    while (this.#isFlushing && !file.isClosed)
-      await new Promise<void>((resolve) => this.#clock.after(FLUSH_POLL_MS, resolve))
+    while (this.#isFlushing && !file.isClosed) await this.#pause()
     if (!file.isClosed) this.flushSync(this.#position.logEnd)
     if (file.isClosed || this.failure !== undefined) return
     for (const later of this.#files.splice(this.#files.indexOf(file))) later.close()
@@ -230,6 +232,7 @@ export class IndexService {
     const topicHash = topicKeyHash(query.topic)
     const hash = indexHash(javaHashCode(query.key, query.isTag ? topicTagHash(topicHash) : topicHash))
     const hits: IndexHit[] = []
+    const packCount = this.#packCount
     for (const file of [...this.#files].reverse()) {
       if (!file.isInTime(query) || file.isClosed) continue
       try {
@@ -240,7 +243,7 @@ export class IndexService {
       }
       if (hits.length >= query.countMax) break
     }
-    return hits
+    return packCount === this.#packCount ? hits : this.query(query)
   }
 
   /**
@@ -301,6 +304,62 @@ export class IndexService {
     this.#trimmedName = this.#newestName
     this.#position = { ...NO_POSITION, logEnd: this.#position.logEnd }
     await this.#deleteOldest(minOffset)
+  }
+
+  /** Size of all entries. */
+  get entryBytes(): number {
+    return this.#files.reduce((sum, { nextEntry }) => sum + (nextEntry - 1) * ENTRY_BYTES, 0)
+  }
+
+  /**
+   * Replaces the oldest file by a narrow copy without its dead entries, if that frees enough. Call `trim` before.
+   * @throws the disk's error
+   */
+  async pack(minOffset: number, freedBytesMin: number): Promise<void> {
+    const [disk, [file]] = [this.#disk, this.#files]
+    const path = temporaryOf(this.#pathOf('packed'))
+    if (disk.statSync(path)) disk.unlinkSync(path)
+    if (!file?.isFull || file.isDirty || file.endOffset < minOffset) return
+    const slices = new WorkSlices(this.#clock, WRITES_PER_SLICE * STEPS_PER_READING)
+    const packing = { disk, slices, path, shape: this.#narrowShape, minOffset, freedBytesMin }
+    try {
+      if (!(await packIndexFile(file, packing))) return
+      while (this.#isFlushing && !file.isClosed) await this.#pause()
+      if (!file.isClosed && this.failure === undefined) this.#replaceOldest(file, path)
+    } finally {
+      if (disk.statSync(path)) disk.unlinkSync(path)
+    }
+  }
+
+  /** The file first gets an earlier name, so that no start applies its saved number of entries to the copy. */
+  #replaceOldest(file: IndexFile, copyPath: string): void {
+    const name = file.path.slice(this.#dir.length + 1)
+    const path = this.#pathOf(String(BigInt(name) - 1n))
+    if (name > this.#trimmedName) this.#trimmedName = name
+    this.#packCount++
+    try {
+      file.close()
+      for (const from of [file.path, copyPath]) {
+        this.#disk.renameSync(from, path)
+        this.#disk.syncDirSync(this.#dir)
+      }
+      const copy = IndexFile.open(this.#disk, path, this.#narrowShape)
+      copy.endAbove(0, 0)
+      this.#files[0] = copy
+      if (this.#position.file === name)
+        this.#position = {
+          ...this.#position,
+          file: path.slice(this.#dir.length + 1),
+          nextEntry: copy.nextEntry,
+        }
+    } catch (error) {
+      this.#fail(error)
+      this.#dropUnsaved()
+    }
+  }
+
+  #pause(): Promise<void> {
+    return new Promise((resolve) => this.#clock.after(FLUSH_POLL_MS, resolve))
   }
 
   /** Deletes the files that have only messages before `minOffset`. The newest file is kept. */
@@ -441,7 +500,7 @@ export class IndexService {
    * Current local time as yyyyMMddHHmmssSSS, or the last name plus one if the clock was set back.
    */
   #nextName(): string {
-    const last = this.#newestName || this.#trimmedName
+    const last = this.#newestName > this.#trimmedName ? this.#newestName : this.#trimmedName
     const time = this.#clock.localTime(this.#clock.nowMs())
     const two = [time.month, time.day, time.hour, time.minute, time.second].map((part) =>
       String(part).padStart(2, '0'),

@@ -12,8 +12,11 @@ import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
 import { passLost } from '../damage/needed-walk.ts'
 import { RecordTraces, TRACE_QUEUE } from '../damage/record-traces.ts'
 import type { Segment } from '../segments/run.ts'
+import { storedKeysOf } from '../segments/segment-keys.ts'
+import { dryWriter, spaceOf } from '../segments/segment-space.ts'
 import type { SegmentWriter } from '../segments/segment-writer.ts'
 import type { Segments } from '../segments/segments.ts'
+import type { StoreSettings } from '../store-settings.ts'
 import type { Keeper, KeepRules } from './keeper.ts'
 import { ReadAhead, STEP_BYTES } from './read-ahead.ts'
 
@@ -26,6 +29,7 @@ const BYTES_PER_STEP = 4096
 
 /** The parts of a store that sorting uses. */
 export interface SortedStore {
+  readonly settings: StoreSettings
   readonly log: CommitLog
   readonly damage: LogDamage
   readonly queues: ConsumeQueueTable
@@ -35,7 +39,7 @@ export interface SortedStore {
 }
 
 export interface SortJob {
-  readonly host: Pick<Host, 'clock' | 'log'>
+  readonly host: Pick<Host, 'clock' | 'log' | 'random'>
   readonly store: SortedStore
   readonly keeper: Keeper
   readonly rules: KeepRules
@@ -69,8 +73,7 @@ export class FileSorter {
   readonly #writers = new Map<string, SegmentWriter>()
   readonly #traces = new RecordTraces()
   readonly #full: SegmentWriter[] = []
-  #isWriting = false
-  #bytes = 0
+  #isDry = false
 
   constructor(job: SortJob) {
     const { files } = job.store.log
@@ -86,12 +89,12 @@ export class FileSorter {
   }
 
   /**
-   * Returns the size of the records that `write` would write.
+   * Returns the disk space that `write` would take.
    * @throws as `write`
    */
   async measure(): Promise<number> {
-    await this.#walk()
-    return this.#bytes
+    this.#isDry = true
+    return (await this.write()).reduce((sum, segment) => sum + spaceOf(segment), 0)
   }
 
   /**
@@ -99,7 +102,6 @@ export class FileSorter {
    * @throws MqError busy if the file must stay for now; the disk's error
    */
   async write(): Promise<Segment[]> {
-    this.#isWriting = true
     await this.#walk()
     for (const states of this.#topics.values()) {
       for (const { next, queue, writer } of states.values()) {
@@ -152,7 +154,7 @@ export class FileSorter {
     if (!state.queue) {
       state.queue = queue
       state.writer = this.#writerOf(topic)
-      state.writer?.beginRun(queue, queueOffset)
+      state.writer.beginRun(queue, queueOffset)
     }
     state.next = queueOffset + count
     if (fate === 'kept') this.#add(state.writer, record)
@@ -160,7 +162,6 @@ export class FileSorter {
   }
 
   #add(writer: SegmentWriter | undefined, record: RecordScan): void {
-    this.#bytes += record.bytes
     if (writer?.add(record)) this.#full.push(writer)
   }
 
@@ -189,14 +190,21 @@ export class FileSorter {
     return isListed() || !store.recordOf(queue, queueOffset) || isListed() ? queue : undefined
   }
 
-  #writerOf(topic: string): SegmentWriter | undefined {
-    if (!this.#isWriting) return undefined
-    const { rules, store } = this.#job
+  #writerOf(topic: string): SegmentWriter {
+    const { rules } = this.#job
     const own = topic === TRACE_QUEUE.topic ? topic : rules.classOf(topic)
     const isShared = this.#writers.size >= CLASSES_MAX && !this.#writers.has(own) && rules.isProtected(topic)
     const label = isShared ? SHARED_CLASS : own
-    const writer = this.#writers.get(label) ?? store.segments.writer({ logEnd: this.#end, label })
+    const writer = this.#writers.get(label) ?? this.#newWriter(label)
     this.#writers.set(label, writer)
     return writer
+  }
+
+  #newWriter(label: string): SegmentWriter {
+    const { host, store } = this.#job
+    const options = { logEnd: this.#end, label }
+    if (!this.#isDry) return store.segments.writer(options)
+    const keysOf = store.settings.index && storedKeysOf
+    return dryWriter({ random: host.random, slices: this.#slices, keysOf }, options)
   }
 }

@@ -8,7 +8,7 @@ export type Pressure = 'none' | 'filling' | 'full'
 
 /**
  * The log is sorted when the store exceeds this multiple of its live bytes plus one file. It is below 2, because each
- * record in the log also has entries in queue and index files.
+ * record in the log also has a queue entry, and the log grows between two runs.
  */
 const SORT_FACTOR = 1.5
 
@@ -31,8 +31,10 @@ export interface ReclaimState<Segment extends Usage> {
   readonly pressure: Pressure
   /** Size of a log file. */
   readonly fileBytes: number
-  /** Size of the log and all segment files. */
+  /** Size of the log, the entries of the key index, and all segment files. */
   readonly storeBytes: number
+  /** Size of the live messages. Traces do not count. */
+  readonly liveBytes: number
   readonly log: Usage
   readonly segments: readonly Segment[]
   /** Whether a full disk would have no space for the protected records of one log file. */
@@ -48,8 +50,7 @@ export interface ReclaimPlan<Segment> {
 
 /** Decides how to free dead bytes that share their files with live ones. */
 export function planReclaim<Segment extends Usage>(state: ReclaimState<Segment>): ReclaimPlan<Segment> {
-  const { fileBytes, isTight, log, pressure, segments, storeBytes } = state
-  const liveBytes = segments.reduce((sum, segment) => sum + segment.liveBytes, log.liveBytes)
+  const { fileBytes, isTight, liveBytes, log, pressure, segments, storeBytes } = state
   const isDue = (factor: number): boolean =>
     pressure !== 'none' || storeBytes > factor * (liveBytes + fileBytes)
   // the oldest file must go while its records still fit, or it blocks all files after it

@@ -1,7 +1,9 @@
 import { MqError } from '../../base/errors.ts'
 import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
 import { recordsIn } from '../../protocol/message/record-scan.ts'
-import type { Segment } from '../segments/run.ts'
+import { type Run, type Segment, TRACE_TOPIC } from '../segments/run.ts'
+import type { SegmentWriter } from '../segments/segment-writer.ts'
+import { lifeOfTrace } from './dead-traces.ts'
 import { FileSorter, type SortJob } from './file-sorter.ts'
 import type { SegmentSurvey } from './segment-survey.ts'
 
@@ -56,12 +58,9 @@ export class ReclaimStep {
     const writer = segments.writer({ logEnd: segment.logEnd, label: segment.label })
     try {
       for (const run of runs) {
-        writer.beginRun(run, run.from, run.note)
-        for await (const block of segments.reads.records(run)) {
-          for (const record of recordsIn(block)) if (writer.add(record)) await writer.flush()
-          if (slices.isDue(STEPS_PER_READING)) await slices.pause()
-          this.#checkCurrent([])
-        }
+        // a segment without live traces vanishes
+        if (run.topic !== TRACE_TOPIC || runs.length > 1) writer.beginRun(run, run.from, run.note)
+        await this.#copy(run, writer, slices)
         writer.endRun(run, run.end)
       }
       const add = await writer.finish()
@@ -70,6 +69,17 @@ export class ReclaimStep {
       return add
     } finally {
       await writer.abort()
+    }
+  }
+
+  async #copy(run: Run, writer: SegmentWriter, slices: WorkSlices): Promise<void> {
+    for await (const block of this.#basis.store.segments.reads.records(run)) {
+      for (const record of recordsIn(block)) {
+        const isDead = run.topic === TRACE_TOPIC && lifeOfTrace(this.#basis, record) === 'dead'
+        if (!isDead && writer.add(record)) await writer.flush()
+      }
+      if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+      this.#checkCurrent([])
     }
   }
 

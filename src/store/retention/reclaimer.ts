@@ -4,10 +4,11 @@ import type { Feature } from '../../base/release.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import type { CopyRule } from '../append/durability.ts'
 import type { TopicDeletions } from '../consume-queue/topic-deletions.ts'
+import type { IndexService } from '../index/index-service.ts'
 import type { Segment } from '../segments/run.ts'
 import { SEGMENTS } from '../segments/segment-files.ts'
-import { SPACE_FACTOR } from '../segments/segment-format.ts'
-import type { StoreSettings } from '../store-settings.ts'
+import { spaceOf } from '../segments/segment-space.ts'
+import { DeadTraces } from './dead-traces.ts'
 import { FileSorter, type SortedStore } from './file-sorter.ts'
 import type { Keeper } from './keeper.ts'
 import {
@@ -30,9 +31,12 @@ const PATIENCE_MS = 60_000
 const MEASURING_PART = 1 / 100
 const REST_MS_MAX = 120_000
 
+/** Space for segments as a multiple of their records, if each is an empty message in a queue of its own. */
+const SPACE_FACTOR_MAX = 6
+
 /** The parts of a store that reclaiming uses. */
 export interface ReclaimedStore extends SortedStore {
-  readonly settings: StoreSettings
+  readonly index: IndexService | undefined
   readonly features: { use(feature: Feature): void }
   readonly keeper: Keeper | undefined
   readonly copyRule: CopyRule | undefined
@@ -63,8 +67,9 @@ export class Reclaimer {
   readonly #parts: ReclaimerParts
   /** Dead bytes that a rewrite has left in a segment, as in a partly deleted batch. Undefined until the next survey. */
   readonly #leftBytes = new WeakMap<Segment, number | undefined>()
-  /** Size of the live records in the oldest file, by `isExpired`. It is valid while `state` is the same. */
+  /** Space for sorting the oldest file, by `isExpired`. It is valid while `state` is the same. */
   readonly #measured = new Map<boolean, { readonly state: string; readonly bytes: number }>()
+  readonly #traces = new DeadTraces()
   #liveBytes = 0
   /** The confirmed end before `#liveBytes` was measured. Later records must not count as dead. */
   #measuredEnd = 0
@@ -78,10 +83,9 @@ export class Reclaimer {
 
   /** The keeper, if records can die at another time than their log files. */
   get keeper(): Keeper | undefined {
-    const { deletions, keeper } = this.#parts.store
-    return keeper?.canSort && (this.#hasSorted || deletions.all.size > 0 || keeper.hasRules)
-      ? keeper
-      : undefined
+    const { deletions, keeper, settings } = this.#parts.store
+    const hasDeleted = deletions.all.size > 0 && settings.retention.freesDeletedTopics !== false
+    return keeper?.canSort && (this.#hasSorted || hasDeleted || keeper.hasRules) ? keeper : undefined
   }
 
   get #hasSorted(): boolean {
@@ -139,6 +143,7 @@ export class Reclaimer {
     if (store.copyRule && store.log.files.fileCount > 1 && keeper.canSort && keeper.hasRules)
       store.features.use(SEGMENTS)
     if (!isAsked && this.#isResting) return false
+    if (this.#traces.due(this.#parts).length > 0) await this.#attempt(() => this.#dropTraces(keeper))
     let outcome: Outcome = 'freed'
     // producers can add files as fast as they are sorted
     let left = 2 * store.log.files.fileCount + store.segments.all.length + 1
@@ -150,6 +155,13 @@ export class Reclaimer {
     const nowMs = host.clock.monoMs()
     this.#heldSinceMs = this.pressure() === 'full' ? (this.#heldSinceMs ?? nowMs) : undefined
     return nowMs - (this.#heldSinceMs ?? nowMs) >= PATIENCE_MS
+  }
+
+  async #dropTraces(keeper: Keeper): Promise<Outcome> {
+    const basis = await this.#basis(keeper, this.#parts.store.expiredEnd, false)
+    for (const [segment, liveBytes] of await this.#traces.find(basis))
+      if (this.#hasRoom(spaceOf(segment, liveBytes))) await new ReclaimStep(basis).rewrite(segment)
+    return 'exhausted'
   }
 
   async #attempt(job: () => Promise<Outcome>): Promise<Outcome> {
@@ -186,7 +198,7 @@ export class Reclaimer {
     if (sorted === 'freed') return deleteFile().then(() => sorted)
     const rewrite =
       plan.rewrite ?? state.segments.find(({ segment }) => segments.damage.worn.includes(segment))
-    if (rewrite && this.#hasRoom(rewrite.liveBytes)) {
+    if (rewrite && this.#hasRoom(spaceOf(rewrite.segment, rewrite.liveBytes))) {
       for (const added of await step.rewrite(rewrite.segment)) this.#leftBytes.set(added, undefined)
       return 'freed'
     }
@@ -219,7 +231,7 @@ export class Reclaimer {
     pressure: Pressure,
     isFilling: boolean,
   ): ReclaimState<Usage & { readonly segment: Segment }> {
-    const { log, segments, settings } = this.#parts.store
+    const { index, log, segments, settings } = this.#parts.store
     const { fileBytes } = log.files
     const logBytes = this.#measuredEnd - log.minOffset
     const liveBytes = Math.min(Math.max(this.#liveBytes - survey.messageBytes, 0), logBytes)
@@ -228,7 +240,8 @@ export class Reclaimer {
     return {
       pressure,
       fileBytes,
-      storeBytes: logBytes + segments.bytes,
+      storeBytes: logBytes + segments.bytes + (index?.entryBytes ?? 0),
+      liveBytes: liveBytes + survey.messageBytes,
       log: { liveBytes, deadBytes: logBytes - liveBytes },
       segments: Array.from(survey.liveBytes, ([segment, bytes]) => ({
         segment,
@@ -272,8 +285,11 @@ export class Reclaimer {
 
   /** A sort that runs out of space would make other writes fail. So a nearly full disk reads the file twice. */
   async #hasRoomToSort(basis: StepBasis): Promise<boolean> {
-    const { log } = this.#parts.store
-    if (this.#hasRoom(log.files.fileBytes)) return true
+    const { index, log } = this.#parts.store
+    const recordBytes = Math.min(log.files.fileBytes, this.#liveBytes + log.end - this.#measuredEnd)
+    // a compressed batch can have more keys than bytes
+    const bytesMax = SPACE_FACTOR_MAX * recordBytes + (index?.entryBytes ?? 0)
+    if (this.#hasRoom(Math.max(bytesMax, log.files.fileBytes))) return true
     const state = `${log.minOffset} ${log.end} ${this.#liveBytes}`
     const known = this.#measured.get(basis.isExpired)
     const bytes = known?.state === state ? known.bytes : await new FileSorter(basis).measure()
@@ -283,9 +299,9 @@ export class Reclaimer {
     return false
   }
 
-  #hasRoom(recordBytes: number): boolean {
+  #hasRoom(bytes: number): boolean {
     const { host, store } = this.#parts
-    return recordBytes * SPACE_FACTOR <= logSpaceOf(host.disk, store.settings).freeBytes
+    return bytes <= logSpaceOf(host.disk, store.settings).freeBytes
   }
 
   /** Whether the newest log file becomes complete before messages are refused. */

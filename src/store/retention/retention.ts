@@ -3,10 +3,10 @@ import type { DiskSpace, Host, Timer } from '../../base/host.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import { firstFew } from '../../base/written/first-few.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
-import type { IndexService } from '../index/index-service.ts'
 import type { RetentionSettings, StoreSettings } from '../store-settings.ts'
 import type { Keeper } from './keeper.ts'
 import { LogAges, type TimedStore } from './log-ages.ts'
+import { QueuePacker } from './queue-packer.ts'
 import { bytesBelow } from './reclaim-plan.ts'
 import { type Loss, type ReclaimedStore, Reclaimer, type ReclaimerParts } from './reclaimer.ts'
 import type { RecordAges } from './record-ages.ts'
@@ -29,13 +29,15 @@ const GROWTH_PART = 1 / 4
 /** Size of the entries at which an index file ends while the log is sorted early, as a share of a log file. */
 const INDEX_PART = 1 / 8
 
+/** Dead bytes that an index file may keep, as a share of a log file. */
+const DEAD_INDEX_PART = 1 / 4
+
 const LARGE_FILE_TEXT =
   'One log file does not fit, so no retention can free space. Add space, or begin a new store with a smaller mappedFileSizeCommitLog'
 
 interface Parts extends ReclaimerParts {
   readonly store: ReclaimedStore &
     TimedStore & {
-      readonly index: IndexService | undefined
       waitingFrom(minOffset: number, isForced: boolean): Promise<number>
     }
   readonly recordAges: RecordAges
@@ -69,6 +71,7 @@ export class Retention {
   readonly #settings: StoreSettings
   readonly #ages: LogAges
   readonly #reclaimer: Reclaimer
+  readonly #packer: QueuePacker
   /** Undefined during a periodic run. */
   #timer: Timer | undefined
   #isStopped = false
@@ -85,6 +88,7 @@ export class Retention {
     this.#settings = parts.store.settings
     this.#ages = new LogAges(parts.host, parts.store)
     this.#reclaimer = new Reclaimer(parts)
+    this.#packer = new QueuePacker(parts.host, parts.store)
   }
 
   /** See `MessageStore.expiredEnd`. */
@@ -252,11 +256,25 @@ export class Retention {
     })
     // queue and index files can free enough
     const count = await this.#tidy(minOffset)
-    const { index, segments } = this.#parts.store
-    if (segments.expiredEnd !== undefined && !this.#isStopped)
-      await index?.trim(this.#log.minOffset, files.fileBytes * INDEX_PART)
+    if (this.#parts.store.segments.expiredEnd !== undefined && !this.#isStopped) await this.#freeEntries()
     this.needsSpace = isExhausted && isNearlyFull(this.usedRatio(), this.#settings.retention)
     return count
+  }
+
+  /** Frees the dead entries in index and queue files that cannot be deleted yet. */
+  async #freeEntries(): Promise<void> {
+    const { index } = this.#parts.store
+    const { files, minOffset } = this.#log
+    const report = (error: unknown): void => {
+      if (!this.#isStopped)
+        this.#host.log.warn(
+          { error: messageOf(error) },
+          'could not free the entries of old messages; retrying',
+        )
+    }
+    await index?.trim(minOffset, files.fileBytes * INDEX_PART)
+    await index?.pack(minOffset, files.fileBytes * DEAD_INDEX_PART).catch(report)
+    await this.#packer.run().catch(report)
   }
 
   /** Moves `expiredEnd` over the files that are due. */

@@ -52,7 +52,7 @@ export class QueueScrub implements ScrubCheck {
       yield { bytes: OPEN_BYTES, position: `${topic}/${queueId}` }
       try {
         const queue = orIfUnreadable(undefined, () => this.#parts.queues.existing(topic, queueId))
-        if (queue) yield* this.#checkQueue(queue)
+        if (queue) yield* this.#checkUntilPacked(queue)
       } catch (error) {
         failure ??= error
       }
@@ -72,6 +72,15 @@ export class QueueScrub implements ScrubCheck {
       )
       for (const queueId of queueIds)
         if (topic !== firstTopic || queueId >= Number(firstId)) yield [topic, queueId]
+    }
+  }
+
+  /** Packing moves entries out of the slots that are being checked. The next pass checks them. */
+  async *#checkUntilPacked(queue: ConsumeQueue): AsyncGenerator<ScrubStep> {
+    const { packCount } = queue.entries
+    for await (const step of this.#checkQueue(queue)) {
+      yield step
+      if (queue.entries.packCount !== packCount) return
     }
   }
 

@@ -35,7 +35,7 @@ const FILE_QUEUES = 64
 const FILE_FACTOR_MAX = 16
 
 interface Parts {
-  readonly folder: SegmentFolder
+  readonly folder: Pick<SegmentFolder, 'create' | 'discard' | 'refuseClosed' | 'saveDirectory' | 'syncNames'>
   readonly random: Host['random']
   readonly slices: WorkSlices
   readonly keysOf: KeysOf | undefined

@@ -72,7 +72,7 @@ export class RetentionLoad {
     return outstanding
   }
 
-  /** Describes a size of log files and segments that is above the bound, by the last `audit`. */
+  /** Describes a store size that is above the bound, by the last `audit`. */
   excessOf(storeBytes: number): string | undefined {
     const isAbove = storeBytes > 2 * this.liveBytes + 3 * FILE_BYTES
     return isAbove ? `I33: a store has ${storeBytes} bytes for ${this.liveBytes} live ones` : undefined

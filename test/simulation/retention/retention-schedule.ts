@@ -100,7 +100,7 @@ export class RetentionSchedule {
   /** Space must be freed without any command. Then each replica leads, and is read. */
   async #audit(): Promise<void> {
     const [load, site] = [this.#load, this.#site]
-    const excess = (): string | undefined => load.excessOf(Math.max(...site.machines.map(recordBytesOf)))
+    const excess = (): string | undefined => load.excessOf(Math.max(...site.machines.map(storeBytesOf)))
     await this.#until(async () => site.problem ?? (await load.audit()) ?? excess(), 10_000)
     const { leading } = site
     for (const machine of site.machines.filter((each) => each !== leading)) {
@@ -141,9 +141,11 @@ export class RetentionSchedule {
   }
 }
 
-/** The size of all log files and segments. */
-function recordBytesOf({ disk }: ServerMachine): number {
-  return pathsIn(disk)
-    .filter((path) => /(^|\/)(commitlog|segments)\//.test(path))
-    .reduce((sum, path) => sum + (disk.statSync(STORE + path)?.sizeBytes ?? 0), 0)
+/** The size of all log files and segments, and the used part of the files that describe their records. */
+function storeBytesOf({ disk }: ServerMachine): number {
+  const bytesOf = (path: string): number => {
+    if (/\/(commitlog|segments)\//.test(path)) return disk.statSync(path)?.sizeBytes ?? 0
+    return /\/(consumequeue|index|segment-runs|[a-z-]*checksums)\//.test(path) ? disk.dataEndSync(path, 0) : 0
+  }
+  return pathsIn(disk).reduce((sum, path) => sum + bytesOf(STORE + path), 0)
 }

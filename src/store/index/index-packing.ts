@@ -1,0 +1,59 @@
+import { firstIndexAsync } from '../../base/first-index.ts'
+import type { Disk } from '../../base/host.ts'
+import type { WorkSlices } from '../../base/work-slices.ts'
+import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
+import { IndexFile, type IndexShape, SLOT_BYTES } from './index-file.ts'
+import { ENTRY_BYTES, LOG_OFFSET_AT } from './index-search.ts'
+
+const READ_ENTRIES = 4096
+
+interface Packing {
+  readonly disk: Disk
+  readonly slices: WorkSlices
+  /** Of the copy. */
+  readonly path: string
+  readonly shape: IndexShape
+  /** Entries before this log offset are dead. */
+  readonly minOffset: number
+  readonly freedBytesMin: number
+}
+
+/**
+ * Writes a durable copy of a full index file without its dead entries. The copy has no checksums, so the scrubber
+ * compares it with the log.
+ * @returns false if that would free too little, or the disk lacks the space
+ * @throws the disk's error
+ */
+export async function packIndexFile(file: IndexFile, packing: Packing): Promise<boolean> {
+  const { disk, freedBytesMin, minOffset, path, shape, slices } = packing
+  const { nextEntry, slotCount } = file
+  const bytes = nextEntry * ENTRY_BYTES + slotCount * SLOT_BYTES
+  if (nextEntry === 1 || bytes - shape.slotCount * SLOT_BYTES < freedBytesMin) return false
+  const isLive = async (number: number): Promise<boolean> =>
+    int64At(await file.entries(number, 1), LOG_OFFSET_AT) >= minOffset
+  const firstLive = await firstIndexAsync(2, nextEntry, isLive)
+  const keptBytes = (nextEntry - firstLive) * ENTRY_BYTES + shape.slotCount * SLOT_BYTES
+  if (bytes - keptBytes < Math.max(freedBytesMin, keptBytes / 2)) return false
+  if (disk.space(file.path).freeBytes < 2 * keptBytes) return false
+  const copy = IndexFile.create(disk, path, shape, undefined)
+  try {
+    // all times count from that of the first entry, so it stays
+    putAll(copy, await file.entries(1, 1), file.beginMs)
+    copy.beginMs = file.beginMs
+    for (let from = firstLive; from < nextEntry; from += READ_ENTRIES)
+      putAll(copy, await file.entries(from, Math.min(READ_ENTRIES, nextEntry - from)), file.beginMs)
+    copy.endMs = file.endMs
+    await copy.flush(slices)
+    return true
+  } finally {
+    copy.close()
+  }
+}
+
+function putAll(copy: IndexFile, entries: Buffer, beginMs: number): void {
+  for (let at = 0; at < entries.length; at += ENTRY_BYTES) {
+    // a damaged hash must still have a slot
+    const hash = int32At(entries, at) & 0x7fffffff
+    copy.put(hash, int64At(entries, at + LOG_OFFSET_AT), beginMs + 1000 * int32At(entries, at + 12))
+  }
+}
