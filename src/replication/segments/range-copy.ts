@@ -1,13 +1,16 @@
 import { MqError } from '../../base/errors.ts'
 import { lowestOf } from '../../base/lists.ts'
+import { WorkSlices } from '../../base/work-slices.ts'
 import { recordsIn } from '../../protocol/message/record-scan.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
-import { emptyPart, type RecordPart, type RecordSource } from '../../store/copy/record-source.ts'
+import type { LocalRecords } from '../../store/copy/local-records.ts'
+import { emptyPart, type RecordPart } from '../../store/copy/record-source.ts'
 import { TRACE_QUEUE } from '../../store/damage/record-traces.ts'
 import { type Range, RangeSet } from '../../store/files/range-set.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { QueueRange } from '../../store/segments/run.ts'
 import type { SegmentWriter } from '../../store/segments/segment-writer.ts'
+import { CompactedReads } from './compacted-reads.ts'
 import type { Sources } from './sources.ts'
 
 /** A crash repeats about this much of a copy. */
@@ -16,7 +19,7 @@ const COMMIT_BYTES = 48 * 1024 * 1024
 export interface CopyParts {
   readonly store: MessageStore
   readonly sources: Sources
-  readonly own: RecordSource
+  readonly own: LocalRecords
   readonly isCompacted: (topic: string) => boolean
   /** All copied records are before this log offset. */
   readonly logEnd: number
@@ -24,9 +27,16 @@ export interface CopyParts {
   readonly beforeWrite: (bytes: number) => void
 }
 
+type Job = (copy: RangeCopy) => Promise<void>
+
+/** The best replica lacks a part of a compacted queue. */
+class NeedsJoin extends Error {}
+
 /** Writes ranges of queues from other replicas into new segments. */
 export class RangeCopy {
   readonly #parts: CopyParts
+  /** Whether compacted queues are read from all replicas, and not only from the best one. */
+  readonly #joins: boolean
   readonly #holes: QueueRange[] = []
   #writer: SegmentWriter
   #uncommittedBytes = 0
@@ -36,23 +46,20 @@ export class RangeCopy {
   #fileStart: number | undefined
 
   /**
-   * Commits what `job` copies. No other job changes the segments meanwhile.
+   * Commits what `job` copies, which may be called twice. No other job changes the segments meanwhile.
    * @returns the ranges that no replica has given
    */
-  static run(parts: CopyParts, job: (copy: RangeCopy) => Promise<void>): Promise<QueueRange[]> {
-    return parts.store.segments.exclusive(async () => {
-      const copy = new RangeCopy(parts)
-      try {
-        await job(copy)
-        await copy.#commit()
-        return copy.#holes
-      } finally {
-        await copy.#writer.abort()
-      }
-    })
+  static run(parts: CopyParts, job: Job): Promise<QueueRange[]> {
+    return parts.store.segments.exclusive(() =>
+      new RangeCopy(parts, false).#attempt(job).catch((error) => {
+        if (!(error instanceof NeedsJoin)) throw error
+        return new RangeCopy(parts, true).#attempt(job)
+      }),
+    )
   }
 
-  private constructor(parts: CopyParts) {
+  private constructor(parts: CopyParts, joins: boolean) {
+    this.#joins = joins
     this.#parts = parts
     this.#writer = parts.store.segments.writer({ logEnd: parts.logEnd })
   }
@@ -67,7 +74,7 @@ export class RangeCopy {
     const queue = { topic, queueId }
     const [first, last] = [wanted[0], wanted.at(-1)]
     if (!first || !last) return
-    const isWhole = isCompacted(topic) && (await this.#read({ ...queue, ...first })).kind === 'records'
+    const isWhole = isCompacted(topic) && (await this.#canRead(queue, wanted))
     const whole = {
       from: Math.min(first.from, store.segments.runsOf(queue)[0]?.from ?? first.from),
       end: Math.max(last.end, store.segments.sealedEnd(queue)),
@@ -77,13 +84,38 @@ export class RangeCopy {
     for (const hole of wanted.flatMap((range) => holes.inside(range))) this.#holes.push({ ...queue, ...hole })
   }
 
+  async #attempt(job: Job): Promise<QueueRange[]> {
+    try {
+      await job(this)
+      await this.#commit()
+      return this.#holes
+    } finally {
+      await this.#writer.abort()
+    }
+  }
+
+  /** Whether a replica has any part of these ranges. */
+  async #canRead(queue: TopicQueue, ranges: readonly Range[]): Promise<boolean> {
+    for (let { end, from } of ranges) {
+      while (from < end) {
+        const { kind, next } = await this.#read({ ...queue, from, end })
+        if (kind === 'records') return true
+        from = next
+      }
+    }
+    return false
+  }
+
   async #copy(range: QueueRange, isWhole: boolean, holes: RangeSet): Promise<void> {
-    const versions = isWhole ? new Map<string, string>() : undefined
+    const { isCompacted, sources } = this.#parts
+    const whole = isWhole ? this.#compactedReads() : undefined
     for (let { from } = range; from < range.end; ) {
-      const { kind, next, records } = await this.#read({ ...range, from }, versions)
-      if (next <= from)
-        throw new MqError('badBody', `another replica has sent an empty range of ${range.topic}`)
-      if (kind === 'missing') {
+      const rest = { ...range, from }
+      const { kind, next, records } = await (whole ? whole.read(rest) : this.#read(rest))
+      if (isWhole && kind !== 'records' && !this.#joins) throw new NeedsJoin()
+      if (!isWhole && kind === 'records' && isCompacted(range.topic))
+        throw new MqError('busy', `the compacted topic ${range.topic} must be copied as a whole`)
+      if (kind === 'missing' || (kind === 'expired' && sources.pending.size > 0)) {
         this.#endRun()
         holes.add({ from, end: next })
       } else await this.#write({ ...range, from, end: next }, records)
@@ -93,27 +125,25 @@ export class RangeCopy {
     this.#endRun()
   }
 
-  /** @param versions of the earlier pages by replica, if all pages must be from one state of the queue */
-  async #read(range: QueueRange, versions?: Map<string, string>): Promise<RecordPart> {
+  #compactedReads(): CompactedReads {
+    const { own, sources, store } = this.#parts
+    const { readers } = sources
+    return new CompactedReads(
+      this.#joins ? [...readers, (range) => own.readKnown(range)] : readers.slice(0, 1),
+      new WorkSlices(store.clock),
+    )
+  }
+
+  async #read(range: QueueRange): Promise<RecordPart> {
     const { own, sources } = this.#parts
-    const named = await sources.read(range)
-    for (const [name, { version }] of named) if (!versions?.has(name)) versions?.set(name, version)
-    const isChanged = (known: Map<string, string>): boolean =>
-      named[0]?.[0] !== [...known.keys()][0] ||
-      named.some(([name, { version }]) => known.get(name) !== version)
-    if (versions && isChanged(versions))
-      throw new MqError(
-        'busy',
-        `the source of the compacted topic ${range.topic} has changed during its copy`,
-      )
-    const pages = named.map(([, page]) => page)
+    const pages = await sources.read(range)
     const endOfPages = (): number => lowestOf([range.end, ...pages.map(({ next }) => next)])
     // the new run hides the records that the log has here
     if (pages.at(-1)?.kind !== 'records' && this.#isInLog(range))
       pages.push(await own.read({ ...range, end: endOfPages() }))
     const last = pages.at(-1)
     if (last?.kind === 'records') return last
-    const isExpired = sources.pending.size === 0 && pages.some(({ kind }) => kind === 'expired')
+    const isExpired = pages.some(({ kind }) => kind === 'expired')
     return emptyPart(isExpired ? 'expired' : 'missing', endOfPages())
   }
 

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { EXTRAS, ExtrasFlag } from '../../protocol/message/record-extras.ts'
 import { recordsIn } from '../../protocol/message/record-scan.ts'
 import { TestStore } from '../../store/test-kit/test-store.ts'
 import { TestGroup } from '../test-kit/test-group.ts'
@@ -12,7 +13,10 @@ async function pair(): Promise<{ group: TestGroup; source: TestStore; copy: Test
   const group = new TestGroup()
   const { master, test: source } = await group.master()
   const { slave, test: copy } = group.slave()
-  for (const body of ['a=1', 'b=1', 'a deleted', 'c=1']) await source.send({ ...QUEUE, body })
+  for (const body of ['a=1', 'b=1', '', 'c=1']) {
+    const properties = { KEYS: body[0] ?? 'a', ...(!body && { [EXTRAS]: String(ExtrasFlag.NULL_VALUE) }) }
+    await source.send({ ...QUEUE, body, properties })
+  }
   await group.clock.advance(3000)
   for (const { store } of [source, copy]) store.damage.hasReplicas = () => true
   const rules = { isCompacted: () => true, othersThan: () => undefined, waitsForAbsent: () => true }
@@ -50,6 +54,24 @@ describe('the segments of a replica', () => {
     assert.deepEqual(await copy.bodies(QUEUE.topic, 0), ['b=1', 'c=1'])
   })
 
+  // the offsets that each has lost. The value of the deleted key is at 0, and its tombstone at 2
+  for (const [compacted, dirty, expected] of [
+    [[0], [3], ['a=1', 'b=1', '', 'c=1']],
+    [[1], [2], ['b=1', 'c=1']],
+    [[2], [1], ['b=1', '', 'c=1']],
+    [[1], [1, 2], ['c=1']],
+  ] as const)
+    it(`keep a key deleted if they lack ${dirty}, and the source ${compacted}`, async () => {
+      const { copy, group, source } = await pair()
+      // the source does not repair itself
+      source.store.damage.hasReplicas = () => false
+      for (const offset of compacted) damage(source, offset)
+      for (const offset of dirty) damage(copy, offset)
+      await group.clock.advance(3000)
+      assert.equal(copy.store.damage.problem, undefined)
+      assert.deepEqual(await copy.bodies(QUEUE.topic, 0), expected)
+    })
+
   it('are repaired after a pause if the disk was full', async (t) => {
     const { copy, group } = await pair()
     const full = Object.assign(new Error('no space'), { code: 'ENOSPC' })
@@ -79,6 +101,6 @@ describe('the segments of a replica', () => {
     await group.close(copy)
     const cut = new TestStore(copy.host, { ...settings, endsAt })
     cut.store.open()
-    assert.deepEqual(await cut.bodies(QUEUE.topic, 0), ['a=1', 'b=1', 'a deleted'])
+    assert.deepEqual(await cut.bodies(QUEUE.topic, 0), ['a=1', 'b=1', ''])
   })
 })

@@ -1,4 +1,4 @@
-import { messageOf } from '../../base/errors.ts'
+import { MqError, messageOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import type { RecordPage, RecordSource, SourceState } from '../../store/copy/record-source.ts'
 import type { MessageStore } from '../../store/message-store.ts'
@@ -56,20 +56,32 @@ export class Sources {
     return this.#asked.filter((name) => !this.pending.has(name))
   }
 
-  /** Asks one replica after the other, until one has records. Returns their pages by name. */
-  async read(range: QueueRange): Promise<[name: string, page: RecordPage][]> {
-    const pages: [string, RecordPage][] = []
-    for (const { isMaster, name, records } of this.#usable) {
-      try {
-        const page = await records.read(range)
-        pages.push([name, page])
-        if (page.kind === 'records') break
-        if (page.kind === 'waiting' && isMaster) this.pending.add(name)
-      } catch (error) {
-        this.failed(name, error)
-      }
+  /** One for each replica, the best first. Each throws MqError busy if its replica fails. */
+  get readers(): RecordSource['read'][] {
+    return this.#usable.map((source) => async (range) => {
+      const page = await this.#readFrom(source, range)
+      if (!page) throw new MqError('busy', `${source.name} did not send the records of ${range.topic}`)
+      return page
+    })
+  }
+
+  /** Asks one replica after the other, until one has records. */
+  async read(range: QueueRange): Promise<RecordPage[]> {
+    const pages: RecordPage[] = []
+    for (const source of this.#usable) {
+      const page = await this.#readFrom(source, range)
+      if (page) pages.push(page)
+      if (page?.kind === 'records') break
     }
     return pages
+  }
+
+  async #readFrom({ isMaster, name, records }: Source, range: QueueRange): Promise<RecordPage | undefined> {
+    const page = await records.read(range).catch((error) => void this.failed(name, error))
+    if (page && page.next <= range.from)
+      throw new MqError('badBody', `${name} has sent an empty range of ${range.topic}`)
+    if (page?.kind === 'waiting' && isMaster) this.pending.add(name)
+    return page
   }
 
   /** Leaves a replica out of the rest of this attempt. */

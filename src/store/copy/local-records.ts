@@ -68,10 +68,21 @@ export class LocalRecords implements RecordSource {
     return listed()
   }
 
-  async read(range: QueueRange): Promise<RecordPage> {
+  read(range: QueueRange): Promise<RecordPage> {
+    return this.#page(range, () =>
+      this.#store.damage.sorted.isIncomplete ? this.#readKnown(range) : this.#read(range),
+    )
+  }
+
+  /** Like `read`, but all offsets outside of runs and log are `missing`. */
+  readKnown(range: QueueRange): Promise<RecordPage> {
+    return this.#page(range, () => this.#readKnown(range))
+  }
+
+  async #page(range: QueueRange, read: () => Promise<RecordPart | undefined>): Promise<RecordPage> {
     for (;;) {
       const version = this.#versionOf(range)
-      const part = await (this.#store.damage.sorted.isIncomplete ? this.#readKnown(range) : this.#read(range))
+      const part = await read()
       if (!part || version !== this.#versionOf(range)) continue
       if (part.next < range.end) this.#expectMore(range)
       return { ...part, version }
