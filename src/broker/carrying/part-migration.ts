@@ -13,6 +13,7 @@ import { SPACE_FACTOR } from '../../store/segments/segment-format.ts'
 import { roomOf } from '../compaction/compaction-rules.ts'
 import { SegmentOutput } from '../compaction/segment-output.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
+import type { Replication } from '../replication/replication.ts'
 import { usedQueuesOf } from '../retention/retained-queues.ts'
 import { BlockReader } from './block-reader.ts'
 import type { Part } from './retained-format.ts'
@@ -64,21 +65,25 @@ export class PartMigration {
 
   /**
    * The parts of queues are mixed in the log, so it may not shrink before all have moved.
-   * @throws MqError refused if the move has not begun, and would fill this broker's disk
+   * @throws MqError refused if the move has not begun, and would fill the disk of a replica
    */
-  async requireRoom(): Promise<void> {
+  async requireRoom(replication?: Replication): Promise<void> {
     const { store } = this.#parts
     if (store.keeper?.canSort) return
     const carried = await this.#steps.run(this.#finding())
     const neededBytes = sizeOf(carried.flatMap(({ parts }) => parts)) * SPACE_FACTOR
+    if (neededBytes === 0) return
     const space = store.diskSpace()
-    const usableBytes = bytesBelow(space, store.settings.retention.warningRatio)
-    const roomBytes = Math.max(Math.min(roomOf(space), usableBytes), 0)
-    if (neededBytes <= roomBytes) return
+    const ownBytes = Math.min(roomOf(space), bytesBelow(space, store.settings.retention.warningRatio))
+    const others = (await replication?.roomOfOthers?.()) ?? []
+    const lacking = [['this broker', Math.max(ownBytes, 0)] as const, ...others]
+      .filter(([, bytes]) => bytes < neededBytes)
+      .map(([name, bytes]) => `${name} has ${Math.floor(bytes / MIB)} MiB`)
+    if (lacking.length === 0) return
     throw new MqError(
       'refused',
-      `each replica needs ${Math.ceil(neededBytes / MIB)} MiB to move carried records into segments, but this broker has ` +
-        `${Math.floor(roomBytes / MIB)} MiB below diskSpaceWarningLevelRatio. Add space, or delete records or topics`,
+      `each replica needs ${Math.ceil(neededBytes / MIB)} MiB to move carried records into segments, but ` +
+        `${lacking.join(' and ')} below diskSpaceWarningLevelRatio. Add space, or delete records or topics`,
     )
   }
 

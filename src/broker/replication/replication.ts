@@ -23,6 +23,8 @@ export interface Replication {
    * Slaves that do not respond in time are left out.
    */
   readAtSlaves?(queue: GroupQueue): Promise<readonly ReadRange[]> | undefined
+  /** Bytes that each connected replica can write below its diskSpaceWarningLevelRatio, by name. */
+  roomOfOthers?(): Promise<ReadonlyMap<string, number>> | undefined
   /** Offset from which on a running member of a Raft group still needs the log of its leader. */
   readonly neededFrom?: number
   /** Term of a member of a Raft group. */

@@ -12,6 +12,7 @@ import {
 import type { RemotingClient } from '../../remoting/remoting-client.ts'
 import { type Epochs, lastWritten } from '../../replication/epochs.ts'
 import { HaMaster, type SlaveState } from '../../replication/master/ha-master.ts'
+import { roomOfPeers } from '../../replication/segments/room-call.ts'
 import type { Member, SlaveHello } from '../../replication/stream/handshake.ts'
 import type { BrokerSetup } from '../process-parts.ts'
 import { LagReader } from '../replicas/lag-reader.ts'
@@ -184,6 +185,10 @@ export class MasterReplication implements Replication {
     const slaves = this.#master.slaves.flatMap(({ member }) => member?.address ?? [])
     const { log } = this.#parts.host
     return client && slaves.length > 0 ? readAtSlaves({ client, log, slaves }, queue) : undefined
+  }
+
+  roomOfOthers(): Promise<ReadonlyMap<string, number>> {
+    return roomOfPeers(this.#master.calls)
   }
 
   /** Called when this broker can send requests to others. */

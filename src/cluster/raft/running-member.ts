@@ -16,6 +16,7 @@ import { RaftFolder } from '../../replication/raft/log/raft-folder.ts'
 import type { RaftNode } from '../../replication/raft/raft-node.ts'
 import { TICK_MS, Timing } from '../../replication/raft/timing.ts'
 import { usesSegments } from '../../replication/segments/copy-start.ts'
+import { roomOfPeers } from '../../replication/segments/room-call.ts'
 import { AwaitsRepair } from '../../store/commit-log/log-damage.ts'
 import type { ClientPorts } from '../client-ports.ts'
 import type { Cluster, Membership } from '../cluster.ts'
@@ -416,6 +417,7 @@ export class RunningMember {
       },
       committed: () => new Promise((resolve) => node()?.whenCommitted(resolve)),
       failed: (error) => node()?.failed(error),
+      roomOfOthers: () => this.#member && roomOfPeers(this.#member.calls),
       masterLogStart: async () => view.leaderExpiredEnd,
     }
   }

@@ -38,6 +38,7 @@ export function remoteRecords(calls: Pick<ReplicaCalls, 'call'>, peer: string): 
         confirmedEnd: fields.integer('confirmedEnd'),
         expiredEnd: fields.integer('expiredEnd'),
         lacksSorted: fields.flag('lacksSorted'),
+        carriedFrom: fields.optionalInteger('carriedFrom'),
         isMaster: fields.flag('isMaster'),
       }
     },

@@ -9,6 +9,7 @@ import { backfill } from './backfill.ts'
 import { type CopyParts, RangeCopy } from './range-copy.ts'
 import { serveRecords } from './record-calls.ts'
 import { ASK_AGAIN_MS, awaiting, type RepairParts } from './repair-parts.ts'
+import { serveRoom } from './room-call.ts'
 import { Sources } from './sources.ts'
 
 const ROUND_MS = 500
@@ -43,6 +44,7 @@ export class SegmentRepairer {
     this.#parts = parts
     this.#own = new LocalRecords(store, isMaster)
     store.damage.sorted.waiting = () => store.segments.damage.waiting
+    serveRoom(calls, store)
     serveRecords(calls, (peer) => {
       this.#askedMs.set(peer, host.clock.monoMs())
       return this.#own

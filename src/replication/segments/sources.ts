@@ -76,12 +76,15 @@ export class Sources {
     return pages
   }
 
-  async #readFrom({ isMaster, name, records }: Source, range: QueueRange): Promise<RecordPage | undefined> {
+  async #readFrom(
+    { isMaster, lacksSorted, name, records }: Source,
+    range: QueueRange,
+  ): Promise<RecordPage | undefined> {
     const page = await records.read(range).catch((error) => void this.failed(name, error))
     if (page && page.next <= range.from)
       throw new MqError('badBody', `${name} has sent an empty range of ${range.topic}`)
     if (page?.kind === 'waiting' && isMaster) this.pending.add(name)
-    return page
+    return page?.kind === 'expired' && lacksSorted ? { ...page, kind: 'missing' } : page
   }
 
   /** Leaves a replica out of the rest of this attempt. */
@@ -100,14 +103,16 @@ export class Sources {
     const records = remoteRecords(calls, name)
     try {
       const state = await records.state()
-      const { confirmedEnd, isMaster, lacksSorted } = state
+      const { carriedFrom, confirmedEnd, isMaster, lacksSorted } = state
+      // later ones come with the log
+      const lacksCarried = carriedFrom !== undefined && carriedFrom < store.log.minOffset
       // it cannot catch up with this log, and counts as absent
       if (confirmedEnd > 0 && confirmedEnd < Math.min(logEnd, store.log.minOffset)) return
       this.#asked.push(name)
       if (confirmedEnd === 0) {
         if (isMaster) this.pending.add(name)
       } else if (confirmedEnd < logEnd || (lacksSorted && isMaster)) this.pending.add(name)
-      else this.#usable.push({ ...state, name, records })
+      else this.#usable.push({ ...state, name, records, lacksSorted: lacksSorted || lacksCarried })
     } catch (error) {
       this.failed(name, error)
     }

@@ -37,12 +37,15 @@ export class LocalRecords implements RecordSource {
   }
 
   async state(): Promise<SourceState> {
+    const { keeper } = this.#store
+    const heldFrom = keeper?.hasRules ? await keeper.heldFrom(true) : undefined
     const { confirmedEnd, damage, expiredEnd, log } = this.#store
     return {
       logStart: log.minOffset,
       confirmedEnd,
       expiredEnd,
       lacksSorted: damage.sorted.isIncomplete,
+      carriedFrom: Number.isFinite(heldFrom) ? heldFrom : undefined,
       isMaster: this.#isMaster,
     }
   }

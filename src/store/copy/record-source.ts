@@ -15,6 +15,8 @@ export interface SourceState {
   readonly expiredEnd: number
   /** See `MissingSorted.isIncomplete`. */
   readonly lacksSorted: boolean
+  /** Log offset of its first carried records that are not in segments yet. It cannot give them by queue and offset. */
+  readonly carriedFrom: number | undefined
   /** Slaves reach each other only through the repair of their master, so they wait for that. */
   readonly isMaster: boolean
 }

@@ -26,7 +26,7 @@ export function upgradeHandlers(broker: Broker, check: (request: Request) => voi
       const [isDryRun, adopts] = [request.boolean('isDryRun'), request.boolean('adoptsRetention')]
       checkReplicas(broker, upgrade)
       if (upgrade.level >= ADOPTION_LEVEL) {
-        await broker.migration.requireRoom()
+        await broker.migration.requireRoom(broker.replication)
         const adoption = new RetentionAdoption(broker)
         if (!adopts) await adoption.requireNone()
         else if (isDryRun)
