@@ -1,12 +1,28 @@
 import { MqError } from '../../base/errors.ts'
 import { firstFew } from '../../base/written/first-few.ts'
 import type { MessageStore } from '../../store/message-store.ts'
+import type { Keeper } from '../../store/retention/keeper.ts'
 import { TRACE_TOPIC } from '../../store/segments/run.ts'
 import { DEFAULT_CLASS } from './keep-rules.ts'
 import type { TopicPolicies } from './topic-policies.ts'
 
-/** A segment with any other label was written for a durable policy. Copies from replicas have the empty one. */
-const PLAIN_LABELS = ['', DEFAULT_CLASS, TRACE_TOPIC]
+const COPY_LABEL = ''
+
+/** A segment with any other label was written for a durable policy. */
+const PLAIN_LABELS = [COPY_LABEL, DEFAULT_CLASS, TRACE_TOPIC]
+
+/** In the manifest: the table of policies was durable here, and copied segments may depend on it. */
+const NOTE = 'hasPolicies'
+
+/**
+ * Lets `refuseLostPolicies` know the segments that were copied from a replica.
+ * @throws the disk's error
+ */
+export async function notePolicies({ segments }: MessageStore, keeper: Keeper): Promise<void> {
+  if (NOTE in segments.notes || !segments.all.some(({ label }) => label === COPY_LABEL)) return
+  if (keeper.rules().hasProtected && (await keeper.whenSettled()))
+    await segments.commit({ notes: { [NOTE]: 'true' } })
+}
 
 /**
  * Without their policies, the old records of all topics would expire at once. Call it when tables and segments are open.
@@ -14,13 +30,16 @@ const PLAIN_LABELS = ['', DEFAULT_CLASS, TRACE_TOPIC]
  */
 export function refuseLostPolicies({ segments, settings }: MessageStore, { table }: TopicPolicies): void {
   if (!table.isUnused) return
-  const runs = segments.all.flatMap((segment) => (PLAIN_LABELS.includes(segment.label) ? [] : segment.runs))
-  const topics = [...new Set(runs.map(({ topic }) => topic))]
-  if (topics.length > 0)
+  const kept = segments.all.filter(
+    ({ label }) => !PLAIN_LABELS.includes(label) || (label === COPY_LABEL && NOTE in segments.notes),
+  )
+  const topics = new Set(kept.flatMap(({ runs }) => runs.map(({ topic }) => topic)))
+  topics.delete(TRACE_TOPIC)
+  if (topics.size > 0)
     throw new MqError(
       'storeUnreadable',
-      `${settings.rootDir}/config/${table.fileName} is missing or empty, so these topics would lose their old messages: ` +
-        `${firstFew(topics).join(', ')}. Copy it from a replica or a backup, or write it with an entry for each topic: ` +
+      `${settings.rootDir}/config/${table.fileName} is missing or empty, so these topics could lose their old messages: ` +
+        `${firstFew([...topics]).join(', ')}. Copy it from a replica or a backup, or write it with an entry for each topic: ` +
         '{"entries":[{"key":"TOPIC","value":{"configs":{"retention.ms":"-1"}}}]}',
     )
 }

@@ -1,3 +1,5 @@
+import { messageOf } from '../../base/errors.ts'
+import type { Logger } from '../../base/host.ts'
 import type { Scope } from '../../base/scope.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
@@ -6,6 +8,7 @@ import type { CompactionRound, Keeper, KeepRules } from '../../store/retention/k
 import { SEGMENTS } from '../../store/segments/segment-files.ts'
 import type { Producers } from '../producers/producers.ts'
 import { keepRulesOf } from './keep-rules.ts'
+import { notePolicies } from './lost-policies.ts'
 import type { StartOffsets } from './start-offsets.ts'
 import type { TopicPolicies } from './topic-policies.ts'
 import type { TopicSizes } from './topic-sizes.ts'
@@ -20,6 +23,7 @@ const POLLS_MAX = 50
 interface Parts {
   readonly store: MessageStore
   readonly scope: Scope
+  readonly log: Logger
   readonly role: { readonly isSlave: boolean }
   readonly metadata: { ensureSynced(): boolean }
   readonly policies: TopicPolicies
@@ -65,8 +69,11 @@ export class TopicKeeper implements Keeper {
   }
 
   async compact(round: CompactionRound): Promise<boolean> {
-    const { compactor, migration, policies } = this.#parts
+    const { compactor, log, migration, policies, store } = this.#parts
     if (!policies.isUsed) return false
+    await notePolicies(store, this).catch((error) =>
+      log.warn({ error: messageOf(error) }, 'could not write the manifest of the segments; retrying later'),
+    )
     const hasMoved = await migration.run(round)
     return (await compactor.run(round)) || hasMoved
   }
