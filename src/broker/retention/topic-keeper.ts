@@ -97,7 +97,7 @@ export class TopicKeeper implements Keeper {
     return (
       ((await store.copyRule?.whenCommitted?.()) ?? true) &&
       !scope.isClosed &&
-      !store.damage.sorted.isIncomplete
+      !store.damage.sorted.holdsFiles
     )
   }
 

@@ -272,7 +272,7 @@ export class RaftNode {
    */
   async commitTables(): Promise<boolean> {
     const { host, store } = this.#parts
-    if (this.#inbox.copy || this.#log.snapshot.index === 0 || store.damage.sorted.isIncomplete) return false
+    if (this.#inbox.copy || this.#log.snapshot.index === 0 || store.damage.sorted.holdsFiles) return false
     let isCommitted = this.#proposals === undefined
     if (!isCommitted)
       this.whenCommitted(() => {

@@ -27,9 +27,10 @@ export async function backfill(parts: CopyParts, before: number): Promise<boolea
     const list = await reachedList(parts, source, after)
     if (!list) return false
     await takeExpiredEnd(parts, source)
+    const queues = await wantedOf(parts, list)
     const holes = await RangeCopy.run(parts, async (copy) => {
       const slices = new WorkSlices(store.clock, SLICE_QUEUES)
-      for (const listed of list.queues) {
+      for (const listed of queues) {
         if (slices.isDue()) await slices.pause()
         if (store.isOpen) await copy.add(listed, lackingOf(parts, listed, { before, source }))
       }
@@ -44,6 +45,15 @@ export async function backfill(parts: CopyParts, before: number): Promise<boolea
     after = list.next
   }
   return isComplete
+}
+
+/** A source can have deleted records for a long time. A full disk must not get them again after it has freed them. */
+async function wantedOf({ store }: CopyParts, { queues }: QueueList): Promise<readonly QueueRange[]> {
+  const rules = store.damage.sorted.needsSpace ? store.keeper?.rules() : undefined
+  if (!rules || !(await store.keeper?.whenSettled())) return queues
+  return queues
+    .map((queue) => ({ ...queue, from: Math.max(queue.from, rules.startOf(queue)) }))
+    .filter(({ end, from }) => from < end)
 }
 
 /** This precedes the records. Those of a copy that is never completed would otherwise count as expired. */

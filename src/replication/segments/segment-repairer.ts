@@ -4,6 +4,7 @@ import { highestOf } from '../../base/lists.ts'
 import { LocalRecords, within } from '../../store/copy/local-records.ts'
 import { deleteReplaced } from '../../store/copy/replaced-files.ts'
 import { RangeSet } from '../../store/files/range-set.ts'
+import { pressureOf } from '../../store/retention/reclaim-plan.ts'
 import type { QueueRange } from '../../store/segments/run.ts'
 import { backfill } from './backfill.ts'
 import { type CopyParts, RangeCopy } from './range-copy.ts'
@@ -37,6 +38,8 @@ export class SegmentRepairer {
   #startedMs = 0
   #waitingSinceMs: number | undefined
   #timer: Timer | undefined
+  /** Whether the last round has failed on a full disk. */
+  #wasFull = false
   #isStopped = false
 
   constructor(parts: RepairParts) {
@@ -104,8 +107,9 @@ export class SegmentRepairer {
 
   async #run(): Promise<void> {
     const { host, store } = this.#parts
+    const { sorted } = store.damage
     let obstacle: string | undefined
-    let pauseMs = ROUND_MS
+    let isFull = false
     for (const step of [() => this.#repair(), () => this.#backfill()]) {
       if (this.#isOver) return
       try {
@@ -113,16 +117,18 @@ export class SegmentRepairer {
         if (awaited !== undefined) obstacle ??= awaiting(awaited)
       } catch (error) {
         obstacle = `the copy fails: ${messageOf(error)}. It is tried again`
-        if (isDiskFull(error)) pauseMs = FULL_MS
+        if (isDiskFull(error)) sorted.needsSpace = sorted.isIncomplete
+        isFull ||= isDiskFull(error) || sorted.needsSpace
       }
     }
     if (this.#isOver) return
-    if (obstacle !== undefined && obstacle !== store.damage.sorted.obstacle)
+    if (obstacle !== undefined && obstacle !== sorted.obstacle)
       host.log.warn({}, `messages in segments are missing, and ${obstacle}`)
-    store.damage.sorted.obstacle = obstacle
+    sorted.obstacle = obstacle
     store.damage.tryToSave()
+    this.#wasFull = isFull
     this.#timer = undefined
-    this.#arm(pauseMs)
+    this.#arm(isFull ? FULL_MS : ROUND_MS)
   }
 
   /** @returns the absent replicas that it waits for */
@@ -131,6 +137,8 @@ export class SegmentRepairer {
     const { host, store } = this.#parts
     const { damage, log, segments } = store
     this.#makeRoom()
+    if (this.#wasFull && damage.sorted.needsSpace) await store.deleteExpired()
+    if (this.#isOver) return undefined
     const wantedEnd = this.#wantedEnd
     const before = Math.max(log.files.isEmpty ? log.end : log.minOffset, wantedEnd)
     const parts = await this.#copyParts(highestOf([before, ...segments.all.map(({ logEnd }) => logEnd)]))
@@ -151,6 +159,7 @@ export class SegmentRepairer {
       )
     }
     damage.sorted.isIncomplete = false
+    damage.sorted.needsSpace = false
     damage.expiredEnd = Math.max(damage.expiredEnd, wantedEnd)
     return undefined
   }
@@ -232,13 +241,17 @@ export class SegmentRepairer {
     host.fileRepairs.segmentBytes = (host.fileRepairs.segmentBytes ?? 0) + bytes
   }
 
+  /** @throws MqError busy once, because a running copy keeps the store from freeing space */
   #makeRoom(): void {
     const { host, store } = this.#parts
-    if (
-      store.damage.sorted.isIncomplete &&
-      store.diskUsedRatio() > store.settings.retention.cleanForciblyRatio
-    )
-      deleteReplaced(host.disk, store.settings)
+    const { damage, settings } = store
+    const isFull = (): boolean =>
+      pressureOf(store.diskSpace(), settings.commitLogFileBytes, settings.retention) === 'full'
+    if (!damage.sorted.isIncomplete || !isFull()) return
+    deleteReplaced(host.disk, settings)
+    if (damage.sorted.needsSpace || !isFull()) return
+    damage.sorted.needsSpace = true
+    throw new MqError('busy', 'the disk is nearly full, so dead records are freed first')
   }
 }
 

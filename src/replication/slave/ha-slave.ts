@@ -190,7 +190,7 @@ export class HaSlave implements CopyRule {
 
   /** A diverged slave keeps what only it may have. */
   async whenCommitted(): Promise<boolean> {
-    return !this.#parts.store.damage.sorted.isIncomplete && !this.refusal?.isDiverged
+    return !this.refusal?.isDiverged
   }
 
   get holdsReads(): boolean {

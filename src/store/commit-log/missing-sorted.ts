@@ -4,6 +4,8 @@ import type { SortedRange } from './damage-file.ts'
 export class MissingSorted {
   /** Whether other replicas may have records from before the start of this log that its segments lack. */
   isIncomplete = false
+  /** Whether their copy has nearly filled the disk. Dead records are freed from then on, until it is complete. */
+  needsSpace = false
   /** Returns the damaged parts of segments that another replica may have. Set by their repairer. */
   waiting: () => readonly SortedRange[] = () => []
   /** Those of them that the state of a master depends on. */
@@ -13,6 +15,11 @@ export class MissingSorted {
 
   get holdsMaster(): boolean {
     return this.isIncomplete || this.needed.length > 0
+  }
+
+  /** Whether nothing may be sorted or dropped. */
+  get holdsFiles(): boolean {
+    return this.isIncomplete && !this.needsSpace
   }
 
   /** What is missing; undefined if nothing is. */
