@@ -59,7 +59,8 @@ describe('the segments of a replica', () => {
     [[0], [3], ['a=1', 'b=1', '', 'c=1']],
     [[1], [2], ['b=1', 'c=1']],
     [[2], [1], ['b=1', '', 'c=1']],
-    [[1], [1, 2], ['c=1']],
+    // the block of b is only marked as damaged, and readers try lost blocks again
+    [[1], [1, 2], ['b=1', 'c=1']],
   ] as const)
     it(`keep a key deleted if they lack ${dirty}, and the source ${compacted}`, async () => {
       const { copy, group, source } = await pair()

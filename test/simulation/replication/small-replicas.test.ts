@@ -82,7 +82,7 @@ for (const shape of ['pair', 'group'] as const) {
         second.loseDisk()
         second.disk.capacityBytes = 10 * MIB
         await site.until(() => /the copy fails/.test(second.system?.broker?.store.damage.problem ?? ''))
-        brokerOn(first).retention.deleteRecords('clicks', new Map([[0, 6 * RECORDS_PER_MIB]]))
+        brokerOn(first).topicRetention.deleteRecords('clicks', new Map([[0, 6 * RECORDS_PER_MIB]]))
         await site.caughtUp(second)
         await site.expectOrders(second, 4)
       })
@@ -94,6 +94,7 @@ for (const shape of ['pair', 'group'] as const) {
       await site.put('orders', 4)
       await site.expire()
       site.leaveFree(3.5)
+      site.cli.host = first.host
       const { error, out } = await site.run('cluster upgrade --yes')
       assert.match(error + out, /but (n1|10.0.0.2:10911) has \d MiB/)
 
