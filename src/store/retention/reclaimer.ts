@@ -99,10 +99,12 @@ export class Reclaimer {
    */
   pressure(limits = this.#parts.store.settings.retention): Pressure {
     const { disk } = this.#parts.host
-    const { settings } = this.#parts.store
+    const { damage, settings } = this.#parts.store
     const [own, log] = [disk.space(settings.rootDir), logSpaceOf(disk, settings)]
     const space = usedRatioOf(own) > usedRatioOf(log) ? own : log
-    return pressureOf(space, settings.commitLogFileBytes, limits)
+    const pressure = pressureOf(space, settings.commitLogFileBytes, limits)
+    // a failed copy gives its space back, but needs it again
+    return pressure === 'none' && damage.sorted.needsSpace ? 'filling' : pressure
   }
 
   /**

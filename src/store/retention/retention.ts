@@ -224,7 +224,8 @@ export class Retention {
       before = this.usedRatio()
       if (await this.#compact(keeper, isAsked)) count += await this.#reclaim(keeper, isAsked)
     }
-    if (!this.needsSpace) return count
+    // an incomplete replica would copy the deleted messages again
+    if (!this.needsSpace || this.#parts.store.damage.sorted.isIncomplete) return count
     const forcedFrom = this.#log.minOffset
     await this.#expire({ isAsked, mayForce: true })
     return count + (await this.#tidy(forcedFrom))

@@ -108,7 +108,6 @@ for (const shape of ['pair', 'group'] as const) {
         await site.expectOrders(third, 4)
       }
       await site.put('plain', 4)
-      await site.expectOrders(second, 4)
       await site.expire(others)
       await site.caughtUp(second)
       await site.expectOrders(second, 4)
