@@ -3,7 +3,7 @@ import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { CompactionRound } from '../../store/retention/keeper.ts'
-import { SPACE_FACTOR } from '../../store/segments/segment-format.ts'
+import { RUN_BYTES, SPACE_FACTOR } from '../../store/segments/segment-format.ts'
 import type { SegmentWriter } from '../../store/segments/segment-writer.ts'
 import { roomOf } from './compaction-rules.ts'
 
@@ -53,13 +53,13 @@ export class SegmentOutput {
       throw new MqError('busy', 'log files must be freed before more segments are written')
   }
 
-  /** Whether `commit` is due before records of this size. */
+  /** Whether `commit` is due before records of this size, which may begin a run. */
   isFullFor(bytes: number): boolean {
-    return this.#bytes > 0 && (this.#bytes + bytes > COMMIT_BYTES || !this.hasRoomFor(bytes))
+    return this.#bytes > 0 && (this.#bytes + bytes > COMMIT_BYTES || !this.hasRoomFor(bytes + RUN_BYTES))
   }
 
   hasRoomFor(bytes: number): boolean {
-    return (this.#bytes + bytes) * SPACE_FACTOR <= this.#roomBytes
+    return (this.#bytes + bytes) * SPACE_FACTOR + this.writer.runCount * RUN_BYTES <= this.#roomBytes
   }
 
   /**

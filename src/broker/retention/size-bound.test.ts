@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { TRACE_QUEUE, tracedIn } from '../../store/damage/record-traces.ts'
 import { FileSorter } from '../../store/retention/file-sorter.ts'
+import { SegmentOutput } from '../compaction/segment-output.ts'
 import { DEDUP_KEY } from '../dedup/dedup-scope.ts'
 import { testHost } from '../test-kit/broker-fixture.ts'
 import { cleanLog, deleteRecords, sortEarly, TestReclaim, withDeadEntries } from '../test-kit/test-reclaim.ts'
@@ -103,6 +104,18 @@ describe('the space for a sort', () => {
     const [segment = assert.fail()] = await clock.advanceUntilSettled(new FileSorter(job).write(), 1000)
     const written = segment.bytes + segment.layout.directoryBytes
     assert.ok(written > 2 * segment.recordBytes && measured >= written && measured <= written + 8192)
+  })
+})
+
+describe('the space for a compaction', () => {
+  it('includes the tables of many tiny queues', async () => {
+    const { clock, disk, store } = new TestReclaim()
+    disk.space = () => ({ totalBytes: 100_000, freeBytes: 100_000 })
+    const round = { urgency: 'none', hasFilled: () => false, whenDurable: async () => true } as const
+    const output = await clock.advanceUntilSettled(SegmentOutput.open(store, round, ''), 1000)
+    assert.ok(output.hasRoomFor(30_000))
+    for (let queueId = 0; queueId < 300; queueId++) output.writer.beginRun({ topic: 'wide', queueId }, 0)
+    assert.ok(!output.hasRoomFor(30_000))
   })
 })
 

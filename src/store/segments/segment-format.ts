@@ -34,6 +34,9 @@ export interface Table {
 /** Space for a segment with its indexes, as a multiple of its records. */
 export const SPACE_FACTOR = 1.125
 
+/** Further space for each run: its rows in both block tables, and in three copies of the directory. */
+export const RUN_BYTES = 512
+
 export const ROW_VALUES = 6
 export const PAGE_VALUES = 85 * ROW_VALUES
 const VALUE_BYTES = 8

@@ -75,6 +75,11 @@ export class SegmentWriter {
     this.#options = { ...DEFAULTS, ...options }
   }
 
+  /** Number of runs that were begun. */
+  get runCount(): number {
+    return this.#streams.length
+  }
+
   get writtenBytes(): number {
     return this.#finished.reduce((sum, { bytes }) => sum + bytes, this.#builder?.bytes ?? 0)
   }
