@@ -342,6 +342,7 @@ export abstract class StoreParts {
   }
 
   abstract get isOpen(): boolean
+  abstract recordOf(queue: ConsumeQueue, queueOffset: number): Buffer | undefined
 
   /** Why messages are rejected now; undefined while they are accepted. */
   get refusal(): string | undefined {

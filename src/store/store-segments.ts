@@ -5,7 +5,7 @@ import type { ConsumeQueueTable } from './consume-queue/consume-queue-table.ts'
 import type { TopicDeletions } from './consume-queue/topic-deletions.ts'
 import type { FeatureLevel } from './feature-level.ts'
 import type { HandlePool } from './files/handle-pool.ts'
-import { SEGMENTS } from './segments/segment-files.ts'
+import { SEGMENTS, usesSegments } from './segments/segment-files.ts'
 import { storedKeysOf } from './segments/segment-keys.ts'
 import { Segments } from './segments/segments.ts'
 import type { StoreSettings } from './store-settings.ts'
@@ -30,7 +30,7 @@ export function storeSegments(host: Host, store: Store, handles: HandlePool): Se
     hasReplicas: () => damage.hasReplicas(),
     keysOf: settings.index && storedKeysOf,
     beforeUse: () => {
-      if (features.state.used.includes(SEGMENTS.name)) return
+      if (usesSegments(store)) return
       features.use(SEGMENTS)
       host.log.info({}, 'the store now uses segments, which RocketMQ and TernMQ before 0.6.0 cannot read')
     },

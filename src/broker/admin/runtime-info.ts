@@ -3,7 +3,7 @@ import type { UnreadableQueues } from '../../store/consume-queue/unreadable-queu
 import type { MessageStore } from '../../store/message-store.ts'
 import type { DamagedRecords } from '../../store/read/damaged-records.ts'
 import { usedRatioOf } from '../../store/retention/retention-plan.ts'
-import { SEGMENTS } from '../../store/segments/segment-files.ts'
+import { usesSegments } from '../../store/segments/segment-files.ts'
 import { allLogDirs } from '../../store/store-settings.ts'
 import type { Broker } from '../broker.ts'
 import type { RatedCounter } from '../stats/broker-counters.ts'
@@ -173,8 +173,8 @@ function untraceableRetries({ untraceable }: Broker['retryOwners']): Pairs {
 }
 
 /** Not in RocketMQ. Only present if segments can have messages from before `commitLogMinOffset`. */
-function expiry({ expiredEnd, features }: MessageStore): Pairs {
-  return features.state.used.includes(SEGMENTS.name) ? [['commitLogExpiredOffset', String(expiredEnd)]] : []
+function expiry(store: MessageStore): Pairs {
+  return usesSegments(store) ? [['commitLogExpiredOffset', String(store.expiredEnd)]] : []
 }
 
 /** Not in RocketMQ. Only present if records are damaged. */

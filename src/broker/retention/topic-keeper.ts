@@ -5,7 +5,7 @@ import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { CompactionRound, Keeper, KeepRules } from '../../store/retention/keeper.ts'
-import { SEGMENTS } from '../../store/segments/segment-files.ts'
+import { SEGMENTS, usesSegments } from '../../store/segments/segment-files.ts'
 import type { Producers } from '../producers/producers.ts'
 import { keepRulesOf } from './keep-rules.ts'
 import { notePolicies } from './lost-policies.ts'
@@ -48,9 +48,9 @@ export class TopicKeeper implements Keeper {
   }
 
   get canSort(): boolean {
-    const { features } = this.#parts.store
+    const { store } = this.#parts
     // until the master has used the feature, an older replica can still lower the level
-    return this.#parts.role.isSlave ? features.state.used.includes(SEGMENTS.name) : features.allows(SEGMENTS)
+    return this.#parts.role.isSlave ? usesSegments(store) : store.features.allows(SEGMENTS)
   }
 
   get hasRules(): boolean {

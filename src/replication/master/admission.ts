@@ -1,8 +1,9 @@
 import { changedBytes } from '../../store/checksums/changed-byte.ts'
 import type { MessageStore } from '../../store/message-store.ts'
+import { usesSegments } from '../../store/segments/segment-files.ts'
 import { takesCalls } from '../calls/replica-calls.ts'
 import { commonEnd, type Epoch, lastWritten } from '../epochs.ts'
-import { storeBytesOf, usesSegments } from '../segments/copy-start.ts'
+import { storeBytesOf } from '../segments/copy-start.ts'
 import type { Member, Refusal, SlaveHello } from '../stream/handshake.ts'
 import { crcOfRecord } from '../stream/record-mark.ts'
 

@@ -1,5 +1,5 @@
 import type { MessageStore } from '../../store/message-store.ts'
-import { usesSegments } from '../segments/copy-start.ts'
+import { usesSegments } from '../../store/segments/segment-files.ts'
 import { ControlKind, encodeControl } from '../stream/handshake.ts'
 import type { SlaveLink } from './slave-link.ts'
 

@@ -1,8 +1,8 @@
 import { MqError } from '../../base/errors.ts'
 import { RangeSet } from '../../store/files/range-set.ts'
 import type { MessageStore } from '../../store/message-store.ts'
+import { usesSegments } from '../../store/segments/segment-files.ts'
 import type { ReplicaCalls } from '../calls/replica-calls.ts'
-import { usesSegments } from '../segments/copy-start.ts'
 import {
   decodeRangeRequest,
   encodeRangeResponse,

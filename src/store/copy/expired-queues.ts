@@ -7,7 +7,7 @@ import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
 import type { TopicDeletions } from '../consume-queue/topic-deletions.ts'
 import { orIfUnreadable } from '../consume-queue/unreadable-queues.ts'
-import { SEGMENTS } from '../segments/segment-files.ts'
+import { usesSegments } from '../segments/segment-files.ts'
 
 /** Queues that are opened per turn. */
 const SLICE_QUEUES = 32
@@ -179,8 +179,8 @@ export class ExpiredQueues {
    * before its log, and a start removes the queues that begin before the deletion of their topic.
    */
   positionOf(topic: string): number {
-    const { features, log } = this.#parts.store
-    const mayFollowDeletion = features.state.used.includes(SEGMENTS.name) && !isSystemTopic(topic)
+    const { log } = this.#parts.store
+    const mayFollowDeletion = usesSegments(this.#parts.store) && !isSystemTopic(topic)
     return mayFollowDeletion ? Math.max(log.minOffset - 1, 0) : 0
   }
 

@@ -7,7 +7,7 @@ import { AwaitsRepair } from '../commit-log/log-damage.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import { TRACE_QUEUE } from '../damage/record-traces.ts'
 import type { MessageStore } from '../message-store.ts'
-import type { QueueRange } from '../segments/run.ts'
+import { overlap, type QueueRange } from '../segments/run.ts'
 import { tracesInLog } from './log-traces.ts'
 import {
   emptyPart,
@@ -213,8 +213,5 @@ export class LocalRecords implements RecordSource {
 
 /** The ranges that overlap another one. */
 export function within<Each extends QueueRange>(range: QueueRange, ranges: readonly Each[]): Each[] {
-  return ranges.filter(
-    ({ topic, queueId, from, end }) =>
-      topic === range.topic && queueId === range.queueId && from < range.end && end > range.from,
-  )
+  return ranges.filter((each) => overlap(each, range))
 }

@@ -13,7 +13,7 @@ import { filesIn } from '../files/file-folders.ts'
 import { writeAll } from '../files/file-sequence.ts'
 import { MessageStore } from '../message-store.ts'
 import { ABORT_FILE } from '../recovery/abort-file.ts'
-import { SEGMENTS, segmentDirs } from '../segments/segment-files.ts'
+import { segmentDirs, usesSegments } from '../segments/segment-files.ts'
 import { allLogDirs, type StoreSettings } from '../store-settings.ts'
 import { REPLACED_FOLDER, setAside, setSegmentsAside } from './replaced-files.ts'
 
@@ -133,7 +133,7 @@ export class LogTruncation {
       await recovery.run(store.opening())
       try {
         // a segment that the cut has invalidated can have had older records too
-        store.damage.sorted.isIncomplete ||= store.features.state.used.includes(SEGMENTS.name)
+        store.damage.sorted.isIncomplete ||= usesSegments(store)
         if (store.damage.sorted.isIncomplete) store.damage.save()
       } finally {
         await store.close()

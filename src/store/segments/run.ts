@@ -8,6 +8,13 @@ export interface QueueRange extends TopicQueue {
   readonly end: number
 }
 
+/** Whether two ranges share an offset. */
+export function overlap(one: QueueRange, other: QueueRange): boolean {
+  return (
+    one.topic === other.topic && one.queueId === other.queueId && one.from < other.end && other.from < one.end
+  )
+}
+
 /** A run as the directory of its file describes it. Offsets without a record are gaps. */
 export interface WrittenRun extends QueueRange {
   /** Size of its records; 0 if it has none. */

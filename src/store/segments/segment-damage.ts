@@ -1,7 +1,7 @@
 import type { Logger } from '../../base/host.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import { RangeSet } from '../files/range-set.ts'
-import type { QueueRange, Run, Segment } from './run.ts'
+import { overlap, type QueueRange, type Run, type Segment } from './run.ts'
 
 type Offsets = Pick<QueueRange, 'from' | 'end'>
 type State = 'waiting' | 'lost'
@@ -120,10 +120,4 @@ export class SegmentDamage {
       }
     }
   }
-}
-
-function overlap(one: QueueRange, other: QueueRange): boolean {
-  return (
-    one.topic === other.topic && one.queueId === other.queueId && one.from < other.end && other.from < one.end
-  )
 }

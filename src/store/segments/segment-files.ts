@@ -5,6 +5,13 @@ import { allLogDirs, type LogPlace, type StorePlace } from '../store-settings.ts
 
 export const SEGMENTS: Feature = { name: 'segments', level: 5 }
 
+/** Whether this store or another one of its group has begun to write segments. */
+export function usesSegments(store: {
+  readonly features: { readonly state: { readonly used: readonly string[] } }
+}): boolean {
+  return store.features.state.used.includes(SEGMENTS.name)
+}
+
 // A backup does not copy these folders as they are, but what the manifest names at its cut.
 
 export const RUNS_FOLDER = new StoreFile('ternmq/segment-runs/', {
