@@ -38,6 +38,7 @@ import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
 import type { CopyChanges, MessageCopier } from '../send/message-copier.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import { originalTopicOf } from './copy-origins.ts'
+import { keepOffsetId } from './kept-ids.ts'
 import { isRedriven, isRestored } from './redriven-letters.ts'
 import type { RetryOwners } from './retry-owners.ts'
 import { decideRetry, type RetryDecision } from './retry-rules.ts'
@@ -209,6 +210,7 @@ export class MessageRetry {
         properties.set(sentReasonOf(properties, 'rejected'), OF_EARLIER_FAILURE)
       return undefined
     }
+    keepOffsetId(this.#store, properties)
     const group = groupOfTopic(topic.name) ?? ''
     const cause = isRedriven(message, properties) ? undefined : this.#causeOf(message, properties, group)
     if (!cause) {

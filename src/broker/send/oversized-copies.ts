@@ -1,7 +1,6 @@
-import { MqError } from '../../base/errors.ts'
 import { decodeMessage } from '../../protocol/message/message-codec.ts'
 import { COPIED_FROM } from '../../protocol/message/message-copy.ts'
-import { parseOffsetMessageId } from '../../protocol/message/message-id.ts'
+import { logOffsetOf } from '../../protocol/message/message-id.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import type { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { SIZE_LIMIT_BYTES_MAX } from '../../protocol/model/body-limits.ts'
@@ -30,14 +29,4 @@ export function mayBeOversized(
     const original = offset === undefined ? undefined : store.recordAt(offset)
     return original !== undefined && decodeMessage(original).body.equals(body)
   })
-}
-
-/** Undefined if it is no offset id. */
-function logOffsetOf(id: string | undefined): number | undefined {
-  try {
-    return id === undefined ? undefined : parseOffsetMessageId(id).offset
-  } catch (error) {
-    if (error instanceof MqError) return undefined
-    throw error
-  }
 }

@@ -46,6 +46,16 @@ export function parseOffsetMessageId(id: string): OffsetMessageId {
   return { host: { ip: ipTextOf(bytes, ipBytes), port }, offset }
 }
 
+/** Undefined if it is no offset id. */
+export function logOffsetOf(id: string | undefined): number | undefined {
+  try {
+    return id === undefined ? undefined : parseOffsetMessageId(id).offset
+  } catch (error) {
+    if (error instanceof MqError) return undefined
+    throw error
+  }
+}
+
 /** Identifies the process that creates ids. */
 export interface UniqueKeyOrigin {
   /** An address of the client's machine. Only makes the ids unique. */
