@@ -50,7 +50,7 @@ export interface ReclaimPlan<Segment> {
 
 /** Decides how to free dead bytes that share their files with live ones. */
 export function planReclaim<Segment extends Usage>(state: ReclaimState<Segment>): ReclaimPlan<Segment> {
-  const { fileBytes, isTight, liveBytes, log, pressure, segments, storeBytes } = state
+  const { fileBytes, isTight, liveBytes, pressure, segments, storeBytes } = state
   const isDue = (factor: number): boolean =>
     pressure !== 'none' || storeBytes > factor * (liveBytes + fileBytes)
   // the oldest file must go while its records still fit, or it blocks all files after it
