@@ -5,6 +5,7 @@ import { waitUntil } from '../../base/wait-until.ts'
 import type { LogFollower } from '../../store/copy/log-follower.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { ReplicaCalls } from '../calls/replica-calls.ts'
+import { storeBytesOf } from '../segments/copy-start.ts'
 import { Agreement } from './agreement.ts'
 import { Elections } from './elections.ts'
 import type { Ending } from './ending.ts'
@@ -175,6 +176,7 @@ export class RaftNode {
     const { last, state } = this.#log
     const isServing = this.#proposals !== undefined && !this.#hasEnded
     const { weight } = this.#elections
+    const hasFullFollower = isServing && [...this.#peers()].some(({ report }) => report?.isFull)
     return {
       groupId: state.groupId,
       node: state.node,
@@ -190,6 +192,7 @@ export class RaftNode {
       lacksData: this.#parts.fitness.lacksData || this.disagreement !== undefined,
       isFull: follower.refusal !== undefined,
       hasSomeSpace: store.hasSomeSpace,
+      storeBytes: hasFullFollower ? storeBytesOf(store) : undefined,
       needsSpace: store.needsSpace,
       isCopying: this.#inbox.copy !== undefined,
     }

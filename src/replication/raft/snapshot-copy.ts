@@ -110,11 +110,18 @@ export class SnapshotCopy {
     else if (
       this.#copier.nextOffset < snapshot.logEnd &&
       log.undurableBytes < UNDURABLE_BYTES_MAX &&
-      refusal === undefined
+      (refusal === undefined || this.#gainsByStartingOver)
     ) {
       peer.send(FrameKind.FETCH, [encodeOffsets(this.#copier.nextOffset, snapshot.logEnd)])
       this.#pauseTicks = ASK_AGAIN_TICKS
     }
+  }
+
+  /** A full member that is too far behind may be unable to free space. It gives up its store only for a smaller one. */
+  get #gainsByStartingOver(): boolean {
+    const { store } = this.#parts
+    const { logStart = 0, storeBytes = Number.POSITIVE_INFINITY } = this.offer.peer.report ?? {}
+    return usesSegments(store) && logStart > this.#copier.nextOffset && storeBytes < storeBytesOf(store)
   }
 
   /**

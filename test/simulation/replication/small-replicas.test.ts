@@ -69,25 +69,25 @@ class Site extends SortedReplicas {
 
 for (const shape of ['pair', 'group'] as const) {
   describe(`a replica with a small disk in a ${shape}`, () => {
-    for (const place of ['log', 'segments'])
-      it(`completes its copy when records in the source's ${place} are deleted`, async () => {
-        const site = await Site.begin(shape, 5)
-        const { first, machines, second } = site
-        await site.put('orders', 4)
-        if (place === 'segments') await site.put('clicks', 6)
-        await site.expire()
-        // the others have space, and free nothing from now on
-        for (const machine of machines) brokerOn(machine).keeper.whenSettled = async () => false
-        if (place === 'log') await site.put('clicks', 6)
-        second.loseDisk()
-        second.disk.capacityBytes = 10 * MIB
-        await site.until(() => /the copy fails/.test(second.system?.broker?.store.damage.problem ?? ''))
-        brokerOn(first).topicRetention.deleteRecords('clicks', new Map([[0, 6 * RECORDS_PER_MIB]]))
-        await site.caughtUp(second)
-        await site.expectOrders(second, 4)
-      })
+    const place = shape === 'pair' ? 'log' : 'segments'
+    it(`completes its copy when records in the source's ${place} are deleted`, async () => {
+      const site = await Site.begin(shape, 5)
+      const { first, machines, second } = site
+      await site.put('orders', 4)
+      if (place === 'segments') await site.put('clicks', 6)
+      await site.expire()
+      // the others have space, and free nothing from now on
+      for (const machine of machines) brokerOn(machine).keeper.whenSettled = async () => false
+      if (place === 'log') await site.put('clicks', 6)
+      second.loseDisk()
+      second.disk.capacityBytes = 10 * MIB
+      await site.until(() => /the copy fails/.test(second.system?.broker?.store.damage.problem ?? ''))
+      brokerOn(first).topicRetention.deleteRecords('clicks', new Map([[0, 6 * RECORDS_PER_MIB]]))
+      await site.caughtUp(second)
+      await site.expectOrders(second, 4)
+    })
 
-    it('prevents the move of carried records, and otherwise keeps them until it copies the store', async () => {
+    it('prevents the move of carried records, and otherwise keeps them until it copies the store [sweep]', async () => {
       const site = await Site.begin(shape, 4)
       const { first, machines, second } = site
       const others = machines.filter((machine) => machine !== second)

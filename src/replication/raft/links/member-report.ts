@@ -75,6 +75,8 @@ export interface MemberReport extends MemberHealthReport {
   readonly isFull: boolean
   /** See `MessageStore.hasSomeSpace`. */
   readonly hasSomeSpace: boolean
+  /** Size of log and segments. Only from a leader with a full follower. */
+  readonly storeBytes?: number | undefined
   /** Whether its disk is so full that it would delete messages before they expire. */
   readonly needsSpace: boolean
   /** Whether it copies the messages of a snapshot. */
@@ -176,6 +178,7 @@ export function decodeReport(content: Buffer): MemberReport {
     syncMs: fields.has('syncMs') ? fields.number('syncMs') : undefined,
     isSlow: fields.flag('isSlow', false),
     isFull: fields.flag('isFull'),
+    storeBytes: fields.optionalInteger('storeBytes'),
     hasSomeSpace: fields.flag('hasSomeSpace', false),
     needsSpace: fields.flag('needsSpace'),
     isCopying: fields.flag('isCopying'),
