@@ -194,14 +194,13 @@ function repairs(
   { damage, mender, scrubber, segments }: MessageStore,
   { fileRepairs }: Broker['host'],
 ): Pairs {
-  const lostTopics = [...new Set(segments.damage.lost.map(({ topic }) => topic))]
   const values = {
     logIncomplete: damage.problem,
     logLostBytes: mender.lostBytes,
     logRepairedBytes: fileRepairs?.logBytes,
     repairedFiles: fileRepairs?.count,
     repairedFileNewest: fileRepairs?.newest?.path,
-    segmentLostTopics: lostTopics.slice(0, LOST_TOPICS_MAX).join(', '),
+    segmentLostTopics: segments.damage.lostTopics.slice(0, LOST_TOPICS_MAX).join(', '),
     segmentRepairedBytes: fileRepairs?.segmentBytes,
     scrubFailure: scrubber.status.failure,
     scrubbedTimestamp: scrubber.status.lastPassEndMs,

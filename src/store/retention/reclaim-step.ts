@@ -48,8 +48,12 @@ export class ReclaimStep {
     return sorter.expiredTopics
   }
 
-  /** Replaces a segment by its live records. @returns the new segments */
-  async rewrite(segment: Segment): Promise<Segment[]> {
+  /**
+   * Replaces a segment by its live records.
+   * @param isWanted is asked when they are read, which can find damage
+   * @returns the new segments
+   */
+  async rewrite(segment: Segment, isWanted = (): boolean => true): Promise<Segment[]> {
     const { host, store } = this.#basis
     const { segments } = store
     await this.drop()
@@ -63,6 +67,7 @@ export class ReclaimStep {
         await this.#copy(run, writer, slices)
         writer.endRun(run, run.end)
       }
+      if (!isWanted()) return []
       const add = await writer.finish()
       this.#checkCurrent(runs.map(({ topic }) => topic))
       await segments.commit({ add, dropSegments: [segment] })

@@ -198,13 +198,22 @@ export class Reclaimer {
     const sorts = plan.sorts && log.files.fileCount > 1
     const sorted = sorts ? await this.#attemptSort(basis, measured !== 'none') : 'exhausted'
     if (sorted === 'freed') return deleteFile().then(() => sorted)
-    const rewrite =
-      plan.rewrite ?? state.segments.find(({ segment }) => segments.damage.worn.includes(segment))
+    const rewrite = plan.rewrite ?? state.segments.find(({ segment }) => this.#needsRenewal(segment))
     if (rewrite && this.#hasRoom(spaceOf(rewrite.segment, rewrite.liveBytes))) {
-      for (const added of await step.rewrite(rewrite.segment)) this.#leftBytes.set(added, undefined)
+      const isWanted = (): boolean => rewrite === plan.rewrite || this.#needsRenewal(rewrite.segment)
+      for (const added of await step.rewrite(rewrite.segment, isWanted)) this.#leftBytes.set(added, undefined)
       return 'freed'
     }
     return !sorts && hasDeadLog(state) && this.#canCompleteFile() ? 'growing' : sorted
+  }
+
+  /** A worn file with lost records stays: it may still have their bytes, and an intact copy can take its place. */
+  #needsRenewal(segment: Segment): boolean {
+    const { segments } = this.#parts.store
+    const { damage } = segments
+    if (!damage.worn.includes(segment)) return false
+    const hasLost = segment.runs.some((run) => damage.stateOf(run, run) === 'lost')
+    return !hasLost || segments.missingPaths().some((path) => path.endsWith(segment.name))
   }
 
   async #measure(keeper: Keeper): Promise<void> {

@@ -20,6 +20,7 @@ export class SegmentDamage {
   /** By the index of the run. */
   readonly #segments = new Map<Segment, Map<number, Record<State, RangeSet>>>()
   readonly #worn = new Set<Segment>()
+  readonly #lostAlone = new Set<string>()
 
   constructor(logger: Logger, hasReplicas: () => boolean) {
     this.#logger = logger
@@ -34,6 +35,13 @@ export class SegmentDamage {
   /** No replica has these. Readers skip them. */
   get lost(): QueueRange[] {
     return [...this.#ranges('lost')]
+  }
+
+  /** Without replicas, only a loss can replace damage, as in a compaction. So a topic then stays until the next start. */
+  get lostTopics(): string[] {
+    return [
+      ...new Set([...this.lost.map(({ topic }) => topic), ...(this.#hasReplicas() ? [] : this.#lostAlone)]),
+    ]
   }
 
   get isWaiting(): boolean {
@@ -82,6 +90,7 @@ export class SegmentDamage {
     const { size } = sets.waiting
     for (const part of sets.lost.outside({ from, end }))
       sets[this.#hasReplicas() ? 'waiting' : 'lost'].add(part)
+    if (!this.#hasReplicas()) this.#lostAlone.add(topic)
     if (sets.waiting.size > size) this.onWaiting()
   }
 
