@@ -33,9 +33,10 @@ export function splitParts(serverEntry) {
     )
   const loadParts = (build) => {
     build.onResolve({ filter: /^ternmq:bundles$/ }, ({ path }) => ({ path, external: true }))
-    build.onLoad({ filter: /-code\.js$/ }, ({ path }) => {
+    build.onLoad({ filter: /\.js$/ }, ({ path }) => {
       const part = parts.find(({ entry }) => entry === path)
-      return part && { contents: loaderOf(part, ofServer), resolveDir: dirname(path) }
+      if (part) return { contents: loaderOf(part, ofServer), resolveDir: dirname(path) }
+      return ofServer.has(path) ? withLoaders(path, parts) : undefined
     })
   }
   return {
@@ -49,7 +50,6 @@ export function splitParts(serverEntry) {
 function loaderOf({ name, entry }, ofServer) {
   const ofPart = reached(entry, (file) => !ofServer.has(file))
   const shared = [...new Set([...ofPart].flatMap(importsOf))].filter((file) => ofServer.has(file))
-  const names = [...readFileSync(entry, 'utf8').matchAll(/^export \{ ([\w, ]+) \}/gm)].map(([, list]) => list)
   const imports = shared.map(
     (file, index) => `import * as m${index} from './${pathOf(dirname(entry), file)}'`,
   )
@@ -57,7 +57,26 @@ function loaderOf({ name, entry }, ofServer) {
   const modules = shared.map((file, index) => `'${idOf(file)}': { ...m${index} }`)
   return `${imports.join('\n')}
     import { load } from 'ternmq:bundles'
-    export const { ${names.join(', ')} } = load('${name}', { ${modules.join(', ')} })`
+    let part
+    export async function loadPart() { return part ??= load('${name}', { ${modules.join(', ')} }) }`
+}
+
+/**
+ * Returns a module that calls the loaders of parts instead of `import()`. esbuild makes all modules lazy that an
+ * `import()` reaches. Their constants and classes become variables, which V8 cannot fold into optimized code.
+ */
+function withLoaders(file, parts) {
+  const imports = []
+  const code = readFileSync(file, 'utf8').replace(/\bimport\(['"](\.[^'"]+)['"]\)/g, (text, path) => {
+    const part = parts.find(({ entry }) => entry === join(dirname(file), path))
+    if (!part) return text
+    const name = `loadPart${imports.length}`
+    imports.push(`import { loadPart as ${name} } from '${path}'`)
+    return `${name}()`
+  })
+  return imports.length > 0
+    ? { contents: [code, ...imports].join('\n'), resolveDir: dirname(file) }
+    : undefined
 }
 
 /** The files that an entry point imports, directly or through followed ones. */

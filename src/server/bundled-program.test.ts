@@ -24,3 +24,15 @@ it('a code cache is used only if neither it nor its bundle has changed', (t) => 
   write('new')
   assert.equal(loadBundle(bundle).exports, 'new')
 })
+
+it('the bundles have no lazy module of the store or the broker', () => {
+  for (const name of ['program/server', 'entry-points/broker']) {
+    const code = readFileSync(new URL(`../${name}.cjs`, import.meta.url), 'latin1').replace(/\\?\n/g, '')
+    const lazyFolders = new Set(Array.from(code.matchAll(/__esm\(\{"dist\/(\w+)/g), ([, folder]) => folder))
+    assert.deepEqual(
+      ['security', 'store', 'broker'].filter((folder) => lazyFolders.has(folder)),
+      ['security'],
+      name,
+    )
+  }
+})

@@ -47,18 +47,22 @@ export function loadBundledProgram(folder: URL): Program {
     return exports
   }
   const require = createRequire(folder)
+  const lazy = (ids: readonly string[]): object =>
+    Object.fromEntries(ids.map((id) => [id, loadedWhenUsed(() => require(id))]))
   const loadServer = (errors: unknown): unknown => {
     // Few young objects survive a scavenge here, so helper threads cost more than they save, and the
     // event loop waits for threads that get no core (docs/decisions/0014). Set before the cache is
     // read, as a cache is only valid for the same flags.
     const { setFlagsFromString } = require('node:v8') as typeof import('node:v8')
     setFlagsFromString('--no-parallel-scavenge')
-    const tls = loadedWhenUsed(() => require('node:tls'))
-    return load('server', { 'node:tls': tls, 'ternmq:errors': errors, 'ternmq:bundles': { load } })
+    return load('server', {
+      ...lazy(['node:tls', 'node:child_process']),
+      'ternmq:errors': errors,
+      'ternmq:bundles': { load },
+    })
   }
-  const rare = RARE_MODULES.map((id) => [id, loadedWhenUsed(() => require(id))])
   const { runCli } = load<Cli>('cli', {
-    ...Object.fromEntries(rare),
+    ...lazy(RARE_MODULES),
     'ternmq:server': { loadServer },
     'ternmq:bundles': { load },
   })

@@ -15,6 +15,7 @@ import { endpointText } from '../../base/written/address.ts'
 import { terminalLines } from '../../base/written/terminal-text.ts'
 import { hasMainPort, listenerValues, type Protocol } from '../../gateways/contract/protocol.ts'
 import { pairsOf } from '../../monitoring/metrics-settings.ts'
+import { refuseLedgerStore } from '../../replication/dledger/ledger-store.ts'
 import { homeDir } from '../config/home-dir.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import { type CommandLine, loadConfig } from '../config/load-config.ts'
@@ -27,8 +28,12 @@ import { type MetricsExport, startMetricsExport } from '../http/metrics-export.t
 import type { Serving } from '../http/routes.ts'
 import { checkServerRuntime } from '../runtime.ts'
 import type { BrokerPlan, Layout } from '../system/broker-plans.ts'
+import { brokerPlans } from '../system/broker-plans.ts'
+import { memberPorts } from '../system/member-ports.ts'
 import { siblingsOf, siblingVariables } from '../system/siblings.ts'
-import type { Supervisor } from '../system/supervisor.ts'
+import { replicasToStart } from '../system/stored-replicas.ts'
+import { checkForLogAtHome, noteOtherStore, shardsToStart } from '../system/stored-shards.ts'
+import { Supervisor } from '../system/supervisor.ts'
 import {
   BROKER_QUESTION,
   type BrokerStarted,
@@ -36,7 +41,7 @@ import {
   RECOVERING,
   STARTING,
 } from '../system/supervisor-messages.ts'
-import type { System } from '../system/system.ts'
+import { System } from '../system/system.ts'
 import { prepareGitIgnore } from './git-ignore.ts'
 import { stopsAtHangUp } from './hang-up.ts'
 import { LogOutput } from './log-output.ts'
@@ -162,9 +167,7 @@ async function startParts(all: Starting): Promise<void> {
   checkServerRuntime()
   warnOfPorts(all)
   const writeGitIgnore = prepareGitIgnore(host, values.storePathRootDir)
-  const layout = await planStores(all)
-  // loaded late, as errors in settings and --help do not need it
-  const { System } = await import('../system/system.ts')
+  const layout = planStores(all)
   const { hasNamesrv } = parts
   const hasBroker = parts.hasBroker && layout === undefined
   const onFailed = (reason: string): void => endWithoutStore(reason, all)
@@ -352,11 +355,8 @@ function warnOfPorts({ config: { protocols, sources, values }, log, parts }: Sta
  * Checks the existing stores before anything is opened.
  * @returns undefined for a single broker in this process
  */
-async function planStores({ config, host, log, parts }: Starting): Promise<Layout | undefined> {
+function planStores({ config, host, log, parts }: Starting): Layout | undefined {
   if (!parts.hasBroker) return undefined
-  const { checkForLogAtHome, noteOtherStore, shardsToStart } = await import('../system/stored-shards.ts')
-  const { replicasToStart } = await import('../system/stored-replicas.ts')
-  const { refuseLedgerStore } = await import('../../replication/dledger/ledger-store.ts')
   refuseLedgerStore(host.disk, config.values, config.properties().storePathDLedgerCommitLog)
   noteOtherStore(host.disk, config, homeDir(), log)
   checkForLogAtHome(host.disk, config.values, homeDir())
@@ -375,9 +375,6 @@ async function startBrokers(
   layout: Layout,
   siblings: Siblings,
 ): Promise<BrokerPlan[]> {
-  const { brokerPlans } = await import('../system/broker-plans.ts')
-  const { memberPorts } = await import('../system/member-ports.ts')
-  const { Supervisor } = await import('../system/supervisor.ts')
   const plans = brokerPlans(values, layout, await memberPorts(host, values, layout))
   const namesrvAddr = system.namesrvAddrs().join(';')
   const variables = siblingVariables(siblings, plans, system.namesrvEndpoint?.port)
