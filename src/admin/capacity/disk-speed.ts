@@ -4,7 +4,7 @@ import type { DiskSpeed } from './machine.ts'
 const BLOCK_BYTES = 1024 ** 2
 
 /** Blocks between two syncs. Without syncs, the result would be the speed of the page cache. */
-const BLOCKS_PER_SYNC = 32
+const BLOCKS_PER_SYNC = 16
 
 /** Writes a file: large blocks for two thirds of the time, then single pages. */
 export async function measureDisk(

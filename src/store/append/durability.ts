@@ -77,8 +77,8 @@ export interface CopyRule {
   whenCommitted?(): Promise<boolean>
 }
 
-/** Unsynced bytes from which on a sync starts at once. Until it is done, they use memory. */
-const FLUSH_BYTES = 32 * 1024 * 1024
+/** Unsynced bytes from which on a sync starts at once. Until it is done, they use memory: more would outgrow that of the tail. */
+const FLUSH_BYTES = 16 * 1024 * 1024
 
 /**
  * ASYNC_FLUSH: confirms messages when the kernel has the bytes. Syncs them every `intervalMs`, or
