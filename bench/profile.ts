@@ -49,7 +49,7 @@ const stages: readonly (readonly [string, RegExp])[] = [
   ['response: written', /rocketmq\/reply\/|-response|output/],
   [
     'messages: found and copied',
-    /message-reader|log-reader|slice-list|block-cache|message-puller|pull|consumer-offsets|arrivals/,
+    /message-reader|entry-reading|read-selection|log-reader|slice-list|block-cache|message-puller|pull|consumer-offsets|arrivals/,
   ],
   ['bytes copied and compared', /byte-view/],
   ['connection and dispatch', /remoting\/|transport\/|rocketmq-gateway/],

@@ -49,7 +49,14 @@ async function costOf(t: TestContext, hotDistanceBytes: number, messages: readon
   const checkedBytes = checks.mock.calls.reduce((sum, call) => sum + call.arguments[0].length, 0)
   await test.store.close()
   const readBytes = sizes.reduce((sum, size) => sum + size, 0)
-  return { readBytes, checkedBytes, readCount: sizes.length, loadCount: loads.mock.callCount() }
+  const memories = new Set(reads.flatMap(({ mock }) => mock.calls.map((call) => call.arguments[0].buffer)))
+  return {
+    memoryCount: memories.size,
+    readBytes,
+    checkedBytes,
+    readCount: sizes.length,
+    loadCount: loads.mock.callCount(),
+  }
 }
 
 for (const [way, hotDistanceBytes] of [
@@ -84,6 +91,12 @@ for (const [way, hotDistanceBytes] of [
         )
         assert.ok(cost.readCount < 128 / 2, `${cost.readCount} reads`)
       })
+
+    it('reuses the memory of earlier reads', async (t) => {
+      const messages = messagesOf(24, 400 * KIB, (index) => ['T', index % 4])
+      const { memoryCount } = await costOf(t, hotDistanceBytes, messages)
+      assert.ok(memoryCount <= 8, `${memoryCount} buffers`)
+    })
 
     it('shares blocks between many small topics', async (t) => {
       const { readCount } = await costOf(

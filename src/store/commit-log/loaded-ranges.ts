@@ -27,6 +27,7 @@ export interface Pages {
 
 interface Load {
   readonly ranges: LoadedRange[]
+  readonly memory: Buffer
   readonly bytes: number
   isUsed: boolean
 }
@@ -65,6 +66,8 @@ export class LoadedRanges {
   /** Oldest first. */
   readonly #loads = new Set<Load>()
   readonly #byPart = new Map<number, Set<LoadedRange>>()
+  /** Memory of dropped loads, by size. New memory for each load would cause many major garbage collections. */
+  readonly #spares = new Map<number, Buffer>()
   #bytes = 0
   #clearCount = 0
 
@@ -122,8 +125,8 @@ export class LoadedRanges {
   async load(planned: readonly Pages[]): Promise<void> {
     const { clearCount } = this.#cache
     const bytes = planned.reduce((sum, { end, from }) => sum + Math.max(end - from, 0), 0)
-    const load: Load = { ranges: [], bytes, isUsed: false }
-    const memory = Buffer.allocUnsafeSlow(bytes)
+    const memory = this.#memoryFor(bytes)
+    const load: Load = { ranges: [], memory, bytes, isUsed: false }
     const open = planned.values()
     let at = 0
     const readOn = async (): Promise<void> => {
@@ -140,6 +143,13 @@ export class LoadedRanges {
     if (clearCount === this.#cache.clearCount) this.#keep(load)
   }
 
+  #memoryFor(bytes: number): Buffer {
+    const size = bytes > LOAD_BYTES_MAX ? bytes : 2 ** Math.ceil(Math.log2(bytes))
+    const spare = this.#spares.get(size)
+    this.#spares.delete(size)
+    return spare ?? Buffer.allocUnsafeSlow(size)
+  }
+
   #keep(load: Load): void {
     this.#dropChanged()
     this.#loads.add(load)
@@ -149,7 +159,9 @@ export class LoadedRanges {
         this.#byPart.set(part, (this.#byPart.get(part) ?? new Set<LoadedRange>()).add(range))
     for (const oldest of this.#loads) {
       if (this.#bytes <= KEPT_BYTES_MAX) break
-      if (oldest.isUsed || this.#loads.size > WAITING_LOADS_MAX) this.#drop(oldest)
+      if (!oldest.isUsed && this.#loads.size <= WAITING_LOADS_MAX) continue
+      this.#drop(oldest)
+      if (oldest.bytes <= LOAD_BYTES_MAX) this.#spares.set(oldest.memory.length, oldest.memory)
     }
   }
 

@@ -320,7 +320,8 @@ export class LogReader {
     this.#runsLeft--
     this.#runsEnd += run.length
     this.isVerified = this.#verify(run, from)
-    slices.add(run, offset - from, offset - from + bytes)
+    // the checks of records cache the view of their buffer
+    slices.add(this.#runs, at + offset - from, at + offset - from + bytes)
     return true
   }
 

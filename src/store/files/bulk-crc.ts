@@ -12,7 +12,9 @@ let compute: (bytes: Uint8Array, before: number) => number = crc32
  */
 export function bulkCrc(source: Buffer, at: number, end: number, before = 0): number {
   if (bytesUntilNative > 0) count(end - at)
-  return compute(new Uint8Array(source.buffer, source.byteOffset + at, end - at), before >>> 0) | 0
+  const isAll = end - at === source.length
+  const bytes = isAll ? source : new Uint8Array(source.buffer, source.byteOffset + at, end - at)
+  return compute(bytes, before >>> 0) | 0
 }
 
 function count(bytes: number): void {

@@ -439,7 +439,8 @@ export class FileSequence {
     while (done < target.length && this.has(offset + done)) {
       const start = this.startOf(offset + done)
       const within = offset + done - start
-      const part = target.subarray(done, done + Math.min(target.length - done, this.fileBytes - within))
+      const partBytes = Math.min(target.length - done, this.fileBytes - within)
+      const part = partBytes === target.length ? target : target.subarray(done, done + partBytes)
       const bytes = this.fileAt(start, 'read').readSync(part, within)
       if (bytes === 0) break
       done += bytes

@@ -415,16 +415,16 @@ export class IndexFile {
 
   /** Writes the pages and removes them from the map. Each step is one write. */
   *#savePages(unsaved: Map<number, Buffer>): Steps {
+    const run = Buffer.allocUnsafe(Math.min(unsaved.size, RUN_PAGES_MAX) * PAGE_BYTES)
     for (const first of unsaved.keys()) {
-      const run: Buffer[] = []
-      while (run.length < RUN_PAGES_MAX) {
-        const page = first + run.length
+      let bytes = 0
+      for (let page = first; page < first + RUN_PAGES_MAX; page++) {
         const slots = unsaved.get(page)
         if (!slots) break
-        run.push(slots)
+        bytes += slots.copy(run, bytes)
         unsaved.delete(page)
       }
-      writeAll(this.#file, Buffer.concat(run), this.#pageAt(first))
+      writeAll(this.#file, run.subarray(0, bytes), this.#pageAt(first))
       yield
     }
   }
