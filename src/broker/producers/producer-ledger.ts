@@ -59,7 +59,8 @@ export class ProducerLedger implements LedgerContent {
   apply(run: MarkedRun): void {
     const { producers } = this
     const before = producers.get(run.producerId)
-    producers.delete(run.producerId)
+    // a map that becomes empty gets new memory
+    if (producers.size > 1) producers.delete(run.producerId)
     producers.set(run.producerId, stateAfter(before, run))
     this.changeCount++
     if (run.kind !== 'plain') this.#applyToTransactions(before, run)

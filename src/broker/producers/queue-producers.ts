@@ -1,3 +1,4 @@
+import { empty } from '../../base/empty.ts'
 import type { ProducerBatch } from '../../protocol/message/producer-mark.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { ReplayedPart } from './mark-replay.ts'
@@ -30,8 +31,8 @@ export class QueueProducers {
   /** Marks before this offset must be replayed. */
   #replayEnd: number
   #unconfirmed: Unconfirmed[] = []
-  /** The producers that have unconfirmed records, as they are after these. */
-  readonly #ahead = new Map<number, ProducerState>()
+  /** The producers that have unconfirmed records, as they are after these. The last key stays, because a map that becomes empty gets new memory. */
+  readonly #ahead = new Map<number, ProducerState | undefined>()
   /** Unknown producers that have sent sequence 0. If that batch fails, their next one must not overtake it. */
   readonly #beginners = new Set<number>()
   #waiters: Waiter[] = []
@@ -176,11 +177,17 @@ export class QueueProducers {
       if (run.offset + run.count > maxOffset) break
       this.#ledger.apply(run)
       this.#beginners.delete(run.producerId)
-      if (this.#ahead.get(run.producerId) === producer) this.#ahead.delete(run.producerId)
+      if (this.#ahead.get(run.producerId) === producer) this.#caughtUp(run.producerId)
       count++
     }
-    if (count > 0) this.#unconfirmed.splice(0, count)
+    if (count === this.#unconfirmed.length) empty(this.#unconfirmed)
+    else if (count > 0) this.#unconfirmed.splice(0, count)
     this.#next = Math.min(this.#unconfirmed[0]?.run.offset ?? maxOffset, maxOffset)
+  }
+
+  #caughtUp(producerId: number): void {
+    if (this.#ahead.size > 1) this.#ahead.delete(producerId)
+    else this.#ahead.set(producerId, undefined)
   }
 
   #release(isMeant: (endOffset: number) => boolean, isConfirmed: boolean): void {

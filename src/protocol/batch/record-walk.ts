@@ -40,7 +40,7 @@ export class RecordWalk {
     this.end = at
     this.#recordsEnd = end
     this.#count = count
-    this.#reader.hasOverflow = false
+    this.#reader.begin(buffer, at, end).hasOverflow = false
     return this
   }
 
@@ -50,16 +50,11 @@ export class RecordWalk {
    */
   next(): boolean {
     const at = this.end
-    if (this.index + 1 === this.#count) {
-      if (at < this.#recordsEnd)
-        throw invalid(`the batch has more than the ${this.#count} records that it states`)
-      if (this.#reader.hasOverflow && !this.#isStored)
-        throw invalid('a varint of the batch has too many bits')
-      return false
-    }
+    if (this.index + 1 === this.#count) return this.#checkEnd()
     const index = ++this.index
     if (at === this.#recordsEnd) throw invalid(`the batch states ${this.#count} records, but has ${index}`)
-    const reader = this.#reader.begin(this.buffer, at, this.#recordsEnd)
+    const reader = this.#reader
+    reader.end = this.#recordsEnd
     const length = reader.field(1)
     if (reader.isDamaged) throw invalid(`record ${index} has an invalid length`)
     this.end = reader.at
@@ -68,7 +63,8 @@ export class RecordWalk {
     if (this.buffer[this.end - length - 1] === 0 && !this.#isStored)
       throw invalid(`the length of record ${index} is an overlong varint`)
     // the byte of attributes has no meaning
-    reader.begin(this.buffer, this.end - length + 1, this.end)
+    reader.at = this.end - length + 1
+    reader.end = this.end
     this.timeDelta = reader.varlong()
     const offsetDelta = reader.varint()
     this.#readContent(reader)
@@ -78,6 +74,13 @@ export class RecordWalk {
       throw invalid(`record ${index} has the offset delta ${offsetDelta}`)
     this.offsetDelta = offsetDelta
     return true
+  }
+
+  #checkEnd(): false {
+    if (this.end < this.#recordsEnd)
+      throw invalid(`the batch has more than the ${this.#count} records that it states`)
+    if (this.#reader.hasOverflow && !this.#isStored) throw invalid('a varint of the batch has too many bits')
+    return false
   }
 
   #readContent(reader: VarintReader): void {

@@ -36,10 +36,15 @@ export class VarintReader {
   /** Reads a 32-bit integer. */
   varint(): number {
     const { at, buffer } = this
-    const first = at < this.end ? (buffer[at] as number) : 0x80
-    if (first >= 0x80) return this.#longVarint()
-    this.at = at + 1
-    return (first >> 1) ^ -(first & 1)
+    let value = at < this.end ? (buffer[at] as number) : 0x80
+    if (value < 0x80) this.at = at + 1
+    else {
+      const second = at + 1 < this.end ? (buffer[at + 1] as number) : 0x80
+      if (second >= 0x80) return this.#longVarint()
+      value = (value & 0x7f) | (second << 7)
+      this.at = at + 2
+    }
+    return (value >> 1) ^ -(value & 1)
   }
 
   #longVarint(): number {

@@ -1,3 +1,4 @@
+import { firstIndex } from '../../base/first-index.ts'
 import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
 import { viewOf } from '../../protocol/bytes/byte-view.ts'
 import {
@@ -10,6 +11,7 @@ import {
   type QueueEntry,
 } from './queue-entry.ts'
 
+/** All capacities are powers of two. */
 const ENTRIES_MIN = 16
 
 /**
@@ -29,6 +31,8 @@ export class QueueTail {
   #next = 0
   /** The first offset and the end offset of each entry, from the first batch on. */
   #spans: Float64Array | undefined
+  /** Result of the last search. Most readers need that entry again, or the next one. */
+  #found = 0
 
   get hasBatches(): boolean {
     return this.#spans !== undefined
@@ -39,7 +43,7 @@ export class QueueTail {
   }
 
   byteOf(queueOffset: number): number {
-    return (this.#indexOf(queueOffset) % this.capacity) * CQ_ENTRY_BYTES
+    return this.#placeOf(this.#indexOf(queueOffset)) * CQ_ENTRY_BYTES
   }
 
   /** Adds an entry after the last one. */
@@ -128,27 +132,36 @@ export class QueueTail {
     return this.#endAt(this.#next - 1)
   }
 
+  /** `%` is slow for numbers that V8 keeps as doubles. */
+  #placeOf(index: number): number {
+    return index & (this.capacity - 1)
+  }
+
   #endAt(index: number): number {
     if (index < this.#head) return this.from
-    return this.#spans ? (this.#spans[2 * (index % this.capacity) + 1] as number) : index + 1
+    return this.#spans ? (this.#spans[2 * this.#placeOf(index) + 1] as number) : index + 1
   }
 
   /** Index of the first entry that ends after an offset. */
   #indexOf(queueOffset: number): number {
     if (!this.#spans) return queueOffset
-    let low = this.#head
-    let high = this.#next
-    // most readers are at the last entry
-    for (let middle = Math.max(low, high - 2); low < high; middle = Math.floor((low + high) / 2)) {
-      if (this.#endAt(middle) > queueOffset) high = middle
-      else low = middle + 1
-    }
-    return low
+    if (this.#covers(this.#found, queueOffset) || this.#covers(++this.#found, queueOffset)) return this.#found
+    this.#found = this.#search(queueOffset)
+    return this.#found
+  }
+
+  #covers(index: number, queueOffset: number): boolean {
+    if (index < this.#head || index >= this.#next) return false
+    return this.#endAt(index) > queueOffset && this.#endAt(index - 1) <= queueOffset
+  }
+
+  #search(queueOffset: number): number {
+    return firstIndex(this.#head, this.#next, (index) => this.#endAt(index) > queueOffset)
   }
 
   #entryAt(index: number): QueueEntry {
     const { buffer } = this
-    const place = index % this.capacity
+    const place = this.#placeOf(index)
     const at = place * CQ_ENTRY_BYTES
     const queueOffset = this.#spans?.[2 * place] ?? index
     return {
@@ -168,7 +181,7 @@ export class QueueTail {
     tagsCode: number,
     count: number,
   ): void {
-    const place = index % this.capacity
+    const place = this.#placeOf(index)
     if (tagsCode === ANY_TAG) this.#spans ??= this.#spansFor(this.capacity)
     putEntry(this.#view, place * CQ_ENTRY_BYTES, physicalOffset, bytes, tagsCode)
     if (!this.#spans) return
@@ -179,7 +192,7 @@ export class QueueTail {
   #spansFor(capacity: number): Float64Array {
     const spans = new Float64Array(2 * capacity)
     for (let index = this.#head; index < this.#next; index++) {
-      spans[2 * (index % capacity)] = this.#spans?.[2 * (index % this.capacity)] ?? index
+      spans[2 * (index % capacity)] = this.#spans?.[2 * this.#placeOf(index)] ?? index
       spans[2 * (index % capacity) + 1] = this.#endAt(index)
     }
     return spans
@@ -190,7 +203,7 @@ export class QueueTail {
     const grown = Buffer.allocUnsafeSlow(capacity * CQ_ENTRY_BYTES)
     // copies ranges that are contiguous in both rings
     for (let index = this.#head; index < this.#next; ) {
-      const before = index % this.capacity
+      const before = this.#placeOf(index)
       const count = Math.min(this.#next - index, this.capacity - before, capacity - (index % capacity))
       const at = before * CQ_ENTRY_BYTES
       this.buffer.copy(grown, (index % capacity) * CQ_ENTRY_BYTES, at, at + count * CQ_ENTRY_BYTES)
