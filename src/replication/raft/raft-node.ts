@@ -176,7 +176,7 @@ export class RaftNode {
     const { last, state } = this.#log
     const isServing = this.#proposals !== undefined && !this.#hasEnded
     const { weight } = this.#elections
-    const hasFullFollower = isServing && [...this.#peers()].some(({ report }) => report?.isFull)
+    const hasFullFollower = isServing && this.#peers().some(({ report }) => report?.isFull)
     return {
       groupId: state.groupId,
       node: state.node,

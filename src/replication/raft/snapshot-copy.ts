@@ -121,7 +121,9 @@ export class SnapshotCopy {
   get #gainsByStartingOver(): boolean {
     const { store } = this.#parts
     const { logStart = 0, storeBytes = Number.POSITIVE_INFINITY } = this.offer.peer.report ?? {}
-    return usesSegments(store) && logStart > this.#copier.nextOffset && storeBytes < storeBytesOf(store)
+    if (!usesSegments(store) || logStart <= this.#copier.nextOffset) return false
+    // the replaced files are deleted only when the new copy has begun
+    return store.log.files.isEmpty || storeBytes < storeBytesOf(store)
   }
 
   /**

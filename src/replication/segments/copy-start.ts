@@ -1,10 +1,5 @@
 import type { MessageStore } from '../../store/message-store.ts'
-import { SEGMENTS } from '../../store/segments/segment-files.ts'
-
-/** Whether records from before the start of a log can be alive in the group of this store. */
-export function usesSegments({ features }: Pick<MessageStore, 'features'>): boolean {
-  return features.state.used.includes(SEGMENTS.name)
-}
+import { usesSegments } from '../../store/segments/segment-files.ts'
 
 /** Size of the log and the segments. */
 export function storeBytesOf({ log, segments }: MessageStore): number {
