@@ -44,6 +44,19 @@ describe('the entries of records that have left the log', () => {
     assert.deepEqual([await run.after('kill').test.bodies('orders'), run.problems], [bodies, []])
   })
 
+  it('leave files in which the scrubber finds no damage', async () => {
+    const { run } = await withDeadEntries({ scrub: { bytesPerSecond: 2 ** 30, intervalMs: 3_600_000 } })
+    await cleanLog(run.test)
+    const read = new Set<string>()
+    run.disk.fail(({ kind, path }) => {
+      if (kind === 'read') read.add(path)
+      return false
+    }, 'EIO')
+    await run.clock.advance(120_000)
+    assert.match([...read].join(), /\/index\//)
+    assert.deepEqual([run.bytesIn(QUEUE_DIR) < 4096, run.problems], [true, []])
+  })
+
   it('leave a queue file that is repaired like any other', async () => {
     const { bodies, run: first } = await withDeadEntries()
     await cleanLog(first.test)

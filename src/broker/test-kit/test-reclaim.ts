@@ -13,6 +13,7 @@ interface Options {
   readonly capacityBytes?: number
   readonly dedupWindowMs?: number
   readonly index?: StoreSettings['index']
+  readonly scrub?: StoreSettings['scrub']
   readonly retention?: Partial<RetentionSettings>
 }
 
@@ -40,8 +41,14 @@ export async function sortEarly(test: BrokerFixture): Promise<void> {
 }
 
 /** Returns a broker whose next cleaning packs a queue file and an index file. Of `orders`, it keeps 395 to 399. */
-export async function withDeadEntries(): Promise<{ run: TestReclaim; bodies: string[] }> {
-  const run = new TestReclaim({ queueFileBytes: 10_000, index: { slotCount: 50, entryCount: 10_000 } })
+export async function withDeadEntries(
+  options: Options = {},
+): Promise<{ run: TestReclaim; bodies: string[] }> {
+  const run = new TestReclaim({
+    ...options,
+    queueFileBytes: 10_000,
+    index: { slotCount: 50, entryCount: 10_000 },
+  })
   run.topic('orders')
   const bodies = await run.send('orders', 400)
   await run.clock.advance(11_000)
@@ -75,6 +82,7 @@ export class TestReclaim {
       store: {
         commitLogFileBytes: fileBytes,
         consumeQueueFileBytes: options.queueFileBytes ?? 4000,
+        ...(options.scrub && { scrub: options.scrub }),
         index,
         retention,
       },
