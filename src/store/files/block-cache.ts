@@ -11,8 +11,8 @@ interface Loading {
   readonly done: Promise<Block>
 }
 
-/** Maximum number of free buffers kept per size. */
-const SPARES_MAX = 8
+/** Maximum number of free buffers kept per size. One read can load so many blocks. */
+const SPARES_MAX = 16
 
 /** Maximum number of dropped buffers kept during one read. */
 const DROPPED_MAX = 32

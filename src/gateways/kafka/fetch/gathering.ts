@@ -17,6 +17,9 @@ export const RESPONSE_BYTES_MAX = 4 * 1024 * 1024
 /** A smaller read would cost more than its records. */
 const READ_BYTES_MIN = 16 * 1024
 
+/** A partition's turn has room for so many whole batches. Large pieces are sent without a second copy. */
+const TURN_BATCHES = 12
+
 /** While there are quotas, a read has at most as many messages as a pull of RocketMQ's clients. */
 const QUOTA_COUNT_MAX = 32
 
@@ -45,6 +48,8 @@ export class Gathering {
   #unpacked: Set<FetchedPartition> | undefined
   /** Size of the messages that were read, but did not fit. */
   #wastedBytes = 0
+  /** Size of the last whole batch that was read. */
+  #wholeBytes = 0
 
   constructor(parts: GatheringParts, connection: KafkaConnection, request: FetchRequest, version: number) {
     this.#allowsZstd = version >= ZSTD_VERSION_MIN
@@ -156,13 +161,15 @@ export class Gathering {
     const { maxBytes } = this.#request
     const { bytes: bytesBefore, view } = partition
     const allowedBytes = Math.min(partition.bytesMax - bytesBefore, maxBytes - this.bytes)
+    const leftBytes = Math.min(allowedBytes, this.#bytesMax() - this.bytes)
+    const turnBytes = Math.max(shareBytes, TURN_BATCHES * this.#wholeBytes)
     const filter = copyFilterOf(broker.retryOwners, this.#connection.caller, {
       topic: view.queue.topic,
       use: 'consume',
     })
     const loading = ranges.locate(view, {
       from: partition.next,
-      bytesMax: Math.max(Math.min(allowedBytes, shareBytes), READ_BYTES_MIN),
+      bytesMax: Math.max(Math.min(leftBytes, turnBytes), READ_BYTES_MIN),
       countMax: quotas.has('pull') ? QUOTA_COUNT_MAX : undefined,
       filter,
       isWhole: !filter && !this.#unpacked?.has(partition),
@@ -172,13 +179,14 @@ export class Gathering {
       return loading.then(() => partition.continueAt(next))
     }
     writer.write(ranges, partition, this.#memory, {
-      bytesMax: Math.min(allowedBytes, this.#bytesMax() - this.bytes),
+      bytesMax: leftBytes,
       // a consumer must get past a record that is larger than its limits
       firstBytesMax: this.bytes === 0 ? Number.POSITIVE_INFINITY : allowedBytes,
       allowsZstd: this.#allowsZstd,
     })
     this.bytes += partition.bytes - bytesBefore
     this.#wastedBytes += ranges.bytes - writer.takenBytes
+    this.#wholeBytes = writer.wholeBytes
     this.#count(partition)
     this.#advance(partition)
     return undefined
