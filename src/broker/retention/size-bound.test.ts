@@ -44,6 +44,33 @@ describe('the entries of records that have left the log', () => {
     assert.deepEqual([await run.after('kill').test.bodies('orders'), run.problems], [bodies, []])
   })
 
+  it('do not lead a size limit past live records if they are freed during its search', async () => {
+    const run = new TestReclaim({ fileBytes: 65_536, queueFileBytes: 40_000 })
+    for (const topic of ['orders', 'junk']) run.topic(topic)
+    await run.send('orders', 900)
+    await run.clock.advance(120_000)
+    const { sizes } = run.test.broker
+    const queue = run.store.queues.existing('orders', 0) ?? assert.fail()
+    const expected = await run.clock.advanceUntilSettled(sizes.startKeeping(queue, 80_000), 1000)
+    let resume = (): void => assert.fail()
+    const stop = run.disk.slowDown(
+      ({ kind, path }) => kind === 'read' && path.startsWith(QUEUE_DIR),
+      () =>
+        new Promise((resolve) => {
+          resume = resolve
+        }),
+    )
+    const found = sizes.startKeeping(queue, 80_000)
+    await run.clock.advance(10)
+    stop()
+    await run.send('junk', 20, 20_000)
+    await sortEarly(run.test)
+    assert.equal(queue.entries.packCount, 1)
+    resume()
+    const start = await run.clock.advanceUntilSettled(found, 1000)
+    assert.ok(start <= expected, `${start} is after ${expected}`)
+  })
+
   it('leave files in which the scrubber finds no damage', async () => {
     const { run } = await withDeadEntries({ scrub: { bytesPerSecond: 2 ** 30, intervalMs: 3_600_000 } })
     await cleanLog(run.test)

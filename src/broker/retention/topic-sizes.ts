@@ -120,9 +120,13 @@ export class TopicSizes {
   async startKeeping(queue: ConsumeQueue, bytesMin: number): Promise<number> {
     const { start } = this.#parts.views.of(queue, 'topic')
     const { logFrom, older } = this.#placesOf(queue, start)
+    const [{ packCount }, { firstOffset }] = [queue.entries, queue.files]
     let { bytes, from } = await this.#live.newest(queue, logFrom, bytesMin)
     // a batch stays whole
     if (bytes >= bytesMin) from = (await this.#parts.store.search.entry(queue, from))?.queueOffset ?? from
+    // entries that were freed meanwhile have counted as nothing, which leads the search past live records
+    if (queue.entries.packCount !== packCount || queue.files.firstOffset !== firstOffset)
+      return this.startKeeping(queue, bytesMin)
     for (const range of older.toReversed()) {
       if (bytes >= bytesMin) break
       // a carried part can have records that are also elsewhere
