@@ -42,13 +42,18 @@ async function formsOf(copies: readonly Buffer[], slices: WorkSlices): Promise<M
   for (const copy of copies) {
     for (const record of recordsIn(copy)) {
       const { at, bytes, count, queueOffset } = record
-      const form: Form = { bytes: copy.subarray(at, at + bytes), values: new Set(), tombstones: new Set() }
       const inflating = walk.begin(record)
       if (inflating) await inflating
-      while (walk.next()) form[walk.isTombstone ? 'tombstones' : 'values'].add(walk.offset)
+      const form = formOf(copy.subarray(at, at + bytes), walk)
       forms.set(queueOffset, [...(forms.get(queueOffset) ?? []), form])
       if (slices.isDue(count)) await slices.pause()
     }
   }
   return forms
+}
+
+function formOf(bytes: Buffer, walk: KeyWalk): Form {
+  const form: Form = { bytes, values: new Set(), tombstones: new Set() }
+  while (walk.next()) form[walk.isTombstone ? 'tombstones' : 'values'].add(walk.offset)
+  return form
 }

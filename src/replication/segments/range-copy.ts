@@ -107,14 +107,12 @@ export class RangeCopy {
   }
 
   async #copy(range: QueueRange, isWhole: boolean, holes: RangeSet): Promise<void> {
-    const { isCompacted, sources } = this.#parts
+    const { sources } = this.#parts
     const whole = isWhole ? this.#compactedReads() : undefined
     for (let { from } = range; from < range.end; ) {
       const rest = { ...range, from }
       const { kind, next, records } = await (whole ? whole.read(rest) : this.#read(rest))
-      if (isWhole && kind !== 'records' && !this.#joins) throw new NeedsJoin()
-      if (!isWhole && kind === 'records' && isCompacted(range.topic))
-        throw new MqError('busy', `the compacted topic ${range.topic} must be copied as a whole`)
+      this.#checkPart(range, kind, isWhole)
       if (kind === 'missing' || (kind === 'expired' && sources.pending.size > 0)) {
         this.#endRun()
         holes.add({ from, end: next })
@@ -123,6 +121,12 @@ export class RangeCopy {
       if (this.#uncommittedBytes >= COMMIT_BYTES && (!isWhole || from >= range.end)) await this.#commit()
     }
     this.#endRun()
+  }
+
+  #checkPart(range: QueueRange, kind: RecordPart['kind'], isWhole: boolean): void {
+    if (isWhole && kind !== 'records' && !this.#joins) throw new NeedsJoin()
+    if (!isWhole && kind === 'records' && this.#parts.isCompacted(range.topic))
+      throw new MqError('busy', `the compacted topic ${range.topic} must be copied as a whole`)
   }
 
   #compactedReads(): CompactedReads {

@@ -500,7 +500,7 @@ export class IndexService {
    * Current local time as yyyyMMddHHmmssSSS, or the last name plus one if the clock was set back.
    */
   #nextName(): string {
-    const last = this.#newestName > this.#trimmedName ? this.#newestName : this.#trimmedName
+    const last = [this.#newestName, this.#trimmedName].sort()[1] as string
     const time = this.#clock.localTime(this.#clock.nowMs())
     const two = [time.month, time.day, time.hour, time.minute, time.second].map((part) =>
       String(part).padStart(2, '0'),

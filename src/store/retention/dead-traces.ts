@@ -48,12 +48,8 @@ export class DeadTraces {
     const slices = new WorkSlices(clock)
     const found = new Map<Segment, number>()
     for (const run of this.due(job)) {
-      const bytes = { lasting: 0, passing: 0, dead: 0 }
-      for await (const block of job.store.segments.reads.records(run)) {
-        for (const trace of recordsIn(block)) bytes[lifeOfTrace(job, trace)] += trace.bytes
-        if (slices.isDue(STEPS_PER_READING)) await slices.pause()
-        if (!job.store.isOpen) return new Map()
-      }
+      const bytes = await bytesByLife(job, run, slices)
+      if (!job.store.isOpen) return new Map()
       const bytesMin = run.segment.recordBytes * DEAD_SHARE_MIN
       if (bytes.dead > bytesMin) found.set(run.segment, run.segment.recordBytes - bytes.dead)
       else if (bytes.dead + bytes.passing <= bytesMin) this.#lasting.add(run)
@@ -61,4 +57,18 @@ export class DeadTraces {
     this.#restsUntilMs = beganMs + (clock.monoMs() - beganMs) / READING_PART
     return found
   }
+}
+
+async function bytesByLife(
+  job: SortJob,
+  run: Run,
+  slices: WorkSlices,
+): Promise<Record<ReturnType<typeof lifeOfTrace>, number>> {
+  const bytes = { lasting: 0, passing: 0, dead: 0 }
+  for await (const block of job.store.segments.reads.records(run)) {
+    for (const trace of recordsIn(block)) bytes[lifeOfTrace(job, trace)] += trace.bytes
+    if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+    if (!job.store.isOpen) break
+  }
+  return bytes
 }

@@ -36,14 +36,8 @@ export class QueuePacker {
 
   /** @throws the disk's error. The next run continues with the other queues */
   async run(): Promise<void> {
-    const { log, queues } = this.#store
     const slices = new WorkSlices(this.#host.clock, STEPS_PER_SLICE)
-    if (this.#logStart !== log.minOffset) {
-      this.#logStart = log.minOffset
-      for (const queue of queues.open()) if (canPack(queue)) this.#waiting.add(queue)
-      const bytes = (log.files.fileBytes * DEAD_PART) / this.#waiting.size
-      this.#deadSlotsMax = Math.max(bytes, PAGE_BYTES) / CQ_ENTRY_BYTES
-    }
+    if (this.#logStart !== this.#store.log.minOffset) this.#beginRound()
     let left = FILES_MAX
     for (const queue of [...this.#waiting]) {
       if (slices.isDue(STEPS_PER_READING)) await slices.pause()
@@ -58,6 +52,14 @@ export class QueuePacker {
         if (!isDone) this.#waiting.add(queue)
       }
     }
+  }
+
+  #beginRound(): void {
+    const { log, queues } = this.#store
+    this.#logStart = log.minOffset
+    for (const queue of queues.open()) if (canPack(queue)) this.#waiting.add(queue)
+    const bytes = (log.files.fileBytes * DEAD_PART) / this.#waiting.size
+    this.#deadSlotsMax = Math.max(bytes, PAGE_BYTES) / CQ_ENTRY_BYTES
   }
 
   /** Undefined unless the first file is mostly dead. The last dead entry stays: it shows that no later one is lost. */
