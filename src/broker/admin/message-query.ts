@@ -5,6 +5,7 @@ import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { rewriteRecord } from '../../protocol/message/rewrite-record.ts'
 import { isSystemTopic } from '../../protocol/model/names.ts'
+import { lastWhole } from '../../store/commit-log/whole-records.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { querySegments } from '../../store/segments/segment-keys.ts'
 import { DeletionMarks } from '../metadata/deletion-marks.ts'
@@ -62,10 +63,19 @@ export class MessageQuery {
   }
 
   /** Returns a copy of the record at an offset of the log. Undefined if no record begins there. */
-  at(physicalOffset: number): Buffer | undefined {
+  at(physicalOffset: number, includesDeleted = false): Buffer | undefined {
     const record = this.#store.recordAt(physicalOffset)
     const copy = record && Buffer.from(record)
-    return copy && this.#isShown(copy) && !this.#isDeleted(copy, physicalOffset) ? copy : undefined
+    return copy && this.#isShown(copy, includesDeleted) && !this.#isDeleted(copy, physicalOffset)
+      ? copy
+      : undefined
+  }
+
+  /** Like `at`, only for the last record of the log, which may be before the start of its queue. */
+  lastAt(physicalOffset: number): Buffer | undefined {
+    const { end, files } = this.#store.log
+    const record = this.at(physicalOffset, true)
+    return record && lastWhole(files, end - 1, end)?.at === physicalOffset ? record : undefined
   }
 
   #isShown(message: Buffer, includesDeleted = false): boolean {

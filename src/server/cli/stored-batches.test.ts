@@ -4,6 +4,7 @@ import type { Broker } from '../../broker/broker.ts'
 import { BrokerFixture } from '../../broker/test-kit/broker-fixture.ts'
 import { endsAlike } from '../../cluster/master-slave/last-record.ts'
 import { TestGateway } from '../../gateways/rocketmq/test-kit/test-gateway.ts'
+import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { topicConfig } from '../../protocol/model/topic-config.ts'
 import { CUT_FOLDER } from '../../store/commit-log/cut-tail.ts'
 import { offsetName, writeAll } from '../../store/files/file-sequence.ts'
@@ -68,4 +69,24 @@ describe('a batch that is read without its queue', () => {
         assert.equal(await endsAlike({ invoke }, broker.store.log, other), offset === '0')
       }
     })
+})
+
+describe('a deleted record', () => {
+  it('is shown only as a master of 0.6.0 asks for it: at the end of the log of a slave', async (t) => {
+    const gateway = await TestGateway.open()
+    t.after(() => gateway.close())
+    const { broker } = await withBatch(gateway.test)
+    const offset = String(broker.store.log.end)
+    await withBatch(gateway.test)
+    broker.topicRetention.deleteRecords('T', new Map([[0, 6]]))
+    const client = await gateway.connect()
+    const isShown = async (fields: Record<string, string>): Promise<boolean> =>
+      (await client.ask(RequestCode.VIEW_MESSAGE_BY_ID, fields)).response?.code === 0
+    assert.ok(!(await isShown({ offset })))
+    Object.assign(broker.role, { isSlave: true })
+    assert.deepEqual(
+      [await isShown({ offset }), await isShown({ offset, topic: 'T' }), await isShown({ offset: '0' })],
+      [true, false, false],
+    )
+  })
 })

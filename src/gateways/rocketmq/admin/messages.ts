@@ -27,7 +27,10 @@ export function messageHandlers(broker: Broker, senders: Senders): HandlerFamily
   return {
     [RequestCode.VIEW_MESSAGE_BY_ID]: (request) => {
       const offset = request.integer('offset')
-      const body = messages.at(offset)
+      // a starting master of 0.6.0 asks for the last record of its slave, and knows no stamp
+      const mayBeMaster =
+        broker.role.isSlave && !broker.settings.isRaftMember && !request.optionalText('topic')
+      const body = messages.at(offset) ?? (mayBeMaster ? messages.lastAt(offset) : undefined)
       if (body) return { body }
       // brokers compare their logs with this request, which must also work for deleted records and markers
       const hidden = broker.store.recordAt(offset)
