@@ -148,7 +148,10 @@ export class MessageQuery {
     pushAll(hits, sorted)
     if (sorted.length > 0) hits.sort((one, other) => other.physicalOffset - one.physicalOffset)
     // a message may have the key twice, in KEYS and as its unique key
-    return new Set(hits.map(({ physicalOffset }) => physicalOffset))
+    const positions = new Map(hits.map(({ physicalOffset }) => [physicalOffset, physicalOffset]))
+    for (const { physicalOffset, position } of sorted)
+      if (search.hasLeftLog(physicalOffset)) positions.set(physicalOffset, position)
+    return positions.values()
   }
 
   /** The visible messages of a stored record that have the key, last first. */

@@ -1,7 +1,7 @@
 import { firstIndexAsync } from '../../base/first-index.ts'
 import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
 import type { PropertyScan } from '../../protocol/message/property-scan.ts'
-import { ownOffsetOf } from '../../protocol/message/record-scan.ts'
+import { recordsIn } from '../../protocol/message/record-scan.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import { AwaitsRepair } from '../commit-log/log-damage.ts'
 import type { LogHoles } from '../commit-log/log-holes.ts'
@@ -52,9 +52,12 @@ export class AsyncLookup {
     const { sealedEnd } = queue
     if (queueOffset >= sealedEnd) return (await this.#logEntry(queue, queueOffset))?.physicalOffset
     const block = await this.#parts.sealed.reads.block(queue, queueOffset).catch(unlessWaiting)
-    return (
-      block && (block.records.length > 0 ? ownOffsetOf(block.records) : this.positionFrom(queue, sealedEnd))
-    )
+    if (!block) return undefined
+    const [first] = recordsIn(block.records)
+    if (!first) return this.positionFrom(queue, sealedEnd)
+    // a segment does not know the positions of a batch's deleted messages
+    const skipped = this.hasLeftLog(first.physicalOffset) ? block.from - first.queueOffset : 0
+    return first.physicalOffset + Math.max(skipped, 0)
   }
 
   async #logEntry(queue: ConsumeQueue, queueOffset: number): Promise<QueueEntry | undefined> {
@@ -109,6 +112,11 @@ export class AsyncLookup {
     }
     // as with the log, the caller waits when it needs the record
     return this.#sortedAt(physicalOffset)?.catch(unlessWaiting)
+  }
+
+  /** See `RecordLookup.hasLeftLog`. */
+  hasLeftLog(position: number): boolean {
+    return this.#parts.lookup.hasLeftLog(position)
   }
 
   #sortedAt(position: number): Promise<Buffer | undefined> | undefined {

@@ -21,8 +21,13 @@ export function storedKeysOf(record: RecordScan): IndexKeys {
   return keys
 }
 
+interface SegmentHit extends IndexHit {
+  /** Finds the record in its segment. That of a batch's first message does not, if the run begins after it. */
+  readonly position: number
+}
+
 /** Like `IndexService.query`, for the records in segments. */
-export async function querySegments(segments: Segments, query: IndexQuery): Promise<IndexHit[]> {
+export async function querySegments(segments: Segments, query: IndexQuery): Promise<SegmentHit[]> {
   const { beginMs, countMax, endMs, topic } = query
   const topicHash = topicKeyHash(topic)
   const hash = indexHash(javaHashCode(query.key, query.isTag ? topicTagHash(topicHash) : topicHash))
@@ -31,7 +36,7 @@ export async function querySegments(segments: Segments, query: IndexQuery): Prom
     const { count, hashes } = storedKeysOf(record)
     return hashes.subarray(0, count).includes(hash)
   }
-  const hits: IndexHit[] = []
+  const hits: SegmentHit[] = []
   /** Newest first, as long as they can improve the result. */
   function* promising<Part extends KeyedBlock>(parts: Part[]): Generator<Part> {
     for (const part of parts.sort((one, other) => other.lastStoredMs - one.lastStoredMs)) {
@@ -48,14 +53,22 @@ export async function querySegments(segments: Segments, query: IndexQuery): Prom
     // its records may have moved to a new segment
     if (segment.named.length === 0) return querySegments(segments, query)
     for (const block of promising(blocks)) {
-      for await (const records of segments.reads.records(block)) pushAll(hits, hitsIn(records, isHit))
+      for await (const records of segments.reads.records(block))
+        pushAll(hits, hitsIn(records, block.from, isHit))
       hits.sort((one, other) => other.physicalOffset - one.physicalOffset).splice(countMax)
     }
   }
   return hits
 }
 
-function* hitsIn(records: Buffer, isHit: (record: RecordScan) => boolean): Generator<IndexHit> {
-  for (const record of recordsIn(records))
-    if (isHit(record)) yield { physicalOffset: record.physicalOffset, storedMs: record.storeTimestampMs }
+function* hitsIn(
+  records: Buffer,
+  from: number,
+  isHit: (record: RecordScan) => boolean,
+): Generator<SegmentHit> {
+  for (const record of recordsIn(records)) {
+    if (!isHit(record)) continue
+    const { physicalOffset, queueOffset, storeTimestampMs: storedMs } = record
+    yield { physicalOffset, storedMs, position: physicalOffset + Math.max(from - queueOffset, 0) }
+  }
 }

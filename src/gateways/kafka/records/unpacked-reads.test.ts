@@ -312,6 +312,19 @@ describe('the messages of whole batches', () => {
     }
   })
 
+  it('keep their keys and their age in a segment that begins within their batch', async (t) => {
+    const kafka = await opened(t)
+    const { store, topicRetention } = kafka.test.broker
+    await send(kafka, 'whole', batchOf(['a', 'b', 'c'].map((value) => ({ key: 'k', value }))))
+    const kept = (await read(kafka, 'whole', 32)).slice(1)
+    topicRetention.deleteRecords('whole', new Map([[0, 1]]))
+    await sortEarly(kafka.test)
+    const queue = store.queues.existing('whole', 0) ?? assert.fail()
+    const position = (await kafka.settled(store.search.positionFrom(queue, 1))) ?? assert.fail()
+    assert.equal(await kafka.settled(store.search.storedMs(position)), kept[0]?.storeTimestamp)
+    assert.deepEqual(await query(kafka, 'whole', 'k', false), kept)
+  })
+
   it('are not hidden by a value that looks like a record', async (t) => {
     const kafka = await opened(t)
     const { messages, store } = kafka.test.broker
