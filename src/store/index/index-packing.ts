@@ -29,8 +29,12 @@ export async function packIndexFile(file: IndexFile, packing: Packing): Promise<
   const { nextEntry, slotCount } = file
   const bytes = nextEntry * ENTRY_BYTES + slotCount * SLOT_BYTES
   if (nextEntry === 1 || bytes - shape.slotCount * SLOT_BYTES < freedBytesMin) return false
-  const isLive = async (number: number): Promise<boolean> =>
-    int64At(await file.entries(number, 1), LOG_OFFSET_AT) >= minOffset
+  const isLive = async (number: number): Promise<boolean> => {
+    const pair = await file.entries(number - 1, 2)
+    const offset = int64At(pair, ENTRY_BYTES + LOG_OFFSET_AT)
+    // a damaged entry must not pass for a dead one, or the live ones before it would be dropped
+    return offset >= minOffset || offset < int64At(pair, LOG_OFFSET_AT) || !pair.some(Boolean)
+  }
   const firstLive = await firstIndexAsync(2, nextEntry, isLive)
   const keptBytes = (nextEntry - firstLive) * ENTRY_BYTES + shape.slotCount * SLOT_BYTES
   if (bytes - keptBytes < Math.max(freedBytesMin, keptBytes / 2)) return false
@@ -42,6 +46,7 @@ export async function packIndexFile(file: IndexFile, packing: Packing): Promise<
     copy.beginMs = file.beginMs
     for (let from = firstLive; from < nextEntry; from += READ_ENTRIES)
       putAll(copy, await file.entries(from, Math.min(READ_ENTRIES, nextEntry - from)), file.beginMs)
+    copy.endOffset = file.endOffset
     copy.endMs = file.endMs
     await copy.flush(slices)
     return true

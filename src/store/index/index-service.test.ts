@@ -113,6 +113,77 @@ describe('the index of a store that sorts', () => {
   })
 })
 
+describe('a packed index file', () => {
+  const shape = { slotCount: 7, entryCount: 1000 }
+
+  /** Has one ended file with the offsets from 1 to 100. */
+  async function beforePack(): Promise<Bench> {
+    const made = bench(undefined, shape)
+    made.index.open(undefined, false)
+    for (let at = 1; at <= 100; at++) put(made.index, at, ['all'])
+    await made.index.flush(101)
+    await made.index.trim(61, 0)
+    return made
+  }
+
+  function recovered(disk: FaultyDisk, saved: IndexPosition): IndexService {
+    const { index } = bench(disk, shape)
+    index.open(saved, true)
+    for (let at = Math.max(index.nextOffset, 61); at <= 105; at++) put(index, at, ['all'])
+    index.flushSync(106)
+    return index
+  }
+
+  it('loses no key in a second crash, while the saved position has its former name', async () => {
+    const { disk, index } = await beforePack()
+    const saved = index.position
+    await index.pack(61, 0)
+    const killed = imageOf(disk.copy(), 'kill')
+    const images: FaultyDisk[] = []
+    killed.fail(() => {
+      for (const outcome of ['kill', `torn ${images.length}`] as const)
+        images.push(imageOf(killed.copy(), outcome))
+      return false
+    }, 'EIO')
+    assert.notEqual(recovered(killed, saved).position.file, saved.file)
+    for (const image of images)
+      assert.deepEqual(
+        [...new Set(await offsets(recovered(image, saved), 'all'))],
+        [...newestFirst(45, 61), 1],
+      )
+  })
+
+  it('loses no key if the saved position has its new name, from a deleted file', async () => {
+    const { disk, index } = await beforePack()
+    await index.pack(61, 0)
+    for (const nextEntry of [2, 20, 500]) {
+      const saved = { file: index.position.file, nextEntry, endOffset: 0, endMs: TEST_START_MS, logEnd: 1 }
+      const next = recovered(imageOf(disk.copy(), 'kill'), saved)
+      for (const at of newestFirst(45, 61)) {
+        const ms = TEST_START_MS + at * 1000
+        assert.deepEqual(new Set(await offsets(next, 'all', { beginMs: ms, endMs: ms })), new Set([at]))
+      }
+    }
+  })
+
+  it('keeps the live entries before damaged ones', async () => {
+    // the search for the first live entry reads number 76
+    for (const [number, within, bytes] of [
+      [76, 4, 8],
+      [75, 0, 40],
+      [100, 4, 8],
+    ] as const) {
+      const { disk, index } = await beforePack()
+      const file = disk.openSync(`/index/${index.position.file}`, 'write')
+      file.writeSync([Buffer.alloc(bytes)], file.sizeSync() - (shape.entryCount - number) * 20 + within)
+      file.closeSync()
+      await index.pack(61, 0)
+      await index.trim(61, 0)
+      assert.deepEqual((await offsets(index, 'all')).slice(-11), [...newestFirst(10, 61), 1], `${number}`)
+    }
+  })
+})
+
 describe('IndexService', () => {
   it('creates its next file at once after the clock was set back by a year', async () => {
     const { index, clock } = bench()

@@ -422,8 +422,12 @@ export class IndexService {
     const newest = this.#files.at(-1)
     // the newest files are missing, as after a failed sync: their messages are indexed again after
     // the remaining ones
-    if (this.#newestName !== position.file) this.#position = this.#positionAt(0)
-    else if (newest && (isCrash || newest.nextEntry !== position.nextEntry)) newest.rewind(position)
+    if (this.#newestName !== position.file) {
+      this.#position = this.#positionAt(0)
+      // after another crash, the saved position could not undo a partial flush of this file
+      newest?.endAbove(0, 0)
+      if (position.file > this.#trimmedName) this.#trimmedName = position.file
+    } else if (newest && (isCrash || newest.nextEntry !== position.nextEntry)) newest.rewind(position)
   }
 
   /**
