@@ -98,9 +98,11 @@ export class EntryFiles {
     read: (position: number) => Promise<Buffer | undefined>,
     near = this.#foundSlot,
   ): Promise<SlotSearch> {
+    const { packCount } = this
     const search = new SlotSearch(queueOffset, this.fileFirst(queueOffset), near)
     while (!search.isDone) {
       const content = await read(search.slot * CQ_ENTRY_BYTES)
+      if (this.packCount !== packCount) return this.search(queueOffset, read)
       search.take(content && this.decode(content, 0, search.slot))
     }
     this.#foundSlot = search.slot

@@ -8,7 +8,15 @@
  *     32 bits  the count of a batch, or the tag hash of a single record
  */
 import { byteAt, int32At, int64At } from '../../protocol/bytes/big-endian.ts'
-import { ANY_TAG, CQ_ENTRY_BYTES, covers, endOf, putEntry, type QueueEntry } from './queue-entry.ts'
+import {
+  ANY_TAG,
+  CQ_ENTRY_BYTES,
+  covers,
+  endOf,
+  FILLER_SIZE,
+  putEntry,
+  type QueueEntry,
+} from './queue-entry.ts'
 
 const [BATCH, SINGLE] = [5, 6]
 const END_BITS = 28
@@ -42,7 +50,10 @@ export function entryInSlot(buffer: Buffer, at: number, slot: number, fileFirst:
     const isBatch = high >> END_BITS === BATCH
     const end = fileFirst + (high & ((1 << END_BITS) - 1))
     const count = isBatch ? low : 1
-    if (end > slot && count > 0 && count <= Math.min(end, bytes))
+    // a filler has no record that could show its damage
+    const isBadFiller =
+      isBatch && bytes === FILLER_SIZE && (end - count !== fileFirst || physicalOffset !== 0)
+    if (!isBadFiller && end > slot && count > 0 && count <= Math.min(end, bytes))
       return { physicalOffset, bytes, tagsCode: isBatch ? ANY_TAG : low, queueOffset: end - count, count }
   }
   return { physicalOffset, bytes, tagsCode: int64At(buffer, at + 12), queueOffset: slot, count: 1 }

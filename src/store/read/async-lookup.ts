@@ -7,7 +7,7 @@ import { AwaitsRepair } from '../commit-log/log-damage.ts'
 import type { LogHoles } from '../commit-log/log-holes.ts'
 import type { LogReader } from '../commit-log/log-reader.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
-import { CQ_ENTRY_BYTES, type QueueEntry } from '../consume-queue/queue-entry.ts'
+import { CQ_ENTRY_BYTES, FILLER_SIZE, type QueueEntry } from '../consume-queue/queue-entry.ts'
 import type { QuickReads } from '../files/quick-reads.ts'
 import type { MessageLookup } from './message-lookup.ts'
 import { HEAD_BYTES, type RecordLookup, storedMsIn } from './record-lookup.ts'
@@ -65,7 +65,8 @@ export class AsyncLookup {
     const { found } = await queue.entries.search(queueOffset, (at) =>
       this.#read(queue.files, at, CQ_ENTRY_BYTES, Math.max(queue.lastRecordAt, 0)),
     )
-    return found ?? queue.logEntry(queueOffset)
+    // a filler may have replaced the entry meanwhile
+    return found && found.bytes !== FILLER_SIZE ? found : queue.logEntry(queueOffset)
   }
 
   /** Store time of the record at this offset of the log; undefined when the log does not have it. */
