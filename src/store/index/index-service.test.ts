@@ -153,6 +153,38 @@ describe('a packed index file', () => {
       )
   })
 
+  for (const cause of ['a disk error', 'a rebuild', 'a repair of the log']) {
+    it(`loses no key if ${cause} reopens it, and a crash follows before the next checkpoint`, async () => {
+      const { disk, index: first } = await beforePack()
+      let [index, saved] = [first, first.position]
+      await index.pack(61, 0)
+      if (cause !== 'a disk error') {
+        index.close()
+        index = recovered(disk, saved)
+        saved = index.position
+        index.close()
+        index = recovered(disk, saved)
+        if (cause === 'a rebuild') await index.rebuildFrom(index.files[1] ?? assert.fail(), 'a test')
+        else index.goBackTo(101)
+      }
+      index.reopen()
+      index.recovered()
+      const images: FaultyDisk[] = []
+      disk.fail(() => {
+        for (const outcome of ['kill', `torn ${images.length}`] as const)
+          images.push(imageOf(disk.copy(), outcome))
+        return false
+      }, 'EIO')
+      for (let at = 101; at <= 105; at++) put(index, at, ['all'])
+      await index.flush(106)
+      for (const image of images)
+        assert.deepEqual(
+          [...new Set(await offsets(recovered(image, saved), 'all'))],
+          [...newestFirst(45, 61), 1],
+        )
+    })
+  }
+
   it('loses no key if the saved position has its new name, from a deleted file', async () => {
     const { disk, index } = await beforePack()
     await index.pack(61, 0)

@@ -60,7 +60,7 @@ export class IndexService {
   #shape: IndexShape
   /** Whether new files have the `narrowShape`. */
   #isNarrow = false
-  /** The last name that `trim` or `pack` has removed. A saved position may have it, so new files need later names. */
+  /** The last name that was given up. A saved position may have it, so new files need later names. */
   #trimmedName = ''
   #packCount = 0
   /** Oldest first. */
@@ -138,7 +138,7 @@ export class IndexService {
     if (!file.isClosed) this.flushSync(this.#position.logEnd)
     if (file.isClosed || this.failure !== undefined) return
     for (const later of this.#files.splice(this.#files.indexOf(file))) later.close()
-    this.#position = this.#positionAt(0)
+    this.#resetPosition()
     this.#fail(new MqError('storeUnreadable', `${file.path} is damaged: ${damage}`))
     this.reopen()
   }
@@ -387,7 +387,7 @@ export class IndexService {
       newest.close()
       this.#delete(newest.path.slice(this.#dir.length + 1))
     }
-    this.#position = this.#positionAt(0)
+    this.#resetPosition()
   }
 
   /**
@@ -422,12 +422,21 @@ export class IndexService {
     const newest = this.#files.at(-1)
     // the newest files are missing, as after a failed sync: their messages are indexed again after
     // the remaining ones
-    if (this.#newestName !== position.file) {
-      this.#position = this.#positionAt(0)
-      // after another crash, the saved position could not undo a partial flush of this file
-      newest?.endAbove(0, 0)
-      if (position.file > this.#trimmedName) this.#trimmedName = position.file
-    } else if (newest && (isCrash || newest.nextEntry !== position.nextEntry)) newest.rewind(position)
+    if (this.#newestName !== position.file) this.#resetPosition()
+    else if (newest && (isCrash || newest.nextEntry !== position.nextEntry)) newest.rewind(position)
+    this.#endIfOutdated()
+  }
+
+  /** Moves the position back to the end of the files that are left. */
+  #resetPosition(): void {
+    if (this.#position.file > this.#trimmedName) this.#trimmedName = this.#position.file
+    this.#position = this.#positionAt(0)
+    this.#endIfOutdated()
+  }
+
+  /** After a crash, a saved position with a later name could not undo a partial flush of the newest file. */
+  #endIfOutdated(): void {
+    if (this.#newestName < this.#trimmedName) this.#files.at(-1)?.endAbove(0, 0)
   }
 
   /**
