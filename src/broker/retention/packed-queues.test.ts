@@ -101,3 +101,16 @@ describe('the filler of a packed queue file', () => {
     }
   })
 })
+
+describe('a packed queue file that loses its only page', () => {
+  it('is repaired by the scrubber', async () => {
+    const { queue, run } = await beforePack()
+    await pack(run, queue)
+    await run.send('orders', 5)
+    await run.clock.advance(11_000)
+    const entry = queue.logEntry(502)
+    assert.ok(entry && queue.release() && run.disk.lose(PATH, 0))
+    await run.clock.advanceUntilSettled(run.store.scrubber.runPass(), 60_000)
+    assert.deepEqual(queue.logEntry(502), entry)
+  })
+})

@@ -229,8 +229,9 @@ export class EntryFiles {
     const content = Buffer.alloc(this.#files.fileBytes)
     this.#files.readSync(content, fileFirst * CQ_ENTRY_BYTES)
     const spread = spreadSlots(content, fileFirst)
+    // the end also moves if the disk has lost all numbered entries, so that the content stays
+    this.#noteEnd(-1, -1)
     if (!spread.equals(content)) {
-      this.#noteEnd(-1, -1)
       this.#isWiped = false
       this.#overwrite(fileFirst * CQ_ENTRY_BYTES, spread)
     }
