@@ -14,6 +14,7 @@ interface Options {
   readonly dedupWindowMs?: number
   readonly index?: StoreSettings['index']
   readonly scrub?: StoreSettings['scrub']
+  readonly readLimits?: StoreSettings['readLimits']
   readonly retention?: Partial<RetentionSettings>
 }
 
@@ -83,6 +84,7 @@ export class TestReclaim {
         commitLogFileBytes: fileBytes,
         consumeQueueFileBytes: options.queueFileBytes ?? 4000,
         ...(options.scrub && { scrub: options.scrub }),
+        ...(options.readLimits && { readLimits: options.readLimits }),
         index,
         retention,
       },
