@@ -8,6 +8,7 @@ import { callSites } from '../../base/host/test-kit/test-call-sites.ts'
 import { runToEnd } from '../../base/steps.ts'
 import { Twin } from '../../base/twin.ts'
 import { QueueInventory } from '../consume-queue/queue-inventory.ts'
+import { QueuePacker } from '../retention/queue-packer.ts'
 import {
   allowanceOf,
   crashPoints,
@@ -20,7 +21,7 @@ import {
 import { type DamagedDisk, damagedDisks } from '../test-kit/test-damage.ts'
 import { dump } from '../test-kit/test-history.ts'
 import type { ScenarioRun } from '../test-kit/test-scenario.ts'
-import { TestStore, testHost } from '../test-kit/test-store.ts'
+import { TEST_START_MS, TestStore, testHost, testSettings } from '../test-kit/test-store.ts'
 
 /** Disk operations of the whole start, and of a short run after it. */
 function opsOfStart({ image, run }: DamagedDisk): readonly { readonly site: string }[] {
@@ -205,6 +206,63 @@ describe('Checksums that are saved without a checkpoint', () => {
   })
 })
 
+const packedSettings = testSettings({
+  consumeQueueFileBytes: 10_000,
+  index: { slotCount: 50, entryCount: 10_000 },
+})
+
+/** Packs a queue file and an index file, each after a failed attempt. Returns the disk before each call. */
+async function packed(): Promise<{ ops: FaultyDisk['ops']; images: FaultyDisk[]; bodies: string[] }> {
+  const clock = new VirtualClock(TEST_START_MS)
+  const disk = new FaultyDisk({ clock, record: true })
+  const test = new TestStore(testHost(disk, clock), packedSettings)
+  const { store } = test
+  store.open()
+  for (let i = 0; i < 400; i++) test.append({ topic: 'T', body: `${i}`, properties: { KEYS: `${i}` } })
+  await clock.advance(11_000)
+  clock.pass(73 * 3_600_000)
+  await clock.advanceUntilSettled(store.deleteExpired(), 60_000)
+  const index = store.index ?? assert.fail()
+  index.endFileAbove(0)
+  disk.openSync('/store/index/packed.tmp', 'create').closeSync()
+  const packer = new QueuePacker(test.host, store)
+  const [first, images, failed] = [disk.opCount, [] as FaultyDisk[], new Set<string>()]
+  disk.fail(({ kind, path }) => {
+    if (kind !== 'read') images.push(disk.copy())
+    if (kind !== 'write' || !path.endsWith('packed.tmp') || failed.has(path)) return false
+    failed.add(path)
+    return true
+  }, 'ENOSPC')
+  for (const pack of [() => index.pack(store.log.minOffset, 0), () => packer.run()]) {
+    await assert.rejects(clock.advanceUntilSettled(pack(), 1000), { code: 'ENOSPC' })
+    await clock.advanceUntilSettled(pack(), 1000)
+  }
+  return { ops: disk.ops.slice(first), images: [...images, disk.copy()], bodies: await test.bodies('T') }
+}
+
+describe('Packed files', () => {
+  it('have all entries after a crash at any point, also of a failed attempt', async () => {
+    const { bodies, images } = await packed()
+    assert.equal(bodies.at(-1), '399')
+    for (const [point, disk] of images.entries())
+      for (const outcome of ['kill', 'lost', `torn ${point}`] as const) {
+        const next = new TestStore(testHost(imageOf(disk, outcome)), packedSettings)
+        next.store.open()
+        assert.deepEqual(await next.bodies('T'), bodies)
+        for (const key of bodies) {
+          const hits = await next.store.index?.query({
+            topic: 'T',
+            key,
+            beginMs: 0,
+            endMs: 2 ** 50,
+            countMax: 1,
+          })
+          assert.equal(hits?.length, 1, `${outcome} at ${point}`)
+        }
+      }
+  })
+})
+
 describe('The crash points', () => {
   it('cover every call in the code that changes the disk', async (t) => {
     const cut = new Set<string>()
@@ -217,6 +275,7 @@ describe('The crash points', () => {
     const disks = await damagedDisks()
     const more = [...(await replacedInPieces()).ops, ...listedOnFullDisk().ops, ...(await twinned()).ops]
     for (const { site } of [...disks.flatMap(opsOfStart), ...more, ...(await summed()).ops]) cut.add(site)
+    for (const { site } of (await packed()).ops) if (!site.startsWith('store/segments/')) cut.add(site)
     // a tool that inspects a store takes its lock and changes nothing else; log-truncation.test.ts and
     // segments.sweep.test.ts have their own crash points
     const others = [
