@@ -186,7 +186,7 @@ export interface Disk {
   syncDir(path: string): Promise<void>
   space(path: string): DiskSpace
   /**
-   * Amount of data read from the device for this process so far, in a unit of the system. Shows
+   * Amount of data read from the device for this thread so far, in a unit of the system. Shows
    * whether a slow read waited for the device or only for a CPU core. Undefined if the system does
    * not provide it.
    */

@@ -56,7 +56,7 @@ export class QuickReads {
     return bytes
   }
 
-  /** Whether the device was read, by any process, since the previous slow read. */
+  /** Whether this thread has read from the device since the previous slow read. */
   #mayBeDevice(): boolean {
     const reads = this.#disk.deviceReads()
     const isSame = reads !== undefined && reads === this.#deviceReads

@@ -7,6 +7,7 @@ import { errnoError } from '../errno-error.ts'
 import { listedNames } from '../listed-names.ts'
 import { dataEndOf, dataEndThroughCache } from '../zero-tail.ts'
 import { isOnDevice } from './device-bytes.ts'
+import { deviceReadsOfThread } from './device-reads.ts'
 import { diskSpaceOf } from './disk-space.ts'
 import { retryInUse } from './in-use.ts'
 import { isPageLost, isPageLostSync } from './lost-page.ts'
@@ -170,7 +171,7 @@ export class RealDisk implements Disk {
   }
 
   deviceReads(): number | undefined {
-    return this.#countsReads ? process.resourceUsage().fsRead : undefined
+    return this.#countsReads ? deviceReadsOfThread() : undefined
   }
 
   lockSync(path: string): DiskLock {
