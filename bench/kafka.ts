@@ -28,7 +28,7 @@ const help = `npm run bench -- kafka [options]
   --parts a,b            ternmq, kafka (default: both)
   --shapes REGEX         only the loads of bench/kafka/shapes.ts with such a name
   --runs 3               starts of each server, alternating
-  --secs 6 --warm 14     window of each load, and the first warm-ups, seconds
+  --secs 6 --warm 45     window of each load, and the first warm-ups, seconds
   --quick                one run of 2 s windows: a trial, not a measurement
   --size 1024            size of a value, bytes
   --ternmq-command '...' see npm run bench -- --help
@@ -54,7 +54,7 @@ const runs = Number(options.runs ?? (options.quick ? 1 : 3))
 const idleS = options.quick ? 1 : 5
 const load = {
   sizeBytes: Number(options.size),
-  warmS: Number(options.warm ?? (options.quick ? 2 : 14)),
+  warmS: Number(options.warm ?? (options.quick ? 2 : 45)),
   laterWarmS: options.quick ? 1 : 4,
   windowS: Number(options.secs ?? (options.quick ? 2 : 6)),
 }
