@@ -82,6 +82,10 @@ export async function withTarget({ lie, ...options }, use) {
 /** Keeps client settings out of the servers' environment. */
 const noClientSettings = { NAMESRV_ADDR: undefined }
 
+/** Brokers count messages by their local day. In this zone the run begins at noon, so no day ends during it. */
+const hoursAfterNoon = new Date().getUTCHours() - 12
+const atNoon = { TZ: `Etc/GMT${hoursAfterNoon < 0 ? '' : '+'}${hoursAfterNoon}` }
+
 /** A NameServer and a broker on free loopback ports with one store directory, or one of the two. */
 export class Target {
   #kind
@@ -269,7 +273,7 @@ export class Target {
 
   /** TernMQ as started by its users: one process of the built program. */
   async #ternmq() {
-    const place = { cwd: this.#dir, logPath: join(this.#dir, 'ternmq.log') }
+    const place = { cwd: this.#dir, logPath: join(this.#dir, 'ternmq.log'), environment: atNoon }
     if (this.#hasLineGateway) return this.#withLineGateway(place)
     const { shards, replicas, ...settings } = this.#settings
     const file = join(this.#dir, 'broker.conf')
@@ -352,7 +356,7 @@ export class Target {
           ...['-cp', jarsOf('rocketmq'), main, '-c', join(this.#dir, `${name}.conf`)],
         ],
         cwd: this.#dir,
-        env: noClientSettings,
+        env: { ...noClientSettings, ...atNoon },
         logFile: join(this.#dir, `${name}.log`),
       })
     const namesrv = () => java('namesrv', 'org.apache.rocketmq.namesrv.NamesrvStartup', '128m')
