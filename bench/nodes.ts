@@ -9,11 +9,11 @@ import { measureAndReport, reportOptions } from './measure/recorded-report.ts'
 import { appendRecord } from './measure/records.ts'
 import { logProgress } from './measure/report.ts'
 import { beginResults } from './measure/result-file.ts'
-import { nodeOf, versionOf } from './nodes/node-package.ts'
 import { isNodesResult, type NodesResult, nodesReport } from './nodes/nodes-result.ts'
 import { MeasuredServer } from './peer/measured-server.ts'
+import { nodeOf, versionOf } from './peer/node-package.ts'
 import { runProgram } from './peer/server-processes.ts'
-import { ternmqArgv, ternmqPlan } from './peer/ternmq.ts'
+import { ternmqPlan } from './peer/ternmq.ts'
 import { buildGenerator, type GeneratorResult, generate } from './raw/generator.ts'
 import { loadOf, type RawKind } from './raw/raw-load.ts'
 
@@ -50,11 +50,12 @@ async function main(): Promise<void> {
 
 async function measure(): Promise<string> {
   buildGenerator()
-  const programs = options.nodes.split(',').map(nodeOf)
+  const majors = options.nodes.split(',')
+  for (const major of majors) nodeOf(major)
   const file = beginResults('nodes')
   for (let run = 1; run <= runs; run++) {
-    for (const program of programs) {
-      const result = await measureOnce(program, run)
+    for (const major of majors) {
+      const result = await measureOnce(major, run)
       appendRecord(file, result)
       logProgress(
         `run ${run} ${result.version.padEnd(9)} ${result.loads.json?.serverCpuUsPerMessage.toFixed(2)} us per send`,
@@ -64,12 +65,12 @@ async function measure(): Promise<string> {
   return file
 }
 
-async function measureOnce(program: string, run: number): Promise<NodesResult> {
-  const [, ...argv] = ternmqArgv
+async function measureOnce(major: string, run: number): Promise<NodesResult> {
   const plan = await ternmqPlan({
     storeParent: options['store-dir'],
     flushDiskType: 'ASYNC_FLUSH',
-    ternmqCommand: [program, ...argv].join(' '),
+    label: `ternmq-node${major}`,
+    ternmqCommand: undefined,
   })
   const server = await MeasuredServer.start(plan)
   const pids = server.brokerPids()
@@ -80,7 +81,7 @@ async function measureOnce(program: string, run: number): Promise<NodesResult> {
   }
   const result: NodesResult = {
     record: 'nodes',
-    version: versionOf(program),
+    version: versionOf(nodeOf(major)),
     run,
     loads,
     firstStoredMs: server.times.firstStoredMs,

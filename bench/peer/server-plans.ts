@@ -1,10 +1,11 @@
 import { type Heap, rocketmqPlan } from './rocketmq.ts'
+import { baseNameOf } from './server-name.ts'
 import type { PlanOptions, ServerPlan } from './server-plan.ts'
 import { ternmqPlan } from './ternmq.ts'
 
 /** Options of `plansOf`. */
 export interface PlansOptions extends PlanOptions {
-  /** `ternmq`, `rocketmq` or both, comma separated, in the order of their start. */
+  /** Names such as `ternmq`, `ternmq-node24` and `rocketmq`, comma separated, in the order of their start. */
   readonly servers: string
   readonly heap: Heap
   /** Alternative command that starts TernMQ. */
@@ -15,9 +16,9 @@ export interface PlansOptions extends PlanOptions {
 export async function plansOf(options: PlansOptions): Promise<readonly ServerPlan[]> {
   const plans: ServerPlan[] = []
   for (const server of options.servers.split(',')) {
-    if (server === 'ternmq') plans.push(await ternmqPlan(options))
+    if (baseNameOf(server) === 'ternmq') plans.push(await ternmqPlan({ ...options, label: server }))
     else if (server === 'rocketmq') plans.push(await rocketmqPlan(options))
-    else throw new RangeError(`--servers must be ternmq or rocketmq, got "${server}"`)
+    else throw new RangeError(`--servers must be ternmq, ternmq-nodeNN or rocketmq, got "${server}"`)
   }
   return plans
 }

@@ -3,6 +3,7 @@ import { freePorts } from '../../test/harness/free-ports.ts'
 import { MAIN } from '../../test/harness/server-process.ts'
 import { type Properties, writeProperties } from './properties.ts'
 import { groupCommands, raftMembers } from './raft-members.ts'
+import { nodeFor } from './server-name.ts'
 import type { PlanOptions, ServerPlan } from './server-plan.ts'
 import { type ServerCommand, ServerProcesses } from './server-processes.ts'
 
@@ -10,21 +11,30 @@ import { type ServerCommand, ServerProcesses } from './server-processes.ts'
 export const program: readonly string[] = [process.execPath, MAIN]
 
 /**
- * Command that starts TernMQ. `--ternmq-command` replaces it, for example by an older build or
- * other flags, with the same placeholders in braces.
+ * Arguments of Node.js that start TernMQ. `--ternmq-command` replaces the whole command, for example by an older
+ * build or other flags, with the same placeholders in braces.
  */
-export const ternmqArgv: readonly string[] = [
-  ...[...program, 'start'],
+const START: readonly string[] = [
+  ...[MAIN, 'start'],
   ...['--namesrv-port', '{namesrvPort}', '--listen-port', '{listenPort}', '--http-port', '{httpPort}'],
   ...['--store-path-root-dir', '{storeDir}', '--flush-disk-type', '{flushDiskType}'],
 ]
 
+/** Options of `ternmqPlan`. */
+export interface TernmqOptions extends PlanOptions {
+  /** `ternmq-node24` runs on Node.js 24. Default: `ternmq`. */
+  readonly label?: string
+  /** Applies only to the server `ternmq`. */
+  readonly ternmqCommand: string | undefined
+}
+
 /** TernMQ: NameServer and broker in one process. */
-export async function ternmqPlan(
-  options: PlanOptions & { readonly ternmqCommand: string | undefined },
-): Promise<ServerPlan> {
+export async function ternmqPlan(options: TernmqOptions): Promise<ServerPlan> {
+  const { label = 'ternmq' } = options
+  const node = nodeFor(label)
+  const command = label === 'ternmq' ? options.ternmqCommand : undefined
   const ports = await freePorts()
-  const processes = new ServerProcesses(options.storeParent, 'ternmq')
+  const processes = new ServerProcesses(options.storeParent, label)
   const words: Readonly<Record<string, string | number>> = {
     namesrvPort: ports.namesrv,
     listenPort: ports.broker,
@@ -32,18 +42,18 @@ export async function ternmqPlan(
     storeDir: join(processes.dir, 'store'),
     flushDiskType: options.flushDiskType,
   }
-  const template = options.ternmqCommand?.split(' ') ?? ternmqArgv
+  const template = command?.split(' ') ?? [node.path, ...START]
   const argv = template.map((part) => part.replace(/\{(\w+)\}/g, (_, word) => String(words[word])))
   const first = { name: 'ternmq', argv, port: ports.namesrv }
   const { masterRole } = options
   if (masterRole) argv.push('--broker-role', masterRole, '--in-sync-replicas', '2')
   return {
-    label: 'ternmq',
-    about: `${options.ternmqCommand ?? 'node dist/program/main.js start'}, ${options.flushDiskType}`,
+    label,
+    about: `${command ?? `${node.shown} dist/program/main.js start`}, ${options.flushDiskType}`,
     processes,
     namesrvPort: ports.namesrv,
     httpPort: ports.http,
-    commands: masterRole ? [first, await slaveOf(ports.namesrv, processes.dir)] : [first],
+    commands: masterRole ? [first, await slaveOf(node.path, ports.namesrv, processes.dir)] : [first],
   }
 }
 
@@ -62,10 +72,10 @@ export function withKafkaPort(plan: ServerPlan, port: number, settings: Properti
   return { ...plan, commands: [{ ...command, argv: [...command.argv, ...flags] }] }
 }
 
-async function slaveOf(namesrvPort: number, dir: string): Promise<ServerCommand> {
+async function slaveOf(node: string, namesrvPort: number, dir: string): Promise<ServerCommand> {
   const { http: httpPort, broker: listenPort } = await freePorts()
   const argv = [
-    ...[...program, 'broker'],
+    ...[node, MAIN, 'broker'],
     ...['--namesrv-addr', `127.0.0.1:${namesrvPort}`, '--listen-port', String(listenPort)],
     ...['--http-port', String(httpPort), '--store-path-root-dir', join(dir, 'slave')],
     ...['--broker-name', 'broker-a', '--broker-role', 'SLAVE', '--broker-id', '1', '--grpc-server-port', '0'],
@@ -75,6 +85,7 @@ async function slaveOf(namesrvPort: number, dir: string): Promise<ServerCommand>
 
 /** Options of `ternmqGroupPlan`. */
 export interface TernmqGroupOptions {
+  /** With the ending `-node24`, the brokers run on Node.js 24. */
   readonly label: string
   readonly storeParent: string
   readonly raftAckFrom: 'DISK' | 'PAGE_CACHE'
@@ -83,6 +94,7 @@ export interface TernmqGroupOptions {
 /** TernMQ: a NameServer and a Raft group of three brokers, each in its own process. */
 export async function ternmqGroupPlan(options: TernmqGroupOptions): Promise<ServerPlan> {
   const { label, raftAckFrom } = options
+  const node = nodeFor(label)
   const { namesrv: namesrvPort, http: httpPort } = await freePorts()
   const processes = new ServerProcesses(options.storeParent, label)
   const members = (await raftMembers()).map(({ name, ports, settings }) => {
@@ -97,12 +109,12 @@ export async function ternmqGroupPlan(options: TernmqGroupOptions): Promise<Serv
       raftAckFrom,
       raftLingerMs: 0,
     })
-    return { name, argv: [...program, 'broker', '-c', file], port: ports.broker }
+    return { name, argv: [node.path, MAIN, 'broker', '-c', file], port: ports.broker }
   })
   const argv = [...program, 'namesrv', '--namesrv-port', String(namesrvPort), '--http-port', String(httpPort)]
   return {
     label,
-    about: `node dist/program/main.js broker, Raft group, raftAckFrom=${raftAckFrom}`,
+    about: `${node.shown} dist/program/main.js broker, Raft group, raftAckFrom=${raftAckFrom}`,
     processes,
     namesrvPort,
     commands: groupCommands({ name: 'namesrv', argv, port: namesrvPort }, members),

@@ -1,0 +1,17 @@
+import { nodeOf, versionOf } from './node-package.ts'
+
+/** Ends the name of a TernMQ server that runs on another major version of Node.js, as in `ternmq-node24`. */
+const NODE_SUFFIX = /(?<=^ternmq.*)-node(\d+)$/
+
+/** The name of a server without its version of Node.js. */
+export function baseNameOf(server: string): string {
+  return server.replace(NODE_SUFFIX, '')
+}
+
+/** The Node.js of a server, which is installed on first use, and its name in reports. Default: that of the bench. */
+export function nodeFor(server: string): { readonly path: string; readonly shown: string } {
+  const major = NODE_SUFFIX.exec(server)?.[1]
+  if (major === undefined) return { path: process.execPath, shown: 'node' }
+  const path = nodeOf(major)
+  return { path, shown: `node@${versionOf(path)}` }
+}
