@@ -1,12 +1,10 @@
-import { temporaryOf } from '../../base/atomic-file.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Clock, Disk, Logger } from '../../base/host.ts'
 import { pushAll } from '../../base/lists.ts'
 import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
 import { javaHashCode } from '../../protocol/bytes/java-hash.ts'
-import type { EntryChecksums } from '../files/entry-checksums.ts'
-import { foundShape } from './found-shape.ts'
-import { IndexFile, type IndexShape, narrowShape } from './index-file.ts'
+import type { IndexFile } from './index-file.ts'
+import { IndexFolder, type IndexFolderParts } from './index-folder.ts'
 import type { IndexKeys } from './index-keys.ts'
 import { indexHash, topicKeyHash, topicTagHash } from './index-keys.ts'
 import { packIndexFile } from './index-packing.ts'
@@ -54,41 +52,20 @@ export class IndexService {
   readonly #disk: Disk
   readonly #clock: Clock
   readonly #log: Logger
-  readonly #dir: string
-  readonly #checksums: EntryChecksums | undefined
+  readonly #folder: IndexFolder
   readonly #logFileBytes: number
-  #shape: IndexShape
-  /** Whether new files have the `narrowShape`. */
-  #isNarrow = false
-  /** The last name that was given up. A saved position may have it, so new files need later names. */
-  #trimmedName = ''
   #packCount = 0
   /** Oldest first. */
   #files: IndexFile[] = []
   #isFlushing = false
-  /**
-   * Whether files were created since the last sync of the folder, by this process or by one that
-   * was killed.
-   */
-  #hasNewNames = false
   #position = NO_POSITION
 
-  constructor(parts: {
-    disk: Disk
-    clock: Clock
-    log: Logger
-    dir: string
-    shape: IndexShape
-    logFileBytes?: number
-    checksums?: EntryChecksums
-  }) {
+  constructor(parts: IndexFolderParts) {
     this.#logFileBytes = parts.logFileBytes ?? 0
-    this.#checksums = parts.checksums
     this.#disk = parts.disk
     this.#clock = parts.clock
     this.#log = parts.log
-    this.#dir = parts.dir
-    this.#shape = parts.shape
+    this.#folder = new IndexFolder(parts)
   }
 
   /**
@@ -120,7 +97,8 @@ export class IndexService {
     const doubtful = this.#files.find(({ isInDoubt }) => isInDoubt)
     this.close()
     if (doubtful)
-      for (const name of this.#names()) if (this.#pathOf(name) >= doubtful.path) this.#delete(name)
+      for (const name of this.#folder.names())
+        if (name >= this.#folder.nameOf(doubtful)) this.#folder.delete(name)
     this.#open(position, true)
   }
 
@@ -283,8 +261,8 @@ export class IndexService {
    * be deleted soon. Only for a store that has sorted its log: RocketMQ cannot read the files that follow.
    */
   endFileAbove(bytes: number): void {
-    this.#isNarrow = true
-    this.#files.at(-1)?.endAbove(bytes, this.#narrowShape.slotCount)
+    this.#folder.isNarrow = true
+    this.#files.at(-1)?.endAbove(bytes, this.#folder.narrowShape.slotCount)
   }
 
   /**
@@ -293,7 +271,7 @@ export class IndexService {
    * A start whose position names the deleted file indexes the log again.
    */
   async trim(minOffset: number, bytes: number): Promise<void> {
-    this.#isNarrow = true
+    this.#folder.isNarrow = true
     await this.deleteBefore(minOffset)
     const newest = this.#files.at(-1)
     if (!newest) return
@@ -301,7 +279,7 @@ export class IndexService {
       this.endFileAbove(bytes)
     const isInUse = this.#isFlushing || this.failure !== undefined || this.#files.length > 1
     if (isInUse || newest.endOffset >= minOffset) return
-    this.#trimmedName = this.#newestName
+    this.#folder.retire(this.#newestName)
     this.#position = { ...NO_POSITION, logEnd: this.#position.logEnd }
     await this.#deleteOldest(minOffset)
   }
@@ -316,42 +294,30 @@ export class IndexService {
    * @throws the disk's error
    */
   async pack(minOffset: number, freedBytesMin: number): Promise<void> {
-    const [disk, [file]] = [this.#disk, this.#files]
-    const path = temporaryOf(this.#pathOf('packed'))
-    if (disk.statSync(path)) disk.unlinkSync(path)
+    const [file] = this.#files
+    const { copyPath: path, narrowShape: shape } = this.#folder
+    this.#folder.deleteCopy()
     if (!file?.isFull || file.isDirty || file.endOffset < minOffset) return
     const slices = new WorkSlices(this.#clock, WRITES_PER_SLICE * STEPS_PER_READING)
-    const packing = { disk, slices, path, shape: this.#narrowShape, minOffset, freedBytesMin }
+    const packing = { disk: this.#disk, slices, path, shape, minOffset, freedBytesMin }
     try {
       if (!(await packIndexFile(file, packing))) return
       while (this.#isFlushing && !file.isClosed) await this.#pause()
-      if (!file.isClosed && this.failure === undefined) this.#replaceOldest(file, path)
+      if (!file.isClosed && this.failure === undefined) this.#replaceOldest(file)
     } finally {
-      if (disk.statSync(path)) disk.unlinkSync(path)
+      this.#folder.deleteCopy()
     }
   }
 
-  /** The file first gets an earlier name, so that no start applies its saved number of entries to the copy. */
-  #replaceOldest(file: IndexFile, copyPath: string): void {
-    const name = file.path.slice(this.#dir.length + 1)
-    const path = this.#pathOf(String(BigInt(name) - 1n))
-    if (name > this.#trimmedName) this.#trimmedName = name
+  #replaceOldest(file: IndexFile): void {
+    const folder = this.#folder
     this.#packCount++
     try {
-      file.close()
-      for (const from of [file.path, copyPath]) {
-        this.#disk.renameSync(from, path)
-        this.#disk.syncDirSync(this.#dir)
-      }
-      const copy = IndexFile.open(this.#disk, path, this.#narrowShape)
+      const copy = folder.replace(file)
       copy.endAbove(0, 0)
       this.#files[0] = copy
-      if (this.#position.file === name)
-        this.#position = {
-          ...this.#position,
-          file: path.slice(this.#dir.length + 1),
-          nextEntry: copy.nextEntry,
-        }
+      if (this.#position.file === folder.nameOf(file))
+        this.#position = this.#positionAt(this.#position.logEnd, copy)
     } catch (error) {
       this.#fail(error)
       this.#dropUnsaved()
@@ -385,7 +351,7 @@ export class IndexService {
     while (hasLater && this.endOffset >= logEnd && this.#files.length > 0) {
       const newest = this.#files.pop() as IndexFile
       newest.close()
-      this.#delete(newest.path.slice(this.#dir.length + 1))
+      this.#folder.delete(this.#folder.nameOf(newest))
     }
     this.#resetPosition()
   }
@@ -396,7 +362,7 @@ export class IndexService {
    */
   clear(): void {
     this.close()
-    for (const name of this.#names()) this.#delete(name)
+    for (const name of this.#folder.names()) this.#folder.delete(name)
     this.#position = NO_POSITION
   }
 
@@ -408,15 +374,15 @@ export class IndexService {
 
   #open(position: IndexPosition | undefined, isCrash: boolean): void {
     this.#position = position ?? NO_POSITION
-    this.#hasNewNames = isCrash
+    this.#folder.hasNewNames = isCrash
     if (position === undefined && isCrash) {
       this.clear()
       return
     }
-    this.#adoptShape()
-    for (const name of this.#names()) {
-      if (position && name > position.file) this.#delete(name)
-      else this.#add(IndexFile.open(this.#disk, this.#pathOf(name), this.#shape, this.#narrowShape))
+    this.#folder.adoptShape()
+    for (const name of this.#folder.names()) {
+      if (position && name > position.file) this.#folder.delete(name)
+      else this.#files.push(this.#folder.open(name))
     }
     if (position === undefined) return
     const newest = this.#files.at(-1)
@@ -429,47 +395,23 @@ export class IndexService {
 
   /** Moves the position back to the end of the files that are left. */
   #resetPosition(): void {
-    if (this.#position.file > this.#trimmedName) this.#trimmedName = this.#position.file
+    this.#folder.retire(this.#position.file)
     this.#position = this.#positionAt(0)
     this.#endIfOutdated()
   }
 
   /** After a crash, a saved position with a later name could not undo a partial flush of the newest file. */
   #endIfOutdated(): void {
-    if (this.#newestName < this.#trimmedName) this.#files.at(-1)?.endAbove(0, 0)
-  }
-
-  /**
-   * Creates new files with the shape of the existing ones: RocketMQ does not open a store with two
-   * shapes.
-   */
-  #adoptShape(): void {
-    const set = this.#shape
-    const paths = this.#names().map((name) => this.#pathOf(name))
-    const found = foundShape(this.#disk, paths, set, this.#narrowShape)
-    if (found === undefined || found === set) return
-    this.#shape = found
-    const text = 'the existing key index differs from maxHashSlotNum and maxIndexNum; keeping its values'
-    this.#log.warn({ ...found }, text)
-  }
-
-  get #narrowShape(): IndexShape {
-    return narrowShape(this.#shape, this.#logFileBytes)
-  }
-
-  #add(file: IndexFile): void {
-    file.checksums = this.#checksums
-    this.#files.push(file)
+    const newest = this.#files.at(-1)
+    if (newest && this.#folder.isOutdated(newest)) newest.endAbove(0, 0)
   }
 
   #writable(): IndexFile {
     const newest = this.#files.at(-1)
     if (newest && !newest.isFull) return newest
     this.#boundUnflushed()
-    const shape = this.#isNarrow ? this.#narrowShape : this.#shape
-    const next = IndexFile.create(this.#disk, this.#pathOf(this.#nextName()), shape, newest)
-    this.#add(next)
-    this.#hasNewNames = true
+    const next = this.#folder.createAfter(newest)
+    this.#files.push(next)
     return next
   }
 
@@ -493,46 +435,18 @@ export class IndexService {
   }
 
   #syncNames(): void {
-    if (this.#hasNewNames && this.#files.length > 0) this.#disk.syncDirSync(this.#dir)
-    this.#hasNewNames = false
+    if (this.#folder.hasNewNames && this.#files.length > 0) this.#folder.sync()
   }
 
-  #positionAt(logEnd: number): IndexPosition {
-    const newest = this.#files.at(-1)
+  #positionAt(logEnd: number, newest = this.#files.at(-1)): IndexPosition {
     if (!newest) return { ...NO_POSITION, logEnd }
     const { nextEntry, endOffset, endMs } = newest
-    return { file: this.#newestName, nextEntry, endOffset, endMs, logEnd }
+    return { file: this.#folder.nameOf(newest), nextEntry, endOffset, endMs, logEnd }
   }
 
   /** Name of the newest file; '' when there is none. */
   get #newestName(): string {
-    return this.#files.at(-1)?.path.slice(this.#dir.length + 1) ?? ''
-  }
-
-  /**
-   * Current local time as yyyyMMddHHmmssSSS, or the last name plus one if the clock was set back.
-   */
-  #nextName(): string {
-    const last = [this.#newestName, this.#trimmedName].sort()[1] as string
-    const time = this.#clock.localTime(this.#clock.nowMs())
-    const two = [time.month, time.day, time.hour, time.minute, time.second].map((part) =>
-      String(part).padStart(2, '0'),
-    )
-    const name = `${time.year}${two.join('')}${String(time.millisecond).padStart(3, '0')}`
-    return name > last ? name : String(BigInt(last) + 1n)
-  }
-
-  #names(): string[] {
-    return this.#disk.listSync(this.#dir).filter((name) => /^\d{17}$/.test(name))
-  }
-
-  #pathOf(name: string): string {
-    return `${this.#dir}/${name}`
-  }
-
-  #delete(name: string): void {
-    this.#log.info({ path: this.#pathOf(name) }, 'deleted an index file; rebuilding it from the log')
-    this.#disk.unlinkSync(this.#pathOf(name))
+    return this.#folder.nameOf(this.#files.at(-1))
   }
 
   /**

@@ -1,0 +1,133 @@
+import { temporaryOf } from '../../base/atomic-file.ts'
+import type { Clock, Disk, Logger } from '../../base/host.ts'
+import type { EntryChecksums } from '../files/entry-checksums.ts'
+import { foundShape } from './found-shape.ts'
+import { IndexFile, type IndexShape, narrowShape } from './index-file.ts'
+
+export interface IndexFolderParts {
+  readonly disk: Disk
+  readonly clock: Clock
+  readonly log: Logger
+  readonly dir: string
+  readonly shape: IndexShape
+  readonly logFileBytes?: number
+  readonly checksums?: EntryChecksums
+}
+
+/** Gives the files of the key index their names and shapes. All methods can throw the disk's error. */
+export class IndexFolder {
+  /** Whether new files have the `narrowShape`. */
+  isNarrow = false
+  /** Whether files were created since the last `sync`, by this process or by one that was killed. */
+  hasNewNames = false
+  readonly #parts: IndexFolderParts
+  #shape: IndexShape
+  #retiredName = ''
+
+  constructor(parts: IndexFolderParts) {
+    this.#parts = parts
+    this.#shape = parts.shape
+  }
+
+  get narrowShape(): IndexShape {
+    return narrowShape(this.#shape, this.#parts.logFileBytes ?? 0)
+  }
+
+  /** See `replace`. */
+  get copyPath(): string {
+    return temporaryOf(this.#pathOf('packed'))
+  }
+
+  /** Oldest first. */
+  names(): string[] {
+    return this.#parts.disk.listSync(this.#parts.dir).filter((name) => /^\d{17}$/.test(name))
+  }
+
+  /** '' without a file. */
+  nameOf(file: IndexFile | undefined): string {
+    return file?.path.slice(this.#parts.dir.length + 1) ?? ''
+  }
+
+  /** Gives up a name. A saved position may have it, so new files get later ones. */
+  retire(name: string): void {
+    if (name > this.#retiredName) this.#retiredName = name
+  }
+
+  /** Whether a later name was given up. */
+  isOutdated(file: IndexFile): boolean {
+    return this.nameOf(file) < this.#retiredName
+  }
+
+  /** Creates new files with the shape of the existing ones: RocketMQ does not open a store with two shapes. */
+  adoptShape(): void {
+    const paths = this.names().map((name) => this.#pathOf(name))
+    const found = foundShape(this.#parts.disk, paths, this.#shape, this.narrowShape)
+    if (found === undefined || found === this.#shape) return
+    this.#shape = found
+    const text = 'the existing key index differs from maxHashSlotNum and maxIndexNum; keeping its values'
+    this.#parts.log.warn({ ...found }, text)
+  }
+
+  /** @throws MqError storeUnreadable */
+  open(name: string): IndexFile {
+    const file = IndexFile.open(this.#parts.disk, this.#pathOf(name), this.#shape, this.narrowShape)
+    file.checksums = this.#parts.checksums
+    return file
+  }
+
+  createAfter(newest: IndexFile | undefined): IndexFile {
+    const shape = this.isNarrow ? this.narrowShape : this.#shape
+    const file = IndexFile.create(this.#parts.disk, this.#pathOf(this.#nameAfter(newest)), shape, newest)
+    file.checksums = this.#parts.checksums
+    this.hasNewNames = true
+    return file
+  }
+
+  /**
+   * Replaces the oldest file by the one at `copyPath`, and opens that. The file first gets an earlier name, so that no
+   * start applies its saved number of entries to the copy.
+   */
+  replace(oldest: IndexFile): IndexFile {
+    const name = String(BigInt(this.nameOf(oldest)) - 1n)
+    this.retire(this.nameOf(oldest))
+    oldest.close()
+    for (const from of [oldest.path, this.copyPath]) {
+      this.#parts.disk.renameSync(from, this.#pathOf(name))
+      this.sync()
+    }
+    return this.open(name)
+  }
+
+  deleteCopy(): void {
+    const { disk } = this.#parts
+    if (disk.statSync(this.copyPath)) disk.unlinkSync(this.copyPath)
+  }
+
+  /** For a file whose messages are indexed again. */
+  delete(name: string): void {
+    const path = this.#pathOf(name)
+    this.#parts.log.info({ path }, 'deleted an index file; rebuilding it from the log')
+    this.#parts.disk.unlinkSync(path)
+  }
+
+  sync(): void {
+    this.#parts.disk.syncDirSync(this.#parts.dir)
+    this.hasNewNames = false
+  }
+
+  /** Current local time as yyyyMMddHHmmssSSS, or the last name plus one if the clock was set back. */
+  #nameAfter(newest: IndexFile | undefined): string {
+    const { clock } = this.#parts
+    const last = [this.nameOf(newest), this.#retiredName].sort()[1] as string
+    const time = clock.localTime(clock.nowMs())
+    const two = [time.month, time.day, time.hour, time.minute, time.second].map((part) =>
+      String(part).padStart(2, '0'),
+    )
+    const name = `${time.year}${two.join('')}${String(time.millisecond).padStart(3, '0')}`
+    return name > last ? name : String(BigInt(last) + 1n)
+  }
+
+  #pathOf(name: string): string {
+    return `${this.#parts.dir}/${name}`
+  }
+}
