@@ -21,24 +21,24 @@ interface Packing {
 /**
  * Writes a durable copy of a full index file without its dead entries. The copy has no checksums, so the scrubber
  * compares it with the log.
- * @returns false if that would free too little, or the disk lacks the space
+ * @returns `skipped` if that would free too little, or the disk lacks the space
  * @throws the disk's error
  */
-export async function packIndexFile(file: IndexFile, packing: Packing): Promise<boolean> {
+export async function packIndexFile(
+  file: IndexFile,
+  packing: Packing,
+): Promise<'copied' | 'skipped' | 'damaged'> {
   const { disk, freedBytesMin, minOffset, path, shape, slices } = packing
   const { nextEntry, slotCount } = file
   const bytes = nextEntry * ENTRY_BYTES + slotCount * SLOT_BYTES
-  if (nextEntry === 1 || bytes - shape.slotCount * SLOT_BYTES < freedBytesMin) return false
-  const isLive = async (number: number): Promise<boolean> => {
-    const pair = await file.entries(number - 1, 2)
-    const offset = int64At(pair, ENTRY_BYTES + LOG_OFFSET_AT)
-    // a damaged entry must not pass for a dead one, or the live ones before it would be dropped
-    return offset >= minOffset || offset < int64At(pair, LOG_OFFSET_AT) || !pair.some(Boolean)
-  }
+  if (nextEntry === 1 || bytes - shape.slotCount * SLOT_BYTES < freedBytesMin) return 'skipped'
+  const isLive = async (number: number): Promise<boolean> =>
+    int64At(await file.entries(number, 1), LOG_OFFSET_AT) >= minOffset
   const firstLive = await firstIndexAsync(2, nextEntry, isLive)
   const keptBytes = (nextEntry - firstLive) * ENTRY_BYTES + shape.slotCount * SLOT_BYTES
-  if (bytes - keptBytes < Math.max(freedBytesMin, keptBytes / 2)) return false
-  if (disk.space(file.path).freeBytes < 2 * keptBytes) return false
+  if (bytes - keptBytes < Math.max(freedBytesMin, keptBytes / 2)) return 'skipped'
+  if (disk.space(file.path).freeBytes < 2 * keptBytes) return 'skipped'
+  if (!(await isInOrder(file, firstLive))) return 'damaged'
   const copy = IndexFile.create(disk, path, shape, undefined)
   try {
     // all times count from that of the first entry, so it stays
@@ -49,10 +49,25 @@ export async function packIndexFile(file: IndexFile, packing: Packing): Promise<
     copy.endOffset = file.endOffset
     copy.endMs = file.endMs
     await copy.flush(slices)
-    return true
+    return 'copied'
   } finally {
     copy.close()
   }
+}
+
+/** Checks the entries before `end`. A damaged one can pass for a dead one, and the copy would show no sign of that. */
+async function isInOrder(file: IndexFile, end: number): Promise<boolean> {
+  let last = file.beginOffset
+  for (let from = 1; from < end; from += READ_ENTRIES) {
+    const entries = await file.entries(from, Math.min(READ_ENTRIES, end - from))
+    for (let at = 0; at < entries.length; at += ENTRY_BYTES) {
+      const offset = int64At(entries, at + LOG_OFFSET_AT)
+      const isErased = offset === 0 && int32At(entries, at) === 0
+      if (offset < last || isErased) return false
+      last = offset
+    }
+  }
+  return true
 }
 
 function putAll(copy: IndexFile, entries: Buffer, beginMs: number): void {

@@ -198,22 +198,47 @@ describe('a packed index file', () => {
     }
   })
 
-  it('keeps the live entries before damaged ones', async () => {
+  it('does not come back in a power loss after the log was cut within it', async () => {
+    const { disk, index } = await beforePack()
+    const saved = index.position
+    await index.pack(61, 0)
+    index.cutAfter(90)
+    const next = bench(imageOf(disk, 'lost'), shape).index
+    next.open(saved, true)
+    assert.ok(next.nextOffset <= 90, `${next.nextOffset}`)
+  })
+
+  it('is rebuilt if damaged entries pass for dead ones', async () => {
     // the search for the first live entry reads number 76
     for (const [number, within, bytes] of [
       [76, 4, 8],
       [75, 0, 40],
-      [100, 4, 8],
+      [75, 0, 32],
+      [55, 0, 200],
+      [1, 0, 1300],
     ] as const) {
       const { disk, index } = await beforePack()
-      const file = disk.openSync(`/index/${index.position.file}`, 'write')
-      file.writeSync([Buffer.alloc(bytes)], file.sizeSync() - (shape.entryCount - number) * 20 + within)
-      file.closeSync()
+      erase(disk, index, number * 20 + within, bytes)
       await index.pack(61, 0)
-      await index.trim(61, 0)
-      assert.deepEqual((await offsets(index, 'all')).slice(-11), [...newestFirst(10, 61), 1], `${number}`)
+      assert.match(index.failure ?? '', /is damaged/, `${bytes} bytes at ${number}`)
+      assert.deepEqual(await offsets(recovered(disk, index.position), 'all'), newestFirst(45, 61))
     }
   })
+
+  it('keeps the live entries before a damaged last one', async () => {
+    const { disk, index } = await beforePack()
+    erase(disk, index, 100 * 20 + 4, 8)
+    await index.pack(61, 0)
+    await index.trim(61, 0)
+    assert.deepEqual((await offsets(index, 'all')).slice(1), [...newestFirst(39, 61), 1])
+  })
+
+  /** @param at counted from entry 0 */
+  function erase(disk: FaultyDisk, index: IndexService, at: number, bytes: number): void {
+    const file = disk.openSync(`/index/${index.position.file}`, 'write')
+    file.writeSync([Buffer.alloc(bytes)], file.sizeSync() - shape.entryCount * 20 + at)
+    file.closeSync()
+  }
 })
 
 describe('IndexService', () => {

@@ -301,7 +301,9 @@ export class IndexService {
     const slices = new WorkSlices(this.#clock, WRITES_PER_SLICE * STEPS_PER_READING)
     const packing = { disk: this.#disk, slices, path, shape, minOffset, freedBytesMin }
     try {
-      if (!(await packIndexFile(file, packing))) return
+      const outcome = await packIndexFile(file, packing)
+      if (outcome === 'damaged') await this.rebuildFrom(file, 'its entries are out of order')
+      if (outcome !== 'copied') return
       while (this.#isFlushing && !file.isClosed) await this.#pause()
       if (!file.isClosed && this.failure === undefined) this.#replaceOldest(file)
     } finally {
@@ -354,6 +356,8 @@ export class IndexService {
       this.#folder.delete(this.#folder.nameOf(newest))
     }
     this.#resetPosition()
+    // a file that a power loss brings back would pass for the index of the messages that follow the cut
+    if (hasLater) this.#folder.sync()
   }
 
   /**
