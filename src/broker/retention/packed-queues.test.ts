@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { WorkSlices } from '../../base/work-slices.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import { entryBytes } from '../../store/sizes/entry-bytes.ts'
-import { cleanLog, TestReclaim } from '../test-kit/test-reclaim.ts'
+import { cleanLog, sortEarly, TestReclaim } from '../test-kit/test-reclaim.ts'
 
 const PATH = `/store/consumequeue/orders/0/${'0'.repeat(20)}`
 const OPTIONS = { queueFileBytes: 20_000 }
@@ -112,5 +113,49 @@ describe('a packed queue file that loses its only page', () => {
     assert.ok(entry && queue.release() && run.disk.lose(PATH, 0))
     await run.clock.advanceUntilSettled(run.store.scrubber.runPass(), 60_000)
     assert.deepEqual(queue.logEntry(502), entry)
+  })
+})
+
+describe('a damaged entry that seems to have expired', () => {
+  it('hides no earlier message if a lost page has taken its log offset', async () => {
+    const first = new TestReclaim(OPTIONS)
+    first.topic('orders')
+    await sortEarly(first.test)
+    const bodies = await first.send('orders', 900)
+    await first.clock.advance(11_000)
+    // this page ends 8 bytes into entry 614
+    assert.ok(first.disk.lose(PATH, 8192))
+    const run = first.after('kill')
+    assert.equal(run.store.queues.existing('orders', 0)?.logStart, 0)
+    await cleanLog(run.test)
+    assert.deepEqual(await bodiesOf(run), bodies)
+  })
+
+  it('does not expire the packed file before it', async () => {
+    const { queue, run } = await beforePack()
+    await pack(run, queue)
+    await run.send('orders', 510)
+    await run.clock.advance(11_000)
+    const bodies = (await bodiesOf(run)).slice(-300)
+    assert.ok(queue.release())
+    queue.files.writeSync(Buffer.alloc(8), OPTIONS.queueFileBytes)
+    const deleted = run.store.queues.removal.deleteBefore(run.store.log.minOffset, new WorkSlices(run.clock))
+    assert.equal(await run.clock.advanceUntilSettled(deleted, 1000), 0)
+    assert.deepEqual((await bodiesOf(run.after('kill'))).slice(-300), bodies)
+  })
+})
+
+describe('a packed queue without records in the log', () => {
+  it('keeps its end if a bit flips in the offset of its last entry', async () => {
+    const { queue, run } = await beforePack()
+    await sortEarly(run.test)
+    await run.clock.advance(11_000)
+    assert.equal(queue.entries.slotOf(499), 1)
+    // these raise and lower it
+    for (const bit of [8, 4]) {
+      run.disk.corrupt(PATH, 35, bit)
+      assert.equal(run.after('kill').store.queues.existing('orders', 0)?.maxOffset, 500)
+      run.disk.corrupt(PATH, 35, bit)
+    }
   })
 })

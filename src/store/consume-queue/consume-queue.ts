@@ -13,7 +13,16 @@ import {
   FILLER_SIZE,
   type QueueEntry,
 } from './queue-entry.ts'
-import { beginOf, entryOf, findCut, findEnd, findLast, findStart, isPossible } from './queue-search.ts'
+import {
+  beginOf,
+  entryOf,
+  findCut,
+  findEnd,
+  findLast,
+  findStart,
+  followsGap,
+  isPossible,
+} from './queue-search.ts'
 import { QueueTail } from './queue-tail.ts'
 
 /**
@@ -222,7 +231,7 @@ export class ConsumeQueue implements ArrivalSource {
     if (!this.#isStartChecked && !this.#log.isRecovering) this.#checkStart()
     const logMin = this.#log.minOffset
     if (this.#logStartOf !== logMin) {
-      this.#logStart = findStart(this, this.#log)
+      this.#logStart = findStart(this, this.#log, this.#log.notedEnd(this)?.lastRecordAt)
       this.#logStartOf = logMin
     }
     return this.#logStart
@@ -510,8 +519,9 @@ export class ConsumeQueue implements ArrivalSource {
     if (entry.bytes === FILLER_SIZE) return true
     const noted = this.#log.notedEnd(this)
     const notedEnd = noted?.lastRecordAt === entry.physicalOffset ? noted.queueOffset : undefined
-    // only the saved end can contradict the numbers in the entry of an expired batch
-    if (entry.tagsCode === ANY_TAG && notedEnd !== undefined && notedEnd < endOf(entry)) return false
+    // only the saved end can contradict the numbers in the entry of an expired record
+    const isLonger = notedEnd !== undefined && notedEnd < endOf(entry)
+    if (isLonger && (entry.tagsCode === ANY_TAG || followsGap(this, entry))) return false
     return this.#log.holds(this, entry, notedEnd === endOf(entry))
   }
 

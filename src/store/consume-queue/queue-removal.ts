@@ -188,7 +188,7 @@ export class QueueRemoval {
       this.#folders.access(topic, queueId, () => files.load())
       if (!hasExpiredFile(files, logMinOffset)) return 0
     }
-    return deleteExpiredFiles(this.#queues.opened(topic, queueId).files, logMinOffset)
+    return deleteExpiredFiles(this.#queues.opened(topic, queueId), logMinOffset)
   }
 }
 
@@ -210,12 +210,12 @@ function hasExpiredFile(files: FileSequence, logMinOffset: number): boolean {
   return isLastExpired && (next.bytes <= 0 || next.physicalOffset <= logMinOffset)
 }
 
-/**
- * @param files those of the open queue. Another list would keep names that are deleted here
- * @returns the number of deleted files
- */
-async function deleteExpiredFiles(files: FileSequence, logMinOffset: number): Promise<number> {
+/** @returns the number of deleted files */
+async function deleteExpiredFiles(queue: ConsumeQueue, logMinOffset: number): Promise<number> {
+  const { files } = queue
+  // the last slot of a packed file is unused, and one entry of the next file may be damaged
+  const isBeforeStart = (): boolean => files.firstOffset + files.fileBytes <= queue.logStart * CQ_ENTRY_BYTES
   let deleted = 0
-  for (; hasExpiredFile(files, logMinOffset); deleted++) await files.deleteFirst()
+  for (; hasExpiredFile(files, logMinOffset) && isBeforeStart(); deleted++) await files.deleteFirst()
   return deleted
 }

@@ -85,6 +85,11 @@ export function findLast(
   return undefined
 }
 
+/** Whether the files lack the entry before this one. */
+export function followsGap(queue: Queue, { queueOffset }: QueueEntry): boolean {
+  return queueOffset > beginOf(queue) && !queue.entries.searchSync(queueOffset - 1).found
+}
+
 /** End of a queue without the records at or after a log position. */
 export function findCut(queue: Queue, logEnd: number): number {
   let end = firstIndex(beginOf(queue), queue.maxOffset, (index) => {
@@ -96,8 +101,11 @@ export function findCut(queue: Queue, logEnd: number): number {
   return end
 }
 
-/** First offset whose message is still in the log, else `maxOffset`. */
-export function findStart(queue: Queue, log: Log): number {
+/**
+ * First offset whose message is still in the log, else `maxOffset`.
+ * @param notedAt the saved log offset of the queue's last record
+ */
+export function findStart(queue: Queue, log: Log, notedAt: number | undefined): number {
   const begin = beginOf(queue)
   const isKept = (entry: EntryFields | undefined): boolean =>
     entry !== undefined && entry.bytes !== FILLER_SIZE && entry.physicalOffset >= log.minOffset
@@ -105,7 +113,8 @@ export function findStart(queue: Queue, log: Log): number {
   let min = firstKept(queue.maxOffset)
   while (min - 1 > begin && isOutOfOrder(queue, log, min - 1)) min = firstKept(min - 1)
   const before = min > begin ? entryOf(queue, min - 1) : undefined
-  if (!before || isPossible(before, log)) return min
+  if (!before || isCredible(queue, log, before)) return min
+  if (before.physicalOffset === notedAt && isPossible(before, log)) return min
   // a damaged entry looks like one whose record has expired: unless later entries show that, its
   // record is assumed to exist
   return firstIndex(begin, min, (index) => {
@@ -135,16 +144,29 @@ function nextInPage({ files }: Queue, log: Log, index: number, end: number): num
   return undefined
 }
 
-/** Returns the entry at this index, or the next possible one if the disk has damaged it. */
+/** Whether the log offset of an entry shows if its record has expired. */
+function isCredible(queue: Queue, log: Log, entry: QueueEntry): boolean {
+  if (!isPossible(entry, log)) return false
+  const { queueOffset } = entry
+  if (queueOffset <= beginOf(queue) || queueOffset >= queue.tail.from) return true
+  return !mayBeTorn(entry, entryOf(queue, queueOffset - 1))
+}
+
+/** A lost page can end within the entry of a record, and take only its log offset. */
+function mayBeTorn({ bytes }: EntryFields, before: EntryFields | undefined): boolean {
+  return before?.bytes === 0 && bytes !== FILLER_SIZE && bytes !== EXPIRED_SIZE
+}
+
+/** Returns the entry at this index, or the next credible one if the disk has damaged it. */
 function entryNear(queue: Queue, log: Log, index: number): EntryFields | undefined {
   const { files, tail } = queue
   const entry = entryOf(queue, index)
-  if (!entry || isPossible(entry, log)) return entry
+  if (!entry || isCredible(queue, log, entry)) return entry
   const bytes = files.readSync(nearby, index * CQ_ENTRY_BYTES)
   const count = Math.min(Math.floor(bytes / CQ_ENTRY_BYTES), tail.from - index)
   for (let ahead = 1; ahead < count; ahead++) {
     const next = entryAt(nearby, ahead * CQ_ENTRY_BYTES)
-    if (isPossible(next, log)) return next
+    if (isPossible(next, log) && !mayBeTorn(next, entryAt(nearby, (ahead - 1) * CQ_ENTRY_BYTES))) return next
   }
   return tail.from < queue.maxOffset ? entryOf(queue, tail.from) : undefined
 }
