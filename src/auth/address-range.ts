@@ -1,32 +1,63 @@
 import { ipBytesOf } from '../protocol/bytes/host-address.ts'
 
+interface AddressRange {
+  readonly bytes: readonly number[]
+  /** Undefined for a single address. */
+  readonly bits: number | undefined
+}
+
+/** Each request compares the same few texts, and parsing them costs more than storing a message. */
+const parsed = new Map<string, AddressRange>()
+const PARSED_MAX = 16_384
+
 /** Whether a text is an IP address or a CIDR range. */
 export function isAddressRange(text: string): boolean {
-  const [ip = '', bitsText, ...rest] = text.split('/')
-  const bytes = bytesOf(ip)
-  if (!bytes || rest.length > 0) return false
-  return bitsText === undefined || (/^\d{1,3}$/.test(bitsText) && Number(bitsText) <= bytes.length * 8)
+  return rangeOf(text) !== undefined
+}
+
+/** Returns the 4 or 16 bytes of an IP address. Undefined for any other text. */
+export function addressBytesOf(ip: string): readonly number[] | undefined {
+  const range = rangeOf(ip)
+  return range?.bits === undefined ? range?.bytes : undefined
 }
 
 /** Whether an address is equal to `range` or within it. Always false for invalid texts. */
 export function isInRange(ip: string, range: string): boolean {
-  if (!isAddressRange(range)) return false
-  const [start = '', bitsText] = range.split('/')
-  const [bytes, startBytes] = [bytesOf(ip), bytesOf(start)]
-  if (!bytes || !startBytes || bytes.length !== startBytes.length) return false
-  const bits = bitsText === undefined ? bytes.length * 8 : Number(bitsText)
-  const whole = bits >> 3
-  if (bytes.compare(startBytes, 0, whole, 0, whole) !== 0) return false
-  if (bits % 8 === 0) return true
-  const mask = (0xff00 >> (bits % 8)) & 0xff
-  return ((bytes[whole] ?? 0) & mask) === ((startBytes[whole] ?? 0) & mask)
+  const bytes = addressBytesOf(ip)
+  const start = rangeOf(range)
+  if (!bytes || !start || bytes.length !== start.bytes.length) return false
+  for (let at = 0, bits = start.bits ?? bytes.length * 8; bits > 0; at++, bits -= 8) {
+    const difference = (bytes[at] as number) ^ (start.bytes[at] as number)
+    if (difference >> Math.max(8 - bits, 0) !== 0) return false
+  }
+  return true
 }
 
-function bytesOf(ip: string): Buffer | undefined {
+function rangeOf(text: string): AddressRange | undefined {
+  const known = parsed.get(text)
+  if (known) return known
+  const range = parseRange(text)
+  if (!range) return undefined
+  if (parsed.size >= PARSED_MAX) parsed.clear()
+  // a copy, because a slice of a longer text would keep that in memory
+  parsed.set(Buffer.from(text).toString(), range)
+  return range
+}
+
+function parseRange(text: string): AddressRange | undefined {
+  const [ip = '', bitsText, ...rest] = text.split('/')
+  const bytes = bytesOf(ip)
+  if (!bytes || rest.length > 0) return undefined
+  if (bitsText === undefined) return { bytes, bits: undefined }
+  const bits = Number(bitsText)
+  return /^\d{1,3}$/.test(bitsText) && bits <= bytes.length * 8 ? { bytes, bits } : undefined
+}
+
+function bytesOf(ip: string): number[] | undefined {
   // refuse ambiguous texts, such as 010.1.1.1 (octal or decimal)
   if (!/^[\d.]{7,15}$|^[\da-fA-F:.]{2,45}$/.test(ip)) return undefined
   try {
-    return ipBytesOf(ip)
+    return [...ipBytesOf(ip)]
   } catch {
     return undefined
   }

@@ -1,6 +1,6 @@
-import { matchesResource, type Resource, type ResourcePattern } from './resource.ts'
+import type { ResourcePattern } from './resource.ts'
 
-/** Finds the entry for a resource without looking at the entries of other names. */
+/** Finds the entries for a resource without looking at the entries of other names. */
 export class PatternIndex<Entry extends { readonly resource: ResourcePattern }> {
   readonly #byName = new Map<string, Entry[]>()
   readonly #wildcards: Entry[] = []
@@ -16,9 +16,12 @@ export class PatternIndex<Entry extends { readonly resource: ResourcePattern }> 
     }
   }
 
-  /** Returns the first entry that matches the resource and applies. */
-  find(resource: Resource, applies: (entry: Entry) => boolean): Entry | undefined {
-    const isWanted = (entry: Entry): boolean => matchesResource(entry.resource, resource) && applies(entry)
-    return this.#byName.get(resource.name)?.find(isWanted) ?? this.#wildcards.find(isWanted)
+  /** Returns the entries with exactly this name, of any type. They precede the wildcards. */
+  named(name: string): readonly Entry[] | undefined {
+    return this.#byName.get(name)
+  }
+
+  get wildcards(): readonly Entry[] {
+    return this.#wildcards
   }
 }

@@ -5,6 +5,7 @@ import { isAddressRange, isInRange } from './address-range.ts'
 import { PatternIndex } from './pattern-index.ts'
 import {
   comparePrecedence,
+  matchesResource,
   parseResourcePattern,
   type Resource,
   type ResourcePattern,
@@ -93,9 +94,25 @@ function entryFor(
 ): TypedEntry | undefined {
   for (const type of POLICY_TYPES) {
     const entries = policies.get(type)
-    const entry = entries && indexOf(entries).find(resource, (each) => applies(each, action, sourceIp))
-    if (entry) return { type, entry }
+    if (!entries) continue
+    const index = indexOf(entries)
+    const named = index.named(resource.name)
+    const found =
+      (named && firstFor(named, resource, action, sourceIp)) ??
+      firstFor(index.wildcards, resource, action, sourceIp)
+    if (found) return { type, entry: found }
   }
+  return undefined
+}
+
+function firstFor(
+  entries: readonly PolicyEntry[],
+  resource: Resource,
+  action: Action,
+  sourceIp: string,
+): PolicyEntry | undefined {
+  for (const entry of entries)
+    if (matchesResource(entry.resource, resource) && applies(entry, action, sourceIp)) return entry
   return undefined
 }
 
@@ -122,7 +139,8 @@ export function policyText(
 
 function applies({ actions, sourceIps }: PolicyEntry, action: Action, sourceIp: string): boolean {
   if (!actions.includes('All') && !actions.includes(action)) return false
-  return sourceIps.length === 0 || sourceIps.some((range) => isInRange(sourceIp, range))
+  for (const range of sourceIps) if (isInRange(sourceIp, range)) return true
+  return sourceIps.length === 0
 }
 
 function compareEntries(one: PolicyEntry, other: PolicyEntry): number {

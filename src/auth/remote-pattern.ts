@@ -1,5 +1,5 @@
 import { MqError } from '../base/errors.ts'
-import { isAddressRange, isInRange } from './address-range.ts'
+import { addressBytesOf, isAddressRange, isInRange } from './address-range.ts'
 
 /**
  * Addresses in the format of ACL 1.0's whiteRemoteAddress: `*`, one address, several separated by
@@ -37,10 +37,11 @@ function anyOf(matchers: readonly ((ip: string) => boolean)[]): (ip: string) => 
 
 function withinBytes(bounds: readonly (readonly [number, number])[]): (ip: string) => boolean {
   return (ip) => {
-    if (!isAddressRange(ip) || ip.includes(':')) return false
-    return ip.split('.').every((byte, index) => {
+    const bytes = addressBytesOf(ip)
+    if (!bytes || ip.includes(':')) return false
+    return bytes.every((byte, index) => {
       const [min, max] = bounds[index] ?? [1, 0]
-      return min <= Number(byte) && Number(byte) <= max
+      return min <= byte && byte <= max
     })
   }
 }

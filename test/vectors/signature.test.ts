@@ -2,7 +2,8 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { FRAME_PREFIX_BYTES } from '#ternmq/protocol/frame/frame.ts'
 import { HeaderScan } from '#ternmq/protocol/frame/header-scan.ts'
-import { isSigned, RequestSigner, SIGNATURE } from '#ternmq/protocol/frame/signature.ts'
+import { RequestSigner, SIGNATURE } from '#ternmq/protocol/frame/signature.ts'
+import { SignatureCheck } from '#ternmq/protocol/frame/signature-check.ts'
 import { frameVectors } from './vectors.ts'
 
 /** Invented for the capture (README.md). */
@@ -22,8 +23,9 @@ describe('signatures of the official client', () => {
       const scan = new HeaderScan()
       const headerEnd = FRAME_PREFIX_BYTES + decoded.headerLength
       scan.read(frame, FRAME_PREFIX_BYTES, headerEnd, 0)
-      assert.equal(isSigned(scan, headerEnd, frame.length, SECRET), true)
-      assert.equal(isSigned(scan, headerEnd, frame.length, `${SECRET}9`), false)
+      const check = new SignatureCheck()
+      assert.equal(check.verdict(scan, headerEnd, frame.length, SECRET), 'right')
+      assert.equal(check.verdict(scan, headerEnd, frame.length, `${SECRET}9`), 'wrong')
       const { AccessKey: accessKey = '', Signature: signature, ...fields } = decoded.extFields ?? {}
       const signer = new RequestSigner({ accessKey, secretKey: SECRET })
       assert.equal(signer.signed(fields, body)[SIGNATURE], signature)

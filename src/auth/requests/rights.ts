@@ -138,10 +138,12 @@ export const toSendBack: Right = (request) => {
   return name === undefined ? [groupAccess(groupName, ['Sub'])] : consumingAccess(name, groupName, ['Sub'])
 }
 
+const [SENDS, RETRIES] = [['Pub'], ['Sub']] as const
+
 /** Finds the topic as `SendFields` does: the short field name has priority. */
 export const toSend: Right = (request) => {
   const name = request.field('b') ?? request.field('topic')
-  return name === undefined ? undefined : [topicAccess(name, [isRetryTopic(name) ? 'Sub' : 'Pub'])]
+  return name === undefined ? undefined : [topicAccess(name, isRetryTopic(name) ? RETRIES : SENDS)]
 }
 
 const toNamedTopic = ifPresent('topic', onTopic('topic', 'Pub'))

@@ -74,8 +74,8 @@ export class HeaderScan implements HeaderValues {
     if (length === 1) return this.letter(name.charCodeAt(0))
     const layout = this.#layout
     for (let index = layout.lastOfLength(length); index >= 0; index = layout.before(index)) {
-      const at = this.#keyAt(index)
-      if (this.#keyEnd(index) - at === length && isAscii(this.buffer, at, name)) return index
+      const at = this.nameAt(index)
+      if (this.nameEnd(index) - at === length && isAscii(this.buffer, at, name)) return index
     }
     return -1
   }
@@ -99,32 +99,8 @@ export class HeaderScan implements HeaderValues {
   }
 
   name(index: number): string {
-    const text = this.buffer.toString('utf8', this.#keyAt(index), this.#keyEnd(index))
+    const text = this.buffer.toString('utf8', this.nameAt(index), this.nameEnd(index))
     return this.serializeType === SerializeType.JSON && text.includes('\\') ? unescaped(text) : text
-  }
-
-  /**
-   * Whether the fields are unambiguous: no name contains escapes or occurs twice with different
-   * values. Java clients write the fields of binary headers twice if a hook has signed them
-   * (RocketMQSerializable: header object, then field table).
-   */
-  get hasPlainNames(): boolean {
-    const indices = new Map<string, number>()
-    for (let index = 0; index < this.fieldCount; index++) {
-      const name = this.buffer.toString('utf8', this.#keyAt(index), this.#keyEnd(index))
-      const before = indices.get(name)
-      if (name.includes('\\') || (before !== undefined && !this.#isSameValue(before, index))) return false
-      indices.set(name, index)
-    }
-    return true
-  }
-
-  #isSameValue(one: number, other: number): boolean {
-    const [at, end] = [this.valueAt(one), this.valueEnd(one)]
-    return (
-      this.isEscaped(one) === this.isEscaped(other) &&
-      this.buffer.compare(this.buffer, at, end, this.valueAt(other), this.valueEnd(other)) === 0
-    )
   }
 
   text(index: number): string {
@@ -222,11 +198,11 @@ export class HeaderScan implements HeaderValues {
     return true
   }
 
-  #keyAt(index: number): number {
+  nameAt(index: number): number {
     return this.at + (this.#layout.keyAt[index] as number)
   }
 
-  #keyEnd(index: number): number {
+  nameEnd(index: number): number {
     return this.at + (this.#layout.keyEnd[index] as number)
   }
 

@@ -1,5 +1,4 @@
-import { createHmac, type Hmac, timingSafeEqual } from 'node:crypto'
-import type { HeaderScan } from './header-scan.ts'
+import { createHmac, type Hmac } from 'node:crypto'
 
 /** Fields of a signed request (RocketMQ SessionCredentials). */
 export const ACCESS_KEY = 'AccessKey'
@@ -9,21 +8,14 @@ const SECURITY_TOKEN = 'SecurityToken'
 /** Marks a request that checks the login of a person or an agent. Only TernMQ reads this field. */
 export const LOGIN_CHECK = 'isLoginCheck'
 
-/** Size of an HMAC-SHA1, and length of its Base64 text. */
-const DIGEST_BYTES = 20
+/** Length of an HMAC-SHA1 in Base64. */
 export const SIGNATURE_LENGTH = 28
-
-/**
- * Some releases sign this field, others do not (AclUtils of 4.9.8 and 5.x). No permission depends
- * on it.
- */
-const UNSIGNED_FIELD = '_UNIQUE_KEY_QUERY'
 
 /**
  * Starts a signature of RocketMQ's remoting protocol: HMAC-SHA1, because clients send it
  * (docs/protocol/remoting.md#signature).
  */
-export function beginSignature(secret: string): Hmac {
+function beginSignature(secret: string): Hmac {
   return createHmac('sha1', secret)
 }
 
@@ -78,43 +70,4 @@ export class RequestSigner {
     if (body) hmac.update(body)
     return { ...fields, [SIGNATURE]: hmac.digest('base64') }
   }
-}
-
-/**
- * Whether the request with this scanned header is signed with the secret. The comparison takes
- * constant time.
- * @param header must have plain names (`hasPlainNames`)
- */
-export function isSigned(header: HeaderScan, bodyAt: number, bodyEnd: number, secret: string): boolean {
-  const given = Buffer.alloc(DIGEST_BYTES)
-  const text = header.optionalText(SIGNATURE) ?? ''
-  const isWhole = text.length === SIGNATURE_LENGTH && given.write(text, 'base64') === DIGEST_BYTES
-  const isEqual = timingSafeEqual(given, digestOf(header, bodyAt, bodyEnd, { secret }))
-  if (isEqual || header.find(UNSIGNED_FIELD) < 0) return isEqual && isWhole
-  return (
-    timingSafeEqual(given, digestOf(header, bodyAt, bodyEnd, { secret, without: UNSIGNED_FIELD })) && isWhole
-  )
-}
-
-function digestOf(
-  header: HeaderScan,
-  bodyAt: number,
-  bodyEnd: number,
-  { secret, without }: { readonly secret: string; readonly without?: string },
-): Buffer {
-  const hmac = beginSignature(secret)
-  const names = Array.from({ length: header.fieldCount }, (_, index) => header.name(index))
-  const order = Array.from(names.keys()).sort((one, other) =>
-    (names[one] ?? '') < (names[other] ?? '') ? -1 : 1,
-  )
-  let before: string | undefined
-  for (const index of order) {
-    const name = names[index]
-    // a field that occurs twice with the same value is signed once
-    if (name === SIGNATURE || name === without || name === before) continue
-    before = name
-    if (header.isEscaped(index)) hmac.update(header.text(index), 'utf8')
-    else hmac.update(header.buffer.subarray(header.valueAt(index), header.valueEnd(index)))
-  }
-  return hmac.update(header.buffer.subarray(bodyAt, bodyEnd)).digest()
 }

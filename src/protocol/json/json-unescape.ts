@@ -26,8 +26,19 @@ export function unescapeJson(
   target: Buffer,
   targetAt: number,
 ): number {
-  const view = sourceView.of(source)
-  const into = targetView.of(target)
+  sourceView.of(source)
+  targetView.of(target)
+  return unescapeBetween(sourceView, from, end, targetView, targetAt)
+}
+
+/** Like `unescapeJson`, for a caller that keeps the views of its buffers. */
+export function unescapeBetween(
+  { buffer: source, view }: ByteView,
+  from: number,
+  end: number,
+  { buffer: target, view: into }: ByteView,
+  targetAt: number,
+): number {
   let at = from
   let to = targetAt
   while (at < end) {

@@ -3,12 +3,14 @@ import { Caller, type CallerSource } from '../../../access/caller.ts'
 import type { Principal } from '../../../auth/authority.ts'
 import type { Access } from '../../../auth/policy.ts'
 import type { DeclarationOf } from '../../../auth/requests/declaration.ts'
+import type { BodyRight, RightsRequest } from '../../../auth/requests/rights.ts'
 import type { Resource } from '../../../auth/resource.ts'
 import { SMALL_BODY_BYTES } from '../../../base/long-requests.ts'
 import { forEachInSteps, runToEnd, type Steps } from '../../../base/steps.ts'
 import type { ReadPermit } from '../../../broker/view/read-permit.ts'
 import type { HeaderScan } from '../../../protocol/frame/header-scan.ts'
-import { ACCESS_KEY, isSigned, LOGIN_CHECK } from '../../../protocol/frame/signature.ts'
+import { ACCESS_KEY, LOGIN_CHECK } from '../../../protocol/frame/signature.ts'
+import { SignatureCheck } from '../../../protocol/frame/signature-check.ts'
 import type { RemotingConnection } from '../../../remoting/remoting-connection.ts'
 import type { BodyCheck, Guard } from '../../../remoting/request-dispatcher.ts'
 import type { SourcePeer, Sources } from './sources.ts'
@@ -50,9 +52,15 @@ export interface RequestGuardParts {
 export class RequestGuard implements Guard {
   readonly #parts: RequestGuardParts
   readonly #callers = new WeakMap<GuardedConnection, KnownCaller>()
+  readonly #signatures = new SignatureCheck()
+  /** The present request. */
+  #header: HeaderScan | undefined
+  readonly #request: RightsRequest
 
   constructor(parts: RequestGuardParts) {
     this.#parts = parts
+    const { clusterName, topicOfRecord } = parts
+    this.#request = { field: (name) => this.#header?.optionalText(name), topicOfRecord, clusterName }
   }
 
   /**
@@ -67,15 +75,14 @@ export class RequestGuard implements Guard {
     bodyEnd: number,
   ): BodyCheck | undefined {
     const { code } = header
-    const { clusterName, declarationOf, topicOfRecord } = this.#parts
     const { caller, source } = this.#callerOf(connection)
     source.code = code
     // each request of a connection can have another user
     caller.logIn(this.#signerOf(caller, header, bodyAt, bodyEnd))
-    const declaration = declarationOf(code)
+    const declaration = this.#parts.declarationOf(code)
     const right = declaration?.right
     if (typeof right === 'object') {
-      const check: BodyCheck = (body) => this.#requiring(caller, right.ofBody(body))
+      const check = this.#bodyCheck(caller, right)
       if (bodyEnd - bodyAt > SMALL_BODY_BYTES) {
         // later requests must not change the user of this check
         this.#callers.delete(connection)
@@ -84,7 +91,8 @@ export class RequestGuard implements Guard {
       runToEnd(check(header.buffer.subarray(bodyAt, bodyEnd)))
       return undefined
     }
-    const request = { field: (name: string) => header.optionalText(name), topicOfRecord, clusterName }
+    this.#header = header
+    const request = this.#request
     const accesses = right?.(request)
     if (!accesses) throw caller.deny(`${caller.user} has no right to request ${code}`)
     this.#require(caller, accesses)
@@ -101,6 +109,10 @@ export class RequestGuard implements Guard {
     const { authority } = this.#parts.access
     if (authority?.principal(user)?.isSuper && !authority.principal(caller.user ?? '')?.isSuper)
       throw caller.deny(`User:${caller.user} is not a super user, so it cannot act for one`)
+  }
+
+  #bodyCheck(caller: Caller, right: BodyRight): BodyCheck {
+    return (body) => this.#requiring(caller, right.ofBody(body))
   }
 
   *#requiring(caller: Caller, reading: Steps<readonly Access[]>): Steps {
@@ -132,11 +144,11 @@ export class RequestGuard implements Guard {
     const accessKey = header.optionalText(ACCESS_KEY)
     if (accessKey === undefined || accessKey.length > ACCESS_KEY_LENGTH_MAX)
       throw caller.deny('the request is not signed')
-    if (!header.hasPlainNames) throw caller.deny('a field is duplicated or escaped')
     const principal = this.#parts.access.authority?.principal(accessKey)
-    const isRight = isSigned(header, bodyAt, bodyEnd, principal?.secret ?? '')
+    const verdict = this.#signatures.verdict(header, bodyAt, bodyEnd, principal?.secret ?? '')
+    if (verdict === 'ambiguous') throw caller.deny('a field is duplicated or escaped')
     // the response does not reveal whether the access key exists
-    if (!principal || !isRight) throw caller.deny('check signature failed')
+    if (!principal || verdict !== 'right') throw caller.deny('check signature failed')
     if (principal.isInner && header.optionalText(LOGIN_CHECK) !== undefined)
       throw caller.deny('the inner credentials cannot log in')
     return principal

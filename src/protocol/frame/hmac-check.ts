@@ -1,0 +1,94 @@
+import { createHash, type Hash, hash, timingSafeEqual } from 'node:crypto'
+import { ByteView, copyBytes, viewOf } from '../bytes/byte-view.ts'
+import { unescapeBetween, unescapeJson } from '../json/json-unescape.ts'
+
+/** Sizes of SHA-1. */
+export const DIGEST_BYTES = 20
+const BLOCK_BYTES = 64
+
+/** Longer input is hashed in place. */
+export const GATHERED_BYTES_MAX = 32 * 1024
+
+/**
+ * Checks one HMAC-SHA1 (RFC 2104) after the other. An `Hmac` of Node.js costs several times as much as hashing 1 KiB,
+ * so the input is gathered in one buffer and hashed with one call.
+ *
+ *     inner: key ^ 0x36.., input        outer: key ^ 0x5c.., SHA-1 of inner
+ */
+export class HmacCheck {
+  readonly #inner = new ByteView()
+  readonly #outer = Buffer.alloc(BLOCK_BYTES + DIGEST_BYTES)
+  readonly #outerView = viewOf(this.#outer)
+  readonly #digest = Buffer.alloc(DIGEST_BYTES)
+  readonly #source = new ByteView()
+  #end = 0
+  /** Has all input before that in `#inner`, if the input is too long for it. */
+  #long: Hash | undefined
+
+  constructor() {
+    this.#inner.of(Buffer.alloc(GATHERED_BYTES_MAX))
+  }
+
+  begin(secret: string): void {
+    const { buffer, view } = this.#inner
+    for (let at = 0; at < BLOCK_BYTES; at += 4) view.setInt32(at, 0)
+    if (buffer.write(secret) > BLOCK_BYTES) {
+      buffer.fill(0, 0, BLOCK_BYTES)
+      putDigest(buffer, 0, hash('sha1', secret, 'binary'))
+    }
+    for (let at = 0; at < BLOCK_BYTES; at += 4) {
+      const word = view.getInt32(at, true)
+      view.setInt32(at, word ^ 0x36363636, true)
+      this.#outerView.setInt32(at, word ^ 0x5c5c5c5c, true)
+    }
+    this.#end = BLOCK_BYTES
+    this.#long = undefined
+  }
+
+  add(source: Buffer, at: number, end: number): void {
+    if (this.#hasRoom(end - at)) {
+      this.#source.of(source)
+      this.#end = copyBytes(this.#inner, this.#end, this.#source, at, end)
+      return
+    }
+    this.#long ??= createHash('sha1')
+    this.#long.update(this.#gathered()).update(source.subarray(at, end))
+    this.#end = 0
+  }
+
+  /**
+   * Adds the content of a JSON string.
+   * @throws MqError badHeader if an escape is invalid
+   */
+  addUnescaped(source: Buffer, at: number, end: number): void {
+    if (this.#hasRoom(end - at)) {
+      this.#source.of(source)
+      this.#end = unescapeBetween(this.#source, at, end, this.#inner, this.#end)
+      return
+    }
+    const plain = Buffer.allocUnsafe(end - at)
+    this.add(plain, 0, unescapeJson(source, at, end, plain, 0))
+  }
+
+  /** Ends the input, and compares its HMAC with these 20 bytes in constant time. */
+  matches(given: Buffer): boolean {
+    const rest = this.#gathered()
+    // as text, because a Buffer would take memory outside the heap
+    const inner = this.#long ? this.#long.update(rest).digest('binary') : hash('sha1', rest, 'binary')
+    putDigest(this.#outer, BLOCK_BYTES, inner)
+    putDigest(this.#digest, 0, hash('sha1', this.#outer, 'binary'))
+    return timingSafeEqual(this.#digest, given)
+  }
+
+  #hasRoom(bytes: number): boolean {
+    return this.#end + bytes <= GATHERED_BYTES_MAX
+  }
+
+  #gathered(): Buffer {
+    return this.#inner.buffer.subarray(0, this.#end)
+  }
+}
+
+function putDigest(target: Buffer, at: number, digest: string): void {
+  for (let i = 0; i < DIGEST_BYTES; i++) target[at + i] = digest.charCodeAt(i)
+}

@@ -1,0 +1,63 @@
+import { readBase64 } from '../bytes/base64.ts'
+import type { HeaderScan } from './header-scan.ts'
+import { DIGEST_BYTES, HmacCheck } from './hmac-check.ts'
+import { SIGNATURE, SIGNATURE_LENGTH } from './signature.ts'
+import { signedFieldsOf } from './signed-fields.ts'
+
+/** Some releases sign this field, others do not (AclUtils of 4.9.8 and 5.x). No permission depends on it. */
+const UNSIGNED_FIELD = '_UNIQUE_KEY_QUERY'
+
+const [NO_FIELD, EQUALS_SIGN] = [-1, 61]
+
+/** `ambiguous`: see `signedFieldsOf`. */
+export type SignatureVerdict = 'right' | 'wrong' | 'ambiguous'
+
+/** Checks the signatures of requests (docs/protocol/remoting.md#signature). */
+export class SignatureCheck {
+  readonly #hmac = new HmacCheck()
+  readonly #given = Buffer.alloc(DIGEST_BYTES)
+
+  /** Whether the request with this scanned header is signed with the secret. The comparison takes constant time. */
+  verdict(header: HeaderScan, bodyAt: number, bodyEnd: number, secret: string): SignatureVerdict {
+    const fields = signedFieldsOf(header)
+    if (!fields) return 'ambiguous'
+    if (!this.#readGiven(header)) return 'wrong'
+    this.#begin(secret, header, fields, NO_FIELD)
+    if (this.#matchesWith(header.buffer, bodyAt, bodyEnd)) return 'right'
+    const unsigned = header.find(UNSIGNED_FIELD)
+    if (unsigned === NO_FIELD) return 'wrong'
+    this.#begin(secret, header, fields, unsigned)
+    return this.#matchesWith(header.buffer, bodyAt, bodyEnd) ? 'right' : 'wrong'
+  }
+
+  /** @returns whether the request has a signature of the right form */
+  #readGiven(header: HeaderScan): boolean {
+    const index = header.find(SIGNATURE)
+    if (index === NO_FIELD) return false
+    if (!header.isEscaped(index))
+      return this.#decode(header.buffer, header.valueAt(index), header.valueEnd(index))
+    const text = Buffer.from(header.text(index))
+    return this.#decode(text, 0, text.length)
+  }
+
+  #decode(text: Buffer, at: number, end: number): boolean {
+    if (end - at !== SIGNATURE_LENGTH || text[end - 1] !== EQUALS_SIGN) return false
+    return readBase64(this.#given, text, at, end - 1) === DIGEST_BYTES
+  }
+
+  #begin(secret: string, header: HeaderScan, fields: readonly number[], without: number): void {
+    const { buffer } = header
+    const hmac = this.#hmac
+    hmac.begin(secret)
+    for (const index of fields) {
+      if (index === without) continue
+      if (header.isEscaped(index)) hmac.addUnescaped(buffer, header.valueAt(index), header.valueEnd(index))
+      else hmac.add(buffer, header.valueAt(index), header.valueEnd(index))
+    }
+  }
+
+  #matchesWith(buffer: Buffer, bodyAt: number, bodyEnd: number): boolean {
+    this.#hmac.add(buffer, bodyAt, bodyEnd)
+    return this.#hmac.matches(this.#given)
+  }
+}
