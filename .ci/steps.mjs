@@ -54,6 +54,7 @@ export const stages = [
     [
       npm('replication', 'test:crash -- replication --cycles 1'),
       npm('monitoring', 'test:monitoring'),
+      npm('h2spec', 'test:faults -- h2spec'),
       npm('addresses', 'test:addresses'),
       // writes into a folder that `packed` and `deploy` pack, so it must not run beside them
       npm('examples', 'examples -- --official'),

@@ -28,7 +28,7 @@ const settings = [
 const bundled = ['page', 'program', 'entry-points', 'types']
 
 const pageStamp = hashOf([...settings, 'scripts/bundle-page.mjs', ...filesIn('dashboard', /\.\w+$/)])
-const stamp = `${hashOf(settings)}\n${hashOf([...sourceFiles(), 'engine/raft.wasm', 'engine/lz4.wasm'])}\n${pageStamp}`
+const stamp = `${hashOf(settings)}\n${hashOf([...sourceFiles(), ...filesIn('engine', /\.wasm$/)])}\n${pageStamp}`
 const last = stampIn(STAMP)
 if (last !== stamp) {
   process.stderr.write('Building TernMQ. This can take a minute.\n')

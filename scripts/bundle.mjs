@@ -250,9 +250,10 @@ function loadBroker(build) {
   })
 }
 
-/** Puts the WebAssembly modules where raft-module.ts and lz4-block.ts look for them. */
+/** Puts the WebAssembly modules where engine-files.ts looks for them. */
 function copyEngine(folder) {
-  for (const name of ['raft.wasm', 'lz4.wasm']) copyFileSync(`engine/${name}`, `${folder}/${name}`)
+  for (const name of ['raft.wasm', 'lz4.wasm', 'http2.wasm'])
+    copyFileSync(`engine/${name}`, `${folder}/${name}`)
 }
 
 /** Escapes other characters than ASCII: bundles are read as Latin-1, which is faster. */

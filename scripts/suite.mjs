@@ -13,6 +13,7 @@ const suites = {
     '': 'dist/test/faults/run.js',
     simulation: 'dist/test/simulation/run.js',
     engine: 'dist/test/engine/run.js',
+    h2spec: 'dist/test/h2spec/run.js',
     cluster: 'dist/test/faults/cluster/run.js',
   },
 }

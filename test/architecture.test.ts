@@ -133,9 +133,6 @@ const pureModules = new Set([
   'node:test',
 ])
 
-/** `transport/http2` runs them over a `Connection`, so they open no socket. */
-const http2Modules = new Set(['node:http2', 'node:stream'])
-
 /** Access to time, random numbers and the process, which only `base/host/` and `server` may use. */
 const impureNames =
   /(?<![.\w#'])(Date\.now|new Date|performance\.now|setTimeout|setInterval|setImmediate|queueMicrotask|Math\.random|process\.(?!memoryUsage))\b/
@@ -255,9 +252,7 @@ describe('the source code', () => {
       const names = lines.flatMap((line, index) =>
         impureNames.test(code(line)) ? [`${path}:${index + 1} ${line.trim()}`] : [],
       )
-      const imports = modules
-        .filter((name) => name.startsWith('node:') && !pureModules.has(name))
-        .filter((name) => !(path.startsWith('src/transport/http2/') && http2Modules.has(name)))
+      const imports = modules.filter((name) => name.startsWith('node:') && !pureModules.has(name))
       return [...names, ...imports.map((name) => `${path} imports ${name}`)]
     })
     assert.deepEqual(wrong, [])

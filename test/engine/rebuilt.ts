@@ -29,7 +29,7 @@ export function runTool(tool: string, args: readonly string[], cwd: string): Pro
   return new Promise((resolve, reject) => {
     execFile(tool, args, { cwd }, (error, stdout) => {
       if (error === null) resolve(stdout)
-      else reject(error.code === 'ENOENT' ? new Error(`missing tool: ${tool}`) : error)
+      else reject(new Error(error.code === 'ENOENT' ? `missing tool: ${tool}` : `${error.message}${stdout}`))
     })
   })
 }

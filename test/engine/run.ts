@@ -1,5 +1,5 @@
 // `npm run test:faults -- engine`: compares the committed Raft engine with a new build of its source, and
-// with etcd's engine (engine/README.md). It compares the LZ4 decoder with a new build too.
+// with etcd's engine (engine/README.md). It compares the other modules with new builds too.
 import assert from 'node:assert/strict'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -11,6 +11,7 @@ import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { runChaos } from '#ternmq/replication/raft/engine/test-kit/test-chaos.ts'
 import { WasmEngine } from '#ternmq/replication/raft/engine/wasm-engine.ts'
 import { compileEngine } from '#ternmq/replication/raft/engine/wasm-instance.ts'
+import { runSessions } from '../fuzz/http2-sessions.ts'
 import { type Report, runSuite } from '../harness/report.ts'
 import { EtcdEngine } from './etcd-engine.ts'
 import { EtcdProcess } from './etcd-process.ts'
@@ -18,12 +19,12 @@ import { rebuiltEngine, runTool } from './rebuilt.ts'
 import { type CreateEngine, runScenario } from './scenario.ts'
 
 const help = `npm run test:faults -- engine [options]
-  --only PART           rebuilt: with a new build; etcd: with etcd's engine; lz4: the LZ4 decoder with a new build
+  --only PART           rebuilt: with a new build; etcd: with etcd's engine; lz4, http2: these modules with a new build
   --seed N              first seed (default 1)
   --seeds N             number of seeds (default 20)
   --cache FOLDER        keep the new build there, until its source or the compiler changes
 
-Requires cargo with the target wasm32-unknown-unknown, Go, and their registries.
+Requires cargo with the target wasm32-unknown-unknown, clang with wasi-libc, Go, and their registries.
 `
 
 const { values } = parseArgs({
@@ -36,7 +37,7 @@ const { values } = parseArgs({
   },
 })
 const committed: CreateEngine = (options) => new WasmEngine(options)
-const parts = { rebuilt: compareWithRebuilt, etcd: compareWithEtcd, lz4: compareLz4 }
+const parts = { rebuilt: compareWithRebuilt, etcd: compareWithEtcd, lz4: compareLz4, http2: compareHttp2 }
 const chosen = Object.entries(parts).filter(([name]) => (values.only ?? name) === name)
 
 if (values.help) process.stdout.write(help)
@@ -101,6 +102,14 @@ async function compareLz4(report: Report, folder: string): Promise<void> {
       block[random.u32() % block.length] = random.u32()
     }
   })
+}
+
+async function compareHttp2(report: Report, folder: string): Promise<void> {
+  const file = join(folder, 'http2.wasm')
+  await runTool(process.execPath, ['scripts/http2.mjs', file], '.')
+  await forEachSeed(report, 'http2', (seed) =>
+    assert.equal(runSessions(seed, readFileSync(file)), runSessions(seed), 'run node scripts/http2.mjs'),
+  )
 }
 
 async function forEachSeed(report: Report, part: string, check: (seed: number) => void): Promise<void> {

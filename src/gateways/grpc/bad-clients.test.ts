@@ -6,7 +6,7 @@ import { ClientType } from './codec/generated/definition.ts'
 import { QueryRouteRequest, ReceiveMessageRequest, TelemetryCommand } from './codec/generated/service.ts'
 import { timeOf } from './codec/times.ts'
 import { GrpcStatus } from './status.ts'
-import { BURSTS, FLOODS } from './test-kit/floods.ts'
+import { BURSTS, FLOODS, halfHeaders } from './test-kit/floods.ts'
 import { KeptLog } from './test-kit/kept-log.ts'
 import {
   callFrames,
@@ -127,6 +127,16 @@ describe('memory', () => {
     assert.equal((await grpc.receive('g', 'orders', { batchSize: 1 })).length, 1)
     await grpc.pass(36_000)
     assert.deepEqual([log.matching(/closed a connection/).length, memory.usedBytes], [1, 0])
+  })
+
+  it('of unfinished headers counts, and their connections make room for a large request', async (t) => {
+    const { grpc, memory, raw } = await opened(t, { memoryBytesMax: 2 * MIB })
+    for (let count = 0; count < 30; count++) await raw(opening(), halfHeaders())
+    await grpc.pass(1)
+    assert.ok(memory.usedBytes > MIB && memory.usedBytes <= 2 * MIB, `${memory.usedBytes} bytes`)
+    await grpc.send(message('orders', Buffer.alloc(MIB / 2)))
+    await grpc.pass(36_000)
+    assert.equal(memory.usedBytes, 0)
   })
 
   it('of a cancelled call counts as long as the broker keeps its request', async (t) => {

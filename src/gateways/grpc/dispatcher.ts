@@ -1,17 +1,18 @@
 import { AccessDenied } from '../../access/caller.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
-import type { Http2Headers, Http2Stream } from '../../transport/http2/http2-connection.ts'
+import type { Http2Stream } from '../../transport/http2/http2-stream.ts'
 import type { Call } from './call.ts'
+import { failureHeaders, Header, isCall } from './call-headers.ts'
 import { type TelemetryOwner, TelemetryStream } from './clients/telemetry-stream.ts'
 import { type Codec, decode } from './codec/codec.ts'
 import { Code, type Status } from './codec/generated/definition.ts'
 import { methods, SERVICE, TelemetryCommand } from './codec/generated/service.ts'
 import { ArrivedCall, forward, type RawRequest } from './forwarding.ts'
 import { GrpcCaller } from './grpc-caller.ts'
-import { type GrpcConnection, textOf } from './grpc-connection.ts'
+import type { GrpcConnection } from './grpc-connection.ts'
 import type { ForwardedCall, GrpcParts } from './grpc-parts.ts'
-import { refuseForMemory, refuseStream, STREAM_BYTES } from './grpc-stream.ts'
+import { refuseForMemory, STREAM_BYTES } from './grpc-stream.ts'
 import {
   clientHandlers,
   type Handler,
@@ -22,6 +23,7 @@ import {
   settingsAccesses,
 } from './methods.ts'
 import { topicOf } from './names.ts'
+import { OtherRequest } from './other-request.ts'
 import { GrpcStatus, quoted, Refusal, statusOf } from './status.ts'
 import { type Service, StreamCall } from './stream-call.ts'
 
@@ -59,21 +61,16 @@ export class Dispatcher implements TelemetryOwner {
   }
 
   /** Begins a call of a client. */
-  opened(connection: GrpcConnection, stream: Http2Stream, headers: Http2Headers): void {
-    const path = textOf(headers[':path'])
+  opened(connection: GrpcConnection, stream: Http2Stream): void {
+    const path = stream.headers[Header[':path']] ?? ''
     const service = this.#services.get(path)
-    if (stream.closed || stream.destroyed) refuseStream(stream, GrpcStatus.INTERNAL, 'the call is cancelled')
-    else if (headers[':method'] !== 'POST' || !textOf(headers['content-type']).startsWith('application/grpc'))
-      refuseStream(
-        stream,
-        GrpcStatus.INTERNAL,
-        'a call must be a POST with the content-type application/grpc',
-        415,
+    if (this.#lacksMemory(connection)) refuseForMemory(connection, stream)
+    else if (!isCall(stream.headers)) new OtherRequest(connection, stream)
+    else if (service || path === TELEMETRY) this.#begin(connection, stream, service)
+    else
+      stream.refuse(
+        failureHeaders(GrpcStatus.UNIMPLEMENTED, `the method ${quoted(path.slice(1))} is not implemented`),
       )
-    else if (!service && path !== TELEMETRY)
-      refuseStream(stream, GrpcStatus.UNIMPLEMENTED, `the method ${quoted(path.slice(1))} is not implemented`)
-    else if (this.#lacksMemory(connection)) refuseForMemory(connection, stream)
-    else this.#begin(connection, stream, headers, service)
   }
 
   /** Called with 1 when a call begins, and with -1 when its stream is closed. */
@@ -107,25 +104,18 @@ export class Dispatcher implements TelemetryOwner {
   }
 
   /** @param service undefined for Telemetry */
-  #begin(
-    connection: GrpcConnection,
-    stream: Http2Stream,
-    headers: Http2Headers,
-    service: Service | undefined,
-  ): void {
+  #begin(connection: GrpcConnection, stream: Http2Stream, service: Service | undefined): void {
     let caller: GrpcCaller
     let refusal: unknown
     try {
-      caller = connection.callerOf(headers)
+      caller = connection.callerOf(stream.headers)
     } catch (error) {
       caller = new GrpcCaller(this.#parts.access, connection)
       refusal = error
     }
-    const timeout = textOf(headers['grpc-timeout'])
     const call = service
-      ? new StreamCall(connection, stream, { caller, service, timeout })
+      ? new StreamCall(connection, stream, caller, service)
       : new TelemetryStream(connection, stream, caller, this)
-    call.hold(keptLengthOf(headers) + timeout.length)
     if (call instanceof TelemetryStream) this.#beginTelemetry(call, refusal)
     else if (refusal) call.refuseUnread(refusal)
   }
@@ -224,16 +214,6 @@ function admit(caller: GrpcCaller, handler: Handler<unknown, never>, request: un
     }
     throw error
   }
-}
-
-/** The headers that a stream and its caller keep. A part of a text keeps all of it. */
-function keptLengthOf(headers: Http2Headers): number {
-  return (
-    textOf(headers[':authority'] ?? headers.host).length +
-    textOf(headers[':scheme']).length +
-    textOf(headers['x-mq-language']).length +
-    textOf(headers['x-mq-client-version']).length
-  )
 }
 
 /**

@@ -1,12 +1,11 @@
 import type { AccessControl } from '../../access/access-control.ts'
+import { copiedString } from '../../base/own-memory.ts'
 import { checkClientId } from '../../broker/clients/client-registry.ts'
-import {
-  Http2Connection,
-  type Http2Headers,
-  type Http2Stream,
-  type ServedStream,
-} from '../../transport/http2/http2-connection.ts'
+import { Http2Connection } from '../../transport/http2/http2-connection.ts'
+import type { Http2Engine } from '../../transport/http2/http2-engine.ts'
+import type { Http2Headers, Http2Stream } from '../../transport/http2/http2-stream.ts'
 import type { PeerLink } from '../../transport/peer-link.ts'
+import { Header } from './call-headers.ts'
 import { Code } from './codec/generated/definition.ts'
 import { GrpcCaller, type Signature } from './grpc-caller.ts'
 import { Refusal } from './status.ts'
@@ -14,7 +13,8 @@ import { Refusal } from './status.ts'
 /** What a connection needs of its gateway. */
 export interface ConnectionOwner {
   readonly access: AccessControl
-  opened(connection: GrpcConnection, stream: Http2Stream, headers: Http2Headers): void
+  readonly engine: Http2Engine
+  opened(connection: GrpcConnection, stream: Http2Stream): void
   /** See `Dispatcher.countCalls`. */
   countCalls(count: number): void
   /** See `Http2Connection.endLongStreams`. */
@@ -31,7 +31,7 @@ export class GrpcConnection extends Http2Connection {
   #last: (Signature & { readonly caller: GrpcCaller }) | undefined
 
   constructor(link: PeerLink, owner: ConnectionOwner) {
-    super(link)
+    super(link, owner.engine)
     this.#owner = owner
     this.start()
   }
@@ -43,9 +43,9 @@ export class GrpcConnection extends Http2Connection {
   callerOf(headers: Http2Headers): GrpcCaller {
     const { access } = this.#owner
     const { authority } = access
-    const clientId = textOf(headers['x-mq-client-id'])
-    const authorization = authority ? textOf(headers.authorization) : ''
-    const dateTime = authority ? textOf(headers['x-mq-date-time']) : ''
+    const clientId = headers[Header['x-mq-client-id']] ?? ''
+    const authorization = authority ? (headers[Header.authorization] ?? '') : ''
+    const dateTime = authority ? (headers[Header['x-mq-date-time']] ?? '') : ''
     const last = this.#last
     const isSame =
       last?.caller.clientId === clientId && last.authorization === authorization && last.dateTime === dateTime
@@ -54,30 +54,25 @@ export class GrpcConnection extends Http2Connection {
     checkClientId(clientId)
     const caller = new GrpcCaller(access, this, {
       clientId,
-      language: textOf(headers['x-mq-language']).slice(0, LABEL_LENGTH_MAX),
-      version: textOf(headers['x-mq-client-version']).slice(0, LABEL_LENGTH_MAX),
+      language: labelOf(headers[Header['x-mq-language']]),
+      version: labelOf(headers[Header['x-mq-client-version']]),
     })
     if (authority) caller.authenticate(authority, { authorization, dateTime })
     this.#last = { authorization, dateTime, caller }
     return caller
   }
 
-  override addStream(stream: ServedStream): void {
-    super.addStream(stream)
-    this.#owner.countCalls(1)
-  }
-
-  override removeStream(stream: ServedStream): void {
-    super.removeStream(stream)
-    this.#owner.countCalls(-1)
+  override countStreams(count: number): void {
+    super.countStreams(count)
+    this.#owner.countCalls(count)
   }
 
   protected override get advice(): string {
     return "This is TernMQ's port for the gRPC clients of RocketMQ 5. Other clients and tools use the port of the NameServer"
   }
 
-  protected override opened(stream: Http2Stream, headers: Http2Headers): void {
-    this.#owner.opened(this, stream, headers)
+  protected override opened(stream: Http2Stream): void {
+    this.#owner.opened(this, stream)
   }
 
   protected override endLongStreams(): void {
@@ -85,6 +80,6 @@ export class GrpcConnection extends Http2Connection {
   }
 }
 
-export function textOf(header: string | string[] | undefined): string {
-  return typeof header === 'string' ? header : ''
+function labelOf(header = ''): string {
+  return copiedString(header.slice(0, LABEL_LENGTH_MAX))
 }

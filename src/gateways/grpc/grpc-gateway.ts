@@ -2,7 +2,9 @@ import type { Connection } from '../../base/host.ts'
 import { SparseLog } from '../../base/sparse-log.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { ConnectionServer } from '../../transport/connection-server.ts'
+import { Http2Engine } from '../../transport/http2/http2-engine.ts'
 import type { Gateway } from '../contract/gateway.ts'
+import { Header } from './call-headers.ts'
 import { ClientSessions } from './clients/client-sessions.ts'
 import { Dispatcher } from './dispatcher.ts'
 import { type ConnectionOwner, GrpcConnection } from './grpc-connection.ts'
@@ -40,7 +42,8 @@ export class GrpcGateway implements Gateway {
     })
     const owner: ConnectionOwner = {
       access,
-      opened: (connection, stream, headers) => dispatcher.opened(connection, stream, headers),
+      engine: new Http2Engine(broker.host, Object.keys(Header)),
+      opened: (connection, stream) => dispatcher.opened(connection, stream),
       countCalls: (count) => dispatcher.countCalls(count),
       endLongStreams: (connection) => {
         sessions.dismiss(connection)

@@ -1,14 +1,16 @@
-import { messageOf } from '../../base/errors.ts'
 import { REQUEST_MS_MAX } from '../../transport/connection-server.ts'
-import {
-  type Http2Connection,
-  type Http2Stream,
-  type LargeRequest,
-  type ServedStream,
-  STREAM_WINDOW_BYTES,
-} from '../../transport/http2/http2-connection.ts'
-import { closeWindow } from '../../transport/http2/stream-window.ts'
+import { Http2Error } from '../../transport/http2/error-frames.ts'
+import type { Http2Connection, LargeRequest } from '../../transport/http2/http2-connection.ts'
+import { STREAM_WINDOW_BYTES } from '../../transport/http2/http2-session.ts'
+import type { Http2Stream, StreamListener } from '../../transport/http2/http2-stream.ts'
 import { SMALL_ITEM_BYTES } from '../../transport/memory-budget.ts'
+import {
+  failureHeaders,
+  failureTrailers,
+  lengthOf,
+  RESPONSE_HEADERS,
+  SUCCESS_TRAILERS,
+} from './call-headers.ts'
 import { NO_BYTES } from './codec/codec.ts'
 import { GrpcStatus } from './status.ts'
 
@@ -18,40 +20,28 @@ const PREFIX_BYTES = 5
 /** Approximate memory of an open stream. */
 export const STREAM_BYTES = 4096
 
-/** Codes of HTTP/2 for the reset of a stream. */
-const [NO_ERROR, CANCEL] = [0, 8]
-
 const LACK_OF_MEMORY = 'connectionMemoryBytes is used up: make fewer calls at once, or raise it'
 
-const HEADERS = { ':status': 200, 'content-type': 'application/grpc' }
-/** gRPC's compression specification requires this in the refusal of a compressed call. */
-const FAILURE_HEADERS = { ...HEADERS, 'grpc-accept-encoding': 'identity' }
-const WITH_TRAILERS = { waitForTrailers: true, sendDate: false }
-const SUCCESS = { 'grpc-status': GrpcStatus.OK }
-
-/** Headers have limited room, and a character can take nine bytes of it. */
-const STATUS_TEXT_LENGTH_MAX = 500
-
 /** The messages of one call in both directions (docs/protocol/grpc.md). It counts their memory. */
-export abstract class GrpcStream implements ServedStream {
+export abstract class GrpcStream implements StreamListener {
   readonly connection: Http2Connection
   readonly #stream: Http2Stream
-  /** The part of a prefix that has arrived. */
-  #prefix = NO_BYTES
-  /** The room for a message that arrives in parts, its size, and how much of it is there. */
+  /** The part of a prefix that has arrived, as one number, and its size. */
+  #prefix = 0
+  #prefixAt = 0
+  /** The room for a message, its size, and how much of it is there. */
   #message: Buffer | undefined
   #messageBytes = 0
   #messageAt = 0
   #large: LargeRequest | undefined
-  /** Set while such a message waits for memory. */
-  #openWindow: (() => void) | undefined
+  #awaitsMemory = false
   /** Monotonic time since when the client must send or read. Undefined until `endIfLate` has seen that. */
   #waitsSinceMs: number | undefined
   #heldBytes = 0
   /** The stream itself, and work that keeps its messages. */
   #userCount = 1
   #unreadBytes = 0
-  #trailers: Record<string, number | string> = SUCCESS
+  #onSent: (() => void) | undefined
   #isReading = true
   #hasHeaders = false
   #isEnded = false
@@ -60,33 +50,27 @@ export abstract class GrpcStream implements ServedStream {
     this.connection = connection
     this.#stream = stream
     this.#waitsSinceMs = connection.lastActiveMs
-    this.hold(STREAM_BYTES)
-    connection.addStream(this)
-    stream.on('data', (chunk: Buffer) => this.#read(chunk))
-    stream.on('end', () => this.inputEnded())
-    stream.on('wantTrailers', () => stream.sendTrailers(this.#trailers))
-    stream.on('error', (error) => this.#failed(error))
-    stream.on('close', () => this.#closed())
+    this.hold(STREAM_BYTES + lengthOf(stream.headers))
+    connection.countStreams(1)
+    stream.listener = this
   }
 
   /** Whether no more can be sent: the response is complete, or the client has cancelled the call. */
   get isClosed(): boolean {
-    return this.#isEnded || this.#stream.closed || this.#stream.destroyed
+    return this.#isEnded || this.#stream.isClosed
   }
 
   get isIncomplete(): boolean {
-    return this.#isReading && (this.needsMessage || this.#message !== undefined || this.#prefix.length > 0)
+    return this.#isReading && (this.needsMessage || this.#message !== undefined || this.#prefixAt > 0)
   }
 
   endIfLate(nowMs: number): boolean {
     const isWaiting = this.isIncomplete || this.isClosed || this.#unreadBytes > 0
     this.#waitsSinceMs = isWaiting ? (this.#waitsSinceMs ?? nowMs) : undefined
     if (nowMs - (this.#waitsSinceMs ?? nowMs) <= REQUEST_MS_MAX) return false
-    // a stream that was reset without an error waits for its writes for ever
-    if (this.#stream.closed) this.#stream.destroy()
-    else if (this.#unreadBytes > 0) this.#stream.close(CANCEL)
-    else if (this.isClosed) this.#stream.close(NO_ERROR)
-    else if (this.#openWindow) this.#lacksMemory()
+    if (this.#unreadBytes > 0) this.#stream.reset(Http2Error.CANCEL)
+    else if (this.isClosed) this.#stream.reset(Http2Error.NONE)
+    else if (this.#awaitsMemory) this.#lacksMemory()
     else {
       const { address, log } = this.connection
       log.info({ peer: address }, 'ended a gRPC call whose client was too slow to send its request')
@@ -104,45 +88,53 @@ export abstract class GrpcStream implements ServedStream {
   /** Called with each message. Its bytes are counted until `hold` is called with their negative number. */
   protected abstract received(message: Buffer): void
 
-  protected abstract inputEnded(): void
+  abstract inputEnded(): void
 
   /** @param isComplete whether the whole response was sent */
   protected abstract closed(isComplete: boolean): void
 
   /**
    * Sends messages with their prefixes. Does nothing if the stream is closed.
-   * @param onSent called when the connection has taken them, unless the stream closes before
+   * @param onSent called when the connection has taken all messages, unless the stream closes or writes before
    */
   write(bytes: Buffer, onSent?: () => void): void {
     if (this.isClosed) return
-    const stream = this.#stream
-    const { length } = bytes
-    if (!this.#hasHeaders) stream.respond(HEADERS, WITH_TRAILERS)
-    this.#hasHeaders = true
-    this.#countUnread(length)
-    stream.write(bytes, (error) => {
-      if (error || stream.destroyed) return
-      this.#waitsSinceMs = undefined
-      this.#countUnread(-length)
-      onSent?.()
-    })
+    this.beginResponse(RESPONSE_HEADERS)
+    this.#onSent = onSent
+    if (bytes.length === 0) return
+    this.#countUnread(bytes.length)
+    this.#stream.write(bytes)
   }
 
   /** Ends the response after these messages. */
   end(bytes: Buffer): void {
     this.write(bytes)
-    this.#end()
+    this.#end(SUCCESS_TRAILERS)
   }
 
   /** Ends the response with an error of gRPC itself. */
   fail(status: number, text: string): void {
-    // a stream that was reset may still have data
+    this.#end(this.#hasHeaders ? failureTrailers(status, text) : failureHeaders(status, text))
+  }
+
+  read(chunk: Buffer, from: number, end: number): void {
+    let at = from
+    while (this.#isReading && at < end)
+      at = this.#message ? this.#fill(this.#message, chunk, at, end) : this.#begin(chunk, at, end)
+  }
+
+  sent(bytes: number): void {
+    this.#waitsSinceMs = undefined
+    this.#countUnread(-bytes)
+    if (this.#unreadBytes === 0 && !this.isClosed) this.#onSent?.()
+  }
+
+  streamClosed(isComplete: boolean): void {
+    this.connection.countStreams(-1)
     this.stopReading()
-    if (this.isClosed) return
-    this.#trailers = trailersOf(status, text)
-    if (!this.#hasHeaders)
-      this.#stream.respond({ ...FAILURE_HEADERS, ...this.#trailers }, { endStream: true })
-    this.#end()
+    this.release()
+    if (this.#unreadBytes > 0) this.#countUnread(-this.#unreadBytes)
+    this.closed(isComplete)
   }
 
   /** Counts memory until the stream is closed and released, or with a negative number, frees it before. */
@@ -169,39 +161,38 @@ export abstract class GrpcStream implements ServedStream {
     this.#leaveLarge()
   }
 
-  #end(): void {
-    if (!this.isClosed) this.#stream.end()
+  /** Does nothing if the response has begun. */
+  protected beginResponse(headers: Buffer): void {
+    if (this.#hasHeaders || this.isClosed) return
+    this.#hasHeaders = true
+    this.#stream.respond(headers)
+  }
+
+  #end(trailers: Buffer): void {
+    if (!this.isClosed) this.#stream.end(trailers)
     this.#isEnded = true
     this.stopReading()
   }
 
-  #read(chunk: Buffer): void {
-    let rest = chunk
-    while (this.#isReading && rest.length > 0)
-      rest = this.#message ? this.#fill(this.#message, rest) : this.#begin(rest)
-  }
-
-  /** Reads a prefix, and its message if that is complete. @returns the remaining bytes */
-  #begin(given: Buffer): Buffer {
-    const chunk = this.#prefix.length > 0 ? Buffer.concat([this.#prefix, given]) : given
-    this.#prefix = chunk.length < PREFIX_BYTES ? Buffer.from(chunk) : NO_BYTES
-    if (chunk.length < PREFIX_BYTES) return NO_BYTES
-    const bytes = chunk.readUInt32BE(1)
-    if (chunk[0] !== 0)
+  /** Reads a prefix, and makes room for its message. @returns the position after the bytes that it has used */
+  #begin(chunk: Buffer, from: number, end: number): number {
+    let at = from
+    for (; at < end && this.#prefixAt < PREFIX_BYTES; this.#prefixAt++)
+      this.#prefix = this.#prefix * 256 + (chunk[at++] as number)
+    if (this.#prefixAt < PREFIX_BYTES) return at
+    const bytes = this.#prefix
+    this.#prefix = 0
+    this.#prefixAt = 0
+    if (bytes >= 2 ** 32)
       this.fail(GrpcStatus.UNIMPLEMENTED, "gRPC's compression is not supported: turn it off")
-    if (!this.#isReading || !this.accepts(bytes)) return NO_BYTES
-    const end = PREFIX_BYTES + bytes
-    if (end <= chunk.length) {
-      this.hold(bytes)
-      this.#completed(chunk.subarray(PREFIX_BYTES, end))
-      return end === chunk.length ? NO_BYTES : chunk.subarray(end)
-    }
+    if (!this.#isReading || !this.accepts(bytes)) return end
     this.#messageBytes = bytes
     this.#messageAt = 0
-    if (this.connection.hasUsedItsShare) this.#lacksMemory()
+    if (bytes === 0) this.#completed(NO_BYTES)
+    else if (at + bytes > end && this.connection.hasUsedItsShare) this.#lacksMemory()
     else if (bytes > SMALL_ITEM_BYTES) this.#awaitMemory(bytes)
     else this.#grow(bytes)
-    return chunk.subarray(PREFIX_BYTES)
+    return at
   }
 
   #awaitMemory(bytes: number): void {
@@ -209,12 +200,12 @@ export abstract class GrpcStream implements ServedStream {
       this.#grow(bytes)
       this.#endWait()
     }
-    this.#large = { bytes, admitted }
-    this.connection.admitLarge(this.#large)
-    if (this.#message || !this.#isReading) return
     // the client can fill the window of the stream meanwhile
     this.#grow(STREAM_WINDOW_BYTES)
-    this.#openWindow = closeWindow(this.#stream)
+    this.#awaitsMemory = true
+    this.#stream.closeWindow()
+    this.#large = { bytes, admitted }
+    this.connection.admitLarge(this.#large)
   }
 
   /** Makes room for so many bytes of the message, or for all. */
@@ -224,23 +215,19 @@ export abstract class GrpcStream implements ServedStream {
     if (bytes === before.length) return
     this.hold(bytes - before.length)
     this.#message = Buffer.allocUnsafe(bytes)
-    before.copy(this.#message, 0, 0, this.#messageAt)
+    if (this.#messageAt > 0) before.copy(this.#message, 0, 0, this.#messageAt)
   }
 
-  /** @returns the remaining bytes */
-  #fill(message: Buffer, chunk: Buffer): Buffer {
-    const copiedBytes = chunk.copy(message, this.#messageAt)
+  /** @returns the position after the bytes that it has used */
+  #fill(message: Buffer, chunk: Buffer, from: number, end: number): number {
+    const copiedBytes = chunk.copy(message, this.#messageAt, from, end)
     this.#messageAt += copiedBytes
     if (this.#messageAt === this.#messageBytes) {
       this.#message = undefined
       this.#leaveLarge()
       this.#completed(message)
-    } else if (copiedBytes < chunk.length) {
-      // the window had moved on before it was closed
-      if (this.connection.hasUsedItsShare) this.#lacksMemory()
-      else this.#grow(message.length + STREAM_WINDOW_BYTES / 2)
-    }
-    return chunk.subarray(copiedBytes)
+    } else if (from + copiedBytes < end) this.#lacksMemory()
+    return from + copiedBytes
   }
 
   #completed(message: Buffer): void {
@@ -254,8 +241,8 @@ export abstract class GrpcStream implements ServedStream {
   }
 
   #endWait(): void {
-    this.#openWindow?.()
-    this.#openWindow = undefined
+    this.#awaitsMemory = false
+    this.#stream.openWindow()
   }
 
   #leaveLarge(): void {
@@ -270,34 +257,12 @@ export abstract class GrpcStream implements ServedStream {
     this.#unreadBytes += bytes
     this.connection.countUnread(bytes)
   }
-
-  #failed(error: Error): void {
-    const { address, log } = this.connection
-    log.debug({ peer: address, error: messageOf(error) }, 'a gRPC call has ended with an error')
-  }
-
-  #closed(): void {
-    const isComplete = this.#isEnded && this.#unreadBytes === 0 && this.#stream.rstCode === NO_ERROR
-    this.connection.removeStream(this)
-    this.stopReading()
-    this.release()
-    if (this.#unreadBytes > 0) this.#countUnread(-this.#unreadBytes)
-    this.closed(isComplete)
-  }
-}
-
-/** Ends a call at once with an error of gRPC itself. */
-export function refuseStream(stream: Http2Stream, status: number, text: string, httpStatus = 200): void {
-  // a client may reset the stream, and there is nothing to clean up
-  stream.on('error', () => undefined)
-  if (stream.closed || stream.destroyed) return
-  stream.respond({ ...HEADERS, ':status': httpStatus, ...trailersOf(status, text) }, { endStream: true })
 }
 
 /** Ends a call at once, because its connection has used its share of the memory. */
 export function refuseForMemory(connection: Http2Connection, stream: Http2Stream): void {
   logLackOfMemory(connection)
-  refuseStream(stream, GrpcStatus.RESOURCE_EXHAUSTED, LACK_OF_MEMORY)
+  stream.refuse(failureHeaders(GrpcStatus.RESOURCE_EXHAUSTED, LACK_OF_MEMORY))
   connection.countRefusal()
 }
 
@@ -306,13 +271,4 @@ function logLackOfMemory({ address, heldBytes, log, streamCount }: Http2Connecti
     { peer: address, bytes: heldBytes, calls: streamCount },
     'refused gRPC calls because connectionMemoryBytes was used up. Their client makes too many at once',
   )
-}
-
-function trailersOf(status: number, text: string): Record<string, number | string> {
-  const bytes = Buffer.from(text.slice(0, STATUS_TEXT_LENGTH_MAX)).toString('latin1')
-  const escaped = bytes.replace(
-    /[^ -$&-~]/g,
-    (byte) => `%${byte.charCodeAt(0).toString(16).padStart(2, '0')}`,
-  )
-  return { 'grpc-status': status, 'grpc-message': escaped.trim() }
 }

@@ -1,8 +1,9 @@
 import type { Operation } from '../../access/operation.ts'
-import { keptBytes } from '../../base/own-memory.ts'
-import type { Http2Connection, Http2Stream } from '../../transport/http2/http2-connection.ts'
+import type { Http2Connection, ReadyWork } from '../../transport/http2/http2-connection.ts'
+import type { Http2Stream } from '../../transport/http2/http2-stream.ts'
 import type { Call } from './call.ts'
-import { type Codec, type Draft, encodeFramed } from './codec/codec.ts'
+import { Header } from './call-headers.ts'
+import { type Codec, type Draft, encodeFramed, NO_BYTES } from './codec/codec.ts'
 import type { Status } from './codec/generated/definition.ts'
 import { HeartbeatResponse } from './codec/generated/service.ts'
 import type { GrpcCaller } from './grpc-caller.ts'
@@ -24,7 +25,7 @@ export interface Service {
 }
 
 /** A call of a client with one request. */
-export class StreamCall extends GrpcStream implements Call {
+export class StreamCall extends GrpcStream implements Call, ReadyWork {
   readonly caller: GrpcCaller
   readonly forwardedQueueId = undefined
   /** The header `grpc-timeout`. */
@@ -32,17 +33,15 @@ export class StreamCall extends GrpcStream implements Call {
   /** See `GrpcStream.closed`. */
   onClosed: ((isComplete: boolean) => void) | undefined
   readonly #service: Service
+  /** Until it is served. */
+  #request = NO_BYTES
   #hasRequest = false
   #isInFlight = false
 
-  constructor(
-    connection: Http2Connection,
-    stream: Http2Stream,
-    { caller, service, timeout }: { caller: GrpcCaller; service: Service; timeout: string | undefined },
-  ) {
+  constructor(connection: Http2Connection, stream: Http2Stream, caller: GrpcCaller, service: Service) {
     super(connection, stream)
     this.caller = caller
-    this.timeout = timeout
+    this.timeout = stream.headers[Header['grpc-timeout']]
     this.#service = service
   }
 
@@ -108,19 +107,22 @@ export class StreamCall extends GrpcStream implements Call {
   protected override received(message: Buffer): void {
     this.#hasRequest = true
     this.stopReading()
-    // a request that waits for long must not keep the whole chunk that it came in
-    const request = this.connection.isTight ? keptBytes(message) : message
+    this.#request = message
     this.retain()
-    this.connection.whenReady(() => {
-      if (!this.isClosed) {
-        this.works()
-        this.#service.serve(this, request)
-      }
-      this.release()
-    })
+    this.connection.whenReady(this)
   }
 
-  protected override inputEnded(): void {
+  run(): void {
+    const request = this.#request
+    this.#request = NO_BYTES
+    if (!this.isClosed) {
+      this.works()
+      this.#service.serve(this, request)
+    }
+    this.release()
+  }
+
+  override inputEnded(): void {
     if (!this.#hasRequest)
       this.fail(GrpcStatus.INTERNAL, 'the call has ended before its request was complete')
   }

@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs'
+import { engineFile } from './engine-files.ts'
 
 /** Limit of a block, and of its content. */
 export const LZ4_BLOCK_BYTES_MAX = 64 * 1024
@@ -30,9 +30,8 @@ export function lz4BlockContent(block: Uint8Array, decoder: Decoder = loaded()):
   return size < 0 ? undefined : new Uint8Array(buffer, decoder.output(), size)
 }
 
-/** The build puts the file beside this module, and beside each bundle that contains it. */
 function loaded(): Decoder {
-  shipped ??= lz4DecoderOf(readFileSync(new URL('lz4.wasm', import.meta.url)))
+  shipped ??= lz4DecoderOf(engineFile('lz4.wasm'))
   return shipped
 }
 

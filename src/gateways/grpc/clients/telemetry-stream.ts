@@ -1,5 +1,6 @@
 import { keptBytes } from '../../../base/own-memory.ts'
-import type { Http2Connection, Http2Stream } from '../../../transport/http2/http2-connection.ts'
+import type { Http2Connection } from '../../../transport/http2/http2-connection.ts'
+import type { Http2Stream } from '../../../transport/http2/http2-stream.ts'
 import { type Draft, encodeFramed, NO_BYTES } from '../codec/codec.ts'
 import { Code, type Status } from '../codec/generated/definition.ts'
 import { TelemetryCommand } from '../codec/generated/service.ts'
@@ -72,7 +73,7 @@ export class TelemetryStream extends GrpcStream {
     this.#handleNext()
   }
 
-  protected override inputEnded(): void {
+  override inputEnded(): void {
     this.#isInputEnded = true
     if (this.#waiting.length === 0) this.finish()
   }
@@ -84,7 +85,7 @@ export class TelemetryStream extends GrpcStream {
   #handleNext(): void {
     const [command] = this.#waiting
     if (command) {
-      this.connection.whenReady(() => void this.#handle(command))
+      this.connection.whenReady({ run: () => void this.#handle(command) })
       return
     }
     this.release()

@@ -40,3 +40,20 @@ export const BURSTS: Readonly<Record<string, () => Buffer>> = {
   pings: () => flood(repeated(frame(PING, 0, 0, Buffer.alloc(8)))),
   settings: () => flood(repeated(frame(SETTINGS, 0, 0))),
 }
+
+/** The beginning of a header block: a name of 64 KB, and most of a value of that size. */
+export function halfHeaders(): Buffer {
+  const text = Buffer.concat([
+    Buffer.of(127, 255, 242, 3),
+    Buffer.alloc(127 + 127 + 114 * 128 + 3 * 16_384, 'a'),
+  ])
+  const block = Buffer.concat([Buffer.of(0), text, text])
+  const partOf = (_: unknown, index: number): Buffer =>
+    frame(
+      index > 0 ? CONTINUATION : FrameType.HEADERS,
+      0,
+      1,
+      block.subarray(16_000 * index, 16_000 * (index + 1)),
+    )
+  return Buffer.concat(Array.from({ length: 8 }, partOf))
+}

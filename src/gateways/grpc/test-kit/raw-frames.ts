@@ -57,10 +57,17 @@ export function headersFrame(streamId: number, method: MethodName, flags = END_H
     ...{ ':method': 'POST', ':scheme': 'http', ':authority': 'broker', ':path': `/${SERVICE}/${method}` },
     ...{ 'content-type': 'application/grpc', 'x-mq-client-id': 'raw', 'grpc-timeout': '30S' },
   }
-  // HPACK's literals. All have fewer than 127 characters
-  const sized = (text: string): string => String.fromCharCode(text.length) + text
-  const block = Object.entries(headers).map(([name, value]) => `\0${sized(name)}${sized(value)}`)
-  return frame(FrameType.HEADERS, flags, streamId, Buffer.from(block.join('')))
+  return frame(FrameType.HEADERS, flags, streamId, headerBlock(headers))
+}
+
+/** Encodes headers as HPACK's literals (RFC 7541, section 6.2.2), of up to 16 KiB each. */
+export function headerBlock(headers: Readonly<Record<string, string>>): Buffer {
+  const sized = (text: string): string => {
+    const more = text.length - 127
+    return String.fromCharCode(...(more < 0 ? [text.length] : [127, 128 | (more & 127), more >> 7])) + text
+  }
+  const fields = Object.entries(headers).map(([name, value]) => `\0${sized(name)}${sized(value)}`)
+  return Buffer.from(fields.join(''), 'latin1')
 }
 
 /** A whole call. @param request with gRPC's prefix */
@@ -87,10 +94,29 @@ export function prefixOf(bytes: number): Buffer {
   return prefix
 }
 
+export interface RawFrame {
+  readonly type: number
+  readonly flags: number
+  readonly streamId: number
+  readonly payload: Buffer
+}
+
+export function splitFrames(bytes: Buffer): { frames: RawFrame[]; rest: Buffer } {
+  const frames: RawFrame[] = []
+  let rest = bytes
+  while (rest.length >= 9 && rest.length >= 9 + rest.readUIntBE(0, 3)) {
+    const end = 9 + rest.readUIntBE(0, 3)
+    const [type, flags, streamId] = [rest.readUInt8(3), rest.readUInt8(4), rest.readUInt32BE(5)]
+    frames.push({ type, flags, streamId, payload: rest.subarray(9, end) })
+    rest = rest.subarray(end)
+  }
+  return { frames, rest }
+}
+
 /** Sends any bytes, and collects the frames that arrive. */
 export class RawClient {
   readonly connection: Connection
-  readonly frames: { readonly type: number; readonly streamId: number; readonly payload: Buffer }[] = []
+  readonly frames: RawFrame[] = []
   isClosed = false
   #rest: Buffer = Buffer.alloc(0)
 
@@ -115,16 +141,8 @@ export class RawClient {
   }
 
   #read(chunk: Buffer): void {
-    let rest = Buffer.concat([this.#rest, chunk])
-    while (rest.length >= 9 && rest.length >= 9 + rest.readUIntBE(0, 3)) {
-      const end = 9 + rest.readUIntBE(0, 3)
-      this.frames.push({
-        type: rest.readUInt8(3),
-        streamId: rest.readUInt32BE(5),
-        payload: rest.subarray(9, end),
-      })
-      rest = rest.subarray(end)
-    }
+    const { frames, rest } = splitFrames(Buffer.concat([this.#rest, chunk]))
+    for (const each of frames) this.frames.push(each)
     this.#rest = rest
   }
 }

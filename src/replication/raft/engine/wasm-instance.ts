@@ -1,4 +1,4 @@
-import { readRaftModule } from '../../../base/host/real/raft-module.ts'
+import { engineFile } from '../../../base/host/real/engine-files.ts'
 
 /** The functions of engine/src/exports.rs. Addresses and lengths come back as signed integers. */
 export interface EngineExports {
@@ -45,6 +45,6 @@ export function compileEngine(bytes: Uint8Array): object {
 /** Without a module, it takes that of this program, which is read and compiled at the first call. */
 export function instantiate(host: EngineImports, module: object | undefined): EngineExports {
   if (module !== undefined) return new WebAssembly.Instance(module, { host }).exports
-  shipped ??= compileEngine(readRaftModule())
+  shipped ??= compileEngine(engineFile('raft.wasm'))
   return instantiate(host, shipped)
 }
