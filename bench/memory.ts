@@ -1,13 +1,12 @@
 // Measures the memory of a broker while hundreds of clients stop in the middle of a request, do not
 // read their responses, or send large messages at once. Each load gets a new broker with default
 // settings. A quiet client in another process sends a message every 20 ms. Limits: at most 400 MiB,
-// at most 120 MiB more than before within seconds after the load (200 MiB after floods of HTTP/2
-// streams), and the quiet client is never refused.
+// at most 120 MiB more than before within seconds after the load, and the quiet client is never refused.
 // The exit code is 1 if one is exceeded.
 //
 // --loads    some of: half-frames, unread-pulls, large-sends, pipelines, large-reads, large-batches,
 //            keyed-batches, closes, grpc-floods, grpc-open-calls, grpc-half-requests, grpc-tiny-frames,
-//            grpc-unread, grpc-broken
+//            grpc-half-headers, grpc-unread-pongs, grpc-unread, grpc-broken
 // --tls      the gRPC clients use TLS
 // --setup    single, slave (a master and its slave) or raft (the load goes to a follower)
 // --leader   with raft: the load goes to the leader
@@ -50,7 +49,6 @@ const { values: options } = parseArgs({
 const PEAK_MIB_MAX = 400
 /** Pools and the caches of the store stay. */
 const KEPT_MIB_MAX = 120
-const KEPT_AFTER_STREAMS_MIB_MAX = 200
 const RETURN_MS_MIN = 4000
 const RETURN_MS_MAX = 15_000
 
@@ -114,7 +112,7 @@ async function measure(
     ended.signal.throwIfAborted()
     quiet.send('end')
     const sends: QuietSend[] = (await once(quiet, 'message', { signal: ended.signal }))[0]
-    const afterMax = before + (load.hasManyStreams ? KEPT_AFTER_STREAMS_MIB_MAX : KEPT_MIB_MAX)
+    const afterMax = before + KEPT_MIB_MAX
     await untilOrTimeout(() => mib('VmRSS') <= afterMax, {
       withinMs: RETURN_MS_MAX,
       everyMs: 200,

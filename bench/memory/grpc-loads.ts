@@ -9,7 +9,7 @@ import {
   SendMessageRequest,
   SendMessageResponse,
 } from '#ternmq/gateways/grpc/codec/generated/service.ts'
-import { BURSTS, FLOODS } from '#ternmq/gateways/grpc/test-kit/floods.ts'
+import { BURSTS, FLOODS, halfHeaders } from '#ternmq/gateways/grpc/test-kit/floods.ts'
 import {
   callFrames,
   FrameType,
@@ -36,7 +36,6 @@ const prepare = (crowd: Crowd): Promise<unknown> => send(crowd, sendRequest(100)
 
 export const GRPC_LOADS: Readonly<Record<string, Load>> = {
   'grpc-floods': {
-    hasManyStreams: true,
     prepare,
     async run(crowd) {
       const floods = [...Object.values(FLOODS).map((bytesOf) => bytesOf()), Buffer.alloc(1_000_000, 'x')]
@@ -53,9 +52,26 @@ export const GRPC_LOADS: Readonly<Record<string, Load>> = {
     },
   },
 
-  'grpc-open-calls': {
-    ...holding(30, () => forStreams(STREAMS, (id) => headersFrame(id, 'SendMessage'))),
-    hasManyStreams: true,
+  'grpc-open-calls': holding(30, () => forStreams(STREAMS, (id) => headersFrame(id, 'SendMessage'))),
+
+  'grpc-half-headers': holding(2000, halfHeaders),
+
+  'grpc-unread-pongs': {
+    prepare,
+    async run(crowd) {
+      const sockets = await crowd.grpcSockets(40)
+      const pair = Buffer.concat([
+        frame(FrameType.PING, 0, 0, Buffer.alloc(8)),
+        frame(FrameType.SETTINGS, 0, 0),
+      ])
+      // more at once would close the connection
+      const burst = Buffer.alloc(400 * pair.length, pair)
+      for (let count = 0; count < 800; count++) {
+        for (const socket of sockets) if (!socket.destroyed) socket.write(count === 0 ? opening() : burst)
+        await pause(15)
+      }
+      return outcomeOf(crowd, sockets)
+    },
   },
 
   'grpc-half-requests': holding(100, () => {

@@ -15,8 +15,6 @@ export interface Load {
   /** Runs before the measurement. */
   prepare?(crowd: Crowd): Promise<unknown>
   run(crowd: Crowd): Promise<Outcome>
-  /** It opens tens of thousands of HTTP/2 streams. The C allocator keeps their memory for later use. */
-  readonly hasManyStreams?: boolean
 }
 
 const TOPIC = 'memory'
