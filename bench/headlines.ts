@@ -1,4 +1,4 @@
-// Measures all figures of the README, and two shards, with three runs each. Takes about an hour, and needs the
+// Measures all figures of the README, and two shards, with three runs each. Takes over an hour, and needs the
 // machine for itself. A bench that fails does not stop the others.
 //
 // --write    writes the reports into their pages, and the summaries
@@ -34,11 +34,7 @@ const STEPS: readonly Step[] = [
     bench: ['run', '--scenarios', 'send-sync-64'],
     times: ['--prewarm', '30', '--warm', '75', '--secs', '5'],
   },
-  {
-    page: 'kafka',
-    bench: ['kafka', '--shapes', '^1|lz4$|index|0.partitions'],
-    times: ['--secs', '2', '--warm', '45'],
-  },
+  { page: 'kafka', bench: ['kafka'], times: ['--secs', '2', '--warm', '30'] },
   { page: 'grpc', bench: ['grpc', '--loads', 'send,receive'], times: ['--seconds', '5', '--warm', '120'] },
   { page: 'shards', bench: ['shards'], times: ['--secs', '4'] },
 ]

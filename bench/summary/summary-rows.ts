@@ -72,7 +72,10 @@ export const summaryTables: readonly SummaryTable[] = [
     rows: [
       detail('start until the first record is stored, ms', besideKafka('first stored record, ms')),
       detail('memory at full load, MiB', besideKafka('RSS at full load, MiB')),
-      headline('produce 1 KiB: CPU us/record', besideKafka('1 KiB: produce, CPU us')),
+      headline(
+        'produce 1 KiB, 16 partitions: CPU us/record',
+        besideKafka('OMB 16 partitions, 1 KiB: produce, CPU us'),
+      ),
       headline('produce JSON, lz4: CPU us/record', besideKafka('lz4: produce, CPU us')),
       headline('JSON, lz4: bytes on disk/record', besideKafka('lz4: bytes on disk')),
       headline('the same without the key index', besideKafka('lz4, no key index, 3 groups: bytes on disk')),
