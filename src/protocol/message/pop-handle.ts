@@ -33,12 +33,14 @@ export interface PopHandle {
   readonly queueOffset: number
 }
 
+const HANDLE_START = /^(-?\d{1,16}) (-?\d{1,16}) (-?\d{1,16}) (-?\d{1,16})(?: |$)/
+const WHOLE_HANDLE = new RegExp(`${HANDLE_START.source}([012]) ([^ ]*) (\\d{1,10}) (\\d{1,16})(?: |$)`)
+
 /** Formats a handle. */
 export function popHandleText(handle: PopHandle): string {
-  return [
-    ...[handle.startOffset, handle.popTimeMs, handle.invisibleMs, handle.reviveQueueId],
-    ...[handle.origin, handle.brokerName, handle.queueId, handle.queueOffset],
-  ].join(' ')
+  const { brokerName, invisibleMs, origin, popTimeMs, queueId, queueOffset, reviveQueueId, startOffset } =
+    handle
+  return `${startOffset} ${popTimeMs} ${invisibleMs} ${reviveQueueId} ${origin} ${brokerName} ${queueId} ${queueOffset}`
 }
 
 /**
@@ -48,21 +50,22 @@ export function popHandleText(handle: PopHandle): string {
 export function parsePopHandle(
   text: string,
 ): Pick<PopHandle, 'startOffset' | 'popTimeMs' | 'invisibleMs' | 'reviveQueueId'> {
-  const numbers = text.split(' ', 4).map((part) => (/^-?\d{1,16}$/.test(part) ? Number(part) : Number.NaN))
-  const [startOffset, popTimeMs, invisibleMs, reviveQueueId] = numbers
-  if (
-    startOffset === undefined ||
-    popTimeMs === undefined ||
-    invisibleMs === undefined ||
-    reviveQueueId === undefined ||
-    !numbers.every(Number.isSafeInteger)
-  ) {
-    throw new MqError(
-      'invalidParameter',
-      `extraInfo is not the handle of a popped message: "${text.slice(0, 80)}"`,
-    )
+  const parts = HANDLE_START.exec(text) ?? []
+  return {
+    startOffset: numberOf(parts[1], text),
+    popTimeMs: numberOf(parts[2], text),
+    invisibleMs: numberOf(parts[3], text),
+    reviveQueueId: numberOf(parts[4], text),
   }
-  return { startOffset, popTimeMs, invisibleMs, reviveQueueId }
+}
+
+function numberOf(digits: string | undefined, handle: string): number {
+  const number = Number(digits)
+  if (Number.isSafeInteger(number)) return number
+  throw new MqError(
+    'invalidParameter',
+    `extraInfo is not the handle of a popped message: "${handle.slice(0, 80)}"`,
+  )
 }
 
 /** Returns the origin of messages in this topic. */
@@ -123,13 +126,19 @@ export function messageOrderCountInfo(
  * @throws MqError invalidParameter
  */
 export function parseWholePopHandle(text: string): PopHandle {
-  const [, , , , origin = '', brokerName = '', queueId = '', queueOffset = ''] = text.split(' ')
-  const known = popOrigins.find((candidate) => candidate === origin)
-  if (known === undefined || !/^\d{1,10}$/.test(queueId) || !/^\d{1,16}$/.test(queueOffset)) {
+  const parts = WHOLE_HANDLE.exec(text)
+  if (!parts)
     throw new MqError('invalidParameter', `incomplete handle of a popped message: "${text.slice(0, 80)}"`)
+  return {
+    startOffset: numberOf(parts[1], text),
+    popTimeMs: numberOf(parts[2], text),
+    invisibleMs: numberOf(parts[3], text),
+    reviveQueueId: numberOf(parts[4], text),
+    origin: parts[5] as PopOrigin,
+    brokerName: parts[6] as string,
+    queueId: Number(parts[7]),
+    queueOffset: Number(parts[8]),
   }
-  const place = { brokerName, queueId: Number(queueId), queueOffset: Number(queueOffset) }
-  return { ...parsePopHandle(text), origin: known, ...place }
 }
 
 /**

@@ -1,5 +1,6 @@
 import { isUtf8 } from 'node:buffer'
 import { MqError } from '../../../base/errors.ts'
+import { RepeatedTexts } from '../../../protocol/bytes/repeated-text.ts'
 
 /** A field of two bytes can become an object, so the size of a request alone does not limit its cost. */
 const FIELDS_MAX = 300_000
@@ -10,6 +11,10 @@ const MESSAGES_MAX = 80_000
 const [VARINT, FIXED_64, SIZED, FIXED_32] = [0, 1, 2, 5]
 
 const VARINT_BYTES_MAX = 10
+
+/** Most requests repeat the names of the one before. The length of a text chooses its slot. */
+const texts = new RepeatedTexts()
+const TEXT_SLOTS = 64
 
 /** Reads protobuf's wire format. All methods throw MqError badBody if the bytes are invalid. */
 export class WireReader {
@@ -38,9 +43,16 @@ export class WireReader {
   }
 
   int32(): number {
+    const first = this.#at < this.#end ? (this.#bytes[this.#at] as number) : 0x80
+    this.#high = 0
+    if (first >= 0x80) return this.#longInt32()
+    this.#at++
+    return first
+  }
+
+  #longInt32(): number {
     const bytes = this.#bytes
     let low = 0
-    this.#high = 0
     for (let index = 0; index < VARINT_BYTES_MAX && this.#at < this.#end; index++) {
       const byte = bytes[this.#at++] as number
       const bits = byte & 0x7f
@@ -73,7 +85,7 @@ export class WireReader {
 
   string(): string {
     const at = this.#pass(this.#length())
-    const text = this.#bytes.toString('utf8', at, this.#at)
+    const text = texts.at((this.#at - at) % TEXT_SLOTS, this.#bytes, at, this.#at)
     if (text.includes('\ufffd') && !isUtf8(this.#bytes.subarray(at, this.#at)))
       throw this.#invalid('a text that is not UTF-8')
     return text
