@@ -55,6 +55,9 @@ static int write_data(nghttp2_session *inner, nghttp2_frame *frame, const uint8_
 }
 
 EXPORT(data) int submit_data(Session *session, int32_t id, int length) {
+  // without this, younger streams would wait for its end
+  const nghttp2_extpri in_turns = {.urgency = NGHTTP2_EXTPRI_DEFAULT_URGENCY, .inc = 1};
+  if (length > FRAME_BYTES_MAX) nghttp2_session_change_extpri_stream_priority(session->inner, id, &in_turns, 1);
   nghttp2_data_provider2 provider = {{.fd = length}, measure_data};
   return nghttp2_submit_data2(session->inner, NGHTTP2_FLAG_NONE, id, &provider);
 }

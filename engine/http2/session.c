@@ -52,6 +52,9 @@ EXPORT(open) Session *open_session(uint32_t streams_max, uint32_t stream_window,
   nghttp2_option_set_no_auto_window_update(option, 1);
   // gRPC's libraries pass on values with spaces around them
   nghttp2_option_set_no_rfc9113_leading_and_trailing_ws_validation(option, 1);
+  // A client may cancel all its calls at once. Each refused call can have eight frames under way, which count as glitches.
+  nghttp2_option_set_stream_reset_rate_limit(option, 4 * streams_max, streams_max / 2);
+  nghttp2_option_set_glitch_rate_limit(option, 8 * streams_max, streams_max / 2);
   nghttp2_mem memory = {session, allocate, release, allocate_zeros, reallocate};
   nghttp2_session_server_new3(&session->inner, callbacks, session, option, &memory);
   nghttp2_session_callbacks_del(callbacks);
@@ -61,6 +64,7 @@ EXPORT(open) Session *open_session(uint32_t streams_max, uint32_t stream_window,
       {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, streams_max},
       {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, stream_window},
       {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, HEADER_LIST_BYTES_MAX},
+      {NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1},
   };
   nghttp2_submit_settings(session->inner, NGHTTP2_FLAG_NONE, settings, sizeof settings / sizeof *settings);
   nghttp2_session_set_local_window_size(session->inner, NGHTTP2_FLAG_NONE, 0, connection_window);

@@ -34,7 +34,7 @@ export interface Host {
    */
   readonly largeBuffers?: () => Buffers
   /** Called when much memory may wait for a garbage collection, which an idle process does not run. */
-  readonly trimMemory?: () => void
+  readonly trimMemory?: (droppedBytes?: number) => void
   /**
    * Identifies the current boot of the machine. Files written since that boot are complete, even if
    * the process that wrote them was killed. Omitted if the system does not provide it.

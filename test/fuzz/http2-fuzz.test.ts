@@ -1,7 +1,14 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
-import { FrameType, frame, headerBlock, opening } from '#ternmq/gateways/grpc/test-kit/raw-frames.ts'
+import {
+  FrameType,
+  forStreams,
+  frame,
+  headerBlock,
+  numberFrame,
+  opening,
+} from '#ternmq/gateways/grpc/test-kit/raw-frames.ts'
 import { EchoServer, echoEngine, REQUEST, runSessions } from './http2-sessions.ts'
 
 // For a longer run: FUZZ_ROUNDS=10000 npm test -- http2-fuzz. FUZZ_SEED repeats a run with the seed it printed.
@@ -25,6 +32,42 @@ it('too many bytes of headers reset only their stream', () => {
   const server = new EchoServer(echoEngine(new SeededRandom(1)))
   const resets = exchange(server, RST_STREAM, request(1, 'x'.repeat(16_300)), request(3, 'short'))
   assert.deepEqual([resets, server.ends], [[Buffer.of(0, 0, 0, 11)], [[true]]])
+})
+
+it('a client may cancel all its streams at once, and their late frames are dropped', () => {
+  const server = new EchoServer(echoEngine(new SeededRandom(1)))
+  server.session.receive(opening())
+  for (let id = 1; id < 2048; id += 2) {
+    const late = forStreams(7, () => frame(DATA, 0, id, Buffer.of(1)))
+    server.session.receive(Buffer.concat([request(id, ''), numberFrame(RST_STREAM, id, 8), late]))
+  }
+  assert.ok(!server.frames().some(({ type }) => type === GOAWAY))
+})
+
+it('a small response does not wait for a large one', () => {
+  const server = new EchoServer(echoEngine(new SeededRandom(1)))
+  exchange(
+    server,
+    DATA,
+    forStreams(2, (id) => frame(HEADERS, 4, id, headerBlock(REQUEST))),
+  )
+  server.session.streams.get(1)?.write(Buffer.alloc(1_000_000))
+  server.session.streams.get(3)?.write(Buffer.alloc(20))
+  const data = server.frames().filter(({ type }) => type === DATA)
+  assert.deepEqual(
+    data.slice(2, 5).map(({ streamId }) => streamId),
+    [1, 3, 1],
+  )
+})
+
+it('no stream is served after the one that GOAWAY names', () => {
+  const server = new EchoServer(echoEngine(new SeededRandom(1)))
+  exchange(server, DATA, frame(HEADERS, 4, 1, headerBlock(REQUEST)))
+  server.session.finish(() => undefined)
+  server.session.receive(frame(FrameType.PING, 1, 0, Buffer.alloc(8)))
+  server.session.receive(request(3, ''))
+  const last = server.frames().findLast(({ type }) => type === GOAWAY)
+  assert.deepEqual([last?.payload.readUInt32BE(0), server.ends.length], [1, 1])
 })
 
 it('the memory of the engine returns after many sessions', () => {

@@ -200,12 +200,13 @@ export abstract class GrpcStream implements StreamListener {
       this.#grow(bytes)
       this.#endWait()
     }
+    this.#large = { bytes, admitted }
+    this.connection.admitLarge(this.#large)
+    if (this.#message || !this.#isReading) return
     // the client can fill the window of the stream meanwhile
     this.#grow(STREAM_WINDOW_BYTES)
     this.#awaitsMemory = true
     this.#stream.closeWindow()
-    this.#large = { bytes, admitted }
-    this.connection.admitLarge(this.#large)
   }
 
   /** Makes room for so many bytes of the message, or for all. */

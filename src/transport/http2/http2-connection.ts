@@ -50,6 +50,8 @@ export abstract class Http2Connection extends PeerConnection implements Response
   #isRunning = false
   /** Whether a call of `#sendLater` will follow. */
   #hasFrames = false
+  /** Whether frames wait until the client has read the output. */
+  #awaitsReader = false
   #isEnded = false
   #refusedCount = 0
   #onClosed: (() => void)[] = []
@@ -70,6 +72,11 @@ export abstract class Http2Connection extends PeerConnection implements Response
 
   /** Ends the streams that would stay open for long, because the client must connect again. */
   protected abstract endLongStreams(): void
+
+  /** Whether it serves no more streams. Its socket may still be open. */
+  get isEnded(): boolean {
+    return this.#isEnded
+  }
 
   get streamCount(): number {
     return this.#streamCount
@@ -121,7 +128,7 @@ export abstract class Http2Connection extends PeerConnection implements Response
   /** Asks for the memory of a request. `leaveLarge` must follow. */
   admitLarge(request: LargeRequest): void {
     this.#large.push(request)
-    this.handleMore()
+    if (!this.#admitNext()) this.handleMore()
   }
 
   /** Called when a large request is complete, or its stream is closed. */
@@ -138,7 +145,7 @@ export abstract class Http2Connection extends PeerConnection implements Response
   /** Counts the bytes of a response, or with a negative number, that they are sent or dropped. */
   countUnread(bytes: number): void {
     if (bytes < 0) this.#readMs = this.lastActiveMs
-    else if (this.#unreadBytes === 0) this.#readMs = this.#link.clock.monoMs()
+    else if (this.#unreadBytes === 0 && !this.#awaitsReader) this.#readMs = this.#link.clock.monoMs()
     this.#unreadBytes += bytes
     this.countMemory(bytes)
     if (bytes < 0 && this.#ready.length > 0) this.handleMore()
@@ -153,7 +160,7 @@ export abstract class Http2Connection extends PeerConnection implements Response
   }
 
   override get requestBeganMs(): number | undefined {
-    return this.#unreadBytes > 0 ? this.#readMs : super.requestBeganMs
+    return this.#unreadBytes > 0 || this.#awaitsReader ? this.#readMs : super.requestBeganMs
   }
 
   /** Asks the client to connect again, and closes when its streams have ended. */
@@ -161,7 +168,8 @@ export abstract class Http2Connection extends PeerConnection implements Response
     if (this.isClosed) return Promise.resolve()
     const closed = new Promise<void>((resolve) => void this.#onClosed.push(resolve))
     if (!this.#session) this.end()
-    else if (this.#onClosed.length === 1) this.#session.finish(() => this.endLongStreams())
+    else if (this.#onClosed.length === 1)
+      this.#session.finish(() => this.whenReady({ run: () => this.endLongStreams() }))
     return closed
   }
 
@@ -237,15 +245,19 @@ export abstract class Http2Connection extends PeerConnection implements Response
   #begin(): Http2Session {
     return new Http2Session(this.#engine, {
       opened: (stream) => this.opened(stream),
-      hasFrames: () => {
-        if (!this.#hasFrames) this.#link.turn.addSend(this.#sendLater)
-        this.#hasFrames = true
-      },
+      hasFrames: () => this.#scheduleSend(),
       write: (bytes, from, end) => {
         this.output.append(bytes, from, end)
         this.markDirty()
       },
     })
+  }
+
+  #scheduleSend(): void {
+    if (this.#hasFrames || (this.#awaitsReader && this.isBackedUp(this.#link.limits.unreadBytesMax / 2)))
+      return
+    this.#hasFrames = true
+    this.#link.turn.addSend(this.#sendLater)
   }
 
   readonly #sendLater = (): void => {
@@ -254,9 +266,13 @@ export abstract class Http2Connection extends PeerConnection implements Response
     this.#hasFrames = false
     this.#countSession()
     if (session?.isOver) this.end()
-    else if (!isDone) {
-      this.#hasFrames = true
-      this.whenWritten(this.#sendLater)
+    else if (!isDone && !this.#awaitsReader) {
+      this.#awaitsReader = true
+      if (this.#unreadBytes === 0) this.#readMs = this.#link.clock.monoMs()
+      this.whenWritten(() => {
+        this.#awaitsReader = false
+        this.#scheduleSend()
+      })
     }
   }
 

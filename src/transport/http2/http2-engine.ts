@@ -68,7 +68,7 @@ const INSTANCE_SESSIONS_MAX = 128
 /** The last instance stays without sessions if it is no larger. */
 const KEPT_BYTES_MAX = 2 * 1024 * 1024
 
-type EngineHost = Pick<Host, 'clock' | 'random'>
+type EngineHost = Pick<Host, 'clock' | 'random' | 'trimMemory'>
 
 let shipped: object | undefined
 
@@ -108,8 +108,10 @@ export class Http2Engine {
 
   leave(instance: EngineInstance): void {
     if (--instance.sessionCount > 0) return
-    if (instance.fault || this.#instances.size > 1 || instance.heap.length > KEPT_BYTES_MAX)
-      this.#instances.delete(instance)
+    const bytes = instance.heap.length
+    if (!instance.fault && this.#instances.size === 1 && bytes <= KEPT_BYTES_MAX) return
+    this.#instances.delete(instance)
+    this.#host.trimMemory?.(bytes)
   }
 }
 

@@ -12,6 +12,7 @@ const CONNECTION_WINDOW_BYTES = 1024 * 1024
 
 /** What nghttp2 means by errors that do not say it. */
 const CAUSES: Readonly<Record<number, string>> = {
+  [Http2Error.PROTOCOL]: 'the client has sent an invalid frame or header',
   [Http2Error.INTERNAL]: 'the client has reset too many streams',
   [Http2Error.ENHANCE_YOUR_CALM]: `the client has sent too many useless frames, or streams beyond the limit of ${STREAMS_MAX}`,
 }
@@ -113,6 +114,8 @@ export class Http2Session implements EngineEvents, FrameQueue {
       this.#onPong = undefined
       onLastStream()
       this.#queue(goaway)
+      // nghttp2 accepts further streams until it is sent
+      this.send()
     }
   }
 

@@ -25,8 +25,9 @@ const GROWTH_BYTES = 64 * 1024 * 1024
 
 let settledBytes = 0
 
-/** Plans a collection only after growth by `GROWTH_BYTES`, so frequent calls are cheap. */
-export function trimMemorySoon(): void {
+/** Plans a collection only after `GROWTH_BYTES` were added or dropped, so frequent calls are cheap. */
+export function trimMemorySoon(droppedBytes = 0): void {
+  settledBytes -= droppedBytes
   const bytes = process.memoryUsage.rss()
   const hasGrown = bytes > settledBytes + GROWTH_BYTES
   if (hasGrown || bytes < settledBytes) settledBytes = bytes

@@ -153,7 +153,7 @@ export class ReceiveResponse implements PopWaiter, WaitingPeer {
     if (this.#isRenewed) renewal.add(call.caller.key, request.attemptId, receipts)
     call.onClosed = (isComplete) => {
       this.#dropTaken()
-      if (isComplete || connection.isClosed) return
+      if (isComplete || connection.isEnded) return
       // the client has cancelled the call
       renewal.release(receipts.messages)
       receipts.messages = []

@@ -12,7 +12,7 @@ import {
 } from './raw-frames.ts'
 
 const { CONTINUATION, DATA, PING, RST_STREAM, SETTINGS, WINDOW_UPDATE } = FrameType
-const COUNT = 10_000
+const COUNT = 20_000
 const CANCEL = 8
 
 const flood = (...frames: Buffer[]): Buffer => Buffer.concat([opening(), ...frames])
