@@ -4,7 +4,7 @@
 import { parseArgs } from 'node:util'
 import { buildLoad } from './grpc/grpc-load.ts'
 import { type GrpcResult, grpcProgress, grpcReport, isGrpcResult } from './grpc/grpc-result.ts'
-import { BARE, GrpcServer } from './grpc/grpc-server.ts'
+import { GrpcServer } from './grpc/grpc-server.ts'
 import { processTree, startTicks } from './measure/process-stats.ts'
 import { measureAndReport } from './measure/recorded-report.ts'
 import { appendRecord } from './measure/records.ts'
@@ -14,7 +14,7 @@ import { chosenPlans, serverOptions } from './peer/server-choice.ts'
 import { runProgram } from './peer/server-processes.ts'
 
 const help = `npm run bench -- grpc [options]
-  --servers a,b           rocketmq, ternmq, and http2, a bare server of Node.js (default: all)
+  --servers a,b           rocketmq, ternmq, ternmq-node24 (default: the first two)
   --loads a,b             wait, send, receive (default: all)
   --runs 3                windows of send and of receive for each server
   --seconds 8             length of a window. Each has 2 s of load before it
@@ -31,7 +31,7 @@ const help = `npm run bench -- grpc [options]
 
 const { values: options } = parseArgs({
   options: {
-    servers: { type: 'string', default: `rocketmq,ternmq,${BARE}` },
+    servers: { type: 'string', default: 'rocketmq,ternmq' },
     loads: { type: 'string', default: 'wait,send,receive' },
     runs: { type: 'string' },
     seconds: { type: 'string' },
@@ -78,10 +78,9 @@ async function measure(): Promise<string> {
 }
 
 async function warmUp(server: GrpcServer, warmS: number): Promise<void> {
-  if (server.access.label !== BARE) await server.join()
+  await server.join()
   // the second half shows the rate, from which `receive` computes its backlog
-  for (const load of messageLoads.filter((each) => hasLoad(server, each)))
-    await server[load]({ warm: warmS / 2, seconds: warmS / 2 })
+  for (const load of messageLoads) await server[load]({ warm: warmS / 2, seconds: warmS / 2 })
 }
 
 async function measureRun(
@@ -91,16 +90,12 @@ async function measureRun(
   seconds: number,
 ): Promise<void> {
   for (const load of messageLoads) {
-    for (const server of servers.filter((each) => hasLoad(each, load))) {
+    for (const server of servers) {
       server.access.processes?.thaw()
       record(file, server, { load, run, ...(await server[load]({ warm: SHORT_WARM_S, seconds })) })
       server.access.processes?.freeze()
     }
   }
-}
-
-function hasLoad({ access }: GrpcServer, load: string): boolean {
-  return load !== 'receive' || access.label !== BARE
 }
 
 function record(file: string, server: GrpcServer, window: Omit<GrpcResult, 'record' | 'label'>): void {
@@ -113,12 +108,7 @@ function record(file: string, server: GrpcServer, window: Omit<GrpcResult, 'reco
 async function* chosenServers(): AsyncGenerator<GrpcServer> {
   const { endpoint } = options
   if (endpoint === undefined) {
-    for (const name of options.servers.split(',')) {
-      if (name === BARE) yield await GrpcServer.startBare(options['store-dir'])
-      else
-        for (const plan of await chosenPlans({ ...options, servers: name }))
-          yield await GrpcServer.start(plan)
-    }
+    for (const plan of await chosenPlans(options)) yield await GrpcServer.start(plan)
     return
   }
   const pids = (options.pid ?? []).map(Number)

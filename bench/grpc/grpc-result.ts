@@ -55,7 +55,9 @@ export function grpcReport(machines: readonly Machine[], results: readonly GrpcR
     ...machines.map((machine) => `${machineLine(machine)}. Command: \`${machine.command}\`.`),
     ...figureTable(results, ['send', 'receive'], columns),
     ...figureTable(results, ['wait', 'wait-more'], [memory]),
-    ...ratioTable(results),
+    ...[...new Set(results.map(({ label }) => label))].flatMap((label) =>
+      label === 'rocketmq' ? [] : ratioTable(results, label),
+    ),
     ...results
       .filter(({ refused }) => refused > 0)
       .map(
@@ -83,10 +85,10 @@ function figureTable(
 }
 
 /** A ratio compares the two windows of one run. */
-function ratioTable(results: readonly GrpcResult[]): string[] {
+function ratioTable(results: readonly GrpcResult[], label: string): string[] {
   const compared = [rate, cpu, p99]
   const rows = (['send', 'receive'] as const).flatMap((load) => {
-    const pairs = resultsOf(results, load, 'ternmq').flatMap((ours) =>
+    const pairs = resultsOf(results, load, label).flatMap((ours) =>
       resultsOf(results, load, 'rocketmq')
         .filter(({ run }) => run === ours.run)
         .map((theirs) => ({ ours, theirs })),
@@ -95,7 +97,9 @@ function ratioTable(results: readonly GrpcResult[]): string[] {
       formatSpread(spreadOf(pairs.map(({ ours, theirs }) => read(ours) / read(theirs))), 2)
     return pairs.length === 0 ? [] : [[load, ...compared.map(cell)]]
   })
-  return rows.length === 0 ? [] : [table(['ternmq / rocketmq', ...compared.map(({ title }) => title)], rows)]
+  return rows.length === 0
+    ? []
+    : [table([`${label} / rocketmq`, ...compared.map(({ title }) => title)], rows)]
 }
 
 function resultsOf(results: readonly GrpcResult[], load: Load, label: string): GrpcResult[] {

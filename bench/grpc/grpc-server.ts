@@ -1,11 +1,10 @@
-import { fileURLToPath } from 'node:url'
 import { freePorts } from '../../test/harness/free-ports.ts'
 import { poll } from '../peer/interruption.ts'
 import { MeasuredServer } from '../peer/measured-server.ts'
 import { Remoting } from '../peer/remoting.ts'
 import { proxyCommand } from '../peer/rocketmq.ts'
 import type { ServerPlan } from '../peer/server-plan.ts'
-import { ServerProcesses } from '../peer/server-processes.ts'
+import type { ServerProcesses } from '../peer/server-processes.ts'
 import { withGrpcPort } from '../peer/ternmq.ts'
 import { type LoadOptions, runLoad, type WindowFigures } from './grpc-load.ts'
 
@@ -24,9 +23,6 @@ interface Times {
   readonly warm: number
   readonly seconds: number
 }
-
-/** Name of the server that only responds. It has no messages to receive. */
-export const BARE = 'http2'
 
 /** Number of consumers in `wait`. */
 export const WAITING_CONSUMERS = 1000
@@ -67,17 +63,6 @@ export class GrpcServer {
     }
     const pids = [...server.brokerPids(), ...processes.pids('proxy')]
     return new GrpcServer({ label, endpoint: `127.0.0.1:${port}`, pids, processes })
-  }
-
-  /** Starts http2-server.ts. */
-  static async startBare(parent: string): Promise<GrpcServer> {
-    const processes = new ServerProcesses(parent, BARE)
-    const port = (await freePorts()).broker
-    const program = fileURLToPath(new URL('http2-server.js', import.meta.url))
-    const command = { name: BARE, argv: [process.execPath, program, String(port)], port }
-    processes.start(command)
-    await processes.awaitPort(command, START_MS_MAX)
-    return new GrpcServer({ label: BARE, endpoint: `127.0.0.1:${port}`, pids: processes.pids(), processes })
   }
 
   /**
