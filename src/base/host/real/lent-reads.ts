@@ -1,4 +1,6 @@
 import { type OnReadOpts, Socket, type SocketConstructorOpts } from 'node:net'
+import { Readable } from 'node:stream'
+import type { TLSSocket } from 'node:tls'
 
 /**
  * Maximum bytes per read, four times the default of Node.js. Fewer frames are split between two
@@ -9,8 +11,8 @@ export const READ_BYTES = 256 * 1024
 /** Read buffer of all sockets. The data of one read is handled before the next read. */
 const sharedBuffer = Buffer.allocUnsafeSlow(READ_BYTES)
 
-/** Single requests mostly have the same few sizes, so their chunks are used again. */
-const smallChunks = new Array<Buffer | undefined>(1024).fill(undefined)
+/** Single requests and TLS records mostly have the same few sizes, so their chunks are used again. */
+const smallChunks = new Array<Buffer | undefined>(2048).fill(undefined)
 
 function chunkOf(bytes: number): Buffer {
   if (bytes >= smallChunks.length) return sharedBuffer.subarray(0, bytes)
@@ -43,6 +45,32 @@ export class LentReads {
   readonly onread: OnReadOpts = {
     buffer: sharedBuffer,
     callback: (bytes) => this.receiver?.(chunkOf(bytes)) ?? true,
+  }
+
+  /**
+   * Lets a socket with a finished handshake decrypt into the shared buffer. Node.js ignores `onread` for accepted TLS
+   * sockets, so this sets what that option sets. Returns undefined, and changes nothing, if a later version differs.
+   */
+  static ofSecured(socket: TLSSocket): LentReads | undefined {
+    const { _handle: handle } = socket as { _handle?: { useUserBuffer?(buffer: Buffer): void } | null }
+    const symbols = Object.getOwnPropertySymbols(socket)
+    const [bufferKey, callbackKey] = ['kBuffer', 'kBufferCb'].map((name) =>
+      symbols.find(({ description }) => description === name),
+    )
+    if (!handle?.useUserBuffer || !bufferKey || !callbackKey) return undefined
+    const reads = new LentReads()
+    const callback = (bytes: number): boolean => {
+      // Node.js decrypts all records of a read, also after a pause. They wait in the stream, before its end
+      if (!reads.receiver || !socket.readableFlowing || socket.readableLength > 0)
+        return socket.push(Buffer.from(chunkOf(bytes)))
+      reads.receiver(chunkOf(bytes))
+      return true
+    }
+    // the stream must decide when to read. With `onread`, these methods of a socket ignore how much waits there
+    const { pause, read, resume } = Readable.prototype
+    Object.assign(socket, { [bufferKey]: sharedBuffer, [callbackKey]: callback, pause, read, resume })
+    handle.useUserBuffer(sharedBuffer)
+    return reads
   }
 
   /**

@@ -13,7 +13,7 @@ import {
   checkServerIdentity,
   connect as openTlsSocket,
   type PeerCertificate,
-  type TLSSocket,
+  TLSSocket,
 } from 'node:tls'
 import { errnoOf, MqError, messageOf } from '../../errors.ts'
 import type {
@@ -179,7 +179,10 @@ export class RealNet implements Net {
         settled()
         socket.setKeepAlive(true, KEEP_ALIVE_MS)
         if (this.#acceptor) this.#opened.add(socket.once('close', () => this.#opened.delete(socket)))
-        const connection = new RealConnection(socket, reads)
+        const connection = new RealConnection(
+          socket,
+          socket instanceof TLSSocket ? LentReads.ofSecured(socket) : reads,
+        )
         socket.off('error', onFailure)
         const pass = this.#siblings && !tls ? passFor(this.#siblings, connection) : undefined
         if (pass) socket.write(pass)

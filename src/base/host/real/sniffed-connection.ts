@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import type { Connection, ConnectionEvents, Endpoint } from '../../host.ts'
-import type { LentReads } from './lent-reads.ts'
+import { LentReads } from './lent-reads.ts'
 import { RealConnection } from './real-connection.ts'
 import type { Ends } from './socket-ends.ts'
 import { TLS_HANDSHAKE } from './tls-handshakes.ts'
@@ -31,6 +31,7 @@ export class SniffedConnection implements Connection {
   #inner: RealConnection | undefined
   #events: ConnectionEvents | undefined
   #waiting: Buffer[] = []
+  #waitingBytes = 0
   #isPaused = false
   #isEnded = false
   #isClosed = false
@@ -52,7 +53,7 @@ export class SniffedConnection implements Connection {
   }
 
   get bufferedBytes(): number {
-    return this.#waiting.reduce((sum, { length }) => sum + length, this.#inner?.bufferedBytes ?? 0)
+    return this.#waitingBytes + (this.#inner?.bufferedBytes ?? 0)
   }
 
   start(events: ConnectionEvents): void {
@@ -63,13 +64,14 @@ export class SniffedConnection implements Connection {
 
   /** Called after the handshake. */
   isSecured(socket: TLSSocket): void {
-    this.#begin(new RealConnection(socket))
+    this.#begin(new RealConnection(socket, LentReads.ofSecured(socket)))
   }
 
   write(bytes: Buffer): boolean {
     if (this.#inner && this.#waiting.length === 0) return this.#inner.write(bytes)
     if (this.#isEnded) return true
     this.#waiting.push(bytes)
+    this.#waitingBytes += bytes.length
     return false
   }
 
@@ -131,6 +133,7 @@ export class SniffedConnection implements Connection {
     const hasWaited = this.#waiting.length > 0
     for (const bytes of this.#waiting) inner.write(bytes)
     this.#waiting = []
+    this.#waitingBytes = 0
     inner.start(events)
     if (this.#isPaused) inner.pause()
     // `write` has returned false, so `drained` must be called; `inner` does not call it if the
