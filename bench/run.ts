@@ -10,27 +10,28 @@ import { parseArgs } from 'node:util'
 import { buildLoadDriver, type LoadSettings, runScenario } from './load/load-driver.ts'
 import { loadLine, loadReport } from './load/load-report.ts'
 import { isLoadRecord, type LoadRecord } from './load/load-result.ts'
-import { defaultScenarios, flushDiskTypeOf, scenarioNames } from './load/scenarios.ts'
+import { LoadServers } from './load/load-servers.ts'
+import { defaultScenarios, partsOf, scenarioNames } from './load/scenarios.ts'
 import { describeMachine, isMachine, machineLine } from './measure/machine.ts'
 import { newResultFile } from './measure/paths.ts'
 import { reportOptions } from './measure/recorded-report.ts'
 import { appendRecord, readRecords } from './measure/records.ts'
 import { logProgress } from './measure/report.ts'
 import { ReportTarget } from './measure/report-target.ts'
-import { pause } from './peer/interruption.ts'
-import { MeasuredServer } from './peer/measured-server.ts'
+import type { MeasuredServer } from './peer/measured-server.ts'
 import { heapOf } from './peer/rocketmq.ts'
-import type { ServerPlan } from './peer/server-plan.ts'
-import { plansOf } from './peer/server-plans.ts'
 import { runProgram } from './peer/server-processes.ts'
 
 const help = `npm run bench -- [options]
-  --scenarios a,b        scenarios of bench/README.md, or all (default: ${defaultScenarios.join(',')})
+  --scenarios a,b        scenarios of bench/README.md, or all, secure, omb (default: ${defaultScenarios.join(',')})
+  --peer-scenarios a,b   those of them that RocketMQ runs too (default: each)
   --runs 3               runs, each with new servers
   --secs 8 --warm 4      window and warm-up of a scenario, seconds
-  --prewarm 20           load on a new server before its first scenario, seconds
+  --warm-max 0           the warm-up continues up to this length while the JVM of client or broker compiles
+  --prewarm 20           load on a new server before its first scenario, seconds; 0: none
+  --warm-peer            keeps RocketMQ for all runs, and repeats its scenarios until its JVM is warm
   --quick                one run of 3 s windows: a trial, not a measurement
-  --servers a,b          ternmq, rocketmq or both (default: both)
+  --servers a,b          ternmq, rocketmq (default: these two), ternmq-node24
   --heap normal          heap of RocketMQ: normal, stock or small
   --ternmq-command '...' another command to start TernMQ, with {namesrvPort} {listenPort} {httpPort} {storeDir} {flushDiskType}
   --store-dir DIR        folder on the disk to measure (default: the folder for temporary files)
@@ -43,9 +44,12 @@ const help = `npm run bench -- [options]
 const { values: options } = parseArgs({
   options: {
     scenarios: { type: 'string', default: defaultScenarios.join(',') },
+    'peer-scenarios': { type: 'string' },
+    'warm-peer': { type: 'boolean', default: false },
     runs: { type: 'string' },
     secs: { type: 'string' },
     warm: { type: 'string' },
+    'warm-max': { type: 'string', default: '0' },
     prewarm: { type: 'string' },
     quick: { type: 'boolean', default: false },
     servers: { type: 'string', default: 'ternmq,rocketmq' },
@@ -58,13 +62,17 @@ const { values: options } = parseArgs({
   },
 })
 
-/** Time for a resumed server to run its timers, which are all due at once. */
-const THAW_MS = 1000
+const PEER = 'rocketmq'
+
+/** A JVM counts as warm if its compilers take at most this share of its CPU time. */
+const JIT_PERCENT_MAX = 10
+const ATTEMPTS_MAX = 6
 
 const settings: LoadSettings & { readonly runs: number; readonly prewarmS: number } = {
   runs: Number(options.runs ?? (options.quick ? 1 : 3)),
   windowS: Number(options.secs ?? (options.quick ? 3 : 8)),
   warmS: Number(options.warm ?? (options.quick ? 1 : 4)),
+  warmSMax: Number(options['warm-max']),
   prewarmS: Number(options.prewarm ?? (options.quick ? 3 : 20)),
   backlog: Number(options.backlog ?? (options.quick ? 50_000 : 500_000)),
   topics: Number(options.topics),
@@ -85,60 +93,62 @@ function report(files: readonly string[]): string {
 /** Runs all requested scenarios. The result file is complete after each scenario. */
 async function measure(): Promise<string> {
   const scenarios = scenarioNames(options.scenarios)
+  const ofPeer = scenarioNames(options['peer-scenarios'] ?? options.scenarios)
   buildLoadDriver()
   const file = newResultFile('load')
   const machine = describeMachine(`npm run bench -- ${process.argv.slice(2).join(' ')}`)
   appendRecord(file, machine)
   logProgress(`${machineLine(machine)}\nwriting results to ${file}`)
-  const common = {
-    servers: options.servers,
+  const servers = new LoadServers({
     storeParent: options['store-dir'],
     heap: heapOf(options.heap),
     ternmqCommand: options['ternmq-command'],
-  }
+    hasTls: scenarios.some((scenario) => partsOf(scenario).hasTls),
+  })
+  const names = options.servers.split(',')
   for (let run = 1; run <= settings.runs; run++) {
-    for (const flushDiskType of ['ASYNC_FLUSH', 'SYNC_FLUSH'] as const) {
-      const wanted = scenarios.filter((scenario) => flushDiskTypeOf(scenario) === flushDiskType)
-      if (wanted.length > 0) await measureOnce(run, wanted, await plansOf({ ...common, flushDiskType }), file)
+    for (const scenario of scenarios) {
+      const chosen = names.filter((name) => name !== PEER || ofPeer.includes(scenario))
+      for (const server of await prewarmed(servers, chosen, scenario, run))
+        record(file, await measureWarm(servers, server, scenario, run))
     }
+    await servers.stop(options['warm-peer'] ? PEER : undefined)
+    names.reverse()
   }
   return file
 }
 
-/** One run: starts and warms up new servers, and runs every scenario on each of them in turn. */
-async function measureOnce(
-  run: number,
-  scenarios: readonly string[],
-  wanted: readonly ServerPlan[],
-  file: string,
-): Promise<void> {
-  const servers: MeasuredServer[] = []
-  for (const plan of wanted) {
-    const server = await MeasuredServer.start(plan)
-    logProgress(`run ${run}: ${plan.about}: first stored message after ${server.times.firstStoredMs} ms`)
-    servers.push(server)
-  }
-  if (run % 2 === 0) servers.reverse()
-  for (const scenario of ['prewarm', ...scenarios]) {
-    for (const server of servers) record(file, await measureAlone(scenario, run, server, servers))
-  }
-  for (const server of servers) await server.stop()
-}
-
-/** Runs one scenario on one server while the others are suspended. */
-async function measureAlone(
+/** Returns the servers for a scenario. New ones get load first. */
+async function prewarmed(
+  servers: LoadServers,
+  names: readonly string[],
   scenario: string,
   run: number,
+): Promise<MeasuredServer[]> {
+  const times = { ...settings, warmS: settings.prewarmS, windowS: 2 }
+  const ready: MeasuredServer[] = []
+  for (const name of names) {
+    const { isNew, server } = await servers.of(name, scenario)
+    if (isNew && settings.prewarmS > 0)
+      logProgress(loadLine(await servers.alone(server, () => runScenario('prewarm', run, server, times))))
+    ready.push(server)
+  }
+  return ready
+}
+
+/** Repeats also warm a broker for the loads whose warm-up is a number of messages. */
+async function measureWarm(
+  servers: LoadServers,
   server: MeasuredServer,
-  servers: readonly MeasuredServer[],
+  scenario: string,
+  run: number,
 ): Promise<LoadRecord> {
-  const others = servers.filter((other) => other !== server)
-  for (const { plan } of others) plan.processes.freeze()
-  const prewarm = { ...settings, warmS: settings.prewarmS, windowS: 2 }
-  const result = await runScenario(scenario, run, server, scenario === 'prewarm' ? prewarm : settings)
-  for (const { plan } of others) plan.processes.thaw()
-  if (others.length > 0) await pause(THAW_MS)
-  return result
+  for (let attempt = 1; ; attempt++) {
+    const result = await servers.alone(server, () => runScenario(scenario, run, server, settings))
+    const isCold = result.record === 'load' && (result.brokerJitPercent ?? 0) > JIT_PERCENT_MAX
+    if (!isCold || !options['warm-peer'] || attempt === ATTEMPTS_MAX) return result
+    logProgress(`${loadLine(result)}  not warm yet`)
+  }
 }
 
 function record(file: string, result: LoadRecord): void {

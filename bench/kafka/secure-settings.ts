@@ -1,27 +1,21 @@
 // Settings with which a server requires TLS, users and permissions. ShapeLoad.java logs in as `root`, and creates the
 // user of its clients.
 import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
-import { benchDir } from '../measure/paths.ts'
 import type { Properties } from '../peer/properties.ts'
+import { certificatePath, TERNMQ_CERTIFICATE, USER_SETTINGS } from '../peer/security.ts'
 
-const CERTIFICATES = join(benchDir, '../test/fixtures/tls')
 const SECURITY = 'org.apache.kafka.common.security'
 
-export const CA_FILE: string = join(CERTIFICATES, 'ca.pem')
+export const CA_FILE: string = certificatePath('ca.pem')
 
 export const SECURE_TERNMQ: Properties = {
-  authenticationEnabled: true,
-  authorizationEnabled: true,
-  initAuthenticationUser: '{"username":"root","password":"root-secret"}',
-  innerClientAuthenticationCredentials: '{"accessKey":"inner","secretKey":"inner-secret"}',
+  ...USER_SETTINGS,
+  ...TERNMQ_CERTIFICATE,
   tlsServerMode: 'enforcing',
-  tlsServerCertPath: join(CERTIFICATES, 'server.pem'),
-  tlsServerKeyPath: join(CERTIFICATES, 'server.key'),
 }
 
 export function secureKafka(): Properties {
-  const pem = (name: string): string => readFileSync(join(CERTIFICATES, name), 'utf8').replaceAll('\n', ' ')
+  const pem = (name: string): string => readFileSync(certificatePath(name), 'utf8').replaceAll('\n', ' ')
   return {
     'listener.security.protocol.map': 'CLIENTS:SASL_SSL,CONTROLLER:PLAINTEXT',
     'ssl.keystore.type': 'PEM',

@@ -7,12 +7,16 @@ import { parseRecord } from '../measure/records.ts'
 import { interrupted } from '../peer/interruption.ts'
 import { mavenPackage } from '../peer/maven.ts'
 import type { MeasuredServer } from '../peer/measured-server.ts'
+import { certificatePath } from '../peer/security.ts'
 import { isLoadRecord, type LoadRecord } from './load-result.ts'
+import { partsOf } from './scenarios.ts'
 
 /** Duration and size of a scenario. */
 export interface LoadSettings {
   /** Warm-up before the window, seconds. */
   readonly warmS: number
+  /** The warm-up continues up to this length while a JVM compiles. Default: it does not. */
+  readonly warmSMax?: number
   /** Length of the window, seconds. */
   readonly windowS: number
   /** Messages drained in the window of a backlog scenario. */
@@ -23,6 +27,13 @@ export interface LoadSettings {
 
 /** Time for prefill, drain and final waits of a scenario, in addition to warm-up and window. */
 const EXTRA_MS_MAX = 300_000
+
+const TLS_CLIENT = {
+  'tls.enable': 'true',
+  'tls.test.mode.enable': 'false',
+  'tls.client.authServer': 'true',
+  'tls.client.trustCertPath': certificatePath('ca.pem'),
+}
 
 /** Compiles the driver if necessary (needs Maven and JDK 17). */
 export function buildLoadDriver(): void {
@@ -41,6 +52,9 @@ export async function runScenario(
 ): Promise<LoadRecord> {
   const dir = mkdtempSync(join(tmpdir(), 'ternmq-bench-driver-'))
   const resultFile = join(dir, 'result.json')
+  const { hasTls, load } = partsOf(scenario)
+  const warmSMax = Math.max(settings.warmS, settings.warmSMax ?? 0)
+  const { admin } = server.plan
   const properties: Readonly<Record<string, string | number>> = {
     'user.home': dir,
     'rocketmq.client.logRoot': dir,
@@ -51,27 +65,32 @@ export async function runScenario(
     'bench.label': server.label,
     'bench.run': run,
     'bench.warmS': settings.warmS,
+    'bench.warmSMax': warmSMax,
     'bench.windowS': settings.windowS,
     'bench.backlog': settings.backlog,
     'bench.topics': settings.topics,
     'bench.resultFile': resultFile,
+    ...(admin && { 'bench.admin': admin.accessKey, 'bench.secret': admin.secretKey }),
+    ...(hasTls && TLS_CLIENT),
   }
   const argv = [
     ...['-Xms1g', '-Xmx1g', '-XX:+UseParallelGC'],
     ...Object.entries(properties).map(([name, value]) => `-D${name}=${value}`),
     ...['-cp', `${join(benchDir, 'driver/target/driver.jar')}:${join(benchDir, 'driver/target/lib/*')}`],
-    ...['ternmq.bench.Main', scenario],
+    ...['ternmq.bench.Main', load],
   ]
   const failure = (reason: string) =>
     ({ record: 'failure', scenario, label: server.label, run, reason }) satisfies LoadRecord
   try {
     server.plan.processes.check()
-    const output = await runJava(argv, (settings.warmS + settings.windowS) * 1000 + EXTRA_MS_MAX)
+    const output = await runJava(argv, (warmSMax + settings.windowS) * 1000 + EXTRA_MS_MAX)
     if (!existsSync(resultFile)) return failure(output.split('\n').slice(0, 4).join('; '))
     const record = parseRecord(readFileSync(resultFile, 'utf8'))
     if (!isLoadRecord(record)) return failure('unexpected output of the driver')
     const isEmpty = record.record === 'load' && record.messages === 0
-    return isEmpty ? failure(`no message in the window; ${record.firstError ?? 'no error reported'}`) : record
+    return isEmpty
+      ? failure(`no message in the window; ${record.firstError ?? 'no error reported'}`)
+      : { ...record, scenario }
   } catch (error) {
     interrupted.throwIfAborted()
     return failure(error instanceof Error ? error.message : String(error))

@@ -55,6 +55,21 @@ describe('loadReport', () => {
     assert.match(report, /- send-sync-64, ternmq, run 1: failed: exit 1/)
   })
 
+  it('compares each version of Node.js with the peer', () => {
+    const report = loadReport(
+      [],
+      [result('rocketmq', 1, 40), result('ternmq-node24', 1, 8), result('ternmq', 1, 10)],
+    )
+    assert.match(report, /ternmq : rocketmq.*\| 0\.25 .*ternmq-node24 : rocketmq.*\| 0\.20 /s)
+  })
+
+  it('compares a load with users and TLS with the plain one on the same server', () => {
+    const scenario = 'send-sync-64-acl-tls'
+    const secure = [result('rocketmq', 1, 90, { scenario }), result('ternmq', 1, 15, { scenario })]
+    const report = loadReport([], [result('ternmq', 1, 10), ...secure])
+    assert.match(row(report, 'broker CPU : plain').join(), /^,send-sync-64-acl-tls,ternmq,1\.50/)
+  })
+
   it('reports problems and errors', () => {
     const changes = { errors: 2, firstError: 'busy', problems: ['acknowledged 5 but stored 4'] }
     const report = loadReport([], [result('ternmq', 1, 10, changes)])

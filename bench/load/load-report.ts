@@ -2,6 +2,7 @@ import { type Machine, machineLine } from '../measure/machine.ts'
 import { table } from '../measure/report.ts'
 import { formatSpread, type Spread, spreadOf } from '../measure/spread.ts'
 import type { LoadFailure, LoadRecord, LoadResult } from './load-result.ts'
+import { partsOf } from './scenarios.ts'
 
 /** A column of the tables: its title, how to read its value and how to round it. */
 interface Figure {
@@ -23,6 +24,7 @@ const compared = [cpu, rate, p50, p99, rss]
 const shown: readonly Figure[] = [
   ...[cpu, rate, p50, p99],
   { title: 'p99.9 ms', digits: 2, read: (r) => milliseconds(r.latencyP999Us) },
+  { title: 'JIT % of broker CPU', digits: 0, read: (r) => r.brokerJitPercent },
   { title: 'client CPU us/msg', digits: 2, read: (r) => r.clientCpuUsPerMessage },
   rss,
   { title: 'of it anon', digits: 0, read: (r) => r.brokerAnonMiB },
@@ -39,13 +41,13 @@ const siblings: readonly (readonly [string, string])[] = [['many-topics', 'send-
 
 /** Progress line of one result. */
 export function loadLine(result: LoadRecord): string {
-  const what = `run ${result.run} ${result.scenario.padEnd(20)} ${result.label.padEnd(9)}`
+  const what = `run ${result.run} ${result.scenario.padEnd(24)} ${result.label.padEnd(13)}`
   if (result.record === 'failure') return `${what} ${failureText(result)}`
   const { messagesPerS, brokerCpuUsPerMessage, latencyP50Us, latencyP99Us, otherCpuS, problems } = result
   const latency = latencyP50Us === undefined ? '' : `  p50/p99 ${latencyP50Us}/${latencyP99Us} us`
   return (
     `${what} ${brokerCpuUsPerMessage.toFixed(2).padStart(9)} us/msg ${messagesPerS.toFixed(0).padStart(8)} msgs/s` +
-    `${latency}  others ${otherCpuS.toFixed(1)} s${problems.map((problem) => `  PROBLEM ${problem}`).join('')}`
+    `${latency}  JIT ${(result.brokerJitPercent ?? 0).toFixed(0)} %  others ${otherCpuS.toFixed(1)} s${problems.map((problem) => `  PROBLEM ${problem}`).join('')}`
   )
 }
 
@@ -55,14 +57,16 @@ export function loadReport(machines: readonly Machine[], records: readonly LoadR
   const results = measured.filter((record): record is LoadResult => record.record === 'load')
   const scenarios = [...new Set(results.map((result) => result.scenario))]
   const labels = [...new Set(results.map((result) => result.label))].sort(ternmqFirst)
-  const [ours, peer] = labels
+  const peer = labels.at(-1) ?? ''
   const parts = machines.map((machine) => `${machineLine(machine)}. Command: \`${machine.command}\`.`)
-  if (ours !== undefined && peer !== undefined) {
+  const ofPeer = scenarios.filter((name) => results.some((r) => r.scenario === name && r.label === peer))
+  for (const ours of labels.slice(0, -1)) {
     parts.push(
-      `Ratios ${ours} : ${peer}, median (min..max) over the runs. Each run compares two consecutive windows.`,
-      ratioTable(results, scenarios, [ours, peer]),
+      `Ratios ${ours} : ${peer}, median (min..max) over the runs. Each run measures the servers one after the other.`,
+      ratioTable(results, ofPeer, [ours, peer]),
     )
   }
+  parts.push(...securityParts(results, scenarios, labels))
   parts.push('Figures, median (min..max) over the runs.', figureTable(results, scenarios, labels))
   parts.push(...siblingLines(results, labels))
   const notes = measured.flatMap(notesOf)
@@ -83,6 +87,29 @@ function ratioTable(
     ['scenario', ...compared.map(({ title }) => `${title.replace(/ (us\/msg|ms|MiB)$/, '')} ratio`)],
     rows,
   )
+}
+
+/** What users and TLS cost on each server, for the loads that were also measured without them. */
+function securityParts(
+  results: readonly LoadResult[],
+  scenarios: readonly string[],
+  labels: readonly string[],
+): string[] {
+  const rows = scenarios.flatMap((scenario) =>
+    labels.flatMap((label) => {
+      const { load } = partsOf(scenario)
+      const of = (name: string) => results.filter((r) => r.scenario === name && r.label === label)
+      const spreads = [cpu, rate, p99].map((figure) => ratios(of(scenario), of(load), figure))
+      return load !== scenario && spreads[0]
+        ? [[scenario, label, ...spreads.map((each) => formatSpread(each, 2))]]
+        : []
+    }),
+  )
+  if (rows.length === 0) return []
+  return [
+    'Ratios to the same load without users and TLS, median (min..max) over the runs.',
+    table(['scenario', 'server', 'broker CPU : plain', 'msgs/s : plain', 'p99 : plain'], rows),
+  ]
 }
 
 /** Ratios between the results of the same run. */
@@ -142,5 +169,5 @@ function failureText(failure: LoadFailure): string {
 }
 
 function ternmqFirst(a: string, b: string): number {
-  return Number(b === 'ternmq') - Number(a === 'ternmq') || a.localeCompare(b)
+  return Number(b.startsWith('ternmq')) - Number(a.startsWith('ternmq')) || a.localeCompare(b)
 }

@@ -14,6 +14,8 @@ export interface LoadResult extends Recorded {
   readonly messagesPerS: number
   /** utime + stime of the broker in the window, microseconds per message. */
   readonly brokerCpuUsPerMessage: number
+  /** Share of a JVM's compilers in that time. Absent in older results. */
+  readonly brokerJitPercent?: number
   readonly clientCpuUsPerMessage: number
   /** CPU time in the window of all other processes on the machine, seconds. */
   readonly otherCpuS: number

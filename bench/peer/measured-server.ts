@@ -102,7 +102,7 @@ async function retry<T>(
 ): Promise<T> {
   let connection: Remoting | undefined
   const attempt = async (): Promise<T | false> => {
-    if (!connection || connection.isClosed) connection = await Remoting.open(port)
+    if (!connection || connection.isClosed) connection = await Remoting.open(port, undefined, plan.admin)
     return (await request(connection)) ?? false
   }
   try {

@@ -5,6 +5,7 @@ import { benchDir } from '../measure/paths.ts'
 import { mavenPackage } from './maven.ts'
 import { type Properties, writeProperties } from './properties.ts'
 import { groupCommands, raftMembers } from './raft-members.ts'
+import { ADMIN, certificatePath, USER_SETTINGS } from './security.ts'
 import type { FlushDiskType, PlanOptions, ServerPlan } from './server-plan.ts'
 import { type ServerCommand, ServerProcesses } from './server-processes.ts'
 
@@ -55,6 +56,18 @@ const JARS = 'peer/jars/rocketmq'
 const PROXY_JARS = 'peer/jars/rocketmq-proxy'
 const PROXY_HEAP = ['-Xms1g', '-Xmx1g', ...G1, '-XX:MaxDirectMemorySize=1g']
 
+const AUTH = 'org.apache.rocketmq.auth'
+const USERS: Properties = {
+  ...USER_SETTINGS,
+  authenticationMetadataProvider: `${AUTH}.authentication.provider.LocalAuthenticationMetadataProvider`,
+  authorizationMetadataProvider: `${AUTH}.authorization.provider.LocalAuthorizationMetadataProvider`,
+}
+const TLS = [
+  '-Dtls.test.mode.enable=false',
+  `-Dtls.server.certPath=${certificatePath('server.pem')}`,
+  `-Dtls.server.keyPath=${certificatePath('server.key')}`,
+]
+
 /**
  * Apache RocketMQ from Maven Central: a NameServer and one broker, with default settings unless
  * listed here.
@@ -67,13 +80,15 @@ export async function rocketmqPlan(options: PlanOptions & { readonly heap: Heap 
   writeMaster(processes.dir, ports, options)
   const slavePorts = options.masterRole ? await freePorts() : undefined
   if (slavePorts) writeSlave(processes.dir, { ...slavePorts, namesrv: ports.namesrv }, options)
-  const names = namesrvCommand(processes.dir, ports.namesrv, options.heap)
-  const master = brokerCommand(processes.dir, 'broker', ports.broker, options.heap)
+  const tls = options.hasTls ? TLS : []
+  const names = namesrvCommand(processes.dir, ports.namesrv, options.heap, tls)
+  const master = brokerCommand(processes.dir, 'broker', ports.broker, options.heap, tls)
   return {
     label: 'rocketmq',
     about: `${aboutOf(options.heap)}, ${options.flushDiskType}`,
     processes,
     namesrvPort: ports.namesrv,
+    ...(options.hasUsers && { admin: ADMIN }),
     commands: slavePorts
       ? [names, master, brokerCommand(processes.dir, 'slave', slavePorts.broker, options.heap)]
       : [names, master],
@@ -140,16 +155,22 @@ function aboutOf(heap: Heap): string {
   return `Apache RocketMQ 5.5.0, heap ${heap} (broker ${heaps[heap].broker[1].slice(4)})`
 }
 
-function namesrvCommand(dir: string, port: number, heap: Heap): ServerCommand {
+function namesrvCommand(dir: string, port: number, heap: Heap, jvm: readonly string[] = []): ServerCommand {
   const main = 'org.apache.rocketmq.namesrv.NamesrvStartup'
-  const argv = [...java(dir, heaps[heap].namesrv, JARS), main, '-c', join(dir, 'namesrv.conf')]
+  const argv = [...java(dir, [...heaps[heap].namesrv, ...jvm], JARS), main, '-c', join(dir, 'namesrv.conf')]
   return { name: 'namesrv', argv, port }
 }
 
 /** @param name also names its file of settings */
-function brokerCommand(dir: string, name: string, port: number, heap: Heap): ServerCommand {
+function brokerCommand(
+  dir: string,
+  name: string,
+  port: number,
+  heap: Heap,
+  jvm: readonly string[] = [],
+): ServerCommand {
   const main = 'org.apache.rocketmq.broker.BrokerStartup'
-  const argv = [...java(dir, heaps[heap].broker, JARS), main, '-c', join(dir, `${name}.conf`)]
+  const argv = [...java(dir, [...heaps[heap].broker, ...jvm], JARS), main, '-c', join(dir, `${name}.conf`)]
   return { name, argv, port }
 }
 
@@ -179,7 +200,11 @@ function writeNamesrv(dir: string, port: number): void {
 function writeMaster(dir: string, ports: Ports, options: PlanOptions): void {
   mkdirSync(join(dir, 'store'))
   const role = options.masterRole ? { brokerRole: options.masterRole, inSyncReplicas: 2 } : {}
-  writeProperties(join(dir, 'broker.conf'), { ...brokerSettings(dir, ports, options.flushDiskType), ...role })
+  writeProperties(join(dir, 'broker.conf'), {
+    ...brokerSettings(dir, ports, options.flushDiskType),
+    ...role,
+    ...(options.hasUsers && USERS),
+  })
 }
 
 function writeSlave(dir: string, ports: Ports, options: PlanOptions): void {

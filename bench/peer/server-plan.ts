@@ -1,3 +1,4 @@
+import type { Account } from './remoting.ts'
 import type { ServerCommand, ServerProcesses } from './server-processes.ts'
 
 /**
@@ -15,6 +16,8 @@ export interface ServerPlan {
   readonly namesrvPort: number
   /** Port of the metrics page. Undefined if the server has none. */
   readonly httpPort?: number
+  /** Set if the server requires users. */
+  readonly admin?: Account
   /** Processes in the order of their start. The last one is the broker, the slave, or a member. */
   readonly commands: readonly [...ServerCommand[], ServerCommand]
 }
@@ -29,6 +32,10 @@ export interface PlanOptions {
    * Default: there is no slave.
    */
   readonly masterRole?: MasterRole | undefined
+  /** Whether the broker requires users and policies. Not with a slave. Default: false. */
+  readonly hasUsers?: boolean
+  /** Whether the server has a certificate. It still serves plain clients. Default: false. */
+  readonly hasTls?: boolean
 }
 
 /** Values of RocketMQ's setting `brokerRole`. */

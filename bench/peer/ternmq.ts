@@ -3,6 +3,7 @@ import { freePorts } from '../../test/harness/free-ports.ts'
 import { MAIN } from '../../test/harness/server-process.ts'
 import { type Properties, writeProperties } from './properties.ts'
 import { groupCommands, raftMembers } from './raft-members.ts'
+import { ADMIN, TERNMQ_CERTIFICATE, USER_SETTINGS } from './security.ts'
 import { nodeFor } from './server-name.ts'
 import type { PlanOptions, ServerPlan } from './server-plan.ts'
 import { type ServerCommand, ServerProcesses } from './server-processes.ts'
@@ -45,7 +46,12 @@ export async function ternmqPlan(options: TernmqOptions): Promise<ServerPlan> {
   const template = command?.split(' ') ?? [node.path, ...START]
   const argv = template.map((part) => part.replace(/\{(\w+)\}/g, (_, word) => String(words[word])))
   const first = { name: 'ternmq', argv, port: ports.namesrv }
-  const { masterRole } = options
+  const { hasTls, hasUsers, masterRole } = options
+  if (hasTls || hasUsers) {
+    const file = join(processes.dir, 'security.conf')
+    writeProperties(file, { ...(hasUsers && USER_SETTINGS), ...(hasTls && TERNMQ_CERTIFICATE) })
+    argv.push('-c', file)
+  }
   if (masterRole) argv.push('--broker-role', masterRole, '--in-sync-replicas', '2')
   return {
     label,
@@ -53,6 +59,7 @@ export async function ternmqPlan(options: TernmqOptions): Promise<ServerPlan> {
     processes,
     namesrvPort: ports.namesrv,
     httpPort: ports.http,
+    ...(hasUsers && { admin: ADMIN }),
     commands: masterRole ? [first, await slaveOf(node.path, ports.namesrv, processes.dir)] : [first],
   }
 }

@@ -12,7 +12,7 @@ record Bench(Settings settings, Cluster cluster, Load load, Result result) {
 
     /** Returns a started producer of the official client. */
     DefaultMQProducer producer() throws MQClientException {
-        return start(new DefaultMQProducer("bench_p_" + settings.id));
+        return start(new DefaultMQProducer("bench_p_" + settings.id, cluster.signer()));
     }
 
     /**
@@ -23,6 +23,7 @@ record Bench(Settings settings, Cluster cluster, Load load, Result result) {
         producer.setNamesrvAddr(settings.namesrv);
         producer.setInstanceName("p-" + settings.id);
         producer.setSendMsgTimeout(10_000);
+        producer.setCompressMsgBodyOverHowmuch(Integer.MAX_VALUE); // the server gets the stated size
         producer.start();
         return producer;
     }

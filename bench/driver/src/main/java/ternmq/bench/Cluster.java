@@ -4,10 +4,15 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import org.apache.rocketmq.acl.common.AclClientRPCHook;
+import org.apache.rocketmq.acl.common.SessionCredentials;
 import org.apache.rocketmq.client.consumer.DefaultMQPullConsumer;
+import org.apache.rocketmq.client.exception.MQBrokerException;
 import org.apache.rocketmq.client.exception.MQClientException;
 import org.apache.rocketmq.common.TopicConfig;
 import org.apache.rocketmq.common.message.MessageQueue;
+import org.apache.rocketmq.remoting.RPCHook;
+import org.apache.rocketmq.remoting.protocol.ResponseCode;
 import org.apache.rocketmq.remoting.protocol.route.BrokerData;
 import org.apache.rocketmq.tools.admin.DefaultMQAdminExt;
 
@@ -25,15 +30,48 @@ final class Cluster {
     /** @throws IllegalStateException if the NameServer has no master broker */
     Cluster(Settings settings) throws Exception {
         this.settings = settings;
-        admin = new DefaultMQAdminExt(20_000);
-        admin.setNamesrvAddr(settings.namesrv);
-        admin.setInstanceName("admin-" + settings.id);
-        admin.start();
+        admin = startAdmin("admin", signerOf(settings.admin));
         for (BrokerData broker : admin.examineBrokerClusterInfo().getBrokerAddrTable().values()) {
             String master = broker.getBrokerAddrs().get(0L);
             if (master != null) masters.add(master);
         }
         if (masters.isEmpty()) throw new IllegalStateException("no master broker is registered at " + settings.namesrv);
+        if (settings.admin != null) createUser();
+    }
+
+    /** Signs the requests of producers and consumers. Null if the server requires no users. */
+    RPCHook signer() {
+        return signerOf(settings.id);
+    }
+
+    private RPCHook signerOf(String user) {
+        return settings.admin == null ? null : new AclClientRPCHook(new SessionCredentials(user, settings.secret));
+    }
+
+    private DefaultMQAdminExt startAdmin(String name, RPCHook signer) throws MQClientException {
+        DefaultMQAdminExt started = new DefaultMQAdminExt(signer, 20_000);
+        started.setNamesrvAddr(settings.namesrv);
+        started.setInstanceName(name + "-" + settings.id);
+        started.start();
+        return started;
+    }
+
+    /** Creates a normal user, because servers check no policies for a super user. Fails if they do not apply. */
+    private void createUser() throws Exception {
+        for (String master : masters) {
+            admin.createUser(master, settings.id, settings.secret, "Normal");
+            admin.createAcl(master, "User:" + settings.id, List.of("Topic:bench_*", "Group:bench_*"),
+                List.of("Pub", "Sub", "Get"), List.of("127.0.0.0/8"), "Allow");
+        }
+        DefaultMQAdminExt asUser = startAdmin("user", signer());
+        try {
+            asUser.examineTopicStats(masters.get(0), "TBW102");
+            throw new IllegalStateException("the server does not apply policies");
+        } catch (MQBrokerException e) {
+            if (e.getResponseCode() != ResponseCode.NO_PERMISSION) throw e;
+        } finally {
+            asUser.shutdown();
+        }
     }
 
     int masterCount() {
@@ -53,16 +91,21 @@ final class Cluster {
 
     /** Creates a topic that no other run uses and waits until it has a route. */
     String newTopic(String name) throws Exception {
-        String topic = create(name, settings.queues);
-        awaitRoute(topic);
-        return topic;
+        return newTopics(name, 1, settings.queues).get(0);
+    }
+
+    List<String> newTopics(String name, int count, int queues) throws Exception {
+        List<String> topics = new ArrayList<>();
+        for (int i = 0; i < count; i++) topics.add(create(count == 1 ? name : name + i, queues));
+        awaitRoute(topics.get(count - 1));
+        return topics;
     }
 
     /**
      * Creates a topic with its queues spread over all masters. Its route may become available
      * later.
      */
-    String create(String name, int queues) throws Exception {
+    private String create(String name, int queues) throws Exception {
         String topic = "bench_" + name + "_" + settings.id;
         int perMaster = Math.max(1, queues / masters.size());
         for (String master : masters) {
@@ -71,7 +114,7 @@ final class Cluster {
         return topic;
     }
 
-    void awaitRoute(String topic) throws Exception {
+    private void awaitRoute(String topic) throws Exception {
         long deadline = System.nanoTime() + 20_000_000_000L;
         while (true) {
             try {
@@ -90,7 +133,7 @@ final class Cluster {
      */
     synchronized long stored(String topic) throws Exception {
         if (offsetReader == null) {
-            offsetReader = new DefaultMQPullConsumer("bench_offsets_" + settings.id);
+            offsetReader = new DefaultMQPullConsumer("bench_offsets_" + settings.id, signerOf(settings.admin));
             offsetReader.setNamesrvAddr(settings.namesrv);
             offsetReader.setInstanceName("offsets-" + settings.id);
             offsetReader.start();

@@ -26,14 +26,14 @@ final class ConsumeLoads {
      * Returns a started push consumer of one group. `tuned` requests larger pulls, which the broker
      * may limit.
      */
-    static DefaultMQPushConsumer consumer(Bench bench, String topic, int group, boolean tuned,
+    static DefaultMQPushConsumer consumer(Bench bench, List<String> topics, int group, boolean tuned,
         MessageListenerConcurrently listener) throws MQClientException {
         String id = bench.settings().id;
-        DefaultMQPushConsumer consumer = new DefaultMQPushConsumer("bench_c" + group + "_" + id);
+        DefaultMQPushConsumer consumer = new DefaultMQPushConsumer("bench_c" + group + "_" + id, bench.cluster().signer());
         consumer.setNamesrvAddr(bench.settings().namesrv);
         consumer.setInstanceName("c" + group + "-" + id);
         consumer.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET);
-        consumer.subscribe(topic, "*");
+        for (String topic : topics) consumer.subscribe(topic, "*");
         if (tuned) {
             consumer.setPullBatchSize(256);
             consumer.setConsumeMessageBatchMaxSize(32);
@@ -64,20 +64,28 @@ final class ConsumeLoads {
      * per queue) are part of the warm-up.
      */
     static void backlog(Bench bench, int sizeBytes, boolean tuned, int groups) throws Exception {
+        backlog(bench, new Shape(1, bench.settings().queues, groups, sizeBytes, 0), tuned);
+    }
+
+    /** With a rate, a producer continues during the drain. Only deliveries count as messages. */
+    static void backlog(Bench bench, Shape shape, boolean tuned) throws Exception {
+        int groups = shape.groups();
         long perGroup = Math.max(1, bench.settings().backlog / groups);
         long warmPerGroup = perGroup / 5;
-        String topic = bench.cluster().newTopic("backlog");
-        prefill(bench, topic, perGroup + warmPerGroup, sizeBytes);
+        String topic = bench.cluster().newTopics("backlog", 1, shape.queues()).get(0);
+        prefill(bench, topic, perGroup + warmPerGroup, shape.sizeBytes());
         Drain drain = new Drain(bench, warmPerGroup * groups, (perGroup + warmPerGroup) * groups);
         List<DefaultMQPushConsumer> consumers = new ArrayList<>();
         long startNs = System.nanoTime();
         for (int group = 0; group < groups; group++) {
-            consumers.add(consumer(bench, topic, group, tuned, drain.listener()));
+            consumers.add(consumer(bench, List.of(topic), group, tuned, drain.listener()));
         }
         awaitQueues(consumers);
         bench.result().put("groups", groups).put("assignedS", (System.nanoTime() - startNs) / 1e9);
+        if (shape.ratePerS() > 0) new EndToEndLoad(bench, shape, 0).startSending(bench.producer(), List.of(topic));
         drain.begin();
         drain.await();
+        bench.load().end();
         for (DefaultMQPushConsumer consumer : consumers) consumer.shutdown();
     }
 
@@ -140,7 +148,8 @@ final class ConsumeLoads {
         Load load = bench.load();
         String topic = bench.cluster().newTopic("pull");
         prefill(bench, topic, PULL_RAW_MESSAGES, sizeBytes);
-        DefaultMQPullConsumer consumer = new DefaultMQPullConsumer("bench_pull_" + bench.settings().id);
+        DefaultMQPullConsumer consumer =
+            new DefaultMQPullConsumer("bench_pull_" + bench.settings().id, bench.cluster().signer());
         consumer.setNamesrvAddr(bench.settings().namesrv);
         consumer.setInstanceName("pull-" + bench.settings().id);
         consumer.start();

@@ -17,7 +17,7 @@ import org.apache.rocketmq.common.message.Message;
 import org.apache.rocketmq.common.message.MessageExt;
 
 /**
- * Sends at a fixed rate to a topic with several consumer groups. Latency is the time from the send
+ * Sends at a fixed rate to topics with several consumer groups. Latency is the time from the send
  * call to the listener; with a delay level, it is the time after the message was due. "scheduled"
  * counts from the planned send time, "ack" until the response of the send. <pre>body: sentNs:int64
  * plannedNs:int64 sequence:int32 measured:int8 padding</pre>
@@ -28,9 +28,8 @@ final class EndToEndLoad {
     private static final int FIRST_MESSAGES = 8;
 
     private final Bench bench;
-    private final int ratePerS;
+    private final Shape shape;
     private final byte[] padding;
-    private final int groups;
     private final int delayLevel;
     private final long delayNs;
 
@@ -47,26 +46,30 @@ final class EndToEndLoad {
 
     /** @param delayLevel 0 for none, 1 for RocketMQ's first level (one second) */
     EndToEndLoad(Bench bench, int ratePerS, int sizeBytes, int groups, int delayLevel) {
+        this(bench, new Shape(1, bench.settings().queues, groups, sizeBytes, ratePerS), delayLevel);
+    }
+
+    EndToEndLoad(Bench bench, Shape shape, int delayLevel) {
         this.bench = bench;
-        this.ratePerS = ratePerS;
-        this.padding = Bench.body(sizeBytes);
-        this.groups = groups;
+        this.shape = shape;
+        this.padding = Bench.body(shape.sizeBytes());
         this.delayLevel = delayLevel;
         this.delayNs = delayLevel == 1 ? 1_000_000_000L : 0;
     }
 
     void run() throws Exception {
-        String topic = bench.cluster().newTopic("e2e");
+        List<String> topics = bench.cluster().newTopics("e2e", shape.topics(), shape.queues());
         List<DefaultMQPushConsumer> consumers = new ArrayList<>();
-        for (int group = 0; group < groups; group++) {
-            consumers.add(ConsumeLoads.consumer(bench, topic, group, false, listener()));
+        for (int group = 0; group < shape.groups(); group++) {
+            consumers.add(ConsumeLoads.consumer(bench, topics, group, false, listener()));
         }
         ConsumeLoads.awaitQueues(consumers);
         DefaultMQProducer producer = bench.producer();
-        for (; sent < FIRST_MESSAGES; acknowledge(sent - 1)) producer.send(message(topic, 0, false));
+        producer.setDefaultTopicQueueNums(shape.queues()); // applies if a route arrives too late
+        int first = Math.max(FIRST_MESSAGES, topics.size());
+        for (; sent < first; acknowledge(sent - 1)) producer.send(message(topics, 0, false));
         if (awaitReceived(60) > 0) throw new IllegalStateException("the first messages did not reach every group");
-        Thread pacer = new Thread(() -> pace(producer, topic), "pacer");
-        pacer.start();
+        Thread pacer = startSending(producer, topics);
         bench.load().runWindow();
         pacer.join();
         report(awaitReceived(30));
@@ -74,10 +77,17 @@ final class EndToEndLoad {
         producer.shutdown();
     }
 
-    private void pace(DefaultMQProducer producer, String topic) {
+    /** Sends to the topics in turn until the load ends. */
+    Thread startSending(DefaultMQProducer producer, List<String> topics) {
+        Thread pacer = new Thread(() -> pace(producer, topics), "pacer");
+        pacer.start();
+        return pacer;
+    }
+
+    private void pace(DefaultMQProducer producer, List<String> topics) {
         Load load = bench.load();
         Semaphore free = new Semaphore(IN_FLIGHT_MAX);
-        long stepNs = 1_000_000_000L / ratePerS;
+        long stepNs = 1_000_000_000L / shape.ratePerS();
         long plannedNs = System.nanoTime();
         while (load.goesOn()) {
             long earlyNs = plannedNs - System.nanoTime();
@@ -89,7 +99,7 @@ final class EndToEndLoad {
             boolean measured = load.isMeasured();
             if (measured) sentMeasured++;
             int sequence = sent;
-            Message message = message(topic, plannedNs, measured);
+            Message message = message(topics, plannedNs, measured);
             if (delayLevel > 0) message.setDelayTimeLevel(delayLevel);
             try {
                 producer.send(message, new SendLoads.ResponseCallback(load, free, ackUs, () -> acknowledge(sequence)));
@@ -101,11 +111,11 @@ final class EndToEndLoad {
         }
     }
 
-    private Message message(String topic, long plannedNs, boolean measured) {
+    private Message message(List<String> topics, long plannedNs, boolean measured) {
         byte[] body = Arrays.copyOf(padding, padding.length);
         ByteBuffer fields = ByteBuffer.wrap(body);
         fields.putLong(System.nanoTime()).putLong(plannedNs).putInt(sent++).put((byte) (measured ? 1 : 0));
-        return new Message(topic, body);
+        return new Message(topics.get(sent % topics.size()), body);
     }
 
     private void acknowledge(int sequence) {
@@ -173,8 +183,8 @@ final class EndToEndLoad {
 
     private void report(long missing) {
         Result result = bench.result()
-            .put("ratePerS", ratePerS)
-            .put("groups", groups)
+            .put("ratePerS", shape.ratePerS())
+            .put("groups", shape.groups())
             .put("sentMeasured", sentMeasured)
             .put("receivedMeasured", receivedMeasured.sum())
             .put("missing", missing)

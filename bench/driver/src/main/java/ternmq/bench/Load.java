@@ -1,5 +1,6 @@
 package ternmq.bench;
 
+import java.util.List;
 import java.util.concurrent.atomic.LongAdder;
 import org.HdrHistogram.Histogram;
 import org.HdrHistogram.Recorder;
@@ -9,6 +10,9 @@ import org.apache.rocketmq.client.producer.SendStatus;
 /** Controls a load: warm-up, measured window, end. Counts its messages and errors. */
 final class Load {
     private static final long LATENCY_US_MAX = 120_000_000L;
+    /** Compilers count as done if they are busy for less than this share of a step of the warm-up. */
+    private static final double COMPILING_SHARE_MAX = 0.25;
+    private static final double WARM_STEP_S = 2;
 
     private enum Phase { WARM, MEASURED, OVER }
 
@@ -19,6 +23,7 @@ final class Load {
     private final LongAdder errors = new LongAdder();
     private volatile Phase phase = Phase.WARM;
     private volatile String firstError;
+    private long phaseMessagesMax = Long.MAX_VALUE;
 
     Load(Settings settings, Result result) {
         this.settings = settings;
@@ -83,14 +88,32 @@ final class Load {
     void runWindow() throws InterruptedException {
         warmUp();
         Window window = openWindow();
-        Thread.sleep((long) (settings.windowS * 1000));
+        awaitPhase(settings.windowS);
         long messages = measured.sum();
         window.close(messages, result);
         end();
     }
 
     void warmUp() throws InterruptedException {
-        Thread.sleep((long) (settings.warmS * 1000));
+        awaitPhase(settings.warmS);
+        Compilers own = new Compilers(List.of(ProcessHandle.current().pid()));
+        double seconds = settings.warmS;
+        for (; seconds < settings.warmSMax && acknowledged() < phaseMessagesMax; seconds += WARM_STEP_S) {
+            double beforeS = own.busyS() + settings.brokerCompilers.busyS();
+            awaitPhase(WARM_STEP_S);
+            if (own.busyS() + settings.brokerCompilers.busyS() - beforeS < COMPILING_SHARE_MAX * WARM_STEP_S) break;
+        }
+    }
+
+    /** Ends warm-up and window early, after this many confirmed messages each. */
+    void limitPhases(long messages) {
+        phaseMessagesMax = messages;
+    }
+
+    private void awaitPhase(double seconds) throws InterruptedException {
+        long endNs = System.nanoTime() + (long) (seconds * 1e9);
+        long before = acknowledged();
+        while (System.nanoTime() < endNs && acknowledged() - before < phaseMessagesMax) Thread.sleep(50);
     }
 
     Window openWindow() {

@@ -78,7 +78,7 @@ final class Proc {
         return sum;
     }
 
-    private static String read(Path path) {
+    static String read(Path path) {
         try {
             return Files.readString(path);
         } catch (IOException e) {

@@ -29,12 +29,16 @@ final class SendLoads {
         producer.shutdown();
     }
 
+    /** Like `sync`, but warm-up and window end early after 2 GiB each, so that the disk does not fill. */
+    static void large(Bench bench, int threads, int sizeBytes) throws Exception {
+        bench.load().limitPhases((2L << 30) / sizeBytes);
+        sync(bench, threads, sizeBytes);
+    }
+
     /** Like `sync`, but sends to many topics in turn. All routes are fetched before the window. */
     static void manyTopics(Bench bench, int threads, int sizeBytes) throws Exception {
-        String[] topics = new String[bench.settings().topics];
         long startNs = System.nanoTime();
-        for (int i = 0; i < topics.length; i++) topics[i] = bench.cluster().create("m" + i, 4);
-        bench.cluster().awaitRoute(topics[topics.length - 1]);
+        String[] topics = bench.cluster().newTopics("m", bench.settings().topics, 4).toArray(String[]::new);
         bench.result().put("topics", topics.length).put("createTopicsS", (System.nanoTime() - startNs) / 1e9);
         DefaultMQProducer producer = bench.producer();
         byte[] body = Bench.body(sizeBytes);
@@ -61,7 +65,8 @@ final class SendLoads {
     /** Half message, local transaction and commit. No transaction needs a check. */
     static void transaction(Bench bench, int threads, int sizeBytes) throws Exception {
         String topic = bench.cluster().newTopic("tx");
-        TransactionMQProducer producer = new TransactionMQProducer("bench_tx_" + bench.settings().id);
+        TransactionMQProducer producer =
+            new TransactionMQProducer("bench_tx_" + bench.settings().id, bench.cluster().signer());
         producer.setTransactionListener(new AlwaysCommit());
         bench.start(producer);
         byte[] body = Bench.body(sizeBytes);

@@ -7,14 +7,20 @@ import java.util.List;
 final class Settings {
     /** host:port of the NameServer. */
     final String namesrv = System.getProperty("bench.namesrv", "127.0.0.1:9876");
+    /** The super user of a server that requires users, and its password. Default: none. */
+    final String admin = System.getProperty("bench.admin");
+    final String secret = System.getProperty("bench.secret");
     /** Name of the measured server, copied to the result. */
     final String label = System.getProperty("bench.label", "server");
     /** Number of the run, starting at 1, copied to the result. */
     final int run = Integer.getInteger("bench.run", 1);
     /** Processes whose CPU time and memory are counted as the broker's. */
     final List<Long> brokerPids = pids(System.getProperty("bench.brokerPids", ""));
+    final Compilers brokerCompilers = new Compilers(brokerPids);
     /** Warm-up before the window, seconds. */
     final double warmS = Double.parseDouble(System.getProperty("bench.warmS", "4"));
+    /** The warm-up continues up to this many seconds in all, while the JVM of client or broker compiles. */
+    final double warmSMax = Double.parseDouble(System.getProperty("bench.warmSMax", "0"));
     /** Length of the window, seconds. */
     final double windowS = Double.parseDouble(System.getProperty("bench.windowS", "8"));
     /**

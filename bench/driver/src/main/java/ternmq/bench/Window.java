@@ -5,6 +5,7 @@ final class Window {
     private final Settings settings;
     private final long startNs = System.nanoTime();
     private final double brokerCpuS;
+    private final double jitCpuS;
     private final double clientCpuS = Proc.ownCpuS();
     private final double busyS = Proc.machineBusyS();
     private final double stealS = Proc.machineStealS();
@@ -13,6 +14,7 @@ final class Window {
     Window(Settings settings) {
         this.settings = settings;
         brokerCpuS = Proc.cpuS(settings.brokerPids);
+        jitCpuS = settings.brokerCompilers.cpuS();
     }
 
     /**
@@ -29,6 +31,7 @@ final class Window {
             .put("messagesPerS", messages / seconds)
             .put("brokerCpuS", broker)
             .put("brokerCpuUsPerMessage", broker / messages * 1e6)
+            .put("brokerJitPercent", (settings.brokerCompilers.cpuS() - jitCpuS) / broker * 100)
             .put("clientCpuS", client)
             .put("clientCpuUsPerMessage", client / messages * 1e6)
             .put("otherCpuS", others)
