@@ -45,6 +45,7 @@ export function storeQueueLog(
     entryChecksums: store.entryChecksums,
     lostBetween: (from, end) => holes.between(from, end),
     holds: (queue, entry, isNoted) => lookup.holds(queue, entry, isNoted),
+    hasRecordOf: (queue, entry) => lookup.hasRecordOf(queue, entry),
     notedEnd: ({ topic, queueId }) => checkpointer().queueEnds.of(topic, queueId),
     dispatchAgain: (queue, from, end) => {
       missing().complete(queue, from, end)

@@ -4,6 +4,7 @@ import { BLANK_BYTES } from '../../protocol/message/record-draft.ts'
 import type { FileSequence, HoleRule } from '../files/file-sequence.ts'
 import { EntryFiles } from './entry-files.ts'
 import type { LogOfQueues } from './log-of-queues.ts'
+import { findCut, findCutOff, findStart } from './queue-bounds.ts'
 import {
   ANY_TAG,
   CQ_ENTRY_BYTES,
@@ -13,16 +14,7 @@ import {
   FILLER_SIZE,
   type QueueEntry,
 } from './queue-entry.ts'
-import {
-  beginOf,
-  entryOf,
-  findCut,
-  findEnd,
-  findLast,
-  findStart,
-  followsGap,
-  isPossible,
-} from './queue-search.ts'
+import { beginOf, entryOf, findEnd, findLast, followsGap, isPossible } from './queue-search.ts'
 import { QueueTail } from './queue-tail.ts'
 
 /**
@@ -231,7 +223,7 @@ export class ConsumeQueue implements ArrivalSource {
     if (!this.#isStartChecked && !this.#log.isRecovering) this.#checkStart()
     const logMin = this.#log.minOffset
     if (this.#logStartOf !== logMin) {
-      this.#logStart = findStart(this, this.#log, this.#log.notedEnd(this)?.lastRecordAt)
+      this.#logStart = findStart(this, this.#log)
       this.#logStartOf = logMin
     }
     return this.#logStart
@@ -334,11 +326,16 @@ export class ConsumeQueue implements ArrivalSource {
     this.#logStartOf = -1
   }
 
-  /** Removes the entries of records at or after the end of the log, in memory and in the files. */
-  cutAfter(logEnd: number): void {
-    const end = findCut(this, logEnd)
+  /**
+   * Removes the entries of records at or after the end of the log, in memory and in the files.
+   * @returns the first of them, unless it is missing or damaged
+   */
+  cutAfter(logEnd: number): QueueEntry | undefined {
+    const end = findCut(this, this.#log, logEnd)
+    const first = findCutOff(this, this.#log, { end, logEnd })
     if (end < this.maxOffset) this.#cutTo(end)
     if (this.#isEndStale) this.#wipeEnd()
+    return first
   }
 
   /**

@@ -23,6 +23,8 @@ export interface LogOfQueues<Queue> {
   lostBetween(from: number, end: number): number | undefined
   /** See `RecordLookup.holds`. */
   holds(queue: Queue, entry: QueueEntry, isNoted: boolean): boolean
+  /** See `RecordLookup.hasRecordOf`. */
+  hasRecordOf(queue: { readonly topic: string; readonly queueId: number }, entry: QueueEntry): boolean
   /** End of the queue at the last checkpoint; undefined if unknown. */
   notedEnd(queue: { readonly topic: string; readonly queueId: number }): QueueEnd | undefined
   /**

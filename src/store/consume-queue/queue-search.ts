@@ -1,11 +1,10 @@
-/** Reads single entries of a queue, and finds its start and its end among entries that may be damaged. */
+/** Reads single entries of a queue, and finds its end among entries that may be damaged. */
 import { firstIndex } from '../../base/first-index.ts'
 import type { FileSequence } from '../files/file-sequence.ts'
 import type { EntryFiles } from './entry-files.ts'
 import {
   CQ_ENTRY_BYTES,
   type EntryFields,
-  EXPIRED_SIZE,
   endOf,
   entryAt,
   FILLER_SIZE,
@@ -14,12 +13,11 @@ import {
 import type { QueueTail } from './queue-tail.ts'
 
 /** Number of entries read to look beyond a lost page. More than a page of a file has. */
-const PAGE_ENTRIES = 256
+export const PAGE_ENTRIES = 256
 
-/** Larger than the sectors that a disk typically loses at once. */
-const nearby = Buffer.alloc(1024 * CQ_ENTRY_BYTES)
+const nearby = Buffer.alloc(PAGE_ENTRIES * CQ_ENTRY_BYTES)
 
-interface Queue {
+export interface Queue {
   readonly files: FileSequence
   readonly entries: EntryFiles
   readonly tail: QueueTail
@@ -27,7 +25,6 @@ interface Queue {
 }
 
 interface Log {
-  readonly minOffset: number
   readonly confirmedEnd: number
 }
 
@@ -90,39 +87,6 @@ export function followsGap(queue: Queue, { queueOffset }: QueueEntry): boolean {
   return queueOffset > beginOf(queue) && !queue.entries.searchSync(queueOffset - 1).found
 }
 
-/** End of a queue without the records at or after a log position. */
-export function findCut(queue: Queue, logEnd: number): number {
-  let end = firstIndex(beginOf(queue), queue.maxOffset, (index) => {
-    const entry = entryOf(queue, index)
-    return entry === undefined || entry.physicalOffset >= logEnd
-  })
-  // entries that repeat the last message only fill the gap before the first removed one
-  while (end < queue.maxOffset && end > beginOf(queue) + 1 && isRepetition(queue, end - 1)) end--
-  return end
-}
-
-/**
- * First offset whose message is still in the log, else `maxOffset`.
- * @param notedAt the saved log offset of the queue's last record
- */
-export function findStart(queue: Queue, log: Log, notedAt: number | undefined): number {
-  const begin = beginOf(queue)
-  const isKept = (entry: EntryFields | undefined): boolean =>
-    entry !== undefined && entry.bytes !== FILLER_SIZE && entry.physicalOffset >= log.minOffset
-  const firstKept = (end: number): number => firstIndex(begin, end, (index) => isKept(entryOf(queue, index)))
-  let min = firstKept(queue.maxOffset)
-  while (min - 1 > begin && isOutOfOrder(queue, log, min - 1)) min = firstKept(min - 1)
-  const before = min > begin ? entryOf(queue, min - 1) : undefined
-  if (!before || isCredible(queue, log, before)) return min
-  if (before.physicalOffset === notedAt && isPossible(before, log)) return min
-  // a damaged entry looks like one whose record has expired: unless later entries show that, its
-  // record is assumed to exist
-  return firstIndex(begin, min, (index) => {
-    const near = entryNear(queue, log, index)
-    return near === undefined || isKept(near)
-  })
-}
-
 /** Queue offset after these slots of a file. If the last entry is out of order, it counts for one offset. */
 function offsetAfter({ entries, files }: Queue, first: number, end: number): number {
   const from = Math.max(first, end - 2)
@@ -134,53 +98,12 @@ function offsetAfter({ entries, files }: Queue, first: number, end: number): num
 }
 
 /** Index of the next possible entry after this one, before `end` and within a page. */
-function nextInPage({ files }: Queue, log: Log, index: number, end: number): number | undefined {
+export function nextInPage({ files }: Queue, log: Log, index: number, end: number): number | undefined {
   // queues are opened often, and a lost page is the usual damage, so that reading more is not
   // worth it
-  const bytes = files.readSync(nearby.subarray(0, PAGE_ENTRIES * CQ_ENTRY_BYTES), index * CQ_ENTRY_BYTES)
+  const bytes = files.readSync(nearby, index * CQ_ENTRY_BYTES)
   const count = Math.min(Math.floor(bytes / CQ_ENTRY_BYTES), end - index)
   for (let ahead = 1; ahead < count; ahead++)
     if (isPossible(entryAt(nearby, ahead * CQ_ENTRY_BYTES), log)) return index + ahead
   return undefined
-}
-
-/** Whether the log offset of an entry shows if its record has expired. */
-function isCredible(queue: Queue, log: Log, entry: QueueEntry): boolean {
-  if (!isPossible(entry, log)) return false
-  const { queueOffset } = entry
-  if (queueOffset <= beginOf(queue) || queueOffset >= queue.tail.from) return true
-  return !mayBeTorn(entry, entryOf(queue, queueOffset - 1))
-}
-
-/** A lost page can end within the entry of a record, and take only its log offset. */
-function mayBeTorn({ bytes }: EntryFields, before: EntryFields | undefined): boolean {
-  return before?.bytes === 0 && bytes !== FILLER_SIZE && bytes !== EXPIRED_SIZE
-}
-
-/** Returns the entry at this index, or the next credible one if the disk has damaged it. */
-function entryNear(queue: Queue, log: Log, index: number): EntryFields | undefined {
-  const { files, tail } = queue
-  const entry = entryOf(queue, index)
-  if (!entry || isCredible(queue, log, entry)) return entry
-  const bytes = files.readSync(nearby, index * CQ_ENTRY_BYTES)
-  const count = Math.min(Math.floor(bytes / CQ_ENTRY_BYTES), tail.from - index)
-  for (let ahead = 1; ahead < count; ahead++) {
-    const next = entryAt(nearby, ahead * CQ_ENTRY_BYTES)
-    if (isPossible(next, log) && !mayBeTorn(next, entryAt(nearby, (ahead - 1) * CQ_ENTRY_BYTES))) return next
-  }
-  return tail.from < queue.maxOffset ? entryOf(queue, tail.from) : undefined
-}
-
-/** Whether an entry points before its predecessor. Then it may only seem to have expired. */
-function isOutOfOrder(queue: Queue, log: Log, index: number): boolean {
-  const entry = entryOf(queue, index)
-  if (!entry || entry.bytes <= EXPIRED_SIZE || entry.bytes === FILLER_SIZE) return false
-  const before = entryOf(queue, entry.queueOffset - 1)
-  return before !== undefined && isPossible(before, log) && before.physicalOffset > entry.physicalOffset
-}
-
-/** Whether an entry begins at this offset that points to the record of the entry before. */
-function isRepetition(queue: Queue, index: number): boolean {
-  const entry = entryOf(queue, index)
-  return entry?.queueOffset === index && entry.physicalOffset === entryOf(queue, index - 1)?.physicalOffset
 }

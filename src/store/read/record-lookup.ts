@@ -211,6 +211,17 @@ export class RecordLookup {
     return scan.bytes === bytes && (isNoted || (isOfQueue && scan.count === count))
   }
 
+  /** Like `holds`, for a guessed entry: only its whole record counts, and a wrong guess takes one short read. */
+  hasRecordOf(queue: Pick<ConsumeQueue, 'queueId' | 'topic'>, entry: QueueEntry): boolean {
+    const { bytes, physicalOffset, queueOffset } = entry
+    const head = Buffer.alloc(8)
+    this.#log.files.readRawSync(head, physicalOffset)
+    if (int32At(head, 0) !== bytes || !this.isHeadAt(physicalOffset, head)) return false
+    const scan = this.#scan
+    if (!this.isRecordAt(physicalOffset, this.#reader.readSync(physicalOffset, bytes))) return false
+    return scan.queueId === queue.queueId && scan.queueOffset === queueOffset && scan.topic === queue.topic
+  }
+
   /**
    * Whether no whole record overlaps this range. Entries from before a cut of the log point into
    * newer records instead. The unused end of a file is no gap: only a wrong entry points there.

@@ -10,6 +10,7 @@ import type { SyncFailureMark } from '../commit-log/sync-failure-mark.ts'
 import type { UnsavedCopy } from '../commit-log/unsaved-copy.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
+import type { QueueEntry } from '../consume-queue/queue-entry.ts'
 import type { TagsCode } from '../consume-queue/tags-code.ts'
 import { type MarkListener, QueueGap, Redispatch } from '../dispatch/redispatch.ts'
 import type { IndexService } from '../index/index-service.ts'
@@ -99,8 +100,8 @@ export interface RecoveryParts {
    * must not use saved data about them.
    */
   readonly onQueuesLost: () => void
-  /** Called before a queue loses its entries after the end of the log. */
-  readonly beforeCut: (queue: ConsumeQueue) => void
+  /** Called with the result of `ConsumeQueue.cutAfter`. */
+  readonly onCut: (queue: ConsumeQueue, first: QueueEntry | undefined) => void
 }
 
 interface Scan {
@@ -277,8 +278,7 @@ function* endLog(parts: RecoveryParts, { isAtLimit, walk }: Scan): Steps<CutRepo
     // RocketMQ would accept entries that point beyond the end once the log has grown past it
     yield* openAll(queues)
     for (const queue of queues.open()) {
-      parts.beforeCut(queue)
-      queue.cutAfter(end)
+      parts.onCut(queue, queue.cutAfter(end))
       queues.markDirty(queue)
       yield
     }

@@ -12,6 +12,7 @@ import type { UnsavedCopy } from '../commit-log/unsaved-copy.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
 import { QUEUE_ENDS_FILE, QueueEnds } from '../consume-queue/queue-ends.ts'
+import type { QueueEntry } from '../consume-queue/queue-entry.ts'
 import { adoptQueueFileSize } from '../consume-queue/queue-file-size.ts'
 import type { TagsCode } from '../consume-queue/tags-code.ts'
 import { orIfUnreadable } from '../consume-queue/unreadable-queues.ts'
@@ -113,8 +114,8 @@ export class StoreStart {
         pipeline.confirmedRecordAt = last.recordAt
       },
       onQueuesLost: () => checkpointer.queuesLost(positions),
-      beforeCut: (queue) => {
-        if (this.#lacksCutEntries(queue)) shortQueues.push(queue)
+      onCut: (queue, first) => {
+        if (this.#lacksCutEntries(queue, first)) shortQueues.push(queue)
       },
     })
     yield* this.#restoreExpiredEnds()
@@ -202,11 +203,11 @@ export class StoreStart {
   }
 
   /** A queue that lacks the entries of the records that are cut off may lack earlier ones too. */
-  #lacksCutEntries(queue: ConsumeQueue): boolean {
+  #lacksCutEntries(queue: ConsumeQueue, first: QueueEntry | undefined): boolean {
     const { checkpointer, log } = this.#parts
     const saved = checkpointer.queueEnds.beforeCut(queue.topic, queue.queueId)
     if (!saved || saved.lastRecordAt < log.end || saved.queueOffset <= queue.maxOffset) return false
-    return (queue.entries.searchSync(queue.maxOffset).found?.physicalOffset ?? 0) < log.end
+    return !first || first.physicalOffset > saved.lastRecordAt
   }
 
   /** Whether this is a master or slave that must find the end of its log in its own files. */
