@@ -1,6 +1,6 @@
 import { nativeChecksums } from '../../base/host/real/native-checksums.ts'
 import { ByteView } from '../bytes/byte-view.ts'
-import { fillCrcTable, useForLongRanges } from '../bytes/crc32.ts'
+import { fillCrcTable } from '../bytes/crc32.ts'
 
 const CASTAGNOLI = 0x82f63b78
 
@@ -21,16 +21,8 @@ let ofLong: ((bytes: Buffer) => number) | undefined
 /** CRC-32C, the checksum of Kafka's batches, of the bytes in `[at, end)`, as an unsigned 32-bit integer. */
 export function crc32c(source: Buffer, at = 0, end: number = source.length): number {
   if (end - at <= LOOP_BYTES_MAX) return byLoop(source, at, end)
-  ofLong ??= loaded()
+  ofLong ??= nativeChecksums()?.crc32c ?? ((bytes) => byLoop(bytes, 0, bytes.length))
   return ofLong(source.subarray(at, end))
-}
-
-function loaded(): (bytes: Buffer) => number {
-  const native = nativeChecksums()
-  if (!native) return (bytes) => byLoop(bytes, 0, bytes.length)
-  // the log needs a CRC-32 for each record of these batches
-  useForLongRanges(native.crc32)
-  return native.crc32c
 }
 
 function byLoop(source: Buffer, at: number, end: number): number {

@@ -11,6 +11,17 @@ describe('ByteView', () => {
     assert.throws(() => view.of(whole.subarray(0, 4)).getInt32(1), RangeError)
   })
 
+  it('copies bytes that are a NaN, a negative zero or a denormal as a number', () => {
+    const [source, target] = [new ByteView(), new ByteView()]
+    for (const bits of [0x7ff0000000000001n, 0xfff7fffffff7ffffn, 2n ** 64n - 1n, 2n ** 63n, 1n])
+      for (let at = 0; at < 48; at += 8) {
+        source.of(Buffer.alloc(51, 'text')).setBigUint64(at, bits, true)
+        target.of(Buffer.alloc(51))
+        copyBytes(target, 0, source, 0, 51)
+        assert.deepEqual(target.buffer, source.buffer)
+      }
+  })
+
   it('copies ranges of any length without changing the bytes around them', () => {
     const bytes = Buffer.from(Array.from({ length: 600 }, (_, index) => index & 0xff))
     const source = new ByteView()

@@ -57,14 +57,29 @@ export function copyBytes(target: ByteView, at: number, source: ByteView, from: 
   let done = 0
   // in the processor's byte order, which saves two swaps
   for (; done + 16 <= bytes; done += 16) {
-    into.setInt32(at + done, outOf.getInt32(from + done, true), true)
-    into.setInt32(at + done + 4, outOf.getInt32(from + done + 4, true), true)
-    into.setInt32(at + done + 8, outOf.getInt32(from + done + 8, true), true)
-    into.setInt32(at + done + 12, outOf.getInt32(from + done + 12, true), true)
+    const first = outOf.getFloat64(from + done, true)
+    const second = outOf.getFloat64(from + done + 8, true)
+    // only these numbers have eight bytes. V8 may change the bits of a NaN
+    if (Number.isNaN(first) || Number.isNaN(second)) break
+    into.setFloat64(at + done, first, true)
+    into.setFloat64(at + done + 8, second, true)
   }
   for (; done + 4 <= bytes; done += 4) into.setInt32(at + done, outOf.getInt32(from + done, true), true)
   for (; done < bytes; done++) into.setUint8(at + done, outOf.getUint8(from + done))
   return at + bytes
+}
+
+/** The last buffer of `rangeOf`. To ask a buffer for its memory takes as long as to create the view. */
+const ranged = { buffer: EMPTY, memory: EMPTY.buffer, at: 0 }
+
+/** Like `subarray`, in a third of the time. The range must be within the buffer. */
+export function rangeOf(buffer: Buffer, from: number, end: number): Uint8Array {
+  if (buffer !== ranged.buffer) {
+    ranged.buffer = buffer
+    ranged.memory = buffer.buffer
+    ranged.at = buffer.byteOffset
+  }
+  return new Uint8Array(ranged.memory, ranged.at + from, end - from)
 }
 
 /** Like `putInt64`, for a DataView. */

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { crc32 } from 'node:zlib'
 import { ByteView } from './byte-view.ts'
-import { bodyCrc, copyWithCrc, crc32Of } from './crc32.ts'
+import { bodyCrc, copyWithCrc, crc32Of, crc32OfAll } from './crc32.ts'
 
 describe('crc32Of', () => {
   it('returns the same as zlib for every length and position', () => {
@@ -31,6 +31,15 @@ describe('crc32Of', () => {
       const expected = Buffer.alloc(850)
       bytes.copy(expected, at, from, end)
       assert.deepEqual(copy, expected, `length ${length}`)
+    }
+  })
+
+  it('is the same before and after a process has changed to native code', () => {
+    const bytes = Buffer.alloc(1024 * 1024, 'a pattern of 21 bytes').subarray(3)
+    for (let at = 0; at < 6; at++) {
+      const parts = [bytes.subarray(5, 5 + at), Buffer.alloc(0), bytes.subarray(5 + at)]
+      assert.equal(crc32OfAll(parts, crc32(bytes.subarray(0, 5))), crc32(bytes))
+      assert.equal(crc32Of(bytes, at, bytes.length - at), crc32(bytes.subarray(at, bytes.length - at)))
     }
   })
 

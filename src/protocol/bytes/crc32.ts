@@ -1,11 +1,8 @@
-import { crc32 as crc32OfZlib } from 'node:zlib'
-import { ByteView } from './byte-view.ts'
+import { ByteView, rangeOf } from './byte-view.ts'
+import { longCrc32, longCrc32Of } from './long-crc32.ts'
 
-/**
- * Up to this many bytes the loop here is faster than a call of zlib (77 ns for 128 bytes; both take
- * 400 ns for about 700 bytes).
- */
-const LOOP_BYTES_MAX = 700
+/** Up to this many bytes the loop here is faster than a call of native code. Both take about 250 ns there. */
+const LOOP_BYTES_MAX = 384
 
 const POLYNOMIAL = 0xedb88320
 
@@ -38,17 +35,18 @@ const sourceView = new ByteView()
  * integer.
  */
 export function crc32Of(source: Buffer, at = 0, end: number = source.length): number {
-  if (end - at > LOOP_BYTES_MAX) return crc32OfLong(source.subarray(at, end))
+  if (end - at > LOOP_BYTES_MAX) return longCrc32Of(source, at, end)
   if (table[1] === 0) fillCrcTable(table, POLYNOMIAL)
   const view = sourceView.of(source)
   let crc = -1
   let index = at
   for (const last = end - STEP; index <= last; index += STEP) {
+    // the first word last: only it has to wait for the previous iteration
     crc =
-      folded(crc ^ view.getInt32(index, true), 12) ^
       folded(view.getInt32(index + 4, true), 8) ^
       folded(view.getInt32(index + 8, true), 4) ^
-      folded(view.getInt32(index + 12, true), 0)
+      folded(view.getInt32(index + 12, true), 0) ^
+      folded(crc ^ view.getInt32(index, true), 12)
   }
   for (; index < end; index++) crc = (crc >>> 8) ^ entry((crc ^ view.getUint8(index)) & 0xff)
   return ~crc >>> 0
@@ -60,15 +58,8 @@ export function crc32Of(source: Buffer, at = 0, end: number = source.length): nu
  */
 export function crc32OfAll(parts: readonly Buffer[], before = 0): number {
   let crc = before
-  for (const part of parts) if (part.length > 0) crc = crc32OfZlib(part, crc)
+  for (const part of parts) crc = longCrc32(part, crc)
   return crc
-}
-
-let crc32OfLong: (bytes: Uint8Array) => number = crc32OfZlib
-
-/** Gives `crc32Of` and `copyWithCrc` a faster CRC-32 than that of zlib, in a process that has loaded one. */
-export function useForLongRanges(crc32: (bytes: Uint8Array) => number): void {
-  crc32OfLong = crc32
 }
 
 /**
@@ -83,10 +74,9 @@ export function copyWithCrc(
   end: number,
 ): number {
   if (end - from > LOOP_BYTES_MAX) {
-    // `copy` and `subarray` would each make such a view
-    const bytes = new Uint8Array(source.view.buffer, source.view.byteOffset + from, end - from)
+    const bytes = rangeOf(source.buffer, from, end)
     target.buffer.set(bytes, at)
-    return crc32OfLong(bytes)
+    return longCrc32(bytes)
   }
   if (table[1] === 0) fillCrcTable(table, POLYNOMIAL)
   const into = target.view
@@ -103,7 +93,7 @@ export function copyWithCrc(
     into.setInt32(to + 4, second, true)
     into.setInt32(to + 8, third, true)
     into.setInt32(to + 12, fourth, true)
-    crc = folded(crc ^ first, 12) ^ folded(second, 8) ^ folded(third, 4) ^ folded(fourth, 0)
+    crc = folded(second, 8) ^ folded(third, 4) ^ folded(fourth, 0) ^ folded(crc ^ first, 12)
   }
   for (; index < end; index++) {
     const byte = view.getUint8(index)
