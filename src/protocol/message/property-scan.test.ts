@@ -19,6 +19,21 @@ describe('PropertyScan', () => {
     assert.equal(scan.optionalText('KEY'), undefined)
   })
 
+  it('repeats a search for a similar name, and in another layout', () => {
+    const scan = new PropertyScan()
+    for (const names of [
+      ['TAGS', 'TIME'],
+      ['TIME', 'TAGS'],
+      ['TIME', 'TAGS'],
+      ['TIME', 'TYPE'],
+    ]) {
+      const bytes = Buffer.from(names.map((name) => `${name}\u0001x\u0002`).join(''))
+      scan.read(bytes, 0, bytes.length)
+      for (const name of ['TAGS', 'TIME', 'TYPE', 'TAGS', 'TAGS'])
+        assert.equal(scan.find(name), names.indexOf(name))
+    }
+  })
+
   it('uses the last duplicate, and accepts a missing last separator', () => {
     const scan = scanned('UNIQ_KEY\u0001one\u0002UNIQ_KEY\u0001batch\u0002WAIT\u0001true')
     assert.equal(scan.optionalText('UNIQ_KEY'), 'batch')

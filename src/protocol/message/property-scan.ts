@@ -46,6 +46,10 @@ export class PropertyScan {
    * the most frequent.
    */
   #nameBits = 0
+  /** The last search for each of these bits, and the bits that were searched in this layout. */
+  readonly #searchedNames = new Array<string>(32).fill('')
+  readonly #foundIndices = new Int32Array(32)
+  #searchedBits = 0
   /** The cached text, four bytes per word, and the bits of each word that must be equal. */
   readonly #words = new Int32Array(KNOWN_BYTES_MAX / 4)
   readonly #fixed = new Int32Array(KNOWN_BYTES_MAX / 4)
@@ -72,8 +76,22 @@ export class PropertyScan {
 
   /** @returns the index of the property with this name, -1 if there is none */
   find(name: string): number {
-    const length = name.length
-    if ((this.#nameBits & nameBit(length, name.charCodeAt(0))) === 0) return -1
+    const bit = nameBit(name.length, name.charCodeAt(0))
+    return (this.#nameBits & bit) === 0 ? -1 : this.#findAgain(name, bit)
+  }
+
+  #findAgain(name: string, bit: number): number {
+    const slot = Math.clz32(bit)
+    if ((this.#searchedBits & bit) === 0 || this.#searchedNames[slot] !== name) {
+      this.#searchedBits |= bit
+      this.#searchedNames[slot] = name
+      this.#foundIndices[slot] = this.#search(name)
+    }
+    return this.#foundIndices[slot] as number
+  }
+
+  #search(name: string): number {
+    const { length } = name
     for (let index = this.count - 1; index >= 0; index--) {
       const at = this.#nameAt[index] as number
       if ((this.#nameEnd[index] as number) - at === length && this.#nameIs(this.#at + at, name)) return index
@@ -154,6 +172,7 @@ export class PropertyScan {
     this.count = 0
     empty(this.#emptyAt)
     this.#nameBits = 0
+    this.#searchedBits = 0
     let nameAt = at
     let nameEnd = UNKNOWN
     for (let i = at; i < end; i++) {

@@ -1,4 +1,4 @@
-import { ByteView } from '../bytes/byte-view.ts'
+import { ByteView, viewOf } from '../bytes/byte-view.ts'
 import { bodyCrc } from '../bytes/crc32.ts'
 import { CRC_PROPERTY, CRC_PROPERTY_BYTES, RECORD_BYTES_MIN, RecordMagic } from './record-draft.ts'
 import { MessageSysFlag } from './sys-flag.ts'
@@ -19,11 +19,13 @@ export class RecordCheck {
   /** Set while another checksum has shown that the bodies are intact. */
   skipsBodies = false
   readonly #view = new ByteView()
-  #topic: Buffer = Buffer.alloc(0)
+  #topic = viewOf(Buffer.alloc(0))
+  #topicBytes = 0
 
   /** Sets the topic that the following records must have. */
   setTopic(topic: Buffer): void {
-    this.#topic = topic
+    this.#topic = viewOf(topic)
+    this.#topicBytes = topic.length
   }
 
   /** Whether the record at `at` has this size, offset and queue offset, and a valid body. */
@@ -70,9 +72,12 @@ export class RecordCheck {
 
   #isTopicAt(view: DataView, at: number, end: number): boolean {
     const topic = this.#topic
-    if (end - at !== topic.length) return false
-    for (let index = 0; index < topic.length; index++)
-      if (view.getUint8(at + index) !== topic[index]) return false
+    const bytes = this.#topicBytes
+    if (end - at !== bytes) return false
+    let index = 0
+    for (; index + 4 <= bytes; index += 4)
+      if (view.getInt32(at + index, true) !== topic.getInt32(index, true)) return false
+    for (; index < bytes; index++) if (view.getUint8(at + index) !== topic.getUint8(index)) return false
     return true
   }
 }

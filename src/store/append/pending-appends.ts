@@ -90,7 +90,7 @@ export class PendingAppends {
    * @returns its index
    */
   add(draft: MessageDraft, end: number, bytes: number): number {
-    const { keys } = draft
+    const { isBatch, keys } = draft
     this.reserve(keys.count)
     const index = this.tail++
     this.ends[index] = end
@@ -98,8 +98,8 @@ export class PendingAppends {
     this.queues[index] = draft.isQueued ? draft.queue : undefined
     this.queueIds[index] = draft.queueId
     this.queueOffsets[index] = draft.queueOffset
-    this.counts[index] = draft.count
-    this.tagsCodes[index] = draft.isBatch ? ANY_TAG : draft.tagsCode
+    this.counts[index] = isBatch ? draft.count : 1
+    this.tagsCodes[index] = isBatch ? ANY_TAG : draft.tagsCode
     this.storedMs[index] = draft.storeTimestampMs
     this.skipsSync[index] = draft.waitsForDisk ? 0 : 1
     this.keysAt[index] = this.keysEnd

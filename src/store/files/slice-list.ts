@@ -1,4 +1,5 @@
 import { empty } from '../../base/empty.ts'
+import { rangeOf } from '../../protocol/bytes/byte-view.ts'
 
 /** Memory for a larger copy is not kept. */
 const JOINED_BYTES_MAX = 128 * 1024
@@ -80,8 +81,9 @@ export class SliceList {
   copyTo(target: Buffer, at: number): number {
     let to = at
     for (let i = 0; i < this.count; i++) {
-      const buffer = this.buffers[i] as Buffer
-      to += buffer.copy(target, to, this.starts[i], this.ends[i])
+      const slice = rangeOf(this.buffers[i] as Buffer, this.starts[i] as number, this.ends[i] as number)
+      target.set(slice, to)
+      to += slice.length
     }
     return to
   }

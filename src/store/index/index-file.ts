@@ -78,11 +78,8 @@ export class IndexFile {
   /** Slots by page, in the file's format. */
   #pages: (Buffer | undefined)[] = []
   readonly #dirtyPages = new Set<number>()
-  /**
-   * The last page changed, -1 when there is none since the last flush. Messages of a batch mostly
-   * have the same key.
-   */
-  #newestDirty = -1
+  /** 1 for the pages that `put` has added to that set. Much faster than a look at the set. */
+  readonly #isNoted: Uint8Array
   /** Pages that the current flush still has to write, as they were when it began. */
   #unsaved: Map<number, Buffer> | undefined
   /** Whether the file is new, so that pages without entries need not be read. */
@@ -103,6 +100,7 @@ export class IndexFile {
     this.path = path
     this.#file = file
     this.#shape = shape
+    this.#isNoted = new Uint8Array(Math.ceil(shape.slotCount / PAGE_SLOTS))
   }
 
   static bytesOf(shape: IndexShape): number {
@@ -388,8 +386,8 @@ export class IndexFile {
     putInt32(slots, at, number)
     const summing = this.#summing
     if (summing && page >= summing.page) summing.sum = (summing.sum + before - number) | 0
-    if (page !== this.#newestDirty) this.#dirtyPages.add(page)
-    this.#newestDirty = page
+    if (this.#isNoted[page] === 0) this.#dirtyPages.add(page)
+    this.#isNoted[page] = 1
     return before
   }
 
@@ -409,7 +407,7 @@ export class IndexFile {
   #takeDirty(): Map<number, Buffer> {
     const pages = [...this.#dirtyPages].sort((a, b) => a - b)
     this.#dirtyPages.clear()
-    this.#newestDirty = -1
+    this.#isNoted.fill(0)
     return new Map(pages.map((page) => [page, this.#page(page)]))
   }
 
