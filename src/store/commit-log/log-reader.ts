@@ -5,7 +5,7 @@ import { CHECKED_BYTES } from '../files/read-check.ts'
 import type { SliceList } from '../files/slice-list.ts'
 import type { CommitLog } from './commit-log.ts'
 import { LoadedRanges, type LoadLimits, type Pages, pagesOf } from './loaded-ranges.ts'
-import { ReadDensity } from './read-density.ts'
+import { ReadDensity, RUN_BYTES_MIN } from './read-density.ts'
 import { UpcomingRecords } from './upcoming-records.ts'
 
 /** Bytes read at once from a part of the log that is no longer in the tail's memory. */
@@ -16,12 +16,6 @@ const ALL_PAGES = -1
 
 /** Blocks that one read may load synchronously. */
 const QUICK_BLOCKS_MAX = 16
-
-/**
- * Minimum size of a range that is read on its own, without the rest of its blocks. From this size
- * on, loading the block costs more, unless other readers need the rest of it soon.
- */
-const RUN_BYTES_MIN = 8 * 1024
 
 /** Maximum total size of the ranges that one read loads synchronously. It has room for a body of 1 MiB. */
 const RUNS_BYTES_MAX = 1152 * 1024
@@ -295,6 +289,7 @@ export class LogReader {
       const read = this.#cache.loadSync(block, this.#bytesOf(start), (target) =>
         this.#quick.run(() => Math.min(files.readRawSync(target, start), durableEnd - start)),
       )
+      this.#density.noteLoaded(block)
       return read.bytes >= bytes ? read : undefined
     } catch {
       // the load meets the same error and reports it
@@ -380,5 +375,6 @@ export class LogReader {
     await this.#cache.load(block, bytes, async (target) =>
       Math.min(await files.readRaw(target, start), durableEnd - start),
     )
+    this.#density.noteLoaded(block)
   }
 }

@@ -1,11 +1,20 @@
 import type { ReadQueue, UpcomingRecords } from './upcoming-records.ts'
 
+/**
+ * Minimum size of a range that is read on its own, without the rest of its blocks. From this size
+ * on, loading the block costs more, unless other readers need the rest of it soon.
+ */
+export const RUN_BYTES_MIN = 8 * 1024
+
 /** A topic with a smaller share of the log is not read in blocks. */
 const TOPIC_SHARE_MIN = 1 / 8
 
 /** Records of this size are cheap to read alone, unless their own queue has `QUEUE_SHARE_MIN` of the log. */
 const BIG_RECORD_BYTES = 16 * 1024
 const QUEUE_SHARE_MIN = 7 / 8
+
+/** A queue with fewer records per block cannot pay for a block on its own. */
+const BLOCK_RECORDS_MIN = 2
 
 /** Queues are read in step after so many turns, each within this distance in the log from the one before. */
 const TURNS_MIN = 8
@@ -14,8 +23,8 @@ const TURN_BYTES_MAX = 6 * 1024 * 1024
 /** Entries from which a share is estimated. */
 const SAMPLE_ENTRIES = 256
 
-/** A block is loaded when the topic of its readers has changed this often. */
-const TOPIC_CHANGES_MIN = 8
+/** A block is loaded when its reader has changed this often. So many reads of pages cost about as much. */
+const READER_CHANGES_MIN = 8
 
 /** Blocks for which that is counted. */
 const SLOTS = 128
@@ -24,8 +33,11 @@ const SLOTS = 128
 interface Estimate {
   readonly from: number
   readonly end: number
-  /** `interleaved`: big records of a dense topic. Blocks pay off only while its queues are read in step. */
-  readonly kind: 'dense' | 'interleaved' | 'sparse'
+  /**
+   * `interleaved`: big records of a dense topic. `thin`: small ones of a dense topic with many queues. For both,
+   * blocks pay off only while the queues are read in step.
+   */
+  readonly kind: 'dense' | 'interleaved' | 'thin' | 'sparse'
 }
 
 /**
@@ -38,7 +50,9 @@ export class ReadDensity {
   readonly #estimates = new WeakMap<ReadQueue, Estimate>()
   readonly #totals = new WeakMap<object, { readonly count: number; usesLeft: number }>()
   readonly #turns = new WeakMap<object, { queue: ReadQueue; offset: number; count: number }>()
-  readonly #slots = new Map<number, { block: number; topic: object | undefined; changes: number }>()
+  readonly #slots = new Map<number, { block: number; reader: object | undefined; changes: number }>()
+  /** Who needs the record of the last `isScattered`: a thin queue, or else a topic. */
+  #reader: object | undefined
 
   constructor(upcoming: UpcomingRecords, blockBytes: number) {
     this.#upcoming = upcoming
@@ -54,26 +68,33 @@ export class ReadDensity {
       estimate = this.#estimate(queue, offset, logEnd, estimate)
       this.#estimates.set(queue, estimate)
     }
+    this.#reader = estimate.kind === 'thin' ? queue : queue.ofTopic
     return estimate.kind === 'interleaved'
       ? this.#countTurns(queue, offset) < TURNS_MIN
-      : estimate.kind === 'sparse'
+      : estimate.kind !== 'dense'
   }
 
   /** Called when a small part of a block was read on its own. */
   noteRead(block: number): void {
-    const topic = this.#upcoming.queue?.ofTopic
+    const reader = this.#reader
     const slot = this.#slots.get(block % SLOTS)
-    if (slot?.block !== block) this.#slots.set(block % SLOTS, { block, topic, changes: 0 })
-    else if (slot.topic !== topic) {
-      slot.topic = topic
+    if (slot?.block !== block) this.#slots.set(block % SLOTS, { block, reader, changes: 0 })
+    else if (slot.reader !== reader) {
+      slot.reader = reader
       slot.changes++
     }
   }
 
-  /** Whether readers of many topics have recently needed parts of a block. */
+  /** If the cache drops the block, its readers must pay for it again. */
+  noteLoaded(block: number): void {
+    const slot = this.#slots.get(block % SLOTS)
+    if (slot?.block === block) slot.changes = 0
+  }
+
+  /** Whether many readers have recently needed parts of a block. */
   isShared(block: number): boolean {
     const slot = this.#slots.get(block % SLOTS)
-    return slot?.block === block && slot.changes >= TOPIC_CHANGES_MIN
+    return slot?.block === block && slot.changes >= READER_CHANGES_MIN
   }
 
   #estimate(queue: ReadQueue, from: number, logEnd: number, before: Estimate | undefined): Estimate {
@@ -94,7 +115,10 @@ export class ReadDensity {
     const share = bytes / (end - from)
     const topicShare = share * Math.max(this.#totalOf(queue) / queue.maxOffset, 1)
     if (topicShare < TOPIC_SHARE_MIN) return { from, end, kind: 'sparse' }
-    return { from, end, kind: areBig && share < QUEUE_SHARE_MIN ? 'interleaved' : 'dense' }
+    if (areBig) return { from, end, kind: share < QUEUE_SHARE_MIN ? 'interleaved' : 'dense' }
+    const isThin =
+      bytes < count * RUN_BYTES_MIN && count * this.#blockBytes < BLOCK_RECORDS_MIN * (end - from)
+    return { from, end, kind: isThin ? 'thin' : 'dense' }
   }
 
   /** Notes a read, and returns how often the queues of its topic have taken turns near it. */

@@ -34,6 +34,8 @@ interface Stretch {
   readonly key: number
   readonly from: number
   readonly end: number
+  /** Log offset of the first record. */
+  readonly physicalOffset: number
   readonly firstSlot: number
   readonly endSlot: number
   /** The slot that a sequential reader needs next. */
@@ -104,13 +106,15 @@ export class QueueReads {
   }
 
   /**
-   * Like `find`, but reads the entry synchronously if that is fast: when the record of the entry
-   * before is near the end of the log.
+   * Like `find`, but reads the entry synchronously if that is fast: when the record of an earlier
+   * entry is near the end of the log.
    */
   findQuickly(queue: ConsumeQueue, queueOffset: number): boolean {
-    if (queueOffset === 0 || !this.find(queue, queueOffset - 1)) return false
-    const { physicalOffset } = entryAt(this.foundBuffer, this.foundAt)
-    if (!this.#quick.allows(this.#log.confirmedEnd - physicalOffset)) return false
+    const hasPrevious = queueOffset > 0 && this.find(queue, queueOffset - 1)
+    const earlier = hasPrevious
+      ? entryAt(this.foundBuffer, this.foundAt)
+      : this.#stretchAt(queue, queueOffset)
+    if (!earlier || !this.#quick.allows(this.#log.confirmedEnd - earlier.physicalOffset)) return false
     const { entries, files } = queue
     try {
       this.#quick.run(() => {
@@ -238,7 +242,15 @@ export class QueueReads {
       (other) => this.#cache.has(other.key) && (other.from < from || other.end > end),
     )
     const key = this.#keyOf(queue, start)
-    const added = { key, from, end, firstSlot, endSlot, nextSlot: firstSlot }
+    const added = {
+      key,
+      from,
+      end,
+      physicalOffset: first.physicalOffset,
+      firstSlot,
+      endSlot,
+      nextSlot: firstSlot,
+    }
     this.#stretches.set(queue, [added, ...others.slice(0, STRETCHES_MAX - 1)])
   }
 
@@ -260,7 +272,14 @@ export class QueueReads {
 
   /** The slot at which a sequential reader continues. */
   #slotNear(queue: ConsumeQueue, queueOffset: number): number | undefined {
-    return this.#stretches.get(queue)?.find(({ end }) => end === queueOffset)?.endSlot
+    const stretch = this.#stretchAt(queue, queueOffset)
+    // the last entry that a read has found is usually the one that did not fit
+    return stretch && (stretch.end === queueOffset ? stretch.endSlot : stretch.nextSlot - 1)
+  }
+
+  /** A stretch that has this offset, or ends there. The cache may have dropped its block. */
+  #stretchAt(queue: ConsumeQueue, queueOffset: number): Stretch | undefined {
+    return this.#stretches.get(queue)?.find(({ end, from }) => from <= queueOffset && queueOffset <= end)
   }
 
   /** The other parameters are for `following`. */
