@@ -4,14 +4,14 @@ const HERE: Endpoint = { host: '127.0.0.1', port: 1 }
 
 /**
  * A connection within the process. Data passed to `feed` arrives at once, unless it is paused; data written by the
- * broker is only counted.
+ * broker goes to `onWrite`.
  */
 export class LoopConnection implements Connection {
   readonly local = HERE
   readonly remote = HERE
   readonly bufferedBytes = 0
-  /** Number of bytes written by the broker. */
-  writtenBytes = 0
+  /** The bytes are valid only during the call. */
+  onWrite: (bytes: Buffer) => void = () => undefined
   #events: ConnectionEvents | undefined
 
   /** Whether the broker has not handled all that was fed. */
@@ -19,16 +19,18 @@ export class LoopConnection implements Connection {
   readonly #waiting: Buffer[] = []
 
   feed(chunk: Buffer): void {
-    if (this.isPaused) this.#waiting.push(chunk)
-    else this.#events?.data(chunk)
+    if (this.isPaused || !this.#events) this.#waiting.push(chunk)
+    else this.#events.data(chunk)
   }
 
   start(events: ConnectionEvents): void {
     this.#events = events
+    // a gateway can load its code after the first bytes have arrived
+    queueMicrotask(() => this.#deliver())
   }
 
   write(bytes: Buffer): boolean {
-    this.writtenBytes += bytes.length
+    this.onWrite(bytes)
     return true
   }
 
@@ -38,7 +40,12 @@ export class LoopConnection implements Connection {
 
   resume(): void {
     this.isPaused = false
-    while (!this.isPaused && this.#waiting.length > 0) this.#events?.data(this.#waiting.shift() as Buffer)
+    this.#deliver()
+  }
+
+  #deliver(): void {
+    while (this.#events && !this.isPaused && this.#waiting.length > 0)
+      this.#events.data(this.#waiting.shift() as Buffer)
   }
 
   end(): void {
