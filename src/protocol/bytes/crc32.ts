@@ -1,7 +1,7 @@
 import { ByteView, rangeOf } from './byte-view.ts'
 import { longCrc32, longCrc32Of } from './long-crc32.ts'
 
-/** Up to this many bytes the loop here is faster than a call of native code. Both take about 250 ns there. */
+/** Up to this many bytes the loop here is faster than a call of native code. */
 const LOOP_BYTES_MAX = 384
 
 const POLYNOMIAL = 0xedb88320

@@ -115,10 +115,14 @@ export class ReadDensity {
     const share = bytes / (end - from)
     const topicShare = share * Math.max(this.#totalOf(queue) / queue.maxOffset, 1)
     if (topicShare < TOPIC_SHARE_MIN) return { from, end, kind: 'sparse' }
-    if (areBig) return { from, end, kind: share < QUEUE_SHARE_MIN ? 'interleaved' : 'dense' }
-    const isThin =
-      bytes < count * RUN_BYTES_MIN && count * this.#blockBytes < BLOCK_RECORDS_MIN * (end - from)
-    return { from, end, kind: isThin ? 'thin' : 'dense' }
+    return { from, end, kind: this.#kindInDenseTopic(bytes / count, share) }
+  }
+
+  /** @param share of the queue in the log */
+  #kindInDenseTopic(recordBytes: number, share: number): Estimate['kind'] {
+    if (recordBytes >= BIG_RECORD_BYTES) return share < QUEUE_SHARE_MIN ? 'interleaved' : 'dense'
+    const recordsPerBlock = (share * this.#blockBytes) / recordBytes
+    return recordBytes < RUN_BYTES_MIN && recordsPerBlock < BLOCK_RECORDS_MIN ? 'thin' : 'dense'
   }
 
   /** Notes a read, and returns how often the queues of its topic have taken turns near it. */
