@@ -9,9 +9,8 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { Session } from 'node:inspector/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { setImmediate as turn } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
-import { BrokerLoad } from './gate/broker-load.ts'
+import { smallLoads } from './gate/remoting-loads.ts'
 import { describeMachine, machineLine } from './measure/machine.ts'
 import { newResultFile } from './measure/paths.ts'
 import { table } from './measure/report.ts'
@@ -58,20 +57,15 @@ const stages: readonly (readonly [string, RegExp])[] = [
   ['in-memory disk, clock', /base\//],
 ]
 
-const load = await BrokerLoad.start()
+const { gate, loads } = await smallLoads()
 const session = new Session()
 session.connect()
 await session.post('Profiler.enable')
 await session.post('Profiler.setSamplingInterval', { interval: SAMPLE_US })
 
 const profiles = new Map<string, ReadonlyMap<string, number>>()
-for (const [name, run] of [
-  ['send, JSON header', () => load.sendJson()],
-  ['send, binary header', () => load.sendBinary()],
-  ['send, batches of 32', () => load.sendBatches()],
-  ['pull of 32', () => load.pull()],
-] as const) {
-  if (name.startsWith('pull')) load.sendBinary()
+for (const [name, run] of Object.entries(loads)) {
+  if (name.startsWith('pull')) await loads['send, binary header']?.()
   await repeat(ROUNDS_WARM, run)
   await session.post('Profiler.start')
   await repeat(ROUNDS, run)
@@ -89,7 +83,7 @@ for (const [name, run] of [
   }
 }
 session.disconnect()
-await load.stop()
+await gate.stop()
 
 const names = [...stages.map(([stage]) => stage), 'garbage collector', 'other']
 const rows = names.map((stage) => [
@@ -117,11 +111,8 @@ await runProgram(async () => {
 })
 process.exit(0)
 
-async function repeat(rounds: number, run: () => void): Promise<void> {
-  for (let round = 0; round < rounds; round++) {
-    run()
-    await turn()
-  }
+async function repeat(rounds: number, run: () => Promise<unknown>): Promise<void> {
+  for (let round = 0; round < rounds; round++) await run()
 }
 
 /** Shares of the busy time by purpose, without the load itself. */
