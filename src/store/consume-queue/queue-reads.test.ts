@@ -10,7 +10,11 @@ describe('QueueReads', () => {
     const { reads } = store.queues
     await test.finish(reads.load(queue, 0))
     // a block of the log takes their place
-    store.reader.read(queue, { queueOffset: 0, countMax: 1, bytesMax: 0, filter: undefined, isWhole: true })
+    store.reader.read(
+      queue,
+      { queueOffset: 0, countMax: 1, bytesMax: 0, filter: undefined, isWhole: true },
+      3,
+    )
     assert.equal(reads.find(queue, 16), false)
     assert.equal(reads.findQuickly(queue, 16), true)
     assert.equal(reads.foundSpan?.physicalOffset, stored[5]?.physicalOffset)
