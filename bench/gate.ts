@@ -2,7 +2,7 @@
 // runs in this process, with a disk in memory and connections within the process, so neither the
 // kernel nor other processes are measured. The loads alternate with a reference load of fixed work
 // (JSON.parse and a copy of the headers of sends). A shared machine changes its speed within
-// seconds, so each run is divided by the faster of the two references around it. Takes about 20 s.
+// seconds, so each run is divided by the faster of the two references around it. Takes about 25 s.
 // `--write` stores the ratios as the baseline for this CPU model and Node.js version. Without such a
 // baseline, the loads with bodies of 1 KiB fail only at twice the ratio of another machine.
 
@@ -18,9 +18,12 @@ import { reportLimits } from './measure/limits.ts'
 import { table } from './measure/report.ts'
 import { requireCommittedTree } from './measure/source-tree.ts'
 
+const { values: options } = parseArgs({ options: { write: { type: 'boolean', default: false } } })
+if (options.write) requireCommittedTree()
+
 const GROUPS = [smallLoads, largeLoads, backlogLoads, signedLoads, produceLoads, fetchLoads, grpcLoads]
 
-const ROUNDS_MIN = 30
+const ROUNDS_MIN = options.write ? 60 : 20
 
 /**
  * Maximum number of rounds. A load that is above its limit is measured again, in case the machine
@@ -28,14 +31,14 @@ const ROUNDS_MIN = 30
  */
 const ROUNDS_MAX = 300
 
-/** The run that counts, among those sorted by their ratio. Page faults and garbage collection disturb most others. */
-const QUANTILE = 0.05
+/**
+ * The run that counts, among those sorted by their ratio. Page faults and garbage collection disturb most others.
+ * The lowest ratios can come from disturbed references, so later runs could not reach them as a baseline.
+ */
+const QUANTILE = options.write ? 0.25 : 0.05
 
-const REFERENCE_COUNT = 2560
+const REFERENCE_COUNT = 5120
 const REFERENCE_HEADER = sendFrame(0).toString('latin1').slice(8, -SMALL_BODY.length)
-
-const { values: options } = parseArgs({ options: { write: { type: 'boolean', default: false } } })
-if (options.write) requireCommittedTree()
 
 const runs = new Map<string, { us: number; ratio: number }[]>()
 for (const start of GROUPS) await measure(await start())

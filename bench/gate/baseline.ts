@@ -23,8 +23,8 @@ export const MACHINE: string = `${cpuModel()}, Node.js ${Number.parseInt(process
 
 /** The recorded ratio of a load, which is 0 if there is none, and its allowed growth on this machine. */
 export function baselineOf(load: string): { readonly ratio: number; readonly growthMax: number } {
-  const own = byMachine[MACHINE]?.[load] ?? byMachine[ANY_MACHINE]?.[load]
-  if (own !== undefined) return { ratio: own, growthMax: GROWTH_MAX }
+  const own = [MACHINE, ANY_MACHINE].flatMap((machine) => byMachine[machine]?.[load] ?? [])
+  if (own.length > 0) return { ratio: Math.min(...own), growthMax: GROWTH_MAX }
   const ratio = Math.max(...Object.values(byMachine).map((ratios) => ratios[load] ?? 0))
   return { ratio, growthMax: FOREIGN_GROWTH_MAX }
 }
