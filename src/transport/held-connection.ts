@@ -5,6 +5,8 @@ import { WrappedConnection } from './wrapped-connection.ts'
 export class HeldConnection extends WrappedConnection {
   readonly #clock: Clock
   #events: ConnectionEvents | undefined
+  /** Chunks that were under way at the first pause. */
+  readonly #early: Buffer[] = []
   #isPaused = false
   #isClosed = false
   #error: Error | undefined
@@ -13,7 +15,10 @@ export class HeldConnection extends WrappedConnection {
     super(inner)
     this.#clock = clock
     inner.start({
-      data: (chunk) => this.#events?.data(chunk),
+      data: (chunk) => {
+        if (this.#events && this.#early.length === 0) this.#events.data(chunk)
+        else this.#early.push(Buffer.from(chunk))
+      },
       drained: () => this.#events?.drained(),
       closed: (error) => {
         this.#isClosed = true
@@ -32,6 +37,7 @@ export class HeldConnection extends WrappedConnection {
   override start(events: ConnectionEvents): void {
     if (!this.#isClosed) this.#events = events
     this.#clock.after(0, () => {
+      if (this.#early.length > 0 && !this.#isClosed) events.data(Buffer.concat(this.#early.splice(0)))
       if (!this.#events) events.closed(this.#error)
       else if (!this.#isPaused) this.inner.resume()
     })
