@@ -139,7 +139,12 @@ export class MessageStore extends StoreParts {
   /** See `AppendPipeline.groupRefusal`. @param hasSomeSpace given if the reason is about disks */
   refuseForGroup(reason: string | undefined, hasSomeSpace?: boolean): void {
     this.pipeline.groupRefusal = reason && reason + (hasSomeSpace === undefined ? '' : this.retention.advice)
-    this.pipeline.groupHasSomeSpace = hasSomeSpace ?? false
+    this.intake.groupSpace.hasSomeSpace = hasSomeSpace ?? false
+  }
+
+  /** Sets whether `appendForPop` continues while the disks of a Raft group refuse messages. */
+  allowPopsForGroup(hasSpareSpace: boolean): void {
+    this.intake.groupSpace.hasSpareSpace = hasSpareSpace
   }
 
   /** See `AppendPipeline.copied`. */
@@ -231,7 +236,23 @@ export class MessageStore extends StoreParts {
   appendEnding(draft: MessageDraft, waiter: AppendWaiter): number {
     const append = (): number => this.pipeline.append(draft, waiter, 0)
     if (this.refusal === undefined || !this.hasSomeSpace) return append()
-    return this.intake.despiteFullDisk(() => this.intake.despiteFullGroup(append))
+    return this.intake.despiteFullDisk(() => this.intake.despiteFullGroup('hasSomeSpace', append))
+  }
+
+  /** Whether this machine refuses messages, but can write the records of `appendForPop`. */
+  get hasSpareSpace(): boolean {
+    return this.intake.isSound && this.watch.hasSpareSpace
+  }
+
+  /**
+   * Like `append`, as long as the disks have spare space, also those of a Raft group: for the receipts, retries and dead
+   * letters of pops, without which consumers could not drain a full broker.
+   */
+  appendForPop(draft: MessageDraft, waiter: AppendWaiter | undefined, token: number): number {
+    if (this.refusal === undefined) return this.append(draft, waiter, token)
+    const append = (): number =>
+      this.intake.despiteFullGroup('hasSpareSpace', () => this.append(draft, waiter, token))
+    return this.hasSpareSpace ? this.intake.despiteFullDisk(append) : append()
   }
 
   /** See `AppendPipeline.stage`. */

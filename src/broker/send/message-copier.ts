@@ -22,6 +22,8 @@ export interface CopyChanges {
   readonly set?: ReadonlyMap<string, string>
   /** Whether properties that brokers and clients have added are left out if a record has no room for them. */
   readonly mayShrink?: boolean
+  /** See `MessageStore.appendForPop`. */
+  readonly isForPop?: boolean
   readonly reconsumeTimes?: number
   readonly preparedTransactionOffset?: number
   /** Transaction state of the copy (bits of `MessageSysFlag`). */
@@ -96,6 +98,7 @@ export class MessageCopier {
     draft.keys.collect(changes.topic.keyHash, this.#scan)
     const mayNotWait = this.#scan.optionalText(PropertyName.WAIT)?.toLowerCase() === 'false'
     draft.waitsForDisk = changes.waitsForDisk ?? !mayNotWait
+    if (changes.isForPop) return this.#store.appendForPop(draft, waiter, token)
     return this.#store.append(draft, waiter, token)
   }
 

@@ -210,6 +210,7 @@ export class MemberBroker {
   tick(leader: Peer | undefined): void {
     if (leader) this.#isInDoubt = false
     this.node?.tick()
+    this.broker.store.allowPopsForGroup(this.node?.leadership?.hasSpareSpace ?? false)
     if (this.node) this.#derived.tick(leader)
   }
 

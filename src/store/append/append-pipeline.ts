@@ -46,8 +46,6 @@ export class AppendPipeline {
   isCopy = false
   /** Why the other replicas cannot store messages; undefined while they can. */
   groupRefusal: string | undefined
-  /** Whether they can still store a few small records then. */
-  groupHasSomeSpace = false
   /** Whether rolling back the log after a failed write has failed. Only `repair` or a restart ends that. */
   isBroken = false
   /** End of the messages that are dispatched and may be read. */

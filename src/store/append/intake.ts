@@ -5,11 +5,19 @@ import type { LogRewriter } from '../commit-log/log-rewriter.ts'
 import type { SyncFailureMark } from '../commit-log/sync-failure-mark.ts'
 import type { AppendPipeline } from './append-pipeline.ts'
 
+/** What a store, or the majority of a Raft group, can still write on full disks. See `MessageStore`. */
+export interface SpaceLeft {
+  hasSomeSpace: boolean
+  hasSpareSpace: boolean
+}
+
 /**
  * Decides whether the store accepts messages. It does not when it is closed, while a disk is full,
  * or while the log may lack data because a datasync has failed.
  */
 export class Intake {
+  /** Set at a Raft leader. */
+  readonly groupSpace: SpaceLeft = { hasSomeSpace: false, hasSpareSpace: false }
   readonly #logger: Logger
   readonly #log: CommitLog
   readonly #pipeline: AppendPipeline
@@ -74,11 +82,11 @@ export class Intake {
     }
   }
 
-  /** Runs appends that a Raft group does not refuse while a majority has some space. */
-  despiteFullGroup<Result>(append: () => Result): Result {
+  /** Runs appends that a Raft group does not refuse while a majority has this space. */
+  despiteFullGroup<Result>(needed: keyof SpaceLeft, append: () => Result): Result {
     const pipeline = this.#pipeline
     const { groupRefusal } = pipeline
-    if (pipeline.groupHasSomeSpace) pipeline.groupRefusal = undefined
+    if (this.groupSpace[needed]) pipeline.groupRefusal = undefined
     try {
       return append()
     } finally {

@@ -52,6 +52,7 @@ export class DiskWatch {
   #filesRefusal: string | undefined
   /** At the last check; 0 if a write has lacked space since. */
   #freeBytes = 0
+  #totalBytes = 0
 
   /**
    * @param parts `onChange`: called whenever `refusal` may have changed
@@ -93,6 +94,15 @@ export class DiskWatch {
   get hasSomeSpace(): boolean {
     if (this.refusal === undefined || this.isOnlyAboveLimit) return true
     return this.#freeBytes >= SOME_BYTES_MIN && !this.#isGrowthInDoubt && this.#filesRefusal === undefined
+  }
+
+  /**
+   * Whether messages are rejected, but consumers may use the space above the limit. They must leave what it takes to
+   * free a log file: the size of that file, or half of that space if that is less.
+   */
+  get hasSpareSpace(): boolean {
+    const halfBytes = (this.#totalBytes * (1 - this.#settings.retention.warningRatio)) / 2
+    return this.isOnlyAboveLimit && this.#freeBytes > Math.min(this.#log.files.fileBytes, halfBytes)
   }
 
   /** Frees the reserves if the disk is full, because the start must write some data. */
@@ -158,6 +168,7 @@ export class DiskWatch {
     try {
       const space = this.#measure()
       this.#freeBytes = space.freeBytes
+      this.#totalBytes = space.totalBytes
       const missingBytes = this.#reserve.sizeBytes > 0 ? 0 : reserveBytesOf(space)
       this.#gate.measured(space, FREE_BYTES_MIN + missingBytes)
       if (space.freeBytes < FREE_BYTES_MIN) this.#refuse(space.dir)

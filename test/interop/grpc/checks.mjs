@@ -331,6 +331,33 @@ export const signedChecks = {
   },
 }
 
+/** Checks that need a server of their own, because it refuses all sends afterwards. */
+export const fullChecks = {
+  drain: {
+    type: 'NORMAL',
+    async run(t, features) {
+      const sent = numbered(8)
+      const producer = await t.producer()
+      for (const message of sent) await producer.send({ ...message, tag: 'backlog' })
+      await t.ternmq('broker', 'set', 'diskSpaceWarningLevelRatio', '1')
+      const isRefused = () =>
+        producer.send({ body: 'probe' }).then(
+          () => pause(200, false),
+          () => true,
+        )
+      await until(isRefused)
+      // both the clients and their groups are new
+      const simple = await t.simple({ group: `${t.name}-simple`, filter: 'backlog' })
+      if (features.includes('invisible'))
+        for (const message of await simple.hold(1)) await simple.setInvisible(message, 1)
+      sameBodies(await simple.take(sent.length), sent)
+      if (features.includes('push'))
+        await arrival(await t.push({ group: `${t.name}-push`, filter: 'backlog' }), sent.length)
+      assert.ok(await isRefused())
+    },
+  },
+}
+
 /** In whole seconds, because the clients for Python and Rust have no smaller unit. */
 function secondsFromNow(seconds) {
   return (Math.ceil(Date.now() / 1000) + seconds) * 1000

@@ -60,9 +60,14 @@ export class Context {
     await until(() => count() > before)
   }
 
+  /** Runs the command line, and returns its output. */
+  async ternmq(...words) {
+    const argv = [join(projectDir, 'dist/program/main.js'), ...words]
+    return (await promisify(execFile)(process.execPath, argv)).stdout
+  }
+
   async #dlq(verb) {
-    const argv = [join(projectDir, 'dist/program/main.js'), 'dlq', verb, this.name, '--json']
-    return JSON.parse((await promisify(execFile)(process.execPath, argv)).stdout)
+    return JSON.parse(await this.ternmq('dlq', verb, this.name, '--json'))
   }
 
   #consumer(kind, fields) {

@@ -2,13 +2,13 @@
 //
 //     node main.mjs '{"command": [...], "features": [...]}' CHECK...
 import { runCheck } from '../node/checks.mjs'
-import { openChecks, signedChecks } from './checks.mjs'
+import { fullChecks, openChecks, signedChecks } from './checks.mjs'
 import { Context } from './context.mjs'
 import { Driver } from './driver.mjs'
 
 const [client, ...names] = process.argv.slice(2)
 const { command, features } = JSON.parse(client)
-const checks = { ...openChecks, ...signedChecks }
+const checks = { ...openChecks, ...signedChecks, ...fullChecks }
 const driver = new Driver(command)
 const run = (name) =>
   runCheck(name, () => checks[name].run(new Context(driver, name + process.env.GRPC_SUFFIX), features))

@@ -1,6 +1,6 @@
 // The suites of the official gRPC clients for Go, Python, Node.js and Rust (../grpc).
 import { join } from 'node:path'
-import { openChecks, shop, signedChecks } from '../grpc/checks.mjs'
+import { fullChecks, openChecks, shop, signedChecks } from '../grpc/checks.mjs'
 import { buildGo, buildRust, installPackages, installVenv } from './build.mjs'
 import { grpcSuite } from './grpc.mjs'
 import { interopDir } from './places.mjs'
@@ -64,6 +64,11 @@ export const grpcClientSuites = Object.entries(clients).flatMap(([language, clie
         prepare: createShop,
         transports: ['tls'],
       },
+    }),
+    grpcSuite({
+      ...{ name: `grpc-${language}-full`, install, ...suiteOf(client, fullChecks) },
+      transports: ['plain'],
+      ternmqOnly: Object.keys(fullChecks),
     }),
   ]
 })

@@ -210,6 +210,8 @@ export const variants = [
   'grpc-go-acl',
   'grpc-python-acl',
   'grpc-node-acl',
+  'grpc-python-full',
+  'grpc-node-full',
 ]
 
 function featuresSuite(module, serialization, settings = {}) {

@@ -55,6 +55,7 @@ export function redeliveryCopyOf(
     queueId: 0,
     set,
     mayShrink: true,
+    isForPop: true,
     reconsumeTimes: record.reconsumeTimes + 1,
     // recovery uses this to find copies that the revive log has no record of
     preparedTransactionOffset: record.physicalOffset + 1,

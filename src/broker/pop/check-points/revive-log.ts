@@ -86,6 +86,13 @@ export class ReviveLog {
     else this.#settling.set(point, [{ queueOffset, done }])
   }
 
+  /** Takes back a call of `settle` whose record is not appended yet. Its callback is then not called. */
+  withdraw(point: PopCheckPoint, queueOffset: number): void {
+    const others = this.#settling.get(point)?.filter((each) => each.queueOffset !== queueOffset) ?? []
+    if (others.length > 0) this.#settling.set(point, others)
+    else this.#settling.delete(point)
+  }
+
   /** Returns a queue of the log. Only RocketMQ uses queues other than 0. */
   queue(queueId: number): ConsumeQueue {
     return this.#store.queues.queue(this.#store.topic(this.topic), queueId)
@@ -145,7 +152,7 @@ export class ReviveLog {
     )
     draft.propertiesEnd = draft.properties.length
     draft.tagsCode = javaHashCode(tag)
-    this.#store.append(draft, new RecordWaiter(done), 0)
+    this.#store.appendForPop(draft, new RecordWaiter(done), 0)
   }
 }
 

@@ -1,6 +1,7 @@
 import { MqError } from '../../../base/errors.ts'
 import type { Logger } from '../../../base/host.ts'
 import { majorityOf } from '../../../protocol/model/majority.ts'
+import type { SpaceLeft } from '../../../store/append/intake.ts'
 import type { Engine } from '../engine/engine.ts'
 import type { Peer } from '../links/peer.ts'
 import type { RaftLog } from '../log/raft-log.ts'
@@ -116,12 +117,19 @@ export class Leadership {
 
   /** Whether a majority can store a few small records, if this member can. */
   get hasSomeSpace(): boolean {
+    return this.#majority('hasSomeSpace')
+  }
+
+  /** The same for the records of pops. */
+  get hasSpareSpace(): boolean {
+    return this.#majority('hasSpareSpace')
+  }
+
+  #majority(space: keyof SpaceLeft): boolean {
     const voters = votersOf(this.#parts.roster())
     const able = this.#parts
       .peers()
-      .filter(
-        ({ report }) => report && voters.includes(report.node) && (!report.isFull || report.hasSomeSpace),
-      )
+      .filter(({ report }) => report && voters.includes(report.node) && (!report.isFull || report[space]))
     return 1 + able.length >= majorityOf(voters.length)
   }
 

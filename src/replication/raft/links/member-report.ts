@@ -75,6 +75,8 @@ export interface MemberReport extends MemberHealthReport {
   readonly isFull: boolean
   /** See `MessageStore.hasSomeSpace`. */
   readonly hasSomeSpace: boolean
+  /** See `MessageStore.hasSpareSpace`. Only from a full member. */
+  readonly hasSpareSpace?: boolean | undefined
   /** Size of log and segments. Only from a leader with a full follower. */
   readonly storeBytes?: number | undefined
   /** Whether its disk is so full that it would delete messages before they expire. */
@@ -180,6 +182,7 @@ export function decodeReport(content: Buffer): MemberReport {
     isFull: fields.flag('isFull'),
     storeBytes: fields.optionalInteger('storeBytes'),
     hasSomeSpace: fields.flag('hasSomeSpace', false),
+    hasSpareSpace: fields.flag('hasSpareSpace', false),
     needsSpace: fields.flag('needsSpace'),
     isCopying: fields.flag('isCopying'),
   }
