@@ -55,7 +55,7 @@ interface Parts {
 
 /**
  * Redelivers messages that were not acknowledged in time. Copies each message to the group's retry
- * topic or dead letters, and records that in the revive log in the same write.
+ * topic or dead letters, and records that in the revive log in the same turn.
  */
 export class Redelivery {
   readonly #parts: Parts
@@ -175,8 +175,11 @@ export class Redelivery {
     let isRecordRefused = false
     const delivery = new Delivery(() => {
       this.#copyingCount--
-      if (!delivery.isStored) this.#reopen(point, offset)
-      else if (isRecordRefused) recordLater()
+      if (!delivery.isStored) {
+        // a record that is appended already fails with the copy. A later one would lose the message
+        reviveLog.withdraw(point, offset)
+        this.#reopen(point, offset)
+      } else if (isRecordRefused) recordLater()
       this.#run()
     })
     try {

@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { deflateSync } from 'node:zlib'
+import { FaultyDisk } from '../../../base/host/simulated/faulty-disk.ts'
+import { testHost } from '../../../broker/test-kit/broker-fixture.ts'
 import { COMPRESSION_FLAGS } from '../../../protocol/message/message-body.ts'
 import type { Draft } from '../codec/codec.ts'
 import {
@@ -387,4 +389,17 @@ describe('a group with a member that pulls', () => {
     assertStatus(waiting.responses[0]?.status, 'MESSAGE_NOT_FOUND')
     assert.deepEqual(bodiesOf(await grpc.receive('g', 'orders')), ['q1'])
   })
+})
+
+it('a message comes again although the first write of its retry has failed', async (t) => {
+  const host = testHost()
+  const disk = new FaultyDisk({ clock: host.clock, capacityBytes: 2 ** 30 })
+  const grpc = await TestGrpc.open(t, { host: { ...host, disk } })
+  grpc.topic('orders')
+  await grpc.send(message('orders', 'kept'))
+  await grpc.receive('g', 'orders')
+  let writeCount = 0
+  disk.fail(({ kind, path }) => kind === 'write' && path.includes('/commitlog/') && writeCount++ === 0, 'EIO')
+  await grpc.pass(35_000)
+  assert.deepEqual(bodiesOf(await grpc.receive('g', 'orders')), ['kept'])
 })
