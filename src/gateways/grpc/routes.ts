@@ -1,9 +1,10 @@
 import type { Endpoint } from '../../base/host.ts'
+import { SetTable } from '../../base/set-table.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { isIpV6 } from '../../protocol/bytes/host-address.ts'
 import { isReadable, isWritable } from '../../protocol/model/permission.ts'
 import { addressesFor, apartFrom, canLookElsewhere, portsFor } from './client-addresses.ts'
-import type { Draft } from './codec/codec.ts'
+import { type Draft, encodeFramed } from './codec/codec.ts'
 import {
   AddressScheme,
   Code,
@@ -33,10 +34,18 @@ const FIFO_LOOPS_MAX = 64
 /** The lookups of one round follow each other within this time. */
 const LOOKUPS_MS = 200
 
+/**
+ * Lookups of one client that wait for NameServers or other brokers. An official client has at most the 1,024 calls of
+ * one connection, and those that it has given up.
+ */
+const CLIENT_LOOKUPS_MAX = 4096
+
 /** QueryRoute and QueryAssignment. */
 export class Routes {
   readonly #broker: Broker
   readonly #cluster: GrpcCluster
+  /** By `GrpcCaller.key`. A cancelled call counts until its route is loaded. */
+  readonly #waiting = new SetTable<string, StreamCall>()
 
   constructor(broker: Broker, cluster: GrpcCluster) {
     this.#broker = broker
@@ -54,21 +63,18 @@ export class Routes {
   }
 
   async queryRoute(request: QueryRouteRequest, call: StreamCall): Promise<void> {
-    const routes = await this.require(topicOf(request.topic)).catch((error) => {
+    const routes = await this.#lookUp(topicOf(request.topic), call).catch((error) => {
       this.#release(call, [], request.endpoints)
       throw error
     })
-    const messageQueues = routes.flatMap((route) => {
-      const shared = {
-        topic: request.topic,
-        broker: brokerOf(route, call.caller, request.endpoints),
-        acceptMessageTypes: acceptedTypesOf(route.messageType),
-      }
-      const length = Math.max(route.readQueueNums, route.writeQueueNums, 1)
-      return Array.from({ length }, (_, id) => ({ ...shared, id, permission: permissionOf(route, id) }))
-    })
-    call.respond(QueryRouteResponse, { status: OK, messageQueues })
-    this.#release(call, routes, request.endpoints)
+    // A route can have megabytes, and many calls get theirs at once. So each is encoded when its client has room for it
+    const respond = (): void => {
+      if (call.isClosed) return
+      const messageQueues = queuesOf(routes, request, call.caller)
+      call.end(encodeFramed(QueryRouteResponse, { status: OK, messageQueues }))
+      this.#release(call, routes, request.endpoints)
+    }
+    call.whenCommitted(() => call.connection.whenReady({ run: respond }))
   }
 
   /**
@@ -77,7 +83,7 @@ export class Routes {
    */
   async queryAssignment(request: QueryAssignmentRequest, call: StreamCall): Promise<void> {
     const [topic, group] = [topicOf(request.topic), groupOf(request.group)]
-    const readable = (await this.require(topic)).filter(
+    const readable = (await this.#lookUp(topic, call)).filter(
       (route) => isReadable(route.perm) && route.readQueueNums > 0,
     )
     if (readable.length === 0)
@@ -101,6 +107,22 @@ export class Routes {
     this.#release(call, readable, request.endpoints)
   }
 
+  /** @throws Refusal, and as `require` */
+  async #lookUp(topic: string, call: StreamCall): Promise<readonly BrokerRoute[]> {
+    const { key } = call.caller
+    if (this.#waiting.countOf(key) >= CLIENT_LOOKUPS_MAX)
+      throw new Refusal(
+        Code.TOO_MANY_REQUESTS,
+        `a client may wait for at most ${CLIENT_LOOKUPS_MAX} routes at once. Try again when it has their responses`,
+      )
+    this.#waiting.add(key, call)
+    try {
+      return await this.require(topic)
+    } finally {
+      this.#waiting.delete(key, call)
+    }
+  }
+
   /**
    * Clients keep a silent connection for many minutes, but give up an attempt to connect within seconds. So each round
    * of lookups gets a new connection, and a client whose member hangs gets a route without it (decision 0040).
@@ -115,6 +137,22 @@ export class Routes {
     if (canLookElsewhere(accessPoint?.addresses ?? [], routed, caller.language))
       connection.finishIfUnused(LOOKUPS_MS)
   }
+}
+
+function queuesOf(
+  routes: readonly BrokerRoute[],
+  request: QueryRouteRequest,
+  caller: GrpcCaller,
+): Draft<MessageQueue>[] {
+  return routes.flatMap((route) => {
+    const shared = {
+      topic: request.topic,
+      broker: brokerOf(route, caller, request.endpoints),
+      acceptMessageTypes: acceptedTypesOf(route.messageType),
+    }
+    const length = Math.max(route.readQueueNums, route.writeQueueNums, 1)
+    return Array.from({ length }, (_, id) => ({ ...shared, id, permission: permissionOf(route, id) }))
+  })
 }
 
 function brokerOf(

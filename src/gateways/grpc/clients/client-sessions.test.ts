@@ -109,6 +109,20 @@ describe('the settings of a client', () => {
   })
 })
 
+it('a client loses its oldest Telemetry streams beyond 32, on all its connections', async (t) => {
+  const grpc = await TestGrpc.open(t)
+  const other = await grpc.telemetry('orders', 'g', await grpc.connect({ 'x-mq-client-id': 'other' }))
+  const calls = [await grpc.telemetry('orders', 'g', await grpc.connect())]
+  while (calls.length < 34) calls.push(await grpc.telemetry('orders', 'g'))
+  await grpc.pass(1)
+  for (const { isClosed, responses } of calls.splice(0, 2)) {
+    assertStatus(responses.at(-1)?.status, 'TOO_MANY_REQUESTS', /at most 32 Telemetry streams/)
+    assert.ok(isClosed)
+  }
+  assert.ok([other, ...calls].every(({ isClosed }) => !isClosed))
+  assert.equal(membersOf(grpc).length, 2)
+})
+
 describe('a consumer', () => {
   it('is a member with its protocol and language, once for all its connections', async (t) => {
     const grpc = await TestGrpc.open(t)

@@ -19,6 +19,14 @@ const SESSION_BYTES = 2048
 /** The Java client sends heartbeats every 10 s, and reads its routes every 30 s. */
 const HEARTBEAT_MS_MAX = 15_000
 
+/** An official client has one for each list of addresses by which it knows this broker. */
+const CLIENT_STREAMS_MAX = 32
+
+const TOO_MANY_STREAMS = {
+  code: Code.TOO_MANY_REQUESTS,
+  message: `a client may have at most ${CLIENT_STREAMS_MAX} Telemetry streams, and this is its oldest. Close those that it no longer uses`,
+}
+
 const CONSUMER_TYPES: readonly number[] = [ClientType.PUSH_CONSUMER, ClientType.SIMPLE_CONSUMER]
 
 interface Parts extends SessionParts {
@@ -43,6 +51,9 @@ export class ClientSessions {
     session.streams.add(stream)
     this.#streams.add(stream.connection, stream)
     this.#move(session, stream.connection)
+    // if the new one were refused, the streams of dead connections could lock their client out
+    const [oldest] = session.streams
+    if (session.streams.size > CLIENT_STREAMS_MAX) oldest?.refuse(TOO_MANY_STREAMS)
   }
 
   /** May be called twice. The client leaves its groups with its last stream, until its next heartbeat. */

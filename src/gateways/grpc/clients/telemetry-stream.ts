@@ -102,5 +102,6 @@ export class TelemetryStream extends GrpcStream {
 
 function grpcStatusOf({ code }: Status): number {
   if (code === Code.UNAUTHORIZED) return GrpcStatus.UNAUTHENTICATED
+  if (code === Code.TOO_MANY_REQUESTS) return GrpcStatus.RESOURCE_EXHAUSTED
   return code < Code.INTERNAL_ERROR ? GrpcStatus.INVALID_ARGUMENT : GrpcStatus.INTERNAL
 }

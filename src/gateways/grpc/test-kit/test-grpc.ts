@@ -92,6 +92,8 @@ export class TestGrpc {
   }
   /** The brokers of its cluster, in the order of their names. */
   brokers: readonly TestGrpc[] = [this]
+  /** Routes are returned when it has resolved. */
+  routesLoaded: Promise<void> | undefined
   readonly #clients: TestGrpcClient[] = []
   #listener: Listener | undefined
   #closing: Promise<void> | undefined
@@ -104,7 +106,10 @@ export class TestGrpc {
       ...(memoryBytesMax && { memoryBytesMax }),
     })
     const cluster: GrpcCluster = {
-      routeOf: async (topic) => this.brokers.flatMap((each) => each.#routeOf(topic)),
+      routeOf: async (topic) => {
+        await this.routesLoaded
+        return this.brokers.flatMap((each) => each.#routeOf(topic))
+      },
       forward: async ({ brokerName }, call) => {
         const other = this.brokers.find(({ test }) => test.broker.settings.brokerName === brokerName)
         if (!other) throw new MqError('notFound', `there is no broker ${brokerName}`)
