@@ -1,4 +1,5 @@
 import { clusterSchedules } from './cluster/cluster-schedules.ts'
+import { grpcSchedules } from './grpc/grpc-schedules.ts'
 import { kafkaSchedules } from './kafka/kafka-schedules.ts'
 import { raftSchedules } from './raft/raft-schedules.ts'
 import { replicationSchedules } from './replication/replication-schedules.ts'
@@ -13,6 +14,7 @@ export const scheduleKinds: readonly ScheduleKind[] = [
   clusterSchedules,
   raftSchedules,
   kafkaSchedules,
+  grpcSchedules,
   retentionSchedules,
 ]
 

@@ -121,6 +121,11 @@ export class ClusterLedger {
     this.#previousWorkers = new Map(this.#lastWorkers)
   }
 
+  /** Called when a broker's wall clock was set. Messages with a fixed time may then be early. */
+  clockSet(nowMs: number): void {
+    this.#clockJumpMs = nowMs
+  }
+
   /** Body of a message. It contains the id, and every byte can be checked. */
   bodyOf(id: string, fillBytes: number): string {
     return `${id} ${id.repeat(Math.ceil(fillBytes / id.length))}`

@@ -10,11 +10,11 @@ import type { Stage } from './programs.ts'
 
 /** Compares what was sent with what groups have received, and with what the broker has stored. */
 export class Deliveries {
-  readonly #stage: Stage
+  readonly #stage: Pick<Stage, 'ledger' | 'tally'>
   readonly #broker: () => Broker | undefined
 
   /** @param broker returns the one that accepts messages */
-  constructor(stage: Stage, broker: () => Broker | undefined) {
+  constructor(stage: Pick<Stage, 'ledger' | 'tally'>, broker: () => Broker | undefined) {
     this.#stage = stage
     this.#broker = broker
   }

@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict'
-import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net.ts'
 import type { Logger } from '#ternmq/base/host.ts'
@@ -12,14 +11,13 @@ import '#ternmq/gateways/kafka/gateway-code.ts'
 import { ClientMachine } from '../cluster/client-machine.ts'
 import { flags } from '../cluster/server-flags.ts'
 import { ServerMachine } from '../cluster/server-machine.ts'
-import { draw } from '../draw.ts'
-import type { World } from '../machine/machine.ts'
 import { administering, type Command } from '../raft/administering.ts'
 import { CAPACITY_BYTES } from '../raft/simulated-group.ts'
 import type { Notes } from '../schedule-kind.ts'
 import { timedLog } from '../timed-log.ts'
 import { consumingAsRocketmq, observing, readAll } from './consuming.ts'
 import { COPYING_GROUP, copying } from './copying.ts'
+import { FaultSteps, NAMESRV } from './fault-steps.ts'
 import { GroupServers } from './group-servers.ts'
 import { checkCopied, KafkaLedger } from './kafka-ledger.ts'
 import { KAFKA_PORT, KafkaLink } from './kafka-link.ts'
@@ -29,16 +27,6 @@ import { sendingIdempotently, transacting } from './producing.ts'
 import type { Servers } from './servers.ts'
 
 const START_MS = 1_795_000_000_000
-const NAMESRV = '10.0.0.9'
-const STEP_MS = 100
-
-export const clientFaults = {
-  clientCrash: 2,
-  clientPause: 1,
-  clientCut: 1,
-  clientOneWayCut: 1,
-  clientReset: 1,
-} as const
 
 /** Lines of the brokers' logs that show which paths a run has taken. */
 export const COUNTED_LINES = [
@@ -54,9 +42,7 @@ const DISK_FAILURE = /EIO|ENOSPC|crashed/
 
 /** Simulates Kafka's producers and consumers with one broker, a master and its slave, or a Raft group. */
 export class KafkaSchedule {
-  readonly #random: SeededRandom
   readonly #clock = new SimulationClock(START_MS)
-  readonly #world: World
   readonly #namesrv: ServerMachine
   readonly #servers: Servers
   readonly #stage: KafkaStage
@@ -64,7 +50,7 @@ export class KafkaSchedule {
   readonly #clients: ClientMachine[]
   /** Hands over the leadership, creates the topics and reads them at the end. */
   readonly #operator: ClientMachine
-  readonly #ends: (() => void)[] = []
+  readonly #steps: FaultSteps
   #calmCommits = 0
   readonly #hasWholeBatches: boolean
 
@@ -102,8 +88,6 @@ export class KafkaSchedule {
       isCalm: false,
       failure: undefined,
     }
-    this.#random = random
-    this.#world = world
     this.#servers = servers
     this.#stage = stage
     this.#namesrv = new ServerMachine(world, NAMESRV, {
@@ -123,18 +107,19 @@ export class KafkaSchedule {
     const broker = (): string => `${servers.leading?.address ?? hosts()[0]}:10911`
     const program = administering({ trail: notes.trail, isSending: false }, { commands, broker, bytesMax: 0 })
     this.#operator = new ClientMachine(world, '127.0.0.2', { namesrv, program })
+    this.#steps = new FaultSteps({ world, random, servers, stage, clients: this.#clients, liveness: 'I23' })
   }
 
   /** @throws an error if an invariant is violated */
   async run(): Promise<void> {
     const servers = this.#servers
     this.#namesrv.start()
-    await this.#until(() => this.#namesrv.system !== undefined, 'the NameServer is ready')
+    await this.#steps.until(() => this.#namesrv.system !== undefined, 'the NameServer is ready')
     for (const machine of servers.machines) machine.start()
-    await this.#until(() => servers.isWhole, 'the brokers are ready')
+    await this.#steps.until(() => servers.isWhole, 'the brokers are ready')
     await this.#createTopics()
     for (const client of [...this.#clients, this.#operator]) client.start()
-    for (let left = 5 + below(this.#random, 6); left > 0; left--) await this.#step()
+    await this.#steps.run()
     await this.#finish()
   }
 
@@ -144,73 +129,21 @@ export class KafkaSchedule {
     const link = new KafkaLink({ ...this.#stage, isCalm: true }, this.#operator)
     const created = link.ask(CreateTopics, { topics }, (response) => response.topics[0]?.errorCode)
     assert.equal(await this.#clock.advanceUntilSettled(created, 60_000), ErrorCode.NONE)
-    await this.#advance(1000)
+    await this.#steps.advance(1000)
   }
 
-  async #step(): Promise<void> {
-    const { log, tally, trail } = this.#stage
-    const random = this.#random
-    await this.#advance(below(random, 3000))
-    const isOfServer = below(random, 4) > 0
-    const fault = isOfServer ? this.#servers.strike() : this.#strikeClient()
-    log.info({ fault }, 'EVENT')
-    trail.note(fault)
-    tally.add(isOfServer ? `${fault} of a ${this.#servers.shape}` : fault)
-    await this.#advance(200 + below(random, 3000))
-    if (below(random, 4) > 0) this.#endFaults()
-  }
-
-  #strikeClient(): string {
-    const { network } = this.#world
-    const fault = draw(this.#random, clientFaults)
-    const client = this.#clients[below(this.#random, this.#clients.length)] as ClientMachine
-    const { address, process } = client
-    const leader = this.#servers.leading?.address ?? NAMESRV
-    if (fault === 'clientCrash') client.crash()
-    else if (fault === 'clientPause') process.pause()
-    else if (fault === 'clientCut') network.partition(leader, address)
-    else if (fault === 'clientOneWayCut') network.cut(leader, address)
-    else network.reset(leader, address)
-    this.#ends.push(() => {
-      process.resume()
-      network.heal(leader, address)
-    })
-    return fault
-  }
-
-  #endFaults(): void {
-    this.#world.log.info({}, 'FAULTS END')
-    this.#servers.endFaults()
-    for (const end of this.#ends.splice(0)) end()
-  }
-
-  async #advance(delayMs: number): Promise<void> {
-    for (const endMs = this.#clock.monoMs() + delayMs; this.#clock.monoMs() < endMs; ) {
-      await this.#clock.advance(Math.min(STEP_MS, endMs - this.#clock.monoMs()))
-      this.#servers.tend()
-      for (const { disk } of this.#servers.machines) this.#stage.trail.count(disk.opCount)
-      if (this.#stage.failure !== undefined) throw this.#stage.failure
-    }
-  }
-
-  async #until(isSo: () => boolean, what: string, withinMs = 120_000): Promise<void> {
-    for (const endMs = this.#clock.monoMs() + withinMs; !isSo(); await this.#advance(3 * STEP_MS))
-      assert(this.#clock.monoMs() < endMs, `I23: timeout after ${withinMs} ms while waiting until ${what}`)
-  }
-
-  /** Ends all faults, and lets producers vanish within their transactions. Then it reads all topics. */
+  /** Lets producers vanish within their transactions. Then it reads all topics. */
   async #finish(): Promise<void> {
     const [servers, stage] = [this.#servers, this.#stage]
-    await this.#advance(500)
-    this.#endFaults()
-    this.#world.network.healAll()
-    for (const { disk } of servers.machines) disk.crashAt(Number.MAX_SAFE_INTEGER)
     stage.isCalm = true
-    await this.#until(() => this.#calmCommits >= 2 && servers.isWhole, 'transactions are committed again')
+    await this.#steps.until(
+      () => this.#calmCommits >= 2 && servers.isWhole,
+      'transactions are committed again',
+    )
     stage.isSending = false
     for (const client of this.#clients.slice(0, 3)) client.crashAs('kill')
-    await this.#advance(TRANSACTION_TIMEOUT_MS / 2)
-    await this.#until(() => this.#isSettled, 'no transaction is open, and all input is copied')
+    await this.#steps.advance(TRANSACTION_TIMEOUT_MS / 2)
+    await this.#steps.until(() => this.#isSettled, 'no transaction is open, and all input is copied')
     const link = new KafkaLink(stage, this.#operator)
     const read = (topic: keyof typeof TOPICS): ReturnType<typeof readAll> =>
       this.#clock.advanceUntilSettled(readAll(link, topic, !servers.hasLostSeen), 60_000)
@@ -218,9 +151,9 @@ export class KafkaSchedule {
     stage.ledger.checkIdempotent(input, servers.hasLost)
     checkCopied(input, copy)
     const isFollowed = (): boolean => input.flat().every(({ value }) => stage.ledger.followed.has(value))
-    await this.#until(isFollowed, 'the consumer with leader epochs has all records (I30)')
+    await this.#steps.until(isFollowed, 'the consumer with leader epochs has all records (I30)')
     const isDelivered = (): boolean => out.flat().every(({ value }) => stage.ledger.delivered.has(value))
-    if (!servers.hasLostSeen) await this.#until(isDelivered, 'the RocketMQ consumer has all commits')
+    if (!servers.hasLostSeen) await this.#steps.until(isDelivered, 'the RocketMQ consumer has all commits')
     stage.ledger.checkTransactions(out, servers.hasLost, servers.hasLostSeen)
     stage.tally.add(`${servers.shape} ${servers.hasLost ? 'with' : 'without'} losses`)
     for (const client of [...this.#clients, this.#operator]) client.crashAs('kill')

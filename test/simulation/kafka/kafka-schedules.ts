@@ -1,5 +1,6 @@
 import type { ScheduleKind } from '../schedule-kind.ts'
-import { COUNTED_LINES, clientFaults, KafkaSchedule } from './kafka-schedule.ts'
+import { clientFaults } from './fault-steps.ts'
+import { COUNTED_LINES, KafkaSchedule } from './kafka-schedule.ts'
 
 const SHAPES = ['single', 'pair', 'group']
 

@@ -2,7 +2,7 @@
 export interface PlantedBug {
   readonly name: string
   /** Part of the simulation that must find it. */
-  readonly part: 'store' | 'replication' | 'cluster' | 'raft' | 'kafka' | 'matrix'
+  readonly part: 'store' | 'replication' | 'cluster' | 'raft' | 'kafka' | 'grpc' | 'matrix'
   /** For `matrix`: the cells that must find it. */
   readonly cell?: string
   /** Has found it before, and is tried first. After a change of the program, a search may have to find another. */
@@ -361,6 +361,30 @@ export const plantedBugs: readonly PlantedBug[] = [
     file: 'gateways/kafka/state/pending-offsets.js',
     find: 'return this.#listOf(group, queue) !== undefined;',
     replace: 'return false;',
+  },
+  {
+    name: 'gRPC: the receipts of a push consumer are not renewed',
+    part: 'grpc',
+    seed: 1,
+    file: 'gateways/grpc/receive/receipt-renewal.js',
+    find: 'this.#renew(message, nowMs + invisibleMs);',
+    replace: ';',
+  },
+  {
+    name: 'gRPC: a change of the invisible time returns the old handle',
+    part: 'grpc',
+    seed: 1,
+    file: 'gateways/grpc/receive/receipt-calls.js',
+    find: 'receiptHandle: text',
+    replace: 'receiptHandle',
+  },
+  {
+    name: 'gRPC: a check without a result commits the transaction',
+    part: 'grpc',
+    seed: 1,
+    file: 'gateways/grpc/send/end-transaction.js',
+    find: 'resolution === TransactionResolution.COMMIT',
+    replace: 'resolution !== TransactionResolution.ROLLBACK',
   },
   {
     name: 'a repair does not write the fetched bytes',
