@@ -5,6 +5,7 @@ import { parseArgs } from 'node:util'
 import { flushesPerS } from './measure/flush-rate.ts'
 import { runServerBench } from './peer/server-bench.ts'
 import { serverOptions } from './peer/server-choice.ts'
+import { baseNameOf } from './peer/server-name.ts'
 import type { ServerPlan } from './peer/server-plan.ts'
 import { runProgram } from './peer/server-processes.ts'
 import { GROUPS, groupPlans, isDledger } from './raft/group-plans.ts'
@@ -27,7 +28,7 @@ const help = `npm run bench -- raft [options]
   --body 100              size of a message body, bytes
   --quick                 one run with a window of 2 s and no longer warm-up for RocketMQ
   --servers a,b           ${Object.values(GROUPS).join(', ')}
-                          (default: ${SERVERS})
+                          (default: ${SERVERS}). With the ending -node24, TernMQ runs on Node.js 24
   --heap normal           heap of RocketMQ: normal, stock or small
   --store-dir DIR         folder on the disk to use (default: the folder for temporary files)
   --write FILE            writes the report between <!-- bench:raft --> and <!-- /bench:raft -->
@@ -83,7 +84,7 @@ async function measureOnce(run: number, plan: ServerPlan): Promise<RaftResult> {
 /** Starts a group, warms it up, and measures one window for each of `count` runs. */
 async function measureGroup(plan: ServerPlan, firstRun: number, count: number): Promise<RaftResult[]> {
   const { label, about } = plan
-  const disk = label === GROUPS.disk && { flushesPerS: flushesPerS(plan.processes.dir) }
+  const disk = baseNameOf(label) === GROUPS.disk && { flushesPerS: flushesPerS(plan.processes.dir) }
   const group = await MeasuredGroup.start(plan)
   const leader = await group.whole()
   const load = { port: leader.port, pids: group.pids(), body: Number(options.body) }

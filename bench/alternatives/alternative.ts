@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { freePorts } from '../../test/harness/free-ports.ts'
 import { benchDir } from '../measure/paths.ts'
 import { mavenPackage } from '../peer/maven.ts'
+import { natsPlan } from '../peer/nats.ts'
 import { type Properties, writeProperties } from '../peer/properties.ts'
 import { Remoting } from '../peer/remoting.ts'
 import { type PlansOptions, plansOf } from '../peer/server-plans.ts'
@@ -34,7 +35,6 @@ export interface Alternative {
   readonly loadTool?: (messages: number, sizeBytes: number) => readonly string[]
 }
 
-const NATS_SERVER = 'github.com/nats-io/nats-server/v2@v2.15.2'
 const KAFKA_JARS = 'peer/jars/kafka'
 export const KAFKA_VERSION = '4.3.1'
 export const KAFKA_PARTITIONS = 4
@@ -67,32 +67,9 @@ export async function alternativeOf(name: string, options: PlansOptions): Promis
   return { ...plan, open, isJvm: plan.label === 'rocketmq' }
 }
 
-/**
- * JetStream confirms a message once it is written; `sync_interval` sets when it is synced to disk.
- */
 async function nats(options: PlansOptions): Promise<Alternative> {
-  const bin = join(benchDir, 'peer/bin')
-  if (!existsSync(join(bin, 'nats-server'))) {
-    const env = { ...process.env, GOBIN: bin }
-    execFileSync('go', ['install', NATS_SERVER], { env, stdio: ['ignore', 2, 2], timeout: 1_200_000 })
-  }
-  const processes = new ServerProcesses(options.storeParent, 'nats')
-  const { broker: port } = await freePorts()
-  const interval = options.flushDiskType === 'SYNC_FLUSH' ? 'always' : '2m'
-  const store = join(processes.dir, 'js')
-  const file = join(processes.dir, 'nats.conf')
-  writeFileSync(
-    file,
-    `listen: 127.0.0.1:${port}\njetstream { store_dir: "${store}", sync_interval: ${interval} }\n`,
-  )
-  return {
-    label: 'nats',
-    about: `nats-server ${NATS_SERVER.split('@')[1]}, JetStream file store, sync_interval ${interval}`,
-    processes,
-    commands: [{ name: 'nats', argv: [join(bin, 'nats-server'), '-c', file], port }],
-    open: (body) => NatsPublisher.open(port, body),
-    isJvm: false,
-  }
+  const plan = await natsPlan(options, 1)
+  return { ...plan, open: (body) => NatsPublisher.open(plan.port, body), isJvm: false }
 }
 
 /**

@@ -2,7 +2,7 @@ import type { Socket } from 'node:net'
 import { dial, Publisher } from './publisher.ts'
 
 const INBOX = '_I.'
-const CREATED = `${INBOX}created`
+const REPLY = `${INBOX}reply`
 const CONNECT = JSON.stringify({
   verbose: false,
   pedantic: false,
@@ -10,15 +10,20 @@ const CONNECT = JSON.stringify({
   lang: 'raw',
   version: '1',
 })
-const STREAM = JSON.stringify({
-  name: 'bench',
-  subjects: ['bench.>'],
-  storage: 'file',
-  retention: 'limits',
-  num_replicas: 1,
-})
+/** Name of the stream, and first part of its subjects. */
+export const STREAM = 'bench'
 const MSG = Buffer.from('MSG ')
 const LINE_END = '\r\n'
+
+/** The part of JetStream's description of a stream that the benches read. */
+export interface StreamInfo {
+  readonly error?: { readonly description: string }
+  /** `replicas` are the followers. */
+  readonly cluster?: {
+    readonly leader?: string
+    readonly replicas?: readonly { readonly current: boolean }[]
+  }
+}
 
 /**
  * Publishes to a JetStream file stream (NATS client protocol); JetStream confirms on the reply
@@ -26,23 +31,42 @@ const LINE_END = '\r\n'
  */
 export class NatsPublisher extends Publisher {
   readonly #payload: Buffer
+  #reply: StreamInfo = {}
 
   private constructor(socket: Socket, body: Buffer) {
     super(socket)
     this.#payload = Buffer.concat([Buffer.from(` ${body.length}\r\n`), body, Buffer.from(LINE_END)])
   }
 
-  static async open(port: number, body: Buffer): Promise<NatsPublisher> {
+  /** Connects, and creates the stream unless it exists. */
+  static async open(port: number, body: Buffer, replicas = 1): Promise<NatsPublisher> {
     const publisher = new NatsPublisher(await dial(port), body)
     publisher.write(Buffer.from(`CONNECT ${CONNECT}\r\nSUB ${INBOX}> 1\r\n`))
-    await publisher.request(
-      Buffer.from(`PUB $JS.API.STREAM.CREATE.bench ${CREATED} ${STREAM.length}\r\n${STREAM}\r\n`),
+    const stream = { name: STREAM, subjects: [`${STREAM}.>`], storage: 'file', retention: 'limits' }
+    try {
+      await publisher.#call('CREATE', { ...stream, num_replicas: replicas })
+      return publisher
+    } catch (error) {
+      publisher.close()
+      throw error
+    }
+  }
+
+  info(): Promise<StreamInfo> {
+    return this.#call('INFO', {})
+  }
+
+  async #call(verb: string, content: object): Promise<StreamInfo> {
+    const json = JSON.stringify(content)
+    await this.request(
+      Buffer.from(`PUB $JS.API.STREAM.${verb}.${STREAM} ${REPLY} ${json.length}\r\n${json}\r\n`),
     )
-    return publisher
+    if (this.#reply.error) throw new Error(`JetStream refused ${verb}: ${this.#reply.error.description}`)
+    return this.#reply
   }
 
   publish(id: number): void {
-    this.write(Buffer.from(`PUB bench.a ${INBOX}${id}`))
+    this.write(Buffer.from(`PUB ${STREAM}.a ${INBOX}${id}`))
     this.write(this.#payload)
   }
 
@@ -59,8 +83,10 @@ export class NatsPublisher extends Publisher {
       const [, subject = '', , size] = received.toString('latin1', at, lineEnd).split(' ')
       const end = lineEnd + 2 + Number(size) + 2
       if (received.length < end) return at
-      if (subject === CREATED) this.replied()
-      else
+      if (subject === REPLY) {
+        this.#reply = JSON.parse(received.toString('utf8', lineEnd, end))
+        this.replied()
+      } else
         this.onConfirmation(
           Number(subject.slice(INBOX.length)),
           !received.toString('latin1', lineEnd, end).includes('"error"'),

@@ -3,7 +3,7 @@
  * keeps a window of requests outstanding on every connection, reads the server's CPU time from /proc, and prints
  * one line of JSON.
  *
- *   gen --port P --kind json|bin|batch32|pulljson|echo [--topic T] [--topics N] [--queues N] [--connections N]
+ *   gen --port P --kind json|bin|batch32|pulljson|echo|nats [--topic T] [--topics N] [--queues N] [--connections N]
  *       [--window N] [--warm SECONDS] [--seconds SECONDS] [--count REQUESTS] [--body BYTES] [--pull-max OFFSET] [--pids P,P]
  *       [--idle CONNECTIONS] [--groups N] [--rate REQUESTS] [--batch MESSAGES]
  *
@@ -12,6 +12,7 @@
  *   batch32   SEND_BATCH_MESSAGE (320) of 32 messages, or of --batch
  *   pulljson  PULL_MESSAGE (11) of 32 messages, each connection reads one queue repeatedly, up to --pull-max
  *   echo      the frame of json, to a server that sends all data back
+ *   nats      a publish to NATS JetStream, whose stream must have the subjects T.*
  *
  * With --topics, sends go round so many topics, T_0 and on. --idle opens connections beside that never send anything. With
  * --groups, pulls are those of so many groups in turn, each of which commits where it is. Topics of sends are created first by
@@ -33,6 +34,8 @@
 #include "request.h"
 
 enum { OUT_BYTES = 2 << 20, IN_BYTES = 8 << 20, LATENCY_US_MAX = 1000000, STALL_S_MAX = 20 };
+
+static const char PONG[] = "PONG\r\n";
 
 static uint64_t now_ns(void) {
   struct timespec t;
@@ -75,9 +78,12 @@ static void watch(struct connection *c, int operation, bool write_too) {
 
 static void open_connection(struct connection *c, int number) {
   *c = (struct connection){.fd = dial(), .request = number % opt.queues};
-  c->out = malloc(OUT_BYTES);
+  c->out = malloc(OUT_BYTES + sizeof PONG);
   c->in = malloc(IN_BYTES);
   if (!c->out || !c->in) die("memory");
+  if (opt.kind == KIND_NATS) {
+    c->out_length = put_json(c->out, "CONNECT {'verbose':false,'pedantic':false}\r\nSUB _I.%0*d.* 1\r\n", INBOX_DIGITS, c->fd);
+  }
   fcntl(c->fd, F_SETFL, O_NONBLOCK);
   watch(c, EPOLL_CTL_ADD, false);
 }
@@ -89,6 +95,7 @@ static void put_request(struct connection *c) {
   if (++next_opaque > 999999999) next_opaque = OPAQUE_FIRST;
   if (opt.kind == KIND_BIN) put32(at + r->opaque_at, next_opaque);
   else put_digits(at + r->opaque_at, OPAQUE_DIGITS, 10, next_opaque);
+  if (r->inbox_at) put_digits(at + r->inbox_at, INBOX_DIGITS, 10, c->fd);
   for (int i = 0; i < r->keys; i++) put_digits(at + r->key_at[i], KEY_DIGITS, 16, ++unique);
   if (r->offset_at) {
     put_digits(at + r->offset_at, OFFSET_DIGITS, 10, c->pull_offset);
@@ -141,6 +148,13 @@ static int count_pulled(const char *at, const char *end) {
   return count;
 }
 
+static void count_latency(long opaque) {
+  if (!measuring) return;
+  uint64_t us = (now - sent_ns[opaque % IN_FLIGHT_MAX]) / 1000;
+  latency_us[us < LATENCY_US_MAX ? us : LATENCY_US_MAX]++;
+  latencies++;
+}
+
 static void take_response(const char *frame, int length) {
   bool binary = frame[4] == 1;
   int header_length = get32(frame + 4) & 0xffffff;
@@ -160,10 +174,37 @@ static void take_response(const char *frame, int length) {
   }
   if (opt.kind == KIND_PULLJSON) messages += count_pulled(header + header_length, end);
   else messages += opt.kind == KIND_BATCH32 ? opt.batch : 1;
-  if (!measuring) return;
-  uint64_t us = (now - sent_ns[opaque % IN_FLIGHT_MAX]) / 1000;
-  latency_us[us < LATENCY_US_MAX ? us : LATENCY_US_MAX]++;
-  latencies++;
+  count_latency(opaque);
+}
+
+/* Handles the first frame of the input. Returns its length, or 0 if it is incomplete. */
+static int take_frame(struct connection *c, const char *at, int available) {
+  if (available < 4) return 0;
+  uint32_t length = 4 + get32(at);
+  if (length > IN_BYTES) refuse("a response is larger than 8 MiB");
+  if ((uint32_t)available < length) return 0;
+  take_response(at, length);
+  c->outstanding--;
+  return length;
+}
+
+/* The same for NATS. A confirmation is the line "MSG _I.CONNECTION.OPAQUE 1 BYTES", and a line of JSON. */
+static int take_nats(struct connection *c, const char *at, int available) {
+  const char *line_end = memchr(at, '\n', available);
+  if (!line_end) return 0;
+  if (at[0] == '-') refuse(strndup(at, line_end - at));
+  if (at[0] == 'P' && c->out_length <= OUT_BYTES) c->out_length += sprintf(c->out + c->out_length, PONG);
+  const char *json = line_end + 1;
+  if (at[0] != 'M') return json - at;
+  const char *end = memchr(json, '\n', at + available - json);
+  if (!end) return 0;
+  answered++;
+  c->outstanding--;
+  if (!memmem(json, end - json, "\"error\"", 7)) {
+    messages++;
+    count_latency(strtol(at + strlen("MSG _I.") + INBOX_DIGITS + 1, NULL, 10));
+  } else if (!refused++) fprintf(stderr, "gen: %.*s\n", (int)(end - json), json);
+  return end + 1 - at;
 }
 
 static void drain(struct connection *c) {
@@ -174,13 +215,8 @@ static void drain(struct connection *c) {
   c->in_length += n;
   bytes_in += n;
   int at = 0;
-  while (c->in_length - at >= 4) {
-    uint32_t length = 4 + get32(c->in + at);
-    if (length > IN_BYTES) refuse("a response is larger than 8 MiB");
-    if ((uint32_t)(c->in_length - at) < length) break;
-    take_response(c->in + at, length);
-    c->outstanding--;
-    at += length;
+  for (int length = 1; length > 0; at += length) {
+    length = (opt.kind == KIND_NATS ? take_nats : take_frame)(c, c->in + at, c->in_length - at);
   }
   memmove(c->in, c->in + at, c->in_length - at);
   c->in_length -= at;
@@ -305,7 +341,7 @@ static void run(struct connection *connections) {
 int main(int count, char **arguments) {
   signal(SIGUSR1, end_early);
   read_options(count, arguments);
-  if (opt.kind != KIND_ECHO && opt.kind != KIND_PULLJSON) create_topics();
+  if (opt.kind != KIND_ECHO && opt.kind != KIND_PULLJSON && opt.kind != KIND_NATS) create_topics();
   request_count = opt.topics * opt.queues * (opt.groups ? opt.groups : 1);
   requests = calloc(request_count, sizeof *requests);
   struct connection *connections = calloc(opt.connections, sizeof *connections);

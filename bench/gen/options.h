@@ -12,8 +12,8 @@
 
 enum { BATCH = 32, IN_FLIGHT_MAX = 1 << 20, BODY_MAX = 1 << 20, TOPIC_MAX = 127, TOPIC_NAME_MAX = 160 };
 
-enum kind { KIND_JSON, KIND_BIN, KIND_BATCH32, KIND_PULLJSON, KIND_ECHO, KIND_COUNT };
-static const char *const kind_names[KIND_COUNT] = {"json", "bin", "batch32", "pulljson", "echo"};
+enum kind { KIND_JSON, KIND_BIN, KIND_BATCH32, KIND_PULLJSON, KIND_ECHO, KIND_NATS, KIND_COUNT };
+static const char *const kind_names[KIND_COUNT] = {"json", "bin", "batch32", "pulljson", "echo", "nats"};
 
 static struct {
   int port, topics, queues, connections, window, body, idle, groups, batch;
@@ -42,7 +42,7 @@ static enum kind kind_of(const char *name) {
   for (int kind = 0; kind < KIND_COUNT; kind++) {
     if (!strcmp(name, kind_names[kind])) return kind;
   }
-  refuse("--kind must be json, bin, batch32, pulljson or echo");
+  refuse("--kind must be json, bin, batch32, pulljson, echo or nats");
   return KIND_COUNT;
 }
 

@@ -7,6 +7,7 @@
 #include "options.h"
 
 enum { FRAME_PREFIX = 8, OPAQUE_FIRST = 100000000, OPAQUE_DIGITS = 9, OFFSET_DIGITS = 12, KEY_DIGITS = 8 };
+enum { INBOX_DIGITS = 7 };
 
 struct request {
   char *bytes;
@@ -14,6 +15,7 @@ struct request {
   int opaque_at;     /* 9 digits, or 4 bytes of a binary header */
   int offset_at;     /* 12 digits of a pull's queueOffset, or 0 */
   int commit_at;     /* 12 digits of the offset that a group's pull commits, or 0 */
+  int inbox_at;      /* 7 digits that name the connection in a reply subject of NATS, or 0 */
   int key_at[BATCH]; /* 8 hex digits that make the key of each message unique */
   int keys;
 };
@@ -146,9 +148,20 @@ static int put_body(char *at) {
   return length;
 }
 
+/* A publish to the subject TOPIC.QUEUE. JetStream confirms it on the subject _I.CONNECTION.OPAQUE. */
+static struct request as_nats_publish(struct request r, const char *topic, int queue) {
+  r.inbox_at = sprintf(r.bytes, "PUB %s.%d _I.", topic, queue);
+  r.opaque_at = r.inbox_at + INBOX_DIGITS + 1;
+  r.length = r.inbox_at + sprintf(r.bytes + r.inbox_at, "%0*d.%d %d\r\n", INBOX_DIGITS, 0, OPAQUE_FIRST, opt.body);
+  r.length += put_body(r.bytes + r.length);
+  r.length += sprintf(r.bytes + r.length, "\r\n");
+  return r;
+}
+
 static struct request make_request(const char *topic, int queue, int group) {
   struct request r = {.bytes = malloc(2048 + (opt.kind == KIND_BATCH32 ? BATCH : 1) * (256 + (size_t)opt.body))};
   if (!r.bytes) die("memory");
+  if (opt.kind == KIND_NATS) return as_nats_publish(r, topic, queue);
   int header_length = put_header(r.bytes + FRAME_PREFIX, &r, topic, queue, group);
   char *body = r.bytes + FRAME_PREFIX + header_length, *end = body + put_body(body);
   r.length = end - r.bytes;

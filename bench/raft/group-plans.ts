@@ -1,5 +1,6 @@
 import { dledgerPlan, heapOf } from '../peer/rocketmq.ts'
 import type { ChosenServers } from '../peer/server-choice.ts'
+import { baseNameOf } from '../peer/server-name.ts'
 import type { ServerPlan } from '../peer/server-plan.ts'
 import { ternmqGroupPlan } from '../peer/ternmq.ts'
 
@@ -29,8 +30,9 @@ export async function groupPlans(options: ChosenServers): Promise<ServerPlan[]> 
 
 function planOf(label: string, options: ChosenServers): Promise<ServerPlan> {
   const common = { label, storeParent: options['store-dir'] }
-  if (label === GROUPS.disk) return ternmqGroupPlan({ ...common, raftAckFrom: 'DISK' })
-  if (label === GROUPS.pageCache) return ternmqGroupPlan({ ...common, raftAckFrom: 'PAGE_CACHE' })
+  const name = baseNameOf(label)
+  if (name === GROUPS.disk) return ternmqGroupPlan({ ...common, raftAckFrom: 'DISK' })
+  if (name === GROUPS.pageCache) return ternmqGroupPlan({ ...common, raftAckFrom: 'PAGE_CACHE' })
   if (isDledger(label))
     return dledgerPlan({ ...common, heap: heapOf(options.heap), enableBatchPush: label === GROUPS.batchPush })
   throw new RangeError(`--servers must be some of ${Object.values(GROUPS).join(', ')}, got "${label}"`)

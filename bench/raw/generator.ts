@@ -6,7 +6,7 @@ import { benchDir } from '../measure/paths.ts'
 import { interrupted } from '../peer/interruption.ts'
 
 /** Loads of the generator. gen.c describes what each one sends. */
-export type GeneratorKind = 'json' | 'bin' | 'batch32' | 'pulljson' | 'echo'
+export type GeneratorKind = 'json' | 'bin' | 'batch32' | 'pulljson' | 'echo' | 'nats'
 
 /** Options of the generator, named as on its command line. */
 export interface GeneratorOptions {

@@ -6,7 +6,7 @@ import { type GeneratorKind, type GeneratorOptions, generate } from './generator
  * Loads for a broker. `json1` is `json` with one outstanding request on one connection; `paced` is
  * the same at 1,000 requests per second.
  */
-export type RawKind = Exclude<GeneratorKind, 'echo'> | 'json1' | 'paced'
+export type RawKind = Exclude<GeneratorKind, 'echo' | 'nats'> | 'json1' | 'paced'
 
 /** Generator options of the loads that differ from the default. */
 export const shapeOf: Readonly<Record<RawKind, Partial<GeneratorOptions>>> = {

@@ -1,4 +1,4 @@
-import { generate } from '../raw/generator.ts'
+import { type GeneratorResult, generate } from '../raw/generator.ts'
 
 const PRODUCERS = 64
 
@@ -33,6 +33,10 @@ export async function synchronousSends(load: SynchronousLoad): Promise<SendFigur
     window: 1,
     pids: load.pids.join(','),
   })
+  return sendFiguresOf(figures)
+}
+
+export function sendFiguresOf(figures: GeneratorResult): SendFigures {
   return {
     cpuUsPerMessage: figures.serverCpuUsPerMessage,
     messagesPerS: figures.messagesPerS,
