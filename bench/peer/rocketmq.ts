@@ -82,7 +82,7 @@ export async function rocketmqPlan(options: PlanOptions & { readonly heap: Heap 
   if (slavePorts) writeSlave(processes.dir, { ...slavePorts, namesrv: ports.namesrv }, options)
   const tls = options.hasTls ? TLS : []
   const names = namesrvCommand(processes.dir, ports.namesrv, options.heap, tls)
-  const master = brokerCommand(processes.dir, 'broker', ports.broker, options.heap, tls)
+  const master = brokerCommand(processes.dir, 'broker', ports.broker, options.heap, options.hasTls)
   return {
     label: 'rocketmq',
     about: `${aboutOf(options.heap)}, ${options.flushDiskType}`,
@@ -162,15 +162,12 @@ function namesrvCommand(dir: string, port: number, heap: Heap, jvm: readonly str
 }
 
 /** @param name also names its file of settings */
-function brokerCommand(
-  dir: string,
-  name: string,
-  port: number,
-  heap: Heap,
-  jvm: readonly string[] = [],
-): ServerCommand {
+function brokerCommand(dir: string, name: string, port: number, heap: Heap, hasTls = false): ServerCommand {
+  // the jars of the proxy include the broker and BoringSSL, which Netty then uses instead of the JDK's TLS
+  const [jvm, jars] = hasTls ? [TLS, PROXY_JARS] : [[], JARS]
+  mavenPackage(jars, 'lib')
   const main = 'org.apache.rocketmq.broker.BrokerStartup'
-  const argv = [...java(dir, [...heaps[heap].broker, ...jvm], JARS), main, '-c', join(dir, `${name}.conf`)]
+  const argv = [...java(dir, [...heaps[heap].broker, ...jvm], jars), main, '-c', join(dir, `${name}.conf`)]
   return { name, argv, port }
 }
 
