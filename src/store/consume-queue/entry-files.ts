@@ -2,7 +2,7 @@ import { isDiskFull } from '../../base/errors.ts'
 import { viewOf } from '../../protocol/bytes/byte-view.ts'
 import { type EntryChecksums, groupEnd, type OpenGroup } from '../files/entry-checksums.ts'
 import { type FileSequence, writeAll } from '../files/file-sequence.ts'
-import { entryInSlot, isNumbered, putInSlot, SlotSearch, spreadSlots } from './entry-slots.ts'
+import { entryInSlot, isNumbered, overruns, putInSlot, SlotSearch, spreadSlots } from './entry-slots.ts'
 import { CQ_ENTRY_BYTES, covers, endOf, fillerEntries, lostEntry, type QueueEntry } from './queue-entry.ts'
 import type { QueueTail } from './queue-tail.ts'
 import { UnwrittenSpreads } from './unwritten-spreads.ts'
@@ -112,7 +112,7 @@ export class EntryFiles {
   /** Returns the entry that covers an offset, which may be damaged; undefined beyond the files. */
   at(queueOffset: number): QueueEntry | undefined {
     if (!this.#files.has(queueOffset * CQ_ENTRY_BYTES)) return undefined
-    const found = this.isSpread(queueOffset) ? undefined : this.searchSync(queueOffset).found
+    const found = this.isSpread(queueOffset) ? undefined : this.#searchCredible(queueOffset)
     const entry = found ?? this.#inOwnSlot(queueOffset)
     if (queueOffset >= this.#endOffset) this.#noteEnd(queueOffset + 1, this.#foundSlot + 1)
     return entry
@@ -210,6 +210,13 @@ export class EntryFiles {
   /** The slot for an entry that is appended at this offset. */
   #slotFor(queueOffset: number): number {
     return queueOffset === this.fileFirst(queueOffset) ? queueOffset : this.slotAfter(queueOffset)
+  }
+
+  /** Other wrong numbers make a search fail, but not that of a batch that begins in an earlier file. */
+  #searchCredible(queueOffset: number): QueueEntry | undefined {
+    const { found, slot } = this.searchSync(queueOffset)
+    if (!found || slot !== this.fileFirst(slot) || found.queueOffset >= slot) return found
+    return overruns(found, this.inSlot(slot + 1), slot) ? undefined : found
   }
 
   #inOwnSlot(queueOffset: number): QueueEntry | undefined {

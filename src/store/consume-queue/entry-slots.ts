@@ -112,18 +112,27 @@ export class SlotSearch {
 }
 
 /**
+ * Whether the entry in the next slot contradicts the end of a numbered entry. A wrong number usually leaves a gap before
+ * its entry, but not if that begins in an earlier file. Then any overlap counts.
+ */
+export function overruns(entry: QueueEntry, next: QueueEntry | undefined, fileFirst: number): boolean {
+  if (!next || next.bytes <= 0) return false
+  if (endOf(next) < endOf(entry)) return true
+  const isOther = next.physicalOffset !== entry.physicalOffset
+  return entry.queueOffset < fileFirst && isOther && next.queueOffset < endOf(entry)
+}
+
+/**
  * Returns the content of a file with each entry in the slots of all its offsets. Offsets without a credible entry get
  * zeros. Such a file needs no search, and each entry can be replaced in place.
  */
 export function spreadSlots(content: Buffer, fileFirst: number): Buffer {
   const spread = Buffer.from(content)
   const byteOf = (slot: number): number => Math.min((slot - fileFirst) * CQ_ENTRY_BYTES, content.length)
-  const numberedIn = (slot: number): QueueEntry | undefined => {
-    const at = byteOf(slot)
-    return at < content.length && isNumbered(content, at)
-      ? entryInSlot(content, at, slot, fileFirst)
-      : undefined
-  }
+  const entryIn = (slot: number): QueueEntry | undefined =>
+    byteOf(slot) < content.length ? entryInSlot(content, byteOf(slot), slot, fileFirst) : undefined
+  const numberedIn = (slot: number): QueueEntry | undefined =>
+    isNumbered(content, byteOf(slot)) ? entryIn(slot) : undefined
   for (let slot = fileFirst; byteOf(slot) < content.length; slot++)
     if ((numberedIn(slot)?.queueOffset ?? slot) > slot) spread.fill(0, byteOf(slot), byteOf(slot + 1))
   let spreadEnd = fileFirst
@@ -131,7 +140,14 @@ export function spreadSlots(content: Buffer, fileFirst: number): Buffer {
     const entry = numberedIn(slot)
     if (!entry) continue
     const first = Math.max(entry.queueOffset, fileFirst)
-    if (first < spreadEnd || endOf(numberedIn(slot + 1) ?? entry) < endOf(entry)) continue
+    if (first < spreadEnd) continue
+    if (overruns(entry, entryIn(slot + 1), fileFirst)) {
+      if (entry.queueOffset >= fileFirst) continue
+      // either of the two can be the wrong one
+      spread.fill(0, byteOf(slot), byteOf(slot + 2))
+      slot++
+      continue
+    }
     spreadEnd = endOf(entry)
     spread.fill(
       content.subarray(byteOf(slot), byteOf(slot + 1)),

@@ -1,6 +1,7 @@
 /** Finds the entries of a queue at the start of the log and at a cut, and checks those that decide it. */
 
 import { firstIndex } from '../../base/first-index.ts'
+import { flippedOffsets } from '../files/flipped-offsets.ts'
 import type { Range } from '../files/range-set.ts'
 import type { LogOfQueues } from './log-of-queues.ts'
 import { EXPIRED_SIZE, endOf, FILLER_SIZE, type QueueEntry } from './queue-entry.ts'
@@ -92,11 +93,11 @@ function hasExpiredNear(queue: NamedQueue, log: Log, index: number): boolean {
 
 function followsPredecessor(queue: Queue, log: Log, entry: QueueEntry): boolean {
   const before = entry.queueOffset > beginOf(queue) ? entryOf(queue, entry.queueOffset - 1) : undefined
-  // only its number can be wrong: this entry never had a record
-  if (entry.bytes === EXPIRED_SIZE && !queue.entries.hasNumbered) return true
+  // the log offset of an entry that never had a record is arbitrary, so only its number can be wrong
+  const hadRecord = entry.bytes !== EXPIRED_SIZE
   // a lost page can end within an entry, and a wrong number moves an entry away from its predecessor
-  if (before?.bytes === 0) return false
-  return !before || !isPossible(before, log) || before.physicalOffset <= entry.physicalOffset
+  if (before?.bytes === 0) return !hadRecord && !queue.entries.hasNumbered
+  return !hadRecord || !before || !isPossible(before, log) || before.physicalOffset <= entry.physicalOffset
 }
 
 function successorOf(queue: Queue, log: Log, entry: QueueEntry): QueueEntry | undefined {
@@ -106,12 +107,8 @@ function successorOf(queue: Queue, log: Log, entry: QueueEntry): QueueEntry | un
 
 /** Whether a part of the log has the record of an entry, at one of the few offsets that differ in one bit. */
 function hasFlippedFrom(queue: NamedQueue, log: Log, entry: QueueEntry, { end, from }: Range): boolean {
-  const { bytes, physicalOffset: found } = entry
-  for (let bit = 1; bit <= Math.max(found, end); bit *= 2) {
-    const physicalOffset = Math.floor(found / bit) % 2 === 0 ? found + bit : found - bit
-    const isInside = physicalOffset >= from && physicalOffset + bytes <= end
-    if (isInside && log.hasRecordOf(queue, { ...entry, physicalOffset })) return true
-  }
+  for (const physicalOffset of flippedOffsets(entry.physicalOffset, { from, end: end - entry.bytes + 1 }))
+    if (log.hasRecordOf(queue, { ...entry, physicalOffset })) return true
   return false
 }
 

@@ -1,9 +1,8 @@
-import { firstIndexAsync } from '../../base/first-index.ts'
 import type { Disk } from '../../base/host.ts'
 import type { WorkSlices } from '../../base/work-slices.ts'
 import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
 import { IndexFile, type IndexShape, SLOT_BYTES } from './index-file.ts'
-import { ENTRY_BYTES, LOG_OFFSET_AT } from './index-search.ts'
+import { ENTRY_BYTES, LOG_OFFSET_AT, lastEntryBefore } from './index-search.ts'
 
 const READ_ENTRIES = 4096
 
@@ -32,19 +31,19 @@ export async function packIndexFile(
   const { nextEntry, slotCount } = file
   const bytes = nextEntry * ENTRY_BYTES + slotCount * SLOT_BYTES
   if (nextEntry === 1 || bytes - shape.slotCount * SLOT_BYTES < freedBytesMin) return 'skipped'
-  const isLive = async (number: number): Promise<boolean> =>
-    int64At(await file.entries(number, 1), LOG_OFFSET_AT) >= minOffset
-  const firstLive = await firstIndexAsync(2, nextEntry, isLive)
-  const keptBytes = (nextEntry - firstLive) * ENTRY_BYTES + shape.slotCount * SLOT_BYTES
+  const lastDead = await lastEntryBefore(file, minOffset)
+  // the last dead entry stays: the scrubber checks whether it is a damaged live one
+  const firstKept = Math.max(lastDead, 2)
+  const keptBytes = (nextEntry - firstKept) * ENTRY_BYTES + shape.slotCount * SLOT_BYTES
   if (bytes - keptBytes < Math.max(freedBytesMin, keptBytes / 2)) return 'skipped'
   if (disk.space(file.path).freeBytes < 2 * keptBytes) return 'skipped'
-  if (!(await isInOrder(file, firstLive))) return 'damaged'
+  if (!(await isInOrder(file, lastDead + 1))) return 'damaged'
   const copy = IndexFile.create(disk, path, shape, undefined)
   try {
     // all times count from that of the first entry, so it stays
     putAll(copy, await file.entries(1, 1), file.beginMs)
     copy.beginMs = file.beginMs
-    for (let from = firstLive; from < nextEntry; from += READ_ENTRIES)
+    for (let from = firstKept; from < nextEntry; from += READ_ENTRIES)
       putAll(copy, await file.entries(from, Math.min(READ_ENTRIES, nextEntry - from)), file.beginMs)
     copy.endOffset = file.endOffset
     copy.endMs = file.endMs

@@ -40,6 +40,16 @@ export interface IndexEntries {
   upTo(number: number, countMax: number): Promise<Buffer>
 }
 
+/** Number of the last entry that points before a log offset. The first entry always counts as such. */
+export async function lastEntryBefore(
+  file: { readonly nextEntry: number; entries(first: number, count: number): Promise<Buffer> },
+  offset: number,
+): Promise<number> {
+  const isLater = async (number: number): Promise<boolean> =>
+    int64At(await file.entries(number, 1), LOG_OFFSET_AT) >= offset
+  return (await firstIndexAsync(2, file.nextEntry, isLater)) - 1
+}
+
 /**
  * One search for a key hash in one index file. Entries are in the order of time, and those of a slot
  * form a chain from the newest to the oldest.

@@ -149,7 +149,7 @@ describe('a packed index file', () => {
     for (const image of images)
       assert.deepEqual(
         [...new Set(await offsets(recovered(image, saved), 'all'))],
-        [...newestFirst(45, 61), 1],
+        [...newestFirst(45, 61), 60, 1],
       )
   })
 
@@ -180,7 +180,7 @@ describe('a packed index file', () => {
       for (const image of images)
         assert.deepEqual(
           [...new Set(await offsets(recovered(image, saved), 'all'))],
-          [...newestFirst(45, 61), 1],
+          [...newestFirst(45, 61), 60, 1],
         )
     })
   }
@@ -230,7 +230,7 @@ describe('a packed index file', () => {
     erase(disk, index, 100 * 20 + 4, 8)
     await index.pack(61, 0)
     await index.trim(61, 0)
-    assert.deepEqual((await offsets(index, 'all')).slice(1), [...newestFirst(39, 61), 1])
+    assert.deepEqual((await offsets(index, 'all')).slice(1), [...newestFirst(39, 61), 60, 1])
   })
 
   /** @param at counted from entry 0 */

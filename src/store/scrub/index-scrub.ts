@@ -5,8 +5,9 @@ import { LogWalk } from '../commit-log/log-walk.ts'
 import { endOfWholeBefore } from '../commit-log/whole-records.ts'
 import type { Redispatch } from '../dispatch/redispatch.ts'
 import { type EntryChecksums, type EntryRun, GROUP_ENTRIES } from '../files/entry-checksums.ts'
+import { flippedOffsets } from '../files/flipped-offsets.ts'
 import type { IndexFile } from '../index/index-file.ts'
-import { ENTRY_BYTES, LOG_OFFSET_AT } from '../index/index-search.ts'
+import { ENTRY_BYTES, LOG_OFFSET_AT, lastEntryBefore } from '../index/index-search.ts'
 import type { IndexService } from '../index/index-service.ts'
 import type { AsyncLookup } from '../read/async-lookup.ts'
 import { storedMsIn } from '../read/record-lookup.ts'
@@ -52,6 +53,7 @@ export class IndexScrub implements ScrubCheck {
         const damage =
           (await this.#checkHeader(file)) ??
           this.#checkStart(file, files[at - 1]) ??
+          (await this.#checkLastDead(file)) ??
           (yield* this.#checkContent(file))
         if (damage !== undefined) await index.rebuildFrom(file, damage)
       } catch (error) {
@@ -82,6 +84,24 @@ export class IndexScrub implements ScrubCheck {
       if (!walk.next() || walk.record.physicalOffset >= file.beginOffset) break
       if (walk.record.physicalOffset > indexedAt && redispatch.keysOf(walk.record).count > 0)
         return 'the messages before it are missing'
+    }
+    return undefined
+  }
+
+  /** A flipped bit can move the first live entry before the log, and leave it in order. */
+  async #checkLastDead(file: IndexFile): Promise<string | undefined> {
+    const { log, search } = this.#parts
+    const { minOffset } = log
+    if (file.nextEntry === 1 || file.beginOffset >= minOffset) return undefined
+    const number = await lastEntryBefore(file, minOffset)
+    // the header has the offset of the last entry
+    if (number + 1 >= file.nextEntry) return undefined
+    const pair = await file.entries(number, 2)
+    const live = { from: minOffset, end: Math.min(int64At(pair, ENTRY_BYTES + LOG_OFFSET_AT) + 1, log.end) }
+    for (const offset of flippedOffsets(int64At(pair, LOG_OFFSET_AT), live)) {
+      const record = await search.storedAt(offset)
+      if (record && this.#isEntryOf(record, pair, { number, beginMs: file.beginMs }))
+        return `entry ${number} points before the log, which has its record`
     }
     return undefined
   }
