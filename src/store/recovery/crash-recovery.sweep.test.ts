@@ -274,8 +274,8 @@ describe('The crash points', () => {
     }
     const disks = await damagedDisks()
     const more = [...(await replacedInPieces()).ops, ...listedOnFullDisk().ops, ...(await twinned()).ops]
+    more.push(...(await packed()).ops.filter(({ site }) => !site.startsWith('store/segments/')))
     for (const { site } of [...disks.flatMap(opsOfStart), ...more, ...(await summed()).ops]) cut.add(site)
-    for (const { site } of (await packed()).ops) if (!site.startsWith('store/segments/')) cut.add(site)
     // a tool that inspects a store takes its lock and changes nothing else; log-truncation.test.ts and
     // segments.sweep.test.ts have their own crash points
     const others = [
