@@ -22,6 +22,8 @@ typedef struct {
   size_t frame_at;
   size_t preface_left;
   bool is_in_headers;
+  // Whether the client has announced a name or value that no valid list of headers can have.
+  bool has_oversized_header;
   // The highest stream that this side has reset.
   int32_t reset_id;
 } Session;

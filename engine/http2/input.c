@@ -99,6 +99,7 @@ EXPORT(receive) int receive(Session *session, size_t length) {
     step = check_frame(session, input + at, length - at);
     nghttp2_ssize result = nghttp2_session_mem_recv2(session->inner, input + at, step);
     if (result < 0) return result;
+    if (session->has_oversized_header) return NGHTTP2_ERR_FRAME_SIZE_ERROR;
   }
   return 0;
 }

@@ -30,7 +30,12 @@ static void *uncounted(void *block, Session *session) {
   return block;
 }
 
-static void *allocate(size_t size, void *session) { return counted(malloc(size), session); }
+// nghttp2 has no callback for the length of a header. It asks for up to twice that, and for no other block this large.
+static void *allocate(size_t size, void *user) {
+  Session *session = user;
+  if (size > 2 * HEADER_LIST_BYTES_MAX + 64) session->has_oversized_header = true;
+  return counted(malloc(size), session);
+}
 
 static void *allocate_zeros(size_t count, size_t size, void *session) { return counted(calloc(count, size), session); }
 

@@ -131,7 +131,7 @@ describe('memory', () => {
 
   it('of unfinished headers counts, and their connections make room for a large request', async (t) => {
     const { grpc, memory, raw } = await opened(t, { memoryBytesMax: 2 * MIB })
-    for (let count = 0; count < 30; count++) await raw(opening(), halfHeaders())
+    for (let count = 0; count < 50; count++) await raw(opening(), halfHeaders())
     await grpc.pass(1)
     assert.ok(memory.usedBytes > MIB && memory.usedBytes <= 2 * MIB, `${memory.usedBytes} bytes`)
     await grpc.send(message('orders', Buffer.alloc(MIB / 2)))

@@ -27,6 +27,7 @@ export const FLOODS: Readonly<Record<string, () => Buffer>> = {
   resets: () =>
     flood(forStreams(COUNT, (id) => Buffer.concat([heartbeat(id), numberFrame(RST_STREAM, id, CANCEL)]))),
   continuations: () => flood(headersFrame(1, 'SendMessage', 0), repeated(frame(CONTINUATION, 0, 1))),
+  'a header that is too large': () => flood(halfHeaders(64_000)),
   'empty data': () => flood(headersFrame(1, 'SendMessage'), repeated(frame(DATA, 0, 1))),
   'a frame that is too large': () => flood(frame(DATA, 0, 1, Buffer.alloc(20_000))),
   'headers that cannot be decoded': () => flood(frame(FrameType.HEADERS, 4, 1, Buffer.alloc(20, 0xff))),
@@ -41,13 +42,14 @@ export const BURSTS: Readonly<Record<string, () => Buffer>> = {
   settings: () => flood(repeated(frame(SETTINGS, 0, 0))),
 }
 
-/** The beginning of a header block: a name of 64 KB, and most of a value of that size. */
-export function halfHeaders(): Buffer {
-  const text = Buffer.concat([
-    Buffer.of(127, 255, 242, 3),
-    Buffer.alloc(127 + 127 + 114 * 128 + 3 * 16_384, 'a'),
-  ])
-  const block = Buffer.concat([Buffer.of(0), text, text])
+/**
+ * The beginning of a header block: a name, and most of a value, in Huffman's code.
+ * @param bytes of each, a multiple of 16,000. The default takes the most memory that the broker allows
+ */
+export function halfHeaders(bytes = 16_000): Buffer {
+  const more = bytes - 127
+  const length = Buffer.of(255, 128 | (more & 127), 128 | ((more >> 7) & 127), more >> 14)
+  const block = Buffer.concat([Buffer.of(0), length, Buffer.alloc(bytes), length, Buffer.alloc(bytes)])
   const partOf = (_: unknown, index: number): Buffer =>
     frame(
       index > 0 ? CONTINUATION : FrameType.HEADERS,
@@ -55,5 +57,5 @@ export function halfHeaders(): Buffer {
       1,
       block.subarray(16_000 * index, 16_000 * (index + 1)),
     )
-  return Buffer.concat(Array.from({ length: 8 }, partOf))
+  return Buffer.concat(Array.from({ length: bytes / 8000 }, partOf))
 }
