@@ -4,6 +4,7 @@ import { LOCK_FILE } from '../base/locked-disk.ts'
 import { runToEnd, type Steps } from '../base/steps.ts'
 import type { AppendPipeline } from './append/append-pipeline.ts'
 import { type Durability, durabilityFor } from './append/durability.ts'
+import type { SpaceLeft } from './append/intake.ts'
 import type { MessageDraft } from './append/message-draft.ts'
 import type { AppendWaiter } from './append/pending-appends.ts'
 import type { StagedRecords, StagedSize } from './append/staged-records.ts'
@@ -136,15 +137,10 @@ export class MessageStore extends StoreParts {
     this.pipeline.answerUnconfirmed(position, 'replicaTimeout')
   }
 
-  /** See `AppendPipeline.groupRefusal`. @param hasSomeSpace given if the reason is about disks */
-  refuseForGroup(reason: string | undefined, hasSomeSpace?: boolean): void {
-    this.pipeline.groupRefusal = reason && reason + (hasSomeSpace === undefined ? '' : this.retention.advice)
-    this.intake.groupSpace.hasSomeSpace = hasSomeSpace ?? false
-  }
-
-  /** Sets whether `appendForPop` continues while the disks of a Raft group refuse messages. */
-  allowPopsForGroup(hasSpareSpace: boolean): void {
-    this.intake.groupSpace.hasSpareSpace = hasSpareSpace
+  /** See `AppendPipeline.groupRefusal`. @param space given if the reason is about disks */
+  refuseForGroup(reason: string | undefined, space?: SpaceLeft): void {
+    this.pipeline.groupRefusal = reason && reason + (space ? this.retention.advice : '')
+    this.intake.groupSpace = space
   }
 
   /** See `AppendPipeline.copied`. */

@@ -210,7 +210,6 @@ export class MemberBroker {
   tick(leader: Peer | undefined): void {
     if (leader) this.#isInDoubt = false
     this.node?.tick()
-    this.broker.store.allowPopsForGroup(this.node?.leadership?.hasSpareSpace ?? false)
     if (this.node) this.#derived.tick(leader)
   }
 

@@ -206,7 +206,6 @@ export class RunningMember {
       logStart: store?.log.minOffset ?? 0,
       expiredEnd: store && usesSegments(store) ? store.expiredEnd : undefined,
       logEnd: store?.log.end ?? 0,
-      hasSpareSpace: store?.hasSpareSpace || undefined,
       electionAgesMs: this.#view.electionAgesMs,
       servedMs: Math.round(this.#parts.host.clock.monoMs() - this.#servesSinceMs),
     }

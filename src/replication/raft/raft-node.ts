@@ -192,6 +192,7 @@ export class RaftNode {
       lacksData: this.#parts.fitness.lacksData || this.disagreement !== undefined,
       isFull: follower.refusal !== undefined,
       hasSomeSpace: store.hasSomeSpace,
+      hasSpareSpace: store.hasSpareSpace || undefined,
       storeBytes: hasFullFollower ? storeBytesOf(store) : undefined,
       needsSpace: store.needsSpace,
       isCopying: this.#inbox.copy !== undefined,
@@ -212,7 +213,7 @@ export class RaftNode {
       this.#inbox.copy?.tick()
       this.leadership?.tick()
       if (this.#isHeld) this.#tickHeld()
-      this.#parts.store.refuseForGroup(this.leadership?.refusal, this.leadership?.hasSomeSpace)
+      this.#parts.store.refuseForGroup(this.leadership?.refusal, this.leadership?.spaceLeft)
       this.#snapshots.tick()
       this.#log.tick()
       this.#agreement.tick()

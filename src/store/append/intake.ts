@@ -7,8 +7,8 @@ import type { AppendPipeline } from './append-pipeline.ts'
 
 /** What a store, or the majority of a Raft group, can still write on full disks. See `MessageStore`. */
 export interface SpaceLeft {
-  hasSomeSpace: boolean
-  hasSpareSpace: boolean
+  readonly hasSomeSpace: boolean
+  readonly hasSpareSpace: boolean
 }
 
 /**
@@ -17,7 +17,7 @@ export interface SpaceLeft {
  */
 export class Intake {
   /** Set at a Raft leader. */
-  readonly groupSpace: SpaceLeft = { hasSomeSpace: false, hasSpareSpace: false }
+  groupSpace: SpaceLeft | undefined
   readonly #logger: Logger
   readonly #log: CommitLog
   readonly #pipeline: AppendPipeline
@@ -86,7 +86,7 @@ export class Intake {
   despiteFullGroup<Result>(needed: keyof SpaceLeft, append: () => Result): Result {
     const pipeline = this.#pipeline
     const { groupRefusal } = pipeline
-    if (this.groupSpace[needed]) pipeline.groupRefusal = undefined
+    if (this.groupSpace?.[needed]) pipeline.groupRefusal = undefined
     try {
       return append()
     } finally {

@@ -115,14 +115,9 @@ export class Leadership {
     return `no majority of the group can store messages: the disk of ${full.map(({ name }) => name).join(' and of ')} is full or has failed${down}`
   }
 
-  /** Whether a majority can store a few small records, if this member can. */
-  get hasSomeSpace(): boolean {
-    return this.#majority('hasSomeSpace')
-  }
-
-  /** The same for the records of pops. */
-  get hasSpareSpace(): boolean {
-    return this.#majority('hasSpareSpace')
+  /** What a majority can still store, if this member can. */
+  get spaceLeft(): SpaceLeft {
+    return { hasSomeSpace: this.#majority('hasSomeSpace'), hasSpareSpace: this.#majority('hasSpareSpace') }
   }
 
   #majority(space: keyof SpaceLeft): boolean {
