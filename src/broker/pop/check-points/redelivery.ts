@@ -95,6 +95,11 @@ export class Redelivery {
 
   /** @returns false if it must wait for the disk, for copies being written, or for the next turn */
   #deliver(point: PopCheckPoint): boolean {
+    // a new invisible time is being stored. Its check point would settle a copied message, even if the copy fails
+    if (point.changeCount > 0) {
+      this.#dueAfter(point, 0)
+      return true
+    }
     for (const offset of point.openOffsets) {
       if (this.#copyingCount >= COPYING_MAX || this.#work.isSpent) return false
       this.#work.count()
@@ -236,9 +241,13 @@ export class Redelivery {
   }
 
   #reopen(point: PopCheckPoint, offset: number): void {
-    const { clock, inFlight, onPostponed } = this.#parts
     point.reopen(offset)
-    inFlight.postpone(point, clock.nowMs() + RETRY_INTERVAL_MS)
+    this.#dueAfter(point, RETRY_INTERVAL_MS)
+  }
+
+  #dueAfter(point: PopCheckPoint, delayMs: number): void {
+    const { clock, inFlight, onPostponed } = this.#parts
+    inFlight.postpone(point, clock.nowMs() + delayMs)
     onPostponed()
   }
 
@@ -247,14 +256,12 @@ export class Redelivery {
   }
 
   #postpone(point: PopCheckPoint, error: unknown): void {
-    const { clock, inFlight, log, onPostponed } = this.#parts
     const { group, topic, queueId } = point
-    log.warn(
+    this.#parts.log.warn(
       { group, topic, queueId, error: messageOf(error) },
       'redelivering popped messages failed; retrying',
     )
-    inFlight.postpone(point, clock.nowMs() + RETRY_INTERVAL_MS)
-    onPostponed()
+    this.#dueAfter(point, RETRY_INTERVAL_MS)
   }
 
   #load(point: PopCheckPoint, loading: Promise<void>): void {
