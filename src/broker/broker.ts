@@ -239,7 +239,7 @@ export class Broker extends Lifecycle {
     this.members = new GroupMembers(requests)
     this.closingQueues = new ClosingQueues(core)
     this.files = new StoreAdmin(core)
-    this.pops = new PopService({ ...reading, random: random.fork('pop') })
+    this.pops = new PopService({ ...reading, metadata, random: random.fork('pop') })
     this.popRequests = new PopRequests({ ...requests, pops: this.pops })
     this.popNotifications = new PopNotifications({ ...core, pops: this.pops })
     this.requestModes = new MessageRequestModes(core)

@@ -149,17 +149,38 @@ export class MetadataJournal {
    * would undo newer changes in the files.
    */
   async syncOlder(number: number): Promise<void> {
-    for (const path of this.#older(number, this.#syncedNumber)) {
-      const file = this.#disk.openSync(path, 'write')
-      try {
-        await file.datasync()
-      } finally {
-        file.closeSync()
-      }
-    }
+    for (const name of journalsIn(this.#disk, this.#dir))
+      if (Number(name) < number) await this.#syncJournal(Number(name))
     // the journals are needed until all files are written, so their directory entries must be durable
     await this.#disk.syncDir(this.#dir)
-    this.#syncedNumber = number
+    this.#syncedNumber = Math.max(this.#syncedNumber, number)
+  }
+
+  /**
+   * Syncs all written lines, also those that are not urgent.
+   * @returns false if only the JSON files can make them durable
+   */
+  async syncAll(): Promise<boolean> {
+    const [number, wasInDoubt] = [this.#number, this.#isInDoubt]
+    try {
+      if (this.#syncedNumber < number) await this.syncOlder(number)
+      await this.#syncJournal(number)
+      return !wasInDoubt
+    } catch (error) {
+      this.#syncFailed(error)
+      return false
+    }
+  }
+
+  async #syncJournal(number: number): Promise<void> {
+    // a synced journal may be deleted
+    if (number < this.#syncedNumber) return
+    const file = this.#disk.openSync(`${this.#dir}/${nameOf(number)}`, 'write')
+    try {
+      await file.datasync()
+    } finally {
+      file.closeSync()
+    }
   }
 
   /** Like `syncOlder`, but blocking, for the start. */
@@ -355,9 +376,9 @@ export class MetadataJournal {
     return this.#file as File
   }
 
-  #older(number: number, from = 0): string[] {
+  #older(number: number): string[] {
     return journalsIn(this.#disk, this.#dir)
-      .filter((name) => Number(name) >= from && Number(name) < number)
+      .filter((name) => Number(name) < number)
       .map((name) => `${this.#dir}/${name}`)
   }
 }

@@ -11,6 +11,7 @@ import { JOURNAL_FOLDER, TWINS_FOLDER } from '../../store/files/store-layout.ts'
 import type { FlushDiskType } from '../../store/store-settings.ts'
 import { JournalTwins } from './journal-twins.ts'
 import { encodeLine, MetadataJournal } from './metadata-journal.ts'
+import { SyncWaiters } from './sync-waiters.ts'
 import { type FiledTable, TableFiles } from './table-files.ts'
 import { type LargeTable, prepareLoad, type SmallTable } from './table-load.ts'
 
@@ -105,6 +106,8 @@ export class Metadata {
   readonly #journal: MetadataJournal
   readonly #files: TableFiles
   readonly #syncLog: () => Promise<unknown>
+  /** Only with SYNC_FLUSH. */
+  readonly #waiters: SyncWaiters | undefined
   /** Tables whose files are outdated. */
   readonly #changed = new Set<StoredTable>()
   /** Changed tables whose changes are not lines of the journal. */
@@ -139,12 +142,14 @@ export class Metadata {
     this.#files = new TableFiles(host, this.#dir, TWINS_FOLDER.pathIn(store.rootDir))
     this.#useFeature = parts.useFeature
     for (const table of tables) this.add(table)
+    const isSyncFlush = store.flushDiskType === 'SYNC_FLUSH'
+    this.#waiters = isSyncFlush ? new SyncWaiters(host.clock, turn, () => this.#syncAll()) : undefined
     this.#journal = new MetadataJournal({
       disk: host.disk,
       dir: JOURNAL_FOLDER.pathIn(store.rootDir),
       twins: new JournalTwins(host, store.rootDir),
       turn,
-      isSyncFlush: store.flushDiskType === 'SYNC_FLUSH',
+      isSyncFlush,
       onFailed: (error, isInDoubt) => {
         host.log.warn(
           { error: messageOf(error) },
@@ -368,6 +373,19 @@ export class Metadata {
   /** See `MetadataJournal.ensureSynced`. */
   ensureSynced(): boolean {
     return this.#journal.ensureSynced()
+  }
+
+  /**
+   * Passes a result on when the changes so far are as durable as `flushDiskType` requires: at once with ASYNC_FLUSH.
+   * Also does so if the disk fails or hangs.
+   */
+  whenFlushed<Result>(done: (result: Result) => void, result: Result): void {
+    if (this.#waiters) this.#waiters.add(() => done(result))
+    else done(result)
+  }
+
+  async #syncAll(): Promise<void> {
+    if (!(await this.#journal.syncAll())) await this.#checkpointing
   }
 
   /** Whether a broker has used this folder before. */

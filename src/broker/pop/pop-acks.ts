@@ -4,6 +4,7 @@ import { forPartsInSteps, mapInSteps, type Steps } from '../../base/steps.ts'
 import type { BatchAck } from '../../protocol/body/batch-ack.ts'
 import { withoutAlias } from '../../protocol/message/pop-alias.ts'
 import { ORDER_REVIVE_QUEUE_ID, popTopicOf } from '../../protocol/message/pop-handle.ts'
+import type { Metadata } from '../metadata/metadata.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
 import type { OffsetQueries } from '../offsets/offset-queries.ts'
@@ -36,6 +37,7 @@ interface Parts {
   readonly clock: Clock
   readonly topics: TopicTable
   readonly offsets: ConsumerOffsets
+  readonly metadata: Metadata
   readonly stats: BrokerStats
   readonly queries: OffsetQueries
   readonly inFlight: InFlight
@@ -128,7 +130,7 @@ export class PopAcks {
     }
     const nowMs = this.#parts.clock.nowMs()
     if (reviveQueueId === ORDER_REVIVE_QUEUE_ID) {
-      done(this.#changeOrdered(message, nowMs + invisibleMs))
+      this.#changeOrdered(message, nowMs + invisibleMs, done)
       return
     }
     const handle = { popTimeMs: nowMs, invisibleMs, reviveQueueId }
@@ -155,7 +157,7 @@ export class PopAcks {
     const message = withoutAlias(given)
     const { popTimeMs, queueOffset, reviveQueueId } = message
     if (reviveQueueId === ORDER_REVIVE_QUEUE_ID) {
-      this.#changeOrdered(message, visibleMs)
+      this.#changeOrdered(message, visibleMs, () => undefined)
       return
     }
     const point = this.#holder(message)
@@ -175,7 +177,7 @@ export class PopAcks {
     this.#count(message)
     if (message.reviveQueueId === ORDER_REVIVE_QUEUE_ID) {
       this.#ackOrdered(message)
-      done(true)
+      this.#parts.metadata.whenFlushed(done, true)
       return
     }
     const { queueOffset } = message
@@ -246,14 +248,14 @@ export class PopAcks {
     if (!order.isBlocked(message, undefined, clock.nowMs())) onFree(message)
   }
 
-  #changeOrdered(message: HeldMessage, visibleMs: number): ChangedHandle {
-    const { offsets, onChanged, order } = this.#parts
+  #changeOrdered(message: HeldMessage, visibleMs: number, done: (handle: ChangedHandle) => void): void {
+    const { metadata, offsets, onChanged, order } = this.#parts
     const { group, popTimeMs, queueId, queueOffset, reviveQueueId, topic } = message
     if (queueOffset >= (offsets.find(group, topic)?.get(queueId) ?? 0)) {
       order.changeVisible(message, queueOffset, popTimeMs, visibleMs)
       onChanged(message)
     }
-    return { popTimeMs, invisibleMs: visibleMs - popTimeMs, reviveQueueId }
+    metadata.whenFlushed(done, { popTimeMs, invisibleMs: visibleMs - popTimeMs, reviveQueueId })
   }
 
   /** Returns the check point of the message, if the handle is current. */

@@ -13,6 +13,7 @@ import type { GroupClaims } from '../clients/group-claims.ts'
 import type { FilterBudget } from '../filter/filter-budget.ts'
 import type { FilterSelection } from '../filter/filter-selection.ts'
 import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
+import type { Metadata } from '../metadata/metadata.ts'
 import type { SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets, GroupTopicState } from '../offsets/consumer-offsets.ts'
@@ -70,6 +71,7 @@ interface Parts {
   readonly groups: SubscriptionGroupTable
   readonly claims: GroupClaims
   readonly offsets: ConsumerOffsets
+  readonly metadata: Metadata
   readonly filters: FilterSelection
   readonly filterBudget: FilterBudget
   readonly queries: OffsetQueries
@@ -180,11 +182,13 @@ export class PopService implements BrokerFeature {
       throw error
     }
     if (result.count === 0 || result.isUnfinished) return result
+    const { addWork, metadata } = this.#parts
+    const onStored = (isStored: boolean): void => done(result, isStored)
     if (pop.request.isOrdered) {
       for (const { queueId, topic } of result.queues)
         this.#changed(withoutAlias({ group: pop.request.group, topic, queueId }))
-      this.#parts.addWork(() => done(result, true))
-    } else this.#record(result.checkPoints, (isStored) => done(result, isStored))
+      addWork(() => metadata.whenFlushed(onStored, true))
+    } else this.#record(result.checkPoints, onStored)
     this.#arm()
     return result
   }
@@ -220,9 +224,13 @@ export class PopService implements BrokerFeature {
       isStored &&= reviveOffset !== undefined
       waiting--
       if (waiting > 0) return
-      // the client gets no response, so the messages of the stored check points are due at once
-      if (!isStored) for (const each of points) this.#inFlight.postpone(each, this.#parts.clock.nowMs())
-      done(isStored)
+      // a start ignores check points unless the group's offset has passed them: see `InFlight.restore`
+      if (isStored) this.#parts.metadata.whenFlushed(done, true)
+      else {
+        // the client gets no response, so the messages of the stored check points are due at once
+        for (const each of points) this.#inFlight.postpone(each, this.#parts.clock.nowMs())
+        done(false)
+      }
     }
     for (const point of points) {
       this.#parts.stats.checkPointed(point.queue.offsets)

@@ -50,10 +50,10 @@ export class GrpcSchedule {
   readonly #steps: FaultSteps
   readonly #deliveries: Deliveries
   #term = 0
-  #bootId: string | undefined
   /** The sum of the errors of all wall clocks. */
   #aheadMs = 0
-  /** Messages that were sent until then need not arrive: they may be lost, or wait for a clock that was set back. */
+  #aheadMsMax = 0
+  /** Messages that were sent until then may be lost. */
   #excusedMs = 0
 
   constructor(seed: number, notes: Notes) {
@@ -130,20 +130,18 @@ export class GrpcSchedule {
   /** Tells the ledgers what the faults so far may have taken. */
   #excuse(): void {
     const { isCalm, ledger, receipts } = this.#stage
-    const { hasLost, leader, leading, machines, shape } = this.#servers
+    const { hasLost, leader, machines } = this.#servers
     if (isCalm) return
     const nowMs = this.#clock.monoMs()
     const term = leader?.replication?.term ?? 0
     const aheadMs = machines.reduce((sum, { clock }) => sum + clock.aheadMs, 0)
-    // a single broker syncs the offsets of groups after its responses, also with SYNC_FLUSH
-    const bootId = shape === 'single' ? leading?.host.bootId : undefined
     if (hasLost || term > this.#term) ledger.masterChanged()
     if (aheadMs !== this.#aheadMs) ledger.clockSet(nowMs)
-    if (hasLost || aheadMs !== this.#aheadMs) this.#excusedMs = nowMs
-    if (this.#excusedMs === nowMs || bootId !== this.#bootId) receipts.forget(nowMs)
+    if (hasLost) this.#excusedMs = nowMs
+    if (hasLost || aheadMs !== this.#aheadMs) receipts.forget(nowMs)
     this.#term = Math.max(this.#term, term)
     this.#aheadMs = aheadMs
-    this.#bootId = bootId
+    for (const { clock } of machines) this.#aheadMsMax = Math.max(this.#aheadMsMax, clock.aheadMs)
   }
 
   /** Waits until the clients have replaced their dead connections, and have all messages. */
@@ -151,6 +149,9 @@ export class GrpcSchedule {
     const [servers, stage] = [this.#servers, this.#stage]
     stage.isSending = false
     await this.#steps.until(() => servers.isWhole, 'the brokers are ready again')
+    // a delayed message has a fixed time, so it waits for a clock that was set back
+    for (const { clock } of servers.machines) clock.setAhead(this.#aheadMsMax)
+    this.#excuse()
     await this.#steps.advance(2 * KEEPALIVE_MS)
     for (const sent of stage.ledger.sent)
       if (sent.outcome === 'ok' && sent.sentMs <= this.#excusedMs) sent.outcome = 'unknown'
