@@ -40,7 +40,7 @@ async function greeted(t: TestContext, address: unknown, security: 'plain' | 'tl
 }
 
 describe('the port for gRPC of a process', () => {
-  it('loads HTTP/2 and TLS for the first client, and keeps its certificate private', {
+  it('loads TLS for the first client and never node:http2, and keeps its certificate private', {
     skip: process.platform === 'win32',
   }, async (t) => {
     const [dir, store] = [testFolder(t), testFolder(t)]
@@ -56,7 +56,7 @@ describe('the port for gRPC of a process', () => {
     assert.deepEqual((await server.logged('modules 1')).modules, [])
     await greeted(t, grpcEndpoints, 'tls')
     server.signal('SIGUSR2')
-    assert.deepEqual((await server.logged('modules 2')).modules, ['http2', 'tls'])
+    assert.deepEqual((await server.logged('modules 2')).modules, ['tls'])
     assert.equal((await server.stop('SIGTERM')).code, 0)
     assert.equal(statSync(join(store, 'tls/self-signed.pem')).mode & 0o777, 0o600)
     const check = await cli.run('store', 'check', store)

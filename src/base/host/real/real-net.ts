@@ -181,7 +181,8 @@ export class RealNet implements Net {
         if (this.#acceptor) this.#opened.add(socket.once('close', () => this.#opened.delete(socket)))
         const connection = new RealConnection(
           socket,
-          socket instanceof TLSSocket ? LentReads.ofSecured(socket) : reads,
+          // the first use of `TLSSocket` loads its module
+          tls && socket instanceof TLSSocket ? LentReads.ofSecured(socket) : reads,
         )
         socket.off('error', onFailure)
         const pass = this.#siblings && !tls ? passFor(this.#siblings, connection) : undefined
