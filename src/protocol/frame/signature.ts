@@ -11,14 +11,6 @@ export const LOGIN_CHECK = 'isLoginCheck'
 /** Length of an HMAC-SHA1 in Base64. */
 export const SIGNATURE_LENGTH = 28
 
-/**
- * Starts a signature of RocketMQ's remoting protocol: HMAC-SHA1, because clients send it
- * (docs/protocol/remoting.md#signature).
- */
-function beginSignature(secret: string): Hmac {
-  return createHmac('sha1', secret)
-}
-
 /** Access key and secret key for signing requests. */
 export interface Credentials {
   readonly accessKey: string
@@ -27,7 +19,7 @@ export interface Credentials {
   readonly securityToken?: string | undefined
 }
 
-/** Signs outgoing requests. */
+/** Signs outgoing requests with HMAC-SHA1, as RocketMQ requires (docs/protocol/remoting.md#signature). */
 export class RequestSigner {
   readonly credentials: Credentials
   readonly #fields: Readonly<Record<string, string>>
@@ -54,7 +46,7 @@ export class RequestSigner {
    * name, and then the body.
    */
   begin(): Hmac {
-    const hmac = beginSignature(this.credentials.secretKey)
+    const hmac = createHmac('sha1', this.credentials.secretKey)
     for (const [, value] of this.ownFields) hmac.update(value, 'utf8')
     return hmac
   }
@@ -65,7 +57,7 @@ export class RequestSigner {
    */
   signed(extFields: Readonly<Record<string, string>> = {}, body?: Buffer): Record<string, string> {
     const fields = { ...extFields, ...this.#fields }
-    const hmac = beginSignature(this.credentials.secretKey)
+    const hmac = createHmac('sha1', this.credentials.secretKey)
     for (const name of Object.keys(fields).sort()) hmac.update(fields[name] ?? '', 'utf8')
     if (body) hmac.update(body)
     return { ...fields, [SIGNATURE]: hmac.digest('base64') }

@@ -38,7 +38,7 @@ export interface FrameQueue {
 export class Http2Stream {
   readonly headers: Http2Headers
   listener: StreamListener | undefined
-  /** Its session sets these as soon as it knows them, which is before the listener is told. */
+  /** The session sets both flags before it calls the listener. */
   isClosed = false
   isInputEnded = false
   readonly #id: number
