@@ -6,6 +6,7 @@ import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '#ternmq/base/host/simulated/virtual-clock.ts'
 import type { Random } from '#ternmq/base/host.ts'
 import {
+  FrameFlag,
   FrameType,
   frame,
   headerBlock,
@@ -21,7 +22,7 @@ import { oneOf } from './grpc-samples.ts'
 import { withBytesChanged } from './mutation.ts'
 
 const { CONTINUATION, DATA, HEADERS, RST_STREAM, WINDOW_UPDATE } = FrameType
-const [END_STREAM, END_HEADERS, PADDED] = [1, 4, 8]
+const { END_HEADERS, END_STREAM, PADDED } = FrameFlag
 
 export const REQUEST = { ':method': 'POST', ':scheme': 'http', ':authority': 'a', ':path': '/' }
 

@@ -1,20 +1,23 @@
 import assert from 'node:assert/strict'
 import type { Connection } from '#ternmq/base/host.ts'
 import {
+  FrameFlag,
   FrameType,
   frame,
   headerBlock,
+  INITIAL_WINDOW_SIZE,
   numberFrame,
+  PAYLOAD_BYTES_MAX,
+  preface,
   SETTINGS_ACK,
   splitFrames,
 } from '#ternmq/gateways/grpc/test-kit/raw-frames.ts'
 import type { Notes } from '../schedule-kind.ts'
 
 const { DATA, GOAWAY, HEADERS, PING, RST_STREAM, SETTINGS, WINDOW_UPDATE } = FrameType
-const [END_STREAM, ACK, END_HEADERS] = [1, 1, 4]
+const { ACK, END_HEADERS, END_STREAM } = FrameFlag
 const [NO_ERROR, REFUSED_STREAM, CANCEL] = [0, 7, 8]
-const INITIAL_WINDOW_SIZE = 4
-const [PREFIX_BYTES, PAYLOAD_BYTES_MAX, FIRST_WINDOW_BYTES] = [5, 16_384, 65_535]
+const [PREFIX_BYTES, FIRST_WINDOW_BYTES] = [5, 65_535]
 
 /** How a stream has ended. `unprocessed`: the server has promised that the request has no effect. */
 export type Ending = 'complete' | 'unprocessed' | 'lost'
@@ -70,9 +73,7 @@ export class Channel {
       drained: () => undefined,
       closed: () => this.close(),
     })
-    const setting = Buffer.from([0, INITIAL_WINDOW_SIZE, 0, 0, 0, 0])
-    setting.writeUInt32BE(windowBytes, 2)
-    this.#write(Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'), frame(SETTINGS, 0, 0, setting))
+    this.#write(preface(windowBytes))
   }
 
   /** @returns a function that cancels the stream */

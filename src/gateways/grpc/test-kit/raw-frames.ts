@@ -1,4 +1,4 @@
-// Frames of HTTP/2 (RFC 9113), for tests that break rules which `node:http2` keeps.
+// Frames of HTTP/2 (RFC 9113), for test clients that break its rules or must be deterministic.
 import type { Connection } from '../../../base/host.ts'
 import { SERVICE } from '../codec/generated/service.ts'
 import type { MethodName } from '../methods.ts'
@@ -14,9 +14,11 @@ export const FrameType = {
   CONTINUATION: 9,
 } as const
 
-const [END_STREAM, ACK, END_HEADERS] = [1, 1, 4]
-const PAYLOAD_BYTES_MAX = 16_384
-const INITIAL_WINDOW_SIZE = 4
+export const FrameFlag = { END_STREAM: 1, ACK: 1, END_HEADERS: 4, PADDED: 8 } as const
+
+const { ACK, END_HEADERS, END_STREAM } = FrameFlag
+export const PAYLOAD_BYTES_MAX = 16_384
+export const INITIAL_WINDOW_SIZE = 4
 
 export function frame(
   type: number,
@@ -38,21 +40,25 @@ export function numberFrame(type: number, streamId: number, value: number): Buff
 }
 
 /** The first bytes of a client. @param windowBytes what it accepts on each stream */
-export function opening(windowBytes = 2 ** 30): Buffer {
+export function preface(windowBytes: number): Buffer {
   const setting = Buffer.from([0, INITIAL_WINDOW_SIZE, 0, 0, 0, 0])
   setting.writeUInt32BE(windowBytes, 2)
   return Buffer.concat([
     Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'),
     frame(FrameType.SETTINGS, 0, 0, setting),
-    numberFrame(FrameType.WINDOW_UPDATE, 0, 2 ** 30),
   ])
+}
+
+/** Like `preface`, with a large window for the connection. */
+export function opening(windowBytes = 2 ** 30): Buffer {
+  return Buffer.concat([preface(windowBytes), numberFrame(FrameType.WINDOW_UPDATE, 0, 2 ** 30)])
 }
 
 /** Confirms the limits of the server. */
 export const SETTINGS_ACK = frame(FrameType.SETTINGS, ACK, 0)
 
 /** Begins a call. */
-export function headersFrame(streamId: number, method: MethodName, flags = END_HEADERS): Buffer {
+export function headersFrame(streamId: number, method: MethodName, flags: number = END_HEADERS): Buffer {
   const headers = {
     ...{ ':method': 'POST', ':scheme': 'http', ':authority': 'broker', ':path': `/${SERVICE}/${method}` },
     ...{ 'content-type': 'application/grpc', 'x-mq-client-id': 'raw', 'grpc-timeout': '30S' },
