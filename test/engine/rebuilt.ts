@@ -1,7 +1,7 @@
-import { execFile } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
+import { runTool } from '../harness/run-tool.ts'
 
 /**
  * Builds the engine from its source in `folder`.
@@ -22,14 +22,4 @@ export async function rebuiltEngine(folder: string, cacheDir: string = folder): 
     renameSync(`${cached}.${process.pid}`, cached)
   }
   return readFileSync(cached)
-}
-
-/** Runs a build tool, and returns its standard output. */
-export function runTool(tool: string, args: readonly string[], cwd: string): Promise<string> {
-  return new Promise((resolve, reject) => {
-    execFile(tool, args, { cwd }, (error, stdout) => {
-      if (error === null) resolve(stdout)
-      else reject(new Error(error.code === 'ENOENT' ? `missing tool: ${tool}` : `${error.message}${stdout}`))
-    })
-  })
 }

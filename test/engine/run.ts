@@ -13,9 +13,10 @@ import { WasmEngine } from '#ternmq/replication/raft/engine/wasm-engine.ts'
 import { compileEngine } from '#ternmq/replication/raft/engine/wasm-instance.ts'
 import { runSessions } from '../fuzz/http2-sessions.ts'
 import { type Report, runSuite } from '../harness/report.ts'
+import { runTool } from '../harness/run-tool.ts'
 import { EtcdEngine } from './etcd-engine.ts'
 import { EtcdProcess } from './etcd-process.ts'
-import { rebuiltEngine, runTool } from './rebuilt.ts'
+import { rebuiltEngine } from './rebuilt.ts'
 import { type CreateEngine, runScenario } from './scenario.ts'
 
 const help = `npm run test:faults -- engine [options]

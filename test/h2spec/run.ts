@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { endpointOf } from '#ternmq/base/written/address.ts'
-import { runTool } from '../engine/rebuilt.ts'
 import { runSuite } from '../harness/report.ts'
+import { runTool } from '../harness/run-tool.ts'
 import { FREE_PORTS, ServerProcess } from '../harness/server-process.ts'
 import { testFolder } from '../harness/test-end.ts'
 
