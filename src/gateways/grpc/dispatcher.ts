@@ -113,11 +113,10 @@ export class Dispatcher implements TelemetryOwner {
       caller = new GrpcCaller(this.#parts.access, connection)
       refusal = error
     }
-    const call = service
-      ? new StreamCall(connection, stream, caller, service)
-      : new TelemetryStream(connection, stream, caller, this)
-    if (call instanceof TelemetryStream) this.#beginTelemetry(call, refusal)
-    else if (refusal) call.refuseUnread(refusal)
+    if (service) {
+      const call = new StreamCall(connection, stream, caller, service)
+      if (refusal) call.refuseUnread(refusal)
+    } else this.#beginTelemetry(new TelemetryStream(connection, stream, caller, this), refusal)
   }
 
   #beginTelemetry(stream: TelemetryStream, refusal: unknown): void {
