@@ -16,7 +16,8 @@ const help = `npm run test:faults -- [options]
 ${suites.map(({ name, about, needs }) => `  ${name.padEnd(15)} ${about}; requires ${needs.join(', ') || 'nothing else'}`).join('\n')}
 
 npm run test:faults -- simulation runs a store, and a cluster with clients, on simulated machines.
-npm run test:faults -- engine compares the Raft engine with a new build of it, and with etcd's.
+npm run test:faults -- engine compares the WebAssembly modules with new builds, and Raft with etcd's.
+npm run test:faults -- h2spec checks the HTTP/2 conformance of the port for gRPC.
 npm run test:faults -- cluster causes faults in Raft groups, under the load of official clients.
 
 Exit code: 0 all passed, 1 some failed, 2 some were skipped.
