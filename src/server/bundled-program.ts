@@ -33,6 +33,13 @@ const CACHE_HEADER_BYTES = 8
 /** Node.js modules that few commands use, and that take milliseconds to load. */
 const RARE_MODULES = ['node:child_process', 'node:crypto', 'node:readline/promises', 'node:tls']
 
+/** Flags of V8 for a server (docs/decisions/0014-scavenges-on-one-thread.md, 0049-more-inlining.md). */
+const SERVER_FLAGS = [
+  '--no-parallel-scavenge',
+  '--max-inlined-bytecode-size=900',
+  '--max-inlined-bytecode-size-cumulative=3000',
+]
+
 /**
  * Loads the program that scripts/bundle.mjs has created: `cli.cjs` for each command, `server.cjs`
  * when a server or a store command needs it, `grpc.cjs` for the first 5.x client, `kafka.cjs` for the port
@@ -50,11 +57,9 @@ export function loadBundledProgram(folder: URL): Program {
   const lazy = (ids: readonly string[]): object =>
     Object.fromEntries(ids.map((id) => [id, loadedWhenUsed(() => require(id))]))
   const loadServer = (errors: unknown): unknown => {
-    // Few young objects survive a scavenge here, so helper threads cost more than they save, and the
-    // event loop waits for threads that get no core (docs/decisions/0014). Set before the cache is
-    // read, as a cache is only valid for the same flags.
+    // before the cache is read, as a cache is only valid for the same flags
     const { setFlagsFromString } = require('node:v8') as typeof import('node:v8')
-    setFlagsFromString('--no-parallel-scavenge')
+    setFlagsFromString(SERVER_FLAGS.join(' '))
     return load('server', {
       ...lazy(['node:tls', 'node:child_process']),
       'ternmq:errors': errors,
