@@ -1,7 +1,7 @@
 import { errnoOf, messageOf } from '../../base/errors.ts'
 import type { Disk, Logger } from '../../base/host.ts'
 import { StoreFile } from '../../base/store-file.ts'
-import { int32At, int64At, putInt32, putInt64, uint16At } from '../../protocol/bytes/big-endian.ts'
+import { int32At, int64At, putInt16, putInt32, putInt64, uint16At } from '../../protocol/bytes/big-endian.ts'
 import { bulkCrc } from '../files/bulk-crc.ts'
 import { CHECKED_BYTES } from '../files/read-check.ts'
 import { SideFolder } from '../files/side-folder.ts'
@@ -25,6 +25,9 @@ const PAGE_SPAN = PAGE_BLOCKS * CHECKED_BYTES
 
 /** Number of saved pages in memory. */
 const CACHED_MAX = 2048
+
+/** Pages that are read together. Opening their file costs more than reading and checking them. */
+const READ_PAGES = 8
 
 /** Errors that say nothing about a file. */
 const PASSING_ERRORS = ['EMFILE', 'ENFILE', 'ENOMEM']
@@ -85,7 +88,7 @@ export class SumTable {
   set(block: number, bytes: number, crc: number): void {
     const at = this.#rowOf(block)
     putInt32(this.#page, at, crc)
-    this.#page.writeUInt16BE(bytes, at + 4)
+    putInt16(this.#page, at + 4, bytes)
     this.#unwritten.set(this.#pageFrom, this.#page)
   }
 
@@ -203,25 +206,33 @@ export class SumTable {
   }
 
   #load(from: number): Buffer {
-    const page = this.#read(from) ?? Buffer.alloc(PAGE_BYTES)
-    const [oldest] = this.#cached.size >= CACHED_MAX ? this.#cached.keys() : []
-    if (oldest !== undefined) this.#cached.delete(oldest)
+    const saved = this.#read(from)
+    for (const oldest of this.#cached.keys()) {
+      if (this.#cached.size + READ_PAGES <= CACHED_MAX) break
+      this.#cached.delete(oldest)
+    }
+    for (let at = 0, next = from; at < saved.length; at += PAGE_BYTES, next += PAGE_SPAN) {
+      if (this.#cached.has(next) || this.#unwritten.has(next)) break
+      const page = saved.subarray(at, at + PAGE_BYTES)
+      if (int64At(page, OFFSET_AT) === next && int32At(page, CRC_AT) === bulkCrc(page, 0, CRC_AT))
+        this.#cached.set(next, page)
+    }
+    const page = this.#cached.get(from) ?? Buffer.alloc(PAGE_BYTES)
     this.#cached.set(from, page)
     return page
   }
 
-  #read(from: number): Buffer | undefined {
+  /** Reads a page, and those that follow it in the same 4 KiB of the file. */
+  #read(from: number): Buffer {
     const start = this.#startOf(from)
     const index = (from - start) / PAGE_SPAN
-    if (index >= this.#pageCountOf(start)) return undefined
+    const count = Math.min(READ_PAGES - (index % READ_PAGES), this.#pageCountOf(start) - index)
     try {
-      const page = this.#folder.read(start, index * PAGE_BYTES, PAGE_BYTES)
-      const isWhole = int64At(page, OFFSET_AT) === from && int32At(page, CRC_AT) === bulkCrc(page, 0, CRC_AT)
-      return isWhole ? page : undefined
+      return this.#folder.read(start, index * PAGE_BYTES, Math.max(count, 0) * PAGE_BYTES)
     } catch (error) {
       if (PASSING_ERRORS.includes(errnoOf(error) ?? '')) this.#unread.add(from)
       else this.#giveUp(start, error)
-      return undefined
+      return Buffer.alloc(0)
     }
   }
 
