@@ -27,11 +27,11 @@ export class Slabs implements Buffers {
   /** Slabs in use, oldest first, with their gaps in order. */
   readonly #gaps = new Map<ArrayBufferLike, Gap[]>()
   readonly #unused: WeakRef<ArrayBufferLike>[] = []
-  readonly #onUnused: () => void
+  readonly #onUnused: (slab: object) => void
   #first: ArrayBufferLike | undefined
 
   /** @param onUnused called when a garbage collection would free a slab */
-  constructor(onUnused: () => void) {
+  constructor(onUnused: (slab: object) => void) {
     this.#onUnused = onUnused
   }
 
@@ -59,7 +59,7 @@ export class Slabs implements Buffers {
     if (end - at < SLAB_BYTES || slab === this.#first) return
     this.#gaps.delete(slab)
     this.#unused.push(new WeakRef(slab))
-    this.#onUnused()
+    this.#onUnused(slab)
   }
 
   isFleeting(buffer: Buffer): boolean {

@@ -10,7 +10,7 @@ let isPlanned = false
  * Causes a garbage collection in a few seconds. An idle process has none by itself, and `gc()`
  * would stop the event loop for the whole collection.
  */
-export function collectGarbageSoon(): void {
+function collectGarbageSoon(): void {
   if (isPlanned) return
   isPlanned = true
   setTimeout(() => {
@@ -18,6 +18,22 @@ export function collectGarbageSoon(): void {
     // the buffer is never written, so it takes no memory
     Buffer.allocUnsafeSlow(PRESSURE_BYTES)
   }, DELAY_MS).unref()
+}
+
+const KEPT_MS = 2000
+const kept = new Map<object, NodeJS.Timeout>()
+
+/**
+ * Keeps memory from the garbage collector until it was not passed here for a while. A steady load would otherwise lose
+ * it in each collection, and cause the next one by allocating it again.
+ */
+export function collectWhenIdle(memory: object): void {
+  clearTimeout(kept.get(memory))
+  const timeout = setTimeout(() => {
+    kept.delete(memory)
+    collectGarbageSoon()
+  }, KEPT_MS)
+  kept.set(memory, timeout.unref())
 }
 
 /** A process may grow by this much before `trimMemorySoon` causes a collection. */

@@ -2,7 +2,7 @@ import { hostname, totalmem, uptime } from 'node:os'
 import { getHeapStatistics } from 'node:v8'
 import type { Host, Logger } from '../../host.ts'
 import { Slabs } from '../../slabs.ts'
-import { collectGarbageSoon, trimMemorySoon } from './garbage.ts'
+import { collectWhenIdle, trimMemorySoon } from './garbage.ts'
 import { bootId } from './process-table.ts'
 import { RealClock } from './real-clock.ts'
 import { RealDisk } from './real-disk.ts'
@@ -21,7 +21,7 @@ export function realHost(log: Logger): Host {
     log,
     memoryBytes: memoryBytes(),
     heapBytesMax: getHeapStatistics().heap_size_limit,
-    largeBuffers: () => new Slabs(collectGarbageSoon),
+    largeBuffers: () => new Slabs(collectWhenIdle),
     trimMemory: trimMemorySoon,
     bootId: bootId() || undefined,
     bootTime: () => ({ machine: hostname(), atMs: Math.round(Date.now() - uptime() * 1000) }),
