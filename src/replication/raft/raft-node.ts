@@ -166,6 +166,11 @@ export class RaftNode {
     return this.#log.state.isInDoubt
   }
 
+  /** See `Proposals.isHolding`. */
+  get holdsMessages(): boolean {
+    return this.#proposals?.isHolding === true
+  }
+
   /** See `Agreement.problem` and `Elections.problem`. */
   get disagreement(): string | undefined {
     return this.leadership ? undefined : (this.#agreement.problem ?? this.#elections.problem)
@@ -431,6 +436,7 @@ export class RaftNode {
       const { message } = this.#promises.shift() as { message: EngineMessage }
       this.#outbox.send(message)
     }
+    if (this.holdsMessages) this.#schedule()
   }
 
   #apply(index: number): void {
@@ -482,14 +488,22 @@ export class RaftNode {
   }
 
   #serve(): void {
-    const { events, follower, store, tables } = this.#parts
+    const { events, follower, host, store, tables } = this.#parts
     for (const peer of this.#peers()) this.#takeFeatures(peer)
     const propose = (data: Buffer): boolean => {
       if (!this.#engine.propose(data)) return false
       this.#drain()
       return true
     }
-    const proposals = new Proposals({ log: this.#log, commitLog: store.log, follower, propose })
+    const proposals = new Proposals({
+      clock: host.clock,
+      log: this.#log,
+      commitLog: store.log,
+      follower,
+      propose,
+      isSyncing: () => this.#persisted < this.#number,
+      schedule: () => this.#schedule(),
+    })
     const add = (name: string, content: Buffer, isBorder = false): void => {
       proposals.add([name, content], isBorder)
       this.#schedule()

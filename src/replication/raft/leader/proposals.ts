@@ -1,3 +1,5 @@
+import { DeadlineTimer } from '../../../base/deadline-timer.ts'
+import type { Clock } from '../../../base/host.ts'
 import { crc32OfAll } from '../../../protocol/bytes/crc32.ts'
 import type { CommitLog } from '../../../store/commit-log/commit-log.ts'
 import type { LogFollower } from '../../../store/copy/log-follower.ts'
@@ -5,10 +7,16 @@ import { encodeEntry, type TableChange } from '../log/entry.ts'
 import type { RaftLog } from '../log/raft-log.ts'
 
 /**
- * Messages of several turns that wait for one write share an entry, up to this size. A member gets no
+ * Messages of several turns that wait for one write or sync share an entry, up to this size. A member gets no
  * heartbeat while it receives an entry.
  */
 const SHARED_BYTES_MAX = 1024 * 1024
+
+/**
+ * Messages wait for the leader's sync of the last entry until it has this age. The followers can commit without a
+ * leader whose disk is slow.
+ */
+export const SHARE_MS = 2
 
 /** A future entry. */
 interface Proposal {
@@ -19,11 +27,16 @@ interface Proposal {
 }
 
 interface Parts {
+  readonly clock: Clock
   readonly log: Pick<RaftLog, 'last'>
   readonly commitLog: Pick<CommitLog, 'end' | 'writtenEnd'>
   readonly follower: Pick<LogFollower, 'read'>
   /** Adds an entry to `log`. Returns false if the engine takes none now. */
   readonly propose: (data: Buffer) => boolean
+  /** Whether entries wait for this member's disk. */
+  readonly isSyncing: () => boolean
+  /** Causes a `flush` at the end of this turn. */
+  readonly schedule: () => void
 }
 
 /**
@@ -31,7 +44,11 @@ interface Parts {
  * the group commits them together or not at all.
  */
 export class Proposals {
+  /** Whether written messages wait for a sync. A `flush` must follow its end. */
+  isHolding = false
   readonly #parts: Parts
+  readonly #timer: DeadlineTimer
+  #holdEndMs = 0
   #changes: TableChange[] = []
   #waiters: (() => void)[] = []
   /** Proposals that wait until their messages are written, or until the engine accepts them. */
@@ -40,6 +57,7 @@ export class Proposals {
 
   constructor(parts: Parts) {
     this.#parts = parts
+    this.#timer = new DeadlineTimer(parts.clock, () => void parts.schedule())
   }
 
   /** @param isBorder whether later messages must be in a later entry */
@@ -58,14 +76,16 @@ export class Proposals {
 
   /** Called at the end of a turn. */
   flush(): void {
-    const { commitLog, log } = this.#parts
+    const { clock, commitLog, isSyncing, log } = this.#parts
     this.#close()
     for (let next = this.#waiting[0]; next; next = this.#waiting[0]) {
       if (next.logEnd > commitLog.writtenEnd || !this.#propose(next)) return
       this.#waiting.shift()
     }
-    if (commitLog.writtenEnd > log.last.logEnd)
-      this.#propose({ changes: [], logEnd: commitLog.writtenEnd, waiters: [] })
+    if (commitLog.writtenEnd <= log.last.logEnd) return
+    this.isHolding = isSyncing() && clock.monoMs() < this.#holdEndMs
+    if (this.isHolding) this.#timer.fireBy(this.#holdEndMs)
+    else this.#propose({ changes: [], logEnd: commitLog.writtenEnd, waiters: [] })
   }
 
   applied(index: number): void {
@@ -83,7 +103,10 @@ export class Proposals {
   }
 
   #propose({ changes, logEnd, waiters }: Proposal): boolean {
-    const { follower, log, propose } = this.#parts
+    const { clock, follower, log, propose } = this.#parts
+    this.isHolding = false
+    this.#timer.cancel()
+    this.#holdEndMs = clock.monoMs() + SHARE_MS
     const { index, logEnd: from } = log.last
     const crc = crc32OfAll(follower.read(from, logEnd))
     if (waiters.length > 0) this.#proposed.push({ index: index + 1, waiters })
