@@ -1,3 +1,4 @@
+import { copiedString } from '../base/own-memory.ts'
 import { ipBytesOf } from '../protocol/bytes/host-address.ts'
 
 interface AddressRange {
@@ -39,8 +40,7 @@ function rangeOf(text: string): AddressRange | undefined {
   const range = parseRange(text)
   if (!range) return undefined
   if (parsed.size >= PARSED_MAX) parsed.clear()
-  // a copy, because a slice of a longer text would keep that in memory
-  parsed.set(Buffer.from(text).toString(), range)
+  parsed.set(copiedString(text), range)
   return range
 }
 
