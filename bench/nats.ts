@@ -1,9 +1,10 @@
 // Measures confirmed sends beside NATS JetStream: large bodies on one server, and small ones in a group of
-// three. The C generator drives both. The servers of a load take turns. With three runs, each stores 3.5 GiB.
+// three. The C generator drives both. The servers of a load take turns. With three runs, each stores 7 GiB.
 import { execFileSync } from 'node:child_process'
 import { tmpdir } from 'node:os'
 import { parseArgs } from 'node:util'
 import { STREAM } from './alternatives/nats-publisher.ts'
+import { touchMemory } from './measure/page-cache.ts'
 import { machineBusyS } from './measure/process-stats.ts'
 import { measureAndReport, reportOptions } from './measure/recorded-report.ts'
 import { appendRecord } from './measure/records.ts'
@@ -19,6 +20,8 @@ import { sendFiguresOf } from './replication/synchronous-sends.ts'
 const LOAD_NAMES = LOADS.map(({ name }) => name).join(',')
 /** A Raft group of TernMQ is warm after about 10,000 entries. */
 const WARM_WINDOWS = 4
+/** More than a measured window writes. */
+const TOUCHED_BYTES = 1200 * 1024 * 1024
 const QUICK_SHARE = 1 / 8
 
 const help = `npm run bench -- nats [options]
@@ -90,6 +93,7 @@ async function measureWindow({ kind, leaderPort, processes }: Target, load: Load
   const { bodyBytes: body, count, producers: connections } = load
   const port = await leaderPort()
   const pids = processes.pids().join(',')
+  touchMemory(processes.dir, TOUCHED_BYTES)
   const busyBeforeS = machineBusyS()
   const figures = await generate({ port, kind, topic: STREAM, connections, window: 1, body, count, pids })
   // TernMQ syncs within the window. NATS leaves that work to threads of the kernel

@@ -27,9 +27,9 @@ const help = `npm run bench -- [options]
   --peer-scenarios a,b   those of them that RocketMQ runs too (default: each)
   --runs 3               runs, each with new servers
   --secs 8 --warm 4      window and warm-up of a scenario, seconds
-  --warm-max 0           the warm-up continues up to this length while the JVM of client or broker compiles
+  --warm-max 0           the warm-up continues up to this length while client or broker compiles
   --prewarm 20           load on a new server before its first scenario, seconds; 0: none
-  --warm-peer            keeps RocketMQ for all runs, and repeats its scenarios until its JVM is warm
+  --warm-peer            keeps RocketMQ for all runs, and repeats each scenario until its broker is warm
   --quick                one run of 3 s windows: a trial, not a measurement
   --servers a,b          ternmq, rocketmq (default: these two), ternmq-node24
   --heap normal          heap of RocketMQ: normal, stock or small
@@ -64,7 +64,7 @@ const { values: options } = parseArgs({
 
 const PEER = 'rocketmq'
 
-/** A JVM counts as warm if its compilers take at most this share of its CPU time. */
+/** A broker counts as warm if its compilers take at most this share of its CPU time. */
 const JIT_PERCENT_MAX = 10
 const ATTEMPTS_MAX = 6
 

@@ -9,8 +9,8 @@ export interface Load {
 }
 
 export const LOADS: readonly Load[] = [
-  { name: '64k', replicas: 1, bodyBytes: 64 * 1024, producers: 16, count: 8192 },
-  { name: '1m', replicas: 1, bodyBytes: 1024 * 1024, producers: 4, count: 512 },
+  { name: '64k', replicas: 1, bodyBytes: 64 * 1024, producers: 16, count: 16_384 },
+  { name: '1m', replicas: 1, bodyBytes: 1024 * 1024, producers: 4, count: 1024 },
   { name: 'group', replicas: 3, bodyBytes: 100, producers: 64, count: 100_000 },
 ]
 
