@@ -17,7 +17,7 @@ export interface Release {
 
 /** This program. A test compares the version with package.json. */
 export const RELEASE: Release = {
-  version: '0.6.1',
+  version: '0.6.2',
   level: 5,
   features: [
     'client-pull-quotas',
