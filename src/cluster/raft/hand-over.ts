@@ -183,8 +183,7 @@ export class HandOver {
     const hasEnded = (): boolean => !node?.report.isServing
     ports.drain()
     broker.refuseWaiting()
-    // no response is due for a one-way send, and the engine takes no entry during a transfer
-    await this.#wait(() => hasEnded() || (ports.isDrained && !node?.holdsMessages), RESPONSES_MS_MAX)
+    await this.#wait(() => hasEnded() || ports.isDrained, RESPONSES_MS_MAX)
     node?.transfer(successor)
     await this.#wait(hasEnded, ELECTION_MS_MAX)
     // end the node even if the transfer failed: its broker now refuses all long polls

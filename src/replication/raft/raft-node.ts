@@ -127,6 +127,7 @@ export class RaftNode {
     const persisted = (number: number): void => run(() => this.#onPersisted(number))
     const unreadable = (entry: RaftEntry, isDamaged: boolean): void => this.#unreadable(entry, isDamaged)
     this.#persistence = new Persistence({
+      syncEnds: () => this.#release(),
       ...shared,
       clock: host.clock,
       isLazy,
@@ -164,11 +165,6 @@ export class RaftNode {
 
   get isInDoubt(): boolean {
     return this.#log.state.isInDoubt
-  }
-
-  /** See `Proposals.isHolding`. */
-  get holdsMessages(): boolean {
-    return this.#proposals?.isHolding === true
   }
 
   /** See `Agreement.problem` and `Elections.problem`. */
@@ -297,6 +293,8 @@ export class RaftNode {
 
   /** Asks another voter to take over. */
   transfer({ report }: Peer): void {
+    // the engine takes no entry during a transfer
+    this.#release()
     if (report) this.#run(() => this.#engine.transfer(report.node))
   }
 
@@ -345,6 +343,8 @@ export class RaftNode {
    * @throws the disk's error
    */
   async close(isLast: boolean): Promise<void> {
+    // nothing waits for a one-way send
+    if (isLast) this.#release()
     const isSound = !this.#hasEnded
     this.#hasEnded = true
     const stopped = this.#persistence.stop()
@@ -436,7 +436,6 @@ export class RaftNode {
       const { message } = this.#promises.shift() as { message: EngineMessage }
       this.#outbox.send(message)
     }
-    if (this.holdsMessages) this.#schedule()
   }
 
   #apply(index: number): void {
@@ -501,7 +500,7 @@ export class RaftNode {
       commitLog: store.log,
       follower,
       propose,
-      isSyncing: () => this.#persisted < this.#number,
+      isSyncing: () => this.#persistence.isSyncing,
       schedule: () => this.#schedule(),
     })
     const add = (name: string, content: Buffer, isBorder = false): void => {
@@ -512,6 +511,15 @@ export class RaftNode {
     tables.follow((lines, isBorder) => add(LINES, Buffer.from(lines), isBorder), add)
     follower.lead()
     events.serve()
+  }
+
+  /** Adds the messages that wait for a sync to the next one. */
+  #release(): void {
+    if (!this.#proposals || !this.#persistence.isSyncing) return
+    this.#run(() => {
+      this.#proposals?.release()
+      if (!this.#hasEnded) this.#persistence.flush(this.#number)
+    })
   }
 
   #schedule(): void {

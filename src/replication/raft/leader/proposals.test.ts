@@ -47,7 +47,8 @@ class Leader {
 
   sync(): string[] {
     this.synced = this.log.last.index
-    return this.write()
+    this.proposals.release()
+    return this.entries.splice(0)
   }
 
   write(): string[] {
@@ -68,9 +69,17 @@ describe('the proposals of a leader', () => {
   it('share an entry among turns while the one before it is not synced', () => {
     const leader = new Leader()
     assert.deepEqual([leader.send(0.25), leader.send(0.25), leader.send(0.25)], [['0.25'], [], []])
-    assert.equal(leader.proposals.isHolding, true)
     assert.deepEqual([leader.sync(), leader.sync(), leader.send(0.25)], [['0.5'], [], ['0.25']])
-    assert.equal(leader.proposals.isHolding, false)
+  })
+
+  it('release nothing of an unfinished turn, and do not wait for a later write', () => {
+    const leader = new Leader()
+    assert.deepEqual([leader.send(0.25), leader.send(0.5)], [['0.25'], []])
+    leader.commitLog.writtenEnd = leader.commitLog.end += MIB
+    leader.proposals.add([LINES, Buffer.from('offset')], false)
+    assert.deepEqual([leader.sync(), leader.write(), leader.send(0.25)], [['0.5'], ['1 offset'], []])
+    leader.turns(4)
+    assert.deepEqual(leader.entries, ['0.25'])
   })
 
   it('do not wait for a slow disk', async () => {

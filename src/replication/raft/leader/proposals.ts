@@ -33,7 +33,7 @@ interface Parts {
   readonly follower: Pick<LogFollower, 'read'>
   /** Adds an entry to `log`. Returns false if the engine takes none now. */
   readonly propose: (data: Buffer) => boolean
-  /** Whether entries wait for this member's disk. */
+  /** Whether entries wait for this member's disk. `release` must follow. */
   readonly isSyncing: () => boolean
   /** Causes a `flush` at the end of this turn. */
   readonly schedule: () => void
@@ -41,14 +41,14 @@ interface Parts {
 
 /**
  * Turns what the broker of a leader does into entries: one for the messages and changes of a turn, so that
- * the group commits them together or not at all.
+ * the group commits them together or not at all. Turns that have only messages can share one.
  */
 export class Proposals {
-  /** Whether written messages wait for a sync. A `flush` must follow its end. */
-  isHolding = false
   readonly #parts: Parts
   readonly #timer: DeadlineTimer
   #holdEndMs = 0
+  /** End of the written messages of finished turns. Those without an entry wait for a sync. */
+  #heldEnd = 0
   #changes: TableChange[] = []
   #waiters: (() => void)[] = []
   /** Proposals that wait until their messages are written, or until the engine accepts them. */
@@ -79,13 +79,23 @@ export class Proposals {
     const { clock, commitLog, isSyncing, log } = this.#parts
     this.#close()
     for (let next = this.#waiting[0]; next; next = this.#waiting[0]) {
-      if (next.logEnd > commitLog.writtenEnd || !this.#propose(next)) return
+      if (next.logEnd > commitLog.writtenEnd) {
+        this.release()
+        return
+      }
+      if (!this.#propose(next)) return
       this.#waiting.shift()
     }
     if (commitLog.writtenEnd <= log.last.logEnd) return
-    this.isHolding = isSyncing() && clock.monoMs() < this.#holdEndMs
-    if (this.isHolding) this.#timer.fireBy(this.#holdEndMs)
-    else this.#propose({ changes: [], logEnd: commitLog.writtenEnd, waiters: [] })
+    this.#heldEnd = commitLog.writtenEnd
+    if (isSyncing() && clock.monoMs() < this.#holdEndMs) this.#timer.fireBy(this.#holdEndMs)
+    else this.release()
+  }
+
+  /** Proposes the messages that wait for a sync. It may be called within a turn, of which it takes nothing. */
+  release(): void {
+    if (this.#heldEnd > this.#parts.log.last.logEnd)
+      this.#propose({ changes: [], logEnd: this.#heldEnd, waiters: [] })
   }
 
   applied(index: number): void {
@@ -104,7 +114,6 @@ export class Proposals {
 
   #propose({ changes, logEnd, waiters }: Proposal): boolean {
     const { clock, follower, log, propose } = this.#parts
-    this.isHolding = false
     this.#timer.cancel()
     this.#holdEndMs = clock.monoMs() + SHARE_MS
     const { index, logEnd: from } = log.last

@@ -12,6 +12,8 @@ interface Parts {
   readonly store: MessageStore
   readonly isLazy: boolean
   readonly syncTimes: SyncTimes
+  /** Called before it is decided whether another sync must follow. */
+  readonly syncEnds: () => void
   /** Called when the readies up to this one count as persisted. */
   readonly persisted: (number: number) => void
   readonly failed: (error: unknown) => void
@@ -30,6 +32,11 @@ export class Persistence {
 
   constructor(parts: Parts) {
     this.#parts = parts
+  }
+
+  /** Whether a new entry would wait for the end of another sync. */
+  get isSyncing(): boolean {
+    return this.#syncing !== undefined && !this.#parts.isLazy
   }
 
   /** See `SyncTimes.isProbeDue`. */
@@ -83,8 +90,9 @@ export class Persistence {
   }
 
   #synced(number: number): void {
-    const { log, persisted, syncTimes } = this.#parts
+    const { log, persisted, syncEnds, syncTimes } = this.#parts
     syncTimes.ended()
+    syncEnds()
     this.#syncing = undefined
     if (this.#isStopped) return
     if (this.#isLazy) {
