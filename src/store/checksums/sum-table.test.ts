@@ -32,6 +32,8 @@ describe('SumTable', () => {
     const { table, sums } = await saved()
     table.set(2 * SPAN, 4096, 99)
     table.cutAt(5 * SPAN)
+    // other pages fill the cache
+    for (let page = 100; page < 2200; page++) table.find(page * SPAN)
     const expected = [1, 2, 99, 4, 5, 0, 0, 0, 0, 0, 0, 0]
     assert.deepEqual(sums(), expected)
     table.write()

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { Slabs } from '../../base/slabs.ts'
 import { TailMemory } from './tail-memory.ts'
 
 /**
@@ -21,6 +22,22 @@ describe('TailMemory', () => {
     tail.saved(5 * 1024)
     assert.equal(tail.bytes, 2048)
     assert.equal(tail.find(3 * 1024)?.base, 3 * 1024)
+  })
+
+  it('frees the slabs of a burst of large messages, and keeps the newest of these', () => {
+    const bytes = 4_000_000
+    const freed = new Set<object>()
+    const tail = new TailMemory(3 * bytes, new Slabs((slab) => freed.add(slab)))
+    for (let index = 0; index < 17; index++) {
+      const chunk = tail.begin(index * bytes, bytes, 0)
+      chunk.used = chunk.buffer.fill(index).length
+    }
+    tail.saved(16 * bytes)
+    assert.equal(freed.size, 0)
+    tail.saved(17 * bytes)
+    assert.deepEqual([freed.size, tail.bytes], [2, 3 * bytes])
+    for (const index of [14, 15, 16])
+      assert(tail.find(index * bytes)?.buffer.equals(Buffer.alloc(bytes, index)))
   })
 
   it('reuses all chunks while more bytes wait for a datasync, and only a few after the last one', () => {

@@ -2,7 +2,8 @@ import { type Buffers, NEW_BUFFERS } from '../../base/buffers.ts'
 
 /** Part of the log's tail in memory: bytes of one CommitLog file, from `base` on. */
 export interface TailChunk {
-  readonly buffer: Buffer
+  /** A datasync can replace it. */
+  buffer: Buffer
   /** Log offset of its first byte. */
   readonly base: number
   /** Bytes in use. */
@@ -95,6 +96,28 @@ export class TailMemory {
     const isBusy = newest !== undefined && newest.base + newest.used > durableEnd
     const needed = isBusy ? 2 * (spares.length - before) : 0
     spares.length = Math.min(spares.length, Math.max(needed, SPARES_KEPT))
+    this.#settle(durableEnd)
+  }
+
+  /** Moves the last large messages of a burst out of the memory that it has needed, which they would keep. */
+  #settle(durableEnd: number): void {
+    const large = this.#large
+    for (let i = this.#chunks.length - 1; i >= 0; i--) {
+      const chunk = this.#chunks[i] as TailChunk
+      const { base, buffer, used } = chunk
+      if (buffer.length <= this.#chunkBytes) continue
+      if (base + used > durableEnd) return
+      if (!large.isFleeting?.(buffer)) continue
+      const moved = large.take(buffer.length)
+      if (large.isFleeting(moved)) {
+        large.release(moved)
+        return
+      }
+      buffer.copy(moved, 0, 0, used)
+      chunk.buffer = moved
+      this.#bytes += moved.length - buffer.length
+      large.release(buffer)
+    }
   }
 
   /** Returns the chunk that contains the byte at this log offset. */
