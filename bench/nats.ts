@@ -20,8 +20,8 @@ import { sendFiguresOf } from './replication/synchronous-sends.ts'
 const LOAD_NAMES = LOADS.map(({ name }) => name).join(',')
 /** A Raft group of TernMQ is warm after about 10,000 entries. */
 const WARM_WINDOWS = 4
-/** More than a measured window writes. */
-const TOUCHED_BYTES = 1200 * 1024 * 1024
+/** No server stores more than this beside a body. */
+const STORED_BYTES_MAX = 512
 const QUICK_SHARE = 1 / 8
 
 const help = `npm run bench -- nats [options]
@@ -93,7 +93,7 @@ async function measureWindow({ kind, leaderPort, processes }: Target, load: Load
   const { bodyBytes: body, count, producers: connections } = load
   const port = await leaderPort()
   const pids = processes.pids().join(',')
-  touchMemory(processes.dir, TOUCHED_BYTES)
+  touchMemory(processes.dir, load.replicas * count * (body + STORED_BYTES_MAX))
   const busyBeforeS = machineBusyS()
   const figures = await generate({ port, kind, topic: STREAM, connections, window: 1, body, count, pids })
   // TernMQ syncs within the window. NATS leaves that work to threads of the kernel

@@ -1,12 +1,17 @@
 import assert from 'node:assert/strict'
 import type { MethodName } from '#ternmq/gateways/grpc/methods.ts'
-import { callFrames, FrameType, opening, SETTINGS_ACK } from '#ternmq/gateways/grpc/test-kit/raw-frames.ts'
+import {
+  callFrames,
+  FrameFlag,
+  FrameType,
+  opening,
+  SETTINGS_ACK,
+} from '#ternmq/gateways/grpc/test-kit/raw-frames.ts'
 import { cpuUsOf, until } from './gate-broker.ts'
 import type { LoopConnection } from './loop-net.ts'
 
 const FRAME_HEAD_BYTES = 9
 const PREFIX_BYTES = 5
-const END_STREAM = 1
 
 /** Calls in flight. Their requests stay within the smallest window of HTTP/2. */
 const WAVE_CALLS = 16
@@ -60,7 +65,8 @@ export class GrpcCalls {
     for (let at = this.#readEnd; this.#endOf(at) <= this.#inputEnd; at = this.#readEnd) {
       const type = input[at + 3]
       if (type === FrameType.DATA) this.#dataAt.push(at)
-      else if (type === FrameType.HEADERS && input.readUInt8(at + 4) & END_STREAM) this.#endedCount++
+      else if (type === FrameType.HEADERS && input.readUInt8(at + 4) & FrameFlag.END_STREAM)
+        this.#endedCount++
       this.#readEnd = this.#endOf(at)
     }
   }

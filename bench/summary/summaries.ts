@@ -72,7 +72,9 @@ function figuresOf({ about, ours, page, theirs }: SummaryRow, reports: Reports):
 
 function legend(rows: readonly SummaryRow[], reports: Reports): string {
   const machines = new Set(rows.flatMap(({ page }) => originOf(reports(page))?.machine ?? []))
-  return `Medians. Client and server share a machine with ${[...machines].join(', or ')}. CPU time is the server's.`
+  const caution =
+    machines.size > 1 ? ' Rows can be from different machines, so compare only within a row.' : ''
+  return `Medians. Client and server share a machine with ${[...machines].join(', or ')}. CPU time is the server's.${caution}`
 }
 
 function read(path: string): string {
