@@ -12,6 +12,7 @@ import type { BrokerStats } from '../stats/broker-stats.ts'
 import { PopCheckPoint } from './check-points/check-point.ts'
 import type { InFlight } from './check-points/in-flight.ts'
 import type { ReviveLog } from './check-points/revive-log.ts'
+import type { UnloggedPops } from './check-points/unlogged-pops.ts'
 import type { GroupQueue, PopOrder } from './pop-order.ts'
 
 /** A popped message, as identified by the client that holds it. */
@@ -43,6 +44,7 @@ interface Parts {
   readonly inFlight: InFlight
   readonly order: PopOrder
   readonly reviveLog: ReviveLog
+  readonly unlogged: UnloggedPops
   /** Called when clients may pop from an ordered queue again. */
   readonly onFree: (queue: GroupQueue) => void
   /** Called when deadlines have changed. */
@@ -183,7 +185,10 @@ export class PopAcks {
     const { queueOffset } = message
     const point = this.#holder(message)
     if (!point?.settle(queueOffset)) done(true)
-    else this.#settle(point, queueOffset, done)
+    else if (this.#parts.unlogged.has(point)) {
+      this.#parts.inFlight.settled(point, queueOffset)
+      this.#parts.unlogged.confirm(done)
+    } else this.#settle(point, queueOffset, done)
   }
 
   #settle(point: PopCheckPoint, queueOffset: number, done: AckDone): void {

@@ -33,6 +33,7 @@ import { DUE_TICK_MS, InFlight } from './check-points/in-flight.ts'
 import { PopRecovery } from './check-points/pop-recovery.ts'
 import { Redelivery } from './check-points/redelivery.ts'
 import { ReviveLog } from './check-points/revive-log.ts'
+import { UnloggedPops } from './check-points/unlogged-pops.ts'
 import { MessagePopper } from './message-popper.ts'
 import { PendingRetries } from './pending-retries.ts'
 import { PopAcks } from './pop-acks.ts'
@@ -100,6 +101,7 @@ export class PopService implements BrokerFeature {
   readonly #freeListeners: ((queue: GroupQueue) => void)[] = []
   readonly #inFlight = new InFlight()
   readonly #reviveLog: ReviveLog
+  readonly #unlogged: UnloggedPops
   readonly #redelivery: Redelivery
   readonly #foreign: ForeignCheckPoints
   /** Times at which ordered queues become free, by queue name. */
@@ -116,11 +118,13 @@ export class PopService implements BrokerFeature {
     const { addWork, settings, store, storeHost } = parts
     const { brokerClusterName, brokerName } = settings
     this.#reviveLog = new ReviveLog({ store, storeHost, brokerName, brokerClusterName, addWork })
+    this.#unlogged = new UnloggedPops(parts)
     const shared = { inFlight: this.#inFlight, order: this.order, reviveLog: this.#reviveLog }
     this.popper = new MessagePopper({ ...parts, ...shared, unread: new UnreadQueues(parts) })
     this.acks = new PopAcks({
       ...parts,
       ...shared,
+      unlogged: this.#unlogged,
       onFree: (queue) => this.#free(queue),
       onChanged: (queue) => this.#changed(queue),
     })
@@ -161,6 +165,7 @@ export class PopService implements BrokerFeature {
   }
 
   stop(): void {
+    this.#unlogged.pass()
     this.#trim()
   }
 
@@ -184,11 +189,12 @@ export class PopService implements BrokerFeature {
     if (result.count === 0 || result.isUnfinished) return result
     const { addWork, metadata } = this.#parts
     const onStored = (isStored: boolean): void => done(result, isStored)
-    if (pop.request.isOrdered) {
+    if (pop.request.isOrdered)
       for (const { queueId, topic } of result.queues)
         this.#changed(withoutAlias({ group: pop.request.group, topic, queueId }))
+    if (pop.request.isOrdered || this.#unlogged.take(result.checkPoints))
       addWork(() => metadata.whenFlushed(onStored, true))
-    } else this.#record(result.checkPoints, onStored)
+    else this.#record(result.checkPoints, onStored)
     this.#arm()
     return result
   }
@@ -266,7 +272,7 @@ export class PopService implements BrokerFeature {
   }
 
   #arm(): void {
-    if (this.#timer || (this.#inFlight.isEmpty && this.#frees.count === 0)) return
+    if (this.#timer || (this.#inFlight.isEmpty && this.#unlogged.isEmpty && this.#frees.count === 0)) return
     this.#timer = this.#parts.scope.after(DUE_TICK_MS, this.#run)
   }
 
@@ -280,6 +286,7 @@ export class PopService implements BrokerFeature {
       this.#orderedQueues.delete(name)
       if (queue) this.#free(queue)
     }
+    this.#unlogged.pass()
     if (this.#tick % TRIM_TICKS === 0 || this.#inFlight.isEmpty) this.#trim()
     this.#arm()
   }

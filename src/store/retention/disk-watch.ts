@@ -101,8 +101,20 @@ export class DiskWatch {
    * free a log file: the size of that file, or half of that space if that is less.
    */
   get hasSpareSpace(): boolean {
-    const halfBytes = (this.#totalBytes * (1 - this.#settings.retention.warningRatio)) / 2
-    return this.isOnlyAboveLimit && this.#freeBytes > Math.min(this.#log.files.fileBytes, halfBytes)
+    return (
+      this.isOnlyAboveLimit &&
+      this.#freeBytes > Math.min(this.#log.files.fileBytes, this.#aboveLimitBytes / 2)
+    )
+  }
+
+  /** Whether little or none of that is left: less than one more log file, or a quarter of the space above the limit. */
+  get isSpareSpaceLow(): boolean {
+    const lowBytes = Math.min(2 * this.#log.files.fileBytes, 0.75 * this.#aboveLimitBytes)
+    return this.isOnlyAboveLimit && this.#freeBytes <= lowBytes
+  }
+
+  get #aboveLimitBytes(): number {
+    return this.#totalBytes * (1 - this.#settings.retention.warningRatio)
   }
 
   /** Frees the reserves if the disk is full, because the start must write some data. */

@@ -123,8 +123,12 @@ async function fillAndDrain(site: Site, isLeaderFull: boolean): Promise<void> {
 
   leaveFree(full, 3 * MIB)
   await link.pause(3000)
+  const end = site.leader?.store.log.end
   const { responses } = await link.call('ReceiveMessage', receiveRequest('late', topic.name))
-  assertStatus(responses[0]?.status, 'INTERNAL_SERVER_ERROR', /cannot record the pop.*full/)
+  if (isLeaderFull)
+    assert.deepEqual(bodiesOf(responses.flatMap((each) => each.message ?? [])), ['done', 'dead', 'retried'])
+  else assertStatus(responses[0]?.status, 'INTERNAL_SERVER_ERROR', /cannot record the pop.*full/)
+  assert.equal(site.leader?.store.log.end, end)
 }
 
 describe('5.x consumers continue while sends are refused, and leave the space of one log file,', () => {

@@ -39,6 +39,7 @@ export class PopQueue implements PopPlace {
   #committed: number | undefined
   /** Check points that the revive log has not stored yet, oldest first. */
   #unrecorded: Unrecorded[] = []
+  #unloggedFrom = Number.POSITIVE_INFINITY
   /** See `GroupTopicState.popRanges`. */
   #range: PopRange | undefined
   /** Next start of the range, and the end of the revive log when the group was at that offset. */
@@ -124,6 +125,17 @@ export class PopQueue implements PopPlace {
     this.#commit()
   }
 
+  unlogged(point: PopCheckPoint): void {
+    this.#unrecorded = this.#unrecorded.filter((each) => each.point !== point)
+    this.#unloggedFrom = Math.min(this.#unloggedFrom, point.startOffset)
+  }
+
+  commitUpTo(offset: number): void {
+    this.#unloggedFrom = offset
+    const { position } = this
+    if (position !== undefined) this.moveTo(position)
+  }
+
   refused(point: PopCheckPoint): PopCheckPoint[] {
     const index = this.#unrecorded.findIndex((each) => each.point === point)
     if (index < 0) return []
@@ -151,7 +163,7 @@ export class PopQueue implements PopPlace {
   #commit(): void {
     const offset = this.#unrecorded[0]?.startOffset ?? this.#next
     if (offset === undefined) return
-    this.#committed = offset
-    this.offsets.commit(this.queueId, offset)
+    this.#committed = Math.min(offset, this.#unloggedFrom)
+    this.offsets.commit(this.queueId, this.#committed)
   }
 }

@@ -1,0 +1,128 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { FaultyDisk } from '../../../base/host/simulated/faulty-disk.ts'
+import { SeededRandom } from '../../../base/host/simulated/seeded-random.ts'
+import { VirtualClock } from '../../../base/host/simulated/virtual-clock.ts'
+import { BrokerFixture, TEST_START_MS, testHost } from '../../test-kit/broker-fixture.ts'
+import { type TestHeld, TestPops } from '../../test-kit/test-pops.ts'
+
+const MIB = 1024 * 1024
+/** Free MiB with which the log takes everything, only retries, or nothing. */
+const FREE_MIB = { plenty: 200, low: 6, none: 3 }
+
+/** A group that pops single messages. */
+class Stage extends TestPops {
+  readonly disk: FaultyDisk
+
+  constructor(disk: FaultyDisk, clock: VirtualClock) {
+    const store = { commitLogFileBytes: 4 * MIB }
+    super(BrokerFixture.open({ host: testHost(disk, clock), store }), { countMax: 1 })
+    this.disk = disk
+  }
+
+  static async open(bodies: string, space: keyof typeof FREE_MIB): Promise<Stage> {
+    const clock = new VirtualClock(TEST_START_MS)
+    const stage = new Stage(new FaultyDisk({ clock }), clock)
+    stage.test.broker.groups.forUse('billing')
+    stage.test.topic('orders', 1)
+    for (const body of bodies) await stage.test.send({ topic: 'orders', body })
+    await stage.leave(space)
+    return stage
+  }
+
+  async leave(space: keyof typeof FREE_MIB): Promise<void> {
+    this.disk.space = () => ({ totalBytes: 256 * MIB, freeBytes: FREE_MIB[space] * MIB })
+    await this.test.clock.advance(1100)
+  }
+
+  async one(): Promise<TestHeld> {
+    return (await this.pop())?.[0] ?? assert.fail('the pop has no message')
+  }
+
+  /** Acknowledges all messages, after the held ones have become visible. */
+  async drain(): Promise<string> {
+    await this.test.clock.advance(61_000)
+    const bodies = []
+    for (let held = await this.pop(); held?.[0]; held = await this.pop()) {
+      assert.ok(await this.ack(held[0]))
+      bodies.push(held[0].body)
+    }
+    return bodies.sort().join('')
+  }
+
+  restarted(disk = this.disk.afterProcessKill()): Stage {
+    return new Stage(disk, new VirtualClock(this.test.clock.nowMs()))
+  }
+}
+
+describe('pops on a nearly full disk', () => {
+  it('drain a backlog without writing to the log, and keep their offset', async () => {
+    const stage = await Stage.open('abcd', 'none')
+    const { end } = stage.test.broker.store.log
+    assert.equal(await stage.drain(), 'abcd')
+    assert.equal(stage.test.broker.store.log.end, end)
+    assert.equal(await stage.restarted().drain(), '')
+  })
+
+  it('continue at the oldest held message after a kill', async () => {
+    const stage = await Stage.open('abcd', 'none')
+    await stage.ack(await stage.one())
+    await stage.one()
+    assert.equal(await stage.drain(), 'cd')
+    assert.equal(await stage.restarted().drain(), 'bcd')
+  })
+
+  it('retry messages while there is space for that', async () => {
+    const stage = await Stage.open('abc', 'low')
+    await stage.one()
+    assert.ok(await stage.change(await stage.one(), 1000))
+    assert.equal(await stage.drain(), 'abc')
+    assert.equal(await stage.restarted().drain(), '')
+  })
+
+  it('keep the offset before a retry until that is durable', async () => {
+    const stage = await Stage.open('a', 'low')
+    const { broker, clock } = stage.test
+    await stage.one()
+    stage.disk.slowDown(
+      ({ kind, path }) => kind === 'datasync' && path.includes('commitlog'),
+      () => new Promise((resolve) => clock.after(3000, resolve)),
+    )
+    await clock.advance(12_000)
+    const offsets = broker.offsets.of('billing', 'orders')
+    assert.deepEqual([broker.pops.heldCount(offsets, 0), offsets.get(0)], [0, 0])
+    await clock.advance(5000)
+    assert.equal(offsets.get(0), 1)
+  })
+
+  it('follow an offset that an admin commits', async () => {
+    const stage = await Stage.open('abcd', 'none')
+    const held = await stage.one()
+    stage.test.broker.offsets.of('billing', 'orders').commit(0, 3)
+    await stage.ack(held)
+    assert.equal(await stage.drain(), 'd')
+  })
+
+  it('lose nothing as the space changes and the power fails', async () => {
+    const all = 'abcdefghijkl'
+    for (let seed = 0; seed < 30; seed++) {
+      const random = new SeededRandom(seed)
+      const pick = <Item>(items: readonly Item[]): Item => items[random.u32() % items.length] as Item
+      let stage = await Stage.open(all, 'low')
+      const held = [await stage.one()]
+      const acked: string[] = []
+      const pop = async () => held.push(...((await stage.pop({ countMax: pick([1, 2]) })) ?? []))
+      const steps = [
+        pop,
+        pop,
+        async (message = pick(held)) => (await stage.ack(message)) && acked.push(message.body),
+        () => stage.change(pick(held), 2000).catch((error) => assert.equal(error.kind, 'notWritable')),
+        () => stage.test.clock.advance(pick([100, 5000])),
+        () => stage.leave(pick(['plenty', 'low', 'none'] as const)),
+      ]
+      for (let step = 0; step < 25; step++) await pick(steps)()
+      stage = stage.restarted(seed % 2 ? stage.disk.afterPowerLoss('lost', random) : undefined)
+      assert.equal([...new Set([...acked, ...(await stage.drain())])].sort().join(''), all, `seed ${seed}`)
+    }
+  })
+})
