@@ -82,6 +82,13 @@ export class PopAcks {
     this.#ack(message, done)
   }
 
+  /** Like `ack`, for a message whose dead letter is stored. */
+  ackCopied(given: HeldMessage, done: AckDone): void {
+    const point = this.#holder(withoutAlias(given))
+    if (point) this.#parts.unlogged.copied(point)
+    this.ack(given, done)
+  }
+
   /**
    * Acknowledges messages of several pops. Skips offsets that do not exist.
    * @throws MqError invalidParameter
@@ -185,10 +192,7 @@ export class PopAcks {
     const { queueOffset } = message
     const point = this.#holder(message)
     if (!point?.settle(queueOffset)) done(true)
-    else if (this.#parts.unlogged.has(point)) {
-      this.#parts.inFlight.settled(point, queueOffset)
-      this.#parts.unlogged.confirm(done)
-    } else this.#settle(point, queueOffset, done)
+    else if (!this.#parts.unlogged.settle(point, queueOffset, done)) this.#settle(point, queueOffset, done)
   }
 
   #settle(point: PopCheckPoint, queueOffset: number, done: AckDone): void {
@@ -210,10 +214,14 @@ export class PopAcks {
     handle: ChangedHandle,
     done: (handle: ChangedHandle | undefined) => void,
   ): PopCheckPoint {
-    const { inFlight, onChanged, reviveLog, stats } = this.#parts
+    const { inFlight, onChanged, reviveLog, stats, unlogged } = this.#parts
     const { invisibleMs, popTimeMs } = handle
     const taken = { startOffset: queueOffset, queueOffsets: [queueOffset], popTimeMs, invisibleMs }
     const point = new PopCheckPoint(from.queue, taken)
+    if (unlogged.change(from, point)) {
+      done(handle)
+      return point
+    }
     reviveLog.putPoint(point, (isStored, reviveOffset) => {
       from.changeCount--
       if (isStored) {

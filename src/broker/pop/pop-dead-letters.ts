@@ -55,7 +55,7 @@ export class PopDeadLetters {
     const changes = redeliveryCopyOf(record, message, { cause, retryOwners, storeHost: { ip, port } })
     await retry.storeCopy(record, { ...changes, topic: retry.deadLetterTopic(group).queues })
     stats.deadLettered(offsets.of(group, poppedTopicOf(group, topic)))
-    if (!(await new Promise<boolean>((resolve) => acks.ack(message, resolve))))
+    if (!(await new Promise<boolean>((resolve) => acks.ackCopied(message, resolve))))
       throw new MqError('notWritable', store.refusal ?? 'the log is not writable')
   }
 

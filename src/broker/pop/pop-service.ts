@@ -118,20 +118,21 @@ export class PopService implements BrokerFeature {
     const { addWork, settings, store, storeHost } = parts
     const { brokerClusterName, brokerName } = settings
     this.#reviveLog = new ReviveLog({ store, storeHost, brokerName, brokerClusterName, addWork })
-    this.#unlogged = new UnloggedPops(parts)
     const shared = { inFlight: this.#inFlight, order: this.order, reviveLog: this.#reviveLog }
+    const unlogged = new UnloggedPops({ ...parts, ...shared })
+    this.#unlogged = unlogged
     this.popper = new MessagePopper({ ...parts, ...shared, unread: new UnreadQueues(parts) })
     this.acks = new PopAcks({
       ...parts,
       ...shared,
-      unlogged: this.#unlogged,
+      unlogged,
       onFree: (queue) => this.#free(queue),
       onChanged: (queue) => this.#changed(queue),
     })
     this.deadLetters = new PopDeadLetters({ ...parts, acks: this.acks })
     this.retries = new PendingRetries({ ...parts, ...shared, onFree: (queue) => this.#free(queue) })
     this.#foreign = new ForeignCheckPoints({ ...parts, ...shared, onImported: () => this.#arm() })
-    this.#redelivery = new Redelivery({ ...parts, ...shared, onPostponed: () => this.#arm() })
+    this.#redelivery = new Redelivery({ ...parts, ...shared, unlogged, onPostponed: () => this.#arm() })
   }
 
   /** Registers a callback for when a group may pop from an ordered queue again. */
@@ -165,7 +166,6 @@ export class PopService implements BrokerFeature {
   }
 
   stop(): void {
-    this.#unlogged.pass()
     this.#trim()
   }
 
@@ -280,13 +280,13 @@ export class PopService implements BrokerFeature {
     this.#timer = undefined
     this.#tick++
     const nowMs = this.#parts.clock.nowMs()
+    this.#unlogged.tick()
     this.#redelivery.deliver(this.#inFlight.due(nowMs))
     for (const name of this.#frees.due(nowMs)) {
       const queue = this.#orderedQueues.get(name)
       this.#orderedQueues.delete(name)
       if (queue) this.#free(queue)
     }
-    this.#unlogged.pass()
     if (this.#tick % TRIM_TICKS === 0 || this.#inFlight.isEmpty) this.#trim()
     this.#arm()
   }

@@ -107,7 +107,7 @@ export class DiskWatch {
     )
   }
 
-  /** Whether little or none of that is left: less than one more log file, or a quarter of the space above the limit. */
+  /** Whether little or none of that is left: two log files, or three quarters of the space above the limit. */
   get isSpareSpaceLow(): boolean {
     const lowBytes = Math.min(2 * this.#log.files.fileBytes, 0.75 * this.#aboveLimitBytes)
     return this.isOnlyAboveLimit && this.#freeBytes <= lowBytes

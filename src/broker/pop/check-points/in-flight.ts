@@ -62,7 +62,7 @@ export class InFlight {
     return this.#queues.get(offsets)?.get(queueId)
   }
 
-  /** Makes messages invisible. `recorded` or `refused` must follow. */
+  /** Makes messages invisible. `recorded`, `refused` or `UnloggedPops.take` must follow. */
   take(queue: PopQueue, taken: Taken): PopCheckPoint {
     const point = queue.take(taken)
     this.#deadlines.add(point, point.dueMs)
@@ -90,13 +90,14 @@ export class InFlight {
   change(point: PopCheckPoint, queueOffset: number, reviveOffset: number): boolean {
     const isOpen = point.queue.holders.get(queueOffset)?.isOpen(queueOffset) === true
     if (!isOpen) point.settle(queueOffset)
-    this.#replace(point, reviveOffset)
+    this.replace(point)
+    this.#note(point, reviveOffset)
     return isOpen
   }
 
   /**
    * Restores a check point from the revive log after a start. Ignores messages at or above the
-   * group's offset: they were never delivered, because the offset moves before a response is sent.
+   * group's offset: they are popped again.
    * @returns undefined if no messages are left
    */
   restore(
@@ -108,7 +109,8 @@ export class InFlight {
     const queueOffsets = given.queueOffsets.filter((offset) => offset < committed)
     if (queueOffsets.length === 0) return undefined
     const point = new PopCheckPoint(queue, { ...given, queueOffsets })
-    this.#replace(point, reviveOffset)
+    this.replace(point)
+    this.#note(point, reviveOffset)
     return point
   }
 
@@ -217,14 +219,13 @@ export class InFlight {
    * Replaces earlier check points of the same messages. That needs no record of its own: the newer
    * check point implies it.
    */
-  #replace(point: PopCheckPoint, reviveOffset: number): void {
+  replace(point: PopCheckPoint): void {
     const { holders } = point.queue
     for (const offset of point.queueOffsets) {
       const before = holders.get(offset)
       if (before) this.settled(before, offset)
       holders.set(offset, point)
     }
-    this.#note(point, reviveOffset)
     this.#deadlines.add(point, point.dueMs)
   }
 

@@ -40,6 +40,8 @@ export class PopQueue implements PopPlace {
   /** Check points that the revive log has not stored yet, oldest first. */
   #unrecorded: Unrecorded[] = []
   #unloggedFrom = Number.POSITIVE_INFINITY
+  /** Where someone else has moved the offset, past all popped messages. Unlogged ones do not take it back. */
+  #skippedEnd = 0
   /** See `GroupTopicState.popRanges`. */
   #range: PopRange | undefined
   /** Next start of the range, and the end of the revive log when the group was at that offset. */
@@ -66,6 +68,7 @@ export class PopQueue implements PopPlace {
   get position(): number | undefined {
     const committed = this.offsets.get(this.queueId)
     if (committed !== this.#committed && this.#unrecorded.length === 0) {
+      if (committed !== undefined && committed >= (this.#next ?? 0)) this.#skippedEnd = committed
       this.#next = committed
       this.#committed = committed
     }
@@ -87,7 +90,7 @@ export class PopQueue implements PopPlace {
     this.moveTo(offset)
   }
 
-  /** Makes messages invisible. `recorded` or `refused` must follow. */
+  /** Makes messages invisible. `recorded`, `unlogged` or `refused` must follow. */
   take(taken: Taken): PopCheckPoint {
     const point = new PopCheckPoint(this, taken)
     for (const offset of taken.queueOffsets) this.holders.set(offset, point)
@@ -128,6 +131,7 @@ export class PopQueue implements PopPlace {
   unlogged(point: PopCheckPoint): void {
     this.#unrecorded = this.#unrecorded.filter((each) => each.point !== point)
     this.#unloggedFrom = Math.min(this.#unloggedFrom, point.startOffset)
+    this.#skippedEnd = Math.min(this.#skippedEnd, point.startOffset)
   }
 
   commitUpTo(offset: number): void {
@@ -163,7 +167,7 @@ export class PopQueue implements PopPlace {
   #commit(): void {
     const offset = this.#unrecorded[0]?.startOffset ?? this.#next
     if (offset === undefined) return
-    this.#committed = Math.min(offset, this.#unloggedFrom)
+    this.#committed = Math.min(offset, Math.max(this.#unloggedFrom, this.#skippedEnd))
     this.offsets.commit(this.queueId, this.#committed)
   }
 }

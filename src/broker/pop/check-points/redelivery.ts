@@ -25,6 +25,7 @@ import type { InFlight } from './in-flight.ts'
 import { ONE_QUEUE, redeliveryCopyOf } from './redelivery-copy.ts'
 import { retryLimitOf } from './retry-limit.ts'
 import type { ReviveLog } from './revive-log.ts'
+import type { UnloggedPops } from './unlogged-pops.ts'
 
 /** Maximum number of copies being written. */
 const COPYING_MAX = 1024
@@ -49,6 +50,7 @@ interface Parts {
   readonly counters: BrokerCounters
   readonly inFlight: InFlight
   readonly reviveLog: ReviveLog
+  readonly unlogged: UnloggedPops
   /** Called when a check point was postponed. */
   readonly onPostponed: () => void
 }
@@ -195,6 +197,7 @@ export class Redelivery {
       return
     }
     if (isDead) stats.deadLettered(this.#offsetsOf(point))
+    this.#parts.unlogged.copied(point)
     this.#copyingCount++
     point.settle(offset)
     const onRecorded = (isStored: boolean): void => {
@@ -232,8 +235,9 @@ export class Redelivery {
   }
 
   #settle(point: PopCheckPoint, offset: number): void {
-    const { inFlight, reviveLog } = this.#parts
+    const { inFlight, reviveLog, unlogged } = this.#parts
     point.settle(offset)
+    if (unlogged.settle(point, offset)) return
     reviveLog.settle(point, offset, (isStored) => {
       if (isStored) inFlight.settled(point, offset)
       else this.#reopen(point, offset)

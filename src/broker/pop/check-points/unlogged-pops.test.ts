@@ -3,9 +3,11 @@ import { describe, it } from 'node:test'
 import { FaultyDisk } from '../../../base/host/simulated/faulty-disk.ts'
 import { SeededRandom } from '../../../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../../../base/host/simulated/virtual-clock.ts'
+import { JOURNAL_FOLDER } from '../../../store/files/store-layout.ts'
 import { BrokerFixture, TEST_START_MS, testHost } from '../../test-kit/broker-fixture.ts'
 import { type TestHeld, TestPops } from '../../test-kit/test-pops.ts'
 
+const JOURNALS = JOURNAL_FOLDER.pathIn('/store')
 const MIB = 1024 * 1024
 /** Free MiB with which the log takes everything, only retries, or nothing. */
 const FREE_MIB = { plenty: 200, low: 6, none: 3 }
@@ -48,6 +50,11 @@ class Stage extends TestPops {
       bodies.push(held[0].body)
     }
     return bodies.sort().join('')
+  }
+
+  async syncOffsets(): Promise<void> {
+    for (const name of this.disk.listSync(JOURNALS))
+      await this.disk.openSync(`${JOURNALS}/${name}`, 'write').datasync()
   }
 
   restarted(disk = this.disk.afterProcessKill()): Stage {
@@ -95,12 +102,32 @@ describe('pops on a nearly full disk', () => {
     assert.equal(offsets.get(0), 1)
   })
 
-  it('follow an offset that an admin commits', async () => {
+  it('keep an offset to which an admin has skipped', async () => {
     const stage = await Stage.open('abcd', 'none')
-    const held = await stage.one()
-    stage.test.broker.offsets.of('billing', 'orders').commit(0, 3)
-    await stage.ack(held)
-    assert.equal(await stage.drain(), 'd')
+    await stage.one()
+    stage.test.broker.offsets.reset('billing', 'orders', 0, 3)
+    await stage.test.clock.advance(1000)
+    assert.equal((await stage.one()).body, 'd')
+    assert.equal(await stage.restarted().drain(), 'd')
+  })
+
+  it('change invisible times without the log', async () => {
+    const stage = await Stage.open('ab', 'none')
+    assert.ok(await stage.ack((await stage.change(await stage.one(), 5000)) ?? assert.fail()))
+    assert.ok(await stage.change(await stage.one(), 5000))
+    await stage.test.clock.advance(1000)
+    assert.equal(await stage.restarted().drain(), 'b')
+  })
+
+  it('are recorded when there is space again', async () => {
+    const stage = await Stage.open('abc', 'none')
+    await stage.one()
+    await stage.ack(await stage.one())
+    await stage.leave('plenty')
+    await stage.test.clock.advance(2000)
+    const again = stage.restarted()
+    assert.deepEqual([await again.bodies(), await again.bodies()], [['c'], []])
+    assert.equal(await again.drain(), 'ac')
   })
 
   it('lose nothing as the space changes and the power fails', async () => {
@@ -112,16 +139,25 @@ describe('pops on a nearly full disk', () => {
       const held = [await stage.one()]
       const acked: string[] = []
       const pop = async () => held.push(...((await stage.pop({ countMax: pick([1, 2]) })) ?? []))
+      const isHeld = (message: TestHeld) => stage.test.broker.pops.acks.visibleMs(message) !== undefined
       const steps = [
         pop,
         pop,
-        async (message = pick(held)) => (await stage.ack(message)) && acked.push(message.body),
-        () => stage.change(pick(held), 2000).catch((error) => assert.equal(error.kind, 'notWritable')),
+        async (message = pick(held)) =>
+          isHeld(message) && (await stage.ack(message)) && acked.push(message.body),
+        (message = pick(held)) =>
+          isHeld(message) &&
+          stage.change(message, 2000).catch((error) => assert.equal(error.kind, 'notWritable')),
         () => stage.test.clock.advance(pick([100, 5000])),
         () => stage.leave(pick(['plenty', 'low', 'none'] as const)),
       ]
-      for (let step = 0; step < 25; step++) await pick(steps)()
-      stage = stage.restarted(seed % 2 ? stage.disk.afterPowerLoss('lost', random) : undefined)
+      for (const count of [15, 3, 8]) {
+        for (let step = 0; step < count; step++) await pick(steps)()
+        const isKill = pick([true, false])
+        // the journal of offsets survives, but not the end of the log
+        if (!isKill) await stage.syncOffsets()
+        stage = stage.restarted(isKill ? undefined : stage.disk.afterPowerLoss('lost', random))
+      }
       assert.equal([...new Set([...acked, ...(await stage.drain())])].sort().join(''), all, `seed ${seed}`)
     }
   })

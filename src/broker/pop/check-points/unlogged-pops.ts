@@ -1,76 +1,130 @@
+import { MqError } from '../../../base/errors.ts'
 import type { Logger } from '../../../base/host.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
 import type { Metadata } from '../../metadata/metadata.ts'
 import type { PopCheckPoint, PopPlace } from './check-point.ts'
+import type { InFlight } from './in-flight.ts'
+import type { ReviveLog } from './revive-log.ts'
 
 interface Parts {
   readonly store: MessageStore
   readonly log: Logger
   readonly metadata: Metadata
+  readonly inFlight: InFlight
+  readonly reviveLog: ReviveLog
   /** See `Turn.addWork`. */
   readonly addWork: (callback: () => void) => void
 }
 
 /**
- * Check points that stay in memory, because the records of a whole backlog would not fit on a nearly full disk. The
- * group's offset waits for them, as that of a pull consumer does. So a restart repeats messages, but loses none.
+ * Check points that stay in memory while the disk is nearly full. The group's offset waits for them, so a restart
+ * repeats messages, but loses none (docs/decisions/0050-pops-without-records.md).
  */
 export class UnloggedPops {
   readonly #parts: Parts
-  /** A closed one has the end of the log at that time. Its retries and newer check points are before that. */
-  readonly #points = new Map<PopCheckPoint, number | undefined>()
+  readonly #points = new Set<PopCheckPoint>()
+  /** Check points that rely on the log up to an offset. The group's offset waits until that cannot be lost. */
+  readonly #logEnds = new Map<PopCheckPoint, number>()
   readonly #acks: ((isStored: boolean) => void)[] = []
-  #isOn = false
+  #wasLow = false
 
   constructor(parts: Parts) {
     this.#parts = parts
   }
 
   get isEmpty(): boolean {
-    return this.#points.size === 0
-  }
-
-  has(point: PopCheckPoint): boolean {
-    return this.#points.has(point)
+    return this.#points.size === 0 && this.#logEnds.size === 0
   }
 
   /** @returns false if the check points of this pop belong in the revive log */
   take(points: readonly PopCheckPoint[]): boolean {
-    const { log, store } = this.#parts
-    const isOn = store.watch.isSpareSpaceLow
-    if (isOn && !this.#isOn)
-      log.warn({}, 'pops are no longer recorded, as the disk is nearly full. A restart can repeat messages')
-    this.#isOn = isOn
-    if (!isOn) return false
+    this.#recordIfPossible()
+    if (!this.#wasLow && this.#points.size === 0) return false
     for (const point of points) {
-      this.#points.set(point, undefined)
+      this.#points.add(point)
       point.queue.unlogged(point)
     }
     return true
   }
 
-  /** Confirms an acknowledgement when the offsets have moved as far as they can. */
-  confirm(done: (isStored: boolean) => void): void {
-    if (this.#acks.push(done) === 1) this.#parts.addWork(this.#confirmAll)
+  /** Gives one message a new check point. @returns false if that needs a record */
+  change(from: PopCheckPoint, point: PopCheckPoint): boolean {
+    if (!this.#points.has(from)) return false
+    this.#points.add(point)
+    this.#parts.inFlight.replace(point)
+    return true
   }
 
-  readonly #confirmAll = (): void => {
-    this.pass()
+  /**
+   * Ends a settled message, and calls back when the offsets have moved as far as they can.
+   * @returns false if that needs a record
+   */
+  settle(point: PopCheckPoint, queueOffset: number, done?: (isStored: boolean) => void): boolean {
+    if (!this.#points.has(point)) return false
+    this.#parts.inFlight.settled(point, queueOffset)
+    if (done && this.#acks.push(done) === 1) this.#parts.addWork(this.#confirm)
+    return true
+  }
+
+  /** Called when a retry or a dead letter of a check point was appended. */
+  copied(point: PopCheckPoint): void {
+    if (this.#points.has(point)) this.#logEnds.set(point, this.#parts.store.log.end)
+  }
+
+  tick(): void {
+    if (this.isEmpty) return
+    this.#recordIfPossible()
+    this.#moveOffsets()
+  }
+
+  readonly #confirm = (): void => {
+    this.#moveOffsets()
     for (const done of this.#acks.splice(0)) this.#parts.metadata.whenFlushed(done, true)
   }
 
-  /** Moves the offsets of groups past the check points that no start would need. */
-  pass(): void {
-    const { durableEnd, end } = this.#parts.store.log
+  #moveOffsets(): void {
+    const { copyRule, log } = this.#parts.store
+    // slaves can get an offset before the log. A Raft group commits both in order
+    const safeEnd = Math.min(log.durableEnd, ...((!copyRule?.isRevocable && copyRule?.replicaEnds?.()) || []))
     const firsts = new Map<PopPlace, number>()
-    for (const [point, closedEnd = end] of this.#points) {
-      const { isClosed, queue, startOffset } = point
-      const first = firsts.get(queue) ?? Number.POSITIVE_INFINITY
-      const isOver = isClosed && closedEnd <= durableEnd
-      firsts.set(queue, isOver ? first : Math.min(first, startOffset))
-      if (isOver) this.#points.delete(point)
-      else if (isClosed) this.#points.set(point, Math.min(closedEnd, end))
+    for (const point of [...this.#points, ...this.#logEnds.keys()]) {
+      if (point.isClosed) this.#points.delete(point)
+      // a failed write can have shortened the log
+      if (Math.min(this.#logEnds.get(point) ?? 0, log.end) <= safeEnd) this.#logEnds.delete(point)
+      const first = firsts.get(point.queue) ?? Number.POSITIVE_INFINITY
+      const isNeeded = this.#points.has(point) || this.#logEnds.has(point)
+      firsts.set(point.queue, isNeeded ? Math.min(first, point.startOffset) : first)
     }
     for (const [queue, first] of firsts) if (!queue.offsets.isDeleted) queue.commitUpTo(first)
+  }
+
+  /** In the order of their offsets, and before any later pop: `LostPops` takes what records leave out as settled. */
+  #recordIfPossible(): void {
+    const { log, store } = this.#parts
+    const isLow = store.watch.isSpareSpaceLow
+    if (isLow && !this.#wasLow)
+      log.warn({}, 'pops are no longer recorded, as the disk is nearly full. A restart can repeat messages')
+    this.#wasLow = isLow
+    if (isLow || this.#points.size === 0) return
+    const points = [...this.#points].sort((one, other) => one.startOffset - other.startOffset)
+    // the message of a retry that is being written can become open again
+    if (points.some(({ isPending }) => isPending)) return
+    try {
+      for (const point of points) this.#record(point)
+    } catch (error) {
+      // the others stay in memory until the log accepts them
+      if (!(error instanceof MqError)) throw error
+    }
+  }
+
+  #record(point: PopCheckPoint): void {
+    const { inFlight, reviveLog, store } = this.#parts
+    if (!point.isClosed)
+      reviveLog.putPoint(point, (isStored, reviveOffset) => {
+        if (isStored) inFlight.moved(point, reviveOffset)
+        else this.#points.add(point)
+      })
+    this.#logEnds.set(point, store.log.end)
+    this.#points.delete(point)
   }
 }
