@@ -240,6 +240,11 @@ export class MessageStore extends StoreParts {
     return this.intake.isSound && this.watch.hasSpareSpace
   }
 
+  /** See `DiskWatch.isSpareSpaceLow`. */
+  get isSpareSpaceLow(): boolean {
+    return this.watch.isSpareSpaceLow
+  }
+
   /**
    * Like `append`, as long as the disks have spare space, also those of a Raft group: for the receipts, retries and dead
    * letters of pops, without which consumers could not drain a full broker.

@@ -28,6 +28,7 @@ import type { BrokerStats } from '../stats/broker-stats.ts'
 import type { QueueViews } from '../view/queue-views.ts'
 import type { ReadPermit } from '../view/read-permit.ts'
 import type { PopCheckPoint } from './check-points/check-point.ts'
+import { DurableTrims } from './check-points/durable-trims.ts'
 import { ForeignCheckPoints } from './check-points/foreign-check-points.ts'
 import { DUE_TICK_MS, InFlight } from './check-points/in-flight.ts'
 import { PopRecovery } from './check-points/pop-recovery.ts'
@@ -108,6 +109,7 @@ export class PopService implements BrokerFeature {
   readonly #frees = new DueTicks<string>(DUE_TICK_MS)
   readonly #orderedQueues = new Map<string, GroupQueue>()
   readonly #moving = new Set<PopCheckPoint>()
+  readonly #trims = new DurableTrims()
   #tick = 0
   readonly #cleaning: StepRunner
   #timer: Timer | undefined
@@ -272,7 +274,8 @@ export class PopService implements BrokerFeature {
   }
 
   #arm(): void {
-    if (this.#timer || (this.#inFlight.isEmpty && this.#unlogged.isEmpty && this.#frees.count === 0)) return
+    const isIdle = this.#inFlight.isEmpty && this.#unlogged.isEmpty && this.#frees.count === 0
+    if (this.#timer || (isIdle && !this.#trims.isWaiting)) return
     this.#timer = this.#parts.scope.after(DUE_TICK_MS, this.#run)
   }
 
@@ -300,8 +303,11 @@ export class PopService implements BrokerFeature {
     const queue = this.#reviveLog.existing
     if (!queue) return
     this.#inFlight.forgetDeleted()
-    const needed = this.#inFlight.oldest?.reviveOffset ?? queue.maxOffset
-    this.#inFlight.trimmed(needed, queue.maxOffset)
+    const { lastRecordAt, maxOffset: reviveEnd } = queue
+    const neededFrom = this.#inFlight.oldest?.reviveOffset ?? reviveEnd
+    const due = this.#trims.next({ lastRecordAt, neededFrom, reviveEnd }, this.#parts.store.log.durableEnd)
+    const needed = due?.neededFrom ?? -1
+    this.#inFlight.trimmed(needed, reviveEnd, due?.reviveEnd ?? -1)
     // RocketMQ's reviver continues after the offset of its group
     if (needed > 0) offsets.of(SystemGroup.REVIVE, this.#reviveLog.topic).commit(0, needed - 1)
     if (this.#parts.scope.isClosed) return

@@ -187,10 +187,11 @@ export class InFlight {
    * Called when the revive log is needed only from `neededFrom` on. Updates the ranges in which
    * groups may still hold messages.
    * @param reviveEnd end offset of the revive log
+   * @param durableEnd end offset of its records that a power loss would leave
    */
-  trimmed(neededFrom: number, reviveEnd: number): void {
+  trimmed(neededFrom: number, reviveEnd: number, durableEnd = reviveEnd): void {
     for (const queues of this.#queues.values()) {
-      for (const queue of queues.values()) queue.trimmed(neededFrom, reviveEnd)
+      for (const queue of queues.values()) queue.trimmed(neededFrom, reviveEnd, durableEnd)
     }
   }
 

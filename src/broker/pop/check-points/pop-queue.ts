@@ -46,6 +46,8 @@ export class PopQueue implements PopPlace {
   #range: PopRange | undefined
   /** Next start of the range, and the end of the revive log when the group was at that offset. */
   #nextFrom: { readonly offset: number; readonly reviveEnd: number } | undefined
+  /** End of the revive log when the group was first seen to hold nothing, after its last pop. */
+  #emptyAt: number | undefined
 
   constructor(offsets: GroupTopicState, queueId: number) {
     this.offsets = offsets
@@ -96,6 +98,7 @@ export class PopQueue implements PopPlace {
     for (const offset of taken.queueOffsets) this.holders.set(offset, point)
     this.#unrecorded.push({ point, startOffset: taken.startOffset })
     this.#next = taken.nextOffset
+    this.#emptyAt = undefined
     const { startOffset } = taken
     if (!this.#range || startOffset < this.#range.from)
       this.#setRange({ from: startOffset, end: startOffset })
@@ -107,11 +110,12 @@ export class PopQueue implements PopPlace {
    * log, once no record before that end is needed.
    * @param neededFrom offset of the oldest needed record of the revive log
    */
-  trimmed(neededFrom: number, reviveEnd: number): void {
+  trimmed(neededFrom: number, reviveEnd: number, durableEnd = reviveEnd): void {
     const [range, next] = [this.#range, this.#nextFrom]
     if (!range) return
     if (this.holders.size === 0 && this.#unrecorded.length === 0) {
-      this.#setRange(undefined)
+      this.#emptyAt ??= reviveEnd
+      if (this.#emptyAt <= durableEnd) this.#setRange(undefined)
       return
     }
     if (next && next.reviveEnd > neededFrom) return

@@ -52,15 +52,33 @@ class Stage extends TestPops {
     return bodies.sort().join('')
   }
 
-  async syncOffsets(): Promise<void> {
+  /** The journal of offsets survives, but not the end of the log. */
+  async afterPowerLoss(): Promise<Stage> {
     for (const name of this.disk.listSync(JOURNALS))
       await this.disk.openSync(`${JOURNALS}/${name}`, 'write').datasync()
+    return this.restarted(this.disk.afterPowerLoss('lost', new SeededRandom(1)))
   }
 
   restarted(disk = this.disk.afterProcessKill()): Stage {
     return new Stage(disk, new VirtualClock(this.test.clock.nowMs()))
   }
 }
+
+it('a popped message survives a power loss that takes its retry or its new invisible time', async () => {
+  for (const isChanged of [false, true]) {
+    const stage = await Stage.open('a', 'plenty')
+    const { clock } = stage.test
+    const held = await stage.one()
+    await clock.advance(9000)
+    stage.disk.slowDown(
+      ({ kind, path }) => kind === 'datasync' && path.includes('commitlog'),
+      () => new Promise((resolve) => clock.after(60_000, resolve)),
+    )
+    if (isChanged) await stage.change(held, 30_000)
+    await clock.advance(3000)
+    assert.equal(await (await stage.afterPowerLoss()).drain(), 'a')
+  }
+})
 
 describe('pops on a nearly full disk', () => {
   it('drain a backlog without writing to the log, and keep their offset', async () => {
@@ -153,10 +171,7 @@ describe('pops on a nearly full disk', () => {
       ]
       for (const count of [15, 3, 8]) {
         for (let step = 0; step < count; step++) await pick(steps)()
-        const isKill = pick([true, false])
-        // the journal of offsets survives, but not the end of the log
-        if (!isKill) await stage.syncOffsets()
-        stage = stage.restarted(isKill ? undefined : stage.disk.afterPowerLoss('lost', random))
+        stage = await pick([stage.restarted, stage.afterPowerLoss]).call(stage)
       }
       assert.equal([...new Set([...acked, ...(await stage.drain())])].sort().join(''), all, `seed ${seed}`)
     }

@@ -101,7 +101,7 @@ export class UnloggedPops {
   /** In the order of their offsets, and before any later pop: `LostPops` takes what records leave out as settled. */
   #recordIfPossible(): void {
     const { log, store } = this.#parts
-    const isLow = store.watch.isSpareSpaceLow
+    const isLow = store.isSpareSpaceLow
     if (isLow && !this.#wasLow)
       log.warn({}, 'pops are no longer recorded, as the disk is nearly full. A restart can repeat messages')
     this.#wasLow = isLow
