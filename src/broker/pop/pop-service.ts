@@ -168,7 +168,8 @@ export class PopService implements BrokerFeature {
   }
 
   stop(): void {
-    this.#trim()
+    // the log is synced before the tables are written
+    this.#trim(Number.POSITIVE_INFINITY)
   }
 
   /**
@@ -298,14 +299,14 @@ export class PopService implements BrokerFeature {
    * Commits the offset from which the revive log is needed, and writes old check points again at
    * its end.
    */
-  #trim(): void {
+  #trim(durableEnd: number = this.#parts.store.log.durableEnd): void {
     const { offsets } = this.#parts
     const queue = this.#reviveLog.existing
     if (!queue) return
     this.#inFlight.forgetDeleted()
     const { lastRecordAt, maxOffset: reviveEnd } = queue
     const neededFrom = this.#inFlight.oldest?.reviveOffset ?? reviveEnd
-    const due = this.#trims.next({ lastRecordAt, neededFrom, reviveEnd }, this.#parts.store.log.durableEnd)
+    const due = this.#trims.next({ lastRecordAt, neededFrom, reviveEnd }, durableEnd)
     const needed = due?.neededFrom ?? -1
     this.#inFlight.trimmed(needed, reviveEnd, due?.reviveEnd ?? -1)
     // RocketMQ's reviver continues after the offset of its group

@@ -113,9 +113,9 @@ export class PopQueue implements PopPlace {
   trimmed(neededFrom: number, reviveEnd: number, durableEnd = reviveEnd): void {
     const [range, next] = [this.#range, this.#nextFrom]
     if (!range) return
-    if (this.holders.size === 0 && this.#unrecorded.length === 0) {
-      this.#emptyAt ??= reviveEnd
-      if (this.#emptyAt <= durableEnd) this.#setRange(undefined)
+    if (this.holders.size === 0 && this.#unrecorded.length === 0) this.#emptyAt ??= reviveEnd
+    if (this.#emptyAt !== undefined && this.#emptyAt <= durableEnd) {
+      this.#setRange(undefined)
       return
     }
     if (next && next.reviveEnd > neededFrom) return

@@ -26,9 +26,9 @@ import type { ReviveLog, ReviveRecord } from './revive-log.ts'
 /**
  * If records of the revive log are missing, this many earlier ones are read as well. They may
  * contain an earlier check point of the same message. Also, `PopQueue.trimmed` may lag this far:
- * twice the number of records that the log keeps for old check points.
+ * twice the number of records that the log keeps for old check points, and those that wait for a sync.
  */
-const LOOK_BACK_RECORDS = 131_072
+const LOOK_BACK_RECORDS = 262_144
 
 /** Invisible time of messages whose check points were lost: the default of RocketMQ's clients. */
 const LOST_INVISIBLE_MS = 60_000

@@ -143,6 +143,8 @@ describe('pops on a nearly full disk', () => {
     await stage.ack(await stage.one())
     await stage.leave('plenty')
     await stage.test.clock.advance(2000)
+    // a start finds the held message by this range if its record is damaged
+    assert.deepEqual(stage.test.broker.offsets.of('billing', 'orders').popRanges?.get(0), { from: 0, end: 1 })
     const again = stage.restarted()
     assert.deepEqual([await again.bodies(), await again.bodies()], [['c'], []])
     assert.equal(await again.drain(), 'ac')

@@ -121,7 +121,7 @@ export class UnloggedPops {
     const { inFlight, reviveLog, store } = this.#parts
     if (!point.isClosed)
       reviveLog.putPoint(point, (isStored, reviveOffset) => {
-        if (isStored) inFlight.moved(point, reviveOffset)
+        if (isStored) inFlight.recorded(point, reviveOffset)
         else this.#points.add(point)
       })
     this.#logEnds.set(point, store.log.end)
