@@ -173,7 +173,7 @@ describe('pops on a nearly full disk', () => {
       ]
       for (const count of [15, 3, 8]) {
         for (let step = 0; step < count; step++) await pick(steps)()
-        stage = await pick([stage.restarted, stage.afterPowerLoss]).call(stage)
+        stage = await pick([async () => stage.restarted(), () => stage.afterPowerLoss()])()
       }
       assert.equal([...new Set([...acked, ...(await stage.drain())])].sort().join(''), all, `seed ${seed}`)
     }

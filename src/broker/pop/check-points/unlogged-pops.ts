@@ -1,5 +1,6 @@
 import { MqError } from '../../../base/errors.ts'
 import type { Logger } from '../../../base/host.ts'
+import { lowestOf } from '../../../base/lists.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
 import type { Metadata } from '../../metadata/metadata.ts'
 import type { PopCheckPoint, PopPlace } from './check-point.ts'
@@ -85,7 +86,8 @@ export class UnloggedPops {
   #moveOffsets(): void {
     const { copyRule, log } = this.#parts.store
     // slaves can get an offset before the log. A Raft group commits both in order
-    const safeEnd = Math.min(log.durableEnd, ...((!copyRule?.isRevocable && copyRule?.replicaEnds?.()) || []))
+    const slaveEnds = copyRule?.isRevocable ? undefined : copyRule?.replicaEnds?.()
+    const safeEnd = Math.min(log.durableEnd, lowestOf(slaveEnds ?? []))
     const firsts = new Map<PopPlace, number>()
     for (const point of [...this.#points, ...this.#logEnds.keys()]) {
       if (point.isClosed) this.#points.delete(point)
