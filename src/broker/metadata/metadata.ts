@@ -495,7 +495,7 @@ export class Metadata {
     const contents = tables.map((table) => [table, table.content()] as const)
     for (const [table, content] of contents)
       if (this.#unlined.delete(table)) this.onContent?.(table.fileName, fastJsonBytes(content))
-    await this.#syncMessages()
+    await this.syncMessages()
     await (isWhole ? this.#syncOlder(number) : this.#journal.syncOlder(number))
     // a large table that has no space must not hold up the others
     let areAllWritten = true
@@ -513,7 +513,7 @@ export class Metadata {
    * consumed, sent back or popped. If the offset survived a power failure, but the results in the
    * log did not, the message would be lost.
    */
-  async #syncMessages(): Promise<void> {
+  async syncMessages(): Promise<void> {
     let timer: Timer | undefined
     const late = new Promise<never>((_, reject) => {
       const giveUp = (): void =>

@@ -166,6 +166,16 @@ export class MessagePopper {
       }
       if (result.isLoading) break
     } while (!slices?.isDue())
+    this.#endSlice(pop, result)
+  }
+
+  #endSlice(pop: Pop, result: PopResult): void {
+    // during a pause, another pop could record later messages of these queues first: see `LostPops`
+    if (result.checkPoints.length > 0 && result.isUnfinished) {
+      result.leaveRest()
+      // the other queues may have messages for a waiting pop
+      result.restCount ||= 1
+    }
     if (!result.isLoading && !result.isUnfinished) pop.chance = undefined
     // return the messages found so far; the next pop gets the data that is being loaded
     if (!result.isLoading) return

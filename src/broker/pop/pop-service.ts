@@ -167,9 +167,9 @@ export class PopService implements BrokerFeature {
     this.#frees.clockSet(byMs)
   }
 
-  stop(): void {
-    // the log is synced before the tables are written
-    this.#trim(Number.POSITIVE_INFINITY)
+  stop(): Promise<void> | undefined {
+    this.#trim()
+    return this.#trims.isWaiting ? this.#parts.metadata.syncMessages().then(() => this.#trim()) : undefined
   }
 
   /**
@@ -299,14 +299,14 @@ export class PopService implements BrokerFeature {
    * Commits the offset from which the revive log is needed, and writes old check points again at
    * its end.
    */
-  #trim(durableEnd: number = this.#parts.store.log.durableEnd): void {
+  #trim(): void {
     const { offsets } = this.#parts
     const queue = this.#reviveLog.existing
     if (!queue) return
     this.#inFlight.forgetDeleted()
     const { lastRecordAt, maxOffset: reviveEnd } = queue
     const neededFrom = this.#inFlight.oldest?.reviveOffset ?? reviveEnd
-    const due = this.#trims.next({ lastRecordAt, neededFrom, reviveEnd }, durableEnd)
+    const due = this.#trims.next({ lastRecordAt, neededFrom, reviveEnd }, this.#parts.store.log.durableEnd)
     const needed = due?.neededFrom ?? -1
     this.#inFlight.trimmed(needed, reviveEnd, due?.reviveEnd ?? -1)
     // RocketMQ's reviver continues after the offset of its group

@@ -171,7 +171,7 @@ export class PopRecovery {
     const point = this.#inFlight.restore(queue, { startOffset, queueOffsets, ...times }, -1)
     if (!point) return
     try {
-      this.#reviveLog.putPoint(point, (isStored, reviveOffset) => {
+      this.#reviveLog.putLost(point, (isStored, reviveOffset) => {
         if (isStored) this.#inFlight.moved(point, reviveOffset)
       })
     } catch (error) {

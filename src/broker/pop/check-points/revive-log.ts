@@ -44,6 +44,8 @@ export class ReviveLog {
   readonly #draft = new MessageDraft()
   /** Messages settled in this turn. */
   #settling = new Map<PopCheckPoint, Settling[]>()
+  /** Check points of `putLost` that are not written yet. */
+  readonly #owed = new Map<PopCheckPoint, Recorded>()
 
   /** @param parts.addWork see `Turn.addWork` */
   constructor(parts: {
@@ -70,6 +72,28 @@ export class ReviveLog {
    * @throws MqError notWritable, busy
    */
   putPoint(point: PopCheckPoint, done: Recorded): void {
+    if (this.#owed.size > 0) this.#putOwed()
+    this.#putPoint(point, done)
+  }
+
+  /** Like `putPoint`, but repeats a failed write before any later check point, which would hide this one from `LostPops`. */
+  putLost(point: PopCheckPoint, done: Recorded): void {
+    this.#owed.set(point, done)
+    this.#putOwed()
+  }
+
+  #putOwed(): void {
+    for (const [point, done] of this.#owed) {
+      if (point.openCount > 0)
+        this.#putPoint(point, (isStored, reviveOffset) => {
+          if (!isStored) this.#owed.set(point, done)
+          done(isStored, reviveOffset)
+        })
+      this.#owed.delete(point)
+    }
+  }
+
+  #putPoint(point: PopCheckPoint, done: Recorded): void {
     const { invisibleMs, openOffsets: queueOffsets } = point
     const body = encodePopCheckPoint({ ...placeOf(point), queueOffsets, invisibleMs }, this.#brokerName)
     this.#append({ tag: PopTag.CHECK_POINT, body, dueMs: point.dueMs }, done)

@@ -53,10 +53,12 @@ class Stage extends TestPops {
   }
 
   /** The journal of offsets survives, but not the end of the log. */
-  async afterPowerLoss(): Promise<Stage> {
+  async afterPowerLoss(space: keyof typeof FREE_MIB = 'plenty'): Promise<Stage> {
     for (const name of this.disk.listSync(JOURNALS))
       await this.disk.openSync(`${JOURNALS}/${name}`, 'write').datasync()
-    return this.restarted(this.disk.afterPowerLoss('lost', new SeededRandom(1)))
+    const disk = this.disk.afterPowerLoss('lost', new SeededRandom(1))
+    disk.space = () => ({ totalBytes: 256 * MIB, freeBytes: FREE_MIB[space] * MIB })
+    return this.restarted(disk)
   }
 
   restarted(disk = this.disk.afterProcessKill()): Stage {
@@ -78,6 +80,26 @@ it('a popped message survives a power loss that takes its retry or its new invis
     await clock.advance(3000)
     assert.equal(await (await stage.afterPowerLoss()).drain(), 'a')
   }
+})
+
+it('a lost check point that a full disk has refused is written before the next pop', async () => {
+  const first = await Stage.open('ab', 'plenty')
+  await first.one()
+  const stage = await first.afterPowerLoss('none')
+  assert.equal(stage.test.broker.store.log.end, first.test.broker.store.log.durableEnd)
+  await stage.leave('plenty')
+  assert.equal((await stage.one()).body, 'b')
+  assert.equal(await stage.restarted().drain(), 'ab')
+})
+
+it('a pop from very many queues does not pause while it has messages without a record', async () => {
+  const { request, test } = await Stage.open('', 'plenty')
+  test.topic('wide', 2048)
+  for (let queueId = 0; queueId < 2048; queueId += 128) await test.send({ topic: 'wide', queueId })
+  const { pops } = test.broker
+  const result = pops.pop(pops.popper.begin({ ...request, topic: 'wide', countMax: 32 }), () => undefined)
+  assert.ok(result.count > 0 && result.count < 16 && result.restCount > 0, `${result.count} messages`)
+  assert.equal(result.isUnfinished, false)
 })
 
 describe('pops on a nearly full disk', () => {
