@@ -1,0 +1,41 @@
+/** How the engine treats the messages of a queue. Queues with equal rules should share the object. */
+export interface QueueRules {
+  readonly ttlMs: number
+  /** The queue is deleted after this time without a consumer, a `take` or a `touch`. */
+  readonly unusedMsMax: number
+  /** Limits of the ready messages, and of their bodies. */
+  readonly countMax: number
+  readonly bytesMax: number
+  readonly overflow: 'dropOldest' | 'refuse' | 'refuseAsDeadLetter'
+  /** Whether a queue that refuses still takes the message that exceeds its limit. */
+  readonly mayOvershoot: boolean
+  /** Maps the priority of a message to a list, 0 to 255. Higher lists are delivered first. */
+  levelOf(priority: number): number
+  /** After so many messages of a higher list, a waiting lower list delivers one. */
+  readonly overtakesMax: number
+  /** Whether only one consumer gets messages: the oldest one, or the oldest one with the highest priority. */
+  readonly singleConsumer: 'oldest' | 'highest' | undefined
+  /** Whether `Delivery.returnCount` is kept. */
+  readonly countsReturns: boolean
+  /** A message dies when it returns more often. Requires `countsReturns`. */
+  readonly returnsMax: number
+  /** Whether messages that die are passed to `QueueOwner.deadLetter`. */
+  readonly hasDeadLetters: boolean
+}
+
+export const PLAIN_RULES: QueueRules = {
+  ttlMs: Number.POSITIVE_INFINITY,
+  unusedMsMax: Number.POSITIVE_INFINITY,
+  countMax: Number.POSITIVE_INFINITY,
+  bytesMax: Number.POSITIVE_INFINITY,
+  overflow: 'dropOldest',
+  mayOvershoot: false,
+  levelOf: () => 0,
+  overtakesMax: Number.POSITIVE_INFINITY,
+  singleConsumer: undefined,
+  countsReturns: false,
+  returnsMax: Number.POSITIVE_INFINITY,
+  hasDeadLetters: false,
+}
+
+export type DeathReason = 'rejected' | 'expired' | 'overflow' | 'returned'

@@ -1,0 +1,39 @@
+import type { QueueMessage } from './queue-message.ts'
+
+/** A message that a consumer holds. Only the first outcome counts, and none does after its queue has ended. */
+export interface Delivery {
+  /** Whether a consumer may have had it before. */
+  readonly isRedelivered: boolean
+  /** See `QueueRules.countsReturns`. */
+  readonly returnCount: number
+  ack(): void
+  /** Returns it to its place in the queue. */
+  release(isCounted: boolean): void
+  /** Makes it a dead letter. */
+  reject(): void
+}
+
+/** The protocol's side of a consumer. Its methods must not throw, and are never called within `subscribe`. */
+export interface Receiver {
+  /** A consumer gets messages only while those with a higher priority have no credit. */
+  readonly priority: number
+  /** How many messages it takes now. It must be 0 while its socket is full. */
+  readonly credit: number
+  /** May settle the delivery at once. The receiver must settle each one, also after `cancel`. */
+  deliver(message: QueueMessage, delivery: Delivery): void
+  /** Called when the queue was deleted. */
+  cancelled(): void
+}
+
+export interface Subscription {
+  /** False while it waits behind the single consumer of its queue. */
+  readonly isActive: boolean
+  /** Call this when the credit may have risen from 0. It is cheap. */
+  resume(): void
+  cancel(): void
+}
+
+/** Asks for one message. Exactly one method is called, and never within `take`. */
+export interface Taker extends Pick<Receiver, 'deliver'> {
+  empty(): void
+}
