@@ -73,6 +73,7 @@ export class GroupTopicState {
   readonly #deliveredEnds: number[] = []
   /** See `began`. */
   #begins: Map<number, number> | undefined
+  #rewoundFrom: Map<number, number> | undefined
   #offsets: number[] = []
   /** The last result of `frozen`, until the next change. It shares `#offsets`. */
   #frozen: GroupOffsets | undefined
@@ -167,10 +168,20 @@ export class GroupTopicState {
    * lower offset.
    */
   commit(queueId: number, offset: number): void {
-    if (this.#offsets[queueId] === offset) return
+    const before = this.#offsets[queueId]
+    if (before === offset) return
+    if (before !== undefined && offset < before) {
+      this.#rewoundFrom ??= new Map()
+      this.#rewoundFrom.set(queueId, Math.max(before, this.rewoundFrom(queueId)))
+    }
     this.set(queueId, offset)
     this.changedQueues?.add(queueId)
     this.#committed(this, queueId)
+  }
+
+  /** Returns the highest offset from which the group has gone back since the broker's start, or 0. */
+  rewoundFrom(queueId: number): number {
+    return this.#rewoundFrom?.get(queueId) ?? 0
   }
 
   /**

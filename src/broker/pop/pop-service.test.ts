@@ -144,6 +144,8 @@ describe('PopService', () => {
     assert.deepEqual(await pops.bodies({ countMax: 1 }), ['m1'])
     offsets.reset('billing', 'orders', 0, 3)
     assert.deepEqual(await pops.bodies({ countMax: 1 }), ['m3'])
+    // after a rewind, the offset waits for a sync of the log
+    await pops.test.clock.advance(1000)
     assert.equal(offsets.find('billing', 'orders')?.get(0), 4)
     await pops.test.close()
   })

@@ -168,8 +168,12 @@ export class PopService implements BrokerFeature {
   }
 
   stop(): Promise<void> | undefined {
-    this.#trim()
-    return this.#trims.isWaiting ? this.#parts.metadata.syncMessages().then(() => this.#trim()) : undefined
+    const commit = (): void => {
+      this.#unlogged.moveOffsets()
+      this.#trim()
+    }
+    commit()
+    return this.#trims.isWaiting ? this.#parts.metadata.syncMessages().then(commit) : undefined
   }
 
   /**
@@ -229,7 +233,10 @@ export class PopService implements BrokerFeature {
     let isStored = true
     const one = (point: PopCheckPoint, reviveOffset: number | undefined): void => {
       if (reviveOffset === undefined) this.#inFlight.refused(point)
-      else this.#inFlight.recorded(point, reviveOffset)
+      else {
+        this.#unlogged.holdIfRepeated(point)
+        this.#inFlight.recorded(point, reviveOffset)
+      }
       isStored &&= reviveOffset !== undefined
       waiting--
       if (waiting > 0) return
@@ -300,13 +307,17 @@ export class PopService implements BrokerFeature {
    * its end.
    */
   #trim(): void {
-    const { offsets } = this.#parts
+    const { clock, offsets, store } = this.#parts
     const queue = this.#reviveLog.existing
     if (!queue) return
     this.#inFlight.forgetDeleted()
     const { lastRecordAt, maxOffset: reviveEnd } = queue
     const neededFrom = this.#inFlight.oldest?.reviveOffset ?? reviveEnd
-    const due = this.#trims.next({ lastRecordAt, neededFrom, reviveEnd }, this.#parts.store.log.durableEnd)
+    const { copyRule, log } = store
+    // unlike `replicaEnds`, this includes absent slaves. A Raft group commits offsets and records in order
+    const copiedEnd = copyRule?.isRevocable ? undefined : copyRule?.sortableEnd?.(false)
+    const present = { lastRecordAt, neededFrom, reviveEnd, monoMs: clock.monoMs() }
+    const due = this.#trims.next(present, log.durableEnd, copiedEnd ?? log.end)
     const needed = due?.neededFrom ?? -1
     this.#inFlight.trimmed(needed, reviveEnd, due?.reviveEnd ?? -1)
     // RocketMQ's reviver continues after the offset of its group

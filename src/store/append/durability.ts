@@ -68,7 +68,10 @@ export interface CopyRule {
   keepConfirmed?(): void
   /** Returns the offset up to which a full disk may delete messages that have not expired. Default: all. */
   forcibleEnd?(): number
-  /** Returns the offset up to which replicas allow the log to be sorted before it expires. Default: all. */
+  /**
+   * Returns the offset up to which replicas allow the log to be sorted before it expires, and the revive log to be
+   * trimmed. Default: all.
+   */
   sortableEnd?(isNearlyFull: boolean): number
   /**
    * Waits until the tables, as they are at the call, are committed in the group. Default: they are.

@@ -23,7 +23,7 @@ export interface PopPlace {
    * @returns the removed check points
    */
   refused(point: PopCheckPoint): PopCheckPoint[]
-  /** Called instead of these for a check point that stays in memory. The group's offset does not pass it. */
+  /** Called for a check point that stays in memory, or whose record must become durable. The group's offset does not pass it. */
   unlogged(point: PopCheckPoint): void
   /** Called with the first offset of such check points that are still needed, or with infinity. */
   commitUpTo(offset: number): void

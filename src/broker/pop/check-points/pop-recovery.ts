@@ -26,7 +26,7 @@ import type { ReviveLog, ReviveRecord } from './revive-log.ts'
 /**
  * If records of the revive log are missing, this many earlier ones are read as well. They may
  * contain an earlier check point of the same message. Also, `PopQueue.trimmed` may lag this far:
- * twice the number of records that the log keeps for old check points, and those that wait for a sync.
+ * twice the number of records that the log keeps for old check points, and those that wait for a sync or a slave.
  */
 const LOOK_BACK_RECORDS = 262_144
 

@@ -3,12 +3,18 @@ import { describe, it } from 'node:test'
 import { FaultyDisk } from '../../../base/host/simulated/faulty-disk.ts'
 import { SeededRandom } from '../../../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../../../base/host/simulated/virtual-clock.ts'
+import { runToEnd } from '../../../base/steps.ts'
+import { fastJsonBytes } from '../../../protocol/json/fastjson-writer.ts'
+import { reviveTopicOf, SystemGroup } from '../../../protocol/model/names.ts'
+import type { CopyRule } from '../../../store/append/durability.ts'
 import { JOURNAL_FOLDER } from '../../../store/files/store-layout.ts'
 import { BrokerFixture, TEST_START_MS, testHost } from '../../test-kit/broker-fixture.ts'
 import { type TestHeld, TestPops } from '../../test-kit/test-pops.ts'
+import { DurableTrims } from './durable-trims.ts'
 
 const JOURNALS = JOURNAL_FOLDER.pathIn('/store')
 const MIB = 1024 * 1024
+const STORE = { commitLogFileBytes: 4 * MIB }
 /** Free MiB with which the log takes everything, only retries, or nothing. */
 const FREE_MIB = { plenty: 200, low: 6, none: 3 }
 
@@ -17,8 +23,7 @@ class Stage extends TestPops {
   readonly disk: FaultyDisk
 
   constructor(disk: FaultyDisk, clock: VirtualClock) {
-    const store = { commitLogFileBytes: 4 * MIB }
-    super(BrokerFixture.open({ host: testHost(disk, clock), store }), { countMax: 1 })
+    super(BrokerFixture.open({ host: testHost(disk, clock), store: STORE }), { countMax: 1 })
     this.disk = disk
   }
 
@@ -58,6 +63,41 @@ class Stage extends TestPops {
       await this.disk.openSync(`${JOURNALS}/${name}`, 'write').datasync()
     const disk = this.disk.afterPowerLoss('lost', new SeededRandom(1))
     disk.space = () => ({ totalBytes: 256 * MIB, freeBytes: FREE_MIB[space] * MIB })
+    return this.restarted(disk)
+  }
+
+  get offset(): number | undefined {
+    return this.test.broker.offsets.of('billing', 'orders').get(0)
+  }
+
+  /** The last record of the revive log that a start does not read. */
+  get trimmed(): number | undefined {
+    return this.test.broker.offsets.find(SystemGroup.REVIVE, reviveTopicOf('TestCluster'))?.get(0)
+  }
+
+  /** Adds a slave whose log stays as it is now, until the test moves its end. */
+  slave(rule: Partial<CopyRule> = {}): { end: number } {
+    const { store } = this.test.broker
+    const slave = { end: store.log.end }
+    store.copyRule = {
+      waits: false,
+      stored: (position) => store.confirm(position),
+      replicaEnds: () => [slave.end],
+      sortableEnd: () => slave.end,
+      ...rule,
+    }
+    return slave
+  }
+
+  /** A slave connects and gets all tables, but becomes the master before the log arrives. */
+  async promoted(disk: FaultyDisk): Promise<Stage> {
+    const host = testHost(disk, this.test.clock)
+    const slave = BrokerFixture.open({ host, store: STORE, settings: { isSlave: true } })
+    for (const [name, table] of this.test.broker.tableCopies.contents())
+      runToEnd(
+        slave.broker.tableCopies.prepare(name, Buffer.isBuffer(table) ? table : fastJsonBytes(table)),
+      )()
+    await slave.close()
     return this.restarted(disk)
   }
 
@@ -102,6 +142,112 @@ it('a pop from very many queues does not pause while it has messages without a r
   assert.equal(result.isUnfinished, false)
 })
 
+describe('trims of the revive log', () => {
+  for (const isConnected of [true, false])
+    it(`leave a slave that is ${isConnected ? 'behind' : 'away'} the originals of the retries that it lacks`, async () => {
+      const [stage, twin] = [await Stage.open('ab', 'plenty'), await Stage.open('ab', 'plenty')]
+      await stage.one()
+      await twin.one()
+      stage.slave(isConnected ? {} : { replicaEnds: () => [] })
+      await stage.one()
+      await stage.test.clock.advance(15_000)
+      // an idle broker does not trim
+      await stage.one()
+      await stage.test.clock.advance(3000)
+      assert.equal(await (await stage.promoted(twin.disk.afterProcessKill())).drain(), 'ab')
+    })
+
+  it('wait until the slave has the records, but not for ever', async () => {
+    const stage = await Stage.open('ab', 'plenty')
+    const trimmedAfter = (ms: number) => stage.test.clock.advance(ms).then(() => stage.trimmed)
+    const slave = stage.slave()
+    await stage.ack(await stage.one())
+    assert.equal(await trimmedAfter(5000), undefined)
+    slave.end = stage.test.broker.store.log.end
+    assert.equal(await trimmedAfter(1000), 1)
+    await stage.ack(await stage.one())
+    assert.deepEqual([await trimmedAfter(299_000), await trimmedAfter(2000)], [1, 3])
+  })
+
+  it('wait for a slave only while few records follow', () => {
+    const trims = new DurableTrims()
+    const next = (end: number, durableEnd = end + 1) =>
+      trims.next({ neededFrom: end, reviveEnd: end, lastRecordAt: end, monoMs: 0 }, durableEnd, 0)?.neededFrom
+    assert.deepEqual([next(1), next(60_000), next(70_000, 0)], [undefined, undefined, undefined])
+    assert.equal(next(70_000), 70_000)
+  })
+
+  it('do not wait for a Raft follower', async () => {
+    const stage = await Stage.open('a', 'plenty')
+    stage.slave({ isRevocable: true })
+    await stage.ack(await stage.one())
+    await stage.test.clock.advance(2000)
+    assert.equal(stage.trimmed, 1)
+  })
+
+  it('end during a stop, after a sync of the log', async () => {
+    const stage = await Stage.open('a', 'plenty')
+    const { broker, clock } = stage.test
+    await stage.ack(await stage.one())
+    stage.disk.slowDown(
+      ({ kind, path }) => kind === 'datasync' && path.includes('commitlog'),
+      () => new Promise((resolve) => clock.after(1000, resolve)),
+    )
+    const closed = broker.close()
+    await clock.advance(500)
+    assert.equal(stage.trimmed, undefined)
+    await clock.advance(5000)
+    await closed
+    assert.equal(stage.restarted().trimmed, 1)
+  })
+})
+
+describe('a pop after a group has gone back', () => {
+  async function rewound(by: 'commit' | 'reset'): Promise<Stage> {
+    const stage = await Stage.open('abc', 'plenty')
+    const { broker, clock } = stage.test
+    await stage.drain()
+    await clock.advance(2000)
+    if (by === 'commit') broker.offsets.of('billing', 'orders').commit(0, 0)
+    else broker.offsets.reset('billing', 'orders', 0, 0)
+    return stage
+  }
+
+  for (const by of ['commit', 'reset'] as const)
+    it(`survives a power loss (${by})`, async () => {
+      const stage = await rewound(by)
+      await stage.one()
+      await stage.test.clock.advance(2000)
+      assert.equal(stage.offset, 1)
+      await stage.one()
+      assert.equal(await (await stage.afterPowerLoss()).drain(), 'abc')
+    })
+
+  it('survives a power loss if the first delivery was before the start', async () => {
+    const first = await Stage.open('abc', 'plenty')
+    await first.drain()
+    await first.test.close()
+    const stage = first.restarted()
+    stage.test.broker.offsets.of('billing', 'orders').commit(0, 0)
+    await stage.one()
+    assert.equal(await (await stage.afterPowerLoss()).drain(), 'abc')
+  })
+
+  it('stays acknowledged after a stop', async () => {
+    const stage = await rewound('commit')
+    await stage.ack(await stage.one())
+    await stage.test.close()
+    assert.equal(await stage.restarted().drain(), 'bc')
+  })
+
+  it('moves the offset at once in a Raft group', async () => {
+    const stage = await rewound('commit')
+    stage.slave({ isRevocable: true })
+    await stage.one()
+    assert.equal(stage.offset, 1)
+  })
+})
+
 describe('pops on a nearly full disk', () => {
   it('drain a backlog without writing to the log, and keep their offset', async () => {
     const stage = await Stage.open('abcd', 'none')
@@ -140,6 +286,17 @@ describe('pops on a nearly full disk', () => {
     assert.deepEqual([broker.pops.heldCount(offsets, 0), offsets.get(0)], [0, 0])
     await clock.advance(5000)
     assert.equal(offsets.get(0), 1)
+  })
+
+  it('keep the offset before a retry until the slave has that', async () => {
+    const stage = await Stage.open('a', 'low')
+    const slave = stage.slave()
+    await stage.one()
+    await stage.test.clock.advance(15_000)
+    assert.equal(stage.offset, 0)
+    slave.end = stage.test.broker.store.log.end
+    await stage.test.clock.advance(200)
+    assert.equal(stage.offset, 1)
   })
 
   it('keep an offset to which an admin has skipped', async () => {

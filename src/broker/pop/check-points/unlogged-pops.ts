@@ -19,13 +19,15 @@ interface Parts {
 
 /**
  * Check points that stay in memory while the disk is nearly full. The group's offset waits for them, so a restart
- * repeats messages, but loses none (docs/decisions/0050-pops-without-records.md).
+ * repeats messages, but loses none (docs/decisions/0050-pops-without-records.md). It also waits for repeated pops.
  */
 export class UnloggedPops {
   readonly #parts: Parts
   readonly #points = new Set<PopCheckPoint>()
   /** Check points that rely on the log up to an offset. The group's offset waits until that cannot be lost. */
   readonly #logEnds = new Map<PopCheckPoint, number>()
+  /** Check points of `holdIfRepeated`, with the log offset that must become durable. */
+  readonly #repeated = new Map<PopCheckPoint, number>()
   readonly #acks: ((isStored: boolean) => void)[] = []
   #wasLow = false
 
@@ -34,7 +36,7 @@ export class UnloggedPops {
   }
 
   get isEmpty(): boolean {
-    return this.#points.size === 0 && this.#logEnds.size === 0
+    return this.#points.size === 0 && this.#logEnds.size === 0 && this.#repeated.size === 0
   }
 
   /** @returns false if the check points of this pop belong in the revive log */
@@ -72,32 +74,50 @@ export class UnloggedPops {
     if (this.#points.has(point)) this.#logEnds.set(point, this.#parts.store.log.end)
   }
 
+  /**
+   * Called when the check point of a pop is stored. If the group has gone back, its offset waits until the record is
+   * durable: after a power loss, `LostPops` would take the records of the first delivery for the lost one.
+   */
+  holdIfRepeated(point: PopCheckPoint): void {
+    const { copyRule, log, settings } = this.#parts.store
+    if (point.startOffset >= point.queue.offsets.rewoundFrom(point.queueId)) return
+    if (settings.flushDiskType === 'SYNC_FLUSH' || copyRule?.isRevocable) return
+    this.#repeated.set(point, log.end)
+    point.queue.unlogged(point)
+  }
+
   tick(): void {
     if (this.isEmpty) return
     this.#recordIfPossible()
-    this.#moveOffsets()
+    this.moveOffsets()
   }
 
   readonly #confirm = (): void => {
-    this.#moveOffsets()
+    this.moveOffsets()
     for (const done of this.#acks.splice(0)) this.#parts.metadata.whenFlushed(done, true)
   }
 
-  #moveOffsets(): void {
+  /** Moves the offsets of the groups up to the check points that a restart could lose. */
+  moveOffsets(): void {
     const { copyRule, log } = this.#parts.store
     // slaves can get an offset before the log. A Raft group commits both in order
     const slaveEnds = copyRule?.isRevocable ? undefined : copyRule?.replicaEnds?.()
     const safeEnd = Math.min(log.durableEnd, lowestOf(slaveEnds ?? []))
     const firsts = new Map<PopPlace, number>()
-    for (const point of [...this.#points, ...this.#logEnds.keys()]) {
+    for (const point of [...this.#points, ...this.#logEnds.keys(), ...this.#repeated.keys()]) {
       if (point.isClosed) this.#points.delete(point)
-      // a failed write can have shortened the log
-      if (Math.min(this.#logEnds.get(point) ?? 0, log.end) <= safeEnd) this.#logEnds.delete(point)
+      this.#release(this.#logEnds, point, safeEnd)
+      this.#release(this.#repeated, point, log.durableEnd)
       const first = firsts.get(point.queue) ?? Number.POSITIVE_INFINITY
-      const isNeeded = this.#points.has(point) || this.#logEnds.has(point)
+      const isNeeded = this.#points.has(point) || this.#logEnds.has(point) || this.#repeated.has(point)
       firsts.set(point.queue, isNeeded ? Math.min(first, point.startOffset) : first)
     }
     for (const [queue, first] of firsts) if (!queue.offsets.isDeleted) queue.commitUpTo(first)
+  }
+
+  #release(logEnds: Map<PopCheckPoint, number>, point: PopCheckPoint, safeEnd: number): void {
+    // a failed write can have shortened the log
+    if (Math.min(logEnds.get(point) ?? 0, this.#parts.store.log.end) <= safeEnd) logEnds.delete(point)
   }
 
   /** In the order of their offsets, and before any later pop: `LostPops` takes what records leave out as settled. */
