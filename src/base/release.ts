@@ -17,13 +17,14 @@ export interface Release {
 
 /** This program. A test compares the version with package.json. */
 export const RELEASE: Release = {
-  version: '0.6.2',
-  level: 5,
+  version: '0.7.0',
+  level: 6,
   features: [
     'client-pull-quotas',
     'early-times',
     'hashed-users',
     'long-names',
+    'queues',
     'segments',
     'separate-retries',
     'time-type-ranges',
@@ -45,6 +46,7 @@ export const FIRST_VERSIONS: Readonly<Record<number, string>> = {
   3: '0.4.0',
   4: '0.5.0',
   5: '0.6.0',
+  6: '0.7.0',
 }
 
 /** Returns `TernMQ 0.2.0` or `RocketMQ`. */

@@ -44,6 +44,9 @@ export const RETAINED_TOPIC = 'rmq_sys_kept'
 /** States of the transactions of Kafka's producers. It has a queue, but is not in the table of topics. */
 export const PRODUCER_TRANSACTION_TOPIC = 'rmq_sys_kafka_transactions'
 
+/** Has the messages and the journal of the queue engine. It is in no table of topics, and no client may use it. */
+export const QUEUES_TOPIC = 'rmq_sys_QUEUES'
+
 /** Groups that RocketMQ's clients and tools use without creating them. */
 export const SystemGroup = {
   DEFAULT_PRODUCER: 'DEFAULT_PRODUCER',
@@ -77,6 +80,7 @@ const forbiddenTopics: ReadonlySet<string> = new Set([
   SystemTopic.TIMER,
   RETAINED_TOPIC,
   PRODUCER_TRANSACTION_TOPIC,
+  QUEUES_TOPIC,
 ])
 
 /**
