@@ -1,0 +1,47 @@
+import type { QueueMessage } from '../../queues/model/queue-message.ts'
+import type { Table } from './table.ts'
+
+/** The properties of a message, independent of their encoding. */
+export interface MessageProperties {
+  contentType?: string
+  contentEncoding?: string
+  headers?: Table
+  /** 2: persistent. */
+  deliveryMode?: number
+  priority?: number
+  correlationId?: string
+  replyTo?: string
+  expiration?: string
+  messageId?: string
+  /** Seconds since 1970. */
+  timestamp?: number
+  type?: string
+  userId?: string
+  appId?: string
+  clusterId?: string
+}
+
+export interface Death {
+  readonly queue: string
+  readonly reason: 'rejected' | 'expired' | 'maxlen' | 'delivery_limit'
+  readonly timeMs: number
+  /** Whether the dead letter gets another routing key. Its `CC` header is removed then. */
+  readonly replacesKeys: boolean
+}
+
+/** Reads and writes the heads of one `QueueMessage.format`. */
+export interface MessageFormat {
+  readonly id: number
+  headersOf(message: QueueMessage): Table
+  propertiesOf(message: QueueMessage): MessageProperties
+  /**
+   * Sets `format`, the head, `priority`, `ttlMs` and `moreKeys`.
+   * @throws HostError preconditionFailed
+   */
+  setProperties(message: QueueMessage, properties: MessageProperties): void
+  /**
+   * Returns the head of the dead letter: without an expiration, and with this death first in the header `x-death`.
+   * The message still has its old exchange and keys.
+   */
+  headAfter(death: Death, message: QueueMessage): Buffer
+}
