@@ -4,7 +4,7 @@ import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { rewriteRecord } from '../../protocol/message/rewrite-record.ts'
-import { isSystemTopic } from '../../protocol/model/names.ts'
+import { isPrivateTopic, isSystemTopic } from '../../protocol/model/names.ts'
 import { lastWhole } from '../../store/commit-log/whole-records.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { querySegments } from '../../store/segments/segment-keys.ts'
@@ -80,6 +80,7 @@ export class MessageQuery {
 
   #isShown(message: Buffer, includesDeleted = false): boolean {
     this.#record.readChecked(message, 0)
+    if (isPrivateTopic(this.#record.topic)) return false
     return (includesDeleted || !this.#retention.isDeleted(this.#record)) && !this.#producers.isHidden(message)
   }
 

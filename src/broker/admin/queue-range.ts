@@ -46,7 +46,7 @@ export class QueueRange {
 
   /** @returns undefined if the queue has never had a message on this broker */
   read({ topic, queueId }: TopicQueue, { count, first, group }: RangeRequest): ConsumeQueueRange | undefined {
-    const queue = this.#broker.store.queues.existing(topic, queueId)
+    const queue = this.#broker.views.at({ topic, queueId })?.queue
     if (!queue) return undefined
     const queueData: ConsumeQueueData[] = []
     const end = Math.min(first + Math.min(count, ENTRIES_MAX), queue.maxOffset)

@@ -6,11 +6,11 @@ import type { Broker } from '../broker.ts'
 
 /** Finds what is at an offset of a queue, also if pulls do not return it. */
 export async function kindOfRecord(
-  { producers, store }: Broker,
+  { producers, store, views }: Broker,
   { queueId, topic }: TopicQueue,
   offset: number,
 ): Promise<KindOfRecord> {
-  const queue = store.queues.existing(topic, queueId)
+  const queue = views.at({ topic, queueId })?.queue
   if (!queue) return {}
   await producers.whenKnown(queue)
   const entry = queue.entrySync(offset)

@@ -75,7 +75,7 @@ export class ImportSearch {
   }
 
   async #lastImported({ before, queueId, topic }: ProgressQuery): Promise<QueueProgress> {
-    const queue = this.#broker.store.queues.existing(topic, queueId)
+    const queue = this.#broker.views.at({ topic, queueId })?.queue
     if (!queue) return { minOffset: 0, end: 0, mark: undefined, hasOthers: false }
     let end = Math.min(before ?? queue.maxOffset, queue.maxOffset)
     let hasOthers = false
@@ -96,9 +96,9 @@ export class ImportSearch {
    * @throws MqError groupNotExist, topicNotExist, invalidParameter
    */
   async moveGroup(entry: ImportedOffset): Promise<OffsetOutcome> {
-    const { clients, offsets, queries, store } = this.#broker
+    const { clients, offsets, queries, views } = this.#broker
     const { group, queueId, topic } = entry
-    const queue = store.queues.existing(topic, queueId)
+    const queue = views.at(entry)?.queue
     const offset = queue ? await this.#translated(queue, entry) : 0
     const isBlocked =
       queue !== undefined && offset === entry.firstOwn && (await this.#hasPassed(queue, entry))
@@ -121,8 +121,8 @@ export class ImportSearch {
    * protocols, the unread ones of each group stay.
    */
   async moveStart(entry: ImportedOffset): Promise<OffsetOutcome> {
-    const { offsets, policies, retained, store } = this.#broker
-    const queue = store.queues.existing(entry.topic, entry.queueId)
+    const { offsets, policies, retained, views } = this.#broker
+    const queue = views.at(entry)?.queue
     if (!queue) return 'same'
     const offset = await this.#translated(queue, entry)
     const isBlocked = offset === entry.firstOwn && (await this.#hasPassed(queue, entry))

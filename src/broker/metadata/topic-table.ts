@@ -17,6 +17,7 @@ import {
   checkTopic,
   groupOfTopic,
   isLongTopic,
+  isPrivateTopic,
   isRetryTopic,
   isSystemTopic,
   replyTopicOf,
@@ -381,7 +382,8 @@ export class TopicTable implements LargeMetadataTable {
     const fields = yield* JsonFields.readingFile(content, this.fileName, {
       topicConfigTable: (_, value, path) => {
         const row = readTopicRow(new JsonFields(value, path))
-        rows.set(row.config.topicName, row)
+        // older releases let a producer create such a topic
+        if (!isPrivateTopic(row.config.topicName)) rows.set(row.config.topicName, row)
       },
     })
     const dataVersion = readDataVersion(fields.optionalObject('dataVersion'))
@@ -399,7 +401,10 @@ export class TopicTable implements LargeMetadataTable {
   replay(text: string): void {
     this.#isFound = true
     if (text[0] === '-') this.#remove(text.slice(1))
-    else this.#set(readTopicRow(JsonFields.ofBody(Buffer.from(text.slice(1)), 'topic config')))
+    else {
+      const row = readTopicRow(JsonFields.ofBody(Buffer.from(text.slice(1)), 'topic config'))
+      if (!isPrivateTopic(row.config.topicName)) this.#set(row)
+    }
     this.dataVersion = nextDataVersion(this.dataVersion, this.#clock.nowMs())
   }
 

@@ -1,3 +1,4 @@
+import { isPrivateTopic } from '../../protocol/model/names.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import { LoadedBlocks } from './loaded-blocks.ts'
@@ -38,11 +39,11 @@ export class QueueViews {
   }
 
   /**
-   * Undefined if the queue has never had a message.
+   * Undefined if the queue has never had a message, or is private: names can come from clients.
    * @throws MqError storeUnreadable
    */
   at({ queueId, topic }: TopicQueue, scope?: ViewScope, isolation?: Isolation): QueueView | undefined {
-    const queue = this.#parts.store.queues.existing(topic, queueId)
+    const queue = isPrivateTopic(topic) ? undefined : this.#parts.store.queues.existing(topic, queueId)
     return queue && this.of(queue, scope, isolation)
   }
 

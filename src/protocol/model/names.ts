@@ -80,7 +80,6 @@ const forbiddenTopics: ReadonlySet<string> = new Set([
   SystemTopic.TIMER,
   RETAINED_TOPIC,
   PRODUCER_TRANSACTION_TOPIC,
-  QUEUES_TOPIC,
 ])
 
 /**
@@ -111,12 +110,17 @@ export function isSystemTopic(topic: string): boolean {
   return systemTopics.has(topic) || topic.startsWith(SYSTEM_TOPIC_PREFIX)
 }
 
+/** Whether no request may read or change a topic, because that would bypass the permissions of virtual hosts. */
+export function isPrivateTopic(topic: string): boolean {
+  return topic === QUEUES_TOPIC
+}
+
 /**
  * Whether clients may not send to this topic, because the broker uses it internally. TBW102 and the
  * trace topic are allowed.
  */
 export function isForbiddenToSend(topic: string): boolean {
-  return forbiddenTopics.has(topic)
+  return forbiddenTopics.has(topic) || isPrivateTopic(topic)
 }
 
 /**
