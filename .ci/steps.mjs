@@ -60,6 +60,7 @@ export const stages = [
       npm('examples', 'examples -- --official'),
       npm('cluster', 'test:faults -- cluster --short'),
       npm('kafka', 'test:kafka -- --short'),
+      npm('amqp', 'test:amqp -- --short'),
     ],
   ],
   [
@@ -76,6 +77,7 @@ export const stages = [
       npm('simulation-full', 'test:faults -- simulation'),
       npm('interop-full', 'test:interop'),
       npm('kafka-full', 'test:kafka'),
+      npm('amqp-full', 'test:amqp'),
       npm('cluster-full', 'test:faults -- cluster'),
       npm('deploy-full', 'test:deploy'),
       npm('browser-large', 'test:browser -- --size large'),

@@ -20,6 +20,8 @@ export interface RabbitmqOptions {
   readonly plugins?: readonly ('management' | 'consistent_hash_exchange' | 'auth_mechanism_ssl')[]
   /** Further lines of rabbitmq.conf. */
   readonly settings?: Readonly<Record<string, string | number | boolean>>
+  /** Numbers of the Erlang application `rabbit` that rabbitmq.conf cannot set. */
+  readonly advanced?: Readonly<Record<string, number>>
   /** Paths of PEM files. They open `tlsPort`. */
   readonly tls?: { readonly cert: string; readonly key: string }
   /** Directory for data and logs. Default: a temporary one. */
@@ -89,7 +91,7 @@ export class Rabbitmq {
     await this.#process?.stop('SIGKILL')
   }
 
-  async #configure({ plugins = [], settings, tls }: RabbitmqOptions): Promise<void> {
+  async #configure({ advanced = {}, plugins = [], settings, tls }: RabbitmqOptions): Promise<void> {
     const lines = Object.entries({
       'listeners.tcp.1': `127.0.0.1:${this.port}`,
       'distribution.listener.interface': '127.0.0.1',
@@ -106,6 +108,8 @@ export class Rabbitmq {
     }).map(([name, value]) => `${name} = ${value}\n`)
     await mkdir(this.dir, { recursive: true })
     await writeFile(join(this.dir, 'rabbitmq.conf'), lines.join(''))
+    const terms = Object.entries(advanced).map((term) => `{${term}}`)
+    await writeFile(join(this.dir, 'advanced.config'), `[{rabbit, [${terms}]}].\n`)
     await writeFile(join(this.dir, 'plugins'), `[${plugins.map((name) => `rabbitmq_${name}`)}].\n`)
   }
 
@@ -120,6 +124,7 @@ export class Rabbitmq {
       RABBITMQ_DIST_PORT: `${this.#ports.raft}`,
       RABBITMQ_NODENAME: 'rabbit@localhost',
       RABBITMQ_CONFIG_FILE: join(dir, 'rabbitmq.conf'),
+      RABBITMQ_ADVANCED_CONFIG_FILE: join(dir, 'advanced.config'),
       RABBITMQ_ENABLED_PLUGINS_FILE: join(dir, 'plugins'),
       RABBITMQ_MNESIA_BASE: join(dir, 'data'),
       RABBITMQ_LOG_BASE: join(dir, 'log'),

@@ -1,5 +1,6 @@
 // Downloads the jars of a connector, and compiles and starts the small programs that use them.
 
+import { mkdir, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { downloadJars } from '../../interop/runner/build.mjs'
 import { QUICK_JVM } from '../../interop/runner/jvm.mjs'
@@ -7,6 +8,7 @@ import { runToEnd } from '../../interop/runner/processes.mjs'
 import { sourceOf } from './files.mjs'
 
 const STEP_MS_MAX = 1_800_000
+const COMPILE_MS_MAX = 600_000
 
 export const javaNeeds = ['java', 'javac', 'mvn']
 
@@ -47,4 +49,24 @@ export async function compile({ name, main, dir, opens = [] }) {
   })
   const opened = opens.map((each) => `--add-opens=java.base/${each}=ALL-UNNAMED`)
   return { command: 'java', args: [...jvmOptions(dir), ...opened, '-cp', classPath, main], cwd: dir }
+}
+
+/** Compiles Java files into the folder `classes`, if one of them has changed. */
+export async function compileChanged({ sources, classes, classPath, logDir }) {
+  const stamp = join(classes, 'built')
+  const builtMs = (await stat(stamp).catch(() => undefined))?.mtimeMs ?? 0
+  if ((await Promise.all(sources.map((file) => stat(file)))).every(({ mtimeMs }) => mtimeMs < builtMs)) return
+  await rm(classes, { recursive: true, force: true })
+  await mkdir(classes)
+  await runToEnd({
+    name: 'javac',
+    command: 'javac',
+    args: [
+      ...jvmOptions(logDir).map((option) => `-J${option}`),
+      ...['-proc:none', '-nowarn', '-cp', classPath, '-d', classes, ...sources],
+    ],
+    logFile: join(logDir, 'javac.log'),
+    limitMs: COMPILE_MS_MAX,
+  })
+  await writeFile(stamp, '')
 }

@@ -1,14 +1,10 @@
 // Downloads the clients and compiles the Java programs. Nothing of the results is committed.
 import { readdirSync } from 'node:fs'
-import { mkdir, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { javaNeeds, jvmOptions } from '../../connectors/runner/java.mjs'
+import { compileChanged, javaNeeds, jvmOptions } from '../../connectors/runner/java.mjs'
 import { requireTools } from '../../connectors/runner/tools.mjs'
 import { buildGo, downloadJars, installPackages, installVenv } from '../../interop/runner/build.mjs'
 import { interopDir, projectDir } from '../../interop/runner/places.mjs'
-import { runToEnd } from '../../interop/runner/processes.mjs'
-
-const COMPILE_MS_MAX = 600_000
 
 /** Classes of the interop suite that run and report checks. */
 const SHARED = ['Check', 'Control', 'Expect', 'Runner'].map((name) =>
@@ -71,21 +67,5 @@ async function buildJava(module, folders, logDir) {
   requireTools(javaNeeds)
   for (const each of [module, 'rocketmq']) await downloadJars(logDir, inSuite('java', each))
   const sources = [...SHARED, ...folders.flatMap(javaSources)]
-  const classes = classesOf(module)
-  const stamp = join(classes, 'built')
-  const builtMs = (await stat(stamp).catch(() => undefined))?.mtimeMs ?? 0
-  if ((await Promise.all(sources.map((file) => stat(file)))).every(({ mtimeMs }) => mtimeMs < builtMs)) return
-  await rm(classes, { recursive: true, force: true })
-  await mkdir(classes)
-  await runToEnd({
-    name: 'javac',
-    command: 'javac',
-    args: [
-      ...jvmOptions(logDir).map((option) => `-J${option}`),
-      ...['-proc:none', '-nowarn', '-cp', classPath(module, true), '-d', classes, ...sources],
-    ],
-    logFile: join(logDir, 'javac.log'),
-    limitMs: COMPILE_MS_MAX,
-  })
-  await writeFile(stamp, '')
+  await compileChanged({ sources, classes: classesOf(module), classPath: classPath(module, true), logDir })
 }

@@ -1,0 +1,190 @@
+import amqp from 'amqplib'
+import { closeText, tx } from '../amqplib/methods.mjs'
+import { QUEUES } from './operations.mjs'
+
+/**
+ * Applies operations to one virtual host, and records all that a client can see.
+ * Brokers promise no order between queues. So each queue has its own channel, and its own queue for dead letters.
+ */
+export class Session {
+  #connection
+  #vhost
+  /** By purpose or queue: `channel`, the `held` delivery tags, `consumerTag`, and in a transaction `settled`. */
+  #lanes = new Map()
+  #queues = new Set()
+  /** Lists of what has happened since the operation began, by source. */
+  #events = {}
+
+  async open(broker, vhost) {
+    await broker.api('PUT', `vhosts/${vhost}`, {})
+    this.#vhost = vhost
+    this.#connection = await amqp.connect(`${broker.url}/${vhost}`, { noDelay: true })
+    this.#connection.on('error', (error) => this.#record('connection', closeText(error)))
+    const { channel } = await this.#lane('dead')
+    for (const queue of QUEUES.map((name) => `${name}.dead`)) {
+      await channel.assertQueue(queue)
+      const record = (message) => this.#record(queue, { ...shown(message), deliveryTag: undefined })
+      await channel.consume(queue, record, { noAck: true, consumerTag: queue })
+    }
+  }
+
+  close() {
+    this.#connection?.connection.stream.destroy(new Error('the session has ended'))
+  }
+
+  async apply({ act, ...operation }) {
+    this.#events = {}
+    const lane = await this.#lane(laneOf(act, operation))
+    try {
+      this.#record('result', await this[act](lane, operation))
+      // a round trip, since some methods have no response
+      if (act !== 'closeChannel') await lane.channel.checkExchange('amq.direct')
+    } catch (error) {
+      if (!this.#events.closed) throw error
+    }
+  }
+
+  /** The events of the latest operation so far, and the sizes of all queues. */
+  async observe() {
+    const { channel } = await this.#lane('dead')
+    const queues = await Promise.all([...this.#queues].map((queue) => channel.checkQueue(queue)))
+    return JSON.parse(JSON.stringify({ ...this.#events, queues }).replaceAll(this.#vhost, 'V'))
+  }
+
+  async declareQueue({ channel }, { queue, args }) {
+    const result = await channel.assertQueue(queue, { arguments: args })
+    this.#queues.add(queue)
+    return result
+  }
+
+  async deleteQueue({ channel }, { queue, ...conditions }) {
+    const result = await channel.deleteQueue(queue, conditions)
+    this.#queues.delete(queue)
+    // RabbitMQ would apply pending acks and publishes to a later queue of the same name
+    for (const name of [queue, 'tx']) await this.#lanes.get(name)?.channel.close()
+    return result
+  }
+
+  purge({ channel }, { queue }) {
+    return channel.purgeQueue(queue)
+  }
+
+  declareExchange({ channel }, { exchange, type, ...options }) {
+    return channel.assertExchange(exchange, type, options)
+  }
+
+  deleteExchange({ channel }, { exchange, ifUnused }) {
+    return channel.deleteExchange(exchange, { ifUnused })
+  }
+
+  bind({ channel }, { source, target, key, args }) {
+    return channel[QUEUES.includes(target) ? 'bindQueue' : 'bindExchange'](target, source, key, args)
+  }
+
+  unbind({ channel }, { source, target, key, args }) {
+    return channel[QUEUES.includes(target) ? 'unbindQueue' : 'unbindExchange'](target, source, key, args)
+  }
+
+  publish({ channel }, { exchange, key, body, inTx, ...options }) {
+    return new Promise((resolve) => {
+      channel.publish(exchange, key, Buffer.from(body), options, (error) =>
+        resolve(error?.message ?? 'confirmed'),
+      )
+      if (inTx) resolve('sent')
+    })
+  }
+
+  endPublishing({ channel }, { end }) {
+    return tx[end](channel)
+  }
+
+  async get(lane, { queue, noAck }) {
+    const message = await lane.channel.get(queue, { noAck })
+    if (message && !noAck) lane.held.push(message.fields.deliveryTag)
+    return message && shown(message)
+  }
+
+  async consume(lane, { queue, noAck, prefetch }) {
+    if (lane.consumerTag) return
+    const take = (message) => {
+      if (!message) return
+      if (!noAck) lane.held.push(message.fields.deliveryTag)
+      this.#record(queue, shown(message))
+    }
+    lane.consumerTag = `c${++lane.consumerCount}`
+    await lane.channel.prefetch(prefetch)
+    await lane.channel.consume(queue, take, { noAck, consumerTag: lane.consumerTag })
+  }
+
+  async cancel(lane) {
+    await lane.channel.cancel(lane.consumerTag ?? 'unknown')
+    lane.consumerTag = undefined
+  }
+
+  settle({ channel, held, settled }, { how, pick, multiple, requeue }) {
+    if (held.length === 0) return []
+    const at = pick % held.length
+    const message = { fields: { deliveryTag: held[at] } }
+    if (how === 'reject') channel.reject(message, requeue)
+    else channel[how](message, multiple, requeue)
+    const tags = multiple && how !== 'reject' ? held.splice(0, at + 1) : held.splice(at, 1)
+    settled?.push(...tags)
+    return tags
+  }
+
+  settleUnknown({ channel }) {
+    channel.ack({ fields: { deliveryTag: 99_999 } })
+  }
+
+  recover(lane) {
+    lane.held = []
+    return lane.channel.recover()
+  }
+
+  selectTx(lane) {
+    lane.settled ??= []
+    return tx.select(lane.channel)
+  }
+
+  async endTx(lane, { end }) {
+    if (!lane.settled) return
+    if (end === 'rollback') lane.held = [...lane.held, ...lane.settled].sort((a, b) => a - b)
+    lane.settled = []
+    await tx[end](lane.channel)
+  }
+
+  closeChannel({ channel }) {
+    return channel.close()
+  }
+
+  async #lane(name) {
+    if (this.#lanes.has(name)) return this.#lanes.get(name)
+    const channel = await this.#connection[name === 'confirms' ? 'createConfirmChannel' : 'createChannel']()
+    channel.on('error', (error) => this.#record('closed', closeText(error)))
+    channel.on('return', (message) => this.#record('returned', shown(message)))
+    channel.on('close', () => this.#lanes.delete(name))
+    if (name === 'tx') await tx.select(channel)
+    return this.#lanes.set(name, { channel, held: [], consumerCount: 0 }).get(name)
+  }
+
+  #record(source, event) {
+    this.#events[source] ??= []
+    this.#events[source].push(event)
+  }
+}
+
+function laneOf(act, { queue, inTx }) {
+  if (inTx || act === 'endPublishing') return 'tx'
+  if (act === 'publish') return 'confirms'
+  return queue === undefined || ['declareQueue', 'deleteQueue', 'purge'].includes(act) ? 'definitions' : queue
+}
+
+function shown({ content, fields, properties }) {
+  const deaths = properties.headers?.['x-death']?.map((death) => ({ ...death, time: undefined }))
+  return {
+    body: `${content}`,
+    ...fields,
+    ...properties,
+    headers: { ...properties.headers, 'x-death': deaths },
+  }
+}

@@ -1,0 +1,103 @@
+// Starts what a suite runs against: TernMQ, or the real RabbitMQ.
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { startCluster } from '#ternmq/test/harness/cluster.ts'
+import { freePorts } from '#ternmq/test/harness/free-ports.ts'
+import { Rabbitmq } from '#ternmq/test/harness/rabbitmq.ts'
+import { Ending } from '#ternmq/test/harness/test-end.ts'
+import { aclSettings, certificates, credentials, tlsServer } from '../../interop/runner/settings.mjs'
+import { traitsOf } from '../differences.mjs'
+
+const starts = { ternmq: startTernmq, rabbitmq: startRabbitmq }
+
+export const targetKinds = Object.keys(starts)
+
+const CA = join(certificates, 'ca.pem')
+
+/** Settings with the same effect on both brokers. */
+const SETUPS = {
+  plain: {},
+  users: {
+    login: `${credentials.accessKey}:${credentials.secretKey}`,
+    ternmq: { ...aclSettings, tlsServerNeedClientAuth: 'optional', tlsServerTrustCertPath: CA },
+    rabbitmq: {
+      default_user: credentials.accessKey,
+      default_pass: credentials.secretKey,
+      'auth_mechanisms.1': 'PLAIN',
+      'auth_mechanisms.2': 'EXTERNAL',
+      'ssl_options.cacertfile': CA,
+      'ssl_options.verify': 'verify_peer',
+      'ssl_options.fail_if_no_peer_cert': false,
+      ssl_cert_login_from: 'common_name',
+    },
+  },
+  'full-disk': {
+    ternmq: { diskSpaceWarningLevelRatio: 1 },
+    rabbitmq: { 'disk_free_limit.absolute': '1000000GB' },
+  },
+}
+
+/**
+ * Starts a broker, passes it to `use` and kills it afterwards. The broker has:
+ *     port, url, tlsUrl           its addresses. The URLs include a login
+ *     api(method, path, body)     calls the management API, and returns the parsed response
+ *     killAndStart()              kill -9, and a start with the same ports and data
+ *     traits                      its values in differences.mjs
+ *     env                         environment variables for the test programs
+ * @param options `kind`, `dir`, `setup`, and for TernMQ `shape`. With `raft`, the addresses are those of a follower
+ */
+export async function withBroker({ kind, setup = 'plain', ...options }, use) {
+  const ending = new Ending()
+  try {
+    const { login = 'guest:guest', [kind]: settings } = SETUPS[setup]
+    const { port, tlsPort, managementPort, server } = await starts[kind](ending, { ...options, settings })
+    const [url, tlsUrl] = [`amqp://${login}@127.0.0.1:${port}`, `amqps://${login}@localhost:${tlsPort}`]
+    const traits = traitsOf(kind)
+    await use({
+      ...{ port, url, tlsUrl, traits, api: apiAt(managementPort, login) },
+      killAndStart: () => server.kill().then(() => server.start()),
+      env: { AMQP_URL: url, AMQP_TLS_URL: tlsUrl, AMQP_CA: CA, AMQP_TRAITS: JSON.stringify(traits) },
+    })
+  } finally {
+    await ending.run()
+  }
+}
+
+async function startTernmq(t, { dir, settings, shape = 'single' }) {
+  const ports = await Promise.all(Array.from({ length: shape === 'raft' ? 3 : 1 }, () => freePorts()))
+  const each = (index) => ({
+    logPath: join(dir, `broker-${index}.log`),
+    settings: { amqpListenPort: ports[index].broker, amqpManagementPort: ports[index].http },
+  })
+  const cluster = await startCluster({ t, shape, each, settings: { ...tlsServer, ...settings } })
+  const leader = await cluster.leader()
+  const server = cluster.brokers.find((broker) => broker !== leader) ?? leader
+  const { broker: port, http: managementPort } = ports[cluster.brokers.indexOf(server)]
+  return { port, tlsPort: port, managementPort, server }
+}
+
+async function startRabbitmq(t, { dir, settings }) {
+  const server = await Rabbitmq.start(t, {
+    dir: join(dir, 'rabbitmq'),
+    plugins: ['management', 'consistent_hash_exchange', 'auth_mechanism_ssl'],
+    tls: { cert: tlsServer.tlsServerCertPath, key: tlsServer.tlsServerKeyPath },
+    // by default, RabbitMQ looks for late acknowledgements once a minute
+    advanced: { channel_tick_interval: 500 },
+    settings,
+  })
+  return { ...server, server }
+}
+
+function apiAt(port, login) {
+  const headers = { authorization: `Basic ${btoa(login)}`, 'content-type': 'application/json' }
+  return async (method, path, body) => {
+    const response = await fetch(`http://127.0.0.1:${port}/api/${path}`, {
+      method,
+      headers,
+      body: JSON.stringify(body),
+    })
+    const text = await response.text()
+    assert.ok(response.ok, `${method} ${path}: ${response.status} ${text}`)
+    return text === '' ? undefined : JSON.parse(text)
+  }
+}
