@@ -51,6 +51,7 @@ import { redriveDiversion } from './pop/redrive-diversion.ts'
 import { Producers } from './producers/producers.ts'
 import { MessagePuller } from './pull/message-puller.ts'
 import { Pulls } from './pull/pulls.ts'
+import { QueueEngine } from './queues/queue-engine.ts'
 import { ColdReads } from './quotas/cold-reads.ts'
 import { Quotas } from './quotas/quotas.ts'
 import { Confirmations } from './replication/confirmations.ts'
@@ -154,6 +155,7 @@ export class Broker extends Lifecycle {
   readonly history: LogTakeover
   readonly lateReaders: LateReaders
   readonly confirmations: Confirmations
+  readonly queues: QueueEngine
   /** Set if the process checks for alerts. */
   alerting: Alerting | undefined
   /** The metrics of the protocols that serve this broker. */
@@ -234,6 +236,7 @@ export class Broker extends Lifecycle {
     const reading = { ...copying, coldReads, commitGuard, queries, readersAhead, retry, slaveReads }
     const isMasterUp = (): boolean => this.replication?.isMasterUp ?? false
     const requests = { ...reading, isMasterUp, lateReaders: this.lateReaders, log: new SparseLog(log, clock) }
+    this.queues = new QueueEngine({ ...requests, host: this.host, confirmations: this.confirmations })
     this.puller = new MessagePuller(requests)
     this.pulls = new Pulls({ ...requests, puller: this.puller })
     this.members = new GroupMembers(requests)
@@ -265,7 +268,7 @@ export class Broker extends Lifecycle {
     this.register(this.delays, this.timers, this.transactions, this.dedup, consumerFilters)
     this.register(this.pulls, this.pops, this.popRequests, this.popNotifications, this.requestModes)
     this.register(new ClientUpkeep({ ...core, pulls: this.pulls }), this.lateReaders, this.confirmations)
-    this.register(this.history, { tables: [this.alerts, this.ownAlerts] }, this.producers)
+    this.register(this.history, { tables: [this.alerts, this.ownAlerts] }, this.producers, this.queues)
     for (const factory of parts.features) this.#added.set(factory, factory.create(this))
     // a new leader deletes topics, for which all other features must have started
     this.register(...this.#added.values(), this.deletions)

@@ -1,0 +1,53 @@
+import type { DeathReason } from '../model/queue-rules.ts'
+import type { Delivery } from '../model/receiver.ts'
+import type { Cursor } from './cursor.ts'
+
+export type Outcome = 'acked' | 'released' | 'returned' | 'rejected'
+
+interface Lender {
+  settle(lease: Lease, outcome: Outcome): void
+}
+
+/** A message that is neither ready nor removed. */
+export class Lease implements Delivery {
+  readonly cursor: Cursor
+  readonly id: number
+  readonly bytes: number
+  readonly isRedelivered: boolean
+  readonly returnCount: number
+  #lender: Lender | undefined
+
+  /** Acquires the head of the cursor. */
+  constructor(lender: Lender, cursor: Cursor, bytes: number) {
+    const { deliveredEnd } = cursor
+    this.#lender = lender
+    this.cursor = cursor
+    this.bytes = bytes
+    this.id = cursor.acquire(bytes)
+    this.isRedelivered = this.id < deliveredEnd
+    this.returnCount = cursor.list.returns?.get(this.id) ?? 0
+  }
+
+  ack(): void {
+    this.#settle('acked')
+  }
+
+  release(isCounted: boolean): void {
+    this.#settle(isCounted ? 'returned' : 'released')
+  }
+
+  reject(): void {
+    this.#settle('rejected')
+  }
+
+  #settle(outcome: Outcome): void {
+    const lender = this.#lender
+    this.#lender = undefined
+    lender?.settle(this, outcome)
+  }
+}
+
+export interface Death {
+  readonly lease: Lease
+  readonly reason: DeathReason
+}

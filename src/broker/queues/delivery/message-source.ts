@@ -1,0 +1,93 @@
+import { messageOf } from '../../../base/errors.ts'
+import type { Logger } from '../../../base/host.ts'
+import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts'
+import type { MessageStore } from '../../../store/message-store.ts'
+import { unpackMessage } from '../journal/message-record.ts'
+import { RecordWindow } from '../journal/record-window.ts'
+import type { Queue } from '../model/queue.ts'
+import { QueueMessage } from '../model/queue-message.ts'
+import type { Agenda } from './agenda.ts'
+import type { Cursor } from './cursor.ts'
+
+/** More loads at a time would displace each other from the caches. */
+const LOADS_MAX = 8
+
+const RETRY_MS = 500
+
+interface Parts {
+  readonly store: MessageStore
+  readonly log: Logger
+  readonly agenda: Agenda
+}
+
+/** Reads messages for queues. If one is not in memory, it wakes the queue later. */
+export class MessageSource {
+  readonly #parts: Parts
+  readonly #window: RecordWindow
+  readonly #message = new QueueMessage()
+  readonly #loading = new Set<Queue>()
+  /** These wait until fewer are loading. */
+  readonly #parked = new Set<Queue>()
+
+  constructor(parts: Parts, messages: ConsumeQueue) {
+    this.#parts = parts
+    this.#window = new RecordWindow(parts.store, messages)
+  }
+
+  /** Size of the last message that was read. */
+  get lastBytes(): number {
+    return this.#message.bodyBytes
+  }
+
+  /** See `RecordWindow`. */
+  forget(): void {
+    this.#window.forget()
+  }
+
+  /**
+   * The message is valid until the next call.
+   * @param cursor has the message as its head, if `wanted` messages are likely to be read from there
+   */
+  read(queue: Queue, id: number, cursor?: Cursor, wanted = 1): QueueMessage | 'lost' | 'later' {
+    const window = this.#window
+    try {
+      const result = window.find(id, cursor && !window.covers(id) ? cursor.spanOf(wanted) : 1)
+      if (result !== 'cold') return result === 'found' ? unpackMessage(window.record, this.#message) : 'lost'
+      if (this.#loading.size === LOADS_MAX) this.#parked.add(queue)
+      else if (!this.#loading.has(queue)) void this.#load(queue)
+    } catch (error) {
+      this.#failed(queue, error)
+    }
+    return 'later'
+  }
+
+  /** Called after each visit of a queue. */
+  wakeParked(): void {
+    if (this.#parked.size === 0 || this.#loading.size === LOADS_MAX) return
+    const [queue] = this.#parked
+    if (queue && this.#parked.delete(queue)) this.#parts.agenda.wake(queue)
+  }
+
+  async #load(queue: Queue): Promise<void> {
+    this.#loading.add(queue)
+    try {
+      await this.#window.load()
+      this.#parts.agenda.wake(queue)
+    } catch (error) {
+      this.#failed(queue, error)
+    }
+    this.#loading.delete(queue)
+    this.wakeParked()
+    this.#parts.agenda.run()
+  }
+
+  #failed(queue: Queue, error: unknown): void {
+    const { agenda, log, store } = this.#parts
+    if (store.isOpen)
+      log.warn(
+        { queue: queue.name, error: messageOf(error) },
+        'could not read a message of a queue; retrying',
+      )
+    agenda.wakeWithin(queue, RETRY_MS)
+  }
+}

@@ -1,0 +1,78 @@
+import type { WorkSlices } from '../../../base/work-slices.ts'
+import { STEPS_PER_READING } from '../../../base/work-slices.ts'
+import { unpackMessage } from '../journal/message-record.ts'
+import type { RecordWindow } from '../journal/record-window.ts'
+import type { MessageList, Queue } from '../model/queue.ts'
+import type { QueueStatus } from '../model/queue-counts.ts'
+import { QueueMessage } from '../model/queue-message.ts'
+import { idsOf } from '../model/runs.ts'
+import type { Cursor } from './cursor.ts'
+import type { Dispatcher } from './dispatcher.ts'
+
+const RUNS_PER_READ = 1024
+
+export interface BrowseRequest {
+  readonly skip: number
+  readonly countMax: number
+  /** The message that reaches this size of all bodies is the last one. */
+  readonly bytesMax: number
+}
+
+export interface BrowsedMessage {
+  readonly id: number
+  readonly message: QueueMessage
+  readonly isRedelivered: boolean
+}
+
+export function statusOf(queue: Queue, dispatcher: Dispatcher | undefined): QueueStatus {
+  let [count, bytes] = [0, 0]
+  for (const list of queue.lists()) {
+    count += list.count
+    bytes += list.bytes
+  }
+  const readyBytes = dispatcher?.readyBytes ?? bytes
+  return {
+    ready: dispatcher?.readyCount ?? count,
+    readyBytes,
+    unacked: dispatcher?.unackedCount ?? 0,
+    unackedBytes: Math.max(bytes - readyBytes, 0),
+    consumers: dispatcher?.consumers.count ?? 0,
+    published: queue.published,
+    delivered: queue.delivered,
+    acked: queue.acked,
+  }
+}
+
+/** Reads the ready messages of a queue's cursors, and changes nothing. */
+export async function browse(
+  cursors: readonly Cursor[],
+  { bytesMax, countMax, skip }: BrowseRequest,
+  { slices, window }: { readonly window: RecordWindow; readonly slices: WorkSlices },
+): Promise<BrowsedMessage[]> {
+  const found: BrowsedMessage[] = []
+  let [passed, bytes] = [0, 0]
+  for (const { id, isRedelivered } of readyOf(cursors)) {
+    if (found.length >= countMax || bytes >= bytesMax) break
+    if (slices.isDue(passed < skip ? 1 / 64 : STEPS_PER_READING)) await slices.pause()
+    if (passed++ < skip) continue
+    const message = await window.fetch(id, (record) => unpackMessage(record, new QueueMessage()).copy())
+    if (message) found.push({ id, message, isRedelivered })
+    bytes += message?.bodyBytes ?? 0
+  }
+  return found
+}
+
+function* readyOf(cursors: readonly Cursor[]): Generator<Omit<BrowsedMessage, 'message'>> {
+  for (const { deliveredEnd, list, position, released } of cursors) {
+    for (const id of released.toReversed()) yield { id, isRedelivered: true }
+    for (const id of idsFrom(list, position)) yield { id, isRedelivered: id < deliveredEnd }
+  }
+}
+
+function* idsFrom(list: MessageList, id: number): Generator<number> {
+  for (let from: number | undefined = id; from !== undefined; ) {
+    const runs = list.runsFrom(from, RUNS_PER_READ)
+    yield* idsOf(runs)
+    from = runs.at(-1)
+  }
+}

@@ -1,0 +1,90 @@
+import type { Queue } from '../model/queue.ts'
+import type { QueueMessage } from '../model/queue-message.ts'
+import type { DeathReason } from '../model/queue-rules.ts'
+import type { DeliveryParts } from './delivery-parts.ts'
+import type { Death, Lease } from './lease.ts'
+
+/** While so many dead letters are refused, messages die only if a consumer reaches them. */
+const REFUSED_MAX = 1024
+
+const RETRY_MS = 1000
+
+/** Removes messages from one queue. A dead one stays until its dead letter is in the same entry of the journal. */
+export class Removals {
+  readonly #parts: DeliveryParts
+  readonly #queue: Queue
+  /** Those from `#dueAt` on wait for `continue`. */
+  #due: Death[] = []
+  #dueAt = 0
+  #refused: Death[] = []
+
+  constructor(parts: DeliveryParts, queue: Queue) {
+    this.#parts = parts
+    this.#queue = queue
+  }
+
+  /** Dead messages that are still in the queue. */
+  get count(): number {
+    return this.#due.length - this.#dueAt + this.#refused.length
+  }
+
+  get isDue(): boolean {
+    return this.#due.length > 0
+  }
+
+  get isCongested(): boolean {
+    return this.#refused.length >= REFUSED_MAX
+  }
+
+  remove({ bytes, cursor, id }: Lease): void {
+    this.#parts.edits.remove(this.#queue, cursor.list, id, bytes)
+  }
+
+  lose(lease: Lease): void {
+    const { log, totals } = this.#parts
+    totals.lost++
+    log.error(
+      { queue: this.#queue.name, id: lease.id },
+      'a message of a queue is lost: its record is damaged',
+    )
+    this.remove(lease)
+  }
+
+  /** @param message given if it was just read */
+  kill(lease: Lease, reason: DeathReason, message?: QueueMessage): void {
+    const { agenda, rulesOf, totals } = this.#parts
+    totals.deaths[reason]++
+    if (!rulesOf(this.#queue).hasDeadLetters) this.remove(lease)
+    else if (message) this.#publish({ lease, reason }, message)
+    else if (this.#due.push({ lease, reason }) === 1) agenda.wake(this.#queue)
+  }
+
+  /** Publishes the next dead letter that is due. @returns false if it must wait */
+  continue(): boolean {
+    const death = this.#due[this.#dueAt] as Death
+    const message = this.#parts.source.read(this.#queue, death.lease.id)
+    if (message === 'later') return false
+    if (2 * ++this.#dueAt >= this.#due.length) {
+      this.#due = this.#due.slice(this.#dueAt)
+      this.#dueAt = 0
+    }
+    if (message === 'lost') this.lose(death.lease)
+    else this.#publish(death, message)
+    return true
+  }
+
+  #publish(death: Death, message: QueueMessage): void {
+    const { deadLetter, rulesOf, scope, source } = this.#parts
+    if (!rulesOf(this.#queue).hasDeadLetters || deadLetter(this.#queue, message, death.reason))
+      this.remove(death.lease)
+    // each attempt reads all of them
+    else if (this.#refused.push(death) === 1) scope.after(Math.max(RETRY_MS, this.count), () => this.#retry())
+    source.forget()
+  }
+
+  #retry(): void {
+    this.#due = this.#due.concat(this.#refused)
+    this.#refused = []
+    this.#parts.agenda.wake(this.#queue)
+  }
+}

@@ -1,0 +1,221 @@
+import { MqError, messageOf } from '../../base/errors.ts'
+import { forEachInSteps, StepRunner, type Steps } from '../../base/steps.ts'
+import { QUEUES_TOPIC } from '../../protocol/model/names.ts'
+import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
+import { SEGMENTS } from '../../store/segments/segment-files.ts'
+import type { BrokerFeature, Takeover } from '../lifecycle/broker-feature.ts'
+import { shuttingDown } from '../shutting-down.ts'
+import { JournalReplay } from './journal/journal-replay.ts'
+import { JOURNAL_QUEUE_ID, MESSAGES_QUEUE_ID, QUEUES } from './journal/queue-topic.ts'
+import type { Queue } from './model/queue.ts'
+import { QueueTotals } from './model/queue-counts.ts'
+import type { Definitions, QueueListener, QueueOwner } from './model/queue-owner.ts'
+import { PLAIN_RULES, type QueueRules } from './model/queue-rules.ts'
+import type { QueueState } from './model/queue-state.ts'
+import { type EngineParts, Term } from './term.ts'
+
+/** Interval at which a replica reads the journal, and at which a load is tried again. */
+const FOLLOW_MS = { used: 250, unused: 2000 } as const
+
+/** Loads the queues in each role of a broker, and begins a term at a master or leader. */
+export abstract class EngineLifecycle implements BrokerFeature {
+  owner: QueueOwner = { rulesOf: () => PLAIN_RULES, deadLetter: () => false }
+  readonly totals = new QueueTotals()
+  /** Changes when the state is loaded again, or ids are used again. */
+  epoch = 0
+  /** Why the last load has failed. */
+  problem: string | undefined
+  protected readonly parts: EngineParts
+  /** Undefined until the first use of queues. */
+  protected term: Term | undefined
+  readonly #definitions = new Map<number, Definitions>()
+  readonly #listeners = new Set<QueueListener>()
+  readonly #replay: JournalReplay
+  #takeover: Takeover | undefined
+  #phase: 'loading' | 'loaded' | 'serving' = 'loading'
+  #isReading = false
+  #review: StepRunner | undefined
+
+  constructor(parts: EngineParts) {
+    this.parts = parts
+    this.#replay = new JournalReplay(parts, this.#definitions, () => {
+      this.#phase = 'loading'
+      this.epoch++
+      for (const listener of this.#listeners) listener.reset?.()
+    })
+  }
+
+  /** At a serving broker, it is ahead of the log. */
+  get state(): QueueState {
+    return this.#replay.state
+  }
+
+  /** Whether the state is complete. That of a replica can be a moment behind its log. */
+  get isLoaded(): boolean {
+    return this.#phase !== 'loading'
+  }
+
+  get isServing(): boolean {
+    return this.#phase === 'serving'
+  }
+
+  /** The first offset of the journal that the state needs. */
+  get journalStart(): number {
+    return (this.term?.journal ?? this.#replay).bases?.spareBase ?? 0
+  }
+
+  /** The wall clock without the steps by which it was set. */
+  get nowMs(): number {
+    return Math.floor(this.parts.clock.nowMs()) - this.state.shiftMs
+  }
+
+  /** @returns a function that ends the calls */
+  listen(listener: QueueListener): () => void {
+    this.#listeners.add(listener)
+    return () => this.#listeners.delete(listener)
+  }
+
+  /** Must be called before the broker opens. */
+  addDefinitions(definitions: Definitions): void {
+    if (this.#definitions.has(definitions.kind))
+      throw new MqError('internal', `two definitions of the queues have the kind ${definitions.kind}`)
+    this.#definitions.set(definitions.kind, definitions)
+  }
+
+  readonly rulesOf = (queue: Queue): QueueRules => {
+    // the definitions of a replica change without a refresh
+    if (!this.term) return this.owner.rulesOf(queue)
+    queue.rules ??= this.owner.rulesOf(queue)
+    return queue.rules
+  }
+
+  /** Asks the owner again for the rules of all queues. With very many, that continues in the background. */
+  refreshRules(): void {
+    const { term } = this
+    if (!term) return
+    this.#review?.stop()
+    this.#review = new StepRunner(this.parts.clock)
+    const steps = forEachInSteps(this.state.all(), (queue) => {
+      queue.rules = undefined
+      term.dispatchers.review(queue)
+    })
+    this.#review.begin(steps, (error) =>
+      this.parts.log.error({ error: messageOf(error) }, 'could not apply the rules of all queues'),
+    )
+  }
+
+  // biome-ignore lint/correctness/useYield: reads no table
+  *watchedTopics(): Steps<string[]> {
+    return [QUEUES_TOPIC]
+  }
+
+  follow(): void {
+    void this.#load()
+  }
+
+  start(takeover: Takeover): void {
+    this.#takeover = takeover
+    void this.#load()
+  }
+
+  clockSet(byMs: number): void {
+    if (!this.term) return
+    this.state.shiftMs += Math.round(byMs)
+    this.term.journal.open().facts(this.state)
+  }
+
+  stop(): void {
+    const { term } = this
+    this.#review?.stop()
+    term?.end()
+    this.term = undefined
+    this.#phase = 'loading'
+  }
+
+  /** @throws MqError notMaster, busy, shuttingDown; notSupported below the feature level */
+  protected requireTerm(): Term {
+    if (this.term) return this.term
+    if (this.parts.scope.isClosed) throw shuttingDown()
+    if (!this.#takeover)
+      throw new MqError('notMaster', 'this broker is a replica: only its master serves queues')
+    if (!this.isServing) throw new MqError('busy', this.problem ?? 'the queues are being loaded. Try again')
+    return this.#beginTerm(this.#takeover)
+  }
+
+  /** Without a journal, this ends before it returns. */
+  async #load(): Promise<void> {
+    const { scope, store } = this.parts
+    if (this.#isReading || this.isServing) return
+    this.#isReading = true
+    let journal: ConsumeQueue | undefined
+    try {
+      journal = store.queues.existing(QUEUES_TOPIC, JOURNAL_QUEUE_ID)
+      if (journal) await this.#catchUp(journal)
+      this.problem = undefined
+      this.#phase = this.#takeover && (this.term || !journal) ? 'serving' : 'loaded'
+    } catch (error) {
+      this.#report(`could not load the queues: ${messageOf(error)}`)
+    }
+    this.#isReading = false
+    if (this.#phase !== 'serving')
+      scope.after(journal ? FOLLOW_MS.used : FOLLOW_MS.unused, () => void this.#load())
+    else for (const listener of this.#listeners) listener.serving?.(this.#takeover?.isElected === true)
+  }
+
+  #report(problem: string): void {
+    if (!this.parts.scope.isClosed && problem !== this.problem)
+      this.parts.log.warn({}, `${problem}; retrying`)
+    this.problem = problem
+  }
+
+  async #catchUp(journal: ConsumeQueue): Promise<void> {
+    const { scope, store } = this.parts
+    const { sorted } = store.damage
+    if (sorted.isIncomplete) throw new MqError('busy', 'older messages are still being copied')
+    // a replica's log can grow while it is read, so only a read that began after the takeover is complete
+    if (!this.#takeover) await this.#replay.catchUp(journal)
+    const takeover = this.#takeover
+    if (!takeover) return
+    if (!this.term) {
+      if (journal.maxOffset < journal.nextOffset)
+        throw new MqError('busy', 'the last changes are not stored yet')
+      await this.#replay.catchUp(journal)
+      await this.#replay.finish()
+    }
+    if (scope.isClosed) throw shuttingDown()
+    const term = this.term ?? this.#beginTerm(takeover)
+    await term.scope.runner().run(term.tidying(takeover.isElected))
+    this.refreshRules()
+  }
+
+  #beginTerm(takeover: Takeover): Term {
+    const { parts, rulesOf, state, totals } = this
+    parts.store.features.use(QUEUES)
+    // replicas may sort only then, and must not let the queues expire
+    parts.store.features.use(SEGMENTS)
+    const nextId = parts.store.queues.existing(QUEUES_TOPIC, MESSAGES_QUEUE_ID)?.nextOffset ?? 0
+    if (nextId < state.coveredEnd) state.cut(nextId)
+    this.epoch++
+    this.term = new Term(
+      {
+        ...{ ...parts, rulesOf, totals, definitions: this.#definitions, listeners: this.#listeners },
+        deadLetter: (queue, message, reason) => this.owner.deadLetter(queue, message, reason),
+        nowMs: () => this.nowMs,
+        failed: () => this.#reload(takeover),
+      },
+      this.#replay,
+      takeover,
+    )
+    return this.term
+  }
+
+  #reload(takeover: Takeover): void {
+    const { log, scope } = this.parts
+    log.error({}, 'a change of the queues could not be written; closing their clients and loading them again')
+    this.stop()
+    this.#replay.clear()
+    // as after an election, the process has kept its transient queues
+    this.#takeover = { ...takeover, isElected: true }
+    scope.after(FOLLOW_MS.used, () => void this.#load())
+  }
+}

@@ -1,0 +1,138 @@
+// The content of an entry: changes, each a kind and the values of `Packer`. To apply one twice does no harm.
+//
+//     FACTS       nextQueueId, doubtedEnd, shiftMs, bootMark
+//     SHAPE       space, lifetime, isAutoDelete, details      for the following queues of this entry
+//     QUEUE       queue id, name
+//     DELETION    queue id
+//     LIST        queue id, level, bytes, mark, mayExpire, added runs, removed runs
+//     CUT         queue id, level, first removed id
+//     RETURNS     queue id, level, id, count
+//     DEFINITION  kind, text
+import { malformed, Packer, type Unpacker } from '../model/packing.ts'
+import { LIFETIMES, type MessageList, type Queue, type QueueShape } from '../model/queue.ts'
+import type { Definitions } from '../model/queue-owner.ts'
+import type { QueueState } from '../model/queue-state.ts'
+import type { Runs } from '../model/runs.ts'
+
+const Kind = {
+  FACTS: 1,
+  SHAPE: 2,
+  QUEUE: 3,
+  DELETION: 4,
+  LIST: 5,
+  CUT: 6,
+  RETURNS: 7,
+  DEFINITION: 8,
+} as const
+
+/** Collects the changes of one entry. */
+export class Changes {
+  readonly #out = new Packer()
+  #shape: QueueShape | undefined
+
+  get bytes(): number {
+    return this.#out.end
+  }
+
+  /** Ends the entry. The result is valid until the next change. */
+  take(): Buffer {
+    const bytes = this.#out.buffer.subarray(0, this.#out.end)
+    this.#out.clear()
+    this.#shape = undefined
+    return bytes
+  }
+
+  facts({ bootMark, doubtedEnd, nextQueueId, shiftMs }: QueueState): void {
+    this.#out.number(Kind.FACTS).number(nextQueueId).number(doubtedEnd).signed(shiftMs).text(bootMark)
+  }
+
+  queue({ id, name, shape }: Queue): void {
+    if (shape !== this.#shape) {
+      this.#out.number(Kind.SHAPE).text(shape.space).number(LIFETIMES.indexOf(shape.lifetime))
+      this.#out.number(Number(shape.isAutoDelete)).text(shape.details)
+      this.#shape = shape
+    }
+    this.#out.number(Kind.QUEUE).number(id).text(name)
+  }
+
+  deletion(queue: Queue): void {
+    this.#out.number(Kind.DELETION).number(queue.id)
+  }
+
+  list(queue: Queue, list: MessageList, added: Runs, removed: Runs): void {
+    this.#about(Kind.LIST, queue, list).number(list.bytes).number(list.mark).number(Number(list.mayExpire))
+    this.#out.runs(added).runs(removed)
+  }
+
+  cut(queue: Queue, list: MessageList, id: number): void {
+    this.#about(Kind.CUT, queue, list).number(id)
+  }
+
+  returns(queue: Queue, list: MessageList, id: number, count: number): void {
+    this.#about(Kind.RETURNS, queue, list).number(id).number(count)
+  }
+
+  definition(kind: number, text: string): void {
+    this.#out.number(Kind.DEFINITION).number(kind).text(text)
+  }
+
+  #about(kind: number, queue: Queue, list: MessageList): Packer {
+    return this.#out.number(kind).number(queue.id).number(list.level)
+  }
+}
+
+/** @throws MqError badRecord; the error of a `Definitions` */
+export function applyChanges(
+  input: Unpacker,
+  state: QueueState,
+  all: ReadonlyMap<number, Definitions>,
+): void {
+  let shape: QueueShape | undefined
+  while (!input.isAtEnd) {
+    const kind = input.number()
+    switch (kind) {
+      case Kind.FACTS:
+        state.nextQueueId = Math.max(state.nextQueueId, input.number())
+        state.doubtedEnd = input.number()
+        state.shiftMs = input.signed()
+        state.bootMark = input.text()
+        break
+      case Kind.SHAPE:
+        shape = state.shared({
+          space: input.text(),
+          lifetime: known(LIFETIMES[input.number()]),
+          isAutoDelete: input.number() === 1,
+          details: input.text(),
+        })
+        break
+      case Kind.QUEUE:
+        state.define(input.number(), input.text(), known(shape))
+        break
+      case Kind.DELETION:
+        state.delete(state.byId(input.number()))
+        break
+      case Kind.DEFINITION:
+        known(all.get(input.number())).apply(input.text())
+        break
+      default:
+        applyToList(kind, input, state.byId(input.number()).listAt(input.number()))
+    }
+  }
+}
+
+function applyToList(kind: number, input: Unpacker, list: MessageList): void {
+  if (kind === Kind.CUT) list.cut(input.number())
+  else if (kind === Kind.RETURNS) list.setReturns(input.number(), input.number())
+  else if (kind === Kind.LIST) {
+    list.bytes = input.number()
+    list.mark = input.number()
+    list.mayExpire = input.number() === 1
+    list.add(input.runs())
+    list.remove(input.runs())
+  } else throw malformed()
+}
+
+function known<Value>(value: Value | undefined): Value {
+  if (value === undefined) throw malformed()
+  return value
+}

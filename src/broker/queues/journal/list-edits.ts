@@ -1,0 +1,87 @@
+import type { MessageList, Queue } from '../model/queue.ts'
+import type { QueueMessage } from '../model/queue-message.ts'
+import { pushRun, type Runs, runsOf } from '../model/runs.ts'
+import type { JournalWriter } from './journal-writer.ts'
+
+/** More removals are written in this turn, which limits the time for sorting them. */
+const LAZY_COUNT_MAX = 16_384
+
+interface Edit {
+  readonly queue: Queue
+  added: Runs
+  removed: number[]
+}
+
+/** Changes lists, and writes one change for each list and entry. Removed ids stay in their list until then. */
+export class ListEdits {
+  readonly #journal: JournalWriter
+  #edits = new Map<MessageList, Edit>()
+  #removedCount = 0
+
+  constructor(journal: JournalWriter) {
+    this.#journal = journal
+  }
+
+  /** The lists that the open entry changes. */
+  get open(): ReadonlyMap<MessageList, { readonly queue: Queue }> {
+    return this.#edits
+  }
+
+  add(queue: Queue, list: MessageList, id: number, message: QueueMessage): void {
+    list.push(id, message)
+    pushRun(this.touch(queue, list, true).added, id, id + 1)
+  }
+
+  remove(queue: Queue, list: MessageList, id: number, bytes: number): void {
+    list.bytes = Math.max(list.bytes - bytes, 0)
+    this.touch(queue, list, ++this.#removedCount > LAZY_COUNT_MAX).removed.push(id)
+  }
+
+  /** Removes an id and all higher ones. */
+  cut(queue: Queue, list: MessageList, id: number, bytes: number): void {
+    this.write(list)
+    list.cut(id)
+    list.bytes = Math.max(list.bytes - bytes, 0)
+    this.#journal.open().cut(queue, list, id)
+    this.touch(queue, list, true)
+  }
+
+  setReturns(queue: Queue, list: MessageList, id: number, count: number): void {
+    list.setReturns(id, count)
+    this.#journal.open(false).returns(queue, list, id, count)
+  }
+
+  /** Lets the open entry have the fields of a list. */
+  touch(queue: Queue, list: MessageList, isUrgent: boolean): Edit {
+    this.#journal.open(isUrgent)
+    let edit = this.#edits.get(list)
+    if (!edit) {
+      edit = { queue, added: [], removed: [] }
+      this.#edits.set(list, edit)
+    }
+    return edit
+  }
+
+  /** Completes the removals from a list now. */
+  write(list: MessageList): void {
+    const edit = this.#edits.get(list)
+    if (!edit || edit.queue.isDeleted) return
+    const removed = runsOf(edit.removed)
+    list.remove(removed)
+    if (list.count === 0) {
+      // the sizes of lost messages are unknown
+      list.bytes = 0
+      list.mayExpire = false
+    }
+    this.#journal.open(false).list(edit.queue, list, edit.added, removed)
+    edit.added = []
+    edit.removed = []
+  }
+
+  /** Called at the end of an entry. */
+  writeAll(): void {
+    for (const list of this.#edits.keys()) this.write(list)
+    this.#edits = new Map()
+    this.#removedCount = 0
+  }
+}

@@ -1,0 +1,49 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { SeededRandom } from '../../../base/host/simulated/seeded-random.ts'
+import { IdSet } from './id-set.ts'
+import { idsOf, runsOf } from './runs.ts'
+
+describe('IdSet', () => {
+  it('behaves like a sorted set, also beyond 32 bits', () => {
+    for (let seed = 1; seed <= 10; seed++) {
+      const random = new SeededRandom(seed)
+      const below = (end: number) => random.u32() % end
+      const [set, model] = [new IdSet(), new Set<number>()]
+      const first = seed % 2 === 0 ? 0 : 2 ** 45
+      let end = first + 1
+      const some = (from: number) => {
+        const [gapMax, count] = [[1, 2, 300][below(3)] as number, [1, 5, 900][below(3)] as number]
+        const ids = [from]
+        while (ids.length < count) ids.push((ids.at(-1) as number) + 1 + below(gapMax))
+        end = Math.max(end, (ids.at(-1) as number) + 1)
+        return ids
+      }
+      const add = (ids: number[]) => {
+        set.add(runsOf(ids))
+        for (const id of ids) model.add(id)
+      }
+      const drop = (ids: number[]) => {
+        for (const id of ids) model.delete(id)
+        return runsOf(ids)
+      }
+      const steps = [
+        () => add(some(end)),
+        (at: number) => add(some(at)),
+        (at: number) => set.remove(drop(some(at))),
+        () => set.remove(drop([...model].filter(() => below(9) === 0))),
+        () => set.remove(drop([...idsOf(set.runsFrom(0, 1))].slice(0, 3))),
+        (at: number) => drop([...model].filter((id) => id >= at)) && set.cut(at),
+      ]
+      for (let step = 0; step < 60; step++) {
+        steps[below(steps.length)]?.(first + below(end - first))
+        const from = first + below(end - first)
+        const rest = [...model].filter((id) => id >= from).sort((one, other) => one - other)
+        const firstOnes = [...idsOf(set.runsFrom(from, 3))]
+        assert.equal(set.count, model.size, `seed ${seed}`)
+        assert.equal(set.runsFrom(0, 1e9).join(), runsOf([...model]).join(), `seed ${seed}`)
+        assert.deepEqual(firstOnes, rest.slice(0, Math.max(firstOnes.length, 3)), `seed ${seed}`)
+      }
+    }
+  })
+})

@@ -1,0 +1,37 @@
+import type { Queue } from './queue.ts'
+import type { QueueMessage } from './queue-message.ts'
+import type { DeathReason, QueueRules } from './queue-rules.ts'
+
+/** The layer above the engine, which gives a meaning to `QueueShape.details`. */
+export interface QueueOwner {
+  rulesOf(queue: Queue): QueueRules
+  /**
+   * Publishes a message that has died.
+   * @returns false if the queue must keep it for another attempt. A thrown MqError means the same
+   */
+  deadLetter(queue: Queue, message: QueueMessage, reason: DeathReason): boolean
+}
+
+/**
+ * State of a higher layer that the journal keeps. Each text sets or deletes one item, and must be valid without any
+ * other: a load begins in the middle of the journal, and gets the older items later.
+ */
+export interface Definitions {
+  /** Stored with each text. */
+  readonly kind: number
+  /** Called during a load, and at replicas. It can get the same text again. */
+  apply(text: string): void
+  clear(): void
+  /** Is read over many turns, and must yield each item as it is at that moment. */
+  restate(): Iterable<string>
+}
+
+export interface QueueListener {
+  serving?(isElected: boolean): void
+  /** Called when all queues, definitions and deliveries have become void. They are loaded again. */
+  reset?(): void
+  /** Called at the serving broker only. */
+  deleted?(queue: Queue): void
+  /** The last call in which changes join the present entry of the journal. */
+  sealing?(): void
+}

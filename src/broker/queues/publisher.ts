@@ -1,0 +1,130 @@
+import { empty } from '../../base/empty.ts'
+import { MqError } from '../../base/errors.ts'
+import type { MessageStore } from '../../store/message-store.ts'
+import type { DeliveryParts } from './delivery/delivery-parts.ts'
+import type { Dispatchers } from './delivery/dispatchers.ts'
+import { statusOf } from './delivery/queue-reports.ts'
+import { packMessage } from './journal/message-record.ts'
+import { Packer } from './model/packing.ts'
+import type { Queue } from './model/queue.ts'
+import type { QueueMessage } from './model/queue-message.ts'
+import type { DeathReason } from './model/queue-rules.ts'
+
+/** How many full queues may pass a refused message on as a dead letter, one to the next. */
+const DEPTH_MAX = 16
+
+export interface Publication {
+  readonly message: QueueMessage
+  /** Each at most once. */
+  readonly queues: readonly Queue[]
+}
+
+interface Parts extends Omit<DeliveryParts, 'agenda' | 'source' | 'scope'> {
+  readonly store: MessageStore
+  readonly dispatchers: Dispatchers
+}
+
+/** Stores messages, and adds them to their queues. */
+export class Publisher {
+  readonly #parts: Parts
+  readonly #body = new Packer()
+  readonly #targets: number[] = []
+  /** The number of `deadLetter` calls under way. */
+  #depth = 0
+
+  /** @param parts its `deadLetter` is that of the owner */
+  constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  publish(message: QueueMessage, queues: readonly Queue[]): boolean {
+    const refusers = this.#list(this.#append(message, queues), message, queues)
+    if (refusers) this.#refuse(message, refusers)
+    return !refusers
+  }
+
+  publishAll(all: readonly Publication[]): boolean {
+    // no entry lists the records before one that fails
+    const ids = all.map(({ message, queues }) => this.#append(message, queues))
+    // lists need ascending ids, so dead letters come last
+    const refusers = all.map(({ message, queues }, index) =>
+      this.#list(ids[index] as number, message, queues),
+    )
+    for (const [index, { message }] of all.entries()) this.#refuse(message, refusers[index] ?? [])
+    return !refusers.some(Boolean)
+  }
+
+  deadLetter(queue: Queue, message: QueueMessage, reason: DeathReason): boolean {
+    try {
+      return this.#depth++ < DEPTH_MAX && this.#parts.deadLetter(queue, message, reason)
+    } catch (error) {
+      if (!(error instanceof MqError)) throw error
+      this.#parts.log.warn({ queue: queue.name, error: error.message }, 'could not publish a dead letter')
+      return false
+    } finally {
+      this.#depth--
+    }
+  }
+
+  /** @returns the id; -1 if no queue takes the message */
+  #append(message: QueueMessage, queues: readonly Queue[]): number {
+    const { journal, nowMs, rulesOf, store } = this.#parts
+    const targets = this.#targets
+    empty(targets)
+    for (const queue of queues)
+      if (!queue.isDeleted && !this.#isFull(queue, message))
+        targets.push(queue.id, rulesOf(queue).levelOf(message.priority))
+    if (targets.length === 0) return -1
+    if (journal.obstacle) throw journal.obstacle
+    journal.open()
+    message.storedMs = nowMs()
+    const { buffer, end } = packMessage(this.#body, message, targets)
+    const draft = journal.messages.of(buffer, end)
+    // without dead letters, consumers could not drain a full disk
+    if (this.#depth > 0) store.appendForPop(draft, journal, 0)
+    else store.append(draft, journal, 0)
+    return draft.queueOffset
+  }
+
+  /** @returns the queues that are full, if any */
+  #list(id: number, message: QueueMessage, queues: readonly Queue[]): Queue[] | undefined {
+    const { dispatchers, edits, rulesOf, totals } = this.#parts
+    let refusers: Queue[] | undefined
+    for (const queue of queues) {
+      if (queue.isDeleted) continue
+      if (id < 0 || this.#isFull(queue, message)) {
+        refusers ??= []
+        refusers.push(queue)
+        continue
+      }
+      const list = queue.listAt(rulesOf(queue).levelOf(message.priority))
+      dispatchers.find(queue)?.cursorOf(list).added(message.bodyBytes)
+      edits.add(queue, list, id, message)
+      queue.published++
+      totals.published++
+    }
+    return refusers
+  }
+
+  #refuse(message: QueueMessage, queues: readonly Queue[]): void {
+    const { rulesOf, totals } = this.#parts
+    totals.refused += queues.length
+    for (const queue of queues) {
+      const { hasDeadLetters, overflow } = rulesOf(queue)
+      if (hasDeadLetters && overflow === 'refuseAsDeadLetter')
+        this.deadLetter(queue, message.copy(), 'overflow')
+    }
+  }
+
+  #isFull(queue: Queue, message: QueueMessage): boolean {
+    const { bytesMax, countMax, mayOvershoot, overflow } = this.#parts.rulesOf(queue)
+    if (overflow === 'dropOldest') return false
+    const dispatcher = this.#parts.dispatchers.find(queue)
+    const { ready, readyBytes } = statusOf(queue, dispatcher)
+    // messages that only wait for their commit do not fill the queue
+    const count = Math.max(ready - (dispatcher?.consumers.credit ?? 0), 0)
+    const bytes = count === 0 ? 0 : (readyBytes * count) / ready
+    if (mayOvershoot) return count > countMax || bytes > bytesMax
+    return count >= countMax || bytes + message.bodyBytes > bytesMax
+  }
+}

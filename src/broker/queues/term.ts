@@ -1,0 +1,125 @@
+import { type BootHost, bootMarkOf, isPresentBoot } from '../../base/boot-mark.ts'
+import type { Logger } from '../../base/host.ts'
+import { Scope } from '../../base/scope.ts'
+import type { Steps } from '../../base/steps.ts'
+import { forEachInSteps } from '../../base/steps.ts'
+import { isReadable } from '../../protocol/model/permission.ts'
+import type { BrokerSettings } from '../broker-settings.ts'
+import type { Takeover } from '../lifecycle/broker-feature.ts'
+import { Dispatchers } from './delivery/dispatchers.ts'
+import type { JournalReplay } from './journal/journal-replay.ts'
+import { type JournalParts, JournalWriter } from './journal/journal-writer.ts'
+import { ListEdits } from './journal/list-edits.ts'
+import { growthBytesOf, Restater } from './journal/restater.ts'
+import type { Queue, QueueShape } from './model/queue.ts'
+import type { QueueTotals } from './model/queue-counts.ts'
+import type { Definitions, QueueListener, QueueOwner } from './model/queue-owner.ts'
+import type { QueueState } from './model/queue-state.ts'
+import { Publisher } from './publisher.ts'
+
+/** The beginning of the name of a queue whose definition was lost. */
+export const RECOVERED_PREFIX = 'recovered.'
+
+export interface EngineParts extends JournalParts {
+  readonly settings: BrokerSettings
+  readonly host: BootHost
+  readonly log: Logger
+}
+
+interface Parts extends EngineParts, QueueOwner {
+  readonly totals: QueueTotals
+  readonly definitions: ReadonlyMap<number, Definitions>
+  readonly listeners: Iterable<QueueListener>
+  nowMs(): number
+  /** See `JournalEvents`. */
+  failed(): void
+}
+
+/** All that changes queues, from a takeover to a stop or a failed write. */
+export class Term {
+  readonly scope: Scope
+  readonly journal: JournalWriter
+  readonly dispatchers: Dispatchers
+  readonly publisher: Publisher
+  readonly #parts: Parts
+  readonly #state: QueueState
+  readonly #edits: ListEdits
+  readonly #restater: Restater
+
+  constructor(given: Parts, { bases, lostAt, state }: JournalReplay, takeover: Takeover) {
+    const { failed, host, settings, store } = given
+    this.scope = new Scope(given.clock)
+    const parts = { ...given, state, scope: this.scope }
+    const { base = 0, spareBase = 0, leftBytes = growthBytesOf(store) } = bases ?? {}
+    const next = { base, spareBase, leftBytes: lostAt < 0 ? leftBytes : 0 }
+    const journal = new JournalWriter(parts, state, next, { sealing: () => this.#sealing(), failed })
+    const edits = new ListEdits(journal)
+    this.#parts = parts
+    this.#state = state
+    this.#edits = edits
+    this.journal = journal
+    this.#restater = new Restater({ ...parts, journal })
+    this.dispatchers = new Dispatchers({
+      ...{ ...parts, journal, edits },
+      deadLetter: (queue, message, reason) => this.publisher.deadLetter(queue, message, reason),
+      isHeld: () => store.copyRule?.holdsReads === true || !isReadable(settings.brokerPermission),
+      delete: (queue) => this.delete(queue),
+    })
+    this.publisher = new Publisher({ ...parts, journal, edits, dispatchers: this.dispatchers })
+
+    const hasBooted = takeover.isUnsynced && !isPresentBoot(host, state.bootMark)
+    if (takeover.mayHaveLost || hasBooted || lostAt >= 0) state.doubtedEnd = state.coveredEnd
+    state.bootMark = bootMarkOf(host)
+    journal.open().facts(state)
+  }
+
+  /** Deletes the queues that have ended with the last term, and names those whose definition is lost. */
+  *tidying(keepsTransient: boolean): Steps {
+    const state = this.#state
+    yield* forEachInSteps(state.temporary, (queue) => {
+      if (!keepsTransient || queue.shape.lifetime === 'connection') this.delete(queue)
+    })
+    yield* forEachInSteps(state.nameless, (queue) => {
+      if (queue.lists().some(({ count }) => count > 0)) this.#recover(queue)
+      else this.delete(queue)
+    })
+  }
+
+  create(name: string, shape: QueueShape, id = this.#state.nextQueueId): Queue {
+    const queue = this.#state.define(id, name, this.#state.shared(shape))
+    this.journal.open().queue(queue)
+    this.dispatchers.touch(queue)
+    return queue
+  }
+
+  delete(queue: Queue): void {
+    if (queue.isDeleted) return
+    this.#state.delete(queue)
+    this.journal.open().deletion(queue)
+    for (const listener of this.#parts.listeners) listener.deleted?.(queue)
+    this.dispatchers.deleted(queue)
+  }
+
+  /** Writes the last acks and exact marks, unless the journal has failed. */
+  end(): void {
+    this.scope.close()
+    this.dispatchers.stop()
+    this.journal.seal()
+    this.journal.end()
+  }
+
+  #recover(queue: Queue): void {
+    let name = `${RECOVERED_PREFIX}${queue.id}`
+    while (this.#state.find(queue.shape.space, name)) name += '_'
+    this.create(name, queue.shape, queue.id)
+    this.#parts.log.error({ queue: name }, 'the definition of a queue is lost; a new queue has its messages')
+  }
+
+  #sealing(): () => void {
+    for (const listener of this.#parts.listeners) listener.sealing?.()
+    const onReadable = this.dispatchers.sealing()
+    this.#edits.writeAll()
+    this.#restater.beginIfDue()
+    return onReadable
+  }
+}
