@@ -193,6 +193,7 @@ export class Metadata {
    *   broker must not silently begin with an empty table
    */
   *opening(): Steps {
+    const isNew = !this.isThere
     this.#makeDirs()
     for (const table of this.#tables) yield* this.#files.load(table)
     const replayed = new Set<StoredTable | undefined>()
@@ -212,6 +213,8 @@ export class Metadata {
     const outdated = lines > 0 ? yield* this.#encodeOutdated(replayed) : []
     // no more steps: if they were given up, the new journal would stay open
     const number = this.#journal.begin()
+    // queues use the log without any table, and a start refuses a log without metadata
+    if (isNew) this.#host.disk.syncDirSync(JOURNAL_FOLDER.pathIn(this.#rootDir))
     if (lines > 0) this.#journal.syncOlderSync(number)
     for (const [table, pieces] of outdated) this.#writeReplayed(table, pieces)
     for (const table of this.#tables) table.onChange = (text) => this.#note(table, text)

@@ -71,11 +71,11 @@ describe('QueueEngine', () => {
   it('expires messages on time without a consumer, across a restart and a step of the clock', async () => {
     const f = new QueuesFixture()
     f.queue('q', { hasDeadLetters: true })
-    f.publish('q', 'a', { ttlMs: 5000 })
+    f.publish('q', 'a', { ttlMs: 64_000 })
     f.publish('q', 'b')
     await f.pass(1000)
     f.test.clock.setWallMs(f.test.clock.nowMs() + 3_600_000)
-    await f.pass(1000)
+    await f.pass(60_000)
     await f.restart('kill')
     await f.pass(2999)
     assert.deepEqual(await f.bodies('dead'), [])

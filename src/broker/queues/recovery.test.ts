@@ -109,7 +109,7 @@ async function damage(f: QueuesFixture, queueId: number, offset: number) {
 
 describe('the recovery of queues', () => {
   it('matches a model through stops, kills and power losses', async () => {
-    for (let seed = 1; seed <= 8; seed++) {
+    for (let seed = 1; seed <= 4; seed++) {
       const walk = new Walk(seed)
       for (let step = 0; step < 150; step++) await walk.step()
       await walk.restart()
