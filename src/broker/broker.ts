@@ -19,6 +19,7 @@ import { Compactor } from './compaction/compactor.ts'
 import { Deduplication } from './dedup/deduplication.ts'
 import { delayDiversion } from './delay/delay-diversion.ts'
 import { DelaySchedule } from './delay/delay-schedule.ts'
+import { VirtualHosts } from './exchanges/virtual-hosts.ts'
 import { ConsumerFilters } from './filter/consumer-filters.ts'
 import { FilterBudget } from './filter/filter-budget.ts'
 import { FilterSelection } from './filter/filter-selection.ts'
@@ -156,6 +157,7 @@ export class Broker extends Lifecycle {
   readonly lateReaders: LateReaders
   readonly confirmations: Confirmations
   readonly queues: QueueEngine
+  readonly hosts: VirtualHosts
   /** Set if the process checks for alerts. */
   alerting: Alerting | undefined
   /** The metrics of the protocols that serve this broker. */
@@ -237,6 +239,7 @@ export class Broker extends Lifecycle {
     const isMasterUp = (): boolean => this.replication?.isMasterUp ?? false
     const requests = { ...reading, isMasterUp, lateReaders: this.lateReaders, log: new SparseLog(log, clock) }
     this.queues = new QueueEngine({ ...requests, host: this.host, confirmations: this.confirmations })
+    this.hosts = new VirtualHosts({ clock, log, scope, engine: this.queues, random: random.fork('hosts') })
     this.puller = new MessagePuller(requests)
     this.pulls = new Pulls({ ...requests, puller: this.puller })
     this.members = new GroupMembers(requests)

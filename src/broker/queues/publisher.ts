@@ -72,7 +72,7 @@ export class Publisher {
     const targets = this.#targets
     empty(targets)
     for (const queue of queues)
-      if (!queue.isDeleted && !this.#isFull(queue, message))
+      if (!queue.isDeleted && !this.isFull(queue, message))
         targets.push(queue.id, rulesOf(queue).levelOf(message.priority))
     if (targets.length === 0) return -1
     if (journal.obstacle) throw journal.obstacle
@@ -92,7 +92,7 @@ export class Publisher {
     let refusers: Queue[] | undefined
     for (const queue of queues) {
       if (queue.isDeleted) continue
-      if (id < 0 || this.#isFull(queue, message)) {
+      if (id < 0 || this.isFull(queue, message)) {
         refusers ??= []
         refusers.push(queue)
         continue
@@ -116,7 +116,7 @@ export class Publisher {
     }
   }
 
-  #isFull(queue: Queue, message: QueueMessage): boolean {
+  isFull(queue: Queue, message: QueueMessage): boolean {
     const { bytesMax, countMax, mayOvershoot, overflow } = this.#parts.rulesOf(queue)
     if (overflow === 'dropOldest') return false
     const dispatcher = this.#parts.dispatchers.find(queue)

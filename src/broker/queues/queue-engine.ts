@@ -97,6 +97,11 @@ export class QueueEngine extends EngineLifecycle {
     return this.#publisher.publishAll(all)
   }
 
+  /** Whether the queue is full, so that `publish` would refuse the message now. */
+  refuses(queue: Queue, message: QueueMessage): boolean {
+    return this.#publisher.isFull(queue, message)
+  }
+
   /** Lets `whenStored` cover a record of another topic. Call this before its append, and pass the result there. */
   track(): AppendWaiter {
     const { journal } = this.requireTerm()

@@ -1,0 +1,80 @@
+import { type HostExchanges, refuseDefault } from './host-exchanges.ts'
+import type { HostQueues } from './host-queues.ts'
+import type { HostState } from './host-state.ts'
+import type { BindingRow } from './model/change.ts'
+import type { Actor } from './model/clients.ts'
+import type { Binding, DestinationKind } from './model/definitions.ts'
+import { bindingOf, type Link } from './routing/binding-graph.ts'
+import { routingOf } from './routing/exchange-types.ts'
+import { checkName, storedText } from './rules/value-checks.ts'
+
+/** The bindings of a virtual host, without the implicit ones of the default exchange. */
+export class HostBindings {
+  readonly #state: HostState
+  readonly #exchanges: HostExchanges
+  readonly #queues: HostQueues
+
+  constructor(state: HostState, exchanges: HostExchanges, queues: HostQueues) {
+    this.#state = state
+    this.#exchanges = exchanges
+    this.#queues = queues
+  }
+
+  get count(): number {
+    return this.#state.graph.count
+  }
+
+  all(): Iterable<Binding> {
+    return bindingsOf(this.#state.graph.all())
+  }
+
+  from(source: string): Iterable<Binding> {
+    return bindingsOf(this.#state.graph.from(source))
+  }
+
+  to(kind: DestinationKind, name: string): Iterable<Binding> {
+    return bindingsOf(this.#state.graph.to(kind, name))
+  }
+
+  /** @returns whether it is new */
+  add(binding: Binding, actor: Actor): boolean {
+    const row = checkedRow(binding)
+    const source = this.#exchanges.get(binding.source)
+    if (binding.kind === 'queue') this.#queues.get(binding.destination, actor)
+    else this.#exchanges.get(binding.destination)
+    routingOf(source).checkBinding?.(binding)
+    if (this.#state.graph.find(row)) return false
+    this.#state.parts.extension()?.checkBinding(this.#state.name, binding, actor)
+    this.#state.record(['+binding', row])
+    return true
+  }
+
+  /** @returns whether it existed */
+  remove(binding: Binding, actor: Actor): boolean {
+    const row = checkedRow(binding)
+    if (binding.kind === 'queue' && this.#queues.find(binding.destination))
+      this.#queues.get(binding.destination, actor)
+    if (!this.#state.graph.find(row)) return false
+    this.#state.record(['-binding', row])
+    this.#exchanges.unbound([binding.source])
+    return true
+  }
+
+  queueDeleted(name: string): void {
+    const sources = this.#state.graph.sourcesOf('queue', name)
+    if (sources.length === 0) return
+    this.#state.record(['-queue', name])
+    this.#exchanges.unbound(sources)
+  }
+}
+
+function checkedRow({ source, kind, destination, key, arguments: table }: Binding): BindingRow {
+  refuseDefault(source)
+  if (kind === 'exchange') refuseDefault(destination)
+  checkName('the routing key', key)
+  return [source, kind, destination, key, storedText(table)]
+}
+
+function* bindingsOf(links: Iterable<Link>): Iterable<Binding> {
+  for (const link of links) yield bindingOf(link)
+}

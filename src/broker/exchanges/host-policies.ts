@@ -1,0 +1,50 @@
+import type { HostState } from './host-state.ts'
+import type { PolicyKind } from './model/change.ts'
+import type { Policy } from './model/definitions.ts'
+import { inertSettings } from './rules/inert-settings.ts'
+import { checkPolicy } from './rules/policy-list.ts'
+
+/** Changes the policies or the operator policies of a virtual host. They apply to existing queues at once. */
+export class HostPolicies {
+  readonly #state: HostState
+  readonly #kind: PolicyKind
+  readonly #changed: () => void
+
+  constructor(state: HostState, kind: PolicyKind, changed: () => void) {
+    this.#state = state
+    this.#kind = kind
+    this.#changed = changed
+  }
+
+  all(): Policy[] {
+    return [...this.#state.rules.lists[this.#kind].all()]
+  }
+
+  find(name: string): Policy | undefined {
+    return this.#state.rules.lists[this.#kind].find(name)
+  }
+
+  /** @returns whether it is new */
+  put({ name, pattern, applyTo, priority, definition }: Policy): boolean {
+    const policy = { name, pattern, applyTo, priority, definition }
+    checkPolicy(this.#kind, policy)
+    const isNew = !this.find(name)
+    this.#state.record(['+policy', this.#kind, policy])
+    this.#changed()
+    const settings = inertSettings(definition)
+    if (settings.length > 0)
+      this.#state.parts.log.warn(
+        { vhost: this.#state.name, policy: name, settings },
+        'some policy keys have no effect',
+      )
+    return isNew
+  }
+
+  /** @returns whether it existed */
+  delete(name: string): boolean {
+    if (!this.find(name)) return false
+    this.#state.record(['-policy', this.#kind, name])
+    this.#changed()
+    return true
+  }
+}

@@ -1,0 +1,90 @@
+import type { QueueMessage } from '../queues/model/queue-message.ts'
+import type { HostExchanges } from './host-exchanges.ts'
+import type { HostState } from './host-state.ts'
+import { type Actor, OPERATOR } from './model/clients.ts'
+import type { ExchangeDefinition } from './model/definitions.ts'
+import { HostError, titleOf } from './model/host-error.ts'
+import { REFUSED } from './model/outcome.ts'
+import { type BindingFilter, RouteFinder } from './route-finder.ts'
+
+/** Routes and stores messages. The results have the bits of `model/outcome.ts`. The engine's errors pass. */
+export class HostPublisher {
+  readonly #state: HostState
+  readonly #exchanges: HostExchanges
+  /** A publish can cause another one before it returns, so one finder is not enough. */
+  readonly #idleFinders: RouteFinder[] = []
+
+  constructor(state: HostState, exchanges: HostExchanges) {
+    this.#state = state
+    this.#exchanges = exchanges
+  }
+
+  /** @throws HostError notFound, accessRefused if clients cannot publish to this exchange */
+  exchangeFor(name: string): ExchangeDefinition {
+    this.#state.checkExists()
+    const exchange = this.#exchanges.get(name)
+    if (!exchange.isInternal) return exchange
+    throw new HostError(
+      'accessRefused',
+      `cannot publish to internal ${titleOf('exchange', name, this.#state.name)}`,
+    )
+  }
+
+  publish(message: QueueMessage, actor: Actor): number {
+    return this.#publish(this.exchangeFor(message.exchange), message, actor, true)
+  }
+
+  /**
+   * Routes a message of the extension, which is not asked at this exchange.
+   * @param accepts chooses among the bindings of this exchange, whose alternate exchange is not used then
+   */
+  forward(exchangeName: string, message: QueueMessage, accepts?: BindingFilter): number {
+    const exchange = this.#exchanges.find(exchangeName)
+    return exchange ? this.#publish(exchange, message, OPERATOR, false, accepts) : 0
+  }
+
+  /**
+   * Stores all messages or, if it throws, none. Call `exchangeFor` when each one arrives: here, a message
+   * whose exchange is missing has no route. If a queue refuses a message, all results have `REFUSED`.
+   */
+  publishAll(messages: readonly QueueMessage[], actor: Actor): number[] {
+    const { engine, extension } = this.#state.parts
+    this.#state.checkExists()
+    const routes = messages.map((message) => {
+      const [route, exchange] = [new RouteFinder(this.#state), this.#exchanges.find(message.exchange)]
+      return exchange && !exchange.isInternal ? route.find(exchange, message) : route
+    })
+    const extended = routes.filter((route) => route.needsExtension)
+    for (const route of extended) extension()?.check(route, actor)
+    const queued = routes.filter((route) => route.queues.length > 0)
+    const refusal = queued.length === 0 || engine.publishAll(queued) ? 0 : REFUSED
+    for (const route of extended) extension()?.store(route)
+    return routes.map((route) => route.outcome | refusal)
+  }
+
+  /** @param queues those of the route that get the message */
+  store(route: RouteFinder, actor: Actor, queues = route.queues): number {
+    const { parts } = this.#state
+    const extension = route.needsExtension ? parts.extension() : undefined
+    extension?.check(route, actor)
+    const isTaken = queues.length === 0 || parts.engine.publish(route.message, queues)
+    extension?.store(route)
+    return isTaken ? route.outcome : route.outcome | REFUSED
+  }
+
+  #publish(
+    exchange: ExchangeDefinition,
+    message: QueueMessage,
+    actor: Actor,
+    mayClaim: boolean,
+    accepts?: BindingFilter,
+  ): number {
+    const finder = this.#idleFinders.pop() ?? new RouteFinder(this.#state)
+    try {
+      return this.store(finder.find(exchange, message, mayClaim, accepts), actor)
+    } finally {
+      finder.clear()
+      this.#idleFinders.push(finder)
+    }
+  }
+}

@@ -1,0 +1,62 @@
+import type { Table } from './table.ts'
+
+export const DEFAULT_HOST = '/'
+
+/** An exchange of this type routes as its argument `x-delayed-type` says. The `HostExtension` adds the delay. */
+export const DELAYED_TYPE = 'x-delayed-message'
+
+export const QUEUE_TYPES = ['classic', 'quorum', 'stream'] as const
+
+export type QueueType = (typeof QUEUE_TYPES)[number]
+
+export interface HostSettings {
+  readonly description: string
+  readonly tags: readonly string[]
+  readonly defaultQueueType: QueueType
+  /** `max-connections` and `max-queues`. Negative or absent: no limit. */
+  readonly limits: Readonly<Record<string, number>>
+}
+
+export interface QueueDefinition {
+  /** Empty in a declaration: the broker chooses it. */
+  readonly name: string
+  readonly isDurable: boolean
+  readonly isExclusive: boolean
+  readonly isAutoDelete: boolean
+  readonly arguments: Table
+}
+
+export interface ExchangeDefinition {
+  readonly name: string
+  readonly type: string
+  readonly isDurable: boolean
+  readonly isAutoDelete: boolean
+  readonly isInternal: boolean
+  readonly arguments: Table
+}
+
+export type DestinationKind = 'queue' | 'exchange'
+
+export interface Binding {
+  readonly source: string
+  readonly kind: DestinationKind
+  readonly destination: string
+  readonly key: string
+  readonly arguments: Table
+}
+
+export interface Policy {
+  readonly name: string
+  readonly pattern: string
+  /** `all`, `exchanges`, `queues`, `classic_queues`, `quorum_queues` or `streams`. */
+  readonly applyTo: string
+  readonly priority: number
+  readonly definition: Table
+}
+
+/** The policies that apply to a queue or an exchange, and their merged definition. */
+export interface AppliedPolicies {
+  readonly policy: string | undefined
+  readonly operatorPolicy: string | undefined
+  readonly definition: Table
+}

@@ -1,0 +1,48 @@
+import type { Queue } from '../../queues/model/queue.ts'
+import type { QueueStatus } from '../../queues/model/queue-counts.ts'
+import type { QueueMessage } from '../../queues/model/queue-message.ts'
+import type { Receiver, Subscription } from '../../queues/model/receiver.ts'
+import type { Actor, ConsumerOptions } from './clients.ts'
+import type { Binding, ExchangeDefinition } from './definitions.ts'
+import type { Table } from './table.ts'
+
+/** Where a message goes. It is valid only during the call that gets it. */
+export interface Route {
+  readonly host: string
+  readonly message: QueueMessage
+  readonly queues: readonly Queue[]
+  readonly streams: readonly Queue[]
+  /** The exchanges at which the extension has claimed the message. */
+  readonly claims: readonly ExchangeDefinition[]
+}
+
+/** Destinations outside the queue engine: topics, streams and delays. */
+export interface HostExtension {
+  /**
+   * Called at each exchange that a message reaches, except the default one. It must change nothing.
+   * @returns `also` or `instead` of the exchange's bindings, if the extension stores the message
+   */
+  claim(host: string, exchange: ExchangeDefinition, message: QueueMessage): 'also' | 'instead' | undefined
+  /** Called for a route with streams or claims, before anything is stored. It throws to refuse the message. */
+  check(route: Route, actor: Actor): void
+  /** Called after `check`, when the queues have the message. */
+  store(route: Route): void
+  /** Throws to refuse a new binding. */
+  checkBinding(host: string, binding: Binding, actor: Actor): void
+  /** Called for each change, also in a replay, but not when the engine clears all definitions. */
+  bindingChanged(host: string, binding: Binding, isAdded: boolean): void
+  /** Called at the leader. */
+  exchangeDeleted(host: string, exchange: ExchangeDefinition): void
+  readonly streams: Streams
+}
+
+/** A stream is a queue of the engine that stays empty. So the engine reports its deletion. */
+export interface Streams {
+  /**
+   * Called for a new stream, which is deleted again if this throws, and after a change of policies.
+   * @param settings the arguments merged with the policies, without `x-`: `max-age`, `max-length-bytes`
+   */
+  configure(queue: Queue, settings: Table): void
+  subscribe(queue: Queue, receiver: Receiver, options: ConsumerOptions, actor: Actor): Subscription
+  statusOf(queue: Queue): QueueStatus
+}

@@ -1,0 +1,134 @@
+import { empty } from '../../base/empty.ts'
+import type { Queue } from '../queues/model/queue.ts'
+import { QueueMessage } from '../queues/model/queue-message.ts'
+import type { HostState } from './host-state.ts'
+import type { Binding, ExchangeDefinition } from './model/definitions.ts'
+import type { Route } from './model/host-extension.ts'
+import type { MessageFormat } from './model/message-format.ts'
+import { NEEDS_SYNC, ROUTED } from './model/outcome.ts'
+import type { Table } from './model/table.ts'
+import { bindingOf, type Link } from './routing/binding-graph.ts'
+import type { Walk } from './routing/exchange-type.ts'
+import { routingOf } from './routing/exchange-types.ts'
+import type { Few } from './routing/few.ts'
+import { declarationOf } from './rules/queue-arguments.ts'
+
+const NO_MESSAGE = new QueueMessage()
+
+/** Like `Destination.visit`. An alternate exchange has no binding that could keep it. */
+const exchangeVisits = new WeakMap<ExchangeDefinition, number>()
+
+export type BindingFilter = (binding: Binding) => boolean
+
+/** Finds the destinations of a message, each one once. It can be used again after `clear`. */
+export class RouteFinder implements Route, Walk {
+  static #visits = 0
+  readonly host: string
+  readonly queues: Queue[] = []
+  readonly streams: Queue[] = []
+  readonly claims: ExchangeDefinition[] = []
+  message = NO_MESSAGE
+  outcome = 0
+  readonly #state: HostState
+  readonly #pending: ExchangeDefinition[] = []
+  #first: ExchangeDefinition | undefined
+  #accepts: BindingFilter | undefined
+  #visit = 0
+  #matchCount = 0
+  #headers: Table | undefined
+
+  constructor(state: HostState) {
+    this.host = state.name
+    this.#state = state
+  }
+
+  get format(): MessageFormat {
+    return this.#state.parts.formats.of(this.message.format)
+  }
+
+  get headers(): Table {
+    this.#headers ??= this.format.headersOf(this.message)
+    return this.#headers
+  }
+
+  get needsExtension(): boolean {
+    return this.streams.length + this.claims.length > 0
+  }
+
+  /**
+   * @param mayClaim whether the extension is asked at the first exchange too
+   * @param accepts see `HostPublisher.forward`
+   */
+  find(first: ExchangeDefinition, message: QueueMessage, mayClaim = true, accepts?: BindingFilter): this {
+    this.message = message
+    if (first.name !== '') {
+      this.#visit = ++RouteFinder.#visits
+      this.#first = first
+      this.#accepts = accepts
+      this.#pass(first, mayClaim)
+      this.#accepts = undefined
+      for (let next = this.#pending.pop(); next; next = this.#pending.pop()) this.#pass(next, true)
+    } else if (message.moreKeys.length === 0) this.#addQueue(message.key)
+    else for (const name of new Set(message.moreKeys).add(message.key)) this.#addQueue(name)
+    return this
+  }
+
+  follow(links: Few<Link>): void {
+    if (links instanceof Set) for (const link of links) this.#reach(link)
+    else if (links) this.#reach(links)
+  }
+
+  clear(): void {
+    empty(this.queues)
+    empty(this.streams)
+    empty(this.claims)
+    empty(this.#pending)
+    this.message = NO_MESSAGE
+    this.outcome = 0
+    this.#headers = undefined
+  }
+
+  #pass(exchange: ExchangeDefinition, mayClaim: boolean): void {
+    const { graph, parts, rules } = this.#state
+    const claim = mayClaim && parts.extension()?.claim(this.host, exchange, this.message)
+    if (claim) {
+      this.claims.push(exchange)
+      this.outcome |= ROUTED
+      if (claim === 'instead') return
+    }
+    const source = graph.source(exchange.name)
+    this.#matchCount = 0
+    if (source) routingOf(exchange).route(source, this, exchange.arguments)
+    if (claim || this.#accepts || this.#matchCount > 0) return
+    const alternate =
+      exchange.arguments['alternate-exchange'] ?? rules.policiesOf(exchange).definition['alternate-exchange']
+    if (typeof alternate === 'string' && alternate !== '') this.#addExchange(alternate)
+  }
+
+  #reach(link: Link): void {
+    if (this.#accepts?.(bindingOf(link)) === false) return
+    const { destination } = link
+    this.#matchCount++
+    if (destination.visit === this.#visit) return
+    destination.visit = this.#visit
+    if (destination.kind === 'queue') this.#addQueue(destination.name)
+    else this.#addExchange(destination.name)
+  }
+
+  #addExchange(name: string): void {
+    const exchange = this.#state.exchanges.get(name)
+    if (!exchange || exchange === this.#first || exchangeVisits.get(exchange) === this.#visit) return
+    exchangeVisits.set(exchange, this.#visit)
+    this.#pending.push(exchange)
+  }
+
+  #addQueue(name: string): void {
+    const queue = this.#state.parts.engine.find(this.host, name)
+    if (!queue) return
+    const { type } = declarationOf(queue.shape)
+    if (type === 'stream') this.streams.push(queue)
+    else this.queues.push(queue)
+    this.outcome |= type === 'quorum' ? ROUTED | NEEDS_SYNC : ROUTED
+    this.#state.parts.rates.watch(queue)
+  }
+}

@@ -1,0 +1,127 @@
+import { SplitMap } from '../../../base/split-map.ts'
+import type { BindingRow } from '../model/change.ts'
+import type { Binding, DestinationKind } from '../model/definitions.ts'
+import { type Table, tableOf } from '../model/table.ts'
+import { type Few, itemsOf, sizeOf, withItem, withoutItem } from './few.ts'
+import { hasWildcard, TopicTrie } from './topic-trie.ts'
+
+/** The bindings from an exchange. */
+export interface Source {
+  readonly name: string
+  readonly byKey: Map<string, Few<Link>>
+  /** The keys with wildcards. */
+  patterns: TopicTrie | undefined
+}
+
+/** The bindings to a queue or an exchange. */
+export interface Destination {
+  readonly kind: DestinationKind
+  readonly name: string
+  links: Few<Link>
+  /** The number of the routing that has last reached it. */
+  visit: number
+}
+
+/** A binding in memory. */
+export interface Link {
+  readonly source: Source
+  readonly destination: Destination
+  readonly key: string
+  readonly arguments: Table
+  readonly argumentsText: string
+}
+
+export function bindingOf({ source, destination, key, arguments: table }: Link): Binding {
+  return { source: source.name, kind: destination.kind, destination: destination.name, key, arguments: table }
+}
+
+export function rowOf({ source, destination, key, argumentsText }: Link): BindingRow {
+  return [source.name, destination.kind, destination.name, key, argumentsText]
+}
+
+/**
+ * The bindings of a virtual host. It knows their ends only by name, because a replay can bring a binding before
+ * them. Iterations may pause, and skip what is removed meanwhile.
+ */
+export class BindingGraph {
+  readonly #sources = new Map<string, Source>()
+  readonly #destinations = {
+    queue: new SplitMap<string, Destination>(),
+    exchange: new SplitMap<string, Destination>(),
+  }
+  readonly #changed: (link: Link, isAdded: boolean) => void
+  #count = 0
+
+  constructor(changed: (link: Link, isAdded: boolean) => void) {
+    this.#changed = changed
+  }
+
+  get count(): number {
+    return this.#count
+  }
+
+  /** Undefined without bindings. */
+  source(name: string): Source | undefined {
+    return this.#sources.get(name)
+  }
+
+  *all(): Iterable<Link> {
+    for (const name of this.#sources.keys()) yield* this.from(name)
+  }
+
+  *from(name: string): Iterable<Link> {
+    for (const links of this.#sources.get(name)?.byKey.values() ?? []) yield* itemsOf(links)
+  }
+
+  to(kind: DestinationKind, name: string): Iterable<Link> {
+    return itemsOf(this.#destinations[kind].get(name)?.links)
+  }
+
+  sourcesOf(kind: DestinationKind, name: string): string[] {
+    return Array.from(this.to(kind, name), ({ source }) => source.name)
+  }
+
+  find([from, kind, to, key, argumentsText]: BindingRow): Link | undefined {
+    const source = this.#sources.get(from)
+    const destination = this.#destinations[kind].get(to)
+    const ofKey = source?.byKey.get(key)
+    for (const link of itemsOf(sizeOf(ofKey) < sizeOf(destination?.links) ? ofKey : destination?.links)) {
+      const hasEnds = link.source === source && link.destination === destination
+      if (hasEnds && link.key === key && link.argumentsText === argumentsText) return link
+    }
+    return undefined
+  }
+
+  add(row: BindingRow): void {
+    if (this.find(row)) return
+    const [from, kind, to, key, argumentsText] = row
+    const source: Source = this.#sources.get(from) ?? { name: from, byKey: new Map(), patterns: undefined }
+    const destination = this.#destinations[kind].get(to) ?? { kind, name: to, links: undefined, visit: 0 }
+    const link = { source, destination, key, arguments: tableOf(argumentsText), argumentsText }
+    if (hasWildcard(key)) {
+      source.patterns ??= new TopicTrie()
+      source.patterns.add(key)
+    }
+    source.byKey.set(key, withItem(source.byKey.get(key), link))
+    if (!destination.links) this.#destinations[kind].add(to, destination)
+    destination.links = withItem(destination.links, link)
+    this.#sources.set(from, source)
+    this.#count++
+    this.#changed(link, true)
+  }
+
+  remove(links: Iterable<Link>): void {
+    for (const link of links) {
+      const { destination, key, source } = link
+      if (!withoutItem(source.byKey.get(key), link)) {
+        source.byKey.delete(key)
+        source.patterns?.delete(key)
+      }
+      if (source.byKey.size === 0) this.#sources.delete(source.name)
+      destination.links = withoutItem(destination.links, link)
+      if (!destination.links) this.#destinations[destination.kind].delete(destination.name)
+      this.#count--
+      this.#changed(link, false)
+    }
+  }
+}

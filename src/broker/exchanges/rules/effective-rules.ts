@@ -1,0 +1,87 @@
+import type { QueueRules } from '../../queues/model/queue-rules.ts'
+import type { AppliedPolicies } from '../model/definitions.ts'
+import type { Table, Value } from '../model/table.ts'
+import type { Declaration } from './queue-arguments.ts'
+import { merged, SETTINGS } from './settings.ts'
+
+const NO_LIMIT = Number.POSITIVE_INFINITY
+
+/** RabbitMQ 4.2's quorum queues have two priorities, which they deliver in the ratio 2:1. */
+const QUORUM = { highFrom: 5, overtakesMax: 2, deliveryLimit: 20 } as const
+
+/** The rules that follow from a declaration and its policies. */
+export class EffectiveRules implements QueueRules {
+  readonly ttlMs: number
+  readonly unusedMsMax: number
+  readonly countMax: number
+  readonly bytesMax: number
+  readonly overflow: QueueRules['overflow'] = 'dropOldest'
+  readonly mayOvershoot: boolean
+  readonly overtakesMax: number
+  readonly singleConsumer: QueueRules['singleConsumer']
+  readonly countsReturns: boolean
+  readonly returnsMax: number
+  readonly hasDeadLetters: boolean
+  /** Whether a dead letter waits until it has destinations, and all of them take it. */
+  readonly holdsDeadLetters: boolean
+  readonly policies: AppliedPolicies
+  /** Arguments and policies together, by policy key. */
+  readonly settings: Table
+  readonly #isQuorum: boolean
+  readonly #priorityMax: number
+
+  constructor(declaration: Declaration, policies: AppliedPolicies) {
+    const isQuorum = declaration.type === 'quorum'
+    const settings = settingsOf(declaration, policies.definition)
+    this.#isQuorum = isQuorum
+    this.#priorityMax = limitOf(settings['max-priority'] ?? 0)
+    this.policies = policies
+    this.settings = settings
+    this.ttlMs = limitOf(settings['message-ttl'])
+    this.unusedMsMax = limitOf(settings.expires)
+    this.countMax = limitOf(settings['max-length'])
+    this.bytesMax = limitOf(settings['max-length-bytes'])
+    if (settings.overflow === 'reject-publish') this.overflow = 'refuse'
+    if (settings.overflow === 'reject-publish-dlx' && !isQuorum) this.overflow = 'refuseAsDeadLetter'
+    this.mayOvershoot = isQuorum
+    this.overtakesMax = isQuorum ? QUORUM.overtakesMax : NO_LIMIT
+    if (settings['single-active-consumer']) this.singleConsumer = isQuorum ? 'highest' : 'oldest'
+    this.countsReturns = isQuorum
+    this.returnsMax = isQuorum ? limitOf(settings['delivery-limit'] ?? QUORUM.deliveryLimit) : NO_LIMIT
+    this.hasDeadLetters = settings['dead-letter-exchange'] !== undefined
+    this.holdsDeadLetters =
+      this.hasDeadLetters &&
+      settings['dead-letter-strategy'] === 'at-least-once' &&
+      this.overflow === 'refuse'
+  }
+
+  levelOf(priority: number): number {
+    return this.#isQuorum ? Number(priority >= QUORUM.highFrom) : Math.min(priority, this.#priorityMax)
+  }
+
+  /** Describes the settings that have no effect in this combination, as in RabbitMQ. */
+  conflicts(): string[] {
+    const { settings } = this
+    const conflicts: string[] = []
+    if (settings.overflow === 'reject-publish-dlx' && this.#isQuorum)
+      conflicts.push('reject-publish-dlx requires a classic queue')
+    if (settings['dead-letter-strategy'] === 'at-least-once' && !this.holdsDeadLetters)
+      conflicts.push('at-least-once requires dead-letter-exchange and the overflow reject-publish')
+    if (settings['dead-letter-routing-key'] !== undefined && !this.hasDeadLetters)
+      conflicts.push('dead-letter-routing-key requires dead-letter-exchange')
+    return conflicts
+  }
+}
+
+function settingsOf(declaration: Declaration, policy: Table): Table {
+  const own: Record<string, Value> = {}
+  for (const [name, value] of Object.entries(declaration.arguments))
+    if (name.startsWith('x-') && SETTINGS.has(name.slice(2))) own[name.slice(2)] = value
+  // the only setting in which RabbitMQ prefers the policy to the argument
+  if (declaration.type === 'quorum' && policy.overflow) own.overflow = policy.overflow
+  return merged(policy, own)
+}
+
+function limitOf(value: Value | undefined): number {
+  return typeof value === 'number' && value >= 0 ? value : NO_LIMIT
+}

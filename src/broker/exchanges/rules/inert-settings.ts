@@ -1,0 +1,13 @@
+import type { Table } from '../model/table.ts'
+import { SETTINGS } from './settings.ts'
+
+/**
+ * Returns the queue arguments or policy keys that are accepted, but have no effect.
+ * @param prefix `x-` for arguments. Default: it is optional
+ */
+export function inertSettings(table: Table, prefix = ''): string[] {
+  return Object.keys(table).filter((name) => {
+    const setting = SETTINGS.get(name.replace(/^x-/, ''))
+    return !setting || setting.isInert || !name.startsWith(prefix) || name === 'x-alternate-exchange'
+  })
+}

@@ -1,0 +1,96 @@
+import type { Logger } from '../../../base/host.ts'
+import { NamePattern } from '../../../base/name-pattern.ts'
+import type { PolicyKind } from '../model/change.ts'
+import { type Policy, QUEUE_TYPES, type QueueType } from '../model/definitions.ts'
+import { unmet } from '../model/host-error.ts'
+import { textOf } from '../model/table.ts'
+import { isSettingOf, SETTINGS } from './settings.ts'
+import { checkName } from './value-checks.ts'
+
+export type PolicyTarget = QueueType | 'exchange'
+
+const TARGETS = new Map<string, readonly PolicyTarget[]>([
+  ['queues', QUEUE_TYPES],
+  ['classic_queues', ['classic']],
+  ['quorum_queues', ['quorum']],
+  ['streams', ['stream']],
+  ['exchanges', ['exchange']],
+  ['all', [...QUEUE_TYPES, 'exchange']],
+])
+
+interface Entry {
+  readonly policy: Policy
+  readonly pattern: NamePattern
+  readonly targets: readonly PolicyTarget[]
+}
+
+/** The policies or the operator policies of a virtual host. */
+export class PolicyList {
+  readonly #log: Logger
+  readonly #byName = new Map<string, Entry>()
+  #ranked: Entry[] | undefined
+
+  constructor(log: Logger) {
+    this.#log = log
+  }
+
+  find(name: string): Policy | undefined {
+    return this.#byName.get(name)?.policy
+  }
+
+  *all(): Iterable<Policy> {
+    for (const { policy } of this.#byName.values()) yield policy
+  }
+
+  put(policy: Policy): void {
+    // RabbitMQ lets a policy with queue-version match all types
+    const keys = Object.keys(policy.definition).filter((key) => key !== 'queue-version')
+    const fits = (target: PolicyTarget): boolean =>
+      target === 'exchange' || keys.every((key) => isSettingOf(target, key))
+    const targets = TARGETS.get(policy.applyTo)?.filter(fits) ?? []
+    this.#byName.set(policy.name, { policy, pattern: new NamePattern(policy.pattern), targets })
+    this.#ranked = undefined
+  }
+
+  delete(name: string): void {
+    this.#byName.delete(name)
+    this.#ranked = undefined
+  }
+
+  /** Returns the matching policy with the highest priority, and of those the first by name. */
+  match(target: PolicyTarget, name: string): Policy | undefined {
+    this.#ranked ??= [...this.#byName.values()].sort(
+      ({ policy: a }, { policy: b }) => b.priority - a.priority || (a.name < b.name ? -1 : 1),
+    )
+    for (const { pattern, policy, targets } of this.#ranked) {
+      if (!targets.includes(target)) continue
+      if (pattern.test(name)) return policy
+      if (pattern.isTooSlow)
+        this.#log.warn(
+          { policy: policy.name, skipped: name },
+          'a policy is skipped because its pattern is too slow; simplify it',
+        )
+    }
+    return undefined
+  }
+}
+
+/** @throws MqError invalidParameter */
+export function checkPolicy(kind: PolicyKind, policy: Policy): void {
+  checkName('the policy name', policy.name)
+  if (!TARGETS.has(policy.applyTo))
+    throw unmet(
+      `apply-to '${policy.applyTo}' unrecognised; should be one of: ${[...TARGETS.keys()].join(', ')}`,
+    )
+  if (!Number.isFinite(policy.priority)) throw unmet('priority must be a number')
+  if (new NamePattern(policy.pattern).isTooSlow) throw unmet('the pattern is too slow')
+  const entries = Object.entries(policy.definition)
+  if (entries.length === 0) throw unmet('no policy provided')
+  const unknown: string[] = []
+  for (const [key, value] of entries) {
+    const setting = SETTINGS.get(key)
+    if (!setting?.policy || (kind === 'operatorPolicy' && setting.policy === 'user')) unknown.push(key)
+    else if (setting.check(value)) throw unmet(`${textOf(value)} is not a valid ${key} value`)
+  }
+  if (unknown.length > 0) throw unmet(`${textOf(unknown)} are not recognised policy settings`)
+}

@@ -1,0 +1,217 @@
+import { MqError, messageOf } from '../../base/errors.ts'
+import type { Clock, Logger, Random } from '../../base/host.ts'
+import type { Scope } from '../../base/scope.ts'
+import { SparseLog } from '../../base/sparse-log.ts'
+import { WorkSlices } from '../../base/work-slices.ts'
+import type { Queue } from '../queues/model/queue.ts'
+import type { QueueEngine } from '../queues/queue-engine.ts'
+import { routeDeadLetter } from './dead-letters.ts'
+import { DEFAULT_SETTINGS, type HostParts, HostState } from './host-state.ts'
+import { MessageFormats } from './message-formats.ts'
+import type { Change } from './model/change.ts'
+import type { HostConnection } from './model/clients.ts'
+import { DEFAULT_HOST, type HostSettings } from './model/definitions.ts'
+import { HostError } from './model/host-error.ts'
+import type { HostExtension } from './model/host-extension.ts'
+import { isEqual } from './model/table.ts'
+import { QueueRates } from './queue-rates.ts'
+import { checkHost } from './rules/host-settings.ts'
+import { VirtualHost } from './virtual-host.ts'
+
+/** Marks the changes of virtual hosts in the engine's journal. */
+const DEFINITION_KIND = 1
+
+interface HostsParts {
+  readonly engine: QueueEngine
+  readonly clock: Clock
+  readonly log: Logger
+  readonly random: Random
+  readonly scope: Scope
+}
+
+/** All virtual hosts of a broker, and their link to the queue engine. See docs/internals/exchanges.md. */
+export class VirtualHosts {
+  readonly formats = new MessageFormats()
+  readonly rates: QueueRates
+  extension: HostExtension | undefined
+  readonly #parts: HostParts & HostsParts
+  readonly #hosts = new Map<string, VirtualHost>()
+  /** Hosts whose queues are being deleted. Clients do not see them. */
+  readonly #closing = new WeakSet<VirtualHost>()
+  readonly #deletionListeners: ((name: string) => void)[] = []
+
+  constructor(parts: HostsParts) {
+    const { engine } = parts
+    this.rates = new QueueRates({
+      ...parts,
+      totals: () => engine.totals,
+      countsOf: (queue) => this.#hostOf(queue).queues.statusOf(queue),
+    })
+    this.#parts = {
+      ...parts,
+      formats: this.formats,
+      rates: this.rates,
+      log: new SparseLog(parts.log, parts.clock),
+      extension: () => this.extension,
+      record: (host, change) => {
+        const text = JSON.stringify([host, change])
+        engine.define(DEFINITION_KIND, text)
+        this.#apply(text)
+      },
+    }
+    this.#clear()
+    engine.owner = {
+      rulesOf: (queue) => this.#hostOf(queue).state.rules.rulesOf(queue),
+      deadLetter: (queue, message, reason) => routeDeadLetter(this.#hostOf(queue), queue, message, reason),
+    }
+    engine.addDefinitions({
+      kind: DEFINITION_KIND,
+      apply: (text) => this.#apply(text),
+      clear: () => this.#clear(),
+      restate: () => this.#restate(),
+    })
+    engine.listen({
+      serving: (isElected) => this.#takeOver(isElected),
+      deleted: (queue) => {
+        const host = this.#hosts.get(queue.shape.space)
+        host?.queues.deleted(queue)
+        host?.bindings.queueDeleted(queue.name)
+        this.rates.forget(queue)
+      },
+    })
+  }
+
+  all(): VirtualHost[] {
+    return [...this.#hosts.values()].filter((host) => !this.#closing.has(host))
+  }
+
+  find(name: string): VirtualHost | undefined {
+    const host = this.#hosts.get(name)
+    return host && !this.#closing.has(host) ? host : undefined
+  }
+
+  get(name: string): VirtualHost {
+    const host = this.find(name)
+    if (!host) throw new HostError('notFound', `vhost ${name} not found`)
+    return host
+  }
+
+  /**
+   * Creates a host, or changes the given settings.
+   * @returns whether it is new
+   */
+  put(name: string, changes: Partial<HostSettings> = {}): boolean {
+    const host = this.#hosts.get(name)
+    if (host && this.#closing.has(host)) throw new MqError('busy', `vhost ${name} is being deleted`)
+    const settings = { ...(host?.settings ?? DEFAULT_SETTINGS), ...changes }
+    checkHost(name, settings)
+    if (!isEqual(settings, { ...host?.settings })) this.#parts.record(name, ['+host', settings])
+    return !host
+  }
+
+  /**
+   * Closes its connections and deletes all that it has. If this fails, the host stays with its remaining queues.
+   * @returns whether it existed
+   */
+  async delete(name: string): Promise<boolean> {
+    const host = this.find(name)
+    if (!host) return false
+    this.#closing.add(host)
+    try {
+      for (const connection of host.connections) connection.force(`vhost '${name}' is deleted`)
+      // an operation that found the host earlier can still add a queue
+      while (host.queues.count > 0)
+        await this.#forEachQueue(host, (queue) => this.#parts.engine.delete(queue))
+      host.state.record(['-host'])
+    } finally {
+      this.#closing.delete(host)
+    }
+    for (const exchange of host.exchanges.all()) this.extension?.exchangeDeleted(name, exchange)
+    for (const listener of this.#deletionListeners) listener(name)
+    return true
+  }
+
+  /** The listener is called at the leader. */
+  onDeleted(listener: (name: string) => void): void {
+    this.#deletionListeners.push(listener)
+  }
+
+  /** @throws HostError notAllowed */
+  connect(name: string, connection: HostConnection): VirtualHost {
+    const host = this.find(name)
+    if (!host) throw new HostError('notAllowed', `vhost ${name} not found`)
+    host.connect(connection)
+    return host
+  }
+
+  *connections(): Iterable<HostConnection> {
+    for (const host of this.#hosts.values()) yield* host.connections
+  }
+
+  #hostOf(queue: Queue): VirtualHost {
+    return this.#ensure(queue.shape.space)
+  }
+
+  /** An item implies its host, whose own record may come later or be lost. */
+  #ensure(name: string): VirtualHost {
+    const known = this.#hosts.get(name)
+    if (known) return known
+    const host: VirtualHost = new VirtualHost(new HostState(name, this.#parts), () =>
+      this.#configureStreams(host),
+    )
+    this.#hosts.set(name, host)
+    return host
+  }
+
+  #apply(text: string): void {
+    const [name, change]: [string, Change] = JSON.parse(text)
+    const host = change[0].startsWith('+') ? this.#ensure(name) : this.#hosts.get(name)
+    host?.state.apply(change)
+    if (change[0] === '-host') this.#hosts.delete(name)
+  }
+
+  #clear(): void {
+    for (const { state } of this.#hosts.values()) state.isVoid = true
+    this.#hosts.clear()
+    this.rates.clear()
+    this.#ensure(DEFAULT_HOST)
+  }
+
+  *#restate(): Iterable<string> {
+    if (!this.#hosts.has(DEFAULT_HOST)) yield JSON.stringify([DEFAULT_HOST, ['-host'] satisfies Change])
+    for (const { name, state } of this.#hosts.values())
+      for (const change of state.restate()) if (!state.isVoid) yield JSON.stringify([name, change])
+  }
+
+  #takeOver(isElected: boolean): void {
+    const { engine } = this.#parts
+    for (const space of engine.spaces()) this.#ensure(space)
+    for (const host of this.#hosts.values()) {
+      for (const { isDurable, name } of host.exchanges.all())
+        if (!isDurable && !isElected) host.exchanges.delete(name)
+      // the last leader may have stopped during a change of policies
+      this.#configureStreams(host)
+    }
+  }
+
+  #configureStreams(host: VirtualHost): void {
+    const { log, scope } = this.#parts
+    this.#forEachQueue(host, (queue) => host.queues.configure(queue)).catch((error) => {
+      if (!scope.isClosed && !host.state.isVoid)
+        log.warn(
+          { vhost: host.name, error: messageOf(error) },
+          'policies could not be applied to all streams',
+        )
+    })
+  }
+
+  async #forEachQueue(host: VirtualHost, visit: (queue: Queue) => void): Promise<void> {
+    const slices = new WorkSlices(this.#parts.clock, 4096)
+    for (const queue of host.queues.all()) {
+      if (this.#parts.scope.isClosed) throw new MqError('shuttingDown', 'the broker is shutting down')
+      host.state.checkExists()
+      visit(queue)
+      if (slices.isDue()) await slices.pause()
+    }
+  }
+}
