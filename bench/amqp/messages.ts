@@ -1,0 +1,35 @@
+// A persistent message of 1 KiB that is confirmed, delivered and acknowledged.
+import { type Load, runLoad } from './amqp-load.ts'
+import type { Bench } from './amqp-result.ts'
+import { type Label, type Server, type ServerOptions, STARTS, withServers } from './servers.ts'
+
+const WINDOW_S = 3
+
+const CASES: Readonly<
+  Record<string, { readonly load?: Partial<Load>; readonly server?: Partial<ServerOptions> }>
+> = {
+  classic: {},
+  'classic, SYNC_FLUSH': { server: { settings: { flushDiskType: 'SYNC_FLUSH' } } },
+  quorum: { load: { type: 'quorum' } },
+  'classic, user and TLS': { server: { isSecure: true } },
+  'classic, joined writes': { load: { coalesces: true } },
+}
+
+export async function measureMessages({ labels, note, runs, scaled, storeParent }: Bench): Promise<void> {
+  const seconds = Math.max(1, scaled(WINDOW_S))
+  for (const [name, given] of Object.entries(CASES))
+    await withServers(async (t) => {
+      const load: Load = { load: 'flow', bodyBytes: 1024, inFlight: 200, seconds, ...given.load }
+      const servers = new Map<Label, Server>()
+      for (const label of labels) servers.set(label, await STARTS[label](t, { storeParent, ...given.server }))
+      // the warm-up
+      for (const server of servers.values()) await runLoad(server, load)
+      for (let run = 0; run < runs; run++)
+        for (const [label, server] of servers) {
+          const { clientCpuUs, cpuUs, perS } = await runLoad(server, load)
+          note(label, `${name}: CPU us/msg`, cpuUs, 'at most 0.25')
+          note(label, `${name}: msgs/s`, perS, 'at least 2')
+          note(label, `${name}: client's CPU %`, (clientCpuUs * perS) / 1e4)
+        }
+    })
+}

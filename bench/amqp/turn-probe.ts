@@ -1,0 +1,37 @@
+import { existsSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import type { ProcessOptions } from '../../test/harness/server-process.ts'
+import { type TestEnd, testFolder } from '../../test/harness/test-end.ts'
+import { poll } from '../peer/interruption.ts'
+import { PROBE_SIGNAL, RECORD_FILE, type TurnRecord } from '../turns/turn-record.ts'
+import type { Bench } from './amqp-result.ts'
+import type { Ternmq } from './servers.ts'
+
+/** Measures one period in a broker that was started with `options`, with the probe of the bench `turns`. */
+export class TurnProbe {
+  readonly options: ProcessOptions
+  readonly #file: string
+
+  constructor(t: TestEnd) {
+    this.#file = join(testFolder(t), 'turns.json')
+    const probe = new URL('../turns/probe.js', import.meta.url).href
+    this.options = { nodeArgs: ['--import', probe], environment: { [RECORD_FILE]: this.#file } }
+  }
+
+  async during(
+    { broker }: Ternmq,
+    { name, note }: Pick<Bench, 'note'> & { readonly name: string },
+    work: () => Promise<void>,
+  ): Promise<void> {
+    broker.process.signal(PROBE_SIGNAL)
+    await work()
+    broker.process.signal(PROBE_SIGNAL)
+    await poll(() => existsSync(this.#file), { what: 'the record of the turns' })
+    const { turns }: TurnRecord = JSON.parse(readFileSync(this.#file, 'utf8'))
+    const longest = (field: 'wallMs' | 'cpuMs' | 'gcMs'): number =>
+      turns.reduce((max, turn) => Math.max(max, turn[field]), 0)
+    note('ternmq', `${name}: longest turn, ms`, longest('wallMs'), 'at most 40')
+    note('ternmq', `${name}: most CPU time in a turn, ms`, longest('cpuMs'))
+    note('ternmq', `${name}: most garbage collection in a turn, ms`, longest('gcMs'))
+  }
+}
