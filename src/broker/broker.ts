@@ -53,6 +53,7 @@ import { Producers } from './producers/producers.ts'
 import { MessagePuller } from './pull/message-puller.ts'
 import { Pulls } from './pull/pulls.ts'
 import { QueueEngine } from './queues/queue-engine.ts'
+import { QueueSpace } from './queues/space/queue-space.ts'
 import { ColdReads } from './quotas/cold-reads.ts'
 import { Quotas } from './quotas/quotas.ts'
 import { Confirmations } from './replication/confirmations.ts'
@@ -200,7 +201,8 @@ export class Broker extends Lifecycle {
     this.messages = new MessageQuery(store, producers, this.topicRetention)
     this.retryOwners = new RetryOwners({ ...base, messages: this.messages, log: new SparseLog(log, clock) })
     const core = { ...base, retained, producers, stats, views: this.views, retryOwners: this.retryOwners }
-    this.sizes = new TopicSizes(core)
+    const owner = new QueueSpace(store, () => this.queues)
+    this.sizes = new TopicSizes({ ...core, owner })
     this.startMover = new StartMover({ ...core, sizes: this.sizes })
 
     this.sender = new MessageSender({ ...core, random: random.fork('sender'), processId: parts.processId })
@@ -258,6 +260,7 @@ export class Broker extends Lifecycle {
       ...{ ...core, metadata, starts: retained.starts, sizes: this.sizes, startMover: this.startMover },
       compactor: new Compactor({ ...keeping, log: new SparseLog(log, clock) }),
       migration: this.migration,
+      owner,
       isTraced: (record, isKept) => mayBeCopy(record) || (isKept && this.dedup.isInWindow(record)),
     })
     this.#followRetention(carrier, new DeletedUnread(core))

@@ -473,6 +473,7 @@ export class MessageStore extends StoreParts {
 
   #stored(position: number): void {
     this.storedEnd = position
+    if (this.keeper?.needsSpareSpace) this.watch.checkIfGrown()
     if (this.copyRule) this.copyRule.stored(position)
     else this.pipeline.confirm(position)
   }

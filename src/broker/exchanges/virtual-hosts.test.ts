@@ -48,7 +48,7 @@ describe('VirtualHosts', () => {
     assert.ok(await test.hosts.delete('/'))
     assert.deepEqual(events, ["vhost '/' is deleted", '/'])
     assert.throws(() => old.publisher.publish(testMessage('', ['q']), OPERATOR), { reason: 'notFound' })
-    for (let count = 0; test.fixture.broker.queues.journalStart < 5; count++) {
+    for (let count = 0; (test.fixture.broker.queues.exactBases?.spareBase ?? 0) < 5; count++) {
       test.hosts.put('other', { description: `${count}`.padEnd(2000) })
       await test.pass(5)
     }

@@ -5,6 +5,7 @@ import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import { SEGMENTS } from '../../store/segments/segment-files.ts'
 import type { BrokerFeature, Takeover } from '../lifecycle/broker-feature.ts'
 import { shuttingDown } from '../shutting-down.ts'
+import type { Bases } from './journal/entry-head.ts'
 import { JournalReplay } from './journal/journal-replay.ts'
 import { JOURNAL_QUEUE_ID, MESSAGES_QUEUE_ID, QUEUES } from './journal/queue-topic.ts'
 import type { Queue } from './model/queue.ts'
@@ -59,9 +60,10 @@ export abstract class EngineLifecycle implements BrokerFeature {
     return this.#phase === 'serving'
   }
 
-  /** The first offset of the journal that the state needs. */
-  get journalStart(): number {
-    return (this.term?.journal ?? this.#replay).bases?.spareBase ?? 0
+  /** Another object after each entry. Undefined while the state may lack a message that the journal keeps. */
+  get exactBases(): Bases | undefined {
+    const source = this.term?.journal ?? this.#replay
+    return this.isLoaded && source.isExact ? source.bases : undefined
   }
 
   /** The wall clock without the steps by which it was set. */

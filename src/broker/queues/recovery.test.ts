@@ -113,7 +113,7 @@ describe('the recovery of queues', () => {
       const walk = new Walk(seed)
       for (let step = 0; step < 150; step++) await walk.step()
       await walk.restart()
-      assert.ok(walk.f.engine.journalStart > 0)
+      assert.ok(walk.f.engine.exactBases?.spareBase)
     }
   })
 

@@ -1,14 +1,22 @@
 import { RETAINED_TOPIC } from '../../protocol/model/names.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { KeepRules } from '../../store/retention/keeper.ts'
+import type { RecordOwner } from './record-owner.ts'
 import type { StartOffsets } from './start-offsets.ts'
 import type { TopicPolicies, TopicPolicy } from './topic-policies.ts'
 
 /** The class of the topics that no setting protects. */
 export const DEFAULT_CLASS = 'default'
 
-/** Copies the policies, start offsets and deletions as they are now. */
-export function keepRulesOf(store: MessageStore, policies: TopicPolicies, starts: StartOffsets): KeepRules {
+interface Parts {
+  readonly store: MessageStore
+  readonly policies: TopicPolicies
+  readonly starts: StartOffsets
+  readonly owner: RecordOwner
+}
+
+/** Copies the policies, start offsets, deletions and the census as they are now. */
+export function keepRulesOf({ owner, policies, starts, store }: Parts): KeepRules {
   const classes = new Map<string, string>()
   for (const topic of policies.topics()) {
     const policy = policies.of(topic)
@@ -16,15 +24,21 @@ export function keepRulesOf(store: MessageStore, policies: TopicPolicies, starts
   }
   const offsets = new Map(starts.table.all)
   const deletions = new Map(store.deletions.all)
+  const { census } = owner
   return {
-    hasProtected: classes.size > 0,
-    // a carried part that is still needed holds its files
-    startOf: ({ queueId, topic }) =>
-      topic === RETAINED_TOPIC ? Number.POSITIVE_INFINITY : (offsets.get(topic)?.get(queueId) ?? 0),
-    isProtected: (topic) => classes.has(topic),
+    hasProtected: classes.size > 0 || owner.isUsed,
+    startOf: ({ queueId, topic }) => {
+      if (topic === owner.topic) return census?.liveOf({ topic, queueId })?.first ?? 0
+      // a carried part that is still needed holds its files
+      return topic === RETAINED_TOPIC ? Number.POSITIVE_INFINITY : (offsets.get(topic)?.get(queueId) ?? 0)
+    },
+    liveOf: (queue) => census?.liveOf(queue),
+    isProtected: (topic) => topic === owner.topic || classes.has(topic),
     deletedEnd: (topic) => deletions.get(topic) ?? 0,
-    classOf: (topic) => classes.get(topic) ?? DEFAULT_CLASS,
+    classOf: ({ queueId, topic }) =>
+      topic === owner.topic ? `${topic} ${queueId}` : (classes.get(topic) ?? DEFAULT_CLASS),
     isOutdated: (topic) =>
+      (topic === owner.topic && owner.census !== census) ||
       deletions.get(topic) !== store.deletions.all.get(topic) ||
       (policies.of(topic).isProtected && !classes.has(topic)) ||
       [...(offsets.get(topic) ?? [])].some(([queueId, offset]) => starts.of({ topic, queueId }) < offset),

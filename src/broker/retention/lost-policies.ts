@@ -1,5 +1,6 @@
 import { MqError } from '../../base/errors.ts'
 import { firstFew } from '../../base/written/first-few.ts'
+import { QUEUES_TOPIC } from '../../protocol/model/names.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { Keeper } from '../../store/retention/keeper.ts'
 import { TRACE_TOPIC } from '../../store/segments/run.ts'
@@ -35,6 +36,7 @@ export function refuseLostPolicies({ segments, settings }: MessageStore, { table
   )
   const topics = new Set(kept.flatMap(({ runs }) => runs.map(({ topic }) => topic)))
   topics.delete(TRACE_TOPIC)
+  topics.delete(QUEUES_TOPIC)
   if (topics.size > 0)
     throw new MqError(
       'storeUnreadable',

@@ -4,11 +4,12 @@ import type { Scope } from '../../base/scope.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import type { CompactionRound, Keeper, KeepRules } from '../../store/retention/keeper.ts'
+import type { CompactionRound, Keeper, KeepRules, Urgency } from '../../store/retention/keeper.ts'
 import { SEGMENTS, usesSegments } from '../../store/segments/segment-files.ts'
 import type { Producers } from '../producers/producers.ts'
 import { keepRulesOf } from './keep-rules.ts'
 import { notePolicies } from './lost-policies.ts'
+import type { RecordOwner } from './record-owner.ts'
 import type { StartOffsets } from './start-offsets.ts'
 import type { TopicPolicies } from './topic-policies.ts'
 import type { TopicSizes } from './topic-sizes.ts'
@@ -28,6 +29,7 @@ interface Parts {
   readonly metadata: { ensureSynced(): boolean }
   readonly policies: TopicPolicies
   readonly starts: StartOffsets
+  readonly owner: RecordOwner
   readonly producers: Producers
   readonly sizes: TopicSizes
   readonly startMover: { moveNow(): Promise<void> }
@@ -54,18 +56,30 @@ export class TopicKeeper implements Keeper {
   }
 
   get hasRules(): boolean {
-    const { policies, starts } = this.#parts
-    if (starts.table.all.size > 0) return true
+    const { owner, policies, starts } = this.#parts
+    if (owner.isUsed || starts.table.all.size > 0) return true
     return policies.isUsed && [...policies.topics()].some((topic) => policies.of(topic).isProtected)
+  }
+
+  get needsSpareSpace(): boolean {
+    return this.#parts.owner.isUsed
   }
 
   get largestTopics(): string {
     const largest = this.#parts.sizes.largest(NAMED_TOPICS).filter(({ liveBytes }) => liveBytes > 0)
-    return largest.map(({ liveBytes, topic }) => `${topic} (${(liveBytes / MIB).toFixed(1)} MiB)`).join(', ')
+    const noteOf = (topic: string): string =>
+      topic === this.#parts.owner.topic ? ' in queues that must be consumed or purged' : ''
+    return largest
+      .map(({ liveBytes, topic }) => `${topic} (${(liveBytes / MIB).toFixed(1)} MiB${noteOf(topic)})`)
+      .join(', ')
   }
 
   moveStarts(): Promise<void> {
     return this.#parts.startMover.moveNow()
+  }
+
+  findDead(urgency: Urgency): Promise<boolean> {
+    return this.#parts.owner.findDead(urgency)
   }
 
   async compact(round: CompactionRound): Promise<boolean> {
@@ -83,8 +97,7 @@ export class TopicKeeper implements Keeper {
   }
 
   rules(): KeepRules {
-    const { policies, starts, store } = this.#parts
-    return keepRulesOf(store, policies, starts)
+    return keepRulesOf(this.#parts)
   }
 
   /** A power loss can take back start offsets, but not the policies that have moved them. */

@@ -5,9 +5,12 @@ import type { TopicQueues } from '../../store/consume-queue/consume-queue-table.
 import { orIfUnreadable } from '../../store/consume-queue/unreadable-queues.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { entryBytes } from '../../store/sizes/entry-bytes.ts'
+import { LiveLogBytes, liveBytesOf } from '../../store/sizes/live-bytes.ts'
+import type { LiveOffsets } from '../../store/sizes/live-offsets.ts'
 import { type EntrySum, QueueBytes, type SizedRange } from '../../store/sizes/queue-bytes.ts'
 import { shuttingDown } from '../shutting-down.ts'
 import type { QueueViews } from '../view/queue-views.ts'
+import type { RecordOwner } from './record-owner.ts'
 
 /** `recent` keeps a result for a second per so many queues, which bounds its share of the CPU. */
 const QUEUES_PER_SECOND = 1000
@@ -29,6 +32,7 @@ export interface StoreSize extends Size {
 interface Parts {
   readonly store: MessageStore
   readonly views: QueueViews
+  readonly owner: RecordOwner
   readonly retained: { sizesOf(queue: ConsumeQueue): readonly SizedRange[] }
 }
 
@@ -42,6 +46,7 @@ export class TopicSizes {
   readonly #parts: Parts
   readonly #live: QueueBytes
   readonly #dead: QueueBytes
+  readonly #owned: LiveLogBytes
   readonly #slices: WorkSlices
   /** A list stays valid, because only a queue in memory creates its folder. */
   readonly #idsOnDisk = new WeakMap<TopicQueues, readonly number[]>()
@@ -56,9 +61,12 @@ export class TopicSizes {
     this.#live = new QueueBytes(store.clock, sum)
     this.#dead = new QueueBytes(store.clock, sum)
     this.#slices = new WorkSlices(store.clock, 16_384)
+    this.#owned = new LiveLogBytes(this.#slices, sum)
   }
 
   async ofQueue(queue: ConsumeQueue): Promise<Size> {
+    const offsets = this.#parts.owner.census?.liveOf(queue)
+    if (offsets) return this.#ofOwned(queue, offsets)
     const { start } = this.#parts.views.of(queue, 'all')
     const { logFrom, older } = this.#placesOf(queue, start)
     const [live, dead, { logStart, maxOffset }] = [this.#live, this.#dead, queue]
@@ -72,6 +80,19 @@ export class TopicSizes {
       liveBytes += bytes - deleted
     }
     return { liveBytes, deadBytes }
+  }
+
+  async #ofOwned(queue: ConsumeQueue, live: LiveOffsets): Promise<Size> {
+    const { segments } = this.#parts.store
+    const runs = segments.runsOf(queue)
+    let liveBytes = await this.#owned.from(queue, this.#placesOf(queue, live.first).logFrom, live)
+    let bytes = await this.#dead.between(queue, queue.logStart, queue.maxOffset)
+    for (const run of runs) {
+      liveBytes += await liveBytesOf(segments.reads, run, live)
+      bytes += run.bytes
+      await this.#step()
+    }
+    return { liveBytes, deadBytes: Math.max(bytes - liveBytes, 0) }
   }
 
   /** Leaves out unreadable queues, which the store reports. */

@@ -15,6 +15,9 @@ import {
 
 const INTERVAL_MS = 1000
 
+/** See `checkIfGrown`. */
+const GROWTH_PART = 1 / 16
+
 const OUT_OF_FILES =
   'no file can be opened, as too many are open: raise ulimit -n, or the limit of the system'
 
@@ -53,6 +56,7 @@ export class DiskWatch {
   /** At the last check; 0 if a write has lacked space since. */
   #freeBytes = 0
   #totalBytes = 0
+  #checkedEnd = 0
 
   /**
    * @param parts `onChange`: called whenever `refusal` may have changed
@@ -136,6 +140,11 @@ export class DiskWatch {
     if (this.#timer && this.#gate.refusal !== undefined) this.#keepReserves()
   }
 
+  /** Checks early if the log has taken a part of the free space: a fast writer can fill a small disk within a second. */
+  checkIfGrown(): void {
+    if (this.#timer && this.#log.writtenEnd - this.#checkedEnd > this.#freeBytes * GROWTH_PART) this.#check()
+  }
+
   /** Called after a failed write of the log. Rejects messages from now on if the disk is full. */
   writeFailed(error: unknown): void {
     this.accessFailed(error)
@@ -176,6 +185,7 @@ export class DiskWatch {
   }
 
   #check(): void {
+    this.#checkedEnd = this.#log.writtenEnd
     if (this.#areFilesInDoubt) this.#checkFiles()
     try {
       const space = this.#measure()

@@ -3,6 +3,7 @@ import type { Host } from '../../base/host.ts'
 import { pushAll } from '../../base/lists.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
+import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { LogDamage } from '../commit-log/log-damage.ts'
 import type { LogGap } from '../commit-log/log-gap.ts'
@@ -16,6 +17,7 @@ import { storedKeysOf } from '../segments/segment-keys.ts'
 import { dryWriter, spaceOf } from '../segments/segment-space.ts'
 import type { SegmentWriter } from '../segments/segment-writer.ts'
 import type { Segments } from '../segments/segments.ts'
+import type { LiveOffsets } from '../sizes/live-offsets.ts'
 import type { StoreSettings } from '../store-settings.ts'
 import type { Keeper, KeepRules } from './keeper.ts'
 import { ReadAhead, STEP_BYTES } from './read-ahead.ts'
@@ -52,6 +54,7 @@ interface QueueState {
   readonly expiresFrom: number
   /** Earlier offsets are dead. */
   readonly start: number
+  readonly live: LiveOffsets | undefined
   /** Earlier offsets are dead, or in segments. */
   next: number
   /** Set from the first live offset on. */
@@ -132,7 +135,7 @@ export class FileSorter {
       if (!walk.next()) break
       const isKept = this.#take(record)
       if (record.physicalOffset >= tracedFrom && keeper.isTraced(record, isKept))
-        this.#add(this.#writerOf(TRACE_QUEUE.topic), this.#traces.of(record))
+        this.#add(this.#writerOf(TRACE_QUEUE), this.#traces.of(record))
       while (this.#full.length > 0) await this.#full.pop()?.flush()
       if (this.#slices.isDue(1 + record.bytes / BYTES_PER_STEP)) await this.#slices.pause()
     }
@@ -147,13 +150,17 @@ export class FileSorter {
     const state = this.#stateOf(topic, record.queueId)
     if (queueOffset + count > state.expiresFrom) this.expiredTopics.add(topic)
     if (queueOffset + count <= state.next) return !state.queue && queueOffset + count > state.start
+    if (state.live?.has(queueOffset) === false) {
+      if (queueOffset === state.next) state.next += count
+      return false
+    }
     const queue = state.queue && queueOffset === state.next ? state.queue : this.#queueWith(record)
     if (!queue) return false
     const fate = keeper.fateOf(queue, record)
     if (fate === 'undecided') throw new MqError('busy', `topic ${topic} has an open transaction`)
     if (!state.queue) {
       state.queue = queue
-      state.writer = this.#writerOf(topic)
+      state.writer = this.#writerOf(queue)
       state.writer.beginRun(queue, queueOffset)
     }
     state.next = queueOffset + count
@@ -175,7 +182,8 @@ export class FileSorter {
     const start = expires ? Number.POSITIVE_INFINITY : keptFrom
     const expiresFrom = expires ? keptFrom : Number.POSITIVE_INFINITY
     const next = Math.max(start, store.segments.sealedEnd({ topic, queueId }))
-    const state = { expiresFrom, start, next, queue: undefined, writer: undefined }
+    const live = rules.liveOf({ topic, queueId })
+    const state = { expiresFrom, start, live, next, queue: undefined, writer: undefined }
     this.#topics.set(topic, (states ?? new Map()).set(queueId, state))
     return state
   }
@@ -190,9 +198,10 @@ export class FileSorter {
     return isListed() || !store.recordOf(queue, queueOffset) || isListed() ? queue : undefined
   }
 
-  #writerOf(topic: string): SegmentWriter {
+  #writerOf(queue: TopicQueue): SegmentWriter {
+    const { topic } = queue
     const { rules } = this.#job
-    const own = topic === TRACE_QUEUE.topic ? topic : rules.classOf(topic)
+    const own = topic === TRACE_QUEUE.topic ? topic : rules.classOf(queue)
     const isShared = this.#writers.size >= CLASSES_MAX && !this.#writers.has(own) && rules.isProtected(topic)
     const label = isShared ? SHARED_CLASS : own
     const writer = this.#writers.get(label) ?? this.#newWriter(label)

@@ -1,6 +1,7 @@
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
+import type { LiveOffsets } from '../sizes/live-offsets.ts'
 import type { Pressure } from './reclaim-plan.ts'
 
 /** Decides which records are alive. The broker implements it. */
@@ -9,10 +10,18 @@ export interface Keeper {
   readonly canSort: boolean
   /** Whether a setting or a start offset decides how long some records live. */
   readonly hasRules: boolean
+  /** Whether some records die only by further appends, so that the disk must not fill completely. */
+  readonly needsSpareSpace: boolean
   /** Names the largest topics, as of the last `liveBytes`. Empty if there are none. */
   readonly largestTopics: string
   /** Applies the retention of all topics now. */
   moveStarts(): Promise<void>
+  /**
+   * Updates `KeepRules.liveOf`.
+   * @returns false if records may be dead that the rules cannot give up yet
+   * @throws the disk's error
+   */
+  findDead(urgency: Urgency): Promise<boolean>
   /** Compacts the queues that are due. Never rejects. @returns whether segments have changed */
   compact(round: CompactionRound): Promise<boolean>
   /** Size of the live records in the log and in segments. */
@@ -49,12 +58,14 @@ export interface KeepRules {
   readonly hasProtected: boolean
   /** The first offset that is kept. */
   startOf(queue: TopicQueue): number
+  /** Undefined unless records after the start die singly. */
+  liveOf(queue: TopicQueue): LiveOffsets | undefined
   /** Whether the records of a topic outlive `MessageStore.expiredEnd`. */
   isProtected(topic: string): boolean
   /** Log offset before which the records of this name belong to a deleted topic. */
   deletedEnd(topic: string): number
   /** Records of one class expire at about the same age, so they share files. */
-  classOf(topic: string): string
+  classOf(queue: TopicQueue): string
   /** Whether a topic has been deleted since, or keeps more now. */
   isOutdated(topic: string): boolean
 }

@@ -1,7 +1,8 @@
 import { MqError } from '../../base/errors.ts'
+import { highestOf } from '../../base/lists.ts'
 import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
 import { recordsIn } from '../../protocol/message/record-scan.ts'
-import { type Run, type Segment, TRACE_TOPIC } from '../segments/run.ts'
+import { type Run, runIndexFrom, type Segment, TRACE_TOPIC } from '../segments/run.ts'
 import type { SegmentWriter } from '../segments/segment-writer.ts'
 import { lifeOfTrace } from './dead-traces.ts'
 import { FileSorter, type SortJob } from './file-sorter.ts'
@@ -49,38 +50,55 @@ export class ReclaimStep {
   }
 
   /**
-   * Replaces a segment by its live records.
+   * Replaces a segment, or several of one queue, by their live records.
    * @param isWanted is asked when they are read, which can find damage
    * @returns the new segments
    */
-  async rewrite(segment: Segment, isWanted = (): boolean => true): Promise<Segment[]> {
+  async rewrite(old: readonly Segment[], isWanted = (): boolean => true): Promise<Segment[]> {
     const { host, store } = this.#basis
     const { segments } = store
     await this.drop()
     const slices = new WorkSlices(host.clock)
-    const runs = [...segment.runs]
-    const writer = segments.writer({ logEnd: segment.logEnd, label: segment.label })
+    const runs = old.flatMap((segment) => segment.runs)
+    if (old.length > 1) runs.sort((one, other) => one.from - other.from)
+    const writer = segments.writer({
+      logEnd: highestOf(old.map(({ logEnd }) => logEnd)),
+      label: old[0]?.label ?? '',
+    })
     try {
-      for (const run of runs) {
+      for (const [index, run] of runs.entries()) {
         // a segment without live traces vanishes
-        if (run.topic !== TRACE_TOPIC || runs.length > 1) writer.beginRun(run, run.from, run.note)
+        const mayVanish = run.topic === TRACE_TOPIC && runs.length === 1
+        if (!mayVanish && !this.#continues(run, runs[index - 1])) writer.beginRun(run, run.from, run.note)
         await this.#copy(run, writer, slices)
         writer.endRun(run, run.end)
       }
       if (!isWanted()) return []
       const add = await writer.finish()
       this.#checkCurrent(runs.map(({ topic }) => topic))
-      await segments.commit({ add, dropSegments: [segment] })
+      await segments.commit({ add, dropSegments: old })
       return add
     } finally {
       await writer.abort()
     }
   }
 
+  /** Whether two runs can become one. Other runs expire as a whole, so they stay apart. */
+  #continues(run: Run, previous: Run | undefined): boolean {
+    const { rules, store } = this.#basis
+    if (!previous || !rules.liveOf(run)) return false
+    const runs = store.segments.runsOf(run)
+    return runs[runIndexFrom(runs, run.from) - 1] === previous
+  }
+
   async #copy(run: Run, writer: SegmentWriter, slices: WorkSlices): Promise<void> {
+    const live = this.#basis.rules.liveOf(run)
     for await (const block of this.#basis.store.segments.reads.records(run)) {
       for (const record of recordsIn(block)) {
-        const isDead = run.topic === TRACE_TOPIC && lifeOfTrace(this.#basis, record) === 'dead'
+        const isDead =
+          run.topic === TRACE_TOPIC
+            ? lifeOfTrace(this.#basis, record) === 'dead'
+            : live?.has(record.queueOffset) === false
         if (!isDead && writer.add(record)) await writer.flush()
       }
       if (slices.isDue(STEPS_PER_READING)) await slices.pause()
@@ -96,7 +114,8 @@ export class ReclaimStep {
   async #commit(add: Segment[], topics: Iterable<string>): Promise<void> {
     const { expiredEnd, isExpired, store, survey } = this.#basis
     const { segments } = store
-    this.#checkCurrent([...topics, ...survey.starts.map(({ topic }) => topic)])
+    const surveyed = [...survey.starts, ...survey.dyingSingly.flat()]
+    this.#checkCurrent([...topics, ...surveyed.map(({ topic }) => topic)])
     // a store keeps RocketMQ's format as long as its files simply expire
     if (isExpired && add.length === 0 && segments.isEmpty && segments.expiredEnd === undefined) return
     await segments.commit({ add, expiredEnd, starts: survey.starts, dropSegments: survey.dead })

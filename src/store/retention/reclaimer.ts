@@ -23,6 +23,7 @@ import {
 import { ReclaimStep, type StepBasis } from './reclaim-step.ts'
 import { logSpaceOf, usedRatioOf } from './retention-plan.ts'
 import { surveySegments } from './segment-survey.ts'
+import { smallSegmentsOf } from './small-segments.ts'
 
 /** How long dead bytes that cannot be freed yet delay the deletion of unexpired messages. */
 const PATIENCE_MS = 60_000
@@ -107,6 +108,11 @@ export class Reclaimer {
     return pressure === 'none' && damage.sorted.needsSpace ? 'filling' : pressure
   }
 
+  /** Like `pressure`. A replica that is left behind copies the whole store, so diskMaxUsedSpaceRatio is no reason for that. */
+  #shortage(): Pressure {
+    return this.pressure({ ...this.#parts.store.settings.retention, maxUsedRatio: 1 })
+  }
+
   /**
    * Lets the log expire up to the end of a sorted file, or of the oldest one, which `deleteFile` then deletes.
    * @returns undefined if that must wait
@@ -122,6 +128,7 @@ export class Reclaimer {
     const { log } = this.#parts.store
     const isInLog = end > log.minOffset
     if (isInLog && end > (await keeper.heldFrom(true))) return 'held'
+    if (isInLog) await keeper.findDead(this.#shortage())
     const basis = await this.#basis(keeper, end, true)
     if (isInLog && basis.rules.hasProtected) {
       if (!(await this.#hasRoomToSort(basis))) return 'exhausted'
@@ -162,7 +169,7 @@ export class Reclaimer {
   async #dropTraces(keeper: Keeper): Promise<Outcome> {
     const basis = await this.#basis(keeper, this.#parts.store.expiredEnd, false)
     for (const [segment, liveBytes] of await this.#traces.find(basis))
-      if (this.#hasRoom(spaceOf(segment, liveBytes))) await new ReclaimStep(basis).rewrite(segment)
+      if (this.#hasRoom(spaceOf(segment, liveBytes))) await new ReclaimStep(basis).rewrite([segment])
     return 'exhausted'
   }
 
@@ -189,22 +196,30 @@ export class Reclaimer {
     const measured = this.pressure()
     const pressure = isAsked && measured === 'none' ? 'filling' : measured
     if (log.files.fileCount < 2 && segments.isEmpty && pressure === 'none') return 'exhausted'
-    await this.#measure(keeper)
+    const isCurrent = await this.#measure(keeper, isAsked)
     const basis = await this.#basis(keeper, expiredEnd, false)
-    const step = new ReclaimStep(basis)
-    if (basis.survey.dead.length > 0) return step.drop().then(() => 'freed')
+    if (basis.survey.dead.length > 0) return new ReclaimStep(basis).drop().then(() => 'freed')
     const state = this.#stateOf(basis, pressure, measured !== 'none')
     const plan = planReclaim(state)
     const sorts = plan.sorts && log.files.fileCount > 1
     const sorted = sorts ? await this.#attemptSort(basis, measured !== 'none') : 'exhausted'
     if (sorted === 'freed') return deleteFile().then(() => sorted)
-    const rewrite = plan.rewrite ?? state.segments.find(({ segment }) => this.#needsRenewal(segment))
-    if (rewrite && this.#hasRoom(spaceOf(rewrite.segment, rewrite.liveBytes))) {
-      const isWanted = (): boolean => rewrite === plan.rewrite || this.#needsRenewal(rewrite.segment)
-      for (const added of await step.rewrite(rewrite.segment, isWanted)) this.#leftBytes.set(added, undefined)
-      return 'freed'
-    }
-    return !sorts && hasDeadLog(state) && this.#canCompleteFile() ? 'growing' : sorted
+    if (await this.#rewrite(basis, plan.rewrite?.segment)) return 'freed'
+    if (!sorts && hasDeadLog(state) && this.#canCompleteFile()) return 'growing'
+    return isCurrent ? sorted : 'held'
+  }
+
+  /** Rewrites the planned segment, or else a worn one, or else small ones. @returns whether it has */
+  async #rewrite(basis: StepBasis, planned: Segment | undefined): Promise<boolean> {
+    const { liveBytes } = basis.survey
+    const worn = planned ? undefined : [...liveBytes.keys()].find((segment) => this.#needsRenewal(segment))
+    const single = planned ?? worn
+    const old = single ? [single] : smallSegmentsOf(basis)
+    const bytes = old.reduce((sum, segment) => sum + spaceOf(segment, liveBytes.get(segment)), 0)
+    if (old.length === 0 || !this.#hasRoom(bytes)) return false
+    for (const added of await new ReclaimStep(basis).rewrite(old, () => !worn || this.#needsRenewal(worn)))
+      if (added.runs.some((run) => !basis.rules.liveOf(run))) this.#leftBytes.set(added, undefined)
+    return true
   }
 
   /** A worn file with lost records stays: it may still have their bytes, and an intact copy can take its place. */
@@ -216,12 +231,16 @@ export class Reclaimer {
     return !hasLost || segments.missingPaths().some((path) => path.endsWith(segment.name))
   }
 
-  async #measure(keeper: Keeper): Promise<void> {
+  /** @returns as `Keeper.findDead` */
+  async #measure(keeper: Keeper, isAsked: boolean): Promise<boolean> {
     const { clock } = this.#parts.host
     const beganMs = clock.monoMs()
+    const shortage = this.#shortage()
+    const isCurrent = await keeper.findDead(isAsked && shortage === 'none' ? 'asked' : shortage)
     this.#measuredEnd = this.#parts.store.confirmedEnd
     this.#liveBytes = await keeper.liveBytes()
     this.#restsUntilMs = beganMs + Math.min((clock.monoMs() - beganMs) / MEASURING_PART, REST_MS_MAX)
+    return isCurrent
   }
 
   get #isResting(): boolean {
@@ -274,9 +293,7 @@ export class Reclaimer {
     const { checkpointer, store } = this.#parts
     const { log } = store
     const end = log.minOffset + log.files.fileBytes
-    // a replica that is left behind copies the whole store, so diskMaxUsedSpaceRatio is no reason for that
-    const isNearlyFull =
-      isFilling && this.pressure({ ...store.settings.retention, maxUsedRatio: 1 }) !== 'none'
+    const isNearlyFull = isFilling && this.#shortage() !== 'none'
     const isCopied = (): boolean => end <= (store.copyRule?.sortableEnd?.(isNearlyFull) ?? end)
     if (end > store.confirmedEnd || !isCopied() || end > (await basis.keeper.heldFrom(isFilling)))
       return 'held'

@@ -1,8 +1,10 @@
-import type { WorkSlices } from '../../base/work-slices.ts'
+import { STEPS_PER_READING, type WorkSlices } from '../../base/work-slices.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import { TRACE_QUEUE } from '../damage/record-traces.ts'
 import type { Run, Segment } from '../segments/run.ts'
 import type { Segments } from '../segments/segments.ts'
+import { liveBytesOf } from '../sizes/live-bytes.ts'
+import type { LiveOffsets } from '../sizes/live-offsets.ts'
 import type { KeepRules } from './keeper.ts'
 
 /** What the rules keep of the segments. */
@@ -14,6 +16,8 @@ export interface SegmentSurvey {
   /** The sum of these, without traces. */
   readonly messageBytes: number
   readonly dead: Segment[]
+  /** The runs of each queue that has `LiveOffsets`. */
+  readonly dyingSingly: readonly (readonly Run[])[]
   /** The topics with records that are dead only because of `expiredEnd`. */
   readonly expiredTopics: ReadonlySet<string>
 }
@@ -27,16 +31,20 @@ export async function surveySegments(
   const starts: SegmentSurvey['starts'] = []
   const liveBytes = new Map<Segment, number>()
   const expiredTopics = new Set<string>()
+  const dyingSingly: (readonly Run[])[] = []
   let messageBytes = 0
   for (const runs of [...segments.queues()]) {
-    const [first] = runs
-    if (!first) continue
+    const first = runs[0] as Run
     const { queueId, topic } = first
-    const expired = rules.isProtected(topic) ? 0 : expiredOffsetOf(runs, expiredEnd)
+    const expired = expiredOffsetOf(runs, rules, expiredEnd)
     const offset = Math.min(Math.max(rules.startOf(first), expired), runs.at(-1)?.end ?? 0)
     if (offset > first.from) starts.push({ topic, queueId, offset })
     if (expired > Math.max(rules.startOf(first), first.from)) expiredTopics.add(topic)
-    const bytes = addLive(liveBytes, runs, offset)
+    const live = rules.liveOf(first)
+    if (live) dyingSingly.push(runs)
+    const bytes = live
+      ? await addSampled(liveBytes, runs, { live, segments, slices })
+      : addLive(liveBytes, runs, offset)
     if (topic !== TRACE_QUEUE.topic) messageBytes += bytes
     if (slices.isDue()) await slices.pause()
   }
@@ -46,6 +54,7 @@ export async function surveySegments(
     expiredTopics,
     liveBytes,
     messageBytes,
+    dyingSingly,
     dead: segments.all.filter((segment) => !liveBytes.has(segment)),
   }
 }
@@ -62,7 +71,24 @@ function addLive(liveBytes: Map<Segment, number>, runs: readonly Run[], offset: 
   return sum
 }
 
+/** Like `addLive`, for records that die singly. */
+async function addSampled(
+  liveBytes: Map<Segment, number>,
+  runs: readonly Run[],
+  { live, segments, slices }: { live: LiveOffsets; segments: Segments; slices: WorkSlices },
+): Promise<number> {
+  let sum = 0
+  for (const run of runs) {
+    const bytes = await liveBytesOf(segments.reads, run, live)
+    if (bytes > 0) liveBytes.set(run.segment, (liveBytes.get(run.segment) ?? 0) + bytes)
+    sum += bytes
+    if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+  }
+  return sum
+}
+
 /** The offset after the last run that has only expired records. */
-function expiredOffsetOf(runs: readonly Run[], expiredEnd: number): number {
+function expiredOffsetOf(runs: readonly Run[], rules: KeepRules, expiredEnd: number): number {
+  if (rules.isProtected((runs[0] as Run).topic)) return 0
   return runs.findLast(({ lastPosition }) => lastPosition < expiredEnd)?.end ?? 0
 }

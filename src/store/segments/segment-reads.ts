@@ -3,6 +3,7 @@ import { waitUntil } from '../../base/wait-until.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import { AwaitsRepair } from '../commit-log/log-damage.ts'
 import type { QueueRange, Run, Segment } from './run.ts'
+import { type RunSample, sampleOf } from './run-sample.ts'
 import type { RunTable } from './run-table.ts'
 import { isSealed } from './sealed-json.ts'
 import type { SegmentDamage } from './segment-damage.ts'
@@ -35,6 +36,7 @@ export class SegmentReads {
   readonly #parts: Parts
   readonly #pieces: SegmentPieces
   readonly #search: SegmentSearch
+  readonly #samples = new WeakMap<Run, RunSample>()
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -119,6 +121,15 @@ export class SegmentReads {
 
   blocksWithKey(segment: Segment, topic: string, hash: number): Promise<KeyedBlock[]> {
     return this.#pieces.run(() => this.#search.blocksWithKey(segment, topic, hash))
+  }
+
+  /** Only the first call for a run reads the disk. */
+  async sample(run: Run): Promise<RunSample> {
+    const sample =
+      this.#samples.get(run) ??
+      (await this.#pieces.run(() => sampleOf(new SegmentTables(run.segment, this.#parts.damage), run), false))
+    this.#samples.set(run, sample)
+    return sample
   }
 
   /** Verifies a file, notes its damage, and yields the sizes of the reads. Ends if the segment is dropped. */

@@ -2,12 +2,20 @@ import { int32At } from '../../protocol/bytes/big-endian.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import { CQ_ENTRY_BYTES, covers, endOf, FILLER_SIZE, type QueueEntry } from '../consume-queue/queue-entry.ts'
 import type { FileSequence } from '../files/file-sequence.ts'
+import type { LiveOffsets } from './live-offsets.ts'
 
 /** A size in a file is believed up to this, or up to twice one that the log has confirmed. */
 const BELIEVED_BYTES = 64 * 1024
 
 /** Offsets that are left out at an entry that cannot be found. */
 const SKIPPED_OFFSETS = 64
+
+export interface SummedRange {
+  readonly from: number
+  readonly end: number
+  /** Default: all. */
+  readonly live?: LiveOffsets
+}
 
 /**
  * Sums the sizes of the log records whose last offset is in a range. A sum that is too high would delete
@@ -17,7 +25,7 @@ const SKIPPED_OFFSETS = 64
 export async function entryBytes(
   log: FileSequence,
   queue: ConsumeQueue,
-  { end, from }: { readonly from: number; readonly end: number },
+  { end, from, live }: SummedRange,
 ): Promise<number> {
   const sum: Sum = { bytes: 0, believedBytes: BELIEVED_BYTES, lastAt: -1 }
   for (let offset = from; offset < Math.min(end, queue.maxOffset); ) {
@@ -27,7 +35,8 @@ export async function entryBytes(
       : await inFile(queue, offset, Math.min(end, queue.tail.from))
     const last = entries.at(-1)
     offset = last ? endOf(last) : offset + SKIPPED_OFFSETS
-    await addEntries(sum, entries, end, isInMemory ? undefined : log)
+    const counted = live ? entries.filter(({ queueOffset }) => live.has(queueOffset)) : entries
+    await addEntries(sum, counted, end, isInMemory ? undefined : log)
   }
   return sum.bytes
 }

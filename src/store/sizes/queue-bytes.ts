@@ -1,6 +1,7 @@
 import type { Clock } from '../../base/host.ts'
 import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
+import type { SummedRange } from './entry-bytes.ts'
 
 /** Offsets whose entries are read at once, and whose sum is remembered. */
 const PIECE_OFFSETS = 8192
@@ -16,7 +17,7 @@ export interface SizedRange {
 }
 
 /** See `entryBytes`. */
-export type EntrySum = (queue: ConsumeQueue, range: Omit<SizedRange, 'bytes'>) => Promise<number>
+export type EntrySum = (queue: ConsumeQueue, range: SummedRange) => Promise<number>
 
 /** The sums of one queue, by the index of their piece. */
 type Pieces = Map<number, SizedRange>
@@ -116,10 +117,12 @@ export class QueueBytes {
   }
 }
 
-function indexOf(offset: number): number {
+/** The index of the piece that has an offset. */
+export function indexOf(offset: number): number {
   return Math.floor(offset / PIECE_OFFSETS)
 }
 
-function pieceOf(index: number, from: number, end: number): [from: number, end: number] {
+/** The part of a range that is in a piece. */
+export function pieceOf(index: number, from: number, end: number): [from: number, end: number] {
   return [Math.max(from, index * PIECE_OFFSETS), Math.min(end, (index + 1) * PIECE_OFFSETS)]
 }

@@ -58,6 +58,11 @@ export class JournalReplay {
     this.#slices = new WorkSlices(parts.clock, STEPS_PER_SLICE)
   }
 
+  /** Whether no record since the last restatement is lost. */
+  get isExact(): boolean {
+    return this.lostAt < this.#acceptedBase
+  }
+
   /** Forgets all that was read. */
   clear(): void {
     this.state = new QueueState()

@@ -96,6 +96,11 @@ export class JournalWriter implements AppendWaiter {
     this.readableEnd = state.coveredEnd
   }
 
+  /** Whether the log will get all changes of the state. */
+  get isExact(): boolean {
+    return !this.#isEnded
+  }
+
   /** The offset at which the entry with the next change begins. */
   get offset(): number {
     return this.#last.offset + 1

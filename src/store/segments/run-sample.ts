@@ -1,0 +1,50 @@
+import { recordsIn } from '../../protocol/message/record-scan.ts'
+import type { Run } from './run.ts'
+import type { BlockRow } from './segment-format.ts'
+import type { Search } from './segment-pieces.ts'
+import { blockPiece, type SegmentTables } from './segment-tables.ts'
+
+const SAMPLE_COUNT = 64
+
+/** Its multiples vary the distance between samples, so that no regular pattern of messages matches them. */
+const GOLDEN_RATIO = 0.618_033_988_75
+
+/** Records that each stand for the same share of a run's bytes. */
+export interface RunSample {
+  /** Size of the run's blocks. */
+  readonly bytes: number
+  /** A large record can occur several times. Damaged blocks have none. */
+  readonly offsets: readonly number[]
+}
+
+export function* sampleOf(tables: SegmentTables, run: Run): Search<RunSample> {
+  const rows = yield* rowsOf(tables, run)
+  if (!rows) return { bytes: run.bytes, offsets: [] }
+  const bytes = rows.reduce((sum, row) => sum + row.bytes, 0)
+  const places = Array.from(
+    { length: SAMPLE_COUNT },
+    (_, index) => ((index + ((index * GOLDEN_RATIO) % 1)) * bytes) / SAMPLE_COUNT,
+  )
+  const offsets: number[] = []
+  let blockAt = 0
+  for (const row of rows) {
+    const own = places.map((place) => place - blockAt).filter((place) => place >= 0 && place < row.bytes)
+    const block = own.length > 0 ? yield blockPiece(run.segment, row) : undefined
+    for (const record of block ? recordsIn(block) : [])
+      for (; (own[0] ?? row.bytes) < record.at + record.bytes; own.shift()) offsets.push(record.queueOffset)
+    blockAt += row.bytes
+  }
+  return { bytes, offsets }
+}
+
+/** @returns undefined if the table is damaged, or its segment was dropped */
+function* rowsOf(tables: SegmentTables, run: Run): Search<BlockRow[] | undefined> {
+  if (run.segment.named.length === 0) return undefined
+  const rows: BlockRow[] = []
+  for (let block = run.firstBlock; block < run.endBlock; block++) {
+    const row = yield* tables.row(block)
+    if (!row) return undefined
+    if (row.end > run.from && row.from < run.end) rows.push(row)
+  }
+  return rows
+}

@@ -1,0 +1,59 @@
+import { STEPS_PER_READING, type WorkSlices } from '../../base/work-slices.ts'
+import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
+import type { Run } from '../segments/run.ts'
+import type { SegmentReads } from '../segments/segment-reads.ts'
+import type { LiveOffsets } from './live-offsets.ts'
+import { type EntrySum, indexOf, pieceOf } from './queue-bytes.ts'
+
+/**
+ * Estimates the size of a run's live records. It is 0 only if there is none.
+ * @throws the disk's error
+ */
+export async function liveBytesOf(reads: SegmentReads, run: Run, live: LiveOffsets): Promise<number> {
+  const count = run.bytes === 0 ? 0 : live.countIn(run.from, run.end)
+  if (count === 0) return 0
+  // the lookup table has at least one value for each record. So an untouched backlog is not read
+  if (!run.isCut && count >= Math.min(run.end - run.from, run.segment.layout.lookupCount)) return run.bytes
+  const { bytes, offsets } = await reads.sample(run)
+  const deadCount = offsets.filter((offset) => !live.has(offset)).length
+  return Math.max(Math.round(bytes * (1 - deadCount / Math.max(offsets.length, 1))), 1)
+}
+
+/** The live records of a piece of a queue, up to an offset. */
+interface Piece {
+  readonly end: number
+  readonly count: number
+  readonly bytes: number
+}
+
+/** Measures the live records that queues have in the log. It reads entries again only where records have died. */
+export class LiveLogBytes {
+  readonly #entrySum: EntrySum
+  readonly #slices: WorkSlices
+  /** By the first offset of each piece. */
+  readonly #known = new WeakMap<ConsumeQueue, ReadonlyMap<number, Piece>>()
+
+  constructor(slices: WorkSlices, entrySum: EntrySum) {
+    this.#slices = slices
+    this.#entrySum = entrySum
+  }
+
+  async from(queue: ConsumeQueue, start: number, live: LiveOffsets): Promise<number> {
+    const { maxOffset } = queue
+    const pieces = new Map<number, Piece>()
+    let sum = 0
+    for (let index = indexOf(start); index <= indexOf(maxOffset - 1); index++) {
+      if (this.#slices.isDue(STEPS_PER_READING)) await this.#slices.pause()
+      const [from, end] = pieceOf(index, start, maxOffset)
+      const count = live.countIn(from, end)
+      if (count === 0) continue
+      const known = this.#known.get(queue)?.get(from)
+      const isKnown = known?.end === end && known.count === count
+      const bytes = isKnown ? known.bytes : await this.#entrySum(queue, { from, end, live })
+      pieces.set(from, { end, count, bytes })
+      sum += bytes
+    }
+    this.#known.set(queue, pieces)
+    return sum
+  }
+}
