@@ -1,5 +1,7 @@
 import { createHash, timingSafeEqual } from 'node:crypto'
 import type { Authority, Principal } from '../auth/authority.ts'
+import { SCRAM_HASHES } from '../auth/scram-credentials.ts'
+import type { ScramKeys } from '../auth/scram-keys.ts'
 
 /** The text for a wrong password and for an unknown user. It does not reveal whether the user exists. */
 export const WRONG_CREDENTIALS = 'the user name or the password is wrong'
@@ -12,6 +14,21 @@ export function userWithPassword(
 ): Principal | undefined {
   const principal = authority.principal(name)
   return isSameSecret(password, principal?.secret ?? '') ? principal : undefined
+}
+
+/** The time can show that a user with such hashes exists. So does the salt in SCRAM's challenge. */
+export async function matchesScram(
+  { isWanted, keys }: { readonly keys: ScramKeys; readonly isWanted: () => boolean },
+  user: Principal | undefined,
+  password: string,
+): Promise<boolean> {
+  for (const hash of SCRAM_HASHES) {
+    const stored = user?.hashes?.[hash]
+    if (!stored) continue
+    const key = await keys.derive(hash, { password, salting: stored }, isWanted)
+    if (key && isSameSecret(key.storedKey, stored.storedKey)) return true
+  }
+  return false
 }
 
 /** Compares in a time that depends neither on where the secrets differ nor on whether their lengths do. */

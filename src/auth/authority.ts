@@ -1,4 +1,5 @@
 import type { AclTable } from './acl-table.ts'
+import type { HostGrants } from './host-grants.ts'
 import {
   type Access,
   type Action,
@@ -9,8 +10,8 @@ import {
   type Policies,
   policyText,
 } from './policy.ts'
-import type { ScramCredentials } from './scram-credentials.ts'
-import type { User } from './user.ts'
+import type { PasswordHashes } from './scram-credentials.ts'
+import { isHostUser, type User } from './user.ts'
 import type { UserTable } from './user-table.ts'
 
 /** A decision with its explanation. */
@@ -26,9 +27,12 @@ export interface Principal {
   readonly name: string
   readonly secret: string
   /** Set for a user with only password hashes. No client knows its `secret`. */
-  readonly hashes?: ScramCredentials | undefined
+  readonly hashes?: PasswordHashes | undefined
   /** Whether everything is allowed, including changes of permissions. */
   readonly isSuper: boolean
+  /** Whether no policies apply, as without `authorizationEnabled`. Default: false. */
+  readonly isUnrestricted?: boolean
+  readonly grants?: HostGrants | undefined
   /** Whether it is the user of the servers themselves. Default: false. */
   readonly isInner?: boolean
   /** Whether other addresses can have other rights. Default: false. */
@@ -77,6 +81,18 @@ export class UserAuthority implements Authority {
   }
 }
 
+/** The part of the users that exists without `authenticationEnabled`. */
+export class HostUserAuthority extends UserAuthority {
+  constructor(users: UserTable, acls: AclTable) {
+    super(users, acls, true)
+  }
+
+  override principal(accessKey: string): Principal | undefined {
+    const principal = super.principal(accessKey)
+    return principal && isHostUser(principal) ? principal : undefined
+  }
+}
+
 class UserPrincipal implements Principal {
   readonly #user: User
   readonly #acls: AclTable | undefined
@@ -94,8 +110,16 @@ class UserPrincipal implements Principal {
     return this.#user.password
   }
 
-  get hashes(): ScramCredentials | undefined {
+  get hashes(): PasswordHashes | undefined {
     return this.#user.hashes
+  }
+
+  get grants(): HostGrants | undefined {
+    return this.#user.grants
+  }
+
+  get isUnrestricted(): boolean {
+    return !this.#acls
   }
 
   get isSuper(): boolean {

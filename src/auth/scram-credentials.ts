@@ -1,4 +1,5 @@
 import { JsonFields } from '../protocol/json/json-fields.ts'
+import { SALTED_ALGORITHMS, type SaltedHash } from './salted-hash.ts'
 
 export const SCRAM_HASHES = ['sha256', 'sha512'] as const
 export type ScramHash = (typeof SCRAM_HASHES)[number]
@@ -14,8 +15,11 @@ export interface ScramCredential {
 /** Each hash function can have another password. Without any, the user cannot log in. */
 export type ScramCredentials = { readonly [Hash in ScramHash]?: ScramCredential | undefined }
 
+/** Only the logins to virtual hosts accept `salted`, so an imported user gains no other protocol. */
+export type PasswordHashes = ScramCredentials & { readonly salted?: SaltedHash }
+
 /** Equal credentials have equal texts. The text allows guessing of passwords, so it must be sealed. */
-export function credentialsText(credentials: ScramCredentials): string {
+export function credentialsText(credentials: PasswordHashes): string {
   const hashes = SCRAM_HASHES.flatMap((hash) => {
     const one = credentials[hash]
     if (!one) return []
@@ -24,14 +28,19 @@ export function credentialsText(credentials: ScramCredentials): string {
     )
     return [{ hash, iterations: one.iterations, salt, storedKey, serverKey }]
   })
-  return JSON.stringify({ hashes })
+  return JSON.stringify({ hashes, salted: credentials.salted })
 }
 
 /** @throws MqError badBody */
-export function parseCredentials(text: string): ScramCredentials {
-  return Object.fromEntries(
-    JsonFields.ofBody(Buffer.from(text), 'password hashes').objects('hashes', readEntry),
-  )
+export function parseCredentials(text: string): PasswordHashes {
+  const fields = JsonFields.ofBody(Buffer.from(text), 'password hashes')
+  const salted = fields.optionalObject('salted')
+  return {
+    ...Object.fromEntries(fields.objects('hashes', readEntry)),
+    ...(salted && {
+      salted: { algorithm: salted.word('algorithm', SALTED_ALGORITHMS), text: salted.text('text') },
+    }),
+  }
 }
 
 function readEntry(fields: JsonFields): [ScramHash, ScramCredential] {

@@ -4,6 +4,8 @@ import { SeededRandom } from '../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
 import { fastJsonBytes } from '../protocol/json/fastjson-writer.ts'
 import { AclTable } from './acl-table.ts'
+import { NO_GRANTS } from './host-grants.ts'
+import { saltedHashOf } from './salted-hash.ts'
 import { SecretBox } from './secret-box.ts'
 import { UserCopies } from './user-copies.ts'
 import { UserTable } from './user-table.ts'
@@ -18,12 +20,13 @@ const hashesOf = () => ({
   },
 })
 
-function replica() {
+function replica(isPartial = false) {
   const users = new UserTable(new SecretBox(random.bytes(32), random))
   const copies = new UserCopies({
     users,
     acls: new AclTable(),
     secret: 'ha',
+    isPartial,
     clock: new VirtualClock(0),
     random,
   })
@@ -60,5 +63,26 @@ describe('a user with only hashes', () => {
     assert.notEqual(copied(), first)
     master.users.update('eve', { password: 'pw' })
     assert.deepEqual([copied(), slave.users.get('eve')?.hashes], ['pw', undefined])
+  })
+})
+
+describe('a broker without authentication', () => {
+  const imported = { hashes: { salted: saltedHashOf('pw', random) }, grants: { ...NO_GRANTS, tags: ['a'] } }
+  const namesOf = ({ users }: ReturnType<typeof replica>) => users.list().map(({ username }) => username)
+
+  it('copies only the users of virtual hosts, and leaves the other users of a replica alone', () => {
+    const [open, secured] = [replica(true), replica()]
+    open.users.create('former', { password: 'pw' })
+    assert.ok(open.copies.isUnused)
+    open.users.create('app', imported)
+    secured.users.create('root', { password: 'pw' })
+    secured.users.create('gone', imported)
+    secured.copies.take(open.copies.encode())
+    assert.deepEqual(namesOf(secured), ['root', 'app'])
+    secured.users.load(fastJsonBytes(secured.users.content()))
+    const { grants, hashes } = secured.users.get('app') ?? {}
+    assert.deepEqual({ grants, hashes }, imported)
+    open.copies.take(secured.copies.encode())
+    assert.deepEqual(namesOf(open), ['former', 'app'])
   })
 })

@@ -3,10 +3,11 @@ import type { Clock, Random, Timer } from '../base/host.ts'
 import { writeFastJson } from '../protocol/json/fastjson-writer.ts'
 import { JsonFields } from '../protocol/json/json-fields.ts'
 import { type AclTable, usernameOf } from './acl-table.ts'
+import { readGrants } from './host-grants.ts'
 import { aclJson, decodeAcl } from './policy.ts'
 import { credentialsText, parseCredentials } from './scram-credentials.ts'
 import { SecretBox } from './secret-box.ts'
-import { USER_STATUSES, USER_TYPES, type UserChange } from './user.ts'
+import { isHostUser, USER_STATUSES, USER_TYPES, type UserChange } from './user.ts'
 import type { UserTable } from './user-table.ts'
 
 /** Changes that follow each other, as of a script, are sent together. */
@@ -21,6 +22,8 @@ interface Parts {
   readonly secret: string
   readonly clock: Clock
   readonly random: Random
+  /** Whether only the users of virtual hosts are copied. They have no passwords. Default: false. */
+  readonly isPartial?: boolean
 }
 
 /**
@@ -34,7 +37,6 @@ export class UserCopies {
   /** Whether each change is passed on at once, because its response waits until the group has it. */
   isAtOnce = false
   readonly #parts: Parts
-  readonly #box: SecretBox
   #onContent: ((content: Buffer) => void) | undefined
   #timer: Timer | undefined
   #isHolding = false
@@ -42,12 +44,21 @@ export class UserCopies {
 
   constructor(parts: Parts) {
     this.#parts = parts
-    const key = createHmac('sha256', parts.secret).update('users and policies').digest()
-    this.#box = new SecretBox(key, parts.random)
+  }
+
+  /** Whether there is nothing to copy, as at most brokers without authentication. */
+  get isUnused(): boolean {
+    return this.#parts.isPartial === true && !this.#parts.users.hasHostUsers
+  }
+
+  get #box(): SecretBox {
+    const { random, secret } = this.#parts
+    return new SecretBox(createHmac('sha256', secret).update('users and policies').digest(), random)
   }
 
   /** Must be called after each change. */
   changed(): void {
+    if (this.isUnused) return
     this.#hasHeld = this.#isHolding
     if (this.#isHolding) return
     if (this.isAtOnce) {
@@ -100,9 +111,11 @@ export class UserCopies {
   }
 
   encode(): Buffer {
-    const { acls, users } = this.#parts
-    const text = JSON.stringify({ users: users.list().map(copyJson), acls: writeFastJson(acls.content()) })
-    return Buffer.from(this.#box.seal(text))
+    const { acls, isPartial, users } = this.#parts
+    const content = isPartial
+      ? { users: users.list().filter(isHostUser).map(copyJson) }
+      : { users: users.list().map(copyJson), acls: writeFastJson(acls.content()) }
+    return Buffer.from(this.#box.seal(JSON.stringify(content)))
   }
 
   /**
@@ -112,21 +125,27 @@ export class UserCopies {
   take(content: Buffer): void {
     const fields = JsonFields.ofBody(Buffer.from(this.#box.open(content.toString())), 'users of the master')
     const users = fields.objects('users', readUser)
+    if (this.#parts.isPartial || !fields.has('acls')) {
+      this.#takeUsers(users.filter(isHostUser), this.#parts.users.list().filter(isHostUser))
+      return
+    }
     const acls = JsonFields.ofBody(Buffer.from(fields.text('acls')), 'acls of the master')
     this.isCopy = true
-    this.#takeUsers(users)
+    this.#takeUsers(users, this.#parts.users.list())
     this.#takeAcls(acls.list('acls', (item) => decodeAcl(item, '')))
   }
 
-  #takeUsers(given: readonly CopiedUser[]): void {
+  #takeUsers(given: readonly CopiedUser[], replaced: readonly CopiedUser[]): void {
     const { acls, users } = this.#parts
     const names = new Set(given.map(({ username }) => username))
-    for (const { username } of users.list()) {
+    for (const { username } of replaced) {
       if (names.has(username)) continue
       users.delete(username)
       acls.deleteUser(username)
     }
     for (const user of given) {
+      // the master has created this user anew, and an update would keep the grants
+      if (!user.grants && users.get(user.username)?.grants) users.delete(user.username)
       const own = users.get(user.username)
       if (!own) users.create(user.username, user)
       else if (copyText(own) !== copyText(user)) users.update(user.username, user)
@@ -152,13 +171,15 @@ function readUser(fields: JsonFields): CopiedUser {
   return {
     username: fields.text('username'),
     ...(hashes === undefined ? { password: fields.text('password') } : { hashes: parseCredentials(hashes) }),
+    ...readGrants(fields),
     userType: fields.word('userType', USER_TYPES),
     userStatus: fields.word('userStatus', USER_STATUSES),
   }
 }
 
-function copyJson({ hashes, password, username, userStatus, userType }: CopiedUser): object {
-  return { username, ...(hashes ? { hashes: credentialsText(hashes) } : { password }), userType, userStatus }
+function copyJson({ grants, hashes, password, username, userStatus, userType }: CopiedUser): object {
+  const secrets = hashes ? { hashes: credentialsText(hashes) } : { password }
+  return { username, ...secrets, userType, userStatus, grants }
 }
 
 function copyText(user: CopiedUser): string {

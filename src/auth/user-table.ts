@@ -3,12 +3,15 @@ import type { FastJson, FastJsonObject } from '../protocol/json/fastjson.ts'
 import { writeFastJson } from '../protocol/json/fastjson-writer.ts'
 import { type JsonBody, JsonFields } from '../protocol/json/json-fields.ts'
 import { LazyList, mapped } from '../protocol/json/lazy-json.ts'
-import { credentialsText, parseCredentials, type ScramCredentials } from './scram-credentials.ts'
+import { readGrants } from './host-grants.ts'
+import { credentialsText, type PasswordHashes, parseCredentials } from './scram-credentials.ts'
 import type { SecretBox } from './secret-box.ts'
-import { checkUsername, USER_STATUSES, USER_TYPES, type User, type UserChange } from './user.ts'
+import { checkUsername, isHostUser, USER_STATUSES, USER_TYPES, type User, type UserChange } from './user.ts'
 
 /** Limits what requests can add (R20). */
 const USERS_MAX = 10_000
+
+type Box = Pick<SecretBox, 'newSecret' | 'open' | 'seal'>
 
 type Secrets = Pick<User, 'password' | 'hashes'>
 
@@ -21,11 +24,18 @@ export class UserTable {
   readonly journalKind = 'u'
   readonly syncsAtOnce = true
   onChange: (text: string) => void = () => undefined
-  readonly #box: SecretBox
+  readonly #box: Box
   readonly #users = new Map<string, User>()
+  /** Undefined after a change. */
+  #hasHostUsers: boolean | undefined
 
-  constructor(box: SecretBox) {
+  constructor(box: Box) {
     this.#box = box
+  }
+
+  get hasHostUsers(): boolean {
+    this.#hasHostUsers ??= this.list().some(isHostUser)
+    return this.#hasHostUsers
   }
 
   get(username: string): User | undefined {
@@ -48,17 +58,19 @@ export class UserTable {
       )
     if (this.#users.has(username)) throw new MqError('noPermission', 'the user is existed')
     if (this.#users.size >= USERS_MAX) throw new MqError('busy', `there are already ${USERS_MAX} users`)
-    const { userType = 'Normal', userStatus = 'enable' } = given
-    this.#put({ username, ...secrets, userType, userStatus })
+    const { grants, userType = 'Normal', userStatus = 'enable' } = given
+    this.#put({ username, ...secrets, ...(grants && { grants }), userType, userStatus })
   }
 
   /** @throws MqError noPermission if the user does not exist */
   update(username: string, given: UserChange): void {
     const user = this.#users.get(username)
     if (!user) throw new MqError('noPermission', 'the user is not exist')
+    const { grants = user.grants } = given
     this.#put({
       username,
       ...(this.#secretsOf(given, user) ?? user),
+      ...(grants && { grants }),
       userType: given.userType ?? user.userType,
       userStatus: given.userStatus ?? user.userStatus,
     })
@@ -67,18 +79,21 @@ export class UserTable {
   /** @returns whether the user existed */
   delete(username: string): boolean {
     if (!this.#users.delete(username)) return false
+    this.#hasHostUsers = undefined
     this.onChange(`-${username}`)
     return true
   }
 
   load(content: JsonBody): void {
     this.#users.clear()
+    this.#hasHostUsers = undefined
     for (const user of JsonFields.ofBody(content, 'users').objects('users', (fields) => this.#read(fields))) {
       this.#users.set(user.username, user)
     }
   }
 
   replay(text: string): void {
+    this.#hasHostUsers = undefined
     if (text.startsWith('-')) {
       this.#users.delete(text.slice(1))
       return
@@ -98,19 +113,20 @@ export class UserTable {
     return isSame ? undefined : this.#hashed(hashes)
   }
 
-  #hashed(hashes: ScramCredentials): Secrets {
+  #hashed(hashes: PasswordHashes): Secrets {
     return { hashes, password: this.#box.newSecret() }
   }
 
   #put(user: User): void {
     this.#users.set(user.username, user)
+    this.#hasHostUsers = isHostUser(user) || undefined
     this.onChange(`+${writeFastJson(this.#json(user))}`)
   }
 
-  #json({ hashes, username, password, userType, userStatus }: User): FastJson {
-    if (hashes)
-      return { username, userType, userStatus, sealedHashes: this.#box.seal(credentialsText(hashes)) }
-    return { username, userType, userStatus, sealedPassword: this.#box.seal(password) }
+  #json({ grants, hashes, username, password, userType, userStatus }: User): FastJson {
+    const shown = { username, userType, userStatus, ...(grants && { grants }) }
+    if (hashes) return { ...shown, sealedHashes: this.#box.seal(credentialsText(hashes)) }
+    return { ...shown, sealedPassword: this.#box.seal(password) }
   }
 
   #read(fields: JsonFields): User {
@@ -120,6 +136,7 @@ export class UserTable {
       ...(hashes === undefined
         ? { password: this.#box.open(fields.text('sealedPassword')) }
         : this.#hashed(parseCredentials(this.#box.open(hashes)))),
+      ...readGrants(fields),
       userType: fields.word('userType', USER_TYPES),
       userStatus: fields.word('userStatus', USER_STATUSES),
     }

@@ -1,7 +1,8 @@
 import { MqError } from '../base/errors.ts'
 import type { FastJsonObject } from '../protocol/json/fastjson.ts'
 import { JsonFields, REQUEST_BODY } from '../protocol/json/json-fields.ts'
-import type { ScramCredentials } from './scram-credentials.ts'
+import type { HostGrants } from './host-grants.ts'
+import type { PasswordHashes } from './scram-credentials.ts'
 
 export const USER_TYPES = ['Super', 'Normal'] as const
 export const USER_STATUSES = ['enable', 'disable'] as const
@@ -12,7 +13,9 @@ export interface User {
   /** With `hashes`: a random text that never leaves this process, so that no signature is right. */
   readonly password: string
   /** Set if the server does not know the password. Such a user can log in only with SASL. */
-  readonly hashes?: ScramCredentials
+  readonly hashes?: PasswordHashes
+  /** Its rights in virtual hosts. */
+  readonly grants?: HostGrants
   /** Super users may do everything. */
   readonly userType: (typeof USER_TYPES)[number]
   readonly userStatus: (typeof USER_STATUSES)[number]
@@ -23,6 +26,11 @@ export interface User {
  * for a new user. A password replaces hashes, and hashes replace a password.
  */
 export type UserChange = { readonly [Name in Exclude<keyof User, 'username'>]?: User[Name] | undefined }
+
+/** Whether a user came from RabbitMQ's definitions or API. Only these exist without `authenticationEnabled`. */
+export function isHostUser({ grants, hashes }: Pick<UserChange, 'grants' | 'hashes'>): boolean {
+  return grants !== undefined && hashes !== undefined
+}
 
 /** The name appears in JSON, logs and access keys. */
 const NAME = /^[^\p{Cc}\s]{1,128}$/u

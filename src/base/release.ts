@@ -23,6 +23,7 @@ export const RELEASE: Release = {
     'client-pull-quotas',
     'early-times',
     'hashed-users',
+    'host-users',
     'long-names',
     'queues',
     'segments',

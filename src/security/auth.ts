@@ -1,14 +1,17 @@
 import type { AccountAdmin } from '../auth/account-admin.ts'
-import { AclTable } from '../auth/acl-table.ts'
-import { Authorities, type Authority, type Principal, UserAuthority } from '../auth/authority.ts'
-import { SecretBox } from '../auth/secret-box.ts'
-import { UserCopies } from '../auth/user-copies.ts'
-import { UserTable } from '../auth/user-table.ts'
+import {
+  Authorities,
+  type Authority,
+  HostUserAuthority,
+  type Principal,
+  UserAuthority,
+} from '../auth/authority.ts'
+import { HostAccounts } from '../auth/host-accounts.ts'
+import type { UserCopies } from '../auth/user-copies.ts'
+import type { UserTable } from '../auth/user-table.ts'
 import { MqError, messageOf } from '../base/errors.ts'
 import type { Host, Random } from '../base/host.ts'
-import { runToEnd } from '../base/steps.ts'
 import type { Turn } from '../base/turn.ts'
-import { Metadata } from '../broker/metadata/metadata.ts'
 import { authAdminHandlers, withoutAuthHandlers } from '../gateways/rocketmq/admin/auth-admin.ts'
 import { SecretReads } from '../gateways/rocketmq/admin/secret-reads.ts'
 import { originKeyOf } from '../protocol/frame/origin.ts'
@@ -18,12 +21,10 @@ import { JsonFields } from '../protocol/json/json-fields.ts'
 import { warnOfForeignAccounts } from './foreign-accounts.ts'
 import { PlainAclFile } from './plain-acl-file.ts'
 import type { SecuritySettings } from './security-settings.ts'
+import { UserStore, type UserStoreSettings } from './user-store.ts'
 
-interface AuthSettings extends SecuritySettings {
+interface AuthSettings extends SecuritySettings, UserStoreSettings {
   readonly storePathRootDir: string
-  readonly flushDiskType: 'ASYNC_FLUSH' | 'SYNC_FLUSH'
-  /** Encrypts the users that replicas copy. */
-  readonly haSecret: string
 }
 
 /** Authentication of requests to this process, and signatures for its own requests. */
@@ -42,9 +43,10 @@ export class Auth {
   readonly accounts: AccountAdmin | undefined
   /** ACL 1.0 accounts, if they are enabled. */
   readonly plainAcl: PlainAclFile | undefined
-  /** Users and policies for slaves. Undefined without users, or without a secret to encrypt them. */
+  /** Users and policies for slaves. See `UserStore.copies`. */
   readonly copies: UserCopies | undefined
-  readonly #metadata: Metadata | undefined
+  readonly hostAccounts: HostAccounts
+  readonly #store: UserStore
 
   /**
    * Opens users, policies and accounts, as far as they are enabled.
@@ -71,46 +73,45 @@ export class Auth {
     this.plainAcl = plainAcl
     plainAcl?.watch()
     const given = innerCredentials(config)
-    if (!config.authenticationEnabled && !plainAcl) {
-      // other processes can require signatures even if this one does not
-      this.signer = given && new RequestSigner(given)
-      this.handlers = withoutAuthHandlers()
-      return
-    }
-    const inner = given ?? temporaryCredentials(host.random)
-    this.signer = new RequestSigner(inner)
-    this.originKey = originKeyOf(inner.secretKey)
-    const authorities: Authority[] = plainAcl ? [plainAcl] : []
-    this.users = new Authorities(authorities)
-    this.authority = new Authorities([new InnerAuthority(inner), this.users])
-    if (!config.authenticationEnabled) {
-      this.handlers = withoutAuthHandlers()
-      return
-    }
-    host.disk.mkdirSync(dir)
-    const users = new UserTable(SecretBox.open(host.disk, `${dir}/secret.key`, host.random, host))
-    const acls = new AclTable()
-    const store = { rootDir: dir, flushDiskType: config.flushDiskType }
-    this.#metadata = new Metadata({ host, turn, store, tables: [users, acls] })
-    runToEnd(this.#metadata.opening())
-    const { clock, random } = host
-    const copies =
-      config.haSecret === ''
-        ? undefined
-        : new UserCopies({ users, acls, secret: config.haSecret, clock, random })
+    this.#store = new UserStore({ host, turn, config, dir })
+    const { acls, copies, users } = this.#store
     this.copies = copies
-    this.#metadata.onLine = () => copies?.changed()
+    // other processes can require signatures even if this one does not
+    this.signer = given && new RequestSigner(given)
+    if (config.authenticationEnabled || plainAcl) {
+      const inner = given ?? temporaryCredentials(host.random)
+      this.signer ??= new RequestSigner(inner)
+      this.originKey = originKeyOf(inner.secretKey)
+      const stored = config.authenticationEnabled
+        ? new UserAuthority(users, acls, config.authorizationEnabled)
+        : new HostUserAuthority(users, acls)
+      this.users = new Authorities(plainAcl ? [plainAcl, stored] : [stored])
+      this.authority = new Authorities([new InnerAuthority(inner), this.users])
+    }
+    const { authority } = this
+    this.hostAccounts = new HostAccounts({
+      users,
+      acls,
+      copies,
+      authority,
+      random: host.random,
+      settings: config,
+    })
+    for (const warning of this.hostAccounts.warnings()) host.log.warn({}, warning)
+    if (!authority || !config.authenticationEnabled) {
+      this.handlers = withoutAuthHandlers()
+      return
+    }
     const initialUser = addSuperUser(users, config)
     if (users.list('').length === 0 && !plainAcl)
       host.log.warn(
         {},
         'authenticationEnabled is on, but there are no users, so all clients are refused: set initAuthenticationUser to create the first one',
       )
-    authorities.push(new UserAuthority(users, acls, config.authorizationEnabled))
     if (config.superUsersReadSecrets)
       host.log.warn({}, 'superUsersReadSecrets is on: super users can read the secrets of all users')
     const isAuthorizing = config.authorizationEnabled
-    this.accounts = { users, acls, authority: this.authority, copies, isAuthorizing }
+    this.accounts = { users, acls, authority, copies, isAuthorizing }
     this.handlers = authAdminHandlers({
       secretReads: new SecretReads(host, config.superUsersReadSecrets),
       ...{ ...this.accounts, initialUser },
@@ -122,7 +123,7 @@ export class Auth {
   /** Stops after everything is on disk. */
   async close(): Promise<void> {
     this.plainAcl?.stop()
-    await this.#metadata?.close()
+    await this.#store.close()
   }
 }
 

@@ -18,6 +18,10 @@ export const securitySettings = {
     false,
     "let super users read the secret of a user, as copyUser, the login of RocketMQ's dashboard and RocketMQ's proxy require. Each read is logged",
   ),
+  amqpRemoteGuest: flag(
+    false,
+    'let a stored user with the name guest log in to AMQP and its management API from other machines',
+  ),
   proxyProtocolAddresses: addressRanges(
     'load balancers that may send the address of a client with the PROXY protocol. Empty: none',
   ),

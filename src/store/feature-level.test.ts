@@ -111,7 +111,7 @@ describe('FeatureLevel', () => {
         'time-type-ranges',
       ],
       5: ['segments', 'whole-batches'],
-      6: ['queues'],
+      6: ['host-users', 'queues'],
     }
     assert.equal(Object.keys(featuresByLevel).length, RELEASE.level)
     assert.deepEqual(RELEASE.features, Object.values(featuresByLevel).flat().sort())

@@ -8,7 +8,7 @@ const TOPIC = 'events'
 /** The other features have level 4. */
 export const LEVEL_5 = ['whole-batches', 'segments']
 
-/** What first uses a feature. `hashed-users` and `separate-retries` have their own tests. */
+/** What first uses a feature. `hashed-users`, `host-users` and `separate-retries` have their own tests. */
 export const FIRST_USES: Record<string, (broker: BrokerProcess) => Promise<unknown>> = {
   'whole-batches': (broker) => produce(broker, Date.now()),
   'long-names': (broker) => new TestCli(broker).json('topic', 'create', 'x'.repeat(249)),

@@ -1,5 +1,6 @@
 import { AclTable, subjectOf } from '../../auth/acl-table.ts'
 import { type Authority, UserAuthority } from '../../auth/authority.ts'
+import { HostAccounts } from '../../auth/host-accounts.ts'
 import { decodeAcl } from '../../auth/policy.ts'
 import { SecretBox } from '../../auth/secret-box.ts'
 import { UserTable } from '../../auth/user-table.ts'
@@ -10,6 +11,15 @@ interface TestUsers {
   readonly users: UserTable
   /** Adds entries such as `Deny Pub,Sub Topic:orders`. */
   readonly grant: (user: string, ...lines: string[]) => void
+}
+
+/** Default: a broker without authentication, which accepts guest/guest until `tables.users` has a user with grants. */
+export function testHostAccounts({
+  authority,
+  users = testUsers().users,
+}: Partial<TestUsers> = {}): HostAccounts {
+  const rest = { acls: new AclTable(), copies: undefined, random: new SeededRandom(2) }
+  return new HostAccounts({ ...rest, authority, users, settings: { amqpRemoteGuest: false } })
 }
 
 /** Returns users without policies. Their password is their name. */

@@ -3,7 +3,7 @@ import type { Steps } from '../../base/steps.ts'
 import type { OwnCommit } from '../../protocol/model/own-commit.ts'
 import type { CopiedChange, ReplicaTables, TableContents } from '../../replication/replica-tables.ts'
 
-/** Name of users and policies among the tables. Slaves without authentication ignore it. */
+/** Name of users and policies among the tables. */
 export const USERS = 'usersAndPolicies'
 
 /** The tables of the broker, and its users. */
@@ -19,7 +19,7 @@ export class GroupTables implements ReplicaTables {
 
   contents(): TableContents {
     const tables = this.#tables.contents()
-    return this.#users ? [...tables, [USERS, this.#users.encode()]] : tables
+    return this.#users?.isUnused === false ? [...tables, [USERS, this.#users.encode()]] : tables
   }
 
   follow(

@@ -1,4 +1,5 @@
 import type { AccountAdmin } from '../../auth/account-admin.ts'
+import type { HostAccounts } from '../../auth/host-accounts.ts'
 import type { Peer } from '../../base/peer.ts'
 import type { LeaderHistory } from '../../broker/audit/leader-history.ts'
 import type { Broker } from '../../broker/broker.ts'
@@ -10,6 +11,7 @@ export interface Management {
   readonly config: BrokerConfigPort
   /** Undefined without `authenticationEnabled`. */
   readonly accounts: AccountAdmin | undefined
+  readonly hostAccounts: HostAccounts
   readonly leaders: LeaderHistory
   /** With it, the dashboard proves the addresses of its users. */
   readonly originKey: string | undefined

@@ -42,6 +42,7 @@ function managementOf(parts: SharedParts, ofListeners: Pick<Management, 'facts' 
       mayChange: mayChangeSettings,
     },
     accounts: auth.accounts,
+    hostAccounts: auth.hostAccounts,
     leaders: histories.leaders,
     originKey: auth.originKey,
     showsSetting: (name) => config.isShown(name),

@@ -6,6 +6,7 @@ import {
   type ScramCredentials,
   type ScramHash,
 } from '../../../auth/scram-credentials.ts'
+import { keyOfSalted, SCRAM_ITERATIONS } from '../../../auth/scram-keys.ts'
 import { checkUsername, type User } from '../../../auth/user.ts'
 import { type AnyHandler, defineHandler } from '../call.ts'
 import { defineApi, type RequestOf, type ResponseOf } from '../codec/api.ts'
@@ -13,7 +14,6 @@ import { ErrorCode } from '../codec/error-code.ts'
 import { array, bytes, type Draft, int8, int32, nullable, string, struct } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
-import { keyOfSalted, SCRAM_ITERATIONS } from '../sasl/scram-keys.ts'
 import {
   CHANGE,
   changeAccounts,

@@ -1,3 +1,4 @@
+import { ScramKeys } from '../../../auth/scram-keys.ts'
 import { messageOf } from '../../../base/errors.ts'
 import type { Random } from '../../../base/host.ts'
 import { type AnyHandler, type Call, defineHandler, type Feature } from '../call.ts'
@@ -10,7 +11,6 @@ import { PlainLogin } from './plain.ts'
 import { SaslAuthenticate, SaslHandshake } from './sasl-api.ts'
 import { SaslSession } from './sasl-session.ts'
 import { ScramLogin } from './scram.ts'
-import { ScramKeys } from './scram-keys.ts'
 
 const MECHANISMS = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512']
 

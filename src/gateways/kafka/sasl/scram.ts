@@ -2,9 +2,9 @@ import { createHash, timingSafeEqual } from 'node:crypto'
 import { WRONG_CREDENTIALS } from '../../../access/passwords.ts'
 import type { Authority } from '../../../auth/authority.ts'
 import type { ScramHash } from '../../../auth/scram-credentials.ts'
+import { hmac, type ScramKey, type ScramKeys } from '../../../auth/scram-keys.ts'
 import type { Random } from '../../../base/host.ts'
 import { checkActsAs, type Login, LoginRefused, type LoginStep } from './mechanism.ts'
-import { hmac, type ScramKey, type ScramKeys } from './scram-keys.ts'
 
 /** Header with the authorization id, then the rest with user, nonce and extensions. No channel binding. */
 const CLIENT_FIRST = /^([ny],(?:a=([^,]+))?,)(n=([^,]+),r=([\x21-\x2b\x2d-\x7e]+)(?:,.*)?)$/s

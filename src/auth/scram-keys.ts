@@ -1,8 +1,8 @@
 import { createHash, createHmac, pbkdf2 } from 'node:crypto'
 import { promisify } from 'node:util'
-import type { Principal } from '../../../auth/authority.ts'
-import type { ScramCredential, ScramHash } from '../../../auth/scram-credentials.ts'
-import type { Random } from '../../../base/host.ts'
+import type { Random } from '../base/host.ts'
+import type { Principal } from './authority.ts'
+import type { ScramCredential, ScramHash } from './scram-credentials.ts'
 
 /** The minimum of RFC 7677, and Kafka's default. Kafka's clients refuse fewer. */
 export const SCRAM_ITERATIONS = 4096

@@ -1,0 +1,107 @@
+import type { Random } from '../base/host.ts'
+import type { Feature } from '../base/release.ts'
+import { isLoopback } from '../base/written/address.ts'
+import type { AccountAdmin } from './account-admin.ts'
+import { type Authority, HostUserAuthority, type Principal } from './authority.ts'
+import { HostRights } from './host-rights.ts'
+import { matchesHash } from './salted-hash.ts'
+import { ScramKeys } from './scram-keys.ts'
+
+/** Users are outside the broker's tables, so the caller must use this feature before it stores grants. */
+export const HOST_USERS: Feature = { name: 'host-users', level: 6 }
+
+/** RabbitMQ's default user. It exists while the broker has neither authentication nor users. */
+export const GUEST: Principal = {
+  name: 'guest',
+  secret: 'guest',
+  isSuper: false,
+  isUnrestricted: true,
+  mayDo: () => true,
+  verdict: () => ({ isAllowed: true, reason: 'the broker has no users' }),
+  refusal: () => undefined,
+}
+
+interface Parts extends Pick<AccountAdmin, 'acls' | 'copies' | 'users'> {
+  /** Undefined if the clients of the other protocols need no user. */
+  readonly authority: Authority | undefined
+  readonly random: Random
+  readonly settings: { readonly amqpRemoteGuest: boolean }
+}
+
+/** The users who can log in to virtual hosts (docs/amqp/security.md). Their clients always name a user. */
+export class HostAccounts implements Authority {
+  readonly tables: Pick<Parts, 'acls' | 'copies' | 'users'>
+  readonly #parts: Parts
+  readonly #authority: Authority
+  readonly #rights = new WeakMap<Principal, HostRights>()
+  #keys: ScramKeys | undefined
+
+  constructor(parts: Parts) {
+    this.tables = parts
+    this.#parts = parts
+    this.#authority = parts.authority ?? new HostUserAuthority(parts.users, parts.acls)
+  }
+
+  /** Whether `GUEST` is the only user. */
+  get isOpen(): boolean {
+    return !this.#parts.authority && !this.tables.users.hasHostUsers
+  }
+
+  /** Whether virtual hosts have users, although the other protocols need none. */
+  get isEnforced(): boolean {
+    return !this.#parts.authority && this.tables.users.hasHostUsers
+  }
+
+  get keys(): ScramKeys {
+    this.#keys ??= new ScramKeys(this.#parts.random)
+    return this.#keys
+  }
+
+  principal(name: string): Principal | undefined {
+    if (this.isOpen) return name === GUEST.name ? GUEST : undefined
+    return this.#authority.principal(name)
+  }
+
+  rightsOf(user: Principal): HostRights {
+    const rights = this.#rights.get(user) ?? new HostRights(user)
+    this.#rights.set(user, rights)
+    return rights
+  }
+
+  /** Why a user cannot log in from this address. Most definitions have a guest, whom RabbitMQ accepts only locally. */
+  refusalOf(user: Principal, ip: string): string | undefined {
+    const isLocalOnly = user.name === GUEST.name && user !== GUEST && !this.#parts.settings.amqpRemoteGuest
+    if (!isLocalOnly || isLoopback(ip)) return user.refusal(ip)
+    return "user 'guest' can only connect via localhost. Use another user, or set amqpRemoteGuest"
+  }
+
+  /** Removes the permissions for a deleted virtual host. */
+  forgetHost(vhost: string): void {
+    const { copies, users } = this.tables
+    const isKept = (each: { readonly vhost: string }): boolean => each.vhost !== vhost
+    const forget = (): void => {
+      for (const { grants, username } of users.list()) {
+        if (!grants || [...grants.permissions, ...grants.topicPermissions].every(isKept)) continue
+        const permissions = grants.permissions.filter(isKept)
+        const topicPermissions = grants.topicPermissions.filter(isKept)
+        users.update(username, { grants: { ...grants, permissions, topicPermissions } })
+      }
+    }
+    if (copies) copies.hold(forget)
+    else forget()
+    copies?.release()
+  }
+
+  /** What is open although there are users. */
+  warnings(): string[] {
+    const warnings: string[] = []
+    if (this.isEnforced)
+      warnings.push(
+        'only AMQP and its management API require a login: all other ports accept any client. Set authenticationEnabled and authorizationEnabled',
+      )
+    const hash = this.principal(GUEST.name)?.hashes?.salted
+    if (hash && this.#parts.settings.amqpRemoteGuest && matchesHash(hash, GUEST.secret))
+      warnings.push("user 'guest' has its default password, and amqpRemoteGuest accepts it from any address")
+    return warnings
+  }
+}

@@ -1,0 +1,73 @@
+import { AclTable } from '../auth/acl-table.ts'
+import { SecretBox } from '../auth/secret-box.ts'
+import { UserCopies } from '../auth/user-copies.ts'
+import { UserTable } from '../auth/user-table.ts'
+import type { Host } from '../base/host.ts'
+import { runToEnd } from '../base/steps.ts'
+import type { Turn } from '../base/turn.ts'
+import { Metadata } from '../broker/metadata/metadata.ts'
+
+export interface UserStoreSettings {
+  readonly authenticationEnabled: boolean
+  readonly flushDiskType: 'ASYNC_FLUSH' | 'SYNC_FLUSH'
+  /** Encrypts the users that replicas copy. */
+  readonly haSecret: string
+}
+
+interface Parts {
+  readonly host: Host
+  readonly turn: Turn
+  readonly config: UserStoreSettings
+  readonly dir: string
+}
+
+/** The files of users and policies. Without `authenticationEnabled`, they are created for the first user. */
+export class UserStore {
+  readonly users: UserTable
+  readonly acls: AclTable = new AclTable()
+  /** Undefined if there are passwords to copy, but no secret to encrypt them. */
+  readonly copies: UserCopies | undefined
+  readonly #parts: Parts
+  #box: SecretBox | undefined
+  #metadata: Metadata | undefined
+
+  /** @throws MqError storeUnreadable, badBody */
+  constructor(parts: Parts) {
+    const { clock, disk, random } = parts.host
+    const { authenticationEnabled, haSecret: secret } = parts.config
+    this.#parts = parts
+    this.users = new UserTable({
+      newSecret: () => this.#open().newSecret(),
+      seal: (text) => this.#open().seal(text),
+      open: (sealed) => this.#open().open(sealed),
+    })
+    const { acls, users } = this
+    if (secret !== '' || !authenticationEnabled)
+      this.copies = new UserCopies({ users, acls, secret, clock, random, isPartial: !authenticationEnabled })
+    if (authenticationEnabled || disk.statSync(parts.dir)) this.#open()
+  }
+
+  /** Stops after everything is on disk. */
+  async close(): Promise<void> {
+    await this.#metadata?.close()
+  }
+
+  #open(): SecretBox {
+    if (this.#box) return this.#box
+    const { config, dir, host, turn } = this.#parts
+    const store = { rootDir: dir, flushDiskType: config.flushDiskType }
+    const metadata = new Metadata({ host, turn, store, tables: [this.users, this.acls] })
+    host.disk.mkdirSync(dir)
+    this.#box = SecretBox.open(host.disk, `${dir}/secret.key`, host.random, host)
+    try {
+      host.disk.syncDirSync(dir.slice(0, dir.lastIndexOf('/')))
+      runToEnd(metadata.opening())
+    } catch (error) {
+      this.#box = undefined
+      throw error
+    }
+    metadata.onLine = () => this.copies?.changed()
+    this.#metadata = metadata
+    return this.#box
+  }
+}
