@@ -33,7 +33,7 @@ describe('HostQueues', () => {
 
   it('compares only known arguments in a repeated declaration', (t) => {
     const test = new TestHosts(t)
-    const queue = test.queue('q', { 'x-max-length': 5, own: 1 })
+    const queue = test.queue('q', { 'x-max-length': 5, own: 1, 'x-target-group-size': 3 })
     assert.equal(test.queue('q', { 'x-max-length': 5, 'x-queue-type': 'classic' }), queue)
     assert.throws(() => test.queue('q'), /received none but current is the value '5' of type 'byte'/)
     assert.throws(() => test.queue('q', {}, { isDurable: false }), /'durable'.*'false' but current is 'true'/)

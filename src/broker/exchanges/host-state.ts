@@ -97,7 +97,7 @@ export class HostState {
         this.#exchanges.set(change[1].name, change[1])
         break
       case '-exchange':
-        graph.remove(graph.from(change[1]))
+        graph.removeFrom(change[1])
         graph.remove(graph.to('exchange', change[1]))
         this.#exchanges.delete(change[1])
         break

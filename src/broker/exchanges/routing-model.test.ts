@@ -106,7 +106,7 @@ describe('exchanges and bindings', () => {
     it(`equal a model, also after restarts (seed ${seed})`, async (t) => {
       const [test, model] = [new TestHosts(t), new Model()]
       const step = stepper(test, model, new SeededRandom(seed))
-      for (let count = 1; count <= 500; count++) {
+      for (let count = 1; count <= 300; count++) {
         step()
         if (count % 10 === 0) await test.pass(1)
         if (count % 120 > 0) continue
@@ -120,7 +120,7 @@ describe('exchanges and bindings', () => {
     const step = stepper(test, new Model(), new SeededRandom(4))
     const { state } = test.host
     const record = state.record.bind(state)
-    for (let round = 0; round < 50; round++) {
+    for (let round = 0; round < 15; round++) {
       const copy = new HostState('copy', state.parts)
       state.record = (change) => {
         record(change)

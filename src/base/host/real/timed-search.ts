@@ -5,13 +5,13 @@ let search: { readonly script: Script; readonly context: Context } | undefined
 
 /** Like `pattern.test(text)`, but returns undefined after `timeoutMs`. Each call starts a watchdog thread. */
 export function timedSearch(pattern: RegExp, text: string, timeoutMs: number): boolean | undefined {
-  search ??= { script: new Script('pattern.test(text)'), context: createContext() }
+  search ??= { script: new Script('isFound = pattern.test(text)'), context: createContext() }
+  const { context, script } = search
   try {
-    return search.script.runInContext(Object.assign(search.context, { pattern, text }), {
-      timeout: timeoutMs,
-    })
+    script.runInContext(Object.assign(context, { pattern, text, isFound: undefined }), { timeout: timeoutMs })
   } catch (error) {
-    if (errnoOf(error) === 'ERR_SCRIPT_EXECUTION_TIMEOUT') return undefined
-    throw error
+    if (errnoOf(error) !== 'ERR_SCRIPT_EXECUTION_TIMEOUT') throw error
   }
+  // on a busy machine, the watchdog can fire although the search has ended
+  return context.isFound
 }

@@ -112,16 +112,33 @@ export class BindingGraph {
 
   remove(links: Iterable<Link>): void {
     for (const link of links) {
-      const { destination, key, source } = link
+      const { key, source } = link
       if (!withoutItem(source.byKey.get(key), link)) {
         source.byKey.delete(key)
         source.patterns?.delete(key)
       }
       if (source.byKey.size === 0) this.#sources.delete(source.name)
-      destination.links = withoutItem(destination.links, link)
-      if (!destination.links) this.#destinations[destination.kind].delete(destination.name)
-      this.#count--
-      this.#changed(link, false)
+      this.#detach(link)
     }
+  }
+
+  /** Like `remove(from(name))`, but drops the map and the trie as a whole. */
+  removeFrom(name: string): void {
+    const byKey = this.#sources.get(name)?.byKey
+    this.#sources.delete(name)
+    for (const links of byKey?.values() ?? []) {
+      for (const link of itemsOf(links)) this.#detach(link)
+      // a paused iteration may be within the set
+      if (links instanceof Set) links.clear()
+    }
+    byKey?.clear()
+  }
+
+  #detach(link: Link): void {
+    const { destination } = link
+    destination.links = withoutItem(destination.links, link)
+    if (!destination.links) this.#destinations[destination.kind].delete(destination.name)
+    this.#count--
+    this.#changed(link, false)
   }
 }

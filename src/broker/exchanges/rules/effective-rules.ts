@@ -2,7 +2,7 @@ import type { QueueRules } from '../../queues/model/queue-rules.ts'
 import type { AppliedPolicies } from '../model/definitions.ts'
 import type { Table, Value } from '../model/table.ts'
 import type { Declaration } from './queue-arguments.ts'
-import { merged, SETTINGS } from './settings.ts'
+import { merged, settingOfArgument } from './settings.ts'
 
 const NO_LIMIT = Number.POSITIVE_INFINITY
 
@@ -76,7 +76,7 @@ export class EffectiveRules implements QueueRules {
 function settingsOf(declaration: Declaration, policy: Table): Table {
   const own: Record<string, Value> = {}
   for (const [name, value] of Object.entries(declaration.arguments))
-    if (name.startsWith('x-') && SETTINGS.has(name.slice(2))) own[name.slice(2)] = value
+    if (settingOfArgument(name)) own[name.slice(2)] = value
   // the only setting in which RabbitMQ prefers the policy to the argument
   if (declaration.type === 'quorum' && policy.overflow) own.overflow = policy.overflow
   return merged(policy, own)

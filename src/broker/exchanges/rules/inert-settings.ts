@@ -1,5 +1,5 @@
 import type { Table } from '../model/table.ts'
-import { SETTINGS } from './settings.ts'
+import { SETTINGS, settingOfArgument } from './settings.ts'
 
 /**
  * Returns the queue arguments or policy keys that are accepted, but have no effect.
@@ -7,7 +7,7 @@ import { SETTINGS } from './settings.ts'
  */
 export function inertSettings(table: Table, prefix = ''): string[] {
   return Object.keys(table).filter((name) => {
-    const setting = SETTINGS.get(name.replace(/^x-/, ''))
-    return !setting || setting.isInert || !name.startsWith(prefix) || name === 'x-alternate-exchange'
+    const setting = settingOfArgument(name) ?? SETTINGS.get(name)
+    return !setting || setting.isInert || !name.startsWith(prefix)
   })
 }

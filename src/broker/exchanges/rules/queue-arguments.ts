@@ -2,7 +2,7 @@ import type { QueueShape } from '../../queues/model/queue.ts'
 import { QUEUE_TYPES, type QueueDefinition, type QueueType } from '../model/definitions.ts'
 import { unmet } from '../model/host-error.ts'
 import { type Table, tableOf } from '../model/table.ts'
-import { isSettingOf, SETTINGS } from './settings.ts'
+import { isSettingOf, SETTINGS, settingOfArgument } from './settings.ts'
 import { checkArgument, checkEquivalent, checkExchangeArgument, integer } from './value-checks.ts'
 
 /** A definition whose arguments have `x-queue-type`. */
@@ -41,7 +41,7 @@ export function checkNewQueue(title: string, declaration: Declaration): void {
   checkExchangeArgument(title, table, 'x-dead-letter-exchange')
   const foreign: string[] = []
   for (const name of Object.keys(table)) {
-    const setting = name.startsWith('x-') && SETTINGS.get(name.slice(2))
+    const setting = settingOfArgument(name)
     if (!setting) continue
     if (isSettingOf(type, name.slice(2))) checkArgument(title, table, name, setting.check)
     else foreign.push(name)
@@ -56,8 +56,8 @@ export function checkNewQueue(title: string, declaration: Declaration): void {
 export function checkSameQueue(title: string, received: Declaration, shape: QueueShape): void {
   const current = declarationOf(shape)
   const names = ['durable', 'auto_delete']
-  for (const [key, { isLoose }] of SETTINGS)
-    if (!isLoose && isSettingOf(current.type, key)) names.push(`x-${key}`)
+  for (const [key, { isLoose, isPolicyOnly }] of SETTINGS)
+    if (!isLoose && !isPolicyOnly && isSettingOf(current.type, key)) names.push(`x-${key}`)
   const fieldsOf = (each: Declaration): Table => ({
     ...each.arguments,
     durable: each.isDurable,

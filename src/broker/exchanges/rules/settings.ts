@@ -8,6 +8,7 @@ interface Setting {
   readonly types?: readonly QueueType[]
   /** `user`: policies may have it. `operator`: operator policies too. Default: it is only an argument. */
   readonly policy?: 'user' | 'operator'
+  readonly isPolicyOnly?: true
   /** Whether a repeated declaration may differ in it. */
   readonly isLoose?: true
   /** Whether it tunes RabbitMQ's storage or placement, and so has no effect here. */
@@ -51,7 +52,7 @@ export const SETTINGS: ReadonlyMap<string, Setting> = new Map(
       policy: 'user',
     },
     'consumer-timeout': { check: COUNT, policy: 'user', isLoose: true },
-    'alternate-exchange': { check: NAME, policy: 'user', isLoose: true },
+    'alternate-exchange': { check: NAME, policy: 'user', isPolicyOnly: true },
     'queue-mode': {
       check: oneOf(['default', 'lazy'], `"unsupported queue mode '%'"`),
       types: ['classic'],
@@ -64,12 +65,24 @@ export const SETTINGS: ReadonlyMap<string, Setting> = new Map(
     'max-in-memory-length': { check: COUNT, types: ['quorum'], policy: 'operator', isInert: true },
     'max-in-memory-bytes': { check: COUNT, types: ['quorum'], policy: 'operator', isInert: true },
     'quorum-initial-group-size': { check: integer(1), types: ['quorum'], isInert: true },
-    'target-group-size': { check: integer(1), types: ['quorum'], policy: 'operator', isInert: true },
+    'target-group-size': {
+      isPolicyOnly: true,
+      check: integer(1),
+      types: ['quorum'],
+      policy: 'operator',
+      isInert: true,
+    },
     'initial-cluster-size': { check: integer(1), types: ['stream'], policy: 'user', isInert: true },
     'stream-max-segment-size-bytes': { check: COUNT, types: ['stream'], policy: 'user', isInert: true },
     'stream-filter-size-bytes': { check: COUNT, policy: 'user', isLoose: true, isInert: true },
   }),
 )
+
+/** Undefined if the queue argument is unknown. */
+export function settingOfArgument(name: string): Setting | undefined {
+  const setting = name.startsWith('x-') ? SETTINGS.get(name.slice(2)) : undefined
+  return setting?.isPolicyOnly ? undefined : setting
+}
 
 export function isSettingOf(type: QueueType, key: string): boolean {
   return SETTINGS.get(key)?.types?.includes(type) ?? true
