@@ -1,34 +1,33 @@
-/** A `Map` copies all its entries in one turn when it grows. */
-const PART_SIZE_MAX = 2 ** 18
+const PART_COUNT = 16
 
-/** A map for millions of entries. */
-export class SplitMap<Key, Value extends object> {
-  readonly #parts: Map<Key, Value>[] = []
+/** A map for millions of names, in no certain order. A single `Map` would copy all its entries in one turn when it grows. */
+export class SplitMap<Value> {
+  readonly #parts: (Map<string, Value> | undefined)[] = []
 
   get size(): number {
-    return this.#parts.reduce((sum, part) => sum + part.size, 0)
+    return this.#parts.reduce((sum, part) => sum + (part?.size ?? 0), 0)
   }
 
-  get(key: Key): Value | undefined {
-    for (const part of this.#parts) {
-      const value = part.get(key)
-      if (value) return value
-    }
-    return undefined
+  get(key: string): Value | undefined {
+    return this.#parts[indexOf(key)]?.get(key)
   }
 
-  /** The key must be new. */
-  add(key: Key, value: Value): void {
-    const part = this.#parts.find(({ size }) => size < PART_SIZE_MAX)
-    if (part) part.set(key, value)
-    else this.#parts.push(new Map([[key, value]]))
+  set(key: string, value: Value): void {
+    const index = indexOf(key)
+    this.#parts[index] = (this.#parts[index] ?? new Map()).set(key, value)
   }
 
-  delete(key: Key): void {
-    for (const part of this.#parts) if (part.delete(key)) return
+  delete(key: string): void {
+    this.#parts[indexOf(key)]?.delete(key)
   }
 
   *values(): Generator<Value> {
-    for (const part of this.#parts) yield* part.values()
+    for (const part of this.#parts) if (part) yield* part.values()
   }
+}
+
+function indexOf(key: string): number {
+  let hash = 0
+  for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key.charCodeAt(i), 0x9e37_79b1)
+  return (hash >>> 24) % PART_COUNT
 }

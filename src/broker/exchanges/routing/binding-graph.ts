@@ -46,8 +46,8 @@ export function rowOf({ source, destination, key, argumentsText }: Link): Bindin
 export class BindingGraph {
   readonly #sources = new Map<string, Source>()
   readonly #destinations = {
-    queue: new SplitMap<string, Destination>(),
-    exchange: new SplitMap<string, Destination>(),
+    queue: new SplitMap<Destination>(),
+    exchange: new SplitMap<Destination>(),
   }
   readonly #changed: (link: Link, isAdded: boolean) => void
   #count = 0
@@ -103,7 +103,7 @@ export class BindingGraph {
       source.patterns.add(key)
     }
     source.byKey.set(key, withItem(source.byKey.get(key), link))
-    if (!destination.links) this.#destinations[kind].add(to, destination)
+    if (!destination.links) this.#destinations[kind].set(to, destination)
     destination.links = withItem(destination.links, link)
     this.#sources.set(from, source)
     this.#count++

@@ -25,7 +25,7 @@ export class QueueState {
   /** The queues that are not durable. */
   readonly temporary = new Set<Queue>()
   readonly #pages = new Map<number, (Queue | undefined)[]>()
-  readonly #spaces = new Map<string, SplitMap<string, Queue>>()
+  readonly #spaces = new Map<string, SplitMap<Queue>>()
   readonly #shapes = new Map<string, QueueShape>()
 
   find(space: string, name: string): Queue | undefined {
@@ -71,7 +71,7 @@ export class QueueState {
     page[id % PAGE_SIZE] = queue
     const names = this.#spaces.get(shape.space) ?? new SplitMap()
     this.#spaces.set(shape.space, names)
-    names.add(name, queue)
+    names.set(name, queue)
     if (shape.lifetime !== 'durable') this.temporary.add(queue)
     return queue
   }
