@@ -3,6 +3,7 @@ import { isUtf8 } from 'node:buffer'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { BatchFault } from '../../../protocol/batch/batch-fault.ts'
+import { RecordContent } from '../../../protocol/batch/record-content.ts'
 import { RecordWalk } from '../../../protocol/batch/record-walk.ts'
 import { StoredForm, storedBytesMax } from '../../../protocol/batch/stored-form.ts'
 import { COMPRESSION_FLAGS, compressBody } from '../../../protocol/message/message-body.ts'
@@ -15,7 +16,6 @@ import { RecordDraft } from '../../../protocol/message/record-draft.ts'
 import { RecordScan } from '../../../protocol/message/record-scan.ts'
 import { PLAIN_BODY_BYTES_MAX } from '../../../protocol/model/body-limits.ts'
 import { contentOf, recordBytesOf, type TestRecord } from '../test-kit/test-batches.ts'
-import { RecordContent } from './record-content.ts'
 
 interface Message {
   readonly body: Buffer
