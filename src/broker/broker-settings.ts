@@ -11,6 +11,8 @@ export interface BrokerSettings {
   readonly brokerName: string
   /** Whether it belongs to a Raft group. Then it is a slave until `Broker.lead`. */
   readonly isRaftMember?: boolean
+  /** Whether clients need a user to send to topics. Default: false. */
+  readonly hasUsers?: boolean
   /** Whether consumers may read from slaves. Default: false. */
   readonly slaveReadEnable?: boolean
   /** Address that clients get (advertisedAddress, or brokerIP1 and listenPort). Tools and other brokers know the broker by it. */

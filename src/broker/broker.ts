@@ -10,6 +10,7 @@ import { StoreAdmin } from './admin/store-admin.ts'
 import { systemNames } from './admin/system-names.ts'
 import { AlertTable } from './alerts/alert-table.ts'
 import type { Alerting } from './alerts/alerting.ts'
+import { TopicBridge } from './bridge/topic-bridge.ts'
 import { Carrier } from './carrying/carrier.ts'
 import { PartMigration } from './carrying/part-migration.ts'
 import { RetainedRecords } from './carrying/retained-records.ts'
@@ -159,6 +160,7 @@ export class Broker extends Lifecycle {
   readonly confirmations: Confirmations
   readonly queues: QueueEngine
   readonly hosts: VirtualHosts
+  readonly bridge: TopicBridge
   /** Set if the process checks for alerts. */
   alerting: Alerting | undefined
   /** The metrics of the protocols that serve this broker. */
@@ -242,6 +244,8 @@ export class Broker extends Lifecycle {
     const requests = { ...reading, isMasterUp, lateReaders: this.lateReaders, log: new SparseLog(log, clock) }
     this.queues = new QueueEngine({ ...requests, host: this.host, confirmations: this.confirmations })
     this.hosts = new VirtualHosts({ clock, log, scope, engine: this.queues, random: random.fork('hosts') })
+    const { deletions, hosts, queues: engine, quotas } = this
+    this.bridge = new TopicBridge({ ...requests, deletions, engine, hosts, quotas, starts: retained.starts })
     this.puller = new MessagePuller(requests)
     this.pulls = new Pulls({ ...requests, puller: this.puller })
     this.members = new GroupMembers(requests)
@@ -311,10 +315,14 @@ export class Broker extends Lifecycle {
       if (this.role.isSlave) return (await this.replication?.masterLogStart?.()) ?? 0
       return Math.min(this.replication?.neededFrom ?? minOffset, await this.retainedFrom(minOffset))
     }
+    // a full disk may have no space to store waiting messages again. Only those of exchanges must stay even then
+    const neededByForce = async (minOffset: number): Promise<number> => {
+      if (!this.bridge.delays.isUsed) return minOffset
+      return this.role.isSlave ? neededFrom(minOffset) : this.timers.retainFrom(minOffset)
+    }
     this.store.keeper = this.keeper
     this.store.waitingFrom = async (minOffset, isForced) => {
-      // a full disk could not store the messages again that wait for their delivery
-      const end = isForced ? minOffset : Math.min(minOffset, await neededFrom(minOffset))
+      const end = Math.min(minOffset, await (isForced ? neededByForce : neededFrom)(minOffset))
       return this.keeper.canSort ? end : carrier.waitingFrom(end, isForced)
     }
     this.store.onDeleted = async () => {

@@ -11,6 +11,7 @@ import { PeerCalls } from './peer-calls.ts'
 import { Placements } from './placements.ts'
 import type { RegistrationSettings } from './registration/broker-registration.ts'
 import { Registration } from './registration/registration.ts'
+import { topicSpreadOf } from './topic-spread.ts'
 
 /**
  * A NameServer removes the routes of a broker whose connection closes. If it was only paused, it must get
@@ -79,6 +80,7 @@ export class Cluster {
     dispatcher.add(this.registration.claim.handlers())
     this.namesrvAddrs = registration?.namesrvAddrs ?? []
     this.placements = new Placements(broker.host, this.client, this.namesrvAddrs)
+    broker.bridge.exchange.spread = topicSpreadOf(broker, this.placements)
     this.calls = new PeerCalls(clock, this.client)
   }
 

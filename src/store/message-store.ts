@@ -214,6 +214,11 @@ export class MessageStore extends StoreParts {
     return this.pipeline.append(draft, waiter, token)
   }
 
+  /** See `AppendPipeline.appendAccepted`. */
+  appendAccepted(draft: MessageDraft, waiter: AppendWaiter): number {
+    return this.pipeline.appendAccepted(draft, waiter, 0)
+  }
+
   /** Like `append`, also above diskSpaceWarningLevelRatio: for a copy that lets old files be deleted. */
   appendToFreeSpace(draft: MessageDraft, waiter: AppendWaiter, token: number): number {
     const append = (): number => this.pipeline.append(draft, waiter, token)

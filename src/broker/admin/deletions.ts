@@ -1,4 +1,4 @@
-import { checkGroup, isRetryTopic, retryTopicOf } from '../../protocol/model/names.ts'
+import { checkGroup, isHostTopic, isRetryTopic, retryTopicOf } from '../../protocol/model/names.ts'
 import { type RetryOwner, retryTopicsOf } from '../../protocol/model/retry-owner.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
 import type { GroupClaims } from '../clients/group-claims.ts'
@@ -69,13 +69,19 @@ export class Deletions implements BrokerFeature {
     if (isStillWanted && isRetryTopic(topic)) plan.topics.push(topic)
     else plan.addTopic(topic)
     const known = topics.get(topic)
-    if (topics.isSystem(topic) || !(known || plan.marked.length > 0 || store.queues.has(topic))) {
+    topics.checkDeletion(topic)
+    if (!(known || plan.marked.length > 0 || store.queues.has(topic))) {
       this.#carryOut(plan)
       return undefined
     }
     if (isStillWanted) return this.#announce(plan, isStillWanted, store.log.end)
     // another request can delete the topic first, and a third one create it again
     return this.#announce(plan, () => !known || (topics.get(topic) ?? known) === known)
+  }
+
+  /** Like `deleteTopicSafely`, for the topic of a stream or an exchange, which may be a system topic. */
+  deleteHostTopic(topic: string): Promise<void> | undefined {
+    return this.#announce(new DeletionPlan(this.#broker).addTopic(topic))
   }
 
   /**
@@ -184,7 +190,7 @@ export class Deletions implements BrokerFeature {
   }
 
   #remove(names: readonly string[]): void {
-    for (const name of names) this.#broker.topics.checkDeletion(name)
+    for (const name of names) if (!isHostTopic(name)) this.#broker.topics.checkDeletion(name)
     // the pops from a topic end while its retry topics still exist
     this.#removeTogether(names.filter((name) => !isRetryTopic(name)))
     this.#removeTogether(names.filter(isRetryTopic))

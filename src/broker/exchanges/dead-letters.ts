@@ -44,7 +44,7 @@ export function routeDeadLetter(
   letter.setHead(formats.of(message.format).headAfter(death, message))
   if (replacesKeys) Object.assign(letter, { key, moreKeys: NO_KEYS })
 
-  const route = new RouteFinder(host.state).find(exchange, letter)
+  const route = new RouteFinder(host.state).find(exchange, letter, 'queue')
   const passed = reason === 'rejected' ? undefined : queuesSinceRejection(route.headers)
   const queues = route.queues.filter((each) => !passed?.has(each.name))
   if (queues.length === 0 && !route.needsExtension)

@@ -36,6 +36,11 @@ export class HostBindings {
     return bindingsOf(this.#state.graph.to(kind, name))
   }
 
+  /** Wait for the result before `add`, which otherwise uses what the broker last knew of the others. */
+  prepare(binding: Binding): Promise<void> | undefined {
+    return this.#state.parts.extension()?.prepareBinding(this.#state.name, binding)
+  }
+
   /** @returns whether it is new */
   add(binding: Binding, actor: Actor): boolean {
     const row = checkedRow(binding)

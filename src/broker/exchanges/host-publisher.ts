@@ -5,7 +5,7 @@ import { type Actor, OPERATOR } from './model/clients.ts'
 import type { ExchangeDefinition } from './model/definitions.ts'
 import { HostError, titleOf } from './model/host-error.ts'
 import { REFUSED } from './model/outcome.ts'
-import { type BindingFilter, RouteFinder } from './route-finder.ts'
+import { type BindingFilter, RouteFinder, type Sender } from './route-finder.ts'
 
 /** Routes and stores messages. The results have the bits of `model/outcome.ts`. The engine's errors pass. */
 export class HostPublisher {
@@ -31,7 +31,7 @@ export class HostPublisher {
   }
 
   publish(message: QueueMessage, actor: Actor): number {
-    return this.#publish(this.exchangeFor(message.exchange), message, actor, true)
+    return this.#publish(this.exchangeFor(message.exchange), message, actor, 'publisher')
   }
 
   /**
@@ -40,7 +40,7 @@ export class HostPublisher {
    */
   forward(exchangeName: string, message: QueueMessage, accepts?: BindingFilter): number {
     const exchange = this.#exchanges.find(exchangeName)
-    return exchange ? this.#publish(exchange, message, OPERATOR, false, accepts) : 0
+    return exchange ? this.#publish(exchange, message, OPERATOR, 'extension', accepts) : 0
   }
 
   /**
@@ -52,7 +52,7 @@ export class HostPublisher {
     this.#state.checkExists()
     const routes = messages.map((message) => {
       const [route, exchange] = [new RouteFinder(this.#state), this.#exchanges.find(message.exchange)]
-      return exchange && !exchange.isInternal ? route.find(exchange, message) : route
+      return exchange && !exchange.isInternal ? route.find(exchange, message, 'publisher') : route
     })
     const extended = routes.filter((route) => route.needsExtension)
     for (const route of extended) extension()?.check(route, actor)
@@ -76,12 +76,12 @@ export class HostPublisher {
     exchange: ExchangeDefinition,
     message: QueueMessage,
     actor: Actor,
-    mayClaim: boolean,
+    sender: Sender,
     accepts?: BindingFilter,
   ): number {
     const finder = this.#idleFinders.pop() ?? new RouteFinder(this.#state)
     try {
-      return this.store(finder.find(exchange, message, mayClaim, accepts), actor)
+      return this.store(finder.find(exchange, message, sender, accepts), actor)
     } finally {
       finder.clear()
       this.#idleFinders.push(finder)

@@ -18,6 +18,9 @@ const NO_MESSAGE = new QueueMessage()
 /** Like `Destination.visit`. An alternate exchange has no binding that could keep it. */
 const exchangeVisits = new WeakMap<ExchangeDefinition, number>()
 
+/** The extension is not asked at the exchange from which it forwards a message. */
+export type Sender = 'publisher' | 'queue' | 'extension'
+
 export type BindingFilter = (binding: Binding) => boolean
 
 /** Finds the destinations of a message, each one once. It can be used again after `clear`. */
@@ -28,6 +31,7 @@ export class RouteFinder implements Route, Walk {
   readonly streams: Queue[] = []
   readonly claims: ExchangeDefinition[] = []
   message = NO_MESSAGE
+  hasPublisher = false
   outcome = 0
   readonly #state: HostState
   readonly #pending: ExchangeDefinition[] = []
@@ -55,17 +59,15 @@ export class RouteFinder implements Route, Walk {
     return this.streams.length + this.claims.length > 0
   }
 
-  /**
-   * @param mayClaim whether the extension is asked at the first exchange too
-   * @param accepts see `HostPublisher.forward`
-   */
-  find(first: ExchangeDefinition, message: QueueMessage, mayClaim = true, accepts?: BindingFilter): this {
+  /** @param accepts see `HostPublisher.forward` */
+  find(first: ExchangeDefinition, message: QueueMessage, sender: Sender, accepts?: BindingFilter): this {
     this.message = message
+    this.hasPublisher = sender === 'publisher'
     if (first.name !== '') {
       this.#visit = ++RouteFinder.#visits
       this.#first = first
       this.#accepts = accepts
-      this.#pass(first, mayClaim)
+      this.#pass(first, sender !== 'extension')
       this.#accepts = undefined
       for (let next = this.#pending.pop(); next; next = this.#pending.pop()) this.#pass(next, true)
     } else if (message.moreKeys.length === 0) this.#addQueue(message.key)
@@ -90,7 +92,7 @@ export class RouteFinder implements Route, Walk {
 
   #pass(exchange: ExchangeDefinition, mayClaim: boolean): void {
     const { graph, parts, rules } = this.#state
-    const claim = mayClaim && parts.extension()?.claim(this.host, exchange, this.message)
+    const claim = mayClaim && parts.extension()?.claim(this, exchange)
     if (claim) {
       this.claims.push(exchange)
       this.outcome |= ROUTED

@@ -16,6 +16,7 @@ import {
 import {
   checkTopic,
   groupOfTopic,
+  isHostTopic,
   isLongTopic,
   isPrivateTopic,
   isRetryTopic,
@@ -76,6 +77,11 @@ export interface TopicStore {
   readonly features: FeatureLevel
   topic(name: string): TopicQueues
   deleteTopic(...names: string[]): void
+}
+
+/** Whether a row would open a private topic to clients. Older releases let a producer create such a topic. */
+function isExposing({ config: { perm, topicName } }: TopicRow): boolean {
+  return isPrivateTopic(topicName) && !(isHostTopic(topicName) && perm === 0)
 }
 
 /** All topics of a broker: RocketMQ's TopicConfigManager and topics.json. */
@@ -382,8 +388,7 @@ export class TopicTable implements LargeMetadataTable {
     const fields = yield* JsonFields.readingFile(content, this.fileName, {
       topicConfigTable: (_, value, path) => {
         const row = readTopicRow(new JsonFields(value, path))
-        // older releases let a producer create such a topic
-        if (!isPrivateTopic(row.config.topicName)) rows.set(row.config.topicName, row)
+        if (!isExposing(row)) rows.set(row.config.topicName, row)
       },
     })
     const dataVersion = readDataVersion(fields.optionalObject('dataVersion'))
@@ -403,7 +408,7 @@ export class TopicTable implements LargeMetadataTable {
     if (text[0] === '-') this.#remove(text.slice(1))
     else {
       const row = readTopicRow(JsonFields.ofBody(Buffer.from(text.slice(1)), 'topic config'))
-      if (!isPrivateTopic(row.config.topicName)) this.#set(row)
+      if (!isExposing(row)) this.#set(row)
     }
     this.dataVersion = nextDataVersion(this.dataVersion, this.#clock.nowMs())
   }

@@ -1,18 +1,21 @@
 import { MqError } from '../../base/errors.ts'
+import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
-import { isRetryTopic } from '../../protocol/model/names.ts'
+import { isPrivateTopic, isRetryTopic, SystemTopic } from '../../protocol/model/names.ts'
 import { ownerIn, type RetryOwner } from '../../protocol/model/retry-owner.ts'
 import type { MessageReader } from '../../store/read/message-reader.ts'
 import type { MessageFilter } from '../../store/read/read-request.ts'
 import type { CopyRights, ReadPermit, ReadUse } from '../view/read-permit.ts'
 import { hasCopies, originsOf } from './copy-origins.ts'
 import type { RetryOwners } from './retry-owners.ts'
-import { scanned } from './retry-record.ts'
+import { propertyOf, scanned } from './retry-record.ts'
 
 /** Steps of finding and checking the origins of a record. */
 const ORIGIN_STEPS = 160
 
 const scan = new RecordScan()
+
+const ALL_RIGHTS: CopyRights = { hasDeny: false, isDenied: () => false, hasGroup: () => true }
 
 /** One read of a topic. */
 interface CopyRead {
@@ -32,6 +35,7 @@ export function copyFilterOf(
 ): CopyFilter | undefined {
   const { group, next, topic, use } = read
   const rights = hasCopies(topic) ? permit.copyRights(use) : undefined
+  if (topic === SystemTopic.TIMER) return new CopyFilter(owners, rights ?? ALL_RIGHTS, false, next)
   if (!rights) return undefined
   const isOwn = group !== undefined && ownerIn(topic, group) !== undefined
   const mayHide = rights.hasDeny || (isRetryTopic(topic) && !isOwn)
@@ -56,7 +60,7 @@ export function hiddenCopyError(topic: string): MqError {
 }
 
 /**
- * Hides the copies of messages from denied topics, and the retries of groups without a permission. Other readers
+ * Hides the copies of messages from denied or private topics, and the retries of groups without a permission. Other readers
  * skip them, but a group stops before its own retries, which it would lose otherwise.
  */
 export class CopyFilter implements MessageFilter {
@@ -98,6 +102,11 @@ export class CopyFilter implements MessageFilter {
   }
 
   hides(record: RecordScan): boolean {
+    if (
+      record.topic === SystemTopic.TIMER &&
+      isPrivateTopic(propertyOf(record, PropertyName.REAL_TOPIC) ?? '')
+    )
+      return true
     const owners = isRetryTopic(record.topic) ? this.#owners.ownersOf(record) : []
     if (!this.#isOwn && owners.length > 0 && !this.#hasOwner(record, owners)) return true
     return this.#rights.hasDeny && (originsOf(record, owners)?.some(this.#isDenied) ?? true)

@@ -135,20 +135,7 @@ export class RecordSender {
   }
 
   add(content: MessageContent, bornTimestampMs: number): void {
-    const draft = this.#draft
-    draft.bornTimestampMs = bornTimestampMs
-    draft.body = content.body
-    draft.bodyAt = content.bodyAt
-    draft.bodyEnd = content.bodyEnd
-    draft.properties = content.properties
-    draft.propertiesEnd = content.propertiesEnd
-    draft.keys.count = 0
-    draft.tagsCode = 0
-    if (content.mayHaveKeys) {
-      this.#scan.read(content.properties, 0, content.propertiesEnd)
-      draft.keys.collect(draft.keyHash, this.#scan)
-      draft.tagsCode = tagHashOf(this.#scan)
-    }
+    const draft = this.#drafted(content, bornTimestampMs)
     const { stats, store } = this.#parts
     if (this.#staged) this.#staged.add(draft)
     else
@@ -162,6 +149,14 @@ export class RecordSender {
     if (this.#staged) sender.sendStaged(topic, this.#staged, this.#waiter, 'normal')
     else stats.put(topic, this.queue.queueId, store.log.end - this.#firstAt, 'normal', this.#count)
     this.release()
+  }
+
+  /** Stores one message after `begin`. See `AppendPipeline.appendAccepted`. */
+  sendAccepted(content: MessageContent, bornTimestampMs: number, waiter: AppendWaiter): void {
+    const { stats, store } = this.#parts
+    const topic = this.#topic as Topic
+    const at = store.appendAccepted(this.#drafted(content, bornTimestampMs), waiter)
+    stats.put(topic, this.queue.queueId, store.log.end - at, 'normal')
   }
 
   addKeys(record: RecordWalk): void {
@@ -193,6 +188,24 @@ export class RecordSender {
     this.#staged?.release()
     this.#staged = undefined
     this.#waiter = undefined
+  }
+
+  #drafted(content: MessageContent, bornTimestampMs: number): MessageDraft {
+    const draft = this.#draft
+    draft.bornTimestampMs = bornTimestampMs
+    draft.body = content.body
+    draft.bodyAt = content.bodyAt
+    draft.bodyEnd = content.bodyEnd
+    draft.properties = content.properties
+    draft.propertiesEnd = content.propertiesEnd
+    draft.keys.count = 0
+    draft.tagsCode = 0
+    if (content.mayHaveKeys) {
+      this.#scan.read(content.properties, 0, content.propertiesEnd)
+      draft.keys.collect(draft.keyHash, this.#scan)
+      draft.tagsCode = tagHashOf(this.#scan)
+    }
+    return draft
   }
 
   /** @returns their size */

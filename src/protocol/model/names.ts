@@ -21,6 +21,9 @@ export const DLQ_TOPIC_PREFIX = '%DLQ%'
 /** Prefix of system topics that RocketMQ creates at run time (`rmq_sys_wheel_timer`). */
 export const SYSTEM_TOPIC_PREFIX = 'rmq_sys_'
 
+/** See `isHostTopic`. */
+export const HOST_TOPIC_PREFIX = 'rmq_sys_host_'
+
 /** RocketMQ's system topics. */
 export const SystemTopic = {
   /** Template for topics that are created automatically with the first message. */
@@ -110,9 +113,14 @@ export function isSystemTopic(topic: string): boolean {
   return systemTopics.has(topic) || topic.startsWith(SYSTEM_TOPIC_PREFIX)
 }
 
+/** Whether a topic belongs to a stream or an exchange. It is in the table of topics, without any permission. */
+export function isHostTopic(topic: string): boolean {
+  return topic.startsWith(HOST_TOPIC_PREFIX)
+}
+
 /** Whether no request may read or change a topic, because that would bypass the permissions of virtual hosts. */
 export function isPrivateTopic(topic: string): boolean {
-  return topic === QUEUES_TOPIC
+  return topic === QUEUES_TOPIC || isHostTopic(topic)
 }
 
 /**

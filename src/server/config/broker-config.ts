@@ -34,6 +34,7 @@ export function brokerSettingsOf(config: Config, { direct, host, ip, port }: Adv
     brokerClusterName: config.brokerClusterName,
     brokerName: config.brokerName,
     isRaftMember: config.enableDLegerCommitLog,
+    hasUsers: config.authenticationEnabled || config.aclEnable,
     get slaveReadEnable() {
       return config.slaveReadEnable
     },

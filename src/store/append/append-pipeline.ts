@@ -158,6 +158,11 @@ export class AppendPipeline {
    */
   append(draft: MessageDraft, waiter: AppendWaiter | undefined, token: number): number {
     if (this.#log.end >= this.#reservedEnd) this.#checkAccepting(draft.bodyEnd - draft.bodyAt)
+    return this.appendAccepted(draft, waiter, token)
+  }
+
+  /** Like `append`, after a `reserve` of this turn. It is not `busy`, whatever was appended since. */
+  appendAccepted(draft: MessageDraft, waiter: AppendWaiter | undefined, token: number): number {
     const queue = draft.queue as ConsumeQueue
     if (queue.isDeleted) throw new MqError('topicNotExist', `topic ${queue.topic} was deleted`)
     const { count, isQueued } = draft

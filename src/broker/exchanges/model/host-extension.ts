@@ -10,6 +10,9 @@ import type { Table } from './table.ts'
 export interface Route {
   readonly host: string
   readonly message: QueueMessage
+  readonly headers: Table
+  /** False for a dead letter, and for a message that the extension forwards. */
+  readonly hasPublisher: boolean
   readonly queues: readonly Queue[]
   readonly streams: readonly Queue[]
   /** The exchanges at which the extension has claimed the message. */
@@ -22,12 +25,14 @@ export interface HostExtension {
    * Called at each exchange that a message reaches, except the default one. It must change nothing.
    * @returns `also` or `instead` of the exchange's bindings, if the extension stores the message
    */
-  claim(host: string, exchange: ExchangeDefinition, message: QueueMessage): 'also' | 'instead' | undefined
+  claim(route: Route, exchange: ExchangeDefinition): 'also' | 'instead' | undefined
   /** Called for a route with streams or claims, before anything is stored. It throws to refuse the message. */
   check(route: Route, actor: Actor): void
   /** Called after `check`, when the queues have the message. */
   store(route: Route): void
-  /** Throws to refuse a new binding. */
+  /** Loads what `checkBinding` must know of other brokers. It never rejects. */
+  prepareBinding(host: string, binding: Binding): Promise<void> | undefined
+  /** Called right before a new binding is added. It throws to refuse that. */
   checkBinding(host: string, binding: Binding, actor: Actor): void
   /** Called for each change, also in a replay, but not when the engine clears all definitions. */
   bindingChanged(host: string, binding: Binding, isAdded: boolean): void

@@ -29,6 +29,9 @@ export interface Death {
   readonly replacesKeys: boolean
 }
 
+/** An integer gets 64 bits. */
+export type HeaderValue = string | number | Buffer | null
+
 /** Reads and writes the heads of one `QueueMessage.format`. */
 export interface MessageFormat {
   readonly id: number
@@ -39,6 +42,8 @@ export interface MessageFormat {
    * @throws HostError preconditionFailed
    */
   setProperties(message: QueueMessage, properties: MessageProperties): void
+  /** Sets some headers. They have no effect on the routing keys, and all other fields keep their bytes. */
+  putHeaders(message: QueueMessage, headers: Readonly<Record<string, HeaderValue>>): void
   /**
    * Returns the head of the dead letter: without an expiration, and with this death first in the header `x-death`.
    * The message still has its old exchange and keys.

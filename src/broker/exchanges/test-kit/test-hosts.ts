@@ -13,12 +13,18 @@ import type { VirtualHosts } from '../virtual-hosts.ts'
 
 /** Heads as JSON. */
 export const TEST_FORMAT: MessageFormat = {
-  id: 255,
+  id: 1,
   headersOf: (message) => TEST_FORMAT.propertiesOf(message).headers ?? {},
   propertiesOf: ({ head, headAt, headEnd }) => JSON.parse(head.toString('utf8', headAt, headEnd)),
   setProperties(message, properties) {
     message.format = TEST_FORMAT.id
     message.setHead(Buffer.from(JSON.stringify(properties)))
+  },
+  putHeaders(message, headers) {
+    const properties = TEST_FORMAT.propertiesOf(message)
+    message.setHead(
+      Buffer.from(JSON.stringify({ ...properties, headers: { ...properties.headers, ...headers } })),
+    )
   },
   headAfter({ queue, reason }, message) {
     const { 'x-death': deaths, ...others } = TEST_FORMAT.headersOf(message)
@@ -43,9 +49,10 @@ export function testConnection(force: (reason: string) => void = () => undefined
 
 /** A broker, with short forms of the operations on its default host. */
 export class TestHosts {
-  fixture = BrokerFixture.open()
+  fixture: BrokerFixture
 
-  constructor(t: Pick<TestContext, 'after'>) {
+  constructor(t: Pick<TestContext, 'after'>, fixture = BrokerFixture.open()) {
+    this.fixture = fixture
     this.hosts.formats.add(TEST_FORMAT)
     t.after(() => this.#close())
   }
@@ -114,7 +121,11 @@ export class TestHosts {
 
   async restart(): Promise<void> {
     await this.#close()
-    this.fixture = BrokerFixture.open({ host: this.fixture.host })
+    await this.continueWith(BrokerFixture.open({ host: this.fixture.host }))
+  }
+
+  protected async continueWith(fixture: BrokerFixture): Promise<void> {
+    this.fixture = fixture
     this.hosts.formats.add(TEST_FORMAT)
     assert.ok(await this.fixture.clock.advanceUntil(() => this.fixture.broker.queues.isServing, 10_000))
   }

@@ -1,0 +1,94 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { TEST_FORMAT } from '../exchanges/test-kit/test-hosts.ts'
+import { isHiddenCopy } from '../retry/copy-filter.ts'
+import { cleanLog } from '../test-kit/test-reclaim.ts'
+import { TestBridge } from './test-kit/test-bridge.ts'
+import { dueTopicOf } from './topics/host-topics.ts'
+
+const DAY_MS = 86_400_000
+
+function declare(test: TestBridge): TestBridge {
+  test.exchange('later', 'x-delayed-message', { arguments: { 'x-delayed-type': 'direct' } })
+  test.queue('q')
+  test.bind('later', 'q', 'key')
+  return test
+}
+
+function delay(test: TestBridge, ...delays: (number | string)[]): void {
+  for (const ms of delays) test.send('later', 'key', String(ms), { headers: { 'x-delay': ms } })
+}
+
+describe('delayed exchanges', () => {
+  it('route a message when it is due, with the bindings of that time', async (t) => {
+    const test = declare(new TestBridge(t))
+    delay(test, 1500, '300', 0, -5, 'soon', 2 ** 32)
+    assert.deepEqual(await test.bodies('q'), ['0', '-5', 'soon', '4294967296'])
+    test.queue('new')
+    test.bind('later', 'new', 'key')
+    await test.pass(1499)
+    assert.deepEqual(await test.bodies('new'), ['300'])
+    await test.pass(20)
+    assert.deepEqual((await test.messages('new')).map(TEST_FORMAT.headersOf), [
+      { 'x-delay': -300 },
+      { 'x-delay': -1500 },
+    ])
+    await test.pass(11_000)
+    assert.equal(test.broker.retained.starts.of({ topic: dueTopicOf('/', 'later'), queueId: 0 }), 2)
+  })
+
+  it('route each message once, over crashes and beyond the retention of the log', async (t) => {
+    const test = declare(new TestBridge(t))
+    const delays = [2500, 3500, 4500, 5500, 10 * DAY_MS]
+    delay(test, ...delays)
+    await test.pass(2000)
+    for (const outcome of ['kill', 'lost', 'torn 1', 'kill'] as const) {
+      await test.pass(800)
+      await test.crash(outcome)
+    }
+    test.run.topic('junk')
+    for (const count of [4, 5]) {
+      await test.run.send('junk', 6, 100_000)
+      await test.crash('kill', 6 * DAY_MS)
+      await cleanLog(test.fixture)
+      await test.pass(2000)
+      assert.deepEqual(await test.bodies('q'), delays.slice(0, count).map(String))
+    }
+  })
+
+  it('keep waiting messages when a full disk deletes those of topics', async (t) => {
+    const test = declare(
+      new TestBridge(t, {
+        fileBytes: 65_536,
+        capacityBytes: 8 * 1024 * 1024,
+        retention: { cleanForciblyRatio: 0.3 },
+      }),
+    )
+    delay(test, 300_000)
+    test.run.topic('junk')
+    await test.run.send('junk', 100, 30_000)
+    await test.pass(200_000)
+    assert.ok(test.broker.store.expiredEnd > 0)
+    await test.pass(102_000)
+    assert.deepEqual(await test.bodies('q'), ['300000'])
+  })
+
+  it('hide waiting messages from the readers of timers, and drop them with the exchange', async (t) => {
+    const test = declare(new TestBridge(t))
+    const { bridge, retryOwners, store } = test.broker
+    const position = store.log.end
+    delay(test, 1000)
+    await test.pass(0)
+    const permit = {
+      consumeRefusal: () => undefined,
+      copyRights: () => undefined,
+      chargeRead: () => undefined,
+    }
+    assert.ok(isHiddenCopy(retryOwners, permit, store.recordAt(position) ?? assert.fail()))
+    test.host.exchanges.delete('later')
+    assert.equal(bridge.delays.isUsed, false)
+    delay(declare(test), 2000)
+    await test.pass(3000)
+    assert.deepEqual(await test.bodies('q'), ['2000'])
+  })
+})

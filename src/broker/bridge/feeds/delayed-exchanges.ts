@@ -1,0 +1,118 @@
+import { PropertyName, propertiesText } from '../../../protocol/message/message-properties.ts'
+import { SystemTopic } from '../../../protocol/model/names.ts'
+import { DELAYED_TYPE, type ExchangeDefinition } from '../../exchanges/model/definitions.ts'
+import type { Route } from '../../exchanges/model/host-extension.ts'
+import type { Table } from '../../exchanges/model/table.ts'
+import type { Topic } from '../../metadata/topic-table.ts'
+import { timerOutMsAt } from '../../timer/timer-message.ts'
+import { ONLY_ORIGIN } from '../records/record-headers.ts'
+import { DUE_PREFIX, dueTopicOf, FOR_EVER } from '../topics/host-topics.ts'
+import type { TopicAccess } from '../topics/topic-access.ts'
+import type { Feeds } from './feeds.ts'
+
+const DELAY_HEADER = 'x-delay'
+
+/** RabbitMQ's plugin routes a message with a longer delay at once. */
+const DELAY_MS_MAX = 2 ** 32 - 1
+
+/** Time after which routed messages are deleted from their topic. */
+const TRIM_MS = 10_000
+
+/** 0 if the message is routed at once. */
+export function delayMsOf({ [DELAY_HEADER]: value }: Table): number {
+  const delayMs = typeof value === 'number' || typeof value === 'string' ? Math.trunc(Number(value)) : 0
+  return delayMs > 0 && delayMs <= DELAY_MS_MAX ? delayMs : 0
+}
+
+/** A delayed message is a timer for a private topic of its exchange. A feed routes what arrives there. */
+export class DelayedExchanges {
+  readonly #access: TopicAccess
+  readonly #feeds: Feeds
+  /** The exchanges that have a feed. A reset of the engine replaces all definitions. */
+  readonly #topics = new WeakMap<ExchangeDefinition, Topic>()
+  readonly #untrimmed = new Set<Topic>()
+
+  constructor(access: TopicAccess, feeds: Feeds) {
+    this.#access = access
+    this.#feeds = feeds
+  }
+
+  /** Whether messages may be waiting. It uses a replicated table, so it works in any role. */
+  get isUsed(): boolean {
+    return [...this.#access.parts.policies.topics()].some((name) => name.startsWith(DUE_PREFIX))
+  }
+
+  check({ host, message }: Route, exchange: ExchangeDefinition): void {
+    this.#access.writer.check(this.#open(host, exchange), message)
+  }
+
+  store({ headers, host, message }: Route, exchange: ExchangeDefinition): void {
+    const { store, topics } = this.#access.parts
+    const delayMs = delayMsOf(headers)
+    store.renewStoreTime()
+    const outMs = timerOutMsAt(store.time.wallMs(store.nextStoreTimestampMs) + delayMs)
+    const systemProperties = propertiesText(
+      new Map([
+        [PropertyName.TIMER_DELAY_MS, String(delayMs)],
+        [PropertyName.TIMER_OUT_MS, String(outMs)],
+        [PropertyName.REAL_TOPIC, this.#open(host, exchange).name],
+        [PropertyName.REAL_QID, '0'],
+      ]),
+    )
+    this.#access.writer.write(topics.require(SystemTopic.TIMER), message, {
+      ...ONLY_ORIGIN,
+      systemProperties,
+    })
+  }
+
+  deleted(host: string, exchange: string): void {
+    const name = dueTopicOf(host, exchange)
+    this.#feeds.close(name)
+    void this.#access.hostTopics.delete(name)
+  }
+
+  serving(): void {
+    const { hosts, topics } = this.#access.parts
+    for (const { exchanges, name } of hosts.all())
+      for (const exchange of exchanges.all())
+        if (exchange.type === DELAYED_TYPE && topics.get(dueTopicOf(name, exchange.name)))
+          this.#open(name, exchange)
+  }
+
+  #open(host: string, exchange: ExchangeDefinition): Topic {
+    const known = this.#topics.get(exchange)
+    if (known && !known.isDeleted) return known
+    const { hostTopics, parts, reader } = this.#access
+    const topic = hostTopics.put(dueTopicOf(host, exchange.name), FOR_EVER)
+    this.#topics.set(exchange, topic)
+    this.#trimLater(topic)
+    this.#feeds.open(topic, (record) => {
+      const message = reader.originalOf(record)
+      const format = parts.hosts.formats.of(message.format)
+      // as in RabbitMQ, the sign keeps other exchanges from delaying it again
+      format.putHeaders(message, { [DELAY_HEADER]: -delayMsOf(format.headersOf(message)) })
+      parts.hosts.find(host)?.publisher.forward(exchange.name, message)
+      this.#trimLater(topic)
+    })
+    return topic
+  }
+
+  #trimLater(topic: Topic): void {
+    if (this.#untrimmed.size === 0) this.#access.parts.scope.after(TRIM_MS, () => this.#trim())
+    this.#untrimmed.add(topic)
+  }
+
+  /** A power loss must not take back a position whose records are deleted. */
+  #trim(): void {
+    const { engine, scope, starts } = this.#access.parts
+    const ends = Array.from(this.#untrimmed, (topic) => ({ topic, end: this.#feeds.positionOf(topic, 0) }))
+    this.#untrimmed.clear()
+    engine.whenStored((isStored) => {
+      for (const { end, topic } of ends) {
+        if (topic.isDeleted || scope.isClosed) continue
+        if (isStored) starts.raise(topic.name, new Map([[0, end]]))
+        else this.#trimLater(topic)
+      }
+    }, true)
+  }
+}

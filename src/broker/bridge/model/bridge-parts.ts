@@ -1,0 +1,49 @@
+import type { Clock, Logger } from '../../../base/host.ts'
+import type { Scope } from '../../../base/scope.ts'
+import type { Arrivals } from '../../../store/consume-queue/arrivals.ts'
+import type { MessageStore } from '../../../store/message-store.ts'
+import type { BrokerSettings } from '../../broker-settings.ts'
+import type { VirtualHosts } from '../../exchanges/virtual-hosts.ts'
+import type { TopicTable } from '../../metadata/topic-table.ts'
+import type { QueueEngine } from '../../queues/queue-engine.ts'
+import type { Quotas } from '../../quotas/quotas.ts'
+import type { StartOffsets } from '../../retention/start-offsets.ts'
+import type { TopicPolicies } from '../../retention/topic-policies.ts'
+import type { MessageSender } from '../../send/message-sender.ts'
+import type { QueueMappings } from '../../static-topics/queue-mappings.ts'
+import type { BrokerStats } from '../../stats/broker-stats.ts'
+import type { QueueViews } from '../../view/queue-views.ts'
+
+/** The parts of a broker that the bridge uses. */
+export interface BridgeParts {
+  readonly settings: BrokerSettings
+  readonly clock: Clock
+  readonly log: Logger
+  readonly scope: Scope
+  readonly addWork: (callback: () => void) => void
+  readonly store: MessageStore
+  readonly arrivals: Arrivals
+  readonly topics: TopicTable
+  readonly mappings: QueueMappings
+  readonly policies: TopicPolicies
+  readonly starts: StartOffsets
+  readonly views: QueueViews
+  readonly sender: MessageSender
+  readonly quotas: Quotas
+  readonly stats: BrokerStats
+  /** See `Deletions`. */
+  readonly deletions: { deleteHostTopic(topic: string): Promise<void> | undefined }
+  readonly engine: QueueEngine
+  readonly hosts: VirtualHosts
+}
+
+/** What the NameServers say about the other brokers. */
+export interface TopicSpread {
+  /** Renews the result of `isElsewhere`. It never rejects. */
+  lookUp(topic: string): Promise<void>
+  /** Whether a broker of another name has queues of the topic. */
+  isElsewhere(topic: string): boolean
+}
+
+/** The kinds of the bridge's `Definitions`. */
+export const DefinitionKind = { POSITION: 10, BARRED_BINDING: 11 } as const

@@ -1,0 +1,81 @@
+import { MqError } from '../../base/errors.ts'
+import { titleOf, unmet } from '../exchanges/model/host-error.ts'
+import { declarationOf } from '../exchanges/rules/queue-arguments.ts'
+import type { Topic } from '../metadata/topic-table.ts'
+import type { Queue } from '../queues/model/queue.ts'
+import type { Taker } from '../queues/model/receiver.ts'
+import { isOrdinary } from './feeds/topic-exchange.ts'
+import type { TopicAccess } from './topics/topic-access.ts'
+
+/** Limits of one call, so that its request gets a response in time. */
+const COUNT_MAX = 1024
+const WAIT_MS_MAX = 1000
+
+const BUSY_PAUSE_MS = 100
+
+export interface MoveResult {
+  readonly moved: number
+  /** What the queue still has. */
+  readonly ready: number
+  readonly unacked: number
+}
+
+/** Moves the messages of queues into topics. A record precedes its ack in the log, so a crash can only repeat it. */
+export class QueueMover {
+  readonly #access: TopicAccess
+
+  constructor(access: TopicAccess) {
+    this.#access = access
+  }
+
+  /**
+   * Moves some of the first ready messages: none if a quota or the disk requires a pause. `QueueEngine.whenStored` must follow.
+   * @throws MqError topicNotExist, invalidParameter; that of `RecordWriter.check` for the first message
+   */
+  async move(queue: Queue, topicName: string, countMax = COUNT_MAX): Promise<MoveResult> {
+    const { engine, scope, topics } = this.#access.parts
+    const [topic, title] = [topics.require(topicName), titleOf('queue', queue.name, queue.shape.space)]
+    if (!isOrdinary(topic)) throw unmet(`topic ${topicName} belongs to the broker, a group or a stream`)
+    if (declarationOf(queue.shape).type === 'stream')
+      throw unmet(`${title} is a stream, whose messages cannot be removed`)
+    const count = Math.min(countMax, engine.statusOf(queue).ready, COUNT_MAX)
+    const { error, moved } = await this.#take(queue, topic, count)
+    if (error instanceof MqError && error.kind === 'busy') await scope.sleep(BUSY_PAUSE_MS)
+    else if (error && moved === 0) throw error
+    const { ready, unacked } = engine.statusOf(queue)
+    return { moved, ready, unacked }
+  }
+
+  async #take(queue: Queue, topic: Topic, count: number): Promise<{ moved: number; error: unknown }> {
+    const { parts, writer } = this.#access
+    const result: { moved: number; error: unknown } = { moved: 0, error: undefined }
+    let [left, isLate] = [count, false]
+    const taken = new Promise<void>((resolve) => {
+      const taker: Taker = {
+        deliver: (message, delivery) => {
+          try {
+            // after a failure, the remaining requests get that same message
+            if (result.error || isLate) return
+            writer.check(topic, message)
+            writer.writeByKey(topic, message)
+            delivery.ack()
+            result.moved++
+          } catch (error) {
+            result.error = error
+          } finally {
+            delivery.release(false)
+            taker.empty()
+          }
+        },
+        empty: () => {
+          if (--left === 0) resolve()
+        },
+      }
+      for (let asked = 0; asked < count; asked++) parts.engine.take(queue, taker)
+      if (count === 0) resolve()
+    })
+    await parts.scope.sleep(WAIT_MS_MAX, taken)
+    isLate = true
+    return result
+  }
+}

@@ -1,0 +1,23 @@
+import { packMessage } from '../../queues/journal/message-record.ts'
+import { Packer } from '../../queues/model/packing.ts'
+import type { QueueMessage } from '../../queues/model/queue-message.ts'
+
+/** The property of each record that came from an exchange or a queue. */
+export const ROUTED_MARK = 'TERN_ROUTED'
+
+/** Has all of a message but its body. Its prefix keeps it among the extras of a record, where it is the first header. */
+export const ORIGIN_HEADER = 'TERN_ORIGIN'
+
+const NO_TARGETS: readonly number[] = []
+
+let packer: Packer | undefined
+
+/** The value of that header, for `unpackMessage`. It is valid until the next call. */
+export function originOf(message: QueueMessage): Buffer {
+  const { bodyAt, bodyEnd } = message
+  packer ??= new Packer()
+  message.bodyEnd = bodyAt
+  const { buffer, end } = packMessage(packer, message, NO_TARGETS)
+  message.bodyEnd = bodyEnd
+  return buffer.subarray(0, end)
+}

@@ -1,0 +1,124 @@
+import { isUtf8 } from 'node:buffer'
+import { MqError } from '../../../base/errors.ts'
+import { RecordContent } from '../../../protocol/batch/record-content.ts'
+import { VarintReader } from '../../../protocol/bytes/varint.ts'
+import { PropertyName } from '../../../protocol/message/message-properties.ts'
+import { RecordExtras } from '../../../protocol/message/record-extras.ts'
+import type { RecordScan } from '../../../protocol/message/record-scan.ts'
+import type { MessageFormats } from '../../exchanges/message-formats.ts'
+import type { HeaderValue, MessageProperties } from '../../exchanges/model/message-format.ts'
+import { unpackMessage } from '../../queues/journal/message-record.ts'
+import { QueueMessage } from '../../queues/model/queue-message.ts'
+import { ROUTED_MARK } from './message-origin.ts'
+import { KEY_HEADER, SHARED_PROPERTIES } from './record-headers.ts'
+
+/** Limit of a routing key, a property, and the name of a header. */
+const SHORT_BYTES_MAX = 255
+
+/** A head cannot be split, so it must fit into a frame of the usual 128 KiB. */
+const HEADERS_BYTES_MAX = 100 * 1024
+const HEADER_OVERHEAD_BYTES = 6
+
+/** Converted messages get the head of AMQP 0-9-1. */
+const FORMAT_ID = 1
+
+const PERSISTENT = 2
+const NO_BYTES: Buffer = Buffer.alloc(0)
+
+/** Turns the records of topics into queue messages. Each result is valid until the next call. */
+export class RecordReader {
+  readonly #content = new RecordContent()
+  readonly #extras = new RecordExtras()
+  readonly #reader = new VarintReader()
+  readonly #message = new QueueMessage()
+  readonly #formats: MessageFormats
+
+  constructor(formats: MessageFormats) {
+    this.#formats = formats
+  }
+
+  /** Whether a record came from an exchange. A producer can copy the mark, but the broker then adds an id or its cluster. */
+  isRouted({ buffer, propertiesAt, propertiesEnd }: RecordScan): boolean {
+    const { properties } = this.#content
+    properties.read(buffer, propertiesAt, propertiesEnd)
+    return (
+      properties.find(ROUTED_MARK) >= 0 &&
+      properties.find(PropertyName.UNIQ_KEY) < 0 &&
+      properties.find(PropertyName.CLUSTER) < 0
+    )
+  }
+
+  /**
+   * Returns the message as it was published. Only for a record that the broker has written with its origin.
+   * @throws MqError badRecord
+   */
+  originalOf({ bodyAt, bodyEnd, buffer, propertiesAt, propertiesEnd }: RecordScan): QueueMessage {
+    const { properties } = this.#content
+    const extras = this.#extras
+    properties.read(buffer, propertiesAt, propertiesEnd)
+    extras.read(properties, buffer, bodyAt, bodyEnd)
+    if (extras.headerCount === 0) throw new MqError('badRecord', 'the record lacks the head of its message')
+    const reader = this.#reader.begin(extras.headers, extras.headersAt, extras.headersEnd)
+    // the position and the name of the header
+    reader.varint()
+    reader.field(0)
+    const bytes = reader.field(0)
+    unpackMessage({ buffer: extras.headers, bodyAt: reader.at - bytes, bodyEnd: reader.at }, this.#message)
+    this.#message.setBody(buffer, extras.valueAt, bodyEnd)
+    return this.#message
+  }
+
+  /** Converts the record of a producer. Its routing key is the topic and the tag. */
+  convert(record: RecordScan, exchange: string, topic: string): QueueMessage {
+    const [content, format, message] = [this.#content, this.#formats.of(FORMAT_ID), this.#message]
+    const fields = Buffer.allocUnsafe(content.read(record))
+    this.#reader.begin(fields, 0, content.put(fields, 0))
+    const key = this.#field()
+    message.setBody(this.#field() ?? NO_BYTES)
+    const headers = this.#headers(key)
+    const tag = content.properties.optionalText(PropertyName.TAGS)
+    message.exchange = exchange
+    message.key = tag && isShort(`${topic}.${tag}`) ? `${topic}.${tag}` : topic
+    if (message.key !== topic) headers.delete(PropertyName.TAGS)
+    format.setProperties(message, this.#propertiesOf(record, headers))
+    // added afterwards, so that none of them acts as a routing key
+    format.putHeaders(message, Object.fromEntries(headers))
+    return message
+  }
+
+  #propertiesOf({ bornTimestampMs }: RecordScan, headers: Map<string, HeaderValue>): MessageProperties {
+    const properties: MessageProperties = { deliveryMode: PERSISTENT }
+    const id = this.#content.properties.optionalText(PropertyName.UNIQ_KEY)
+    if (isShort(id)) properties.messageId = id
+    if (bornTimestampMs >= 0) properties.timestamp = Math.floor(bornTimestampMs / 1000)
+    for (const [property, name] of SHARED_PROPERTIES) {
+      const value = headers.get(name)
+      if (isShort(value)) properties[property] = value
+    }
+    return properties
+  }
+
+  #headers(key: Buffer | null): Map<string, HeaderValue> {
+    const headers = new Map<string, HeaderValue>()
+    let room = HEADERS_BYTES_MAX
+    const add = (name: string, value: Buffer | null): void => {
+      const bytes = HEADER_OVERHEAD_BYTES + Buffer.byteLength(name) + (value?.length ?? 0)
+      if (bytes > room || !isShort(name)) return
+      room -= bytes
+      headers.set(name, value && isUtf8(value) ? value.toString() : value)
+    }
+    for (let left = this.#reader.varint(); left > 0; left--) add(String(this.#field()), this.#field())
+    if (key) add(KEY_HEADER, key)
+    return headers
+  }
+
+  #field(): Buffer | null {
+    const reader = this.#reader
+    const bytes = reader.field(-1)
+    return bytes < 0 ? null : reader.buffer.subarray(reader.at - bytes, reader.at)
+  }
+}
+
+function isShort(value: HeaderValue | undefined): value is string {
+  return typeof value === 'string' && Buffer.byteLength(value) <= SHORT_BYTES_MAX
+}

@@ -1,0 +1,83 @@
+import { MqError } from '../../../base/errors.ts'
+import { murmur2 } from '../../../protocol/bytes/murmur2.ts'
+import { isWritable } from '../../../protocol/model/permission.ts'
+import type { Topic } from '../../metadata/topic-table.ts'
+import type { QueueMessage } from '../../queues/model/queue-message.ts'
+import { quotaExceeded } from '../../quotas/quotas.ts'
+import { RecordSender } from '../../send/record-sender.ts'
+import type { BridgeParts } from '../model/bridge-parts.ts'
+import { contentOf } from './record-form.ts'
+import { type RecordHeaders, recordHeadersOf } from './record-headers.ts'
+
+/** Room for the fields and the routing keys of a record, and for each byte of a head as text and in Base64. */
+const OVERHEAD_BYTES = 2048
+const HEAD_FACTOR = 4
+
+/** Stores queue messages in topics. `QueueEngine.whenStored` covers the records. */
+export class RecordWriter {
+  readonly #parts: BridgeParts
+  readonly #sender: RecordSender
+
+  constructor(parts: BridgeParts) {
+    this.#parts = parts
+    this.#sender = new RecordSender(parts)
+  }
+
+  /** Why the settings of a topic refuse a message; undefined if they do not. */
+  refusalOf({ config, isSystem, name }: Topic, { bodyBytes }: QueueMessage): MqError | undefined {
+    const { mappings, policies } = this.#parts
+    if (isSystem) return undefined
+    if (!isWritable(config.perm) || config.writeQueueNums === 0)
+      return new MqError('noPermission', `topic ${name} is not writable: see its perm and its write queues`)
+    if (mappings.get(name))
+      return new MqError(
+        'invalidParameter',
+        `topic ${name} is static, so only RocketMQ clients can send to it`,
+      )
+    const { batchBytesMax = bodyBytes } = policies.of(name)
+    if (bodyBytes <= batchBytesMax) return undefined
+    return new MqError(
+      'messageIllegal',
+      `the message body has ${bodyBytes} bytes, more than max.message.bytes ${batchBytesMax} of topic ${name}`,
+    )
+  }
+
+  /**
+   * Must precede `write` in the same turn, so that a message gets to all of its destinations or to none.
+   * @throws MqError busy, notWritable; that of `refusalOf`
+   */
+  check(topic: Topic, message: QueueMessage): void {
+    const { clock, engine, quotas, store } = this.#parts
+    const refusal = this.refusalOf(topic, message)
+    if (refusal) throw refusal
+    if (engine.refusal !== undefined) throw new MqError('notWritable', engine.refusal)
+    if (quotas.has('send') && quotas.waitMs('send', { topic: topic.name }, clock.monoMs()) > 0)
+      throw new MqError('busy', quotaExceeded({ topic: topic.name }))
+    engine.track()
+    store.reserve(OVERHEAD_BYTES + HEAD_FACTOR * (message.headEnd - message.headAt) + message.bodyBytes)
+  }
+
+  headersOf(message: QueueMessage, tag: string): RecordHeaders {
+    return recordHeadersOf(this.#parts.hosts.formats.of(message.format).propertiesOf(message), tag)
+  }
+
+  /** Writes to the queue that the routing key chooses. The tag is the key without the topic's name. */
+  writeByKey(topic: Topic, message: QueueMessage): void {
+    const { key } = message
+    const tag = `${key}.`.startsWith(`${topic.name}.`) ? key.slice(topic.name.length + 1) : key
+    const queueId = (murmur2(Buffer.from(key)) & 0x7fff_ffff) % topic.config.writeQueueNums
+    this.write(topic, message, this.headersOf(message, tag), queueId)
+  }
+
+  write(topic: Topic, message: QueueMessage, shown: RecordHeaders, queueId = 0): void {
+    const { clock, engine, quotas, sender } = this.#parts
+    this.#sender.begin(topic, queueId, sender.storeHost)
+    this.#sender.sendAccepted(contentOf(message, shown), clock.nowMs(), engine.track())
+    if (quotas.has('send') && !topic.isSystem)
+      quotas.charge(
+        'send',
+        { topic: topic.name },
+        { messages: 1, bytes: message.bodyBytes, nowMs: clock.monoMs() },
+      )
+  }
+}

@@ -1,0 +1,107 @@
+import type { ConsumerOptions } from '../../exchanges/model/clients.ts'
+import { HostError, titleOf, unmet } from '../../exchanges/model/host-error.ts'
+import type { Streams } from '../../exchanges/model/host-extension.ts'
+import type { Table } from '../../exchanges/model/table.ts'
+import { declarationOf } from '../../exchanges/rules/queue-arguments.ts'
+import type { Queue } from '../../queues/model/queue.ts'
+import type { QueueStatus } from '../../queues/model/queue-counts.ts'
+import type { QueueMessage } from '../../queues/model/queue-message.ts'
+import type { Receiver, Subscription } from '../../queues/model/receiver.ts'
+import { ONLY_ORIGIN } from '../records/record-headers.ts'
+import { streamTopicOf } from '../topics/host-topics.ts'
+import type { TopicAccess } from '../topics/topic-access.ts'
+import { limitsOf } from './stream-arguments.ts'
+import { type Stream, StreamConsumer } from './stream-consumer.ts'
+
+const NO_COUNTS = { published: 0, delivered: 0, acked: 0 }
+
+/** Keeps the messages of each stream in a topic. */
+export class TopicStreams implements Streams {
+  readonly #access: TopicAccess
+  readonly #streams = new Map<Queue, Stream>()
+
+  constructor(access: TopicAccess) {
+    this.#access = access
+    access.parts.topics.followRemovals((topic) => {
+      for (const stream of this.#streams.values()) if (stream.topic === topic) this.#end(stream.queue)
+    })
+  }
+
+  configure(queue: Queue, settings: Table): Stream {
+    const topic = this.#access.hostTopics.put(topicNameOf(queue), limitsOf(settings))
+    const stream = this.#streams.get(queue) ?? {
+      queue,
+      topic,
+      consumers: new Set(),
+      counts: { ...NO_COUNTS },
+    }
+    this.#streams.set(queue, stream)
+    return stream
+  }
+
+  subscribe(queue: Queue, receiver: Receiver, options: ConsumerOptions): Subscription {
+    const title = `stream ${titleOf('queue', queue.name, queue.shape.space)}`
+    if (options.prefetch === 0) throw unmet(`consumer prefetch count is not set for ${title}`)
+    if (!options.needsAck)
+      throw new HostError('notImplemented', `automatic acknowledgement not supported by ${title}`)
+    return new StreamConsumer(this.#access, this.#streamOf(queue), receiver, options.arguments)
+  }
+
+  statusOf(queue: Queue): QueueStatus {
+    const { store, views } = this.#access.parts
+    const stream = this.#streams.get(queue)
+    const stored = store.queues.existing(stream?.topic.name ?? topicNameOf(queue), 0)
+    return {
+      ready: stored ? stored.nextOffset - views.of(stored, 'topic').start : 0,
+      readyBytes: 0,
+      unacked: 0,
+      unackedBytes: 0,
+      consumers: stream?.consumers.size ?? 0,
+      ...(stream?.counts ?? NO_COUNTS),
+    }
+  }
+
+  check(queue: Queue, message: QueueMessage): void {
+    this.#access.writer.check(this.#streamOf(queue).topic, message)
+  }
+
+  store(queue: Queue, message: QueueMessage): void {
+    const { parts, writer } = this.#access
+    const { counts, topic } = this.#streamOf(queue)
+    const shown = topic.isSystem
+      ? ONLY_ORIGIN
+      : { ...writer.headersOf(message, message.key), needsOrigin: true }
+    writer.write(topic, message, shown)
+    counts.published++
+    parts.engine.totals.published++
+  }
+
+  /** Called for queues of all types. */
+  deleted(queue: Queue): void {
+    if (declarationOf(queue.shape).type !== 'stream') return
+    this.#end(queue)
+    void this.#access.hostTopics.delete(topicNameOf(queue))
+  }
+
+  reset(): void {
+    for (const { consumers } of this.#streams.values()) for (const consumer of consumers) consumer.cancel()
+    this.#streams.clear()
+  }
+
+  /** A takeover configures the streams in the background, and an admin can delete a public topic. */
+  #streamOf(queue: Queue): Stream {
+    const { hosts } = this.#access.parts
+    return (
+      this.#streams.get(queue) ?? this.configure(queue, hosts.get(queue.shape.space).queues.settingsOf(queue))
+    )
+  }
+
+  #end(queue: Queue): void {
+    for (const consumer of this.#streams.get(queue)?.consumers ?? []) consumer.end()
+    this.#streams.delete(queue)
+  }
+}
+
+function topicNameOf({ name, shape }: Queue): string {
+  return streamTopicOf(shape.space, name)
+}

@@ -1,0 +1,76 @@
+import type { Actor } from '../exchanges/model/clients.ts'
+import { type Binding, DELAYED_TYPE, type ExchangeDefinition } from '../exchanges/model/definitions.ts'
+import type { HostExtension, Route } from '../exchanges/model/host-extension.ts'
+import { DelayedExchanges, delayMsOf } from './feeds/delayed-exchanges.ts'
+import { Feeds } from './feeds/feeds.ts'
+import { isTopicExchange, TopicExchange } from './feeds/topic-exchange.ts'
+import type { BridgeParts } from './model/bridge-parts.ts'
+import { QueueMover } from './queue-mover.ts'
+import { TopicStreams } from './streams/topic-streams.ts'
+import { TopicAccess } from './topics/topic-access.ts'
+
+/** All that virtual hosts keep in topics, or get from them (docs/internals/bridge.md). */
+export class TopicBridge implements HostExtension {
+  readonly exchange: TopicExchange
+  readonly streams: TopicStreams
+  readonly delays: DelayedExchanges
+  readonly mover: QueueMover
+
+  constructor(parts: BridgeParts) {
+    const access = new TopicAccess(parts)
+    const feeds = new Feeds(access)
+    this.exchange = new TopicExchange(access, feeds)
+    this.streams = new TopicStreams(access)
+    this.delays = new DelayedExchanges(access, feeds)
+    this.mover = new QueueMover(access)
+    parts.hosts.extension = this
+    parts.engine.listen({
+      serving: () => {
+        this.exchange.serving()
+        this.delays.serving()
+        feeds.dropUnused()
+      },
+      reset: () => {
+        for (const part of [feeds, this.exchange, this.streams]) part.reset()
+      },
+      deleted: (queue) => this.streams.deleted(queue),
+    })
+  }
+
+  claim(route: Route, { name, type }: ExchangeDefinition): 'also' | 'instead' | undefined {
+    if (type === DELAYED_TYPE) return delayMsOf(route.headers) > 0 ? 'instead' : undefined
+    return isTopicExchange(route.host, name) && this.exchange.claims(route) ? 'also' : undefined
+  }
+
+  check(route: Route, actor: Actor): void {
+    for (const exchange of route.claims) {
+      if (exchange.type === DELAYED_TYPE) this.delays.check(route, exchange)
+      else this.exchange.check(route.message, actor)
+    }
+    for (const queue of route.streams) this.streams.check(queue, route.message)
+  }
+
+  store(route: Route): void {
+    for (const exchange of route.claims) {
+      if (exchange.type === DELAYED_TYPE) this.delays.store(route, exchange)
+      else this.exchange.store(route.message)
+    }
+    for (const queue of route.streams) this.streams.store(queue, route.message)
+  }
+
+  prepareBinding(host: string, binding: Binding): Promise<void> | undefined {
+    return isTopicExchange(host, binding.source) ? this.exchange.prepareBinding(binding) : undefined
+  }
+
+  checkBinding(host: string, binding: Binding, actor: Actor): void {
+    if (isTopicExchange(host, binding.source)) this.exchange.admitBinding(binding, actor)
+  }
+
+  bindingChanged(host: string, binding: Binding, isAdded: boolean): void {
+    if (isTopicExchange(host, binding.source)) this.exchange.bindingChanged(binding, isAdded)
+  }
+
+  exchangeDeleted(host: string, { name, type }: ExchangeDefinition): void {
+    if (type === DELAYED_TYPE) this.delays.deleted(host, name)
+  }
+}

@@ -1,0 +1,34 @@
+import { QueueWatches } from '../../pull/queue-watches.ts'
+import type { BridgeParts } from '../model/bridge-parts.ts'
+import { RecordReader } from '../records/record-reader.ts'
+import { RecordWriter } from '../records/record-writer.ts'
+import { HostTopics } from './host-topics.ts'
+
+/** What streams, feeds and delays share. A broker that uses none of them creates no buffers and no listeners. */
+export class TopicAccess {
+  readonly parts: BridgeParts
+  readonly hostTopics: HostTopics
+  #reader: RecordReader | undefined
+  #writer: RecordWriter | undefined
+  #watches: QueueWatches | undefined
+
+  constructor(parts: BridgeParts) {
+    this.parts = parts
+    this.hostTopics = new HostTopics(parts)
+  }
+
+  get reader(): RecordReader {
+    this.#reader ??= new RecordReader(this.parts.hosts.formats)
+    return this.#reader
+  }
+
+  get writer(): RecordWriter {
+    this.#writer ??= new RecordWriter(this.parts)
+    return this.#writer
+  }
+
+  get watches(): QueueWatches {
+    this.#watches ??= new QueueWatches(this.parts)
+    return this.#watches
+  }
+}
