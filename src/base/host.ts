@@ -404,6 +404,10 @@ export interface Connection {
    * without TLS.
    */
   readonly isVerified?: boolean
+  /** Undefined for a plain connection. It is known when the first data arrives, or `whenTlsKnown` calls back. */
+  readonly tls?: TlsFacts | undefined
+  /** Has one callback, which is never called if the connection closes first. Omitted if `tls` is always known. */
+  whenTlsKnown?(callback: () => void): void
   /** Whether another member of a Raft group has opened it for the client `remote`. Default: false. */
   readonly isRelayed?: boolean
   /** Bytes accepted by `write` and not yet passed to the kernel. */
@@ -422,6 +426,13 @@ export interface Connection {
   end(): void
   /** Closes the connection immediately. Unsent data is lost. */
   destroy(): void
+}
+
+/** The names in the verified certificate of the other side. Empty without one. */
+export interface TlsFacts {
+  /** In the form of RFC 4514: `CN=alice,O=Shop`. */
+  readonly subject: string
+  readonly commonName: string
 }
 
 /** The methods of pino's logger that are used. Any logger with these methods can be passed in. */

@@ -131,6 +131,11 @@ export abstract class PeerConnection implements WaitingPeer {
    */
   protected keepRest(): void {}
 
+  /** Whether `handleNext` leaves received bytes unhandled. Reading then pauses until `handleMore`. */
+  protected get isStalled(): boolean {
+    return false
+  }
+
   /** Returns the memory of `input`, because no more requests are handled. */
   protected dropRest(): void {}
 
@@ -386,7 +391,7 @@ export abstract class PeerConnection implements WaitingPeer {
   }
 
   #handleOne(): 'done' | 'full' | undefined {
-    if (!this.handleNext()) return this.#account?.request.isWaiting ? 'full' : 'done'
+    if (!this.handleNext()) return this.#account?.request.isWaiting || this.isStalled ? 'full' : 'done'
     // the rest of this chunk has just arrived: a peer that always has an incomplete request is
     // not slow
     this.#requestBeganMs = Math.max(this.#requestBeganMs, this.lastActiveMs)

@@ -1,4 +1,4 @@
-import type { Connection, ConnectionEvents, Endpoint } from '../base/host.ts'
+import type { Connection, ConnectionEvents, Endpoint, TlsFacts } from '../base/host.ts'
 
 /** Passes everything on to another connection. Subclasses change a part of that. */
 export class WrappedConnection implements Connection {
@@ -12,6 +12,15 @@ export class WrappedConnection implements Connection {
     this.remote = inner.remote
     this.local = inner.local
     this.isRelayed = inner.isRelayed ?? false
+  }
+
+  get tls(): TlsFacts | undefined {
+    return this.inner.tls
+  }
+
+  whenTlsKnown(callback: () => void): void {
+    if (this.inner.whenTlsKnown) this.inner.whenTlsKnown(callback)
+    else callback()
   }
 
   get bufferedBytes(): number {

@@ -1,4 +1,4 @@
-import type { Connection, Host } from '../../base/host.ts'
+import type { Connection, Host, TlsFacts } from '../../base/host.ts'
 import { SparseLog } from '../../base/sparse-log.ts'
 import type { Turn } from '../../base/turn.ts'
 import type { Leader, RemoteLeader } from '../../cluster/client-ports.ts'
@@ -141,14 +141,22 @@ export class ConnectionRouter implements Router {
       )
       this.#drop(held)
     } else if (!held.isPending) {
-      const { local, remote } = held.connection
       held.isPending = true
-      leader.connect({ local, remote, protocol: name }, (upstream) => {
+      if (!listener.readsTls) this.#connect(held, leader)
+      else held.connection.whenTlsKnown(() => this.#connect(held, leader, held.connection.tls))
+    }
+  }
+
+  #connect(held: Held, leader: RemoteLeader, tls?: TlsFacts): void {
+    const { local, remote } = held.connection
+    leader.connect(
+      { local, remote, protocol: this.#parts.protocol.name, ...(tls && { tls }) },
+      (upstream) => {
         held.isPending = false
         if (upstream && leader === this.#leader && this.#held.delete(held)) this.#pipe(held, upstream, leader)
         else upstream?.destroy()
-      })
-    }
+      },
+    )
   }
 
   #pipe({ connection }: Held, upstream: Connection, leader: RemoteLeader): void {

@@ -56,6 +56,8 @@ export interface ListenerSpec {
   readonly usual?: { readonly port: number; readonly holders: string }
   /** Set if clients use TLS by default. The port then has a self-signed certificate, unless the operator sets one. */
   readonly defaultTls?: { readonly alpn: readonly string[] }
+  /** Whether the gateway uses `Connection.tls`. A follower then passes it on, so clients must speak first. */
+  readonly readsTls?: boolean
   /** Whether the gateway is loaded and created for its first client, instead of at the start. */
   readonly isLazy?: boolean
   /** Longest time for which a connection waits for a gateway or a leader. Default: 4 s. */

@@ -2,7 +2,13 @@ import { writeSync } from 'node:fs'
 import type { Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
 import { errnoOf } from '../../errors.ts'
-import { type Connection, type ConnectionEvents, type Endpoint, LINGER_MS } from '../../host.ts'
+import {
+  type Connection,
+  type ConnectionEvents,
+  type Endpoint,
+  LINGER_MS,
+  type TlsFacts,
+} from '../../host.ts'
 import { PacedWork } from '../../paced-work.ts'
 import { type LentReads, READ_BYTES } from './lent-reads.ts'
 import { RealClock } from './real-clock.ts'
@@ -53,6 +59,15 @@ export class RealConnection implements Connection {
 
   get isVerified(): boolean {
     return this.#socket instanceof TLSSocket && this.#socket.authorized
+  }
+
+  get tls(): TlsFacts | undefined {
+    const socket = this.#socket
+    if (!(socket instanceof TLSSocket)) return undefined
+    const certificate = socket.authorized ? socket.getPeerX509Certificate() : undefined
+    // Node.js escapes the values, and puts each part on a line
+    const subject = certificate?.subject?.split('\n').reverse().join() ?? ''
+    return { subject, commonName: String(certificate?.toLegacyObject().subject?.CN ?? '') }
   }
 
   get bufferedBytes(): number {

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
-import type { Connection, ConnectionEvents, Endpoint } from '../../host.ts'
+import type { Connection, ConnectionEvents, Endpoint, TlsFacts } from '../../host.ts'
 import { LentReads } from './lent-reads.ts'
 import { RealConnection } from './real-connection.ts'
 import type { Ends } from './socket-ends.ts'
@@ -30,6 +30,7 @@ export class SniffedConnection implements Connection {
   readonly #plain: RealConnection
   #inner: RealConnection | undefined
   #events: ConnectionEvents | undefined
+  #onTlsKnown: (() => void) | undefined
   #waiting: Buffer[] = []
   #waitingBytes = 0
   #isPaused = false
@@ -50,6 +51,15 @@ export class SniffedConnection implements Connection {
 
   get isVerified(): boolean {
     return this.#inner?.isVerified ?? false
+  }
+
+  get tls(): TlsFacts | undefined {
+    return this.#inner?.tls
+  }
+
+  whenTlsKnown(callback: () => void): void {
+    if (this.#inner) callback()
+    else this.#onTlsKnown = callback
   }
 
   get bufferedBytes(): number {
@@ -127,6 +137,7 @@ export class SniffedConnection implements Connection {
     this.#inner = inner
     this.#socket.off('close', this.#closedEarly)
     if (this.#events) this.#startInner(inner, this.#events)
+    this.#onTlsKnown?.()
   }
 
   #startInner(inner: RealConnection, events: ConnectionEvents): void {

@@ -12,20 +12,17 @@ import {
 } from './frames.ts'
 import { idOf } from './methods.ts'
 import { SPARE_FLAGS } from './properties.ts'
-import { putShortstr } from './wire-writer.ts'
+import { copyBytes, putShortstr } from './wire-writer.ts'
 
 const [DELIVER, ACK, NACK] = [idOf('basic.deliver'), idOf('basic.ack'), idOf('basic.nack')]
 
 /** Class id, weight and body size. */
 const HEAD_AT = 12
 
-/** Fewer bytes are copied faster by a loop than by a call into Node.js. */
-const LOOPED_BYTES_MAX = 48
-
-export type Content = Pick<QueueMessage, 'head' | 'headAt' | 'headEnd' | 'body' | 'bodyAt' | 'bodyEnd'>
+type Content = Pick<QueueMessage, 'head' | 'headAt' | 'headEnd' | 'body' | 'bodyAt' | 'bodyEnd'>
 
 /** Where frames go, such as the `Output` of a connection. */
-export interface FrameTarget {
+interface FrameTarget {
   buffer: Buffer
   at: number
   reserve(bytes: number): void
@@ -86,9 +83,7 @@ export class MessageFrames {
   }
 
   #endWith(at: number, source: Buffer, from: number, end: number): void {
-    const { buffer } = this.#target
-    if (end - from > LOOPED_BYTES_MAX) source.copy(buffer, at, from, end)
-    else for (let i = from; i < end; i++) buffer[at + i - from] = byteAt(source, i)
+    copyBytes(source, from, end, this.#target.buffer, at)
     this.#end(at + end - from)
   }
 

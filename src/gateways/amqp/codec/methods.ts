@@ -2,6 +2,7 @@
 //
 //     classId:short  methodId:short  field*
 import { NO_FIELDS, type Table } from '../../../broker/exchanges/model/table.ts'
+import { int32At } from '../../../protocol/bytes/big-endian.ts'
 import { AmqpError } from './amqp-error.ts'
 import { readTable, writeTable } from './field-table.ts'
 import { FRAME_END, METHOD_FRAME } from './frames.ts'
@@ -39,6 +40,15 @@ const LAYOUTS = new Map(
 export function idOf(name: MethodName): number {
   const [classId, methodId] = METHOD_SCHEMAS[name]
   return (classId << 16) | methodId
+}
+
+/** Returns the id in a payload without moving in it; 0 if it is too short. */
+export function methodIdOf({ at, buffer, end }: WireReader): number {
+  return end - at < 4 ? 0 : int32At(buffer, at)
+}
+
+export function nameOf(id: number): MethodName {
+  return layoutOf(id).name
 }
 
 /** Long strings are views of the frame. @throws AmqpError */

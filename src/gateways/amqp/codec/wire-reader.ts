@@ -1,4 +1,5 @@
 import { byteAt, int32At, uint16At } from '../../../protocol/bytes/big-endian.ts'
+import type { RepeatedTexts } from '../../../protocol/bytes/repeated-text.ts'
 import { AmqpError } from './amqp-error.ts'
 
 const NO_BYTES: Buffer = Buffer.alloc(0)
@@ -50,6 +51,11 @@ export class WireReader {
 
   shortstr(): string {
     return this.buffer.toString('utf8', this.skip(this.octet()), this.at)
+  }
+
+  /** Like `shortstr`, for a text that is often the same as the last one of this slot. */
+  repeated(texts: RepeatedTexts, slot: number): string {
+    return texts.at(slot, this.buffer, this.skip(this.octet()), this.at)
   }
 
   /** Returns a view of the buffer. */

@@ -1,6 +1,9 @@
-import { putInt16, putInt32, putInt64 } from '../../../protocol/bytes/big-endian.ts'
+import { byteAt, putInt16, putInt32, putInt64 } from '../../../protocol/bytes/big-endian.ts'
 
 export const SHORTSTR_BYTES_MAX = 255
+
+/** A loop copies so few bytes faster than a call into Node.js. */
+const LOOPED_BYTES_MAX = 48
 
 /** Writes the types of AMQP 0-9-1 §4.2.5 into a buffer that grows. */
 export class WireWriter {
@@ -74,12 +77,16 @@ export class WireWriter {
 /** Cuts a text that is too long. The caller provides the room. @returns the end */
 export function putShortstr(target: Buffer, at: number, text: string): number {
   let length = 0
-  // a call into Node.js costs more than a loop over a short name
-  if (text.length <= 48)
+  if (text.length <= LOOPED_BYTES_MAX)
     for (; length < text.length && text.charCodeAt(length) < 128; length++)
       target[at + 1 + length] = text.charCodeAt(length)
   if (length < text.length)
     length = target.write(text, at + 1, Math.min(SHORTSTR_BYTES_MAX, target.length - at - 1))
   target[at] = length
   return at + 1 + length
+}
+
+export function copyBytes(source: Buffer, from: number, end: number, target: Buffer, at: number): void {
+  if (end - from > LOOPED_BYTES_MAX) source.copy(target, at, from, end)
+  else for (let i = from; i < end; i++) target[at + i - from] = byteAt(source, i)
 }

@@ -1,10 +1,12 @@
 import { MqError } from '../../../base/errors.ts'
-import type { Connection, ConnectionEvents, Endpoint } from '../../../base/host.ts'
+import type { Connection, ConnectionEvents } from '../../../base/host.ts'
 import type { Turn } from '../../../base/turn.ts'
 import { int32At, putInt32 } from '../../../protocol/bytes/big-endian.ts'
 import type { BufferPool } from '../../../transport/buffer-pool.ts'
 import { Output } from '../../../transport/output.ts'
 import { WrappedConnection } from '../../../transport/wrapped-connection.ts'
+import { RelayedConnection } from './relayed-connection.ts'
+import type { ClientEnds } from './reported-ports.ts'
 
 /** Frames between members: `bytes:int32 kind:uint8 content`, where `bytes` is the size of the content. */
 export const FrameKind = {
@@ -139,14 +141,15 @@ export class FrameLink {
   /**
    * Ends the frames, and returns the connection for other bytes. Its `start` must be called at once. Of
    * `events`, only `closed` is called from then on.
-   * @param ends addresses that it shows instead of its own
+   * @param client whose addresses and certificate it shows instead of its own
    */
-  release(ends?: { readonly remote: Endpoint; readonly local: Endpoint }): Connection {
+  release(client?: ClientEnds): Connection {
     this.flush()
     this.#isClosed = true
     this.#isReleased = true
-    const released = Object.assign(new WrappedConnection(this.connection), ends)
-    released.isRelayed = ends !== undefined
+    const released = client
+      ? new RelayedConnection(this.connection, client)
+      : new WrappedConnection(this.connection)
     released.start = (events): void => {
       this.#heir = events
     }

@@ -250,7 +250,7 @@ export class Mesh {
       if (opened) opened(link.release())
       else {
         this.#relayed.set(link.connection, identity.name)
-        events.client(link.release({ remote: client.remote, local: client.local }), client.protocol)
+        events.client(link.release(client), client.protocol)
       }
       return
     }

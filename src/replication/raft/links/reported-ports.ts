@@ -1,4 +1,4 @@
-import type { Endpoint } from '../../../base/host.ts'
+import type { Endpoint, TlsFacts } from '../../../base/host.ts'
 import type { JsonFields } from '../../../protocol/json/json-fields.ts'
 import { readEndpoint } from '../../../protocol/json/read-endpoint.ts'
 
@@ -23,6 +23,7 @@ export interface ClientEnds {
   readonly local: Endpoint
   /** Default: that of the main port. */
   readonly protocol?: string | undefined
+  readonly tls?: TlsFacts | undefined
 }
 
 /** Returns the fields of a member's report that describe its ports. */
@@ -50,13 +51,15 @@ export function readPorts(report: JsonFields): ReportedPorts {
   }
 }
 
-export function clientJson({ local, protocol, remote }: ClientEnds): object {
-  return protocol === 'grpc' ? { local, remote, isGrpc: true } : { local, remote, protocol }
+export function clientJson({ local, protocol, remote, tls }: ClientEnds): object {
+  return protocol === 'grpc' ? { local, remote, isGrpc: true } : { local, remote, protocol, tls }
 }
 
 /** @throws MqError badBody */
 export function readClient(client: JsonFields): ClientEnds {
+  const tls = client.optionalObject('tls')
   return {
+    ...(tls && { tls: { subject: tls.text('subject'), commonName: tls.text('commonName') } }),
     remote: readEndpoint(client.object('remote')),
     local: readEndpoint(client.object('local')),
     protocol: client.flag('isGrpc', false) ? 'grpc' : client.text('protocol', '') || undefined,

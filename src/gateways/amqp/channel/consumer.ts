@@ -1,0 +1,96 @@
+import type { ConsumerFacts, ConsumerOptions } from '../../../broker/exchanges/model/clients.ts'
+import { tableOf, textOf } from '../../../broker/exchanges/model/table.ts'
+import type { Queue } from '../../../broker/queues/model/queue.ts'
+import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
+import type { Delivery, Receiver, Subscription } from '../../../broker/queues/model/receiver.ts'
+import type { ChannelOutput } from './channel-output.ts'
+import type { Holder } from './unacked.ts'
+
+/** The credit of a consumer that does not acknowledge. Only its socket limits it. */
+const FREE_CREDIT = 65_535
+
+/** The channel of a consumer. */
+export interface ConsumerOwner {
+  readonly output: ChannelOutput
+  /** For all its consumers that acknowledge. */
+  readonly credit: number
+  timeoutMsOf(queue: Queue): number
+  /** @param holder undefined if the consumer does not acknowledge */
+  deliver(consumerTag: string, message: QueueMessage, delivery: Delivery, holder: Holder | undefined): void
+  settled(): void
+  cancel(consumerTag: string): void
+}
+
+/** One `basic.consume`. */
+export class Consumer implements Receiver, Holder {
+  readonly queue: Queue
+  readonly priority: number
+  readonly timeoutMs: number
+  readonly subscription: Subscription
+  /** 0: no limit. */
+  prefetch: number
+  readonly #owner: ConsumerOwner
+  readonly #tag: string
+  readonly #needsAck: boolean
+  readonly #isExclusive: boolean
+  /** As a text, whose memory is known. */
+  readonly #arguments: string
+  #heldCount = 0
+
+  /** Subscribes. @throws HostError */
+  constructor(owner: ConsumerOwner, tag: string, queue: Queue, options: ConsumerOptions) {
+    const { session } = owner.output
+    const { 'x-priority': priority, 'x-consumer-timeout': timeoutMs } = options.arguments
+    this.queue = queue
+    this.priority = typeof priority === 'number' ? priority : 0
+    this.timeoutMs = typeof timeoutMs === 'number' && timeoutMs > 0 ? timeoutMs : owner.timeoutMsOf(queue)
+    this.prefetch = options.prefetch
+    this.#owner = owner
+    this.#tag = tag
+    this.#needsAck = options.needsAck
+    this.#isExclusive = options.isExclusive
+    this.#arguments = textOf(options.arguments)
+    this.subscription = session.host.queues.subscribe(queue, this, options, session)
+  }
+
+  /** An estimate for the memory budget. */
+  get memoryBytes(): number {
+    return 256 + this.#tag.length + this.#arguments.length
+  }
+
+  get credit(): number {
+    const owner = this.#owner
+    const own = this.prefetch > 0 ? this.prefetch - this.#heldCount : FREE_CREDIT
+    const credit = this.#needsAck ? Math.min(own, owner.credit) : FREE_CREDIT
+    return credit > 0 && owner.output.session.window.isOpen ? credit : 0
+  }
+
+  deliver(message: QueueMessage, delivery: Delivery): void {
+    if (this.#needsAck) this.#heldCount++
+    this.#owner.deliver(this.#tag, message, delivery, this.#needsAck ? this : undefined)
+  }
+
+  settled(): void {
+    if (this.#heldCount-- === this.prefetch) this.subscription.resume()
+    this.#owner.settled()
+  }
+
+  cancelled(): void {
+    const { output } = this.#owner
+    this.#owner.cancel(this.#tag)
+    if (output.session.terms.takesCancels)
+      output.send('basic.cancel', { consumerTag: this.#tag, nowait: true })
+  }
+
+  facts(): ConsumerFacts {
+    return {
+      tag: this.#tag,
+      queue: this.queue.name,
+      isActive: this.subscription.isActive,
+      isExclusive: this.#isExclusive,
+      needsAck: this.#needsAck,
+      prefetch: this.prefetch,
+      arguments: tableOf(this.#arguments),
+    }
+  }
+}

@@ -1,0 +1,167 @@
+import type { ConsumerOptions } from '../../../broker/exchanges/model/clients.ts'
+import { unmet } from '../../../broker/exchanges/model/host-error.ts'
+import type { Queue } from '../../../broker/queues/model/queue.ts'
+import { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
+import type { Delivery } from '../../../broker/queues/model/receiver.ts'
+import { PEER_LIMITS } from '../../../transport/peer-link.ts'
+import { changedHead } from '../format/head-scan.ts'
+import type { ChannelOutput } from './channel-output.ts'
+import { Consumer, type ConsumerOwner } from './consumer.ts'
+import { type Holder, Unacked, type Verdict } from './unacked.ts'
+
+/** The limit of a channel without a prefetch. Each unacknowledged message takes memory. */
+const UNACKED_MAX = 1_000_000
+
+/** The consumers of a channel, and all that it delivers. */
+export class Deliveries implements ConsumerOwner {
+  readonly output: ChannelOutput
+  readonly unacked = new Unacked()
+  readonly consumers = new Map<string, Consumer>()
+  /** The consumer of direct replies. */
+  replies: { readonly tag: string; readonly address: string } | undefined
+  /** For each new consumer, and for all together. 0: no limit. */
+  prefetch = 0
+  globalPrefetch = 0
+  /** Unacknowledged messages of consumers. Those of `basic.get` count for no prefetch. */
+  #heldCount = 0
+  #lastTag = 0
+
+  constructor(output: ChannelOutput) {
+    this.output = output
+  }
+
+  get credit(): number {
+    return (this.globalPrefetch || UNACKED_MAX) - this.#heldCount
+  }
+
+  /** As in RabbitMQ, a limit for each consumer ends that of the channel. */
+  setPrefetch(count: number, isGlobal: boolean): void {
+    this.globalPrefetch = isGlobal ? count : 0
+    if (!isGlobal) this.prefetch = count
+    if (!isGlobal && this.output.session.terms.changesRunningPrefetch)
+      for (const consumer of this.consumers.values()) consumer.prefetch = count
+    this.resume()
+  }
+
+  resume(): void {
+    for (const { subscription } of this.consumers.values()) subscription.resume()
+    rotate(this.consumers)
+  }
+
+  consume(tag: string, queue: Queue, options: Omit<ConsumerOptions, 'prefetch'>): void {
+    const consumer = new Consumer(this, tag, queue, { ...options, prefetch: this.prefetch })
+    this.consumers.set(tag, consumer)
+    this.output.session.peer.countMemory(consumer.memoryBytes)
+  }
+
+  consumeReplies(tag: string): void {
+    if (this.replies) throw unmet('reply consumer already set')
+    const { host, parts, peer } = this.output.session
+    const deliver = (message: QueueMessage): void => {
+      if (peer.unsentBytes > PEER_LIMITS.unreadBytesMax) {
+        parts.log.warn({ peer: peer.address }, 'dropped direct replies to a client that does not read')
+        return
+      }
+      this.output.frames().deliver(tag, ++this.#lastTag, false, message)
+      this.output.frames().content(message)
+    }
+    this.replies = { tag, address: parts.replies.add({ host: host.name, deliver }) }
+  }
+
+  /** Its unacknowledged messages stay with the channel. */
+  cancel(tag: string): void {
+    const { parts, peer } = this.output.session
+    const consumer = this.consumers.get(tag)
+    if (consumer) {
+      this.consumers.delete(tag)
+      peer.countMemory(-consumer.memoryBytes)
+      consumer.subscription.cancel()
+    } else if (this.replies?.tag === tag) {
+      parts.replies.remove(this.replies.address)
+      this.replies = undefined
+    }
+  }
+
+  /** Answers `basic.get`, and then calls `done`. */
+  take(queue: Queue, needsAck: boolean, done: () => void): void {
+    const { output } = this
+    const { queues } = output.session.host
+    const holder = needsAck ? { timeoutMs: this.timeoutMsOf(queue), settled: ignore } : undefined
+    queues.take(queue, {
+      deliver: (message, delivery) => {
+        output.send('basic.get-ok', {
+          deliveryTag: ++this.#lastTag,
+          redelivered: delivery.isRedelivered,
+          exchange: message.exchange,
+          routingKey: message.key,
+          messageCount: queues.statusOf(queue).ready,
+        })
+        if (output.isOpen) this.#sendContent(message, delivery, holder)
+        else delivery.release(false)
+        done()
+      },
+      empty: () => {
+        output.send('basic.get-empty')
+        done()
+      },
+    })
+  }
+
+  deliver(consumerTag: string, message: QueueMessage, delivery: Delivery, holder: Holder | undefined): void {
+    if (holder) this.#heldCount++
+    this.output.frames().deliver(consumerTag, ++this.#lastTag, delivery.isRedelivered, message)
+    this.#sendContent(message, delivery, holder)
+  }
+
+  settled(): void {
+    this.#heldCount--
+    if (this.credit === 1) this.resume()
+  }
+
+  timeoutMsOf(queue: Queue): number {
+    const { host, parts } = this.output.session
+    return (
+      host.queues.consumerTimeoutMsOf(queue) ??
+      (parts.settings.amqpConsumerTimeoutMs || Number.POSITIVE_INFINITY)
+    )
+  }
+
+  /** @throws HostError if an acknowledgement is late */
+  checkTimeouts(): void {
+    const late = this.unacked.lateHolder(this.output.session.parts.ticks)
+    if (late)
+      throw unmet(
+        `delivery acknowledgement on channel ${this.output.number} timed out. Timeout value used: ${late.timeoutMs} ms. Set amqpConsumerTimeoutMs or x-consumer-timeout to change it`,
+      )
+  }
+
+  close(verdict: Verdict): void {
+    for (const tag of this.consumers.keys()) this.cancel(tag)
+    if (this.replies) this.cancel(this.replies.tag)
+    this.unacked.rollBack()
+    this.unacked.settle(0, true, verdict, false)
+  }
+
+  #sendContent(message: QueueMessage, delivery: Delivery, holder: Holder | undefined): void {
+    const { parts, window } = this.output.session
+    const { returnCount } = delivery
+    this.output.frames().content(returnCount > 0 ? counted(message, returnCount) : message)
+    window.count(message.bodyBytes)
+    if (holder) this.unacked.add({ tag: this.#lastTag, delivery, holder, sinceTicks: parts.ticks })
+    else delivery.ack()
+  }
+}
+
+/** Moves the first entry to the end. Consumers that share a limit take turns, or the first one could use it up each time. */
+export function rotate<Key, Item>(items: Map<Key, Item>): void {
+  const [first] = items.size > 1 ? items : []
+  if (first && items.delete(first[0])) items.set(...first)
+}
+
+function counted(message: QueueMessage, returnCount: number): QueueMessage {
+  const changed = Object.assign(new QueueMessage(), message)
+  changed.setHead(changedHead(message, { headers: { 'x-delivery-count': returnCount } }))
+  return changed
+}
+
+function ignore(): void {}

@@ -1,0 +1,57 @@
+import type { AccessControl } from '../../../access/access-control.ts'
+import type { HostPermit } from '../../../access/host-permit.ts'
+import type { HostAccounts } from '../../../auth/host-accounts.ts'
+import type { Logger, Random } from '../../../base/host.ts'
+import type { Turn } from '../../../base/turn.ts'
+import type { Broker } from '../../../broker/broker.ts'
+import type { Actor } from '../../../broker/exchanges/model/clients.ts'
+import type { VirtualHost } from '../../../broker/exchanges/virtual-host.ts'
+import type { ConnectionBudget } from '../../../transport/connection-budget.ts'
+import type { PeerConnection } from '../../../transport/peer-connection.ts'
+import type { HeadScan } from '../format/head-scan.ts'
+import type { AmqpSettings } from '../settings.ts'
+import type { DirectReplies } from './direct-replies.ts'
+
+/** What the connections of a gateway share. */
+export interface AmqpParts {
+  readonly broker: Broker
+  readonly access: AccessControl
+  readonly accounts: HostAccounts
+  readonly settings: AmqpSettings
+  readonly turn: Turn
+  readonly budget: ConnectionBudget
+  readonly log: Logger
+  readonly random: Random
+  readonly scan: HeadScan
+  readonly replies: DirectReplies
+  /** One per second. Timeouts count them, so that a pause of the broker makes no client look late. */
+  ticks: number
+  /** About the largest body that was delivered lately. */
+  largestBytes: number
+}
+
+/** What a client has stated in its handshake. */
+export interface ClientTerms {
+  readonly frameBytesMax: number
+  readonly takesCancels: boolean
+  readonly takesBlocked: boolean
+  /** Celery raises `basic.qos` for each task that waits, and expects an effect on its running consumer. */
+  readonly changesRunningPrefetch: boolean
+}
+
+/** Paces the deliveries of a connection. */
+export interface Window {
+  /** If not, the consumers are resumed later. */
+  readonly isOpen: boolean
+  count(bodyBytes: number): void
+}
+
+/** An open connection, as its channels see it. */
+export interface Session extends Actor {
+  readonly parts: AmqpParts
+  readonly peer: PeerConnection
+  readonly terms: ClientTerms
+  readonly host: VirtualHost
+  readonly permit: HostPermit
+  readonly window: Window
+}

@@ -1,0 +1,46 @@
+import { unmet } from '../../../broker/exchanges/model/host-error.ts'
+import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
+import type { PeerConnection } from '../../../transport/peer-connection.ts'
+
+/** The engine stores a transaction at once, and takes this much and one more message. */
+const TRANSACTION_BYTES_MAX = 16 * 1024 * 1024
+
+/** An estimate of the objects of a message or a method that waits. */
+export const KEPT_ITEM_BYTES = 256
+
+export interface Publication {
+  readonly message: QueueMessage
+  readonly isMandatory: boolean
+}
+
+/** The messages that wait for `tx.commit`. `Unacked` has the acknowledgements. */
+export class Transaction {
+  publications: Publication[] = []
+  readonly #peer: PeerConnection
+  #bytes = 0
+
+  constructor(peer: PeerConnection) {
+    this.#peer = peer
+  }
+
+  /** @throws HostError */
+  add({ isMandatory, message }: Publication): void {
+    if (this.#bytes > TRANSACTION_BYTES_MAX)
+      throw unmet(`transaction is larger than ${TRANSACTION_BYTES_MAX} bytes; commit more often`)
+    const bytes = memoryBytesOf(message)
+    this.publications.push({ isMandatory, message: message.copy() })
+    this.#bytes += bytes
+    this.#peer.countMemory(bytes)
+  }
+
+  clear(): void {
+    this.#peer.countMemory(-this.#bytes)
+    this.publications = []
+    this.#bytes = 0
+  }
+}
+
+export function memoryBytesOf({ bodyBytes, exchange, headAt, headEnd, key, moreKeys }: QueueMessage): number {
+  const namesBytes = moreKeys.reduce((sum, each) => sum + 24 + each.length, exchange.length + key.length)
+  return KEPT_ITEM_BYTES + namesBytes + headEnd - headAt + bodyBytes
+}

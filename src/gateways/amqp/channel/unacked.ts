@@ -1,0 +1,91 @@
+import { unmet } from '../../../broker/exchanges/model/host-error.ts'
+import type { Delivery } from '../../../broker/queues/model/receiver.ts'
+
+/** `abandon`: the broker ends the connection, so the return does not count against a delivery limit. */
+export type Verdict = 'ack' | 'requeue' | 'reject' | 'abandon'
+
+/** The consumer or the `basic.get` that has received a message. */
+export interface Holder {
+  readonly timeoutMs: number
+  settled(): void
+}
+
+interface Held {
+  readonly tag: number
+  readonly delivery: Delivery
+  readonly holder: Holder
+  readonly sinceTicks: number
+}
+
+/** The deliveries of a channel that the client has not settled, or not committed. */
+export class Unacked {
+  /** In the order of their tags. */
+  #held = new Map<number, Held>()
+  readonly #uncommitted: (readonly [Held, Verdict])[] = []
+  /** No delivery is late before this tick. */
+  #checkTicks = Number.POSITIVE_INFINITY
+
+  get count(): number {
+    return this.#held.size + this.#uncommitted.length
+  }
+
+  add(held: Held): void {
+    this.#held.set(held.tag, held)
+    this.#checkTicks = Math.min(this.#checkTicks, lateTicksOf(held))
+  }
+
+  /**
+   * @param tag 0 with `isMultiple`: all
+   * @throws HostError if the client does not hold this delivery
+   */
+  settle(tag: number, isMultiple: boolean, verdict: Verdict, awaitsCommit: boolean): void {
+    const last = this.#held.get(tag)
+    if (!last && !(isMultiple && tag === 0)) throw unmet(`unknown delivery tag ${tag}`)
+    if (last && !isMultiple) this.#take(last, verdict, awaitsCommit)
+    else
+      for (const held of this.#held.values()) {
+        this.#take(held, verdict, awaitsCommit)
+        if (held === last) break
+      }
+  }
+
+  commit(): void {
+    for (const [held, verdict] of this.#uncommitted.splice(0)) apply(held, verdict)
+  }
+
+  rollBack(): void {
+    if (this.#uncommitted.length === 0) return
+    const all = [...this.#uncommitted.splice(0).map(([held]) => held), ...this.#held.values()]
+    this.#held = new Map()
+    for (const held of all.sort((one, other) => one.tag - other.tag)) this.add(held)
+  }
+
+  /** Returns the holder of a delivery whose time is over. */
+  lateHolder(ticks: number): Holder | undefined {
+    if (ticks < this.#checkTicks) return undefined
+    this.#checkTicks = Number.POSITIVE_INFINITY
+    for (const held of this.#held.values()) {
+      this.#checkTicks = Math.min(this.#checkTicks, lateTicksOf(held))
+      if (ticks >= this.#checkTicks) return held.holder
+    }
+    return undefined
+  }
+
+  #take(held: Held, verdict: Verdict, awaitsCommit: boolean): void {
+    this.#held.delete(held.tag)
+    if (awaitsCommit) this.#uncommitted.push([held, verdict])
+    else apply(held, verdict)
+  }
+}
+
+/** The first tick can follow a delivery at once, so it does not count. */
+function lateTicksOf({ holder, sinceTicks }: Held): number {
+  return sinceTicks + 1 + holder.timeoutMs / 1000
+}
+
+function apply({ delivery, holder }: Held, verdict: Verdict): void {
+  if (verdict === 'ack') delivery.ack()
+  else if (verdict === 'reject') delivery.reject()
+  else delivery.release(verdict === 'requeue')
+  holder.settled()
+}

@@ -1,0 +1,146 @@
+import { AccessDenied, Caller } from '../../../access/caller.ts'
+import { HostLogin, type Proof } from '../../../access/host-login.ts'
+import type { TlsFacts } from '../../../base/host.ts'
+import { RELEASE } from '../../../base/release.ts'
+import { isTable, NO_FIELDS, type Table } from '../../../broker/exchanges/model/table.ts'
+import type { PeerConnection } from '../../../transport/peer-connection.ts'
+import type { AmqpParts, ClientTerms } from '../channel/session.ts'
+import { AmqpError } from '../codec/amqp-error.ts'
+import { FRAME_BYTES_MAX, FRAME_BYTES_MIN } from '../codec/frames.ts'
+import type { Fields, MethodName } from '../codec/methods.ts'
+import { offeredMechanisms, proofOf } from './mechanisms.ts'
+
+const CAPABILITIES: Table = {
+  publisher_confirms: true,
+  exchange_exchange_bindings: true,
+  'basic.nack': true,
+  consumer_cancel_notify: true,
+  'connection.blocked': true,
+  consumer_priorities: true,
+  authentication_failure_close: true,
+  per_consumer_qos: true,
+  direct_reply_to: true,
+}
+
+const LOADING_POLL_MS = 20
+
+/** A load that has failed is tried again. After this time, the client learns the reason. */
+const PROBLEM_MS_MAX = 5000
+
+/** A connection that sends methods on channel 0. */
+export interface AmqpPeer extends PeerConnection {
+  send<Name extends MethodName>(name: Name, fields?: Partial<Fields<Name>>): void
+}
+
+/** The steps from the protocol header to `connection.open`, and their results. Each step throws AmqpError. */
+export class Handshake implements ClientTerms {
+  expected: MethodName | undefined = 'connection.start-ok'
+  mechanism = ''
+  /** The client's properties as JSON, which takes less memory than the table. */
+  properties = '{}'
+  takesCancels = false
+  takesBlocked = false
+  takesLoginFailure = true
+  changesRunningPrefetch = false
+  frameBytesMax = FRAME_BYTES_MAX
+  channelsMax: number
+  heartbeatSeconds = 0
+  readonly isTls: boolean
+  readonly #parts: AmqpParts
+  readonly #peer: AmqpPeer
+  readonly #certified: string
+  #login: HostLogin | undefined
+
+  /** Sends `connection.start`. */
+  constructor(parts: AmqpParts, peer: AmqpPeer, tls: TlsFacts | undefined) {
+    const { broker, settings } = parts
+    this.#parts = parts
+    this.#peer = peer
+    this.#certified = tls?.[settings.amqpCertificateUser === 'CN' ? 'commonName' : 'subject'] ?? ''
+    this.isTls = tls !== undefined
+    this.channelsMax = settings.amqpChannelsMax
+    peer.send('connection.start', {
+      versionMinor: 9,
+      serverProperties: {
+        capabilities: CAPABILITIES,
+        cluster_name: broker.settings.brokerClusterName,
+        platform: `TernMQ ${RELEASE.version}`,
+        product: settings.amqpProduct,
+        version: settings.amqpVersion,
+      },
+      mechanisms: Buffer.from(offeredMechanisms(this.#certified)),
+      locales: Buffer.from('en_US'),
+    })
+  }
+
+  async start({ clientProperties, mechanism, response }: Fields<'connection.start-ok'>): Promise<void> {
+    const capabilities = isTable(clientProperties.capabilities) ? clientProperties.capabilities : NO_FIELDS
+    this.mechanism = mechanism
+    this.properties = JSON.stringify(clientProperties)
+    this.takesCancels = capabilities.consumer_cancel_notify === true
+    this.takesBlocked = capabilities['connection.blocked'] === true
+    this.takesLoginFailure = capabilities.authentication_failure_close === true
+    this.changesRunningPrefetch = clientProperties.product === 'py-amqp'
+    this.#login = await this.logIn(proofOf(mechanism, response, this.#certified), 'connection.start-ok')
+    if (!this.#login)
+      throw new AmqpError(
+        'ACCESS_REFUSED',
+        `Login was refused using authentication mechanism ${mechanism}. For details see the broker logfile.`,
+      )
+    this.expected = 'connection.tune-ok'
+    const heartbeat = this.#parts.settings.amqpHeartbeatSeconds
+    this.#peer.send('connection.tune', { channelMax: this.channelsMax, frameMax: FRAME_BYTES_MAX, heartbeat })
+  }
+
+  tune({ channelMax, frameMax, heartbeat }: Fields<'connection.tune-ok'>): void {
+    this.frameBytesMax = negotiated('frame_max', frameMax, FRAME_BYTES_MIN, FRAME_BYTES_MAX)
+    this.channelsMax = negotiated('channel_max', channelMax, 1, this.channelsMax)
+    this.heartbeatSeconds = heartbeat
+    this.expected = 'connection.open'
+  }
+
+  /** Waits until the queues are loaded. @returns the login, if it may use this virtual host */
+  async enter(name: string): Promise<HostLogin> {
+    const { host, hosts, queues, role } = this.#parts.broker
+    const login = this.#login as HostLogin
+    this.expected = undefined
+    if (role.isSlave) throw new AmqpError('NOT_ALLOWED', 'this broker is a slave; connect to its master')
+    for (let ms = 0; !queues.isServing && !this.#peer.isClosed; ms += LOADING_POLL_MS) {
+      if (queues.problem && ms > PROBLEM_MS_MAX) throw new AmqpError('INTERNAL_ERROR', queues.problem)
+      await new Promise<void>((resolve) => host.clock.after(LOADING_POLL_MS, resolve))
+    }
+    if (!hosts.find(name)) throw new AmqpError('NOT_ALLOWED', `vhost ${name} not found`)
+    if (login.mayEnter(name)) return login
+    login.caller.audit(
+      { request: 'connection.open', subject: `Vhost:${name}`, details: '', outcome: 'refused' },
+      'changes',
+    )
+    throw new AmqpError('NOT_ALLOWED', `access to vhost '${name}' refused for user '${login.name}'`)
+  }
+
+  /** @returns undefined if the proof is refused */
+  async logIn(proof: Proof, request: MethodName): Promise<HostLogin | undefined> {
+    const { access, accounts } = this.#parts
+    const source = { address: this.#peer.address, ip: this.#peer.remote.host }
+    try {
+      return await HostLogin.open({ access, accounts, isWanted: () => !this.#peer.isClosed }, source, proof)
+    } catch (error) {
+      if (!(error instanceof AccessDenied)) throw error
+      new Caller(access, source).audit(
+        { request, subject: '', details: error.message, outcome: 'refused' },
+        'changes',
+      )
+      return undefined
+    }
+  }
+}
+
+/** @param value 0 if the client has no limit of its own */
+function negotiated(name: string, value: number, min: number, max: number): number {
+  if (value === 0 || (value >= min && value <= max)) return value || max
+  const problem =
+    value < min
+      ? `lower than the minimum allowed value (${min})`
+      : `higher than the maximum allowed value (${max})`
+  throw new AmqpError('NOT_ALLOWED', `negotiated ${name} = ${value} is ${problem}`)
+}

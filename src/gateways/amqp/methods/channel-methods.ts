@@ -1,0 +1,60 @@
+import { unmet } from '../../../broker/exchanges/model/host-error.ts'
+import { NEEDS_SYNC, REFUSED } from '../../../broker/exchanges/model/outcome.ts'
+import type { Channel } from '../channel/channel.ts'
+import { Confirms } from '../channel/confirms.ts'
+import { Transaction } from '../channel/transaction.ts'
+import { AmqpError } from '../codec/amqp-error.ts'
+import { type Handlers, reply } from './handler.ts'
+
+/** The methods about a channel and its mode. */
+export const channelMethods: Handlers = {
+  'channel.open': () => {
+    throw new AmqpError('CHANNEL_ERROR', "second 'channel.open' seen")
+  },
+
+  'channel.flow': (channel, { active }) => {
+    if (!active) throw new AmqpError('NOT_IMPLEMENTED', 'active=false')
+    channel.send('channel.flow-ok', { active })
+  },
+
+  'access.request': (channel) => channel.send('access.request-ok', { ticket: 1 }),
+
+  'confirm.select': (channel, { nowait }) => {
+    if (channel.transaction) throw unmet('cannot switch from tx to confirm mode')
+    channel.confirms ??= new Confirms(channel)
+    if (!nowait) channel.send('confirm.select-ok')
+  },
+
+  'tx.select': (channel) => {
+    if (channel.confirms) throw unmet('cannot switch from confirm to tx mode')
+    channel.transaction ??= new Transaction(channel.session.peer)
+    channel.send('tx.select-ok')
+  },
+
+  'tx.commit': (channel) => {
+    const transaction = transactionOf(channel)
+    const { publications } = transaction
+    const messages = publications.map(({ message }) => message)
+    // acknowledgements alone must pass while the disk is full
+    const outcomes =
+      messages.length > 0 ? channel.session.host.publisher.publishAll(messages, channel.session) : []
+    if (outcomes.some((outcome) => outcome & REFUSED)) throw unmet('partial tx completion')
+    transaction.clear()
+    channel.consuming?.unacked.commit()
+    for (const [index, publication] of publications.entries())
+      channel.published(publication, outcomes[index] ?? 0)
+    channel.needsSync ||= outcomes.some((outcome) => outcome & NEEDS_SYNC)
+    return reply(channel, false, 'tx.commit-ok')
+  },
+
+  'tx.rollback': (channel) => {
+    transactionOf(channel).clear()
+    channel.consuming?.unacked.rollBack()
+    channel.send('tx.rollback-ok')
+  },
+}
+
+function transactionOf({ transaction }: Channel): Transaction {
+  if (!transaction) throw unmet('channel is not transactional')
+  return transaction
+}
