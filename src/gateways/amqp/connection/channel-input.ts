@@ -22,9 +22,6 @@ const [CLOSE, CLOSE_OK] = [idOf('channel.close'), idOf('channel.close-ok')]
 const BUSY_MS = 5
 const BLOCKED_MS = 500
 
-/** Consumers lose a revoked permission within this many seconds. */
-const RIGHTS_TICKS = 5
-
 const EXPECTED: Readonly<Record<number, string>> = {
   [METHOD_FRAME]: 'expected method frame, got non method frame instead',
   [HEADER_FRAME]: 'expected content header for class 60, got non content header frame instead',
@@ -100,13 +97,13 @@ export class ChannelInput {
     return true
   }
 
-  tick(): void {
+  tick(isUserChanged: boolean): void {
     const { consuming, isOpen } = this.channel
     if (!consuming || !isOpen) return
     try {
       // an acknowledgement may wait in the backlog
       if (!this.#isBlocked) consuming.checkTimeouts()
-      if (this.#owner.parts.ticks % RIGHTS_TICKS === 0)
+      if (isUserChanged)
         for (const { queue } of consuming.consumers.values())
           this.#owner.permit.require('read', 'queue', queue.name)
     } catch (error) {

@@ -1,6 +1,7 @@
 import type { HostLogin } from '../../../access/host-login.ts'
 import { HostDenial, HostPermit } from '../../../access/host-permit.ts'
 import { topicAccess } from '../../../auth/accesses.ts'
+import type { Principal } from '../../../auth/authority.ts'
 import type {
   ChannelFacts,
   ConnectionFacts,
@@ -48,6 +49,8 @@ export class OpenSession implements InputOwner, HostConnection {
   #backlogBytes = 0
   #blockedCount = 0
   #isEnded = false
+  /** As it was when the permissions of the consumers were last checked. */
+  #user: Principal | undefined
 
   /** @throws HostError */
   constructor(parts: AmqpParts, peer: SessionPeer, terms: Handshake, login: HostLogin, host: string) {
@@ -101,11 +104,13 @@ export class OpenSession implements InputOwner, HostConnection {
 
   tick(): void {
     const { login } = this.permit
+    const user = this.parts.accounts.principal(login.name)
     if (!login.mayEnter(this.host.name))
       this.force(
         `user '${login.name}' is deleted or changed, or has lost its access to vhost '${this.host.name}'`,
       )
-    for (const input of this.inputs.values()) input.tick()
+    for (const input of this.inputs.values()) input.tick(user !== this.#user)
+    this.#user = user
   }
 
   /** RabbitMQ ignores the secret of a user with a password, so a wrong one leaves the login as it is. */
