@@ -8,7 +8,7 @@ export const amqpSettings = {
   amqpListenPort: integer(
     -1,
     { min: -1, max: 65_535 },
-    "port for AMQP 0-9-1, the protocol of RabbitMQ's clients, usually 5672. 0: any free port. -1: none",
+    'port for RabbitMQ clients (AMQP 0-9-1), usually 5672. 0: any free port. -1: none',
   ),
   amqpCertificateUser: word(
     'DN',

@@ -16,7 +16,7 @@ import type { WireWriter } from './wire-writer.ts'
 /** Tables and arrays within each other. */
 export const DEPTH_MAX = 64
 
-/** Fields to set. Undefined removes one. Bytes become a long string. */
+/** Fields to set. Undefined removes one. */
 export type TableChanges = Readonly<Record<string, Value | Buffer | undefined>>
 
 const codeOf = (type: string): number => type.charCodeAt(0)
@@ -108,7 +108,8 @@ function copyUnchanged(writer: WireWriter, changes: TableChanges, base: WireRead
 
 /** Integers have 64 bits, because Java programs cast RabbitMQ's counters to `Long`. */
 function writeValue(writer: WireWriter, value: Value | Buffer): void {
-  if (typeof value === 'string' || value instanceof Uint8Array) writer.octet(TEXT).longstr(value)
+  if (typeof value === 'string') writer.octet(TEXT).longstr(value)
+  else if (value instanceof Uint8Array) writer.octet(BYTES).longstr(value)
   else if (typeof value === 'boolean') writer.octet(codeOf('t')).octet(Number(value))
   else if (typeof value === 'number' && Number.isSafeInteger(value)) writer.octet(codeOf('l')).longlong(value)
   else if (typeof value === 'number') writer.octet(codeOf('d')).double(value)

@@ -8,6 +8,7 @@ import { isList, isTable, NO_FIELDS, type Table, Timestamp } from '../../../brok
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import { byteAt } from '../../../protocol/bytes/big-endian.ts'
 import { AmqpError } from '../codec/amqp-error.ts'
+import type { TableChanges } from '../codec/field-table.ts'
 import { FRAME_BYTES_MAX } from '../codec/frames.ts'
 import { headWith, readProperties } from '../codec/properties.ts'
 import { WireReader } from '../codec/wire-reader.ts'
@@ -44,6 +45,10 @@ export class AmqpFormat implements MessageFormat {
     } catch (error) {
       throw error instanceof AmqpError ? unmet(error.message) : error
     }
+  }
+
+  putHeaders(message: QueueMessage, headers: TableChanges): void {
+    message.setHead(changedHead(message, { headers }))
   }
 
   headAfter({ queue, reason, replacesKeys, timeMs }: Death, message: QueueMessage): Buffer {

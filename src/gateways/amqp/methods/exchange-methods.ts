@@ -4,7 +4,7 @@ import type { Binding } from '../../../broker/exchanges/model/definitions.ts'
 import { textOf } from '../../../broker/exchanges/model/table.ts'
 import type { Channel } from '../channel/channel.ts'
 import type { Fields } from '../codec/methods.ts'
-import { type Handled, type Handlers, reply, stripped } from './handler.ts'
+import { after, type Handled, type Handlers, reply, stripped } from './handler.ts'
 import { isDurable } from './queue-methods.ts'
 
 /** Exchanges and bindings. */
@@ -53,9 +53,14 @@ function declare(channel: Channel, name: string, method: Fields<'exchange.declar
 }
 
 function change(channel: Channel, verb: 'bind' | 'unbind', binding: Binding, nowait: boolean): Handled {
-  const { host, permit } = channel.session
+  channel.session.permit.toBind(binding)
+  const preparing = verb === 'bind' ? channel.session.host.bindings.prepare(binding) : undefined
+  return after(channel, preparing, () => apply(channel, verb, binding, nowait))
+}
+
+function apply(channel: Channel, verb: 'bind' | 'unbind', binding: Binding, nowait: boolean): Handled {
+  const { host } = channel.session
   const { destination, key, kind, source } = binding
-  permit.toBind(binding)
   const isLasting =
     kind === 'queue' ? isDurable(host.queues.find(destination)) : host.exchanges.find(destination)?.isDurable
   const isChanged = host.bindings[verb === 'bind' ? 'add' : 'remove'](binding, channel.session)

@@ -19,7 +19,11 @@ export function reply<Name extends MethodName>(
 
 /** Lets consumers get the earlier messages first, as they do in RabbitMQ. */
 export function afterDeliveries(channel: Channel, nowait: boolean, handle: () => Handled): Handled {
-  return nowait ? handle() : channel.stored().then(() => (channel.isOpen ? handle() : undefined))
+  return after(channel, nowait ? undefined : channel.stored(), handle)
+}
+
+export function after(channel: Channel, wait: Promise<void> | undefined, handle: () => Handled): Handled {
+  return wait ? wait.then(() => (channel.isOpen ? handle() : undefined)) : handle()
 }
 
 /** RabbitMQ removes line breaks from the names in declarations. */
