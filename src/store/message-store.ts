@@ -158,6 +158,11 @@ export class MessageStore extends StoreParts {
     this.pipeline.isCopy = true
   }
 
+  /** Why `LogCopier` takes nothing. On a full disk it continues if only later records can free space. */
+  get copyRefusal(): string | undefined {
+    return this.hasSpareSpace && this.keeper?.needsSpareSpace ? undefined : this.refusal
+  }
+
   /** Continues this log with that of another machine. From now on, nothing else can be appended. */
   copyLog(): LogCopier {
     const { checksums, damage, damaged, log } = this
@@ -166,6 +171,7 @@ export class MessageStore extends StoreParts {
       ...{ log, checksums, damage },
       pipeline: this.pipeline,
       redispatch: this.redispatch,
+      admit: (append) => (this.copyRefusal === this.refusal ? append() : this.intake.despiteFullDisk(append)),
       isDeleted: (record) => this.deletions.isDeleted(record),
       onDamaged: ({ bytes, count, physicalOffset, queueId, queueOffset, reason, topic }) =>
         damaged.note({ topic, queueId, queueOffset, count, physicalOffset, bytes, reason }),

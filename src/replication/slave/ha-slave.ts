@@ -206,7 +206,7 @@ export class HaSlave implements CopyRule {
   async #connect(): Promise<void> {
     const { findMaster, host, plainNet = host.net, requests, store } = this.#parts
     // a full disk, for example: each connection would end with the first message
-    if (store.refusal !== undefined && !this.#needsTables) return this.#waitForStore(store.refusal)
+    if (store.copyRefusal !== undefined && !this.#needsTables) return this.#waitForStore(store.copyRefusal)
     // only confirmed messages are compared with the master's log
     if (store.confirmedEnd < store.log.end) {
       this.#again(RETRY_MS)

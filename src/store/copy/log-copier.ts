@@ -18,6 +18,8 @@ interface Parts {
   readonly redispatch: Redispatch
   /** Whether the master has deleted the record's topic since. */
   readonly isDeleted: (record: RecordScan) => boolean
+  /** Runs appends under `MessageStore.copyRefusal`. */
+  readonly admit: (append: () => void) => void
   /** Called for a damaged record that no replica can repair. */
   readonly onDamaged: (record: RecordScan) => void
 }
@@ -66,6 +68,10 @@ export class LogCopier {
    *   full or slow. Call `restart` then
    */
   take(bytes: Buffer): void {
+    this.#parts.admit(() => this.#take(bytes))
+  }
+
+  #take(bytes: Buffer): void {
     let at = this.#partialBytes > 0 ? this.#complete(bytes) : 0
     while (at < bytes.length) {
       const taken = this.#takeWhole(bytes, at, bytes.length)

@@ -107,14 +107,19 @@ export class DiskWatch {
   get hasSpareSpace(): boolean {
     return (
       this.isOnlyAboveLimit &&
-      this.#freeBytes > Math.min(this.#log.files.fileBytes, this.#aboveLimitBytes / 2)
+      this.#leftBytes > Math.min(this.#log.files.fileBytes, this.#aboveLimitBytes / 2)
     )
   }
 
   /** Whether little or none of that is left: two log files, or three quarters of the space above the limit. */
   get isSpareSpaceLow(): boolean {
     const lowBytes = Math.min(2 * this.#log.files.fileBytes, 0.75 * this.#aboveLimitBytes)
-    return this.isOnlyAboveLimit && this.#freeBytes <= lowBytes
+    return this.isOnlyAboveLimit && this.#leftBytes <= lowBytes
+  }
+
+  /** The free space without what the log has taken since the last check. */
+  get #leftBytes(): number {
+    return this.#freeBytes - (this.#log.end - this.#checkedEnd)
   }
 
   get #aboveLimitBytes(): number {

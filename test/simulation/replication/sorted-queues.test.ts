@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import type { Broker } from '#ternmq/broker/broker.ts'
 import { PLAIN_RULES } from '#ternmq/broker/queues/model/queue-rules.ts'
 import { publishTo, queueAt, TestBacklog } from '#ternmq/broker/test-kit/test-backlog.ts'
 import { TestReceiver } from '#ternmq/broker/test-kit/test-queues.ts'
@@ -17,6 +18,7 @@ class Site extends SortedReplicas {
       machine.disk.capacityBytes = capacityBytes
       machine.configure({
         mappedFileSizeCommitLog: String(fileBytes),
+        mappedFileSizeConsumeQueue: '81920',
         ...{ cleanFileForciblyEnable: 'true', diskSpaceWarningLevelRatio: '90' },
       })
     }
@@ -28,6 +30,52 @@ class Site extends SortedReplicas {
   async addSorted(machines = this.machines): Promise<number> {
     await this.backlog.add(brokerOn(this.first), this.clock, 100)
     return this.sort(machines)
+  }
+
+  /** A leader with a full disk can hand over at any time. */
+  async serving(): Promise<Broker> {
+    const find = () => this.machines.find(({ system }) => system?.broker?.queues.isServing)
+    await this.until(() => find() !== undefined)
+    return brokerOn(find() ?? assert.fail())
+  }
+
+  async countOf(name: string): Promise<number> {
+    const broker = await this.serving()
+    const { ready, unacked } = broker.queues.statusOf(queueAt(broker, name))
+    return ready + unacked
+  }
+
+  /** @returns the number of messages in the queue `work` */
+  async fillDisks(bodyBytes: number): Promise<number> {
+    for (let broker = await this.serving(); !broker.queues.refusal; broker = await this.serving()) {
+      while (!broker.queues.refusal) {
+        for (let bytes = 0; bytes < 30_000; bytes += bodyBytes)
+          publishTo(broker, ['work'], 'x'.repeat(bodyBytes))
+        await this.clock.advance(10)
+      }
+      await this.clock.advance(11_000)
+    }
+    return this.countOf('work')
+  }
+
+  /** Consumes with a prefetch of 1. */
+  async drain(name: string, outcome: 'ack' | 'reject'): Promise<void> {
+    const endMs = this.clock.monoMs() + 300_000
+    for (let left = await this.countOf(name); left > 0; left = await this.countOf(name)) {
+      const broker = await this.serving()
+      const { queues } = broker
+      assert(this.clock.monoMs() < endMs, `${name} keeps ${left} messages: ${queues.refusal}`)
+      queues.owner = {
+        rulesOf: () => ({ ...PLAIN_RULES, hasDeadLetters: true }),
+        deadLetter: (_, message) => queues.publish(message.copy(), [queueAt(broker, 'dead')]),
+      }
+      queues.refreshRules()
+      const receiver = Object.assign(new TestReceiver(), { credit: 1 })
+      receiver.subscription = queues.subscribe(queueAt(broker, name), receiver)
+      for (; await this.clock.advanceUntil(() => receiver.got.length > 0, 2000); receiver.grant(1))
+        receiver.got.pop()?.delivery[outcome]()
+      receiver.subscription.cancel()
+    }
   }
 
   /** Lets the second machine take over, which must have the backlog, and continue it. */
@@ -58,7 +106,7 @@ for (const shape of ['pair', 'group'] as const)
       await site.takeOver()
     })
 
-    it('are complete at a replica that was away for too long', async () => {
+    it('are complete at a replica that was away for too long [sweep]', async () => {
       const site = await Site.begin(shape)
       const others = site.machines.filter((machine) => machine !== site.second)
       await site.addSorted()
@@ -93,34 +141,14 @@ for (const shape of ['pair', 'group'] as const)
       await site.takeOver()
     })
 
-    it.skip('drain a full disk with a prefetch of 1 and dead letters, and then take messages again [sweep]', async () => {
-      const site = await Site.begin(shape, MIB / 2, 16 * MIB)
-      const { clock } = site
-      const broker = brokerOn(site.first)
-      const { queues } = broker
-      queues.owner = {
-        rulesOf: () => ({ ...PLAIN_RULES, hasDeadLetters: true }),
-        deadLetter: (_, message) => queues.publish(message.copy(), [queueAt(broker, 'dead')]),
-      }
-      let count = 0
-      for (; queues.refusal === undefined; count++) {
-        publishTo(broker, ['work'], 'x'.repeat(30_000))
-        await clock.advance(10)
-      }
-      await clock.advance(11_000)
-      assert.match(queues.refusal ?? '', /rmq_sys_QUEUES .* consumed or purged/)
-      for (const name of ['work', 'dead']) {
-        const receiver = new TestReceiver()
-        receiver.subscription = queues.subscribe(queueAt(broker, name), receiver)
-        for (let left = count; left > 0; left--) {
-          receiver.grant(1)
-          assert(
-            await clock.advanceUntil(() => receiver.got.length > 0, 60_000),
-            `${name} keeps ${left}: ${queues.refusal}`,
-          )
-          receiver.got.pop()?.delivery[name === 'work' ? 'reject' : 'ack']()
-        }
-      }
+    it('drain a full disk, and then take messages again [sweep]', async () => {
+      const site = await Site.begin(shape, MIB / 4, 16 * MIB)
+      const count = await site.fillDisks(30_000)
+      assert.match((await site.serving()).queues.refusal ?? '', /rmq_sys_QUEUES .* consumed or purged/)
+      // a slave must get the acks: without dead letters, the master's log does not leave it behind
+      await site.drain('work', shape === 'group' ? 'reject' : 'ack')
+      assert.equal(await site.countOf('dead'), shape === 'group' ? count : 0)
+      await site.drain('dead', 'ack')
       await site.until(() => site.machines.every(({ disk }) => disk.space('/store').freeBytes > 12 * MIB))
       await site.takeOver()
     })
