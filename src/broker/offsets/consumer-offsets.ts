@@ -55,6 +55,8 @@ export class GroupTopicState {
    * is damaged.
    */
   popRanges: Map<number, PopRange> | undefined
+  /** See `rewoundFrom`. The table's file has them, and a replay of the journal derives the later ones. */
+  rewinds: Map<number, number> | undefined
   /**
    * Messages that were delivered again by pulls, for example after a rebalance (R13, issue
    * apache/rocketmq#2837).
@@ -73,7 +75,6 @@ export class GroupTopicState {
   readonly #deliveredEnds: number[] = []
   /** See `began`. */
   #begins: Map<number, number> | undefined
-  #rewoundFrom: Map<number, number> | undefined
   #offsets: number[] = []
   /** The last result of `frozen`, until the next change. It shares `#offsets`. */
   #frozen: GroupOffsets | undefined
@@ -98,16 +99,22 @@ export class GroupTopicState {
 
   /** Stores an offset without a line in the journal. */
   set(queueId: number, offset: number): void {
+    const highest = Math.max(this.#offsets[queueId] ?? 0, this.rewoundFrom(queueId))
+    if (highest > Math.max(offset, 0)) {
+      this.rewinds ??= new Map()
+      this.rewinds.set(queueId, highest)
+    } else this.rewinds?.delete(queueId)
     if (this.#frozen) this.#offsets = this.#offsets.slice()
     this.#frozen = undefined
     putOffset(this.#offsets, queueId, offset)
   }
 
-  /** Replaces all offsets, and forgets the pop ranges, without a line in the journal. */
+  /** Replaces all offsets, and forgets the pop ranges and rewinds, without a line in the journal. */
   replace(offsets: number[]): void {
     this.#offsets = offsets
     this.#frozen = undefined
     this.popRanges = undefined
+    this.rewinds = undefined
     this.changedQueues = undefined
   }
 
@@ -168,20 +175,15 @@ export class GroupTopicState {
    * lower offset.
    */
   commit(queueId: number, offset: number): void {
-    const before = this.#offsets[queueId]
-    if (before === offset) return
-    if (before !== undefined && offset < before) {
-      this.#rewoundFrom ??= new Map()
-      this.#rewoundFrom.set(queueId, Math.max(before, this.rewoundFrom(queueId)))
-    }
+    if (this.#offsets[queueId] === offset) return
     this.set(queueId, offset)
     this.changedQueues?.add(queueId)
     this.#committed(this, queueId)
   }
 
-  /** Returns the highest offset from which the group has gone back since the broker's start, or 0. */
+  /** Returns the highest offset from which the group has gone back. 0 once it has reached that again. */
   rewoundFrom(queueId: number): number {
-    return this.#rewoundFrom?.get(queueId) ?? 0
+    return this.rewinds?.get(queueId) ?? 0
   }
 
   /**
@@ -387,6 +389,10 @@ export class ConsumerOffsets implements LargeMetadataTable {
   #loadOwn(own: OwnOffsets): void {
     this.#resetCounts.load(own)
     for (const [key, queues] of own.resets) this.#resets.set(key, new Map(queues))
+    for (const [key, queues] of own.rewinds) {
+      const offsets = this.#ofKey(key)
+      if (offsets) offsets.rewinds = new Map(queues)
+    }
     for (const [key, queues] of own.popRanges) {
       const offsets = this.#ofKey(key)
       if (offsets) offsets.popRanges = new Map(queues)
@@ -420,14 +426,17 @@ export class ConsumerOffsets implements LargeMetadataTable {
 
   content(): FastJsonObject {
     const popRanges = new Map<string, ReadonlyMap<number, PopRange>>()
-    for (const { group, popRanges: ranges, topic } of this.#offsets.values())
+    const rewinds = new Map<string, ReadonlyMap<number, number>>()
+    for (const { group, popRanges: ranges, rewinds: queues, topic } of this.#offsets.values()) {
+      if (queues?.size) rewinds.set(keyOf(topic, group), new Map(queues))
       if (ranges?.size)
         popRanges.set(
           keyOf(topic, group),
           new Map(Array.from(ranges, ([queueId, range]) => [queueId, { ...range }])),
         )
+    }
     const resets = new Map(Array.from(this.#resets, ([key, queues]) => [key, new Map(queues)]))
-    return consumerOffsetsJson(this.list(), { resets, popRanges, ...this.#resetCounts.fields })
+    return consumerOffsetsJson(this.list(), { resets, popRanges, rewinds, ...this.#resetCounts.fields })
   }
 
   #ofKey(key: string): GroupTopicState | undefined {

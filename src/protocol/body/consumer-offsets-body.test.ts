@@ -31,6 +31,7 @@ describe('ConsumerOffsets', () => {
     const own = {
       resets: new Map([['T@G', new Map([[0, 40]])]]),
       popRanges: new Map([['T@G', new Map([[1, { from: 2, end: 3 }]])]]),
+      rewinds: new Map([['T@G', new Map([[0, 50]])]]),
       resetCounts: new Map([['T@G', 4]]),
       resetCountMin: 2,
     }

@@ -55,6 +55,8 @@ export interface OwnOffsets {
   /** Offsets that were reset by an admin but not yet sent to the group. */
   readonly resets: ReadonlyMap<string, ReadonlyMap<number, number>>
   readonly popRanges: ReadonlyMap<string, ReadonlyMap<number, PopRange>>
+  /** Offsets from which groups have gone back, and which they have not reached again. */
+  readonly rewinds: ReadonlyMap<string, ReadonlyMap<number, number>>
   /** How often offsets were reset or deleted, by `topic@group`. */
   readonly resetCounts: ReadonlyMap<string, number>
   /** The count of those that are not in that table. */
@@ -80,6 +82,7 @@ export function consumerOffsetsJson(list: OffsetList, own?: OwnOffsets): FastJso
   return {
     ...(own && own.resets.size > 0 && { resetOffsetTable: withQuotedQueues(own.resets) }),
     ...(own && own.popRanges.size > 0 && { popRangeTable: popRangesJson(own.popRanges) }),
+    ...(own && own.rewinds.size > 0 && { rewindTable: withQuotedQueues(own.rewinds) }),
     ...(own && own.resetCounts.size > 0 && { resetCountTable: own.resetCounts }),
     ...(own && own.resetCountMin > 0 && { resetCountMin: own.resetCountMin }),
     ...offsetListJson(list, Number),
@@ -154,6 +157,7 @@ export function decodeOwnOffsets(body: JsonBody): OwnOffsets {
   const fields = JsonFields.ofBody(body, 'consumer offsets')
   return {
     resets: fields.table('resetOffsetTable', readQueueOffsets),
+    rewinds: fields.table('rewindTable', readQueueOffsets),
     resetCounts: fields.table('resetCountTable', readInteger),
     resetCountMin: fields.integer('resetCountMin', 0),
     popRanges: fields.table('popRangeTable', (queues, path) =>

@@ -123,23 +123,26 @@ export class PopRecovery {
   #applyPoint({ body, reviveOffset }: ReviveRecord, lost: LostPops): void {
     const { group, topic, queueId, ...given } = decodePopCheckPoint(body)
     const offsets = this.#offsets.find(group, topic)
-    if (!offsets) return
+    if (!offsets || this.#isObsolete(group, topic, reviveOffset)) return
     const queue = this.#inFlight.queue(offsets, queueId)
-    if (!this.#isObsolete(group, topic, reviveOffset)) this.#inFlight.restore(queue, given, reviveOffset)
+    this.#inFlight.restore(queue, given, reviveOffset)
     lost.popped(queue, given.startOffset, given.queueOffsets)
   }
 
-  /** Whether the owner of a check point was deleted after the pop, or has skipped its retries. */
+  /**
+   * Whether the owner of a record was deleted after it, or has skipped its retries. Such a record must not hide a lost
+   * check point: a new group or topic of that name uses the same offsets again.
+   */
   #isObsolete(group: string, topic: string, reviveOffset: number): boolean {
     const ofPair = this.#marks.obsoleteBefore({ group, topic: poppedTopicOf(group, topic) })
     const mark = Math.max(ofPair, this.#marks.ofTopic(topic))
     return mark > 0 && (this.#reviveLog.existing?.entrySync(reviveOffset)?.physicalOffset ?? mark) < mark
   }
 
-  #applyAck({ body }: ReviveRecord, lost: LostPops): void {
+  #applyAck({ body, reviveOffset }: ReviveRecord, lost: LostPops): void {
     const { group, popTimeMs, queueId, queueOffsets, topic } = decodePopAck(body)
     const offsets = this.#offsets.find(group, topic)
-    if (!offsets) return
+    if (!offsets || this.#isObsolete(group, topic, reviveOffset)) return
     const queue = this.#inFlight.queue(offsets, queueId)
     for (const offset of queueOffsets) this.#inFlight.restoreSettled(queue, offset, popTimeMs)
     lost.settled(queue, queueOffsets)

@@ -233,6 +233,34 @@ describe('a pop after a group has gone back', () => {
     assert.equal(await (await stage.afterPowerLoss()).drain(), 'abc')
   })
 
+  for (const by of ['commit', 'reset'] as const)
+    for (const end of ['stop', 'kill'])
+      it(`survives a power loss if a ${end} has followed the ${by}`, async () => {
+        const first = await rewound(by)
+        await (end === 'stop' ? first.test.close() : first.test.clock.settle())
+        const stage = first.restarted()
+        await stage.one()
+        assert.equal(await (await stage.afterPowerLoss()).drain(), 'abc')
+      })
+
+  it('survives a power loss if the group was deleted', async () => {
+    const stage = await rewound('commit')
+    stage.test.broker.deletions.deleteGroup('billing', true)
+    stage.test.broker.groups.forUse('billing')
+    await stage.test.clock.advance(2000)
+    await stage.one()
+    assert.equal(await (await stage.afterPowerLoss()).drain(), 'abc')
+  })
+
+  it('leaves no mark in the table when the group has passed its former offset', async () => {
+    const stage = await rewound('commit')
+    const hasMark = () => 'rewindTable' in stage.test.broker.offsets.content()
+    assert.ok(hasMark())
+    await stage.drain()
+    await stage.test.clock.advance(2000)
+    assert.ok(!hasMark())
+  })
+
   it('stays acknowledged after a stop', async () => {
     const stage = await rewound('commit')
     await stage.ack(await stage.one())
