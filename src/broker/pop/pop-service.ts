@@ -311,13 +311,17 @@ export class PopService implements BrokerFeature {
     const queue = this.#reviveLog.existing
     if (!queue) return
     this.#inFlight.forgetDeleted()
-    const { lastRecordAt, maxOffset: reviveEnd } = queue
+    const { copyRule, confirmedEnd, log } = store
+    const reviveEnd = queue.maxOffset
+    // a record that has timed out settles its messages, although it is not in the queue yet
+    const lastRecordAt = queue.nextOffset > reviveEnd ? log.end - 1 : queue.lastRecordAt
     const neededFrom = this.#inFlight.oldest?.reviveOffset ?? reviveEnd
-    const { copyRule, log } = store
+    // a strict master waits for its slaves without a limit: it takes no more records meanwhile
+    const durableEnd = copyRule?.holdsReads ? 0 : Math.min(log.durableEnd, confirmedEnd)
     // unlike `replicaEnds`, this includes absent slaves. A Raft group commits offsets and records in order
     const copiedEnd = copyRule?.isRevocable ? undefined : copyRule?.sortableEnd?.(false)
     const present = { lastRecordAt, neededFrom, reviveEnd, monoMs: clock.monoMs() }
-    const due = this.#trims.next(present, log.durableEnd, copiedEnd ?? log.end)
+    const due = this.#trims.next(present, durableEnd, copiedEnd ?? log.end)
     const needed = due?.neededFrom ?? -1
     this.#inFlight.trimmed(needed, reviveEnd, due?.reviveEnd ?? -1)
     // RocketMQ's reviver continues after the offset of its group

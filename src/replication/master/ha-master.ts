@@ -102,6 +102,8 @@ export class HaMaster implements CopyRule {
   readonly #bounds: BoundsSender
   readonly #timer: DeadlineTimer
   #held: HeldMessages | undefined
+  /** Whether `release` has left messages without their copies in the queues. */
+  #hasReleased = false
   #listener: Listener | undefined
   #tick: Timer | undefined
   #unfollow: (() => void) | undefined
@@ -162,6 +164,7 @@ export class HaMaster implements CopyRule {
 
   get holdsReads(): boolean {
     return (
+      this.#hasReleased ||
       (this.#held !== undefined && this.#held.recoveredEnd > 0) ||
       this.#parts.store.damage.sorted.isIncomplete
     )
@@ -175,6 +178,7 @@ export class HaMaster implements CopyRule {
 
   /** Ends `isStrict`. No consumer may be left. */
   release(): void {
+    if (this.#held) this.#hasReleased = this.#held.end > 0 || this.#held.recoveredEnd > 0
     this.#confirm(this.#held?.end ?? 0)
     this.#held = undefined
   }

@@ -4,7 +4,9 @@ import { RocketmqCopies } from '#ternmq/cluster/master-slave/rocketmq-copies.ts'
 import { SlaveReplication } from '#ternmq/cluster/master-slave/slave-replication.ts'
 import { GroupRequests } from '#ternmq/cluster/registration/group-requests.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
+import { SystemGroup } from '#ternmq/protocol/model/names.ts'
 import { RemotingClient } from '#ternmq/remoting/remoting-client.ts'
+import { SlaveLink } from '#ternmq/replication/master/slave-link.ts'
 import { HaSlave } from '#ternmq/replication/slave/ha-slave.ts'
 import { LogDamage } from '#ternmq/store/commit-log/log-damage.ts'
 import { AbortFile } from '#ternmq/store/recovery/abort-file.ts'
@@ -77,6 +79,42 @@ describe('a strict master whose slave hangs', () => {
     await scene.send('next')
     assert.deepEqual(await read(), ['first', 'late', 'next'])
   })
+
+  for (const isRestarted of [false, true])
+    it(`leaves it a popped message whose retry it lacks, after 5 minutes${isRestarted ? ' and a restart' : ''}`, async ({
+      mock,
+    }) => {
+      const { master, runAt, scene, slave } = await startPair(true)
+      const pop = (group = 'billing', invisibleMs = 10_000) =>
+        scene.asClient(async (client) => {
+          const consumer = client.pop({ group, topic: 'orders', invisibleMs })
+          return (await consumer.pull({ max: 1, waitMs: 8000 })).map(({ text }) => text)
+        })
+      assert.deepEqual(await pop(), ['first'])
+      // an idle broker does not trim its revive log
+      await pop('other', 3_600_000)
+      scene.world.network.partition(master.address, slave.address)
+      await scene.clock.advance(320_000)
+      // the slave gets the tables, but no log
+      const sending = mock.method(SlaveLink.prototype, 'send', () => undefined)
+      const { offsets } = brokerOf(master)
+      if (isRestarted) void master.restart()
+      scene.world.network.reset(master.address, slave.address)
+      scene.world.network.healAll()
+      for (let i = 0; i < 2; i++) {
+        await scene.clock.advance(5000)
+        scene.world.network.reset(master.address, slave.address)
+      }
+      await scene.clock.advance(5000)
+      assert.deepEqual(offsets.topicsOf(SystemGroup.REVIVE), [], 'the revive log is not trimmed')
+      assert.ok(brokerOf(slave).replication?.isMasterUp)
+      assert.ok(brokerOf(slave).store.log.end < brokerOf(master).store.log.end)
+      master.retire()
+      sending.mock.restore()
+      assert.equal((await runAt(slave, 'broker promote 10.0.0.2:10911')).error, '')
+      assert.equal((await runAt(slave, 'broker set-replicas broker-a 1 --yes')).error, '')
+      assert.deepEqual(await pop(), ['first'])
+    })
 
   for (const isKilled of [true, false])
     it(`keeps it from them after a ${isKilled ? 'kill' : 'stop'}`, async () => {
