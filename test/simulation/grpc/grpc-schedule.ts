@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net.ts'
-import type { Logger } from '#ternmq/base/host.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
 import { subscriptionGroupConfig } from '#ternmq/protocol/model/subscription-group-config.ts'
 import { clientLeftovers } from '../cluster/bounds.ts'
@@ -19,6 +18,7 @@ import { administering, type Command } from '../raft/administering.ts'
 import { CAPACITY_BYTES } from '../raft/simulated-group.ts'
 import type { Notes } from '../schedule-kind.ts'
 import { timedLog } from '../timed-log.ts'
+import { watchedLog } from '../watched-log.ts'
 import { Consumer, GROUPS } from './consuming.ts'
 import { GRPC_PORT, KEEPALIVE_MS } from './grpc-link.ts'
 import { type GrpcStage, INVISIBLE_MS, watch } from './grpc-stage.ts'
@@ -38,7 +38,6 @@ const FLAGS = {
 /** Lines that report a bug, unless the disk has failed. */
 const FAILURE =
   /a gRPC call has failed|HTTP\/2|could not renew receipts|could not load the code|failed unexpectedly/
-const DISK_FAILURE = /EIO|ENOSPC|crashed/
 
 /** Simulates 5.x producers and consumers with one broker or a Raft group. */
 export class GrpcSchedule {
@@ -62,7 +61,7 @@ export class GrpcSchedule {
     const failed = (error: unknown): void => {
       this.#stage.failure ??= error
     }
-    const log = strictLog(timedLog(notes.log, clock), failed)
+    const log = watchedLog(timedLog(notes.log, clock), { failure: FAILURE, tally: notes.tally, failed })
     const network = new SimulatedNetwork(clock, random.fork('network'))
     const world = { clock, log, network, random: random.fork('machines') }
     const commands: Command[] = []
@@ -193,15 +192,4 @@ export class GrpcSchedule {
       await this.#steps.advance(1000)
     }
   }
-}
-
-function strictLog(log: Logger, failed: (error: Error) => void): Logger {
-  const checking =
-    (level: 'warn' | 'error'): Logger['warn'] =>
-    (fields, text) => {
-      const whole = `${text} ${(fields as { err?: Error }).err?.stack ?? ''}`
-      if (FAILURE.test(text) && !DISK_FAILURE.test(whole)) failed(new Error(whole))
-      log[level](fields, text)
-    }
-  return { ...log, warn: checking('warn'), error: checking('error') }
 }

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net.ts'
-import type { Logger } from '#ternmq/base/host.ts'
 import { ErrorCode } from '#ternmq/gateways/kafka/codec/error-code.ts'
 import { CreateTopics } from '#ternmq/gateways/kafka/topics/create-topics.ts'
 import { SimulationClock } from '../machine/simulation-clock.ts'
@@ -15,6 +14,7 @@ import { administering, type Command } from '../raft/administering.ts'
 import { CAPACITY_BYTES } from '../raft/simulated-group.ts'
 import type { Notes } from '../schedule-kind.ts'
 import { timedLog } from '../timed-log.ts'
+import { watchedLog } from '../watched-log.ts'
 import { consumingAsRocketmq, observing, readAll } from './consuming.ts'
 import { COPYING_GROUP, copying } from './copying.ts'
 import { FaultSteps, NAMESRV } from './fault-steps.ts'
@@ -38,7 +38,6 @@ export const COUNTED_LINES = [
 /** Lines that report a bug, unless the disk has failed. */
 const FAILURE =
   /a request of a Kafka client has failed|could not store a batch|could not find the open|failed unexpectedly/
-const DISK_FAILURE = /EIO|ENOSPC|crashed/
 
 /** Simulates Kafka's producers and consumers with one broker, a master and its slave, or a Raft group. */
 export class KafkaSchedule {
@@ -61,7 +60,12 @@ export class KafkaSchedule {
     const failed = (error: unknown): void => {
       this.#stage.failure ??= error
     }
-    const log = countingLog(timedLog(notes.log, clock), notes, failed)
+    const log = watchedLog(timedLog(notes.log, clock), {
+      counted: COUNTED_LINES,
+      failure: FAILURE,
+      tally: notes.tally,
+      failed,
+    })
     const network = new SimulatedNetwork(clock, random.fork('network'))
     // without segments and whole batches
     const level = seed % 5 === 4 ? 4 : undefined
@@ -171,17 +175,4 @@ export class KafkaSchedule {
       if (!broker.store.isRecordLost(input, at)) return false
     return true
   }
-}
-
-function countingLog(log: Logger, { tally }: Notes, failed: (error: Error) => void): Logger {
-  const counting =
-    (level: 'info' | 'warn' | 'error'): Logger['warn'] =>
-    (fields, text) => {
-      const line = COUNTED_LINES.find((each) => text.includes(each))
-      if (line) tally.add(line)
-      const whole = `${text} ${(fields as { err?: Error }).err?.stack ?? ''}`
-      if (FAILURE.test(text) && !DISK_FAILURE.test(whole)) failed(new Error(whole))
-      log[level](fields, text)
-    }
-  return { ...log, info: counting('info'), warn: counting('warn'), error: counting('error') }
 }

@@ -54,7 +54,7 @@ export class MasterServers implements Servers {
     // a master that has lost what its slave has waits for an operator
     this.#mayLose = !hasSlave && (isStressed || below(random, 3) > 0)
     const isSync = hasSlave && (isStressed || below(random, 2) === 0)
-    const isByTopic = hasSlave && !isSync && below(random, 2) === 0
+    const isByTopic = hasSlave && !isSync && 'kafkaListenPort' in flags && below(random, 2) === 0
     this.#masterFlags = { brokerRole: isSync ? 'SYNC_MASTER' : 'ASYNC_MASTER', brokerId: '0' }
     this.#flags = {
       ...{ ...serverFlags, ...flags, flushDiskType: this.#isSyncFlush ? 'SYNC_FLUSH' : 'ASYNC_FLUSH' },

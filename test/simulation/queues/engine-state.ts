@@ -1,0 +1,29 @@
+import type { ServerMachine } from '../cluster/server-machine.ts'
+
+/** Describes all that the journal of the queues has left in the memory of a replica. */
+export function engineStateOf({ address, system }: ServerMachine): string[] {
+  if (!system?.broker?.queues.isLoaded) return [`no queues at ${address}: ${system?.broker?.queues.problem}`]
+  const { hosts, queues } = system.broker
+  const { coveredEnd, doubtedEnd, nextQueueId, shiftMs } = queues.state
+  const items: unknown[] = [{ coveredEnd, doubtedEnd, nextQueueId, shiftMs }]
+  for (const queue of queues.all()) {
+    items.push([queue.id, queue.name, queue.shape])
+    for (const list of queue.lists().filter(({ count }) => count > 0)) {
+      const { bytes, level, mark, mayExpire, returns = [] } = list
+      items.push([
+        queue.name,
+        level,
+        bytes,
+        mark,
+        mayExpire,
+        [...returns].sort(),
+        list.runsFrom(0, list.count),
+      ])
+    }
+  }
+  for (const { bindings, exchanges } of hosts.all()) {
+    for (const { name, type } of exchanges.all()) items.push([name, type])
+    for (const { destination, key, source } of bindings.all()) items.push([source, key, destination])
+  }
+  return items.map((item) => JSON.stringify(item))
+}
