@@ -24,7 +24,7 @@ export function routeDeadLetter(
   message: QueueMessage,
   reason: DeathReason,
 ): boolean {
-  const { engine, formats, log } = host.state.parts
+  const { clock, engine, formats, log } = host.state.parts
   const { holdsDeadLetters, settings } = host.queues.rulesOf(queue)
   const { 'dead-letter-exchange': name, 'dead-letter-routing-key': key } = settings
   if (typeof name !== 'string') return true
@@ -39,7 +39,12 @@ export function routeDeadLetter(
   if (!exchange) return giveUp('the exchange does not exist')
 
   const replacesKeys = typeof key === 'string'
-  const death = { queue: queue.name, reason: REASONS[reason], timeMs: engine.nowMs, replacesKeys }
+  const death = {
+    queue: queue.name,
+    reason: REASONS[reason],
+    timeMs: Math.floor(clock.nowMs()),
+    replacesKeys,
+  }
   const letter = Object.assign(new QueueMessage(), message, { exchange: name, ttlMs: -1 })
   letter.setHead(formats.of(message.format).headAfter(death, message))
   if (replacesKeys) Object.assign(letter, { key, moreKeys: NO_KEYS })

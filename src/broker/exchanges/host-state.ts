@@ -1,4 +1,4 @@
-import type { Logger, Random } from '../../base/host.ts'
+import type { Clock, Logger, Random } from '../../base/host.ts'
 import type { QueueEngine } from '../queues/queue-engine.ts'
 import type { MessageFormats } from './message-formats.ts'
 import type { Change } from './model/change.ts'
@@ -40,6 +40,7 @@ export interface HostParts {
   readonly engine: QueueEngine
   readonly formats: MessageFormats
   readonly rates: QueueRates
+  readonly clock: Clock
   readonly log: Logger
   readonly random: Random
   extension(): HostExtension | undefined
