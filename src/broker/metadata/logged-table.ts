@@ -15,6 +15,8 @@ const KEY = 'progress'
 export interface LogEnd {
   /** Whether confirmed messages may be missing. */
   readonly mayHaveLost: boolean
+  /** The last epoch that began with `mayHaveLost`, or 0. It outlasts a takeover that stores nothing. */
+  readonly lossEpoch: number
   /** Whether they may be if the machine has been booted since they were written. */
   readonly isUnsynced: boolean
   /** Whether the tables come from the journal of a process that has crashed. */

@@ -44,8 +44,10 @@ export class Publisher {
   }
 
   publishAll(all: readonly Publication[]): boolean {
+    const { log } = this.#parts.store
+    const { end } = log
     // no entry lists the records before one that fails
-    const ids = all.map(({ message, queues }) => this.#append(message, queues))
+    const ids = all.map(({ message, queues }) => this.#append(message, queues, log.end > end))
     // lists need ascending ids, so dead letters come last
     const refusers = all.map(({ message, queues }, index) =>
       this.#list(ids[index] as number, message, queues),
@@ -66,8 +68,12 @@ export class Publisher {
     }
   }
 
-  /** @returns the id; -1 if no queue takes the message */
-  #append(message: QueueMessage, queues: readonly Queue[]): number {
+  /**
+   * @param isAccepted whether the store has taken a part of its transaction. If the rest could be `busy`, each attempt
+   *   would fill the store with that part again
+   * @returns the id; -1 if no queue takes the message
+   */
+  #append(message: QueueMessage, queues: readonly Queue[], isAccepted = false): number {
     const { journal, nowMs, rulesOf, store } = this.#parts
     const targets = this.#targets
     empty(targets)
@@ -82,6 +88,7 @@ export class Publisher {
     const draft = journal.messages.of(buffer, end)
     // without dead letters, consumers could not drain a full disk
     if (this.#depth > 0) store.appendForPop(draft, journal, 0)
+    else if (isAccepted) store.appendAccepted(draft, journal)
     else store.append(draft, journal, 0)
     return draft.queueOffset
   }

@@ -144,6 +144,20 @@ describe('QueueEngine', () => {
     assert.deepEqual(await f.bodies('q'), [])
   })
 
+  it('takes a whole transaction that makes the store busy, and nothing of the next', async () => {
+    const f = new QueuesFixture({}, { memoryBytes: 1024 * 1024 })
+    const all = Array.from('abcdefgh', (letter) => ({
+      message: messageWith(letter.repeat(30_000)),
+      queues: [f.queue('q')],
+    }))
+    assert.ok(f.engine.publishAll(all))
+    const { end } = f.test.broker.store.log
+    assert.throws(() => f.engine.publishAll(all), { kind: 'busy' })
+    assert.equal(f.test.broker.store.log.end, end)
+    assert.ok(await f.stored())
+    assert.equal((await f.bodies('q')).length, all.length)
+  })
+
   it('deletes queues at the end of their lifetimes', async () => {
     const f = new QueuesFixture()
     const names = () => [...f.engine.all()].map(({ name }) => name).join(' ')

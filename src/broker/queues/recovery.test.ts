@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
 import { QUEUES_TOPIC } from '../../protocol/model/names.ts'
+import { RESTORED_FILE } from '../replication/log-takeover.ts'
 import { messageWith, QueuesFixture, type TestReceiver } from '../test-kit/test-queues.ts'
 import { JOURNAL_QUEUE_ID, MESSAGES_QUEUE_ID } from './journal/queue-topic.ts'
 
@@ -148,6 +149,46 @@ describe('the recovery of queues', () => {
       const expected = numbers(500).map((body, index) => (index < flagged ? `${body}*` : body))
       assert.deepEqual((await f.consume('q')).bodies, expected)
     })
+
+  for (const cause of ['power loss', 'restore'])
+    it(`flags all messages after a ${cause}, also if the first start ends before its first entry`, async () => {
+      const f = new QueuesFixture()
+      f.publish('q', 'ab')
+      await f.stored(true)
+      await f.reopen(cause === 'restore' ? 'stop' : 'lost', (disk) => {
+        if (cause === 'restore')
+          disk.openSync(RESTORED_FILE.pathIn(f.test.broker.store.settings.rootDir), 'create').closeSync()
+      })
+      assert.ok(!f.engine.isServing)
+      // the store reports a restore until its log grows
+      f.test.topic('Orders')
+      f.test.put({ topic: 'Orders' })
+      await f.restart('stop')
+      f.publish('q', 'c')
+      await f.restart('stop')
+      assert.deepEqual((await f.consume('q')).bodies, ['a*', 'b*', 'c'])
+    })
+
+  it('expires messages after a start whose clock is behind', async () => {
+    const f = new QueuesFixture()
+    f.publish('q', 'a', { ttlMs: 5000 })
+    await f.stored()
+    f.test.clock.setWallMs(f.test.clock.nowMs() - 3_600_000)
+    await f.restart('kill')
+    await f.pass(5000)
+    assert.deepEqual(await f.bodies('q'), [])
+  })
+
+  it('answers a taker whose mark cannot be written', async () => {
+    const f = new QueuesFixture()
+    let answers = 0
+    f.publish('q', 'a')
+    await f.stored()
+    f.disk.fail(({ kind, path }) => kind.startsWith('write') && path.includes('commitlog'), 'ENOSPC')
+    f.engine.take(f.queue('q'), { deliver: () => assert.fail(), empty: () => answers++ })
+    await f.pass(0)
+    assert.equal(answers, 1)
+  })
 
   it('returns to the state of the log after a failed write', async () => {
     const f = new QueuesFixture()

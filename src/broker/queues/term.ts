@@ -66,10 +66,10 @@ export class Term {
       delete: (queue) => this.delete(queue),
     })
     this.publisher = new Publisher({ ...parts, journal, edits, dispatchers: this.dispatchers })
-
-    const hasBooted = takeover.isUnsynced && !isPresentBoot(host, state.bootMark)
-    if (takeover.mayHaveLost || hasBooted || lostAt >= 0) state.doubtedEnd = state.coveredEnd
-    state.bootMark = bootMarkOf(host)
+    if (this.#mayLackMarks(takeover) || lostAt >= 0) state.doubtedEnd = state.coveredEnd
+    state.lossEpoch = takeover.lossEpoch
+    const isLazy = store.settings.flushDiskType === 'ASYNC_FLUSH' && !settings.isRaftMember
+    state.bootMark = isLazy ? bootMarkOf(host) : ''
     journal.open().facts(state)
   }
 
@@ -104,8 +104,19 @@ export class Term {
   end(): void {
     this.scope.close()
     this.dispatchers.stop()
+    if (this.#state.bootMark !== '') {
+      this.#state.bootMark = ''
+      this.journal.open().facts(this.#state)
+    }
     this.journal.seal()
     this.journal.end()
+  }
+
+  /** The takeover after a loss may have ended before its first entry, so the journal must tell too. */
+  #mayLackMarks({ isUnsynced, lossEpoch, mayHaveLost }: Takeover): boolean {
+    const state = this.#state
+    if (mayHaveLost || lossEpoch > state.lossEpoch) return true
+    return (isUnsynced || state.bootMark !== '') && !isPresentBoot(this.#parts.host, state.bootMark)
   }
 
   #recover(queue: Queue): void {

@@ -5,7 +5,7 @@ import type { BrokerSettings } from '../broker-settings.ts'
 import type { BrokerFeature, ReplicaKind } from '../lifecycle/broker-feature.ts'
 import type { LogEnd } from '../metadata/logged-table.ts'
 import type { StoredTable } from '../metadata/metadata.ts'
-import type { LogEpochs } from '../offsets/log-epochs.ts'
+import { isAfterLoss, type LogEpochs } from '../offsets/log-epochs.ts'
 import { OwnCommits } from '../offsets/own-commits.ts'
 import type { ReadersAhead } from '../offsets/readers-ahead.ts'
 import { CaughtUp } from './caught-up.ts'
@@ -97,7 +97,8 @@ export class LogTakeover implements BrokerFeature {
     const isUnsynced = hasCrashed && settings.flushDiskType === 'ASYNC_FLUSH'
     const ownId = this.#parts.replication()?.replicaId
     const coveredSlaves = isIncomplete && compared && ownId !== undefined ? [ownId, ...compared] : []
-    return { mayHaveLost, isUnsynced, hasCrashed, coveredSlaves }
+    const lossEpoch = this.epochs.list.findLast(isAfterLoss)?.number ?? 0
+    return { mayHaveLost, lossEpoch, isUnsynced, hasCrashed, coveredSlaves }
   }
 
   /** Called if the features could not start after `takeOver`. The next attempt must know as much as this one. */

@@ -55,9 +55,11 @@ export class QueuesFixture {
   disk: FaultyDisk
   test: BrokerFixture
   readonly #store: Partial<StoreSettings>
+  readonly #host: { readonly memoryBytes?: number }
   #boots = 0
 
-  constructor(store: Partial<StoreSettings> = {}) {
+  constructor(store: Partial<StoreSettings> = {}, host: { readonly memoryBytes?: number } = {}) {
+    this.#host = host
     const clock = new VirtualClock(TEST_START_MS)
     this.#store = { commitLogFileBytes: 65_536, consumeQueueFileBytes: 20_000, ...store }
     this.disk = new FaultyDisk({ clock })
@@ -103,17 +105,22 @@ export class QueuesFixture {
 
   /** @param damage changes the disk between the two processes */
   async restart(how: Outcome | 'stop', damage?: (disk: FaultyDisk) => void): Promise<void> {
+    await this.reopen(how, damage)
+    assert.ok(await this.test.clock.advanceUntil(() => this.engine.isServing, 1000), this.engine.problem)
+  }
+
+  /** Like `restart`, but does not wait for the queues. */
+  async reopen(how: Outcome | 'stop', damage?: (disk: FaultyDisk) => void): Promise<void> {
     if (how === 'stop') await this.test.close()
     else if (how !== 'kill') this.#boots++
     const clock = new VirtualClock(this.test.clock.nowMs())
     this.disk = imageOf(this.disk, how === 'stop' ? 'kill' : how).copy({ clock })
     damage?.(this.disk)
     this.test = this.#open(clock)
-    assert.ok(await clock.advanceUntil(() => this.engine.isServing, 1000), this.engine.problem)
   }
 
   #open(clock: VirtualClock): BrokerFixture {
-    const host = { ...testHost(this.disk, clock), bootId: `boot ${this.#boots}` }
+    const host = { ...testHost(this.disk, clock), ...this.#host, bootId: `boot ${this.#boots}` }
     const test = BrokerFixture.make({ host, store: this.#store })
     test.broker.queues.owner = {
       rulesOf: ({ name }) => ({ ...PLAIN_RULES, ...this.rules.get(name) }),

@@ -161,7 +161,7 @@ export class AppendPipeline {
     return this.appendAccepted(draft, waiter, token)
   }
 
-  /** Like `append`, after a `reserve` of this turn. It is not `busy`, whatever was appended since. */
+  /** Like `append`, after an `append` or `reserve` of this turn. It is not `busy`, whatever was appended since. */
   appendAccepted(draft: MessageDraft, waiter: AppendWaiter | undefined, token: number): number {
     const queue = draft.queue as ConsumeQueue
     if (queue.isDeleted) throw new MqError('topicNotExist', `topic ${queue.topic} was deleted`)

@@ -121,7 +121,10 @@ export class Dispatchers {
 
   stop(): void {
     this.#parts.agenda.stop()
-    for (const dispatcher of this.#all.values()) dispatcher.close()
+    for (const dispatcher of this.#all.values()) {
+      dispatcher.close()
+      for (const taker of dispatcher.takers) this.#parts.addWork(() => taker.empty())
+    }
     this.#all.clear()
   }
 

@@ -18,6 +18,7 @@ interface Parts {
   readonly store: MessageStore
   readonly log: Logger
   readonly agenda: Agenda
+  nowMs(): number
 }
 
 /** Reads messages for queues. If one is not in memory, it wakes the queue later. */
@@ -28,10 +29,13 @@ export class MessageSource {
   readonly #loading = new Set<Queue>()
   /** These wait until fewer are loading. */
   readonly #parked = new Set<Queue>()
+  /** The first id and the time of this term. */
+  readonly #began: { readonly id: number; readonly atMs: number }
 
   constructor(parts: Parts, messages: ConsumeQueue) {
     this.#parts = parts
     this.#window = new RecordWindow(parts.store, messages)
+    this.#began = { id: messages.nextOffset, atMs: parts.nowMs() }
   }
 
   /** Size of the last message that was read. */
@@ -52,7 +56,7 @@ export class MessageSource {
     const window = this.#window
     try {
       const result = window.find(id, cursor && !window.covers(id) ? cursor.spanOf(wanted) : 1)
-      if (result !== 'cold') return result === 'found' ? unpackMessage(window.record, this.#message) : 'lost'
+      if (result !== 'cold') return result === 'found' ? this.#unpack(id) : 'lost'
       if (this.#loading.size === LOADS_MAX) this.#parked.add(queue)
       else if (!this.#loading.has(queue)) void this.#load(queue)
     } catch (error) {
@@ -66,6 +70,13 @@ export class MessageSource {
     if (this.#parked.size === 0 || this.#loading.size === LOADS_MAX) return
     const [queue] = this.#parked
     if (queue && this.#parked.delete(queue)) this.#parts.agenda.wake(queue)
+  }
+
+  /** The clock of an earlier term may have been ahead, and a head that does not expire holds up its whole list. */
+  #unpack(id: number): QueueMessage {
+    const message = unpackMessage(this.#window.record, this.#message)
+    if (id < this.#began.id) message.storedMs = Math.min(message.storedMs, this.#began.atMs)
+    return message
   }
 
   async #load(queue: Queue): Promise<void> {

@@ -1,6 +1,6 @@
 // The content of an entry: changes, each a kind and the values of `Packer`. To apply one twice does no harm.
 //
-//     FACTS       nextQueueId, doubtedEnd, shiftMs, bootMark
+//     FACTS       nextQueueId, doubtedEnd, lossEpoch, shiftMs, bootMark
 //     SHAPE       space, lifetime, isAutoDelete, details      for the following queues of this entry
 //     QUEUE       queue id, name
 //     DELETION    queue id
@@ -42,8 +42,9 @@ export class Changes {
     return bytes
   }
 
-  facts({ bootMark, doubtedEnd, nextQueueId, shiftMs }: QueueState): void {
-    this.#out.number(Kind.FACTS).number(nextQueueId).number(doubtedEnd).signed(shiftMs).text(bootMark)
+  facts({ bootMark, doubtedEnd, lossEpoch, nextQueueId, shiftMs }: QueueState): void {
+    this.#out.number(Kind.FACTS).number(nextQueueId).number(doubtedEnd).number(lossEpoch)
+    this.#out.signed(shiftMs).text(bootMark)
   }
 
   queue({ id, name, shape }: Queue): void {
@@ -94,6 +95,7 @@ export function applyChanges(
       case Kind.FACTS:
         state.nextQueueId = Math.max(state.nextQueueId, input.number())
         state.doubtedEnd = input.number()
+        state.lossEpoch = input.number()
         state.shiftMs = input.signed()
         state.bootMark = input.text()
         break

@@ -11,7 +11,7 @@ import { packMessage, unpackMessage } from './message-record.ts'
 /** As in stores of format 6. */
 const MESSAGE = Buffer.from('01ac0202 0105 0b 8001 0178 02c3a4 010163 0168 6264'.replaceAll(' ', ''), 'hex')
 const ENTRY = Buffer.from(
-  '0109020301 62 02012f00010164 03070171 050700 0a0501 020704 02 0108 07070003 02 06070006 030801 72 0408 08010174'.replaceAll(
+  '010902040301 62 02012f00010164 03070171 050700 0a0501 020704 02 0108 07070003 02 06070006 030801 72 0408 08010174'.replaceAll(
     ' ',
     '',
   ),
@@ -45,7 +45,10 @@ describe('the records of the queues', () => {
     const { state, texts } = applied(ENTRY)
     const [queue, ...others] = state.all()
     const list = queue?.listAt(0)
-    assert.deepEqual([state.nextQueueId, state.doubtedEnd, state.shiftMs, state.bootMark], [9, 2, -2, 'b'])
+    assert.deepEqual(
+      [state.nextQueueId, state.doubtedEnd, state.lossEpoch, state.shiftMs, state.bootMark],
+      [9, 2, 4, -2, 'b'],
+    )
     assert.deepEqual([queue?.id, queue?.name, others, texts], [7, 'q', [], ['t']])
     assert.deepEqual(queue?.shape, { space: '/', lifetime: 'durable', isAutoDelete: true, details: 'd' })
     assert.deepEqual(

@@ -71,7 +71,8 @@ export class Restater {
     const { coveredEnd } = state
     changes.facts(state)
     for (const queue of state.all()) {
-      changes.queue(queue)
+      // equal empty names would replace each other
+      if (!state.nameless.has(queue)) changes.queue(queue)
       for (const list of queue.lists())
         if (list.count > 0) yield* restatingList(changes, queue, list, coveredEnd)
       yield

@@ -16,9 +16,11 @@ export class QueueState {
   coveredEnd = 0
   /** All messages below this id count as redelivered, because the log may have lost their marks. */
   doubtedEnd = 0
+  /** The last `Takeover.lossEpoch` that `doubtedEnd` covers. */
+  lossEpoch = 0
   /** Sum of the steps by which the wall clock was set. */
   shiftMs = 0
-  /** The boot of the machine in which the journal was last written. */
+  /** The boot of the machine whose page cache may have the last marks. Empty after a clean stop. */
   bootMark = ''
   /** Queues that were mentioned, but not defined. After a complete journal, only damage leaves some. */
   readonly nameless = new Set<Queue>()
