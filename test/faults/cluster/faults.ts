@@ -3,7 +3,6 @@ import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Random } from '#ternmq/base/host.ts'
 import type { Group, Member } from './group.ts'
 import { HUB, type Machine, type Network } from './network.ts'
-import type { SequenceLoad } from './sequence-load.ts'
 
 /** Longer than the timeouts of clients and members. */
 const SUSPENDED_MS = 20_000
@@ -17,7 +16,7 @@ const ELECTION_MS = 2000
 /** A whole group under load. */
 export interface Scene {
   readonly group: Group
-  readonly load: SequenceLoad
+  readonly load: { untilAcked(count: number): Promise<void> }
   readonly network: Network
   readonly random: Random
 }
@@ -62,7 +61,7 @@ export const faults: readonly Fault[] = [
   },
 ]
 
-async function killed({ group, random }: Scene): Promise<void> {
+export async function killed({ group, random }: Scene): Promise<void> {
   const { site } = group.leader
   await site.broker.kill()
   // otherwise it returns during the election
@@ -70,13 +69,13 @@ async function killed({ group, random }: Scene): Promise<void> {
   await site.start()
 }
 
-async function stopped({ group }: Scene): Promise<void> {
+export async function stopped({ group }: Scene): Promise<void> {
   const { site } = group.leader
   await site.broker.stop()
   await site.start()
 }
 
-async function suspended({ group }: Scene, forMs: number): Promise<void> {
+export async function suspended({ group }: Scene, forMs: number): Promise<void> {
   const { broker } = group.leader.site
   broker.process.signal('SIGSTOP')
   await Promise.all([group.untilReplaced(), pause(forMs)])

@@ -78,7 +78,7 @@ export async function underFaults(lab: Lab, plan: Plan): Promise<void> {
 }
 
 async function causeFaults(
-  scene: Scene,
+  scene: Scene & { readonly load: SequenceLoad },
   audit: SequenceAudit,
   { changeCount, print }: Plan,
 ): Promise<string> {
