@@ -9,6 +9,7 @@ import { contentOf, inflict, pathsIn, usedBytesOf } from '../machine/file-faults
 import { type Cell, ROLES, type Role } from './cells.ts'
 import { unlistedFile } from './entry-groups.ts'
 import { KafkaData } from './kafka-data.ts'
+import { checkQueues } from './queue-data.ts'
 import { Replicas } from './replicas.ts'
 import { ROUNDS, RocketmqCheck } from './rocketmq-data.ts'
 import { SEGMENT_FILES } from './sorted-data.ts'
@@ -51,6 +52,7 @@ export async function runCell(cell: Cell, log: Logger): Promise<void> {
   await replicas.finish('sending', check.send())
   await replicas.finish('the check of Kafka', new KafkaData(replicas).check(images.producers))
   await replicas.until(() => check.missing ?? replicas.problem)
+  await checkQueues(replicas)
 
   await replicas.finish('scrubbing', Promise.resolve(damaged.system?.broker?.store.scrubber.runPass()))
   await replicas.until(

@@ -2,6 +2,7 @@ import type { FaultyDisk } from '#ternmq/base/host/simulated/faulty-disk.ts'
 import type { Logger } from '#ternmq/base/host.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
 import { KafkaData, type Producers } from './kafka-data.ts'
+import { fillQueue } from './queue-data.ts'
 import { ADMIN, Replicas, type Shape } from './replicas.ts'
 import { fillRocketmq, ROUNDS, TOPICS } from './rocketmq-data.ts'
 import { sortLog } from './sorted-data.ts'
@@ -47,6 +48,7 @@ export async function buildImages(
     if (sorts) await sortLog(client, replicas, 'JunkBefore')
     if (sorts) earlier.push(copies())
     await fillRocketmq(client, replicas, round)
+    await fillQueue(replicas, round)
     if (sorts) await sortLog(client, replicas, 'JunkAfter')
     earlier.push(copies())
     await fillTables(client, replicas, round)
