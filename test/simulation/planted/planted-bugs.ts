@@ -2,7 +2,7 @@
 export interface PlantedBug {
   readonly name: string
   /** Part of the simulation that must find it. */
-  readonly part: 'store' | 'replication' | 'cluster' | 'raft' | 'kafka' | 'grpc' | 'matrix'
+  readonly part: 'store' | 'replication' | 'cluster' | 'raft' | 'kafka' | 'grpc' | 'queues' | 'matrix'
   /** For `matrix`: the cells that must find it. */
   readonly cell?: string
   /** Has found it before, and is tried first. After a change of the program, a search may have to find another. */
@@ -428,5 +428,45 @@ export const plantedBugs: readonly PlantedBug[] = [
     file: 'base/group-clock.js',
     find: 'return this.machine.nowMs() - this.#aheadMs;',
     replace: 'return this.machine.nowMs();',
+  },
+  {
+    name: 'a message of a queue is delivered without a mark',
+    part: 'queues',
+    seed: 0,
+    file: 'broker/queues/delivery/dispatcher.js',
+    find: 'head >= cursor.storedMark',
+    replace: 'false',
+  },
+  {
+    name: 'queues trust their marks after a loss',
+    part: 'queues',
+    seed: 0,
+    file: 'broker/queues/term.js',
+    find: 'state.doubtedEnd = state.coveredEnd',
+    replace: 'state.doubtedEnd = 0',
+  },
+  {
+    name: 'a change of the queues is confirmed before it is stored',
+    part: 'queues',
+    seed: 0,
+    file: 'broker/queues/queue-engine.js',
+    find: 'this.term.journal.whenStored(callback, needsSync)',
+    replace: 'callback(true)',
+  },
+  {
+    name: 'a restatement of the queues leaves out the bindings',
+    part: 'queues',
+    seed: 0,
+    file: 'broker/queues/journal/restater.js',
+    find: 'changes.definition(each.kind, text);',
+    replace: '',
+  },
+  {
+    name: 'sorting drops a message that a queue has',
+    part: 'queues',
+    seed: 0,
+    file: 'broker/queues/space/queue-census.js',
+    find: 'this.#messages.add(from, end)',
+    replace: 'this.#messages.add(from + 1, end)',
   },
 ]

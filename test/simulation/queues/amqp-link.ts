@@ -28,8 +28,8 @@ import { AMQP_PORT } from './topology.ts'
 const RESPONSE_MS_MAX = 6000
 const CONNECT_MS_MAX = 1000
 
-/** CONNECTION_FORCED, RESOURCE_ERROR and INTERNAL_ERROR. No fault explains another code. */
-const FAULT_CODES = [320, 506, 541]
+/** CONNECTION_FORCED, RESOURCE_ERROR, NOT_ALLOWED of a slave, and INTERNAL_ERROR. No fault explains another code. */
+const FAULT_CODES = [320, 506, 530, 541]
 
 /** The connection has ended, as faults allow. */
 export class LinkLost extends Error {}

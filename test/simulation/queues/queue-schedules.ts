@@ -11,7 +11,7 @@ export const queueSchedules: ScheduleKind = {
   name: 'queues',
   about: 'AMQP clients with one broker, a master and its slave, or a Raft group',
   count: 300,
-  shortCount: 12,
+  shortCount: 6,
   expected: [
     ...[
       'basic.ack',

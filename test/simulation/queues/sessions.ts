@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import type { Method } from '#ternmq/gateways/amqp/codec/methods.ts'
 import type { ClientMachine } from '../cluster/client-machine.ts'
 import { draw } from '../draw.ts'
 import type { Notes } from '../schedule-kind.ts'
@@ -73,7 +74,7 @@ async function publishing(link: AmqpLink, machine: ClientMachine, stage: QueueSt
     for (let left = 1 + below(random, machine.happens(0.04) ? 80 : 4); left > 0; left--) {
       const sent = ledger.add(channel, draw(random, { shared: 1, plain: 1 }))
       const { priority, routingKey, text } = sent
-      const bytes = below(random, routingKey === 'plain' ? 5000 : 100)
+      const bytes = below(random, { plain: 5000, shared: 100 }[routingKey])
       unconfirmed.set(++lastTag, sent)
       link.publish({ exchange: EXCHANGE, routingKey, mandatory: true }, text, { bytes, priority })
       if (machine.happens(0.2)) await machine.pause(below(random, 10))
@@ -83,12 +84,19 @@ async function publishing(link: AmqpLink, machine: ClientMachine, stage: QueueSt
       assert('multiple' in method && unconfirmed.has(method.deliveryTag), `I12: a surplus ${method.name}`)
       assert(method.name === 'basic.ack' || !isCalm, 'I14: a message is refused after the faults')
       tally.add(method.name)
-      for (const [tag, sent] of unconfirmed) {
-        if (tag > method.deliveryTag || (tag < method.deliveryTag && !method.multiple)) continue
-        sent.isConfirmed = method.name === 'basic.ack'
-        unconfirmed.delete(tag)
-      }
+      settle(unconfirmed, method)
     }
+  }
+}
+
+function settle(
+  unconfirmed: Map<number, Sent>,
+  { deliveryTag, multiple, name }: Method<'basic.ack' | 'basic.nack'>,
+): void {
+  for (const [tag, sent] of unconfirmed) {
+    if (multiple ? tag > deliveryTag : tag !== deliveryTag) continue
+    sent.isConfirmed = name === 'basic.ack'
+    unconfirmed.delete(tag)
   }
 }
 
