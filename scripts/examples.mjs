@@ -1,7 +1,7 @@
 // Runs all examples, or those whose names contain an argument, each in its own process. The server
 // is NAMESRV_ADDR, or one that the script starts: TernMQ, or Apache RocketMQ with --rocketmq
 // (requires a JDK and Maven). --official adds the examples with the official Java and Go clients
-// (requires Maven and Go). With NAMESRV_ADDR, the example for Kafka requires KAFKA_BOOTSTRAP_SERVERS.
+// (requires Maven and Go). With NAMESRV_ADDR, the examples for other protocols require their variables.
 
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
@@ -26,9 +26,11 @@ const settings = {
   transactionTimeOut: 1000,
 }
 
+/** Examples for other protocols, with the variables for their addresses. */
+const addressVariables = { '18-kafka': 'KAFKA_BOOTSTRAP_SERVERS', '19-amqp': 'AMQP_URL' }
+
 /** Examples of features that RocketMQ does not have. */
-const KAFKA_EXAMPLE = '18-kafka'
-const ternmqOnly = ['13-deduplication', KAFKA_EXAMPLE]
+const ternmqOnly = ['13-deduplication', ...Object.keys(addressVariables)]
 
 const official = {
   'go-client': ['go', 'run', '.'],
@@ -47,14 +49,14 @@ const { values: options, positionals: only } = parseArgs({
   options: { official: { type: 'boolean', default: false }, rocketmq: { type: 'boolean', default: false } },
   allowPositionals: true,
 })
-const lacksKafka = process.env.NAMESRV_ADDR && !process.env.KAFKA_BOOTSTRAP_SERVERS
+const lacksAddress = (name) => name in addressVariables && !process.env[addressVariables[name]]
 const names = [
   ...readdirSync('examples').filter((name) => programOf(name) !== undefined),
   ...(options.official ? Object.keys(official) : []),
 ]
   .filter((name) => only.length === 0 || only.some((part) => name.includes(part)))
   .filter((name) => !options.rocketmq || !ternmqOnly.includes(name))
-  .filter((name) => !lacksKafka || name !== KAFKA_EXAMPLE)
+  .filter((name) => !process.env.NAMESRV_ADDR || !lacksAddress(name))
 if (names.length === 0) throw new Error(`no example in examples/ matches "${only.join(' ')}"`)
 
 const ending = new Ending()
@@ -76,7 +78,7 @@ function programOf(name) {
 }
 
 /** Runs an example, which must end without an error. */
-async function run(name, { namesrv = process.env.NAMESRV_ADDR, kafkaServers } = {}) {
+async function run(name, { namesrv = process.env.NAMESRV_ADDR, variables } = {}) {
   const [command, ...args] = official[name] ?? [process.execPath, programOf(name)]
   const msMax = name in official ? OFFICIAL_MS_MAX : EXAMPLE_MS_MAX
   const child = spawn(command, args, {
@@ -84,7 +86,7 @@ async function run(name, { namesrv = process.env.NAMESRV_ADDR, kafkaServers } = 
     env: {
       ...process.env,
       NAMESRV_ADDR: namesrv,
-      ...(kafkaServers && { KAFKA_BOOTSTRAP_SERVERS: kafkaServers }),
+      ...variables,
       ROCKETMQ_GO_LOG_LEVEL: 'error',
     },
     stdio: ['ignore', 'inherit', 'inherit'],
@@ -97,13 +99,16 @@ async function run(name, { namesrv = process.env.NAMESRV_ADDR, kafkaServers } = 
 
 async function startTernmq() {
   const broker = await BrokerProcess.create(ending, {
-    protocols: ['kafka'],
+    protocols: ['kafka', 'amqp'],
     settings: { ...settings, dedupWindowMs: 600_000 },
   })
   await broker.start()
   return {
     namesrv: broker.namesrv,
-    kafkaServers: `${broker.host}:${broker.ports.kafka}`,
+    variables: {
+      KAFKA_BOOTSTRAP_SERVERS: `${broker.host}:${broker.ports.kafka}`,
+      AMQP_URL: `amqp://${broker.host}:${broker.ports.amqp}`,
+    },
     stop: () => broker.stop(),
   }
 }

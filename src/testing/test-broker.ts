@@ -73,6 +73,8 @@ export interface TestBrokerOptions {
   readonly grpc?: boolean
   /** Serves Kafka clients too, at `kafkaBrokers`. Default: false. */
   readonly kafka?: boolean
+  /** Serves AMQP 0-9-1 (RabbitMQ) clients too, at `amqpUrl`. Default: false. */
+  readonly amqp?: boolean
   /** Broker settings with RocketMQ's names (docs/reference/settings.md). Default: none. */
   readonly settings?: Readonly<Record<string, string | number | boolean>>
   /** Logger for the broker and the NameServer, with pino's methods. Default: none. */
@@ -107,6 +109,7 @@ const optionRules: RulesOf<TestBrokerOptions> = {
   replicas: replicasRule,
   grpc: yesOrNo,
   kafka: yesOrNo,
+  amqp: yesOrNo,
   settings: settingsRule,
   log: LOGGER_RULE,
 }
@@ -150,6 +153,7 @@ export class TestBroker {
     clock = 'virtual',
     grpc = false,
     kafka = false,
+    amqp = false,
     replicas,
     settings = {},
     log = silent,
@@ -158,7 +162,7 @@ export class TestBroker {
     this.#settings = Object.fromEntries(
       Object.entries(settings).map(([name, value]) => [name, String(value)]),
     )
-    this.#group = new TestGroup(this.#machine, { replicas, hasGrpc: grpc, hasKafka: kafka }, (host, own) =>
+    this.#group = new TestGroup(this.#machine, { replicas, serves: { grpc, kafka, amqp } }, (host, own) =>
       this.#startPart(host, { ...own, namesrvAddr: this.namesrv }, 'broker'),
     )
   }
@@ -178,7 +182,10 @@ export class TestBroker {
    * Empty without the option `grpc`.
    */
   get grpcEndpoints(): string {
-    return this.#group.grpcPorts.map((port) => `127.0.0.1:${port}`).join(';')
+    return this.#group
+      .portsOf('grpc')
+      .map((port) => `127.0.0.1:${port}`)
+      .join(';')
   }
 
   /**
@@ -186,7 +193,17 @@ export class TestBroker {
    * `kafka`.
    */
   get kafkaBrokers(): string[] {
-    return this.#group.kafkaPorts.map((port) => `127.0.0.1:${port}`)
+    return this.#group.portsOf('kafka').map((port) => `127.0.0.1:${port}`)
+  }
+
+  /** URL for AMQP clients. With `replicas`, that of the present leader. Empty without the option `amqp`. */
+  get amqpUrl(): string {
+    return this.amqpUrls[Math.max(this.#group.names.indexOf(this.leader ?? ''), 0)] ?? ''
+  }
+
+  /** The URLs of all members, for AMQP clients that reconnect to another one. */
+  get amqpUrls(): string[] {
+    return this.#group.portsOf('amqp').map((port) => `amqp://guest:guest@127.0.0.1:${port}`)
   }
 
   /**
@@ -266,7 +283,7 @@ export class TestBroker {
   }
 
   /**
-   * Moves the time forward and runs everything that becomes due: delayed messages, retries and
+   * Moves the time forward and runs everything that becomes due: delayed messages, expiry, retries and
    * timeouts of the broker and of clients from `connect`. Clients in other processes keep their own
    * time.
    * @throws Error if the clock is real

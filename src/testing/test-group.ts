@@ -10,9 +10,14 @@ const ATTEMPTS_MAX = 50
 const ELECTION_MS_MAX = 20_000
 const LOOK_MS = 2
 
-/** From the port of a broker to those for gRPC and for Kafka. */
-const GRPC_DISTANCE = 2
-const KAFKA_DISTANCE = 3
+/** The ports of the optional protocols, by their distance from the port of a broker. */
+const PORTS = {
+  grpc: { setting: 'grpcServerPort', distance: 2 },
+  kafka: { setting: 'kafkaListenPort', distance: 3 },
+  amqp: { setting: 'amqpListenPort', distance: 4 },
+} as const
+
+type Protocol = keyof typeof PORTS
 
 type Settings = Readonly<Record<string, string>>
 
@@ -27,8 +32,7 @@ interface Member {
 interface Shape {
   /** Undefined for a single broker. */
   readonly replicas: number | undefined
-  readonly hasGrpc: boolean
-  readonly hasKafka: boolean
+  readonly serves: Readonly<Record<Protocol, boolean>>
 }
 
 /** The brokers of a test broker: a single one, or the members of a Raft group. */
@@ -36,20 +40,18 @@ export class TestGroup {
   readonly #machine: Machine
   readonly #members: readonly Member[]
   readonly #isRaft: boolean
-  readonly #hasGrpc: boolean
-  readonly #hasKafka: boolean
+  readonly #serves: Shape['serves']
   readonly #startSystem: (host: Host, settings: Settings) => Promise<System>
   #hasRun = false
 
   constructor(
     machine: Machine,
-    { hasGrpc, hasKafka, replicas }: Shape,
+    { replicas, serves }: Shape,
     startSystem: (host: Host, settings: Settings) => Promise<System>,
   ) {
     this.#machine = machine
     this.#isRaft = replicas !== undefined
-    this.#hasGrpc = hasGrpc
-    this.#hasKafka = hasKafka
+    this.#serves = serves
     this.#startSystem = startSystem
     this.#members = Array.from({ length: replicas ?? 1 }, (_, index) => ({
       name: `n${index}`,
@@ -74,14 +76,9 @@ export class TestGroup {
     return (this.#leader ?? this.#members[0])?.port ?? 0
   }
 
-  /** Ports of all members for gRPC. None if it is off. */
-  get grpcPorts(): number[] {
-    return this.#hasGrpc ? this.#members.map(({ port }) => port + GRPC_DISTANCE) : []
-  }
-
-  /** Kafka ports of all members. Empty if Kafka is off. */
-  get kafkaPorts(): number[] {
-    return this.#hasKafka ? this.#members.map(({ port }) => port + KAFKA_DISTANCE) : []
+  /** Ports of all members for a protocol. None if it is off. */
+  portsOf(protocol: Protocol): number[] {
+    return this.#serves[protocol] ? this.#members.map(({ port }) => port + PORTS[protocol].distance) : []
   }
 
   /** @throws Error while no broker has all messages */
@@ -160,7 +157,7 @@ export class TestGroup {
     return this.#running.find(({ system }) => !this.#isRaft || system?.broker?.role.isSlave === false)
   }
 
-  /** Members get different ports, ten apart: each needs a VIP port below, and those for the others, gRPC and Kafka above. */
+  /** Members get different ports, ten apart: each needs a VIP port below, and those for the others and for protocols above. */
   #choosePorts(): void {
     const first = this.#machine.somePort()
     for (const [index, member] of this.#members.entries()) member.port = first + 10 * index
@@ -172,11 +169,9 @@ export class TestGroup {
   }
 
   #settingsOf({ name, port }: Member): Settings {
-    const ports = {
-      listenPort: String(port),
-      ...(this.#hasGrpc && { grpcServerPort: String(port + GRPC_DISTANCE) }),
-      ...(this.#hasKafka && { kafkaListenPort: String(port + KAFKA_DISTANCE) }),
-    }
+    const ports: Record<string, string> = { listenPort: String(port) }
+    for (const [protocol, { distance, setting }] of Object.entries(PORTS))
+      if (this.#serves[protocol as Protocol]) ports[setting] = String(port + distance)
     if (!this.#isRaft) return ports
     return {
       ...ports,
