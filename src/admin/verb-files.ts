@@ -13,6 +13,10 @@ export const nouns: Readonly<Record<string, string>> = {
   delay: 'list and count delayed messages that are not due yet',
   transaction: 'list pending and parked transactions, and check them again',
   dlq: 'list the dead letters of groups and send them again',
+  queue: 'list, browse, create, purge and delete AMQP queues',
+  exchange: 'list, create and delete AMQP exchanges, and send to them',
+  binding: 'list, create and delete the bindings of exchanges',
+  vhost: 'list, create and delete virtual hosts',
   store: 'check, repair and restore stores',
   acl: 'manage users and permissions (ACL 2.0)',
   tls: 'create a certificate for a trial',
@@ -152,6 +156,22 @@ const files: readonly VerbFile[] = [
   {
     words: ['transaction'],
     load: async () => (await import('./verbs/transaction-verbs.ts')).transactionVerbs,
+  },
+  {
+    words: ['queue'],
+    load: async () => (await import('./verbs/queue-verbs.ts')).queueVerbs,
+  },
+  {
+    words: ['exchange'],
+    load: async () => (await import('./verbs/exchange-verbs.ts')).exchangeVerbs,
+  },
+  {
+    words: ['binding'],
+    load: async () => (await import('./verbs/binding-verbs.ts')).bindingVerbs,
+  },
+  {
+    words: ['vhost'],
+    load: async () => (await import('./verbs/vhost-verbs.ts')).vhostVerbs,
   },
   {
     words: ['tail', 'top'],

@@ -7,6 +7,7 @@ import { aclVerbs } from './verbs/acl-verbs.ts'
 import { alertVerbs } from './verbs/alert-verbs.ts'
 import { auditVerbs } from './verbs/audit-verbs.ts'
 import { benchVerbs } from './verbs/bench-verb.ts'
+import { bindingVerbs } from './verbs/binding-verbs.ts'
 import { brokerVerbs } from './verbs/broker-verbs.ts'
 import { browseVerbs } from './verbs/browse-verbs.ts'
 import { checkVerbs } from './verbs/check-verbs.ts'
@@ -15,6 +16,7 @@ import { clusterVerbs } from './verbs/cluster-verbs.ts'
 import { coldReadVerbs } from './verbs/cold-read-verbs.ts'
 import { dlqVerbs } from './verbs/dlq-verbs.ts'
 import { doctorVerbs } from './verbs/doctor-verb.ts'
+import { exchangeVerbs } from './verbs/exchange-verbs.ts'
 import { groupStateVerbs } from './verbs/group-state-verbs.ts'
 import { groupVerbs } from './verbs/group-verbs.ts'
 import { historyVerbs } from './verbs/history-verbs.ts'
@@ -24,6 +26,7 @@ import { messageVerbs } from './verbs/message-verbs.ts'
 import { namesrvVerbs } from './verbs/namesrv-verbs.ts'
 import { offsetVerbs } from './verbs/offset-verbs.ts'
 import { pendingVerbs } from './verbs/pending-verbs.ts'
+import { queueVerbs } from './verbs/queue-verbs.ts'
 import { replicationVerbs } from './verbs/replication-verb.ts'
 import { reportVerbs } from './verbs/report-verbs.ts'
 import { rescueVerbs } from './verbs/rescue-verbs.ts'
@@ -35,6 +38,7 @@ import { topicVerbs } from './verbs/topic-verbs.ts'
 import { traceVerbs } from './verbs/trace-verbs.ts'
 import { transactionVerbs } from './verbs/transaction-verbs.ts'
 import { upgradeVerbs } from './verbs/upgrade-verb.ts'
+import { vhostVerbs } from './verbs/vhost-verbs.ts'
 import { watchVerbs } from './verbs/watch-verbs.ts'
 
 /** All verbs of the command line, in the order of the docs. */
@@ -66,6 +70,10 @@ export const verbs: readonly Verb[] = [
   ...rescueVerbs,
   ...pendingVerbs,
   ...transactionVerbs,
+  ...queueVerbs,
+  ...exchangeVerbs,
+  ...bindingVerbs,
+  ...vhostVerbs,
   ...watchVerbs,
   ...clusterFileVerbs,
   ...importVerbs,

@@ -4,7 +4,12 @@ import type { Alert, AlertEnd, AlertKind } from '../protocol/body/alerts.ts'
 import type { IgnoredAlerts } from './ignored-alerts.ts'
 
 /** Producers fail during these problems, so they wait for at most `URGENT_MS`. */
-const URGENT_KINDS: readonly string[] = ['noMaster', 'refusesMessages'] satisfies AlertKind[]
+const URGENT_KINDS: readonly string[] = [
+  'noMaster',
+  'refusesMessages',
+  'queuesDown',
+  'blockedPublishers',
+] satisfies AlertKind[]
 const URGENT_MS = 10_000
 
 /** A problem must be absent for this time before its alert ends, or for `afterMs` if that is less. */

@@ -17,7 +17,11 @@ export const alertSettings = {
     integer(300_000, { min: 0, max: DAY_MS, unit: 'ms' }, 'how long a problem must last to cause an alert'),
   ),
   alertBacklogMessages: dynamic(
-    integer(100_000, count, 'lag of a group on this broker that causes an alert. 0: no limit'),
+    integer(
+      100_000,
+      count,
+      'lag of a group on this broker, or length of a queue, that causes an alert. 0: no limit',
+    ),
   ),
   alertBacklogAgeMs: dynamic(
     integer(
@@ -32,7 +36,9 @@ export const alertSettings = {
   alertDiskPercent: dynamic(
     integer(80, { min: 0, max: 100, unit: '%' }, 'disk usage that causes an alert. 0: no limit'),
   ),
-  alertIgnore: dynamic(ignored('kinds of alerts, or kinds with a group or replica, to leave out. *: all')),
+  alertIgnore: dynamic(
+    ignored('kinds of alerts, or kinds with a group, queue or replica, to leave out. *: all'),
+  ),
   alertCheckIntervalMs: dynamic(
     integer(30_000, { min: 50, max: 600_000, unit: 'ms' }, 'pause between two checks for alerts'),
   ),

@@ -10,8 +10,9 @@ import type { AlertTable } from '../broker/alerts/alert-table.ts'
 import type { AlertCounts } from '../broker/alerts/alerting.ts'
 import type { Broker } from '../broker/broker.ts'
 import { GroupReports } from '../broker/reports/group-reports.ts'
+import { queueCensus } from '../broker/reports/queue-census.ts'
 import type { AlertList } from '../protocol/body/alerts.ts'
-import { AlertBook, type AlertRules } from './alert-book.ts'
+import { AlertBook, type AlertRules, type Reading } from './alert-book.ts'
 import { logNotices } from './alert-log.ts'
 import type { AlertSettings } from './alert-settings.ts'
 import { ownReadings, replicaReadings } from './broker-readings.ts'
@@ -19,6 +20,7 @@ import { GROUP_KINDS, groupReadings } from './group-readings.ts'
 import { IgnoredAlerts } from './ignored-alerts.ts'
 import { endOf, type Notice, type Origin, startOf } from './notice.ts'
 import { Outbox } from './outbox.ts'
+import { queueReadings } from './queue-readings.ts'
 import { Webhook } from './webhook.ts'
 import { formatOf } from './webhook-formats.ts'
 
@@ -34,7 +36,7 @@ export interface WatchParts {
 
 /**
  * Checks the broker of this process for problems, and reports them. Each broker watches its own store. Only a
- * master or leader watches groups and replicas.
+ * master or leader watches groups, queues and replicas.
  */
 export class AlertWatch {
   readonly #parts: WatchParts
@@ -118,7 +120,7 @@ export class AlertWatch {
       // a leader without a majority knows nothing about the others, and is about to step down
       if (!self.isMaster) return
       for (const reading of replicaReadings(all, shared.table.open)) shared.take(reading, rules)
-      await this.#checkGroups(broker, shared, rules)
+      await this.#checkConsumers(broker, shared, rules)
     } finally {
       logNotices(log, this.#notices.splice(0))
       if (!this.#isStopped) this.#deliver()
@@ -151,16 +153,15 @@ export class AlertWatch {
     return book
   }
 
-  async #checkGroups(broker: Broker, book: AlertBook, rules: AlertRules): Promise<void> {
+  async #checkConsumers(broker: Broker, book: AlertBook, rules: AlertRules): Promise<void> {
     const { clock, config } = this.#parts
-    const [address, slices] = [addressOf(broker), new WorkSlices(clock)]
+    const slices = new WorkSlices(clock)
     // a leader that steps down replaces its broker
     const isOver = (): boolean => this.#isStopped || this.#parts.broker() !== broker
-    const isWatched = (group: string): boolean => GROUP_KINDS.some((kind) => !rules.ignored.has(kind, group))
-    for await (const report of GroupReports.of(broker).each(isWatched)) {
+    for await (const readings of consumerReadings(broker, config, rules)) {
       if (slices.isDue(STEPS_PER_READING)) await slices.pause()
       if (isOver()) return
-      for (const reading of groupReadings(address, report, config)) book.take(reading, rules)
+      for (const reading of readings) book.take(reading, rules)
     }
     const ending = book.finish(rules)
     while (!isOver() && !ending.next().done) if (slices.isDue(STEPS_PER_READING)) await slices.pause()
@@ -183,6 +184,19 @@ export class AlertWatch {
     // the own alerts must not wait for a group that commits nothing
     outbox.wake()
   }
+}
+
+/** The readings of one group or queue at a time. */
+async function* consumerReadings(
+  broker: Broker,
+  config: AlertSettings,
+  { ignored }: AlertRules,
+): AsyncGenerator<readonly Reading[]> {
+  const address = addressOf(broker)
+  const isWatched = (group: string): boolean => GROUP_KINDS.some((kind) => !ignored.has(kind, group))
+  for await (const report of GroupReports.of(broker).each(isWatched))
+    yield groupReadings(address, report, config)
+  yield* queueReadings(broker, await queueCensus(broker), config.alertBacklogMessages)
 }
 
 function addressOf({ role, settings }: Broker): BrokerAddress {

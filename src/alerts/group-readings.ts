@@ -54,10 +54,10 @@ function lettersState(summary: GroupSummary, limit: number): Reading['state'] {
 }
 
 /** A limit of 0 is never reached. */
-function ratioOf(value: number, limit: number): number {
+export function ratioOf(value: number, limit: number): number {
   return limit === 0 ? 0 : value / limit
 }
 
-function stateBelow(ratio: number): Reading['state'] {
+export function stateBelow(ratio: number): Reading['state'] {
   return ratio < FINE_RATIO ? 'fine' : 'undecided'
 }

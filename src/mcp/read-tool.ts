@@ -14,6 +14,7 @@ const labelOf = (name: string): string => name
 export async function runRead(call: ToolCall): Promise<Fields> {
   const { tool, given, own } = call
   if (tool.paging === 'skip') return readPage(call)
+  if (tool.paging === 'own') return readOwnPage(call)
   if (tool.paging === 'cursor') return readFromCursor(call)
   const { bodyFrom } = inputOf(bodyOptions, own, labelOf) as { bodyFrom: number }
   const result = await call.run(callOf(tool.offer, given))
@@ -39,13 +40,28 @@ async function readPage(call: ToolCall): Promise<Fields> {
     if (next < all.length)
       return {
         ...(isAll && { total: all.length }),
-        more: `There are more rows. Call again with skip: ${next}.`,
+        more: moreFrom(next),
       }
     return isAll
       ? { total: all.length }
       : { more: 'There may be more rows. To get them, choose narrower filters.' }
   }
   return boundedResult({ result, rows: all.slice(skip, skip + max), head })
+}
+
+async function readOwnPage(call: ToolCall): Promise<Fields> {
+  const asked = callOf(call.tool.offer, { ...call.given, max: pageOf(call).max })
+  const { record, ...result } = await call.run(asked)
+  const [skip, total] = [Number(asked.input.skip), Number(record?.total)]
+  const head = (count: number): Fields => ({
+    total,
+    ...(skip + count < total && { more: moreFrom(skip + count) }),
+  })
+  return boundedResult({ result, rows: result.rows?.map(fieldsOf), head })
+}
+
+function moreFrom(skip: number): string {
+  return `There are more rows. Call again with skip: ${skip}.`
 }
 
 function hasText(value: unknown, text: string): boolean {

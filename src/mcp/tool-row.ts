@@ -17,6 +17,7 @@ const ENTRIES_MAX = 50
 const USER_CELLS: Readonly<Record<string, string>> = {
   tag: 'tag',
   keys: 'keys',
+  routingKey: 'routingKey',
   propertyMap: 'properties',
   keyBase64: 'keyBase64',
   headerList: 'headers',

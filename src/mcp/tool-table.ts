@@ -4,9 +4,9 @@ export interface ToolTerms {
   readonly about: string
   /**
    * How a caller gets more rows. `skip`: by the number of rows that it has. `cursor`: by the verb's own cursor.
-   * Default: the result is not a list, or is that of a change.
+   * `own`: by the verb's own `skip`. Default: the result is not a list, or is that of a change.
    */
-  readonly paging?: 'skip' | 'cursor'
+  readonly paging?: 'skip' | 'cursor' | 'own'
   /** The verb's own `max` has a small limit, so it keeps its default. */
   readonly keepsMax?: boolean
   /** Rows with a higher rank come first. Default: the order of the verb. */
@@ -18,6 +18,8 @@ export interface ToolTerms {
 }
 
 const list = (about: string, more: Partial<ToolTerms> = {}): ToolTerms => ({ about, paging: 'skip', ...more })
+
+const paged = (about: string): ToolTerms => ({ about, paging: 'own' })
 
 const byLag: Partial<ToolTerms> = { rank: ({ lag }) => Number(lag ?? 0) }
 
@@ -95,6 +97,16 @@ export const toolTable: Readonly<Record<string, ToolTerms>> = {
   'acl users': list('The users of each broker, without their secrets.'),
   'acl list': list('The permissions of users on each broker.'),
   'acl test': list('Shows whether a user may do an action on a resource, and which policy decides that.'),
+  'vhost list': paged(
+    'The virtual hosts, which contain the queues and exchanges of AMQP (RabbitMQ) clients.',
+  ),
+  'queue list': paged(
+    'AMQP queues with their ready and unacknowledged messages, consumers and arguments. Sort by ready to find backlogs.',
+  ),
+  'queue consumers': paged('The consumers of one AMQP queue.'),
+  'queue browse': paged('The ready messages of one AMQP queue. It consumes nothing.'),
+  'exchange list': paged('AMQP exchanges with their types.'),
+  'binding list': paged('AMQP bindings: which routing keys lead from an exchange to a queue.'),
 
   'offset reset': {
     about:
@@ -132,6 +144,20 @@ export const toolTable: Readonly<Record<string, ToolTerms>> = {
   'topic delete': { about: 'Deletes a topic with all its messages. This cannot be undone.' },
   'message send': { about: 'Sends one message. All groups of the topic get it.', onlyAdds: true },
   'transaction resume': { about: 'Lets the broker check a parked transaction again.', onlyAdds: true },
+  'vhost create': { about: 'Creates a virtual host, or changes its settings.' },
+  'vhost delete': { about: 'Deletes a virtual host with all its queues. This cannot be undone.' },
+  'queue create': { about: 'Creates a durable AMQP queue.', onlyAdds: true },
+  'queue send': { about: 'Sends one message to an AMQP queue.', onlyAdds: true },
+  'queue purge': { about: 'Deletes the ready messages of an AMQP queue. This cannot be undone.' },
+  'queue delete': { about: 'Deletes an AMQP queue with its messages. This cannot be undone.' },
+  'exchange create': { about: 'Creates a durable AMQP exchange.', onlyAdds: true },
+  'exchange delete': { about: 'Deletes an AMQP exchange with its bindings.' },
+  'exchange send': {
+    about: 'Sends one message to an AMQP exchange.',
+    onlyAdds: true,
+  },
+  'binding create': { about: 'Binds an AMQP queue or exchange to an exchange.', onlyAdds: true },
+  'binding delete': { about: 'Deletes one AMQP binding.' },
   'broker set': { about: 'Changes a setting of running brokers. It stays after a restart.' },
   'broker promote': {
     about:

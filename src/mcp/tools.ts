@@ -62,7 +62,7 @@ function toolOf(offer: Offer, terms: ToolTerms): Tool {
 function ownOptionsOf(offer: Offer, { isMessage, paging }: ToolTerms): OptionTable {
   if (offer.changes) return changeOptions
   if (isMessage) return bodyOptions
-  if (paging === 'cursor') return { max: pageOptions.max }
+  if (paging === 'cursor' || paging === 'own') return { max: pageOptions.max }
   // a verb with `max` returns only some rows, and a search in those would miss others
   return 'max' in offer.options ? pageOptions : { ...searchOptions, ...pageOptions }
 }

@@ -4,6 +4,7 @@ import { SERIES_MAX } from '../base/metric.ts'
 import { runToEnd } from '../base/steps.ts'
 import { BrokerFixture } from '../broker/test-kit/broker-fixture.ts'
 import { TestPops } from '../broker/test-kit/test-pops.ts'
+import { QueuesFixture } from '../broker/test-kit/test-queues.ts'
 import { brokerMetrics, Scrape } from './broker-metrics.ts'
 
 /** All values of a metric, each after its labels. */
@@ -20,6 +21,30 @@ async function valuesOf(
 }
 
 describe('brokerMetrics', () => {
+  it('add up all queues in several turns, and label only the longest', async (t) => {
+    const f = new QueuesFixture({ commitLogFileBytes: 1024 * 1024 })
+    t.after(() => f.test.close())
+    for (let index = 0; index < 40_000; index++) f.queue(`q${index}`)
+    f.publish('last', 'abc')
+    await f.consume('last', 1)
+    await f.stored()
+    const { broker, clock } = f.test
+    const scrape = new Scrape(broker)
+    const nextTurn = new Promise((resolve) => clock.endOfTurn(() => resolve('paused')))
+    const first = Promise.race([scrape.queues, nextTurn])
+    await clock.advanceUntilSettled(scrape.queues, 1000)
+    assert.equal(await first, 'paused')
+    const ready = await valuesOf(f.test, 'ternmq_queue_ready_messages', scrape)
+    assert.deepEqual([ready.length, ready[0]], [1000, '/ last 2'])
+    for (const [name, value] of Object.entries({
+      '': 40_001,
+      _unacked_messages: 1,
+      _size_bytes: 3,
+      _published_total: 3,
+    }))
+      assert.deepEqual(await valuesOf(f.test, `ternmq_queues${name}`, scrape), [String(value)])
+  })
+
   it('count messages by their own type, and retries when they are due', async (t) => {
     const test = BrokerFixture.open()
     t.after(() => test.close())

@@ -5,7 +5,9 @@ import type { MessageType } from '../broker/counts/message-type.ts'
 import type { Topic, TopicEvent } from '../broker/metadata/topic-table.ts'
 import type { GroupTopicState } from '../broker/offsets/consumer-offsets.ts'
 import { storedMsAt } from '../broker/offsets/stored-time.ts'
+import { queueCensus } from '../broker/reports/queue-census.ts'
 import type { ConsumeType } from '../protocol/body/heartbeat-data.ts'
+import type { QueueReport } from '../protocol/body/host-reports.ts'
 import type { ReplicationStatus } from '../protocol/body/replication-status.ts'
 import { versionName } from '../protocol/frame/client-version.ts'
 import { languageName } from '../protocol/frame/language.ts'
@@ -19,6 +21,7 @@ import {
 import { reservedMsOf } from '../store/retention/retention-plan.ts'
 import { alertMetrics } from './alert-metrics.ts'
 import { groupLabels, type Lag, lagsOf, retryLabels } from './consumer-lags.ts'
+import { queueMetrics } from './queue-metrics.ts'
 import { raftMetrics } from './raft-metrics.ts'
 import { replicationMetrics } from './replication-metrics.ts'
 import { type Sizes, sizeMetrics, sizesOf } from './size-metrics.ts'
@@ -28,6 +31,7 @@ export class Scrape {
   readonly broker: Broker
   readonly replication: ReplicationStatus | undefined
   #lags: Promise<readonly Lag[]> | undefined
+  #queues: Promise<QueueReport> | undefined
   #sizes: Promise<Sizes> | undefined
 
   constructor(broker: Broker) {
@@ -44,6 +48,11 @@ export class Scrape {
   get sizes(): Promise<Sizes> {
     this.#sizes ??= sizesOf(this.broker)
     return this.#sizes
+  }
+
+  get queues(): Promise<QueueReport> {
+    this.#queues ??= queueCensus(this.broker)
+    return this.#queues
   }
 
   get lags(): Promise<readonly Lag[]> {
@@ -378,6 +387,7 @@ export const brokerMetrics: readonly Metric<Scrape>[] = [
     one(Number(isMaster)),
   ),
   ...sizeMetrics,
+  ...queueMetrics,
   ...replicationMetrics,
   ...alertMetrics,
   ...raftMetrics,

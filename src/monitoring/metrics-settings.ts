@@ -11,6 +11,7 @@ export const USED_LABELS: ReadonlySet<string> = new Set([
   ...['storage_medium', 'quantile', 'kind', 'action', 'namesrv', 'broker_role', 'slave', 'member', 'peer'],
   ...['broker', 'brokerIP', 'brokerHost', 'des', 'boottime', 'broker_version', 'group', 'msgModel'],
   ...['countOfOnlineConsumers', 'caddr', 'localaddr', 'clientAddr', 'clientId', 'kafka_call', 'kafka_error'],
+  ...['queue_vhost', 'queue_name'],
 ])
 
 /** Headers that HTTP or gRPC set themselves. */

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
+import { connect } from 'amqplib'
 import { callOf } from '#ternmq/admin/calls/call.ts'
 import { callVerb } from '#ternmq/admin/calls/call-verb.ts'
 import { offerNamed, offers } from '#ternmq/admin/calls/offers.ts'
@@ -89,6 +90,7 @@ async function leaveTransaction(client: Client): Promise<void> {
 const SETTINGS = {
   ...GUARDED,
   messageDelayLevel: '0s 0s 0s 0s 1h',
+  amqpListenPort: '0',
   traceTopicEnable: 'true',
   transactionCheckMax: '1',
   transactionCheckInterval: '100',
@@ -131,6 +133,21 @@ it('the OpenAPI document describes the result of each offered verb', async (t) =
   await until(() => system.broker?.topics.get('%DLQ%billing')?.queues.queues[0]?.maxOffset === 2)
   await untilTopic(client, '%DLQ%billing')
 
+  const [queue, exchange] = ['jobs', 'shop']
+  const binding = { exchange, destination: queue }
+  await change('vhost create', { vhost: 'other' })
+  await change('queue create', { queue, arguments: 'x-max-length=9' })
+  await change('exchange create', { exchange })
+  await change('binding create', binding)
+  await change('exchange send', { exchange, body: 'm' })
+  await change('queue send', { queue, body: 'm'.repeat(5000), headers: '{"path":[{"hop":1}]}' })
+  await call('cluster problems')
+  const channel = await (
+    await connect(`amqp://root:${ROOT.secretKey}@${system.addressOf('amqp')}`)
+  ).createChannel()
+  await channel.prefetch(1)
+  await channel.consume(queue, () => undefined)
+
   await t.test('of those that read', async () => {
     const user = { username: 'shop', password: 'shop-secret' }
     await change('acl create-user', user)
@@ -148,7 +165,16 @@ it('the OpenAPI document describes the result of each offered verb', async (t) =
       'trace show': [{ id }],
       tail: [{ topic, from: 'now-1h', max: 1 }],
     }
-    const values: Json = { topic, group, key: 'k', user: 'shop', resource: 'Topic:orders', action: 'Pub' }
+    const values: Json = {
+      queue,
+      exchange,
+      topic,
+      group,
+      key: 'k',
+      user: 'shop',
+      resource: 'Topic:orders',
+      action: 'Pub',
+    }
     await first('trace show', { id })
     await first('transaction parked')
     for (const { options, words } of offers.filter(({ changes }) => !changes)) {
@@ -195,6 +221,11 @@ it('the OpenAPI document describes the result of each offered verb', async (t) =
     await change('broker set', { name: 'fileReservedTime', value: 24 })
     await change('acl revoke', { subject: 'User:shop' })
     await change('acl delete-user', { username: 'shop' })
+    await change('binding delete', binding)
+    await change('exchange delete', { exchange })
+    await change('queue purge', { queue })
+    await change('queue delete', { queue })
+    await change('vhost delete', { vhost: 'other' })
     await change('group delete', { group })
     await change('topic delete', { topic })
   })

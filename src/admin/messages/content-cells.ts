@@ -57,7 +57,7 @@ function headerJson([name, bytes]: Content['headers'][number]): object {
 }
 
 /** Bytes that are not UTF-8 are lost in the text, so such a body also comes as Base64. */
-function bodyCells(whole: Buffer, bytesMax: number): Row {
+export function bodyCells(whole: Buffer, bytesMax: number): Row {
   const isCut = whole.length > bytesMax
   const bytes = isCut ? startOf(whole, bytesMax) : whole
   return {

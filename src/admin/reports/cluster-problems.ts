@@ -9,6 +9,7 @@ import { stateOf } from './group-health.ts'
 import { groupProblems } from './group-problems.ts'
 import { groupSummaries, queuesOf } from './group-summaries.ts'
 import { type Problem, problemKinds } from './problem.ts'
+import { queueProblems, queueReportOf } from './queue-problems.ts'
 import type { Survey } from './survey.ts'
 import { userProblems } from './user-problems.ts'
 
@@ -28,11 +29,16 @@ export async function clusterProblems(
     return []
   }
   await survey.chosen(choice)
-  const [namesrvs, brokers, groups, parked, users] = await Promise.all([
+  const [namesrvs, brokers, groups, ofStores, users] = await Promise.all([
     namesrvProblems(survey),
     brokerSummaries(survey, choice),
     groupSummaries(survey, choice, 'ages').catch(orNone),
-    survey.collect(choice, (each) => parkedProblems(survey, each)).catch(orNone),
+    survey
+      .collect(choice, async (each) => [
+        ...(await parkedProblems(survey, each)),
+        ...queueProblems(each.brokerName, await queueReportOf(survey, each)),
+      ])
+      .catch(orNone),
     userProblems(survey, choice),
   ])
   const ofGroups = await mapTogether(groups, async (summary) => {
@@ -47,7 +53,7 @@ export async function clusterProblems(
     ...namesrvs,
     ...(await brokerProblems(survey, brokers)),
     ...ofGroups.flat(),
-    ...parked.flatMap(({ reports }) => reports),
+    ...ofStores.flatMap(({ reports }) => reports),
     ...users,
   ].sort(worstFirst)
   const counts = new Map<string, number>()

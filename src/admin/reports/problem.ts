@@ -2,6 +2,8 @@
 export const problemKinds = [
   'noMaster',
   'refusesMessages',
+  'queuesDown',
+  'blockedPublishers',
   'brokerDown',
   'brokerClosed',
   'namesrvDown',
@@ -13,10 +15,13 @@ export const problemKinds = [
   'slowMember',
   'replicaBehind',
   'damage',
+  'lostMessages',
+  'recoveredMessages',
   'slowDisk',
   'wrongClock',
   'userDiffers',
   'groupDisabled',
+  'noConsumers',
   'deadLetters',
   'parkedTransactions',
 ] as const
@@ -29,6 +34,9 @@ export type Problem = {
   readonly topic?: string | undefined
   readonly broker?: string | undefined
   readonly queue?: number | undefined
+  readonly vhost?: string | undefined
+  /** A queue of that virtual host. `queue` is one of a topic. */
+  readonly queueName?: string | undefined
   readonly address?: string | undefined
   readonly client?: string | undefined
   readonly user?: string | undefined

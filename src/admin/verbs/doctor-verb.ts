@@ -16,6 +16,7 @@ import {
   reportSameName,
 } from '../doctor/name-checks.ts'
 import { checkPortCoverage, checkPorts, type InformedBroker, isSteady } from '../doctor/port-checks.ts'
+import { checkQueues } from '../doctor/queue-checks.ts'
 import { checkRefusedTopics } from '../doctor/refused-topics.ts'
 import { checkReplication } from '../doctor/replication-checks.ts'
 import { OUTSIDE_ONLY, type Report, SKIPPED } from '../doctor/report.ts'
@@ -155,6 +156,7 @@ async function checkListed(
     if (!isMaster(broker)) return true
     await checkKafkaTransactions(cluster, broker, report)
     await checkRetention(cluster, broker, report)
+    await checkQueues(cluster, broker, report)
     return true
   } catch (error) {
     if (isForbidden(error)) {

@@ -1,5 +1,6 @@
 import { problemKinds } from '../../admin/reports/problem.ts'
 import { count, decimal, listOf, objectOf, plain, type Schema, text, texts, time, yesOrNo } from './fields.ts'
+import { hostShapes } from './host-shapes.ts'
 
 const id = text('the unique id of the message')
 const offsetId = text('the id that names its broker and its place in the log')
@@ -349,9 +350,11 @@ const brokerShapes = {
     display,
     ...{ ...plain(text, 'group', 'topic', 'broker', 'address', 'client', 'user', 'finding'), command },
     queue: count('for stuck: the queue that has made no progress for the longest time'),
+    vhost: text(),
+    queueName: text('a queue of that virtual host'),
     severity: text('critical or warning'),
     kind: text(problemKinds.join(', ')),
-    count: decimal('messages; for replicaBehind bytes, for disk percent'),
+    count: decimal('messages; for replicaBehind bytes, for disk percent, for blockedPublishers connections'),
   }),
   Check: objectOf({
     display,
@@ -383,7 +386,8 @@ export type ShapeName = keyof (typeof messageShapes &
   typeof topicShapes &
   typeof groupShapes &
   typeof brokerShapes &
-  typeof userShapes)
+  typeof userShapes &
+  typeof hostShapes)
 
 /** The fields of rows and records. Generated clients name their types after the keys. */
 export const shapes: Readonly<Record<ShapeName, Schema>> = {
@@ -392,4 +396,5 @@ export const shapes: Readonly<Record<ShapeName, Schema>> = {
   ...groupShapes,
   ...brokerShapes,
   ...userShapes,
+  ...hostShapes,
 }

@@ -1,4 +1,5 @@
 import type { Protocol } from '../contract/protocol.ts'
+import { amqpDialect } from './dialect.ts'
 import { AmqpService } from './service.ts'
 import { amqpSettings } from './settings.ts'
 import { amqpState } from './state/amqp-state.ts'
@@ -16,6 +17,7 @@ export const amqp: Protocol<typeof amqpSettings> = {
     usual: { port: 5672, holders: 'another TernMQ or RabbitMQ' },
     readsTls: true,
   },
+  dialect: amqpDialect,
   atFollower: 'proxy',
   awaitsCommits: true,
   features: [amqpState],

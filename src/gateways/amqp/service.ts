@@ -1,7 +1,11 @@
+import type { Connection } from '../../base/host.ts'
 import { gauge, type Metric, one } from '../../base/metric.ts'
+import { AMQP_ADDRESS_INFO, AMQP_MARKS_INFO, AMQP_WARNING_INFO } from '../../protocol/model/port-facts.ts'
 import type { GatewayFactory } from '../contract/gateway.ts'
+import { ProbeMarks, ProbeWatch } from '../contract/probe-marks.ts'
 import type { Service, ServiceContext } from '../contract/service.ts'
 import type { AmqpGateway } from './amqp-gateway.ts'
+import { PROBE_PREFIX } from './dialect.ts'
 import type { AmqpSettings } from './settings.ts'
 
 /** AMQP in one process. */
@@ -17,6 +21,7 @@ export class AmqpService implements Service {
       one(this.#gateway?.sumOf(({ inputs }) => inputs.size) ?? 0),
     ),
   ]
+  readonly #marks = new ProbeMarks()
   readonly #context: ServiceContext<AmqpSettings>
 
   constructor(context: ServiceContext<AmqpSettings>) {
@@ -31,5 +36,20 @@ export class AmqpService implements Service {
     const { AmqpGateway } = await import('./gateway-code.ts')
     const { management, settings } = this.#context
     return (context) => new AmqpGateway(context, { accounts: management.hostAccounts, settings })
+  }
+
+  wrap(connection: Connection): Connection {
+    return new ProbeWatch(connection, PROBE_PREFIX, this.#marks)
+  }
+
+  facts(): Record<string, string> {
+    const { management, port } = this.#context
+    if (port.address === '') return {}
+    const warning = management.hostAccounts.warnings().join('; ')
+    return {
+      [AMQP_ADDRESS_INFO]: port.address,
+      [AMQP_MARKS_INFO]: this.#marks.text,
+      ...(warning && { [AMQP_WARNING_INFO]: warning }),
+    }
   }
 }

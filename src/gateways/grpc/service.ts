@@ -2,24 +2,22 @@ import { MqError } from '../../base/errors.ts'
 import type { Connection } from '../../base/host.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
+import { GRPC_PROBE_PREFIX } from '../../protocol/bytes/grpc-probe.ts'
 import { GRPC_ADDRESS_INFO, GRPC_MARKS_INFO, GRPC_OFF_INFO } from '../../protocol/model/port-facts.ts'
 import { GRPC_CALL } from '../../protocol/peer/grpc-calls.ts'
 import type { GrpcPorts } from '../../protocol/peer/grpc-route.ts'
 import type { GatewayFactory } from '../contract/gateway.ts'
+import { ProbeMarks, ProbeWatch } from '../contract/probe-marks.ts'
 import type { ListedPort, Service, ServiceContext } from '../contract/service.ts'
 import { OwnRoute } from './cluster/own-route.ts'
 import { directGrpcOf, groupPortsOf, listedAddressOf, listedDirectOf } from './group-ports.ts'
 import type { GrpcGateway } from './grpc-gateway.ts'
 import type { ForwardedCall, GrpcSettings } from './grpc-parts.ts'
-import { ProbeWatch } from './probe-watch.ts'
-
-const MARKS_MAX = 32
 
 /** gRPC in one process. Other brokers and `ternmq doctor` get their responses without the code of the gateway. */
 export class GrpcService implements Service {
   readonly #context: ServiceContext<GrpcSettings>
-  /** Marks of the last probes, oldest first. They show `ternmq doctor` that an address leads here. */
-  readonly #marks: string[] = []
+  readonly #marks = new ProbeMarks()
   #own: OwnRoute | undefined
   /** The newest gateway of the opened broker. */
   #gateway: GrpcGateway | undefined
@@ -48,9 +46,7 @@ export class GrpcService implements Service {
   }
 
   wrap(connection: Connection): Connection {
-    return new ProbeWatch(connection, (mark) => {
-      if (this.#marks.push(mark) > MARKS_MAX) this.#marks.shift()
-    })
+    return new ProbeWatch(connection, GRPC_PROBE_PREFIX, this.#marks)
   }
 
   listed({ settings }: Broker): ListedPort {
@@ -63,7 +59,7 @@ export class GrpcService implements Service {
   facts(): Record<string, string> {
     const { address, offReason = '' } = this.#context.port
     const state = address === '' ? { [GRPC_OFF_INFO]: offReason } : { [GRPC_ADDRESS_INFO]: address }
-    return { [GRPC_MARKS_INFO]: this.#marks.join(' '), ...state }
+    return { [GRPC_MARKS_INFO]: this.#marks.text, ...state }
   }
 
   #portsOf(broker: Broker, cluster: Cluster): GrpcPorts | undefined {

@@ -1,11 +1,11 @@
 import type { Clock } from '../../base/host.ts'
 import { setNewest } from '../../base/newest.ts'
 import { markOfKafkaProbe } from '../../protocol/bytes/kafka-probe.ts'
+import { ProbeMarks } from '../contract/probe-marks.ts'
 import type { AnyApi } from './codec/api.ts'
 import { errorNameOf } from './codec/error-code.ts'
 import type { CallWatcher } from './kafka-parts.ts'
 
-const MARKS_MAX = 32
 const REFUSED_MAX = 10
 
 /** `ternmq doctor` reports a refused topic for this long. */
@@ -20,8 +20,7 @@ interface Counts {
 export class CallNotes implements CallWatcher {
   /** By the name of the call. */
   readonly calls = new Map<string, Counts>()
-  /** Marks of the last probes, oldest first. */
-  readonly marks: string[] = []
+  readonly marks = new ProbeMarks()
   readonly #clock: Clock
   /** With the time of the last refusal, oldest first. */
   readonly #refused = new Map<string, number>()
@@ -38,7 +37,7 @@ export class CallNotes implements CallWatcher {
   began(api: AnyApi, clientId: string): void {
     this.#countsOf(api).count++
     const mark = markOfKafkaProbe(api.key, clientId)
-    if (mark !== undefined && this.marks.push(mark) > MARKS_MAX) this.marks.shift()
+    if (mark !== undefined) this.marks.add(mark)
   }
 
   failed(api: AnyApi, errorCode: number): void {

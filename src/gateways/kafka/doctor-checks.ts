@@ -1,5 +1,5 @@
 import { encodeKafkaProbe } from '../../protocol/bytes/kafka-probe.ts'
-import type { PortChecks } from '../../protocol/model/port-checks.ts'
+import { type PortChecks, replicasWithoutPort } from '../../protocol/model/port-checks.ts'
 import {
   KAFKA_ADDRESS_INFO,
   KAFKA_MARKS_INFO,
@@ -16,16 +16,5 @@ export const kafkaChecks: PortChecks = {
   warningKey: KAFKA_WARNING_INFO,
   refusedTopics: { key: KAFKA_REFUSED_INFO, portSetting: 'kafkaListenPort' },
   encodeProbe: encodeKafkaProbe,
-
-  // a broker without the port cannot serve Kafka clients when it takes over
-  checkCoverage(brokers) {
-    const served = new Set(brokers.filter(({ hasPort }) => hasPort).map(({ brokerName }) => brokerName))
-    return brokers
-      .filter(({ brokerName, hasPort }) => !hasPort && served.has(brokerName))
-      .map(({ address, brokerName }) => ({
-        what: `Kafka of ${brokerName}`,
-        finding: `${address} has no port for Kafka clients, so they cannot work while it is the master or leader`,
-        todo: 'set kafkaListenPort on all brokers of this name, and restart those that you change',
-      }))
-  },
+  checkCoverage: (brokers) => replicasWithoutPort(brokers, { title: 'Kafka', setting: 'kafkaListenPort' }),
 }

@@ -61,7 +61,7 @@ export class KafkaService implements Service {
     return {
       ...(warning && { [KAFKA_WARNING_INFO]: warning }),
       [KAFKA_ADDRESS_INFO]: this.#context.port.address,
-      [KAFKA_MARKS_INFO]: this.notes.marks.join(' '),
+      [KAFKA_MARKS_INFO]: this.notes.marks.text,
       [KAFKA_REFUSED_INFO]: this.notes.refusedTopics.join(' '),
     }
   }

@@ -36,6 +36,7 @@ import { popPollingRequests } from './consume/pop-polling.ts'
 import { popQueryRequests } from './consume/pop-queries.ts'
 import { pullRequests } from './consume/pull.ts'
 import { retryRequests } from './consume/retry.ts'
+import { hostRequests } from './hosts/host-requests.ts'
 import { memberRequests } from './member/member-requests.ts'
 import { endTransactionRequests } from './send/end-transaction.ts'
 import { recallRequests } from './send/recall.ts'
@@ -56,6 +57,7 @@ const families = [
   coldReadRequests,
   brokerConfigRequests,
   groupRequests,
+  hostRequests,
   importRequests,
   messageRequests,
   pendingRequests,

@@ -35,6 +35,7 @@ import { popQueryHandlers } from './consume/pop-queries.ts'
 import { pullHandlers } from './consume/pull.ts'
 import { retryHandlers } from './consume/retry.ts'
 import { StartEnds } from './consume/start-ends.ts'
+import type { Senders } from './guard/senders.ts'
 import { SlaveGuard } from './guard/slave-guard.ts'
 import { GuardedDispatcher, type GuardParts } from './guarded-dispatcher.ts'
 import type { MemberPort } from './member/member-port.ts'
@@ -128,6 +129,10 @@ export class RocketmqGateway implements Gateway {
   /** Request codes that have a handler. */
   get codes(): number[] {
     return this.#dispatcher.codes
+  }
+
+  get senders(): Senders {
+    return this.#dispatcher.senders
   }
 
   get connectionCount(): number {

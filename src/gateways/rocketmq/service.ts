@@ -9,6 +9,7 @@ import { roleCheck, roleHandlers } from './admin/role-requests.ts'
 import { upgradeHandlers } from './admin/upgrade-request.ts'
 import { leaderHistoryHandlers } from './audit/history-requests.ts'
 import { Sources } from './guard/sources.ts'
+import { hostHandlers } from './hosts/host-requests.ts'
 import { MemberPort } from './member/member-port.ts'
 import { memberHandlers } from './member/member-requests.ts'
 import { RocketmqGateway } from './rocketmq-gateway.ts'
@@ -48,6 +49,7 @@ export class RocketmqService implements Service {
     const mayChange = ({ peer }: Request): boolean => config.mayChange(peer)
     for (const family of management.accountHandlers(broker)) gateway.add(family)
     gateway.add(protocolHandlers(management.protocols))
+    gateway.add(hostHandlers({ access, broker, management, senders: gateway.senders }))
     gateway.add(leaderHistoryHandlers(leaders))
     gateway.add(upgradeHandlers(broker, roleCheck(mayChange, 'the feature level')))
     gateway.add(alertHandlers(broker, (peer) => config.mayChange(peer)))

@@ -2,7 +2,7 @@
 
 import { JsonFields } from '../json/json-fields.ts'
 
-/** Except for `backlog`, these are kinds of `cluster problems`. */
+/** Except for `backlog` and `queueBacklog`, these are kinds of `cluster problems`. */
 export const ALERT_KINDS = [
   'noMaster',
   'refusesMessages',
@@ -15,11 +15,17 @@ export const ALERT_KINDS = [
   'slowDisk',
   'wrongClock',
   'deadLetters',
+  'queuesDown',
+  'blockedPublishers',
+  'lostMessages',
+  'recoveredMessages',
+  'noConsumers',
+  'queueBacklog',
 ] as const
 
 export type AlertKind = (typeof ALERT_KINDS)[number]
 
-/** Why an alert has ended. `gone`: its group or replica does not exist any more. */
+/** Why an alert has ended. `gone`: its group, queue or replica does not exist any more. */
 const ALERT_ENDS = ['solved', 'gone', 'ignored'] as const
 
 export type AlertEnd = (typeof ALERT_ENDS)[number]
@@ -28,7 +34,7 @@ export type AlertEnd = (typeof ALERT_ENDS)[number]
 export type Alert = {
   /** An `AlertKind`, or a kind of a later version. */
   readonly kind: string
-  /** The group, or the broker: its name in a Raft group, otherwise its address. */
+  /** The group, the queue, or the broker: its name in a Raft group, otherwise its address. */
   readonly subject: string
   readonly severity: 'critical' | 'warning'
   readonly value?: number | undefined

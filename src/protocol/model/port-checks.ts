@@ -1,3 +1,5 @@
+export const MARK_BYTES = 8
+
 /** How `ternmq doctor` checks the port of a protocol. Keys are those of a broker's runtime information. */
 export interface PortChecks {
   /** See `Protocol`. */
@@ -24,6 +26,21 @@ export interface PortChecks {
   routedAddresses?(brokerName: string, ask: AskBroker): Promise<readonly string[] | undefined>
   /** Returns the problems that result from brokers without the port. */
   checkCoverage(brokers: readonly CheckedBroker[]): readonly Problem[]
+}
+
+/** A replica without the port cannot serve the clients when it takes over. */
+export function replicasWithoutPort(
+  brokers: readonly CheckedBroker[],
+  { setting, title }: { readonly title: string; readonly setting: string },
+): Problem[] {
+  const served = new Set(brokers.filter(({ hasPort }) => hasPort).map(({ brokerName }) => brokerName))
+  return brokers
+    .filter(({ brokerName, hasPort }) => !hasPort && served.has(brokerName))
+    .map(({ address, brokerName }) => ({
+      what: `${title} of ${brokerName}`,
+      finding: `${address} has no port for ${title} clients, so they cannot work while it is the master or leader`,
+      todo: `set ${setting} on all brokers of this name, and restart those that you change`,
+    }))
 }
 
 /** Sends a request to the broker, and returns the body of its response. */

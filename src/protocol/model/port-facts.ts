@@ -18,5 +18,10 @@ export const KAFKA_REFUSED_INFO = 'kafkaRefusedTopics'
 /** The settings for Kafka clients that the broker cannot fulfil. Missing if there are none. */
 export const KAFKA_WARNING_INFO = 'kafkaWarning'
 
+/** Like those for Kafka. The warning is about the users of virtual hosts. */
+export const AMQP_ADDRESS_INFO = 'amqpAddress'
+export const AMQP_MARKS_INFO = 'amqpProbeMarks'
+export const AMQP_WARNING_INFO = 'amqpWarning'
+
 /** Why gRPC is off. */
 export const GRPC_OFF_INFO = 'grpcOffReason'

@@ -7,6 +7,7 @@ import { RecordExtras } from '../../../protocol/message/record-extras.ts'
 import type { RecordScan } from '../../../protocol/message/record-scan.ts'
 import type { MessageFormats } from '../../exchanges/message-formats.ts'
 import type { HeaderValue, MessageProperties } from '../../exchanges/model/message-format.ts'
+import { DEFAULT_FORMAT } from '../../exchanges/model/message-format.ts'
 import { unpackMessage } from '../../queues/journal/message-record.ts'
 import { QueueMessage } from '../../queues/model/queue-message.ts'
 import { ROUTED_MARK } from './message-origin.ts'
@@ -18,9 +19,6 @@ const SHORT_BYTES_MAX = 255
 /** A head cannot be split, so it must fit into a frame of the usual 128 KiB. */
 const HEADERS_BYTES_MAX = 100 * 1024
 const HEADER_OVERHEAD_BYTES = 6
-
-/** Converted messages get the head of AMQP 0-9-1. */
-const FORMAT_ID = 1
 
 const PERSISTENT = 2
 const NO_BYTES: Buffer = Buffer.alloc(0)
@@ -70,7 +68,7 @@ export class RecordReader {
 
   /** Converts the record of a producer. Its routing key is the topic and the tag. */
   convert(record: RecordScan, exchange: string, topic: string): QueueMessage {
-    const [content, format, message] = [this.#content, this.#formats.of(FORMAT_ID), this.#message]
+    const [content, format, message] = [this.#content, this.#formats.of(DEFAULT_FORMAT), this.#message]
     const fields = Buffer.allocUnsafe(content.read(record))
     this.#reader.begin(fields, 0, content.put(fields, 0))
     const key = this.#field()

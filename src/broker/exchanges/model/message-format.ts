@@ -1,6 +1,9 @@
 import type { QueueMessage } from '../../queues/model/queue-message.ts'
 import type { Table } from './table.ts'
 
+/** The format of the messages that the broker itself creates: that of AMQP 0-9-1. */
+export const DEFAULT_FORMAT = 1
+
 /** The properties of a message, independent of their encoding. */
 export interface MessageProperties {
   contentType?: string

@@ -14,7 +14,7 @@ const RUNS_PER_READ = 1024
 export interface BrowseRequest {
   readonly skip: number
   readonly countMax: number
-  /** The message that reaches this size of all bodies is the last one. */
+  /** The message that reaches this size of all heads and bodies is the last one. */
   readonly bytesMax: number
 }
 
@@ -57,7 +57,7 @@ export async function browse(
     if (passed++ < skip) continue
     const message = await window.fetch(id, (record) => unpackMessage(record, new QueueMessage()).copy())
     if (message) found.push({ id, message, isRedelivered })
-    bytes += message?.bodyBytes ?? 0
+    bytes += message ? message.head.length + message.bodyBytes : 0
   }
   return found
 }

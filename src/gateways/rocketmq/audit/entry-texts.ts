@@ -20,6 +20,9 @@ const SUBJECT_FIELDS = Object.entries({
   accessKey: 'Account:',
   brokerName: 'Broker:',
   name: 'Member:',
+  vhost: 'Vhost:',
+  exchange: 'Exchange:',
+  queue: 'Queue:',
 })
 
 /** Fields of headers and of JSON bodies whose values are shown. */
@@ -30,6 +33,7 @@ const SHOWN = [
   ...['consumeEnable', 'consumeBroadcastEnable', 'consumeMessageOrderly', 'retryMaxTimes', 'retryQueueNums'],
   ...['isForced', 'slaveAddress', 'successor', 'userType', 'userStatus', 'resource', 'policyType'],
   ...['admin', 'whiteRemoteAddress', 'defaultTopicPerm', 'defaultGroupPerm', 'topicPerms', 'groupPerms'],
+  ...['type', 'queueType', 'kind', 'destination', 'bindingKey', 'arguments'],
 ]
 
 /** Only their presence is shown. */

@@ -19,6 +19,7 @@ import { HeaderScan } from '../../../protocol/frame/header-scan.ts'
 import { encodeCommand } from '../../../protocol/frame/remoting-command.ts'
 import { RequestCode, type RequestCodeName, requestCodeName } from '../../../protocol/frame/request-code.ts'
 import { RequestSigner } from '../../../protocol/frame/signature.ts'
+import { hostRequests } from '../hosts/host-requests.ts'
 import { declarationOf } from '../requests.ts'
 import { RequestGuard } from './request-guard.ts'
 import { Sources } from './sources.ts'
@@ -275,6 +276,8 @@ describe('the rights to requests', () => {
       'GET_HAS_UNIT_SUB_UNUNIT_TOPIC_LIST',
       'GET_TOPICS_BY_CLUSTER',
       'GET_UNIT_TOPIC_LIST',
+      // test/e2e/queue-verbs.test.ts proves that each of their handlers checks the virtual host
+      ...Object.keys(hostRequests).filter((name) => name !== 'TERN_REPORT_QUEUES'),
     ]
     for (const [name, code] of Object.entries(RequestCode)) {
       for (const [user, names] of Object.entries(allowed))

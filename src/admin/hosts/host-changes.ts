@@ -1,0 +1,28 @@
+import type { BrokerChoice, Fields } from '../cluster/cluster.ts'
+import { counted } from '../output/rows.ts'
+import { done, NothingDeletedError, type Output, type VerbContext } from '../verb.ts'
+import { askHosts } from './host-calls.ts'
+
+type Change = (
+  context: VerbContext,
+  code: number,
+  input: BrokerChoice & Fields,
+  title: string,
+) => Promise<Output>
+
+export const createItem: Change = async (context, code, input, title) => {
+  const { isNew } = await askHosts<{ isNew: boolean }>(context, code, input)
+  return done(`${title} ${isNew ? 'was created' : 'exists with these settings'}.`, { isNew })
+}
+
+/** @throws NothingDeletedError */
+export const deleteItem: Change = async (context, code, input, title) => {
+  const { isMissing, messages } = await askHosts<{ isMissing: boolean; messages?: number }>(
+    context,
+    code,
+    input,
+  )
+  if (isMissing) throw new NothingDeletedError('notFound', `${title} does not exist.`)
+  const content = messages === undefined ? '' : ` with ${counted(messages, 'message')}`
+  return done(`${title} was deleted${content}.`, { isMissing, messages })
+}

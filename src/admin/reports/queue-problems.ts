@@ -1,0 +1,77 @@
+import { decodeHostReport, type QueueFigures, type QueueReport } from '../../protocol/body/host-reports.ts'
+import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { type BrokerAddress, type Cluster, isMaster } from '../cluster/cluster.ts'
+import { counted } from '../output/rows.ts'
+import { ternmq } from '../output/shell-words.ts'
+import type { Problem } from './problem.ts'
+import { isLacking } from './survey.ts'
+
+/** Undefined for a replica, which has no consumers, and for a broker without virtual hosts. */
+export async function queueReportOf(
+  cluster: Cluster,
+  broker: BrokerAddress,
+): Promise<QueueReport | undefined> {
+  if (!isMaster(broker)) return undefined
+  try {
+    return decodeHostReport((await cluster.broker(broker.address, RequestCode.TERN_REPORT_QUEUES)).body)
+  } catch (error) {
+    if (isLacking(error)) return undefined
+    throw error
+  }
+}
+
+export function queueProblems(broker: string, report: QueueReport | undefined): Problem[] {
+  if (!report) return []
+  return [
+    ...engineProblems(broker, report),
+    ...report.largest.flatMap((queue) => problemsOfQueue(broker, queue)),
+  ]
+}
+
+/** The problems that concern all queues of a broker. */
+export function engineProblems(
+  broker: string,
+  { blockedCount, lostCount, problem, refusal }: QueueReport,
+): Problem[] {
+  const about = { severity: 'critical', broker, command: ternmq('doctor') } as const
+  const blocked = `${broker} blocks ${counted(blockedCount, 'publishing connection')}: ${refusal}.`
+  const lost = `The queues of ${broker} have lost ${counted(lostCount, 'message')} that could not be read.`
+  const problems: Problem[] = [
+    { ...about, kind: 'blockedPublishers', count: blockedCount, finding: blocked },
+    { ...about, kind: 'lostMessages', count: lostCount, finding: lost },
+  ]
+  if (problem !== undefined) problems.push({ ...about, kind: 'queuesDown', finding: `${broker} ${problem}.` })
+  return problems.filter(({ count }) => count !== 0)
+}
+
+export function problemsOfQueue(broker: string, figures: QueueFigures): Problem[] {
+  const { consumers, purpose, queue: queueName, ready: count, vhost } = figures
+  if (count === 0 || consumers > 0 || purpose === 'delay') return []
+  const about = { broker, vhost, queueName, count, command: queueCommand('browse', figures) }
+  if (purpose === 'plain')
+    return [
+      {
+        ...about,
+        severity: 'warning',
+        kind: 'noConsumers',
+        finding: `${readyText(figures)} and no consumer.`,
+      },
+    ]
+  const finding = `${readyText(figures)} of a queue whose definition was lost by damage.`
+  return [{ ...about, severity: 'critical', kind: 'recoveredMessages', finding }]
+}
+
+export function readyText({ queue, ready, vhost }: QueueFigures): string {
+  return `Queue ${queue} in virtual host ${vhost} has ${counted(ready, 'ready message')}`
+}
+
+export function queueCommand(name: string, { queue, vhost }: QueueFigures): string {
+  // a client chooses the name, which must not become a flag
+  return ternmq(
+    'queue',
+    name,
+    ...(vhost === '/' ? [] : [`--vhost=${vhost}`]),
+    ...(queue.startsWith('-') ? ['--'] : []),
+    queue,
+  )
+}

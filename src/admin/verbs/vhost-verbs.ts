@@ -1,0 +1,52 @@
+import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { deletion } from '../deletion.ts'
+import { askHosts, brokerOptions, needs } from '../hosts/host-calls.ts'
+import { createItem, deleteItem } from '../hosts/host-changes.ts'
+import { listOptions, pageTable } from '../hosts/host-rows.ts'
+import { optionalOneOf, required, text } from '../option.ts'
+import { type Verb, verb } from '../verb.ts'
+
+const vhost = required('vhost', 'name of the virtual host')
+
+const list = verb('vhost', 'list', {
+  about: 'list the virtual hosts',
+  empty: 'No virtual hosts were found.',
+  needs,
+  options: { ...listOptions, ...brokerOptions },
+  run: async (context, input) =>
+    pageTable(await askHosts(context, RequestCode.TERN_LIST_VHOSTS, input), input, {
+      shown: ['vhost', 'queues', 'exchanges', 'bindings', 'connections', 'queueType', 'description'],
+      spare: ['description', 'queueType'],
+    }),
+})
+
+const create = verb('vhost', 'create', {
+  about: 'create a virtual host, or change its settings',
+  needs,
+  positional: ['vhost'],
+  options: {
+    vhost,
+    description: text('text', 'what it is for'),
+    queueType: optionalOneOf(
+      ['classic', 'quorum', 'stream'],
+      'type of the queues that are declared without one',
+    ),
+    ...brokerOptions,
+  },
+  run: (context, input) =>
+    createItem(context, RequestCode.TERN_CREATE_VHOST, input, `Virtual host ${input.vhost}`),
+})
+
+const remove = deletion('vhost', 'delete', {
+  about: 'delete a virtual host with all that it contains',
+  needs,
+  positional: ['vhost'],
+  options: { vhost, ...brokerOptions },
+  destroys: (input) => input.vhost,
+  effect: (input) =>
+    `This deletes virtual host ${input.vhost} with its queues, messages, exchanges, policies and permissions, and closes its connections.`,
+  run: (context, input) =>
+    deleteItem(context, RequestCode.TERN_DELETE_VHOST, input, `Virtual host ${input.vhost}`),
+})
+
+export const vhostVerbs: readonly Verb[] = [list, create, remove]

@@ -1,0 +1,89 @@
+import { MqError } from '../../../base/errors.ts'
+import { DEFAULT_FORMAT, type MessageProperties } from '../../../broker/exchanges/model/message-format.ts'
+import { REFUSED, ROUTED } from '../../../broker/exchanges/model/outcome.ts'
+import { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
+import {
+  BROWSED_BYTES_MAX,
+  type BrowsedMessage,
+  DEFAULT_EXCHANGE,
+  type HostPage,
+  PAGE_BYTES_MAX,
+} from '../../../protocol/body/host-reports.ts'
+import type { Request } from '../../../protocol/frame/request.ts'
+import { countOf, exchangeOf, nameOf, shortOf, tableOf } from './host-fields.ts'
+import { rangeOf } from './host-page.ts'
+import type { HostOperations } from './visit.ts'
+
+const PERSISTENT = 2
+
+/** Of one response. The properties of all are decoded in one turn. */
+const MESSAGES_MAX = 100
+
+export const messageOperations: HostOperations<'TERN_BROWSE_QUEUE' | 'TERN_PUBLISH'> = {
+  async TERN_BROWSE_QUEUE(request, visit): Promise<HostPage<BrowsedMessage>> {
+    const [{ host, permit }, name] = [visit.enter(), nameOf(request, 'queue')]
+    permit.require('read', 'queue', name)
+    const queue = host.queues.get(name, visit.queueUser)
+    if (host.queues.typeOf(queue) === 'stream')
+      throw new MqError(
+        'invalidParameter',
+        `${name} is a stream: read it with a consumer, which deletes nothing`,
+      )
+    const { hosts, queues } = visit.broker
+    const { countMax, skip } = rangeOf(request)
+    // one more byte shows whether the cut is inside a character
+    const shownBytes = (countOf(request, 'bodyBytes', BROWSED_BYTES_MAX) ?? BROWSED_BYTES_MAX) + 1
+    const found = await queues.browse(queue, {
+      skip,
+      countMax: Math.min(countMax, MESSAGES_MAX),
+      bytesMax: PAGE_BYTES_MAX,
+    })
+    const items = found.map(({ isRedelivered, message }) => ({
+      exchange: message.exchange || DEFAULT_EXCHANGE,
+      routingKey: message.key,
+      isRedelivered,
+      storedMs: message.storedMs,
+      properties: { ...hosts.formats.of(message.format).propertiesOf(message) },
+      bodyBase64: message.body.toString(
+        'base64',
+        message.bodyAt,
+        Math.min(message.bodyEnd, message.bodyAt + shownBytes),
+      ),
+      bodyBytes: message.bodyBytes,
+    }))
+    return { items, total: queues.statusOf(queue).ready }
+  },
+
+  TERN_PUBLISH(request, visit) {
+    const { host, permit } = visit.enter()
+    const [exchange, key] = [exchangeOf(request), shortOf(request, 'routingKey')]
+    visit.requirePort()
+    const { maxMessageSize } = visit.broker.settings
+    if (request.body.length > maxMessageSize)
+      throw new MqError('messageIllegal', `the body is larger than maxMessageSize (${maxMessageSize} bytes)`)
+    const message = Object.assign(new QueueMessage(), { exchange, key })
+    message.setBody(request.body)
+    visit.broker.hosts.formats.of(DEFAULT_FORMAT).setProperties(message, propertiesOf(request))
+    for (const each of [key, ...message.moreKeys]) permit.toPublish(exchange, each)
+    visit.login.caller.admitSend({}, 1, message.bodyBytes)
+    const outcome = host.publisher.publish(message, visit)
+    if (outcome & REFUSED)
+      throw new MqError('refused', 'a full queue has refused the message. Its other queues have it')
+    if (outcome & ROUTED) return {}
+    const missing = exchange === '' ? `no queue '${key}'` : `no binding of exchange '${exchange}' matches`
+    throw new MqError('notFound', `${missing} in vhost '${host.name}', so the message was not stored`)
+  },
+}
+
+function propertiesOf(request: Request): MessageProperties {
+  const [priority, ttlMs] = [countOf(request, 'priority', 255), countOf(request, 'ttlMs')]
+  const properties: MessageProperties = {
+    deliveryMode: PERSISTENT,
+    ...(request.optionalText('headers') && { headers: tableOf(request, 'headers') }),
+    ...(priority !== undefined && { priority }),
+    ...(ttlMs !== undefined && { expiration: String(ttlMs) }),
+  }
+  for (const name of ['contentType', 'messageId', 'correlationId', 'replyTo'] as const)
+    if (request.optionalText(name)) properties[name] = shortOf(request, name)
+  return properties
+}

@@ -1,0 +1,103 @@
+import { endpointText } from '../../../base/written/address.ts'
+import { consumersOf } from '../../../broker/exchanges/listing.ts'
+import { OPERATOR } from '../../../broker/exchanges/model/clients.ts'
+import type { VirtualHost } from '../../../broker/exchanges/virtual-host.ts'
+import type { Queue } from '../../../broker/queues/model/queue.ts'
+import { amountsOf } from '../../../broker/reports/queue-census.ts'
+import { rateOf } from '../../../broker/reports/report-page.ts'
+import { QUEUE_ORDERS } from '../../../protocol/body/host-reports.ts'
+import { nameOf, queueTypeOf, tableOf, wordOf } from './host-fields.ts'
+import { hostPage } from './host-page.ts'
+import type { HostOperations } from './visit.ts'
+
+type Name =
+  | 'TERN_LIST_QUEUES'
+  | 'TERN_LIST_QUEUE_CONSUMERS'
+  | `TERN_${'GET' | 'CREATE' | 'DELETE' | 'PURGE'}_QUEUE`
+
+export const queueOperations: HostOperations<Name> = {
+  TERN_LIST_QUEUES(request, visit) {
+    const { host, permit } = visit.enter()
+    const sort = wordOf(request, 'sort', QUEUE_ORDERS) ?? 'name'
+    return hostPage(visit.broker, request, {
+      items: host.queues.all(),
+      nameOf: ({ name }) => name,
+      figureOf: sort === 'name' ? undefined : (queue) => amountsOf(host.queues.statusOf(queue))[sort],
+      isVisible: ({ name }) => permit.sees(name),
+      rowOf: (queue) => rowOf(host, queue),
+    })
+  },
+
+  TERN_GET_QUEUE(request, visit) {
+    const [{ host, permit }, name] = [visit.enter(), nameOf(request, 'queue')]
+    permit.toInspect('queue', name)
+    const queue = host.queues.get(name, OPERATOR)
+    const { deliver, publish } = visit.broker.hosts.rates.of(queue)
+    const rates = { inPerSecond: rateOf(publish), outPerSecond: rateOf(deliver) }
+    return { ...rowOf(host, queue), settings: host.queues.settingsOf(queue), ...rates }
+  },
+
+  TERN_LIST_QUEUE_CONSUMERS(request, visit) {
+    const [{ host, permit }, name] = [visit.enter(), nameOf(request, 'queue')]
+    permit.toInspect('queue', name)
+    const queue = host.queues.get(name, OPERATOR)
+    const { isAdministrator, login } = visit
+    const seesOthers = isAdministrator || login.hasTag('monitoring')
+    return hostPage(visit.broker, request, {
+      items: consumersOf(host.connections),
+      nameOf: ({ consumer }) => consumer.tag,
+      isVisible: ({ connection, consumer }) =>
+        consumer.queue === queue.name && (seesOthers || connection.user === login.name),
+      rowOf: ({
+        channel,
+        connection: { remote, user },
+        consumer: { isActive, isExclusive, needsAck, prefetch, tag },
+      }) => ({
+        ...{ consumer: tag, address: endpointText(remote), user, channel: channel.number },
+        ...{ prefetch, needsAck, isExclusive, isActive },
+      }),
+    })
+  },
+
+  TERN_CREATE_QUEUE(request, visit) {
+    const [{ host, permit }, name] = [visit.enter(), nameOf(request, 'queue')]
+    const type = queueTypeOf(request, 'type')
+    const declared = { ...tableOf(request, 'arguments'), ...(type && { 'x-queue-type': type }) }
+    permit.toDeclare('queue', name, declared)
+    visit.requirePort()
+    const [isNew, isAutoDelete] = [!host.queues.find(name), request.boolean('autoDelete')]
+    host.queues.declare(
+      { name, isDurable: true, isExclusive: false, isAutoDelete, arguments: declared },
+      visit,
+    )
+    return { isNew }
+  },
+
+  TERN_DELETE_QUEUE(request, visit) {
+    const [{ host, permit }, name] = [visit.enter(), nameOf(request, 'queue')]
+    permit.require('configure', 'queue', name)
+    const conditions = { ifEmpty: request.boolean('ifEmpty'), ifUnused: request.boolean('ifUnused') }
+    const isMissing = !host.queues.find(name)
+    return { isMissing, messages: host.queues.delete(name, visit.queueUser, conditions) }
+  },
+
+  TERN_PURGE_QUEUE(request, visit) {
+    const [{ host, permit }, name] = [visit.enter(), nameOf(request, 'queue')]
+    permit.require('read', 'queue', name)
+    return { messages: host.queues.purge(name, visit.queueUser) }
+  },
+}
+
+function rowOf({ name: vhost, queues }: VirtualHost, queue: Queue): object {
+  const { name, type, ...definition } = queues.definitionOf(queue)
+  const { operatorPolicy, policy } = queues.policiesOf(queue)
+  return {
+    vhost,
+    queue: name,
+    type,
+    ...amountsOf(queues.statusOf(queue)),
+    ...definition,
+    policy,
+    operatorPolicy,
+  }
+}

@@ -1,0 +1,92 @@
+import type { AccessControl } from '../../../access/access-control.ts'
+import { HostLogin } from '../../../access/host-login.ts'
+import { HostPermit } from '../../../access/host-permit.ts'
+import { topicAccess } from '../../../auth/accesses.ts'
+import { MqError } from '../../../base/errors.ts'
+import type { Broker } from '../../../broker/broker.ts'
+import { type Actor, OPERATOR } from '../../../broker/exchanges/model/clients.ts'
+import type { VirtualHost } from '../../../broker/exchanges/virtual-host.ts'
+import type { Request } from '../../../protocol/frame/request.ts'
+import type { Management } from '../../contract/management.ts'
+import type { Senders } from '../guard/senders.ts'
+
+/** Returns the body of the response. */
+export type HostOperation = (request: Request, visit: Visit) => object | Promise<object>
+
+export type HostOperations<Name extends string> = Readonly<Record<Name, HostOperation>>
+
+export interface VisitParts {
+  readonly broker: Broker
+  readonly access: AccessControl
+  readonly management: Management
+  readonly senders: Senders
+}
+
+/** The sender of one request, with the rights that it would have over AMQP. */
+export class Visit implements Actor {
+  readonly broker: Broker
+  readonly #parts: VisitParts
+  readonly #request: Request
+  /** Undefined for a sender who would bypass the users of the virtual hosts. */
+  readonly #login: HostLogin | undefined
+
+  constructor(parts: VisitParts, request: Request) {
+    const { access, broker, management, senders } = parts
+    const { config, hostAccounts: accounts } = management
+    this.broker = broker
+    this.#parts = parts
+    this.#request = request
+    if (!accounts.isEnforced || config.mayChange(request.peer))
+      this.#login = HostLogin.of({ access, accounts }, senders.callerOf(request))
+  }
+
+  /** @throws MqError noPermission; busy while the queues are loading */
+  get login(): HostLogin {
+    if (!this.#login)
+      throw new MqError(
+        'noPermission',
+        'the virtual hosts have users, but this port has none: run the command on the machine of the broker, or set authenticationEnabled',
+      )
+    const { isLoaded, problem } = this.broker.queues
+    if (!isLoaded) throw new MqError('busy', problem ?? 'the broker is still loading its queues')
+    return this.#login
+  }
+
+  get isAdministrator(): boolean {
+    return this.login.hasTag('administrator')
+  }
+
+  /** Only an administrator may use the exclusive queue of a connection. */
+  get queueUser(): Actor {
+    return this.isAdministrator ? OPERATOR : this
+  }
+
+  /** Opens the virtual host of the request. A refusal does not reveal whether it exists. */
+  enter(): { readonly host: VirtualHost; readonly permit: HostPermit } {
+    const { login } = this
+    const name = this.#request.text('vhost')
+    if (!login.mayEnter(name))
+      throw login.caller.deny(`access to vhost '${name}' refused for user '${login.name}'`)
+    const host = this.broker.hosts.get(name)
+    return { host, permit: new HostPermit(login, host) }
+  }
+
+  sees(vhost: string, name: string): boolean {
+    const host = this.broker.hosts.find(vhost)
+    return host !== undefined && this.#login !== undefined && new HostPermit(this.#login, host).sees(name)
+  }
+
+  /** Called before something is added. No client could use it, and the store would get a newer format. */
+  requirePort(): void {
+    if (this.#parts.management.protocols().includes('amqp')) return
+    const { brokerName } = this.broker.settings
+    throw new MqError(
+      'invalidParameter',
+      `${brokerName} does not serve AMQP: start it with --amqp-listen-port 5672`,
+    )
+  }
+
+  checkTopic(topic: string, action: 'Pub' | 'Sub'): void {
+    this.login.caller.require([topicAccess(topic, [action])])
+  }
+}

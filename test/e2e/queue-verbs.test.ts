@@ -1,0 +1,272 @@
+import assert from 'node:assert/strict'
+import { describe, it, type TestContext } from 'node:test'
+import { type ConfirmChannel, connect } from 'amqplib'
+import { hostRequests } from '#ternmq/gateways/rocketmq/hosts/host-requests.ts'
+import { RequestCode, type RequestCodeName } from '#ternmq/protocol/frame/request-code.ts'
+import { lineProtocol } from '../gateways/line-protocol.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { TestSystem } from '../harness/test-system.ts'
+import { GUARDED, ROOT } from './guarded.ts'
+
+type Row = Readonly<Record<string, unknown>>
+
+/** The command line, with commands as one text. */
+class Operator extends TestCli {
+  async does(...commands: string[]): Promise<void> {
+    for (const command of commands) await this.json(...command.split(' '))
+  }
+
+  /** Returns some fields of each row, joined by spaces. */
+  async sees(command: string, ...fields: string[]): Promise<string[]> {
+    const rows = [await this.rows<Row>(...command.split(' '))].flat()
+    return rows.map((row) => fields.map((field) => row[field]).join(' '))
+  }
+
+  async fails(command: string, reason: RegExp): Promise<void> {
+    const { error, exitCode } = await this.run(...command.split(' '))
+    assert.match(error, reason, command)
+    assert.notEqual(exitCode, 0, command)
+  }
+}
+
+async function start(t: TestContext, settings = {}): Promise<{ system: TestSystem; cli: Operator }> {
+  const system = await TestSystem.start(t, { settings: { amqpListenPort: '0', ...settings } })
+  return { system, cli: new Operator(system) }
+}
+
+/** The broker closes the connection at the end of the test. */
+async function channelOf(system: TestSystem, login = 'guest:guest'): Promise<ConfirmChannel> {
+  return (await connect(`amqp://${login}@${system.addressOf('amqp')}`)).createConfirmChannel()
+}
+
+describe('the commands for queues', () => {
+  it('declare and send what AMQP clients find, also after a restart', async (t) => {
+    const { cli, system } = await start(t)
+    await cli.does(
+      'queue create jobs --type quorum --arguments x-max-length=5',
+      'exchange create shop --type topic',
+      'binding create shop jobs --routing-key paid.*',
+      'exchange send shop kite --routing-key paid.jp --headers total=12,zip=007 --message-id m1',
+    )
+    assert.deepEqual(await cli.sees('exchange create shop --type topic', 'isNew'), ['false'])
+    await system.stopBroker()
+    await system.startBroker()
+    const channel = await channelOf(system)
+    await channel.assertQueue('jobs', { maxLength: 5, arguments: { 'x-queue-type': 'quorum' } })
+    const { content, properties } = (await channel.get('jobs')) || assert.fail('no message')
+    assert.deepEqual(
+      [String(content), properties.messageId, properties.headers?.total, properties.headers?.zip],
+      ['kite', 'm1', 12, '007'],
+    )
+    await channel.consume('jobs', () => undefined, { consumerTag: 'worker' })
+    assert.deepEqual(await cli.sees('queue show jobs', 'type', 'ready', 'unacked', 'bytes'), ['quorum 0 1 4'])
+    assert.deepEqual(await cli.sees('queue consumers jobs', 'consumer', 'user'), ['worker guest'])
+    assert.deepEqual(await cli.sees('exchange show amq.default', 'type'), ['direct'])
+    assert.deepEqual(await cli.sees('binding list --destination jobs', 'exchange', 'routingKey'), [
+      'shop paid.*',
+    ])
+    assert.deepEqual(await cli.sees('binding list --destination jobs --exchange amq.topic'), [])
+    await cli.fails('queue delete jobs --yes --if-unused', /in use/)
+    await cli.fails('binding delete shop jobs', /does not exist/)
+    await cli.does(
+      'binding delete shop jobs --routing-key paid.*',
+      'exchange delete shop --yes',
+      'queue delete jobs --yes',
+    )
+    assert.deepEqual(await cli.sees('queue delete jobs --yes --if-exists', 'isMissing'), ['true'])
+    assert.deepEqual(await cli.sees('exchange list --contains shop'), [])
+  })
+
+  it('browse in pages, and neither consume nor mark a message', async (t) => {
+    const { cli, system } = await start(t)
+    const channel = await channelOf(system)
+    const odd = '-a "队列"\\'
+    await channel.assertQueue(odd)
+    await channel.assertQueue('jobs')
+    const bodies = ['first', 'é'.repeat(400_000), 'é'.repeat(400_000), Buffer.of(0xff), '']
+    for (const body of bodies) channel.sendToQueue('jobs', Buffer.from(body))
+    await channel.waitForConfirms()
+    assert.deepEqual(
+      await cli.sees(
+        'queue browse jobs --skip 1 --body-bytes 17',
+        'position',
+        'body',
+        'bodyBytes',
+        'bodyBase64',
+      ),
+      ['2 éééééééé... 800000 ', '3 éééééééé... 800000 ', '4 \ufffd 1 /w==', '5  0 '],
+    )
+    const { error, out } = await cli.run('queue', 'browse', 'jobs', '--max', '1')
+    assert.match(out + error, /first.*Rows 1 to 1 of 5\. Next page: --skip 1/s)
+    assert.deepEqual(await cli.sees('queue list --sort ready --max 1', 'queue', 'ready'), ['jobs 5'])
+    assert.deepEqual(await cli.sees('queue list --sort ready --skip 1', 'queue'), [odd])
+    assert.equal((await cli.run('queue', 'browse', '--', odd)).exitCode, 0)
+    const { content, fields } = (await channel.get('jobs')) || assert.fail('no message')
+    assert.deepEqual([String(content), fields.redelivered], ['first', false])
+    await cli.fails('queue purge jobs', /--yes/)
+    assert.deepEqual(await cli.sees('queue purge jobs --yes', 'messages'), ['4'])
+  })
+
+  it('keep virtual hosts apart, and refuse what AMQP could not carry', async (t) => {
+    const { cli } = await start(t, { maxMessageSize: '1024' })
+    await cli.does('vhost create shop --queue-type quorum', 'queue create jobs --vhost shop')
+    assert.deepEqual(await cli.sees('vhost list', 'vhost', 'queues'), ['/ 0', 'shop 1'])
+    assert.deepEqual(await cli.sees('queue list --vhost shop', 'type'), ['quorum'])
+    await cli.fails('queue send jobs m', /no queue 'jobs' in vhost '\/', so the message was not stored/)
+    await cli.fails(`queue send jobs ${'m'.repeat(1025)} --vhost shop`, /maxMessageSize/)
+    await cli.fails('queue create jobs --vhost shop --type classic', /inequivalent/)
+    await cli.fails(`queue create ${'é'.repeat(128)}`, /at most 255 bytes/)
+    await cli.fails('queue create q --arguments {x', /arguments must be valid JSON/)
+    await cli.fails(`queue create q --arguments {"a":${'['.repeat(99)}${']'.repeat(99)}}`, /16 levels/)
+    await cli.does(
+      'queue create full --arguments x-max-length=1,x-overflow=reject-publish',
+      'queue send full m',
+    )
+    await cli.fails('queue send full m', /a full queue has refused/)
+    await cli.does('vhost delete shop --yes')
+    await cli.fails('queue list --vhost shop', /shop/)
+  })
+
+  it('go to the broker with the port, and store nothing at others', async (t) => {
+    const { cli, system } = await start(t, { amqpListenPort: '-1' })
+    await cli.fails('queue create jobs', /start it with --amqp-listen-port/)
+    await cli.fails('vhost delete / --yes', /start it with --amqp-listen-port/)
+    await cli.does('queue list', 'queue delete jobs --yes --if-exists')
+    await system.addBroker('broker-b', { amqpListenPort: '0' })
+    await cli.does('queue create jobs')
+    assert.deepEqual(await cli.sees('queue list --broker broker-b', 'queue'), ['jobs'])
+    assert.equal(system.broker?.store.log.end, 0)
+  })
+
+  it('report queues without consumers, and check the port', async (t) => {
+    const { cli } = await start(t)
+    await cli.does(
+      'queue create jobs',
+      'queue create later --arguments x-message-ttl=600000,x-dead-letter-exchange=',
+    )
+    await cli.does('queue send jobs m', 'queue send later m')
+    const problems = await cli.sees('cluster problems', 'kind', 'command')
+    assert.deepEqual(problems, ['noConsumers ternmq queue browse jobs'])
+    const checks = async (): Promise<string> =>
+      (await cli.sees('doctor --read-only', 'ok', 'what', 'finding')).join('\n')
+    assert.match(
+      await checks(),
+      /yes AMQP of broker-a .* leads to this broker\n(.*\n)*yes queues of broker-a 2 queues with 2 messages.*\nyes .*Warning: Queue jobs/,
+    )
+    cli.isReaching = false
+    assert.match(await checks(), /NO AMQP of broker-a .* does not connect/)
+  })
+
+  it('refuse each request of a user without permissions', async (t) => {
+    const { cli, system } = await start(t, GUARDED)
+    cli.credentials = ROOT
+    await cli.does('acl create-user shop --password shop-secret')
+    const { admin } = await system.client({ accessKey: 'shop', secretKey: 'shop-secret' })
+    for (const name of Object.keys(hostRequests) as RequestCodeName[]) {
+      const response = admin.ask(`127.0.0.1:${system.brokerAddress.port}`, {
+        code: RequestCode[name],
+        extFields: { vhost: '/' },
+      })
+      if (name === 'TERN_LIST_VHOSTS') assert.equal(String((await response).body), '{"items":[],"total":0}')
+      else await assert.rejects(response, { code: 'noPermission' }, name)
+    }
+  })
+
+  it('allow a user only what it may do over AMQP, and write the audit log', async (t) => {
+    const spied = { ...lineProtocol, start: t.mock.fn(lineProtocol.start) }
+    const system = await TestSystem.start(t, {
+      settings: { ...GUARDED, amqpListenPort: '0' },
+      moreProtocols: [spied],
+    })
+    const cli = new Operator(system)
+    cli.credentials = ROOT
+    await cli.does(
+      'vhost create other',
+      'queue create secret',
+      'queue create in.jobs',
+      'queue create own.a',
+      'queue send in.jobs m',
+    )
+    await cli.does(
+      'queue send secret hidden --headers pin=hidden',
+      'binding create amq.topic secret --routing-key #',
+    )
+    const channel = await channelOf(system, 'root:root-secret')
+    await channel.assertQueue('own.locked', { exclusive: true })
+    await channel.consume('own.a', () => undefined)
+    await cli.does('acl create-user shop --password shop-secret')
+    spied.start.mock.calls[0]?.arguments[0].management.hostAccounts.tables.users.update('shop', {
+      grants: {
+        tags: [],
+        permissions: [{ vhost: '/', configure: '^own', write: '^own|amq.topic', read: '^own|^in|amq.topic' }],
+        topicPermissions: [{ vhost: '/', exchange: 'amq.topic', write: '^shop', read: '^shop' }],
+      },
+    })
+    await cli.does('acl grant User:shop Cluster:* Get')
+    cli.credentials = { accessKey: 'shop', secretKey: 'shop-secret' }
+    await cli.does(
+      'queue browse in.jobs',
+      'binding create amq.topic own.a --routing-key shop.#',
+      'exchange send amq.topic m --routing-key shop.a',
+    )
+    assert.deepEqual(await cli.sees('vhost list', 'vhost'), ['/'])
+    assert.deepEqual(await cli.sees('queue list', 'queue'), ['in.jobs', 'own.a', 'own.locked'])
+    assert.deepEqual(await cli.sees('exchange list', 'exchange'), ['amq.topic'])
+    assert.deepEqual(await cli.sees('binding list', 'destination'), ['own.a'])
+    assert.deepEqual(await cli.sees('queue consumers own.a'), [])
+    assert.deepEqual(await cli.sees('cluster problems', 'queueName'), ['in.jobs'])
+    for (const command of [
+      ...[
+        'queue list --vhost other',
+        'queue list --vhost missing',
+        'queue show secret',
+        'queue consumers secret',
+      ],
+      ...[
+        'queue browse secret',
+        'queue purge secret --yes',
+        'queue delete in.jobs --yes',
+        'queue send own.a m',
+      ],
+      ...['queue create in.new', 'queue create own.b --arguments x-dead-letter-exchange='],
+      ...[
+        'exchange show amq.direct',
+        'exchange delete x --yes',
+        'exchange create own.x --arguments alternate-exchange=x',
+      ],
+      ...[
+        'exchange send amq.topic m --routing-key x',
+        'exchange send amq.topic m --routing-key shop --headers {"CC":["x"]}',
+      ],
+      ...[
+        'binding create amq.direct own.a',
+        'binding create amq.topic own.a --routing-key #',
+        'binding delete amq.topic secret --routing-key shop',
+      ],
+    ])
+      await cli.fails(command, /access to .* refused for user 'shop'/)
+    for (const verb of ['browse', 'purge --yes', 'delete --yes'])
+      await cli.fails(`queue ${verb} own.locked`, /locked queue/)
+    for (const verb of ['create', 'delete --yes']) await cli.fails(`vhost ${verb} other`, /tag administrator/)
+
+    const entries = await cli.sees(
+      'broker audit --max 100',
+      'user',
+      'request',
+      'subject',
+      'outcome',
+      'details',
+    )
+    for (const entry of [
+      'shop TERN_BROWSE_QUEUE Vhost:/ Queue:in.jobs ok',
+      'shop TERN_PURGE_QUEUE Vhost:/ Queue:secret refused',
+      'root TERN_PUBLISH Vhost:/ Exchange:amq.default Queue:secret ok',
+      'root TERN_CREATE_BINDING Vhost:/ Exchange:amq.topic ok kind=queue destination=secret bindingKey=#',
+    ])
+      assert(
+        entries.some((each) => each.startsWith(entry)),
+        `${entry} in ${entries.join('\n')}`,
+      )
+    assert.doesNotMatch(entries.join(), /hidden/)
+  })
+})
