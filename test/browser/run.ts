@@ -6,6 +6,7 @@ import { parseArgs } from 'node:util'
 import type { Browser } from 'playwright-core'
 import { print, type Report, runSuite } from '../harness/report.ts'
 import { allPages } from './all-pages.ts'
+import { amqpTasks } from './amqp-tasks.ts'
 import type { CheckParts, Checks } from './check.ts'
 import { launchChromium } from './chromium.ts'
 import { firstStart } from './first-start.ts'
@@ -17,7 +18,7 @@ import { tasks } from './tasks.ts'
 import { DESKTOP, Visitor } from './visitor.ts'
 
 const checksBySize: Readonly<Record<SceneOptions['size'], Checks>> = {
-  small: { ...tasks, ...promises, ...firstStart, ...kafkaTasks, ...allPages, ...pictures },
+  small: { ...tasks, ...promises, ...firstStart, ...kafkaTasks, ...amqpTasks, ...allPages, ...pictures },
   large: tasks,
 }
 const names = Object.keys(checksBySize.small)

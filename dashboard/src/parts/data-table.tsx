@@ -31,13 +31,15 @@ interface DataTableProps<Row> {
   readonly pageSize?: number
   /** Identifies rows with buttons, which must stay with their row when the rows change. */
   readonly keyOf?: (row: Row) => string
+  /** Whether the rows are one page of a longer list, so that sorting them would mislead. */
+  readonly isPart?: boolean
   /** Shown beside the filter. */
   readonly tools?: ReactNode
 }
 
 /** A table that sorts, filters and pages in the browser. Only the rows of one page are rendered. */
 export function DataTable<Row>(props: DataTableProps<Row>): ReactNode {
-  const { label, rows, columns, empty, searched, pageSize = 50, keyOf, tools } = props
+  const { label, rows, columns, empty, searched, pageSize = 50, keyOf, isPart, tools } = props
   const [order, setOrder] = useState(props.order)
   const [filter, setFilter] = useKept(`filter of ${label}`, '')
   const [wantedPage, setPage] = useState(1)
@@ -71,7 +73,11 @@ export function DataTable<Row>(props: DataTableProps<Row>): ReactNode {
         // biome-ignore lint/a11y/noNoninteractiveTabindex: a keyboard must be able to scroll a wide table
         <div className="scroller" tabIndex={0}>
           <Table className="data" aria-label={label} highlightOnHover verticalSpacing={6}>
-            <Headings columns={columns} order={order} onOrder={fromStart(setOrder)} />
+            <Headings
+              columns={isPart ? columns.map(({ key: _, ...unsorted }) => unsorted) : columns}
+              order={order}
+              onOrder={fromStart(setOrder)}
+            />
             <Table.Tbody>
               {shown.map((row, index) => (
                 <Cells key={keyOf?.(row) ?? index} row={row} columns={columns} />
@@ -163,7 +169,7 @@ function Cells<Row>({
   )
 }
 
-function Pages({
+export function Pages({
   count,
   page,
   onChange,

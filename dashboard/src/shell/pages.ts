@@ -3,6 +3,7 @@ import {
   Clock,
   Gauge,
   Layers,
+  ListOrdered,
   type LucideIcon,
   Mail,
   MailWarning,
@@ -10,6 +11,7 @@ import {
   Server,
   Settings,
   ShieldCheck,
+  Split,
   Users,
 } from 'lucide-react'
 import type { ComponentType } from 'react'
@@ -18,12 +20,16 @@ import { BrokersPage } from '../pages/brokers/brokers-page.tsx'
 import { ClientsPage } from '../pages/clients/clients-page.tsx'
 import { DeadLettersPage } from '../pages/dead-letters/dead-letters-page.tsx'
 import { GroupLettersPage } from '../pages/dead-letters/group-letters-page.tsx'
+import { ExchangePage } from '../pages/exchanges/exchange-page.tsx'
+import { ExchangesPage } from '../pages/exchanges/exchanges-page.tsx'
 import { GroupPage } from '../pages/groups/group-page.tsx'
 import { GroupsPage } from '../pages/groups/groups-page.tsx'
 import { MessagePage } from '../pages/messages/message-page.tsx'
 import { MessagesPage } from '../pages/messages/messages-page.tsx'
 import { OverviewPage } from '../pages/overview/overview-page.tsx'
 import { PendingPage } from '../pages/pending/pending-page.tsx'
+import { QueuePage } from '../pages/queues/queue-page.tsx'
+import { QueuesPage } from '../pages/queues/queues-page.tsx'
 import { SettingsPage } from '../pages/settings/settings-page.tsx'
 import { TopicPage } from '../pages/topics/topic-page.tsx'
 import { TopicsPage } from '../pages/topics/topics-page.tsx'
@@ -72,6 +78,20 @@ export const sections: readonly Section[] = [
     detail: { page: 'group-letters', by: 'name', View: GroupLettersPage },
   },
   { page: 'pending', title: 'Delays and transactions', Icon: Clock, List: PendingPage },
+  {
+    page: 'queues',
+    title: 'AMQP queues',
+    Icon: ListOrdered,
+    List: QueuesPage,
+    detail: { page: 'queue', by: 'name', View: QueuePage },
+  },
+  {
+    page: 'exchanges',
+    title: 'AMQP exchanges',
+    Icon: Split,
+    List: ExchangesPage,
+    detail: { page: 'exchange', by: 'name', View: ExchangePage },
+  },
   { page: 'clients', title: 'Clients', Icon: Cable, List: ClientsPage },
   { page: 'brokers', title: 'Brokers', Icon: Server, List: BrokersPage },
   { page: 'users', title: 'Users and policies', Icon: ShieldCheck, List: UsersPage },

@@ -9,8 +9,16 @@ import { hexDump, indentedJson } from './body-views.ts'
 /** Browsers take seconds to lay out megabytes. */
 const SHOWN_MAX = 64 * 1024
 
-/** The body as text, JSON or hex. */
-export function MessageBody({ message }: { readonly message: MessageRow }): ReactNode {
+type Content = Pick<MessageRow, 'body' | 'bodyBase64' | 'isBodyNull'>
+
+/** The body as text, JSON or hex. `name` is that of its download. */
+export function MessageBody({
+  message,
+  name,
+}: {
+  readonly message: Content
+  readonly name: string
+}): ReactNode {
   const { body, bodyBase64 } = message
   const bytes = useMemo(() => bytesOf(message), [message])
   const json = useMemo(() => indentedJson(body), [body])
@@ -37,7 +45,7 @@ export function MessageBody({ message }: { readonly message: MessageRow }): Reac
         variant="default"
         size="compact-sm"
         leftSection={<Download size={14} />}
-        onClick={() => save(bytes, `${message.offsetId}.bin`)}
+        onClick={() => save(bytes, `${name}.bin`)}
       >
         {t('Download')}
       </Button>
@@ -56,7 +64,7 @@ export function MessageBody({ message }: { readonly message: MessageRow }): Reac
   )
 }
 
-function bytesOf({ body, bodyBase64 }: MessageRow): Uint8Array<ArrayBuffer> {
+function bytesOf({ body, bodyBase64 }: Content): Uint8Array<ArrayBuffer> {
   if (!bodyBase64) return new TextEncoder().encode(body)
   return Uint8Array.from(atob(bodyBase64), (letter) => letter.charCodeAt(0))
 }

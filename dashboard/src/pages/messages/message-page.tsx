@@ -35,7 +35,7 @@ export function MessagePage(): ReactNode {
             </Panel>
           )}
         </Stack>
-        {message && <MessageBody key={message.offsetId} message={message} />}
+        {message && <MessageBody key={message.offsetId} name={message.offsetId} message={message} />}
       </SimpleGrid>
       {message && (
         <>

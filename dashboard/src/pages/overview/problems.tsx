@@ -18,6 +18,8 @@ interface Problem {
   readonly address?: Maybe<string>
   /** Of a group that makes progress in other queues. */
   readonly queue?: Maybe<number>
+  readonly vhost?: string
+  readonly queueName?: string
   readonly client?: Maybe<string>
   readonly user?: Maybe<string>
   readonly count?: Maybe<number>
@@ -37,6 +39,7 @@ interface Advice {
 
 const toGroup = { button: 'Open the group', page: 'group' } as const
 const toMembers = { button: 'Show the members', page: 'group', tab: 'members' } as const
+const toQueue = { button: 'Open the queue', page: 'queue' } as const
 const toBrokers = { button: 'Show the brokers', page: 'brokers' } as const
 
 const adviceByKind: Readonly<Record<string, Advice>> = {
@@ -88,6 +91,14 @@ const adviceByKind: Readonly<Record<string, Advice>> = {
     page: 'users',
     hasCause: true,
   },
+  noConsumers: { sentence: 'Queue {queue} has no consumers. Ready messages: {count}.', ...toQueue },
+  recoveredMessages: { sentence: 'Queue {queue} has messages of a lost queue: {count}.', ...toQueue },
+  lostMessages: { sentence: 'Queues of {broker} have lost messages: {count}.', ...toBrokers },
+  blockedPublishers: {
+    sentence: 'Broker {broker} blocks publishers: {count}.',
+    ...toBrokers,
+    hasCause: true,
+  },
   parkedTransactions: {
     sentence: 'Transactions are parked at {broker}: {count}.',
     button: 'Show the transactions',
@@ -131,6 +142,8 @@ export function Problems(): ReactNode {
                   problem.kind,
                   problem.group,
                   problem.topic,
+                  problem.vhost,
+                  problem.queueName,
                   problem.client,
                   problem.user,
                   problem.broker,
@@ -169,7 +182,7 @@ function ProblemItem({ problem }: { readonly problem: Problem }): ReactNode {
   const advice = adviceFor(problem)
   const names = {
     topic: problem.topic ?? UNKNOWN,
-    queue: numberText(problem.queue),
+    queue: problem.queueName ?? numberText(problem.queue),
     group: group ?? UNKNOWN,
     broker: broker ?? UNKNOWN,
     address: address ?? UNKNOWN,
@@ -196,7 +209,11 @@ function ProblemItem({ problem }: { readonly problem: Problem }): ReactNode {
             size="compact-sm"
             ml="auto"
             flex="none"
-            href={hrefOf(advice.page, { name: group ?? undefined, tab: advice.tab })}
+            href={hrefOf(advice.page, {
+              name: group ?? problem.queueName,
+              vhost: problem.vhost,
+              tab: advice.tab,
+            })}
           >
             {t(advice.button)}
           </Button>

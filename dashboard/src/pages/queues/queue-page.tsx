@@ -1,0 +1,113 @@
+import { Text } from '@mantine/core'
+import type { ReactNode } from 'react'
+import { isMissing } from '../../api/http.ts'
+import { useVerb } from '../../api/queries.ts'
+import { ChangeForm } from '../../parts/change-form.tsx'
+import { ChangeButton } from '../../parts/dialog.tsx'
+import { ErrorNotice, Pill } from '../../parts/notice.tsx'
+import { Figures, Page, PageTabs } from '../../parts/page.tsx'
+import { useRoute } from '../../shell/route.ts'
+import { bytesText, numberText } from '../../text/format.ts'
+import { t } from '../../text/language.ts'
+import { Bindings } from './bindings.tsx'
+import { type Declared, Definition } from './definition.tsx'
+import { HostList } from './host-list.tsx'
+import { DeleteButton, type Item, SendForm } from './item.tsx'
+import { QueueMessages } from './queue-messages.tsx'
+import type { QueueRow } from './queues-page.tsx'
+
+interface QueueDetails extends QueueRow, Declared {
+  readonly inPerSecond: number
+  readonly outPerSecond: number
+}
+
+interface ConsumerRow {
+  readonly consumer: string
+  readonly address: string
+  readonly user: string
+  readonly channel: number
+  readonly prefetch: number
+  readonly isActive: boolean
+}
+
+export function QueuePage(): ReactNode {
+  const { name = '', vhost = '/' } = useRoute().params
+  const item: Item = { kind: 'queue', name, vhost }
+  const query = useVerb<never, QueueDetails>('queue show', { queue: name, vhost })
+  const queue = query.data?.record
+  if (isMissing(query.error))
+    return (
+      <Page kind={t('Queue')} title={name}>
+        <ErrorNotice error={query.error} />
+      </Page>
+    )
+  const overview = (
+    <>
+      <Consumers {...item} />
+      <Bindings vhost={vhost} destination={name} />
+      <Definition query={query} />
+    </>
+  )
+  return (
+    <Page
+      kind={t('Queue')}
+      title={name}
+      state={queue && <Pill tone="plain">{queue.type}</Pill>}
+      actions={<Actions {...item} count={numberText(queue?.ready)} />}
+    >
+      <Figures
+        figures={[
+          [t('Ready'), numberText(queue?.ready)],
+          [t('Unacknowledged'), numberText(queue?.unacked)],
+          [t('Size'), bytesText(queue?.bytes)],
+          [t('Consumers'), numberText(queue?.consumers)],
+          [t('In per second'), numberText(queue?.inPerSecond)],
+          [t('Out per second'), numberText(queue?.outPerSecond)],
+        ]}
+      />
+      <PageTabs
+        tabs={[
+          { name: 'overview', title: t('Overview'), content: overview },
+          { name: 'messages', title: t('Messages'), content: <QueueMessages {...item} /> },
+        ]}
+      />
+    </Page>
+  )
+}
+
+function Actions({ count, ...item }: Item & { readonly count: string }): ReactNode {
+  const { name, vhost } = item
+  const effect = t('This cannot be undone. Ready messages that are lost: {count}.', { count })
+  return (
+    <>
+      <ChangeButton label={t('Send a message')}>
+        <SendForm {...item} />
+      </ChangeButton>
+      <ChangeButton label={t('Purge')}>
+        <ChangeForm verb="queue purge" input={{ queue: name, vhost }} action={t('Purge')} confirm={name}>
+          <Text size="sm">{effect}</Text>
+        </ChangeForm>
+      </ChangeButton>
+      <DeleteButton {...item} effect={effect} />
+    </>
+  )
+}
+
+function Consumers({ name, vhost }: Item): ReactNode {
+  return (
+    <HostList<ConsumerRow>
+      title={t('Consumers')}
+      verb="queue consumers"
+      input={{ queue: name, vhost }}
+      empty={t('No consumers were found.')}
+      keyOf={({ address, channel, consumer }) => `${address} ${channel} ${consumer}`}
+      columns={[
+        { title: t('Consumer'), key: 'consumer', kind: 'long' },
+        { title: t('Address'), key: 'address' },
+        { title: t('User'), key: 'user' },
+        { title: t('Prefetch'), key: 'prefetch', kind: 'number' },
+        { title: t('Active'), key: 'isActive' },
+      ]}
+    />
+  )
+}
