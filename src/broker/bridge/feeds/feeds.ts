@@ -80,13 +80,16 @@ export class Feeds {
   }
 
   #extend(feed: Feed): void {
-    const { log, scope } = this.#access.parts
+    const { log, scope, store } = this.#access.parts
     const { publish, tails, topic } = feed
     if (this.#open.get(topic.name) !== feed) return
     try {
       for (let queueId = tails.length; queueId < queueCountOf(topic); queueId++) {
         const key = keyOf(topic, queueId)
         const moved = (next: number): void => this.#positions.set(key, next)
+        const { nextOffset } = store.queues.queue(topic.queues, queueId)
+        // a queue that has lost its end uses those offsets again
+        if (this.positionOf(topic, queueId) > nextOffset) moved(nextOffset)
         const place = { topic, queueId, start: this.positionOf(topic, queueId) }
         tails.push(
           new TopicTail(this.#access, place, { credit: Number.POSITIVE_INFINITY, take: publish, moved }),
