@@ -10,6 +10,7 @@ import { TestSystem } from '../harness/test-system.ts'
 
 const PORTS = { amqpListenPort: '0', kafkaListenPort: '0' }
 const STREAM = { arguments: { 'x-queue-type': 'stream' } }
+const FANOUT = { arguments: { 'x-delayed-type': 'fanout' } }
 const FIRST = { 'x-stream-offset': 'first' }
 const BINARY = Buffer.of(0, 255)
 
@@ -50,7 +51,11 @@ describe('AMQP clients and topics', () => {
       assert.equal(byBody.get('zipped')?.fields.routingKey, 'web%clicks.a.b')
       assert.deepEqual(
         ['zipped', '', 'dead letter'].map((body) => byBody.get(body)?.properties.headers),
-        [{ 'x-key': 'k', raw: BINARY, CC: 'other' }, { 'x-key': 'gone' }, { 'x-key': 'failed', trace: STACK_TRACE }],
+        [
+          { 'x-key': 'k', raw: BINARY, CC: 'other' },
+          { 'x-key': 'gone' },
+          { 'x-key': 'failed', trace: STACK_TRACE },
+        ],
       )
 
       await channel.assertQueue('events', STREAM)
@@ -59,10 +64,14 @@ describe('AMQP clients and topics', () => {
       const byTopic = new Map<string, KafkaMessage>()
       await consumer.subscribe({ topics: [TOPIC, 'amq.stream.events'], fromBeginning: true })
       await consumer.run({
-        eachMessage: async ({ message, topic }) => void (String(message.key) === 'own' && byTopic.set(topic, message)),
+        eachMessage: async ({ message, topic }) =>
+          void (String(message.key) === 'own' && byTopic.set(topic, message)),
       })
       await until(() => byTopic.size === 2)
-      assert.deepEqual(Array.from(byTopic.values(), ({ value }) => value), [BINARY, BINARY])
+      assert.deepEqual(
+        Array.from(byTopic.values(), ({ value }) => value),
+        [BINARY, BINARY],
+      )
       assert.deepEqual(byTopic.get(TOPIC)?.headers, { DELAY: Buffer.from('3'), TAGS: Buffer.from('seen') })
     } finally {
       await Promise.all([consumer.disconnect(), close()])
@@ -81,9 +90,23 @@ describe('AMQP clients and topics', () => {
 
     channel.publish('amq.topic', 'orders.paid', BINARY, { headers: { 'x-key': 'k' } })
     const seen: ReceivedMessage[] = []
-    void client.consumer({ group: 'g', topic: 'orders', filter: 'paid', from: 'earliest' }).run((each) => void seen.push(each))
+    void client
+      .consumer({ group: 'g', topic: 'orders', filter: 'paid', from: 'earliest' })
+      .run((each) => void seen.push(each))
     await until(() => seen.length > 0)
     assert.deepEqual([seen[0]?.body, seen[0]?.keys], [BINARY, ['k']])
+  })
+
+  it('keep their delayed messages from the consumers of the timer topic', async (t) => {
+    const { channel, system } = await start(t)
+    const client = await system.client()
+    await channel.assertExchange('later', 'x-delayed-message', FANOUT)
+    channel.publish('later', '', BINARY, { headers: { 'x-delay': 600_000 } })
+    await channel.waitForConfirms()
+    await client.producer().send({ topic: 'orders', body: 'public', delayMs: 600_000 })
+    const consumer = client.consumer({ group: 'g', topic: 'rmq_sys_wheel_timer', from: 'earliest' })
+    const first = await new Promise<ReceivedMessage>((resolve) => void consumer.run(resolve))
+    assert.equal(String(first.body), 'public')
   })
 
   it('cannot bind a topic that spans brokers', async (t) => {
@@ -102,7 +125,7 @@ describe('AMQP clients and topics', () => {
     let channel = await atLeader()
     const producer = (await group.topic()).producer()
     await subscribe(channel, 'orders')
-    await channel.assertExchange('later', 'x-delayed-message', { arguments: { 'x-delayed-type': 'fanout' } })
+    await channel.assertExchange('later', 'x-delayed-message', FANOUT)
     await channel.assertQueue('due')
     await channel.bindQueue('due', 'later', '')
     await channel.assertQueue('a stream', STREAM)
@@ -113,7 +136,9 @@ describe('AMQP clients and topics', () => {
       channel.sendToQueue('a stream', Buffer.from(round))
       channel.publish('later', '', Buffer.from(round), { headers: { 'x-delay': 300 } })
       await channel.waitForConfirms()
-      const sends = Array.from({ length: 50 }, (_, index) => eventually(() => producer.send({ topic: 'orders', body: round + index })))
+      const sends = Array.from({ length: 50 }, (_, index) =>
+        eventually(() => producer.send({ topic: 'orders', body: round + index })),
+      )
       await sends[0]
       const leader = await group.settled()
       await leader.crash()
@@ -124,7 +149,10 @@ describe('AMQP clients and topics', () => {
     const expected = { q: group.leader?.texts() ?? assert.fail(), due: [...'abc'], 'a stream': [...'abc'] }
     for (const [queue, bodies] of Object.entries(expected)) {
       const got = await read(channel, queue, bodies.length, queue === 'a stream' ? FIRST : {})
-      assert.deepEqual(got.map(({ content }) => String(content)), bodies)
+      assert.deepEqual(
+        got.map(({ content }) => String(content)),
+        bodies,
+      )
     }
   })
 })

@@ -4,13 +4,14 @@ import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { rewriteRecord } from '../../protocol/message/rewrite-record.ts'
-import { isPrivateTopic, isSystemTopic } from '../../protocol/model/names.ts'
+import { isSystemTopic } from '../../protocol/model/names.ts'
 import { lastWhole } from '../../store/commit-log/whole-records.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { querySegments } from '../../store/segments/segment-keys.ts'
 import { DeletionMarks } from '../metadata/deletion-marks.ts'
 import type { Producers } from '../producers/producers.ts'
 import type { TopicRetention } from '../retention/topic-retention.ts'
+import { isPrivateRecord } from '../retry/copy-origins.ts'
 
 /**
  * Maximum number of results of a query by key (maxMsgsNumBatch), and by unique key
@@ -80,7 +81,7 @@ export class MessageQuery {
 
   #isShown(message: Buffer, includesDeleted = false): boolean {
     this.#record.readChecked(message, 0)
-    if (isPrivateTopic(this.#record.topic)) return false
+    if (isPrivateRecord(this.#record)) return false
     return (includesDeleted || !this.#retention.isDeleted(this.#record)) && !this.#producers.isHidden(message)
   }
 

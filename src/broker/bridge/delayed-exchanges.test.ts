@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { SystemTopic } from '../../protocol/model/names.ts'
 import { TEST_FORMAT } from '../exchanges/test-kit/test-hosts.ts'
-import { isHiddenCopy } from '../retry/copy-filter.ts'
+import { CommittedRecords } from '../import/committed-records.ts'
+import { TestPops } from '../test-kit/test-pops.ts'
 import { cleanLog } from '../test-kit/test-reclaim.ts'
 import { TestBridge } from './test-kit/test-bridge.ts'
 import { dueTopicOf } from './topics/host-topics.ts'
@@ -75,16 +77,18 @@ describe('delayed exchanges', () => {
 
   it('hide waiting messages from the readers of timers, and drop them with the exchange', async (t) => {
     const test = declare(new TestBridge(t))
-    const { bridge, retryOwners, store } = test.broker
+    const { bridge, messages, store } = test.broker
     const position = store.log.end
     delay(test, 1000)
     await test.pass(0)
-    const permit = {
-      consumeRefusal: () => undefined,
-      copyRights: () => undefined,
-      chargeRead: () => undefined,
-    }
-    assert.ok(isHiddenCopy(retryOwners, permit, store.recordAt(position) ?? assert.fail()))
+    const topic = SystemTopic.TIMER
+    assert.ok(store.recordAt(position))
+    assert.equal(messages.at(position), undefined)
+    assert.deepEqual(await new TestPops(test.fixture, { topic }).bodies(), [])
+    assert.equal(
+      (await new CommittedRecords(test.broker).read({ topic, queueId: 0 }, 0, 9)).records.length,
+      0,
+    )
     test.host.exchanges.delete('later')
     assert.equal(bridge.delays.isUsed, false)
     delay(declare(test), 2000)

@@ -3,11 +3,13 @@ import { type RecordScan, recordsIn } from '../../protocol/message/record-scan.t
 import { isRetryTopic, SystemTopic } from '../../protocol/model/names.ts'
 import type { Broker } from '../broker.ts'
 import { DeletionMarks } from '../metadata/deletion-marks.ts'
+import { isPrivateRecord } from '../retry/copy-origins.ts'
 import type { RetryOwners } from '../retry/retry-owners.ts'
 import { propertiesOf } from '../retry/retry-record.ts'
 
 /**
- * Returns records of a topic without those that a deletion has dropped. Marks do not apply to copies in another log.
+ * Returns records of a topic without private ones, and those that a deletion has dropped.
+ * Marks do not apply to copies in another log.
  * @throws the disk's error
  */
 export async function liveRecordsOf(
@@ -17,7 +19,7 @@ export async function liveRecordsOf(
 ): Promise<Buffer> {
   const marks = new DeletionMarks(store)
   const isWaiting = topic === SystemTopic.TIMER || topic === SystemTopic.SCHEDULE
-  if (marks.isEmpty || !(isWaiting || isRetryTopic(topic))) return records
+  if (!isWaiting && (marks.isEmpty || !isRetryTopic(topic))) return records
   if (!isWaiting) await retryOwners.trace(untracedIn(retryOwners, records))
   const live: Buffer[] = []
   for (const record of recordsIn(records)) {
@@ -36,6 +38,7 @@ function untracedIn(owners: RetryOwners, records: Buffer): number[] {
 
 /** A recall stays, because an earlier import may have copied its timer. */
 function isDroppedDelay(marks: DeletionMarks, record: RecordScan): boolean {
+  if (isPrivateRecord(record)) return true
   const properties = propertiesOf(record)
   return (
     marks.isWaitingObsolete(record.physicalOffset, properties) &&

@@ -319,15 +319,12 @@ export class MessagePopper {
     { queue: { topic } }: QueueView,
     pop?: Pop,
   ): CopyFilter | undefined {
-    return (
-      permit &&
-      copyFilterOf(this.#parts.retryOwners, permit, {
-        topic,
-        use: 'consume',
-        group: pop?.request.group,
-        next: pop?.filter,
-      })
-    )
+    return copyFilterOf(this.#parts.retryOwners, permit, {
+      topic,
+      use: 'consume',
+      group: pop?.request.group,
+      next: pop?.filter,
+    })
   }
 
   /**

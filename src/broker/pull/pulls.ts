@@ -290,7 +290,7 @@ export class Pulls implements BrokerFeature {
   #attempt(waiting: Waiting, deadlineMs: number | undefined): void {
     const { waiter, pull } = waiting
     if (waiter.peer.isClosed || (waiter.peer.room?.isTight && this.#waitsForRoom(waiting, deadlineMs))) return
-    if (waiter.permit && !this.#admits(waiting, waiter.permit)) return
+    if ((waiter.permit || pull.topic.isSystem) && !this.#admits(waiting, waiter.permit)) return
     const { filterBudget, puller, store } = this.#parts
     const { reader } = store
     let status = puller.read(pull)
@@ -326,9 +326,9 @@ export class Pulls implements BrokerFeature {
   }
 
   /** Applies the client's present rights to the next read. Returns false if the pull is refused. */
-  #admits({ pull, waiter }: Waiting, permit: ReadPermit): boolean {
+  #admits({ pull, waiter }: Waiting, permit: ReadPermit | undefined): boolean {
     const { filter: next, request } = pull
-    const refusal = permit.consumeRefusal(request)
+    const refusal = permit?.consumeRefusal(request)
     if (refusal) {
       waiter.failed(refusal)
       return false

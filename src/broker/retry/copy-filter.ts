@@ -1,14 +1,13 @@
 import { MqError } from '../../base/errors.ts'
-import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
-import { isPrivateTopic, isRetryTopic, SystemTopic } from '../../protocol/model/names.ts'
+import { isRetryTopic, SystemTopic } from '../../protocol/model/names.ts'
 import { ownerIn, type RetryOwner } from '../../protocol/model/retry-owner.ts'
 import type { MessageReader } from '../../store/read/message-reader.ts'
 import type { MessageFilter } from '../../store/read/read-request.ts'
 import type { CopyRights, ReadPermit, ReadUse } from '../view/read-permit.ts'
-import { hasCopies, originsOf } from './copy-origins.ts'
+import { hasCopies, isPrivateRecord, originsOf } from './copy-origins.ts'
 import type { RetryOwners } from './retry-owners.ts'
-import { propertyOf, scanned } from './retry-record.ts'
+import { scanned } from './retry-record.ts'
 
 /** Steps of finding and checking the origins of a record. */
 const ORIGIN_STEPS = 160
@@ -30,11 +29,11 @@ interface CopyRead {
 /** Returns the filter for a read. Undefined if nothing can be hidden, as in all ordinary topics. */
 export function copyFilterOf(
   owners: RetryOwners,
-  permit: ReadPermit,
+  permit: ReadPermit | undefined,
   read: CopyRead,
 ): CopyFilter | undefined {
   const { group, next, topic, use } = read
-  const rights = hasCopies(topic) ? permit.copyRights(use) : undefined
+  const rights = permit && hasCopies(topic) ? permit.copyRights(use) : undefined
   if (topic === SystemTopic.TIMER) return new CopyFilter(owners, rights ?? ALL_RIGHTS, false, next)
   if (!rights) return undefined
   const isOwn = group !== undefined && ownerIn(topic, group) !== undefined
@@ -102,11 +101,7 @@ export class CopyFilter implements MessageFilter {
   }
 
   hides(record: RecordScan): boolean {
-    if (
-      record.topic === SystemTopic.TIMER &&
-      isPrivateTopic(propertyOf(record, PropertyName.REAL_TOPIC) ?? '')
-    )
-      return true
+    if (isPrivateRecord(record)) return true
     const owners = isRetryTopic(record.topic) ? this.#owners.ownersOf(record) : []
     if (!this.#isOwn && owners.length > 0 && !this.#hasOwner(record, owners)) return true
     return this.#rights.hasDeny && (originsOf(record, owners)?.some(this.#isDenied) ?? true)

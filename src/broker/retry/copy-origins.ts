@@ -6,6 +6,7 @@ import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
 import { tracedTopicsOf } from '../../protocol/message/trace-record.ts'
 import {
   isDlqTopic,
+  isPrivateTopic,
   isRetryTopic,
   poppedTopicOf,
   RETAINED_TOPIC,
@@ -34,6 +35,14 @@ export function hasCopies(topic: string): boolean {
     HOLDING_TOPICS.has(topic) ||
     topic === SystemTopic.TRACE ||
     topic.startsWith(REVIVE_PREFIX)
+  )
+}
+
+/** Whether a record is in a private topic, or waits for one. No request gets it. */
+export function isPrivateRecord(record: RecordScan): boolean {
+  const { topic } = record
+  return isPrivateTopic(
+    topic === SystemTopic.TIMER ? (propertyOf(record, PropertyName.REAL_TOPIC) ?? '') : topic,
   )
 }
 

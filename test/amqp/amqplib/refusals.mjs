@@ -195,9 +195,22 @@ const CASES = {
     '540 NOT_IMPLEMENTED - requeue=false',
     (c) => call(c, 60, 110, { requeue: false }),
   ],
-  'stream-without-prefetch': ["406 60.20 PRECONDITION_FAILED - consumer prefetch count is not set for stream queue 'N' in vhost '/'", stream, (c, { N }) => c.consume(N)],
-  'stream-without-acks': ["540 NOT_IMPLEMENTED - automatic acknowledgement not supported by stream queue 'N' in vhost '/'", stream, (c) => c.prefetch(1), (c, { N }) => c.consume(N, undefined, { noAck: true })],
-  'stream-get': ["540 NOT_IMPLEMENTED - basic.get not supported by stream queues queue 'N' in vhost '/'", stream, (c, { N }) => c.get(N)],
+  'stream-without-prefetch': [
+    "406 60.20 PRECONDITION_FAILED - consumer prefetch count is not set for stream queue 'N' in vhost '/'",
+    stream,
+    (c, { N }) => c.consume(N),
+  ],
+  'stream-without-acks': [
+    "540 NOT_IMPLEMENTED - automatic acknowledgement not supported by stream queue 'N' in vhost '/'",
+    stream,
+    (c) => c.prefetch(1),
+    (c, { N }) => c.consume(N, undefined, { noAck: true }),
+  ],
+  'stream-get': [
+    "540 NOT_IMPLEMENTED - basic.get not supported by stream queues queue 'N' in vhost '/'",
+    stream,
+    (c, { N }) => c.get(N),
+  ],
   'flow-off': ['540 NOT_IMPLEMENTED - active=false', (c) => call(c, 20, 20, { active: false })],
 }
 
