@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
+import { fullPermission, NO_GRANTS } from '#ternmq/auth/host-grants.ts'
 import { type AuditPart, decodeAuditPage } from '#ternmq/protocol/body/audit-entries.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { subscriptionGroupConfig } from '#ternmq/protocol/model/subscription-group-config.ts'
@@ -18,6 +19,7 @@ const ALICE = { accessKey: 'alice', secretKey: 'alice-secret' }
 /** Starts a broker, and connects a user who may use the topics `orders` and `new`, but not `secret`. */
 async function start(t: TestContext, driver: Driver, quotas = '') {
   const settings = { ...GUARDED, ...PORTS, quotas }
+  const started = t.mock.method(lineProtocol, 'start')
   const system = await TestSystem.start(t, { settings, moreProtocols: [lineProtocol] })
   const broker = system.broker ?? assert.fail('no broker')
   const { admin } = await system.client(ROOT)
@@ -30,6 +32,9 @@ async function start(t: TestContext, driver: Driver, quotas = '') {
   }))
   await ask(RequestCode.AUTH_CREATE_USER, { username: 'alice' }, { password: ALICE.secretKey })
   await ask(RequestCode.AUTH_CREATE_ACL, { subject: 'User:alice' }, { policies: [{ entries }] })
+  const { hostAccounts } = started.mock.calls[0]?.arguments[0].management ?? assert.fail('no management')
+  const permissions = [{ ...fullPermission('/'), configure: 'orders|new|secret' }]
+  if (driver.usesQueues) hostAccounts.tables.users.update('alice', { grants: { ...NO_GRANTS, permissions } })
   for (const topic of ['orders', 'secret'])
     broker.topics.put(topicConfig(topic, { readQueueNums: 1, writeQueueNums: 1 }))
   broker.groups.put(subscriptionGroupConfig('billing'))
@@ -43,7 +48,7 @@ async function start(t: TestContext, driver: Driver, quotas = '') {
 }
 
 for (const driver of drivers) {
-  const { codes, creation, protocol } = driver
+  const { codes, creation, protocol, usesQueues } = driver
 
   describe(`access through the gateway for ${protocol}`, () => {
     it('requires a login and a permission, and ends when the user is deleted', async (t) => {
@@ -72,7 +77,11 @@ for (const driver of drivers) {
     })
 
     it('delivers nothing beyond the pull quota', async (t) => {
-      const { broker, client } = await start(t, driver, 'pull topic:orders 1B/s')
+      const { broker, client } = await start(
+        t,
+        driver,
+        `pull ${usesQueues ? 'client:alice' : 'topic:orders'} 1B/s`,
+      )
       await client.send('orders', 'x'.repeat(3600))
       await (await client.receive('billing', 'orders')).ack()
       await client.send('orders', 'over')
@@ -89,16 +98,17 @@ for (const driver of drivers) {
       const { ask, broker, client } = await start(t, driver)
       await client.createTopic('new')
       await assert.rejects(client.createTopic('other'), { code: codes.noPermission })
-      assert.ok(broker.topics.get('new') && !broker.topics.get('other'))
+      const find = (name: string) => (usesQueues ? broker.queues.find('/', name) : broker.topics.get(name))
+      assert.ok(find('new') && !find('other'))
       const entriesOf = async (part: AuditPart): Promise<string[]> => {
         const { body } = await ask(RequestCode.TERN_GET_AUDIT_LOG, { part, max: '10', user: 'alice' })
         return decodeAuditPage(body).entries.map(
           (each) => `${each.address} ${each.request} ${each.subject} ${each.outcome}`,
         )
       }
-      const sender = `127.0.0.1 ${creation.request}`
-      assert.deepEqual(await entriesOf('changes'), creation.isChange ? [`${sender} Topic:new ok`] : [])
-      assert.deepEqual(await entriesOf('refusals'), [`${sender} Topic:other refused`])
+      const sender = `127.0.0.1 ${creation.request} ${usesQueues ? 'Vhost:/ Queue' : 'Topic'}`
+      assert.deepEqual(await entriesOf('changes'), creation.isChange ? [`${sender}:new ok`] : [])
+      assert.deepEqual(await entriesOf('refusals'), [`${sender}:other refused`])
     })
   })
 }
@@ -135,9 +145,9 @@ describe('the gateways of a Raft leader', () => {
       ),
     )
     assert.deepEqual(acknowledged, [])
-    for (const { protocol } of drivers)
+    for (const { protocol, usesQueues } of drivers)
       assert.equal(
-        broker.offsets.find(protocol, protocol)?.get(0),
+        usesQueues ? broker.queues.totals.acked : broker.offsets.find(protocol, protocol)?.get(0),
         2,
         `the leader has applied the ack of ${protocol}`,
       )

@@ -48,7 +48,8 @@ describe('each gateway', () => {
   it('has a driver', () => {
     assert.deepEqual(
       drivers.map(({ protocol }) => protocol),
-      ALL.map(({ name }) => name),
+      // an API for operators, without consumers
+      ALL.map(({ name }) => name).filter((name) => name !== 'amqpManagement'),
     )
   })
 

@@ -105,7 +105,7 @@ async function checkGateways(
   { check, may, user }: Round,
   supply: (topic: string) => Promise<unknown>,
 ): Promise<void> {
-  for (const { codes, connect, protocol } of drivers) {
+  for (const { codes, connect, protocol } of drivers.filter(({ usesQueues }) => !usesQueues)) {
     const refusals = [
       codes.noPermission,
       ...(protocol === 'kafka' ? [ErrorCode.GROUP_AUTHORIZATION_FAILED] : []),

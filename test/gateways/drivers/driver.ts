@@ -7,6 +7,8 @@ import { FaultLog } from '../../harness/test-system.ts'
 /** Lets the contract suite use one protocol. */
 export interface Driver {
   readonly protocol: string
+  /** Whether its clients create and consume queues instead of topics, and so have no groups. Default: false. */
+  readonly usesQueues?: boolean
   /** The codes of the protocol's refusals. `CLOSED` if it closes the connection instead. */
   readonly codes: Readonly<Record<'noPermission' | 'deletedUser' | 'quota', number | string>>
   /** The name of `Client.createTopic` in the audit log, and whether a success gets an entry. */

@@ -1,3 +1,4 @@
+import { amqp } from './amqp.ts'
 import type { Driver } from './driver.ts'
 import { grpc } from './grpc.ts'
 import { kafka } from './kafka.ts'
@@ -5,4 +6,4 @@ import { line } from './line.ts'
 import { rocketmq } from './rocketmq.ts'
 
 /** A new protocol adds its driver here. */
-export const drivers: readonly Driver[] = [rocketmq, grpc, kafka, line]
+export const drivers: readonly Driver[] = [rocketmq, grpc, kafka, amqp, line]

@@ -71,8 +71,8 @@ export class Consumer implements Receiver, Holder {
   }
 
   settled(): void {
-    if (this.#heldCount-- === this.prefetch) this.subscription.resume()
     this.#owner.settled()
+    if (this.#heldCount-- === this.prefetch) this.subscription.resume()
   }
 
   cancelled(): void {

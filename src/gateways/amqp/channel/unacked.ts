@@ -84,8 +84,9 @@ function lateTicksOf({ holder, sinceTicks }: Held): number {
 }
 
 function apply({ delivery, holder }: Held, verdict: Verdict): void {
+  // first, so that the channel decides which of its queues is woken first
+  holder.settled()
   if (verdict === 'ack') delivery.ack()
   else if (verdict === 'reject') delivery.reject()
   else delivery.release(verdict === 'requeue')
-  holder.settled()
 }

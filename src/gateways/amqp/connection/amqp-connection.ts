@@ -131,9 +131,10 @@ export class AmqpConnection extends PeerConnection implements SessionPeer {
     return this.#frames.restBytes
   }
 
-  /** A client that stops between the frames of a large message holds its claim. */
+  /** A client that stops between the frames of a large message, or before a commit, holds memory. */
   protected override waitsForPeer(): boolean {
-    return super.waitsForPeer() || (this.memory.expectedBytes > 0 && !this.isStalled)
+    if (super.waitsForPeer()) return true
+    return !this.isStalled && (this.memory.expectedBytes > 0 || this.session?.awaitsLargeCommit === true)
   }
 
   override get requestBeganMs(): number | undefined {

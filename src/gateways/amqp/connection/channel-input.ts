@@ -36,6 +36,8 @@ export interface InputOwner extends Session {
   countBacklog(bytes: number): void
   /** Called when a channel begins to wait for the disk, and without a reason when that ends. */
   countBlocked(reason: string | undefined): void
+  /** Closes the connection if its user may no longer have it. */
+  checkLogin(): void
   /** Frees the number of a channel. */
   remove(number: number): void
   fail(error: AmqpError, methodId: number): void
@@ -219,6 +221,7 @@ export class ChannelInput {
   #fail(error: unknown, id: number): void {
     const { parts, peer, permit } = this.#owner
     const refusal = refusalOf(error, parts.log)
+    if (error instanceof HostDenial) this.#owner.checkLogin()
     if (!this.channel.isOpen) return
     if (error instanceof HostDenial) permit.audit(nameOf(id), error.subject, '', 'refused')
     if (refusal.closesConnection) this.#owner.fail(refusal, id)

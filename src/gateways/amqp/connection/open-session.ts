@@ -9,6 +9,7 @@ import type {
 } from '../../../broker/exchanges/model/clients.ts'
 import { tableOf } from '../../../broker/exchanges/model/table.ts'
 import type { VirtualHost } from '../../../broker/exchanges/virtual-host.ts'
+import { SMALL_ITEM_BYTES } from '../../../transport/memory-budget.ts'
 import { rotate } from '../channel/deliveries.ts'
 import type { AmqpParts } from '../channel/session.ts'
 import type { Verdict } from '../channel/unacked.ts'
@@ -85,6 +86,11 @@ export class OpenSession implements InputOwner, HostConnection {
     return true
   }
 
+  get awaitsLargeCommit(): boolean {
+    if (this.peer.heldBytes <= SMALL_ITEM_BYTES || this.isBlocked) return false
+    return [...this.inputs.values()].some(({ channel }) => channel.transaction?.publications.length)
+  }
+
   /** Takes a frame of a channel other than 0. @throws AmqpError */
   frame({ channel, payload, type }: FrameReader): void {
     const input = this.inputs.get(channel)
@@ -102,13 +108,17 @@ export class OpenSession implements InputOwner, HostConnection {
     return false
   }
 
-  tick(): void {
+  checkLogin(): void {
     const { login } = this.permit
-    const user = this.parts.accounts.principal(login.name)
     if (!login.mayEnter(this.host.name))
       this.force(
         `user '${login.name}' is deleted or changed, or has lost its access to vhost '${this.host.name}'`,
       )
+  }
+
+  tick(): void {
+    const user = this.parts.accounts.principal(this.permit.login.name)
+    this.checkLogin()
     for (const input of this.inputs.values()) input.tick(user !== this.#user)
     this.#user = user
   }

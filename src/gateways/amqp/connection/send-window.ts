@@ -50,6 +50,8 @@ export class SendWindow implements Window {
     const waitMs = Math.min(permit.login.caller.quotaWaitMs('pull', CLIENT_ONLY), QUOTA_PAUSE_MS_MAX)
     if (isFull) peer.whenWritten(() => this.#reopen(false))
     else if (waitMs > 0) this.#timer = parts.broker.host.clock.after(waitMs, () => this.#reopen(false))
+    // blocked publishers can hold all that is granted, and only consumers can release them
+    else if (parts.broker.queues.refusal !== undefined) return false
     // the size of the next message is not known yet
     else return !this.#hasRoom && peer.room?.defers(parts.largestBytes, () => this.#reopen(true)) === true
     return true
