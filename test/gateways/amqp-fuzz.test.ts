@@ -20,7 +20,11 @@ import {
   oneOf,
 } from '#ternmq/gateways/amqp/test-kit/drawn-frames.ts'
 import { TestAmqp } from '#ternmq/gateways/amqp/test-kit/test-amqp.ts'
-import { openingFrames, publishFrames } from '#ternmq/gateways/amqp/test-kit/test-client.ts'
+import {
+  openingFrames,
+  publishFrames,
+  type TestAmqpClient,
+} from '#ternmq/gateways/amqp/test-kit/test-client.ts'
 
 const ROUNDS = Number(process.env.FUZZ_ROUNDS ?? 100)
 const SEED = Number(process.env.FUZZ_SEED ?? 1)
@@ -61,21 +65,7 @@ describe('random bytes in AMQP', () => {
     const { hosts, queues } = amqp.test.broker
     for (let round = 0; round < ROUNDS; round++) {
       if (!queues.find('/', 'a')) amqp.queue('a', { 'x-dead-letter-exchange': '', 'x-max-length': 20 })
-      const client = await amqp.dial()
-      client.write(
-        ...openingFrames().map((frame, index) => (index > 0 ? rarelyDamaged(random, frame) : frame)),
-      )
-      for (let channel = 2; channel < 10; channel++) {
-        const frames = Array.from({ length: 8 }, () => rarelyDamaged(random, drawnCommand(random, channel)))
-        client.write(methodFrame(channel, 'channel.open'))
-        for (const frame of frames) {
-          client.write(frame)
-          if (below(random, 4) === 0) await amqp.clock.advance(below(random, 5))
-        }
-      }
-      if (below(random, 2) === 0) client.send('connection.close')
-      await amqp.clock.advance(below(random, 10))
-      client.connection.destroy()
+      const client = await drawnVisit(amqp, random)
       await amqp.pass(1)
       const held = [...queues.all()]
         .map((queue) => queues.statusOf(queue))
@@ -90,6 +80,23 @@ describe('random bytes in AMQP', () => {
     assert.equal(amqp.budget.memory.usedBytes, 0)
   })
 })
+
+async function drawnVisit(amqp: TestAmqp, random: Random): Promise<TestAmqpClient> {
+  const client = await amqp.dial()
+  client.write(...openingFrames().map((frame, index) => (index > 0 ? rarelyDamaged(random, frame) : frame)))
+  for (let channel = 2; channel < 10; channel++) {
+    const frames = Array.from({ length: 8 }, () => rarelyDamaged(random, drawnCommand(random, channel)))
+    client.write(methodFrame(channel, 'channel.open'))
+    for (const frame of frames) {
+      client.write(frame)
+      if (below(random, 4) === 0) await amqp.clock.advance(below(random, 5))
+    }
+  }
+  if (below(random, 2) === 0) client.send('connection.close')
+  await amqp.clock.advance(below(random, 10))
+  client.connection.destroy()
+  return client
+}
 
 function isAccepted(read: () => void): boolean {
   try {

@@ -51,6 +51,7 @@ describe('an AMQP channel', () => {
     assert.equal(amqp.test.broker.queues.countOf('/'), 4)
     release()
     await amqp.expect(client, 'queue.declare-ok', 'basic.get-ok 1', 'connection.close-ok')
+    assert.ok(!client.isClosed, 'the client closes the socket')
   })
 
   it('answers a close that has crossed its own', async (t) => {

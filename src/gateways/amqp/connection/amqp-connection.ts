@@ -35,7 +35,7 @@ const FIRST_FRAME_BYTES_MAX = 8192
 /** Seconds for the handshake at the beginning, and for that at the end. */
 const HANDSHAKE_TICKS_MAX = 10
 
-/** `leaving`: the client has sent `connection.close`, but its channels still work. `closing`: the broker has. */
+/** `leaving`: the client has sent `connection.close`, but its channels still work. `closing`: the broker waits for its end. */
 type Phase = 'running' | 'leaving' | 'closing' | 'ended'
 
 /** A connection of AMQP 0-9-1: its frames, channel 0, heartbeats and its end. */
@@ -258,7 +258,8 @@ export class AmqpConnection extends PeerConnection implements SessionPeer {
       await storedIn(this.#parts.broker.queues)
     }
     this.send('connection.close-ok')
-    this.end()
+    // the Go client reports an error if the broker closes the socket first
+    if (this.#phase === 'leaving') this.#leave('closing', 'requeue')
   }
 
   async #await(work: Promise<void>, id: number): Promise<void> {
