@@ -13,6 +13,7 @@ const PARTS = {
       .filter((name) => existsSync(`src/gateways/${name}/gateway-code.ts`))
       .map((name) => [name, `dist/gateways/${name}/gateway-code.js`]),
   ),
+  management: 'dist/gateways/amqp/management/management-code.js',
   dashboard: 'dist/server/dashboard/dashboard-code.js',
 }
 

@@ -17,6 +17,7 @@ export const nouns: Readonly<Record<string, string>> = {
   exchange: 'list, create and delete AMQP exchanges, and send to them',
   binding: 'list, create and delete the bindings of exchanges',
   vhost: 'list, create and delete virtual hosts',
+  definitions: "import and export RabbitMQ's definitions",
   store: 'check, repair and restore stores',
   acl: 'manage users and permissions (ACL 2.0)',
   tls: 'create a certificate for a trial',
@@ -38,7 +39,7 @@ export const shortcuts: Readonly<Record<string, string>> = {
   export: 'write the topics, groups, users and permissions of a broker as YAML, without secrets',
   diff: 'show what applying a file would change',
   apply: 'change the topics, groups, users and permissions of brokers to those of a file',
-  import: 'copy topics, groups, offsets, users and messages from a running RocketMQ or TernMQ cluster',
+  import: 'copy the setup, users and messages of a running RocketMQ, RabbitMQ or TernMQ cluster',
   bench: 'measure latencies at a constant rate, or with --capacity how many brokers a load needs',
 }
 
@@ -184,6 +185,10 @@ const files: readonly VerbFile[] = [
   {
     words: ['import'],
     load: async () => (await import('./verbs/import-verb.ts')).importVerbs,
+  },
+  {
+    words: ['definitions'],
+    load: async () => (await import('./verbs/definitions-verbs.ts')).definitionsVerbs,
   },
   {
     words: ['bench'],

@@ -7,6 +7,7 @@ import type { Cluster } from './cluster/cluster.ts'
 import type { Dialects } from './dialects/dialects.ts'
 import type { Spelling } from './dialects/spelling.ts'
 import type { InputOf, OptionTable } from './option.ts'
+import type { RabbitmqLinks } from './rabbitmq-links.ts'
 import type { StoreLocation, StoreTool } from './store-tool.ts'
 
 /** A cell of a result. */
@@ -95,6 +96,8 @@ export interface VerbContext {
   readonly spelling: Spelling
   /** Loads what measures this machine. Only the command line has it. */
   readonly machine?: (() => Promise<Machine>) | undefined
+  /** Only the command line has it. */
+  readonly rabbitmq?: (() => Promise<RabbitmqLinks>) | undefined
   readonly clock: Clock
   /** The user who signs the requests, if there is one. */
   readonly user: string | undefined

@@ -14,6 +14,7 @@ import { checkVerbs } from './verbs/check-verbs.ts'
 import { clusterFileVerbs } from './verbs/cluster-file-verbs.ts'
 import { clusterVerbs } from './verbs/cluster-verbs.ts'
 import { coldReadVerbs } from './verbs/cold-read-verbs.ts'
+import { definitionsVerbs } from './verbs/definitions-verbs.ts'
 import { dlqVerbs } from './verbs/dlq-verbs.ts'
 import { doctorVerbs } from './verbs/doctor-verb.ts'
 import { exchangeVerbs } from './verbs/exchange-verbs.ts'
@@ -77,6 +78,7 @@ export const verbs: readonly Verb[] = [
   ...watchVerbs,
   ...clusterFileVerbs,
   ...importVerbs,
+  ...definitionsVerbs,
   ...benchVerbs,
   ...storeVerbs,
   ...controllerVerbs,

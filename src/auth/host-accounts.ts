@@ -52,6 +52,10 @@ export class HostAccounts implements Authority {
     return !this.#parts.authority && this.tables.users.hasHostUsers
   }
 
+  get isGuestLocal(): boolean {
+    return !this.#parts.settings.amqpRemoteGuest
+  }
+
   get keys(): ScramKeys {
     this.#keys ??= new ScramKeys(this.#parts.random)
     return this.#keys
@@ -70,26 +74,34 @@ export class HostAccounts implements Authority {
 
   /** Why a user cannot log in from this address. Most definitions have a guest, whom RabbitMQ accepts only locally. */
   refusalOf(user: Principal, ip: string): string | undefined {
-    const isLocalOnly = user.name === GUEST.name && user !== GUEST && !this.#parts.settings.amqpRemoteGuest
+    const isLocalOnly = user.name === GUEST.name && user !== GUEST && this.isGuestLocal
     if (!isLocalOnly || isLoopback(ip)) return user.refusal(ip)
     return "user 'guest' can only connect via localhost. Use another user, or set amqpRemoteGuest"
   }
 
   /** Removes the permissions for a deleted virtual host. */
   forgetHost(vhost: string): void {
-    const { copies, users } = this.tables
+    const { users } = this.tables
     const isKept = (each: { readonly vhost: string }): boolean => each.vhost !== vhost
-    const forget = (): void => {
+    this.asOneChange(() => {
       for (const { grants, username } of users.list()) {
         if (!grants || [...grants.permissions, ...grants.topicPermissions].every(isKept)) continue
         const permissions = grants.permissions.filter(isKept)
         const topicPermissions = grants.topicPermissions.filter(isKept)
         users.update(username, { grants: { ...grants, permissions, topicPermissions } })
       }
+    })
+  }
+
+  /** Replicas get all users once, and not after each of these changes. */
+  asOneChange(changes: () => void): void {
+    const { copies } = this.tables
+    try {
+      if (copies) copies.hold(changes)
+      else changes()
+    } finally {
+      copies?.release()
     }
-    if (copies) copies.hold(forget)
-    else forget()
-    copies?.release()
   }
 
   /** What is open although there are users. */
@@ -100,7 +112,7 @@ export class HostAccounts implements Authority {
         'only AMQP and its management API require a login: all other ports accept any client. Set authenticationEnabled and authorizationEnabled',
       )
     const hash = this.principal(GUEST.name)?.hashes?.salted
-    if (hash && this.#parts.settings.amqpRemoteGuest && matchesHash(hash, GUEST.secret))
+    if (hash && !this.isGuestLocal && matchesHash(hash, GUEST.secret))
       warnings.push("user 'guest' has its default password, and amqpRemoteGuest accepts it from any address")
     return warnings
   }

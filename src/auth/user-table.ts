@@ -49,7 +49,7 @@ export class UserTable {
 
   /** @throws MqError noPermission if the user already exists, invalidParameter */
   create(username: string, given: UserChange): void {
-    checkUsername(username)
+    checkUsername(username, given.grants !== undefined)
     const secrets = this.#secretsOf(given)
     if (!secrets)
       throw new MqError(

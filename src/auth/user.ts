@@ -35,9 +35,12 @@ export function isHostUser({ grants, hashes }: Pick<UserChange, 'grants' | 'hash
 /** The name appears in JSON, logs and access keys. */
 const NAME = /^[^\p{Cc}\s]{1,128}$/u
 
-/** @throws MqError invalidParameter */
-export function checkUsername(username: string): void {
-  if (NAME.test(username)) return
+/**
+ * @param hasGrants allows inner spaces, which the distinguished name of a certificate can have
+ * @throws MqError invalidParameter
+ */
+export function checkUsername(username: string, hasGrants = false): void {
+  if (NAME.test(hasGrants ? username.replace(/(?<=.) (?=.)/g, '_') : username)) return
   throw new MqError('invalidParameter', 'a user name must have 1 to 128 characters without spaces')
 }
 

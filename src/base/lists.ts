@@ -19,3 +19,14 @@ export function lowestOf(numbers: Iterable<number>, max: number = Number.POSITIV
   for (const number of numbers) lowest = Math.min(lowest, number)
   return lowest
 }
+
+/** Groups items by a key, in the order of their first occurrence. */
+export function groupedBy<Item>(items: Iterable<Item>, keyOf: (item: Item) => string): Map<string, Item[]> {
+  const groups = new Map<string, Item[]>()
+  for (const item of items) {
+    const group = groups.get(keyOf(item))
+    if (group) group.push(item)
+    else groups.set(keyOf(item), [item])
+  }
+  return groups
+}

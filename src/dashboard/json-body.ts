@@ -1,5 +1,5 @@
+import { exceededLimitOf } from '../protocol/json/json-shape.ts'
 import type { Exchange } from './exchange.ts'
-import { exceededLimitOf } from './json-shape.ts'
 import { Refusal } from './refusal.ts'
 
 /**

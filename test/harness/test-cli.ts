@@ -10,6 +10,7 @@ import { realHost } from '#ternmq/base/host/real/real-host.ts'
 import type { Clock, Endpoint } from '#ternmq/base/host.ts'
 import { connectAs } from '#ternmq/client/connect.ts'
 import type { AdminRequest, ConnectOptions } from '#ternmq/client/index.ts'
+import { rabbitmqClients } from '#ternmq/server/cli/rabbitmq-clients.ts'
 import { storeTool } from '#ternmq/server/cli/store-commands.ts'
 import { DIALECTS } from '#ternmq/server/dialects.ts'
 import { FaultLog, type TestSystem } from './test-system.ts'
@@ -95,6 +96,11 @@ export class TestCli {
       writeFile: (path, content) => {
         this.files.set(path, content)
       },
+      rabbitmq: async () =>
+        rabbitmqClients(realHost(new FaultLog()), this.interruption.signal, (side) => ({
+          ...(this.tls && { tls: this.tls }),
+          ...(side === 'source' ? this.sourceCredentials : this.credentials),
+        })),
       storeTool: async () => storeTool(realHost(new FaultLog())),
       connect: async (namesrv, origin, side) => {
         const client = await connectAs(origin, {

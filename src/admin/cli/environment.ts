@@ -4,6 +4,7 @@ import type { Client } from '../../client/index.ts'
 import type { Dialect } from '../../protocol/model/dialect.ts'
 import type { Machine } from '../capacity/machine.ts'
 import type { Terminal } from '../output/terminal.ts'
+import type { RabbitmqLinks } from '../rabbitmq-links.ts'
 import type { StoreTool } from '../store-tool.ts'
 
 /**
@@ -50,6 +51,7 @@ export interface CliEnvironment extends Terminal {
   storeTool(): Promise<StoreTool>
   /** Loads what measures this machine. */
   readonly machine?: () => Promise<Machine>
+  readonly rabbitmq?: () => Promise<RabbitmqLinks>
   /** @param side `source`: with the credentials for the source of an import */
   connect(namesrv: string, origin: ToolOrigin | undefined, side?: 'source'): Promise<Client>
   /**

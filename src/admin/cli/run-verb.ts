@@ -206,6 +206,7 @@ function contextOf(
     },
     print: (row, text) => printer.print(row, text),
     whenRead: environment.whenRead,
+    rabbitmq: environment.rabbitmq,
     machine: environment.machine,
     redraw: (output) => printer.redraw(output),
     notify,

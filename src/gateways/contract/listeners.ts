@@ -68,6 +68,13 @@ export class Listeners implements ClientPorts, LeaderWait {
     return this.#all.filter(({ isServed }) => isServed).map(({ protocol }) => protocol.name)
   }
 
+  /** See `Management.endpoints`. */
+  get endpoints(): Map<string, Endpoint> {
+    return new Map(
+      this.#all.flatMap(({ endpoint, protocol }) => (endpoint ? [[protocol.name, endpoint]] : [])),
+    )
+  }
+
   /** See `Service.facts`. */
   facts(): Record<string, string> {
     return Object.fromEntries(this.#all.flatMap(({ service }) => Object.entries(service.facts?.() ?? {})))
@@ -79,6 +86,7 @@ export class Listeners implements ClientPorts, LeaderWait {
    * @throws MqError portTaken, badSetting
    */
   async open(isWanted: (protocol: Protocol) => boolean): Promise<void> {
+    for (const { service } of this.#all) await service.prepare?.()
     await this.#main.slot.load()
     for (const mode of ['required', 'optional'])
       for (const port of this.#others)

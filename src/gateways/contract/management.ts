@@ -1,5 +1,6 @@
 import type { AccountAdmin } from '../../auth/account-admin.ts'
 import type { HostAccounts } from '../../auth/host-accounts.ts'
+import type { Endpoint } from '../../base/host.ts'
 import type { Peer } from '../../base/peer.ts'
 import type { LeaderHistory } from '../../broker/audit/leader-history.ts'
 import type { Broker } from '../../broker/broker.ts'
@@ -21,6 +22,10 @@ export interface Management {
   facts(): Readonly<Record<string, string>>
   /** Returns the names of the protocols that are not off. */
   protocols(): readonly string[]
+  /** Returns the open ports, by the name of their protocol. */
+  endpoints(): ReadonlyMap<string, Endpoint>
+  /** Returns the operator's certificate for clients, as PEM text. */
+  certificate(): string | undefined
   /** Returns the handlers for requests that manage users, permissions and accounts. */
   accountHandlers(broker: Broker): readonly HandlerFamily[]
 }

@@ -10,6 +10,8 @@ import type { Management } from './management.ts'
 
 /** A protocol in one process. It outlasts brokers and gateways, so it keeps the counters. */
 export interface Service {
+  /** Called before the ports open, also if the protocol is off. A failure ends the start. */
+  prepare?(): Promise<void>
   /** Loads the code of the gateway. Not called if the protocol is off, and called again after a failure. */
   load(): Promise<GatewayFactory>
   /** Called for each broker before it gets a gateway, also if the protocol is off. */

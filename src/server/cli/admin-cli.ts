@@ -78,6 +78,10 @@ function processEnvironment(): CliEnvironment {
     listenForQuit: () => listenForQuit(() => interrupt.abort()),
     reach: reachWith(host, interrupt.signal),
     machine: async () => (await import('./this-machine.ts')).thisMachine(host, interrupt.signal),
+    rabbitmq: async () =>
+      (await import('./rabbitmq-clients.ts')).rabbitmqClients(host, interrupt.signal, (side) =>
+        securityOf(process.env, side === 'source' ? side : undefined),
+      ),
     readParts: (path) => readParts(path, interrupt.signal),
     readFile: (path) => readWrittenFile(path),
     readFileIfThere: (path) => {

@@ -24,12 +24,17 @@ export function listenersOf(parts: SharedParts, tls: ServerTls | undefined): Lis
     management: managementOf(parts, {
       facts: () => ({ [START_ID_INFO]: startId, ...listeners.facts() }),
       protocols: () => listeners.served,
+      endpoints: () => listeners.endpoints,
+      certificate: () => tls?.credentials.certificate,
     }),
   })
   return listeners
 }
 
-function managementOf(parts: SharedParts, ofListeners: Pick<Management, 'facts' | 'protocols'>): Management {
+function managementOf(
+  parts: SharedParts,
+  ofListeners: Pick<Management, 'certificate' | 'endpoints' | 'facts' | 'protocols'>,
+): Management {
   const { auth, config, histories, mayChangeSettings } = parts
   return {
     config: {

@@ -54,7 +54,7 @@ export async function withBroker({ kind, setup = 'plain', ...options }, use) {
     const [url, tlsUrl] = [`amqp://${login}@127.0.0.1:${port}`, `amqps://${login}@localhost:${tlsPort}`]
     const traits = traitsOf(kind)
     await use({
-      ...{ port, url, tlsUrl, traits, api: apiAt(managementPort, login) },
+      ...{ port, managementPort, url, tlsUrl, traits, api: apiAt(managementPort, login) },
       killAndStart: () => server.kill().then(() => server.start()),
       env: { AMQP_URL: url, AMQP_TLS_URL: tlsUrl, AMQP_CA: CA, AMQP_TRAITS: JSON.stringify(traits) },
     })

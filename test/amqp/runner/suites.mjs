@@ -22,6 +22,7 @@ import { restartChecks } from '../amqplib/restart.mjs'
 import { Scene } from '../amqplib/scene.mjs'
 import { userChecks } from '../amqplib/users.mjs'
 import { differentialSuite } from '../differential/suite.mjs'
+import { managementSuite } from '../management/suite.mjs'
 import { withBroker } from './brokers.mjs'
 import { classPath, inSuite } from './build.mjs'
 import { sideBySide } from './side-by-side.mjs'
@@ -37,6 +38,7 @@ const amqplibChecks = {
 
 export const suites = [
   differentialSuite,
+  managementSuite,
   pythonSuite('celery'),
   sceneSuite('amqplib', amqplibChecks),
   { ...sceneSuite('follower', amqplibChecks, { shape: 'raft' }), isTernmqOnly: true },

@@ -78,7 +78,12 @@ export class AmqpFormat implements MessageFormat {
         ...summary('last'),
       },
     })
-    head[1] = byteAt(head, 1) | HAS_DIED
+    continueDeaths(head)
     return head
   }
+}
+
+/** Marks the `x-death` of a head as written by a broker. */
+export function continueDeaths(head: Buffer): void {
+  head[1] = byteAt(head, 1) | HAS_DIED
 }

@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { AccountAdmin } from '../../../auth/account-admin.ts'
 import { subjectOf, usernameOf } from '../../../auth/acl-table.ts'
 import type { Action, Policies } from '../../../auth/policy.ts'
+import { groupedBy } from '../../../base/lists.ts'
 import type { PolicyEdits } from '../../../cluster/other-servers.ts'
 import type { AuditItem } from '../audit/audit-items.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
@@ -29,7 +30,6 @@ import {
   CHANGE,
   changeAccounts,
   DESCRIBING,
-  groupedBy,
   invalid,
   limitItems,
   localErrorOf,

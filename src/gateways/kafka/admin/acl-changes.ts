@@ -1,4 +1,5 @@
 // Applies Kafka's ACLs to the policies of one user: all of them, or none.
+
 import { checkEntryCount } from '../../../auth/acl-table.ts'
 import { isAddressRange } from '../../../auth/address-range.ts'
 import { overriddenDenies } from '../../../auth/overridden-denies.ts'
@@ -16,6 +17,7 @@ import {
   resourcePatternText,
   storedPatternText,
 } from '../../../auth/resource.ts'
+import { groupedBy } from '../../../base/lists.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { AclResource, type Binding, Op, Permission } from './acl-api.ts'
 import {
@@ -28,7 +30,7 @@ import {
   resourceOf,
   separateActionsOf,
 } from './acl-meanings.ts'
-import { groupedBy, invalid, refusingWith } from './admin-call.ts'
+import { invalid, refusingWith } from './admin-call.ts'
 
 interface Rule {
   type: PolicyType

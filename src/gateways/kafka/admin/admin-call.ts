@@ -80,14 +80,3 @@ export function missOf(missed: readonly string[]): Miss | undefined {
 export function localErrorOf(result: { readonly errorCode?: number | undefined } = {}): number | undefined {
   return 'isApplied' in result ? ErrorCode.NONE : result.errorCode
 }
-
-/** Groups items by a key, in the order of their first occurrence. */
-export function groupedBy<Item>(items: Iterable<Item>, keyOf: (item: Item) => string): Map<string, Item[]> {
-  const groups = new Map<string, Item[]>()
-  for (const item of items) {
-    const group = groups.get(keyOf(item))
-    if (group) group.push(item)
-    else groups.set(keyOf(item), [item])
-  }
-  return groups
-}

@@ -1,3 +1,4 @@
+import { groupedBy } from '../../../base/lists.ts'
 import { type ClientRate, withClientRate } from '../../../broker/quotas/client-rates.ts'
 import { featureOfQuotas, parseQuotaRules, type QuotaDirection } from '../../../broker/quotas/quota-rules.ts'
 import { configText } from '../audit/audit-items.ts'
@@ -12,7 +13,6 @@ import {
   CHANGE,
   DESCRIBING,
   errorFields,
-  groupedBy,
   invalid,
   limitItems,
   localErrorOf,

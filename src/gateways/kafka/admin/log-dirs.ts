@@ -1,4 +1,5 @@
 import { MqError } from '../../../base/errors.ts'
+import { groupedBy } from '../../../base/lists.ts'
 import { STEPS_PER_READING, WorkSlices } from '../../../base/work-slices.ts'
 import { type AnyHandler, defineHandler } from '../call.ts'
 import { defineApi, type RequestOf, type ResponseOf } from '../codec/api.ts'
@@ -18,7 +19,7 @@ import {
 import type { GatewayParts } from '../kafka-parts.ts'
 import { kafkaTopicOf } from '../names.ts'
 import { findTopic, hasPartition, isTopic, isVisible, partitionCountOf } from '../partitions.ts'
-import { DESCRIBING, groupedBy, requireCluster, topicPartitions } from './admin-call.ts'
+import { DESCRIBING, requireCluster, topicPartitions } from './admin-call.ts'
 
 export const DescribeLogDirs = defineApi({
   key: 35,

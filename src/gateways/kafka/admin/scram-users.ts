@@ -8,6 +8,7 @@ import {
 } from '../../../auth/scram-credentials.ts'
 import { keyOfSalted, SCRAM_ITERATIONS } from '../../../auth/scram-keys.ts'
 import { checkUsername, type User } from '../../../auth/user.ts'
+import { groupedBy } from '../../../base/lists.ts'
 import { type AnyHandler, defineHandler } from '../call.ts'
 import { defineApi, type RequestOf, type ResponseOf } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
@@ -19,7 +20,6 @@ import {
   changeAccounts,
   DESCRIBING,
   errorFields,
-  groupedBy,
   invalid,
   limitItems,
   QUESTION,

@@ -6,7 +6,7 @@ const [QUOTE, COMMA, BACKSLASH] = [0x22, 0x2c, 0x5c]
 const [OPEN_BRACKET, CLOSE_BRACKET, OPEN_BRACE, CLOSE_BRACE] = [0x5b, 0x5d, 0x7b, 0x7d]
 
 /** Returns the limit that JSON exceeds, without parsing it. Undefined if there is none. */
-export function exceededLimitOf(json: Uint8Array): string | undefined {
+export function exceededLimitOf(json: Uint8Array, valuesMax: number = VALUES_MAX): string | undefined {
   let [depth, count] = [0, 0]
   for (let at = 0; at < json.length && depth <= DEPTH_MAX; at++) {
     const byte = json[at]
@@ -19,7 +19,7 @@ export function exceededLimitOf(json: Uint8Array): string | undefined {
     }
   }
   if (depth > DEPTH_MAX) return `${DEPTH_MAX} levels`
-  return count > VALUES_MAX ? `${VALUES_MAX} values` : undefined
+  return count > valuesMax ? `${valuesMax} values` : undefined
 }
 
 function stringEnd(json: Uint8Array, start: number): number {

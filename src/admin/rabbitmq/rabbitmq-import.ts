@@ -1,0 +1,68 @@
+import { MqError } from '../../base/errors.ts'
+import { flag, type InputOf, text } from '../option.ts'
+import { done, JsonOnly, type Output, type VerbContext } from '../verb.ts'
+import { countsText, importDefinitions, reportOutput } from './definitions.ts'
+import { apiOptions, ManagementApi, pathOf, urlOf } from './management-api.ts'
+import { takeMessages } from './take-messages.ts'
+
+export const rabbitmqOptions = {
+  ...apiOptions,
+  take: flag("also move the messages of RabbitMQ's queues. This removes them there"),
+  sourceAmqp: text(
+    'url',
+    "RabbitMQ's AMQP port for --take. Default: the port that it reports, at the host of the source",
+  ),
+}
+
+type Input = InputOf<typeof rabbitmqOptions> & {
+  readonly source: string
+  readonly dryRun: boolean
+  readonly skipUsers: boolean
+}
+
+const USER_SECTIONS = ['users', 'permissions', 'topic_permissions']
+
+/** Copies the definitions of a running RabbitMQ, and with `take` moves its messages. */
+export async function importRabbitmq(context: VerbContext, input: Input): Promise<Output> {
+  const { vhost } = input
+  const source = await ManagementApi.open(context, 'source', input.source)
+  const target = await ManagementApi.open(context, 'target', input.api)
+  if (source.url.href === target.url.href)
+    throw new MqError('invalidParameter', 'The source is also the target. Name TernMQ with --api.')
+  const amqp = input.take ? await amqpUrlOf(source, input.sourceAmqp) : undefined
+  const all = await source.json<Record<string, unknown>>(pathOf('definitions', vhost))
+  target.spareLogin = source.login
+  await target.checkIsTernmq()
+  const lists = Object.entries(all).flatMap(([name, items]) =>
+    Array.isArray(items) && items.length > 0 && !(input.skipUsers && USER_SECTIONS.includes(name))
+      ? [[name, items] as const]
+      : [],
+  )
+  if (input.dryRun) {
+    const found = Object.fromEntries(lists.map(([name, { length }]) => [name, length]))
+    return done(`The source has: ${countsText(found)}. Nothing was changed.`, { found: new JsonOnly(found) })
+  }
+  const definitions = Object.fromEntries(lists)
+  const report = await importDefinitions(target, vhost, Buffer.from(JSON.stringify(definitions)))
+  if (!amqp) return reportOutput(report, 'The messages stay in RabbitMQ. To move them, add --take.')
+  await takeMessages({ amqp, context, report, source, target, vhost })
+  return reportOutput(report)
+}
+
+/** A source with TLS is never read without it. */
+async function amqpUrlOf(source: ManagementApi, given: string | undefined): Promise<URL> {
+  if (given !== undefined) return urlOf(given, 'amqp://rabbit:5672')
+  const { hostname, port, protocol } = source.url
+  const { listeners = [] } = await source.json<{ listeners?: { protocol: string; port: number }[] }>(
+    'overview',
+  )
+  const [scheme, name] = protocol === 'https:' ? ['amqps', 'amqp/ssl'] : ['amqp', 'amqp']
+  const found = listeners.find((each) => each.protocol === name)
+  // behind mapped ports, the reported one can belong to another broker
+  if (found && listeners.some((each) => String(each.port) === port))
+    return new URL(`${scheme}://${hostname}:${found.port}`)
+  throw new MqError(
+    'invalidParameter',
+    `Cannot tell the AMQP port of the source. Add --source-amqp ${scheme}://${hostname}:PORT.`,
+  )
+}

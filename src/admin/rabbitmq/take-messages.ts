@@ -1,0 +1,90 @@
+import { MqError } from '../../base/errors.ts'
+import { groupedBy } from '../../base/lists.ts'
+import { type DefinitionsReport, itemTitle } from '../../protocol/model/definitions-report.ts'
+import type { SourceHost } from '../rabbitmq-links.ts'
+import type { VerbContext } from '../verb.ts'
+import { loginIn, type ManagementApi, pathOf } from './management-api.ts'
+
+interface Job {
+  readonly context: VerbContext
+  readonly source: ManagementApi
+  readonly amqp: URL
+  readonly target: ManagementApi
+  readonly vhost: string | undefined
+  /** That of the definitions. The messages are added to it. */
+  readonly report: DefinitionsReport
+}
+
+/** A queue or an exchange. Its count of messages is some seconds old, if the source has one. */
+interface Listed {
+  readonly vhost: string
+  readonly name: string
+  readonly type?: string
+  readonly exclusive?: boolean
+  readonly messages?: number
+}
+
+/** Moves the messages of all queues, one queue after the other, and reports what stays at the source. */
+export async function takeMessages(job: Job): Promise<void> {
+  const { amqp, context, report, source } = job
+  const listed = (kind: string): Promise<Listed[]> =>
+    source.json(`${pathOf(kind, job.vhost)}?columns=vhost,name,type,exclusive,messages`)
+  const queues = (await listed('queues')).filter(
+    ({ exclusive, name }) => !exclusive && !name.startsWith('amq.'),
+  )
+  const failed = new Set(report.problems.flatMap(({ isFailure, item }) => (isFailure ? item : [])))
+  for (const { name, vhost } of (await listed('exchanges')).filter(
+    ({ type }) => type === 'x-delayed-message',
+  ))
+    report.problems.push({
+      item: itemTitle('exchange', name, vhost),
+      reason: 'delayed messages stay in RabbitMQ until they are due. Repeat the command then',
+      isFailure: false,
+    })
+  report.taken.messages = 0
+  for (const [vhost, ofHost] of groupedBy(queues, (queue) => queue.vhost)) {
+    const host = source.links.sourceHost(amqp, loginIn(amqp) ?? source.login, vhost)
+    for (const queue of ofHost) {
+      if (context.signal.aborted) break
+      const title = itemTitle('queue', queue.name, vhost)
+      const reason = failed.has(title) ? 'its definition was not taken' : await moveQueue(job, host, queue)
+      if (reason !== undefined)
+        report.problems.push({ item: `messages of ${title}`, reason, isFailure: true })
+    }
+    await host.close()
+  }
+  if (context.signal.aborted)
+    report.problems.push({
+      item: 'further messages',
+      reason: 'interrupted. Repeat the command to continue',
+      isFailure: true,
+    })
+}
+
+/** @returns why messages stay at the source */
+async function moveQueue(
+  { context, report: { taken }, target }: Job,
+  host: SourceHost,
+  queue: Listed,
+): Promise<string | undefined> {
+  const { messages = 0, name, type, vhost } = queue
+  if (type === 'stream')
+    return 'messages cannot be removed from a stream. Let its consumers read them at the source'
+  let moved = 0
+  try {
+    const left = await host.move(name, async (batch) => {
+      const result = await target.json<{ count: number }>(pathOf('queues', vhost, name, 'messages'), batch)
+      moved += result.count
+      context.progress(moved, Math.max(moved, messages, 1), name)
+      return result
+    })
+    return left > 0
+      ? `${left} are still at the source. Stop its publishers, and repeat the command`
+      : undefined
+  } catch (error) {
+    if (error instanceof MqError) return error.message
+    throw error
+  } finally {
+    taken.messages = (taken.messages ?? 0) + moved
+  }
+}

@@ -1,0 +1,179 @@
+import { GUEST } from '../../../../auth/host-accounts.ts'
+import { readPermission, readTopicPermission } from '../../../../auth/host-grants.ts'
+import { MqError } from '../../../../base/errors.ts'
+import type { Actor } from '../../../../broker/exchanges/model/clients.ts'
+import { inertSettings } from '../../../../broker/exchanges/rules/inert-settings.ts'
+import { SETTINGS } from '../../../../broker/exchanges/rules/settings.ts'
+import type { VirtualHost } from '../../../../broker/exchanges/virtual-host.ts'
+import { type JsonFields, readInteger } from '../../../../protocol/json/json-fields.ts'
+import { objectAt, tableAt, tagsOf } from '../items/json-input.ts'
+import type { Target } from '../items/target.ts'
+import { readBinding, readExchange, readHost, readPolicy, readQueue } from '../items/topology-json.ts'
+import type { UserEditor } from '../items/user-editor.ts'
+import { readCredential } from '../items/user-json.ts'
+
+/** One entry of a section, with what its import needs. */
+export interface Item extends Target {
+  readonly fields: JsonFields
+  readonly actor: Actor
+  readonly users: UserEditor
+  /** Users of the file that were not taken. Another user with such a name must not get their permissions. */
+  readonly leftUsers: Set<string>
+  host(): VirtualHost
+  warn(reason: string): void
+}
+
+export interface Section {
+  readonly name: string
+  /** What reports call an entry. */
+  readonly kind: string
+  /** Whether it is outside of the definitions of one virtual host. */
+  readonly isGlobal?: true
+  /**
+   * @returns a promise only if it has to wait
+   * @throws MqError if the entry was not taken, or only in part
+   */
+  take(item: Item): unknown
+}
+
+/** They identify the RabbitMQ cluster. */
+const CLUSTER_PARAMETERS = [
+  'cluster_name',
+  'cluster_tags',
+  'internal_cluster_id',
+  'imported_definition_hash_value',
+]
+
+/** In the order of their import. */
+export const SECTIONS: readonly Section[] = [
+  { name: 'vhosts', kind: 'vhost', isGlobal: true, take: takeHost },
+  { name: 'users', kind: 'user', isGlobal: true, take: takeUser },
+  {
+    name: 'permissions',
+    kind: 'permission of',
+    isGlobal: true,
+    take: (item) => item.users.permit(userOf(item), readPermission(item.host().name, item.fields)),
+  },
+  { name: 'topic_permissions', kind: 'topic permission of', isGlobal: true, take: takeTopicPermission },
+  {
+    name: 'global_parameters',
+    kind: 'global parameter',
+    isGlobal: true,
+    take({ fields }) {
+      if (!CLUSTER_PARAMETERS.includes(fields.text('name'))) throw unsupported('global parameters')
+    },
+  },
+  { name: 'policies', kind: 'policy', take: (item) => takePolicy(item, 'policies', item.fields) },
+  { name: 'parameters', kind: 'parameter', take: takeParameter },
+  { name: 'exchanges', kind: 'exchange', take: takeExchange },
+  { name: 'queues', kind: 'queue', take: takeQueue },
+  { name: 'bindings', kind: 'binding', take: takeBinding },
+]
+
+function takeHost({ broker, fields, warn }: Item): void {
+  const limits = limitsAt(fields, 'limits')
+  broker.hosts.put(fields.text('name'), {
+    ...readHost(fields),
+    ...(Object.keys(limits).length > 0 && { limits }),
+  })
+  for (const name of ['protected_from_deletion', 'tracing'])
+    if ((fields.raw(name) ?? objectAt(fields, 'metadata').raw(name)) === true) warn(`no effect: ${name}`)
+}
+
+function takeUser({ accounts, fields, leftUsers, users, warn }: Item): void {
+  const name = fields.text('name')
+  leftUsers.add(name)
+  const credential = readCredential(fields)
+  const isNew = users.put(name, credential, tagsOf(fields))
+  leftUsers.delete(name)
+  if (isNew && !credential) warn('it has no password, so it can log in only with a certificate')
+  if (name === GUEST.name && accounts.isGuestLocal)
+    warn('it can log in only over loopback, unless amqpRemoteGuest is set')
+  if (Object.keys(tableAt(fields, 'limits')).length > 0)
+    throw unsupported('it was taken without its limits: limits of users')
+}
+
+function userOf({ fields, leftUsers, users }: Item): string {
+  const name = fields.text('user')
+  if (leftUsers.has(name) || !users.find(name))
+    throw new MqError('notFound', 'its user is missing or was not taken')
+  return name
+}
+
+function takeTopicPermission(item: Item): void {
+  const { fields, host, users } = item
+  const [user, vhost] = [userOf(item), host().name]
+  // this stays if the patterns are refused. Without a topic permission, all keys would be allowed
+  users.permitTopic(user, { vhost, exchange: fields.text('exchange'), write: '(?!)', read: '(?!)' })
+  users.permitTopic(user, readTopicPermission(vhost, fields))
+}
+
+function takeParameter(item: Item): void {
+  const { broker, fields, host } = item
+  const component = fields.text('component')
+  if (component === 'operator_policy') takePolicy(item, 'operatorPolicies', objectAt(fields, 'value'))
+  else if (component === 'vhost-limits') broker.hosts.put(host().name, { limits: limitsAt(fields, 'value') })
+  else throw unsupported(`parameters of ${component}`)
+}
+
+/** Takes the known keys, so that a policy for mirroring or federation keeps its limits. */
+function takePolicy(
+  { fields, host, warn }: Item,
+  kind: 'policies' | 'operatorPolicies',
+  value: JsonFields,
+): void {
+  const policy = readPolicy(fields.text('name'), value)
+  const entries = Object.entries(policy.definition)
+  const known = entries.filter(([key]) => SETTINGS.has(key))
+  const unknown = Object.keys(policy.definition).filter((key) => !SETTINGS.has(key) && !key.startsWith('ha-'))
+  // a policy without known keys must still hide those of lower priority, which could drop messages
+  const definition =
+    known.length === 0 && entries.length > 0 ? { 'queue-version': 2 } : Object.fromEntries(known)
+  host()[kind].put({ ...policy, definition })
+  const inert = inertSettings(policy.definition).filter((key) => !unknown.includes(key))
+  if (inert.length > 0) warn(`no effect: ${inert.join(', ')}`)
+  if (unknown.length > 0) throw unsupported(`it was taken without ${unknown.join(', ')}: such keys`)
+}
+
+function takeExchange({ fields, host }: Item): void {
+  const [{ exchanges }, name] = [host(), fields.text('name')]
+  if (!isBuiltIn(name) || !exchanges.find(name)) exchanges.declare(readExchange(name, fields))
+}
+
+function takeQueue({ actor, fields, host, warn }: Item): void {
+  const queue = readQueue(fields.text('name'), fields)
+  if (queue.name === '') throw new MqError('invalidParameter', 'its name is empty')
+  if (queue.name.startsWith('amq.')) {
+    warn('left out, because RabbitMQ has named it for one client')
+    return
+  }
+  host().queues.declare(queue, actor)
+  const inert = inertSettings(queue.arguments, 'x-')
+  if (inert.length > 0) warn(`no effect: ${inert.join(', ')}`)
+  if (!fields.has('durable')) warn('it has no field durable, so a restart deletes it')
+}
+
+function takeBinding({ actor, fields, host }: Item): boolean | Promise<boolean> {
+  const [source, destination] = [fields.text('source'), fields.text('destination')]
+  const kind = fields.word('destination_type', ['queue', 'exchange'])
+  const binding = readBinding({ source, kind, destination }, fields)
+  const isImplicit = source === '' && binding.key === destination
+  if (kind === 'queue' && (isImplicit || destination.startsWith('amq.'))) return false
+  const add = (): boolean => host().bindings.add(binding, actor)
+  return host().bindings.prepare(binding)?.then(add) ?? add()
+}
+
+/** Whether the broker creates this exchange itself. */
+export function isBuiltIn(name: string): boolean {
+  return name === '' || name.startsWith('amq.')
+}
+
+function limitsAt(fields: JsonFields, name: string): Record<string, number> {
+  return Object.fromEntries(
+    Object.entries(objectAt(fields, name).whole).map(([key, value]) => [key, readInteger(value, key)]),
+  )
+}
+
+function unsupported(what: string): MqError {
+  return new MqError('notSupported', `${what} are not supported`)
+}

@@ -1,0 +1,79 @@
+import { createHash } from 'node:crypto'
+import { readFile } from '../../../../base/atomic-file.ts'
+import { errnoOf, MqError, messageOf } from '../../../../base/errors.ts'
+import type { Disk } from '../../../../base/host.ts'
+import type { WrittenFile } from '../../../../base/written/text.ts'
+import { OPERATOR } from '../../../../broker/exchanges/model/clients.ts'
+import type { Target } from '../items/target.ts'
+import { importedDigest } from '../state/imported-digest.ts'
+import { type Definitions, DefinitionsImport, readDefinitions } from './definitions-import.ts'
+
+/** Imports `amqpDefinitionsFile` when a broker of this process first serves queues. */
+export class StartupImport {
+  readonly #path: string
+  readonly #digest: string
+  /** Undefined after the import. */
+  #files: readonly Definitions[] | undefined
+
+  /** @throws MqError badSetting, so that the broker does not start with guest in place of the file's users */
+  constructor(disk: Disk, path: string) {
+    const files = filesAt(disk, path)
+    this.#path = path
+    this.#files = files.map(readDefinitions)
+    this.#digest = files
+      .reduce((hash, { content }) => hash.update(content), createHash('sha256'))
+      .digest('hex')
+  }
+
+  watch(target: Target): void {
+    const { host, queues } = target.broker
+    const serving = (isElected: boolean): void =>
+      void this.#run(target, isElected).catch((error) =>
+        host.log.error(
+          { file: this.#path, error: messageOf(error) },
+          'the import of definitions has stopped. Repeat it with ternmq definitions import',
+        ),
+      )
+    queues.listen({ serving })
+    if (queues.isServing) serving(false)
+  }
+
+  async #run(target: Target, isElected: boolean): Promise<void> {
+    const { log } = target.broker.host
+    const last = target.broker.feature(importedDigest)
+    if (isElected && last.get() === this.#digest) this.#files = undefined
+    if (!this.#files) return
+    const { problems, taken } = await new DefinitionsImport(target, { by: undefined, actor: OPERATOR }).run(
+      this.#files,
+    )
+    for (const { isFailure, item, reason } of problems)
+      if (isFailure) log.error({ item, reason }, 'a definition was not imported')
+      else log.warn({ item, reason }, 'definitions were imported with a warning')
+    log.info({ file: this.#path, ...taken }, 'definitions imported')
+    if (isElected) last.set(this.#digest)
+    this.#files = undefined
+  }
+}
+
+function filesAt(disk: Disk, given: string): WrittenFile[] {
+  const fault = (problem: string): MqError =>
+    new MqError('badSetting', `amqpDefinitionsFile ${given} ${problem}`)
+  try {
+    const isFolder = disk.statSync(given)?.isDirectory
+    const paths = isFolder
+      ? disk
+          .listSync(given)
+          .filter((name) => /^[^.].*\.json$/i.test(name))
+          .sort()
+          .map((name) => `${given}/${name}`)
+      : [given]
+    if (paths.length === 0) throw fault('is a folder without .json files')
+    return paths.map((path) => {
+      const content = readFile(disk, path)
+      if (!content) throw fault('does not exist')
+      return { path, content, kind: 'badSetting' }
+    })
+  } catch (error) {
+    throw errnoOf(error) ? fault(`cannot be read: ${messageOf(error)}`) : error
+  }
+}

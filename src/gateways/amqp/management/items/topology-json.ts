@@ -1,0 +1,94 @@
+// RabbitMQ's JSON for virtual hosts and their content. The API and definitions have the same fields.
+import {
+  type Binding,
+  type ExchangeDefinition,
+  type HostSettings,
+  type Policy,
+  QUEUE_TYPES,
+  type QueueDefinition,
+} from '../../../../broker/exchanges/model/definitions.ts'
+import type { Table } from '../../../../broker/exchanges/model/table.ts'
+import type { VirtualHost } from '../../../../broker/exchanges/virtual-host.ts'
+import type { JsonFields } from '../../../../protocol/json/json-fields.ts'
+import { objectAt, tableAt, tagsOf } from './json-input.ts'
+
+/** Some releases of RabbitMQ write the text `undefined` for a missing queue type. */
+const NO_TYPE: readonly unknown[] = [undefined, '', 'undefined']
+
+export function readHost(fields: JsonFields): Partial<HostSettings> {
+  return {
+    ...(fields.has('metadata') && readHost(objectAt(fields, 'metadata'))),
+    ...(fields.has('description') && { description: fields.text('description') }),
+    ...(fields.has('tags') && { tags: tagsOf(fields) }),
+    ...(!NO_TYPE.includes(fields.raw('default_queue_type')) && {
+      defaultQueueType: fields.word('default_queue_type', QUEUE_TYPES),
+    }),
+  }
+}
+
+export function hostJson({ name, settings: { defaultQueueType, description, tags } }: VirtualHost): Table {
+  const metadata = { description, tags, default_queue_type: defaultQueueType }
+  return { name, ...metadata, metadata }
+}
+
+export function readQueue(name: string, fields: JsonFields): QueueDefinition {
+  const { 'x-queue-type': given, ...others } = tableAt(fields, 'arguments')
+  const type = [given, fields.optionalText('type')].find((each) => !NO_TYPE.includes(each))
+  return {
+    name,
+    ...readLifetime(fields),
+    isExclusive: false,
+    arguments: type ? { ...others, 'x-queue-type': type } : others,
+  }
+}
+
+export function queueJson(queue: QueueDefinition & { readonly type: string }): Table {
+  return { ...declaredJson(queue), arguments: { ...queue.arguments, 'x-queue-type': queue.type } }
+}
+
+export function readExchange(name: string, fields: JsonFields): ExchangeDefinition {
+  const [type, isInternal] = [fields.text('type', 'direct'), fields.flag('internal', false)]
+  return { name, type, ...readLifetime(fields), isInternal, arguments: tableAt(fields, 'arguments') }
+}
+
+export function exchangeJson(exchange: ExchangeDefinition): Table {
+  return { ...declaredJson(exchange), internal: exchange.isInternal, arguments: exchange.arguments }
+}
+
+export type BindingEnds = Pick<Binding, 'destination' | 'kind' | 'source'>
+
+export function readBinding(ends: BindingEnds, fields: JsonFields): Binding {
+  return { ...ends, key: fields.text('routing_key', ''), arguments: tableAt(fields, 'arguments') }
+}
+
+export function bindingJson({ arguments: table, destination, key, kind, source }: Binding): Table {
+  return { source, destination, destination_type: kind, routing_key: key, arguments: table }
+}
+
+export function readPolicy(name: string, fields: JsonFields): Policy {
+  return {
+    name,
+    pattern: fields.text('pattern'),
+    applyTo: fields.text('apply-to', '') || 'all',
+    priority: fields.number('priority', 0),
+    definition: tableAt(fields, 'definition'),
+  }
+}
+
+/** Without the name. */
+export function policyJson({ applyTo, definition, pattern, priority }: Policy): Table {
+  return { pattern, 'apply-to': applyTo, definition, priority }
+}
+
+function readLifetime(fields: JsonFields): Pick<QueueDefinition, 'isAutoDelete' | 'isDurable'> {
+  return { isDurable: fields.flag('durable', false), isAutoDelete: fields.flag('auto_delete', false) }
+}
+
+function declaredJson({
+  isAutoDelete,
+  isDurable,
+  name,
+  type,
+}: Omit<ExchangeDefinition, 'isInternal'>): Table {
+  return { name, type, durable: isDurable, auto_delete: isAutoDelete }
+}

@@ -1,0 +1,150 @@
+import type { AccessControl } from '../../../../access/access-control.ts'
+import type { HostLogin } from '../../../../access/host-login.ts'
+import { HostPermit } from '../../../../access/host-permit.ts'
+import { topicAccess } from '../../../../auth/accesses.ts'
+import type { HttpRequest } from '../../../../base/http-server.ts'
+import { sizeText } from '../../../../base/written/amounts.ts'
+import type { Broker } from '../../../../broker/broker.ts'
+import type { Actor } from '../../../../broker/exchanges/model/clients.ts'
+import type { VirtualHost } from '../../../../broker/exchanges/virtual-host.ts'
+import { JsonFields } from '../../../../protocol/json/json-fields.ts'
+import type { HttpConnection } from '../../../../transport/http-connection.ts'
+import type { Management } from '../../../contract/management.ts'
+import { readJson } from '../items/json-input.ts'
+import type { Target } from '../items/target.ts'
+import { UserEditor } from '../items/user-editor.ts'
+import { ApiError, found } from './responses.ts'
+
+/** The tags that give each role. */
+const ROLES = {
+  management: ['management', 'policymaker', 'monitoring', 'administrator'],
+  policymaker: ['policymaker', 'administrator'],
+  monitor: ['monitoring', 'administrator'],
+  administrator: ['administrator'],
+} as const
+
+export type Role = keyof typeof ROLES
+
+/** The fields of a body that the audit log may have. */
+const AUDITED_FIELDS = [
+  'tags',
+  'users',
+  'exchange',
+  'configure',
+  'write',
+  'read',
+  'pattern',
+  'definition',
+  'value',
+  'ackmode',
+]
+
+export interface ApiParts extends Target {
+  readonly access: AccessControl
+  readonly server: Management
+}
+
+interface Given {
+  readonly login: HostLogin
+  readonly request: HttpRequest
+  readonly connection: HttpConnection
+  readonly names: ReadonlyMap<string, string>
+  readonly query: URLSearchParams
+}
+
+/** A request of a user who has logged in. */
+export class Call implements Actor {
+  readonly parts: ApiParts
+  readonly broker: Broker
+  readonly login: HostLogin
+  readonly request: HttpRequest
+  readonly connection: HttpConnection
+  readonly names: Given['names']
+  readonly query: URLSearchParams
+  readonly users: UserEditor
+  body: Buffer = Buffer.alloc(0)
+  /** For the audit log. */
+  details = ''
+
+  constructor(parts: ApiParts, given: Given) {
+    this.parts = parts
+    this.broker = parts.broker
+    this.login = given.login
+    this.request = given.request
+    this.connection = given.connection
+    this.names = given.names
+    this.query = given.query
+    this.users = new UserEditor(parts, given.login.name)
+  }
+
+  /** A Raft group appears as one node. */
+  get node(): string {
+    return `ternmq@${this.broker.settings.brokerName}`
+  }
+
+  /** The virtual host of the path. */
+  get host(): VirtualHost {
+    const host = found(this.broker.hosts.find(this.name('vhost')))
+    if (!this.sees(host)) throw this.login.caller.deny('User not authorised to access virtual host')
+    return host
+  }
+
+  /** The virtual host of the path, or else all that the user sees. */
+  get hosts(): VirtualHost[] {
+    return this.names.has('vhost') ? [this.host] : this.broker.hosts.all().filter((host) => this.sees(host))
+  }
+
+  /** Like `hosts`, but a monitoring user gets all. */
+  get monitoredHosts(): VirtualHost[] {
+    return this.hasRole('monitor') && !this.names.has('vhost') ? this.broker.hosts.all() : this.hosts
+  }
+
+  get permit(): HostPermit {
+    return new HostPermit(this.login, this.host)
+  }
+
+  /** The value of a placeholder. */
+  name(placeholder: string): string {
+    return found(this.names.get(placeholder))
+  }
+
+  exchangeName(placeholder = 'exchange'): string {
+    return this.name(placeholder).replace(/^amq\.default$/, '')
+  }
+
+  flag(parameter: string): boolean {
+    return this.query.get(parameter) === 'true'
+  }
+
+  sees({ name }: VirtualHost): boolean {
+    return this.hasRole('administrator') || this.login.mayEnter(name)
+  }
+
+  hasRole(role: Role): boolean {
+    return ROLES[role].some((tag) => this.login.hasTag(tag))
+  }
+
+  requireRole(role: Role): void {
+    if (!this.hasRole(role)) throw this.login.caller.deny(`Not ${role} user`)
+  }
+
+  checkTopic(topic: string, action: 'Pub' | 'Sub'): void {
+    this.login.caller.require([topicAccess(topic, [action])])
+  }
+
+  async readBody(bytesMax: number): Promise<void> {
+    const body = await this.connection.bodyOf(this.request, bytesMax)
+    if (!body)
+      throw new ApiError(413, 'payload_too_large', `the body of this request may have ${sizeText(bytesMax)}`)
+    this.body = body
+  }
+
+  /** Parses the body. An empty one has no fields. */
+  fields(): JsonFields {
+    if (this.body.length === 0) return new JsonFields({}, 'body')
+    const fields = readJson({ path: 'body', content: this.body, kind: 'invalidParameter' })
+    const shown = AUDITED_FIELDS.filter((name) => fields.has(name))
+    this.details = shown.map((name) => `${name}=${JSON.stringify(fields.raw(name)).slice(0, 200)}`).join(' ')
+    return fields
+  }
+}

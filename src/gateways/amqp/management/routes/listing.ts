@@ -1,0 +1,131 @@
+// The query parameters of all lists: page, page_size, name, use_regex, sort, sort_reverse and columns.
+import { MqError } from '../../../../base/errors.ts'
+import type { HttpResponse } from '../../../../base/http-server.ts'
+import { NamePattern } from '../../../../base/name-pattern.ts'
+import { integerOf } from '../../../../base/written/values.ts'
+import { type PageQuery, pageOf } from '../../../../broker/exchanges/listing.ts'
+import { fieldOf, isTable, type Table, type Value } from '../../../../broker/exchanges/model/table.ts'
+import type { VirtualHost } from '../../../../broker/exchanges/virtual-host.ts'
+import { mapped } from '../../../../protocol/json/lazy-json.ts'
+import type { Call } from './call.ts'
+import { ApiError, json, longJson } from './responses.ts'
+
+const PAGE_SIZE_MAX = 500
+
+/** An item of a list. Its fields are computed only if it is on the page, or the list is sorted by one. */
+interface Entry {
+  readonly vhost: string
+  readonly name: string
+  row(): Table
+}
+
+export function one(call: Call, row: Table): HttpResponse {
+  return json(withColumns(row, columnsOf(call)))
+}
+
+/** Lists rows that are few, or cheap. */
+export function list(call: Call, rows: Iterable<Table>): Promise<HttpResponse> {
+  return listed(
+    call,
+    mapped(rows, (row) => ({ vhost: String(row.vhost ?? ''), name: String(row.name ?? ''), row: () => row })),
+  )
+}
+
+/** Lists the items of the virtual host of the path, or of all that the user sees. */
+export function listInHosts<Item extends { readonly name: string } | { readonly source: string }>(
+  call: Call,
+  itemsOf: (host: VirtualHost) => Iterable<Item>,
+  rowOf: (host: VirtualHost, item: Item) => Table,
+): Promise<HttpResponse> {
+  function* entries(): Iterable<Entry> {
+    for (const host of call.hosts)
+      for (const item of itemsOf(host))
+        yield {
+          vhost: host.name,
+          name: 'name' in item ? item.name : item.source,
+          row: () => rowOf(host, item),
+        }
+  }
+  return listed(call, entries())
+}
+
+async function listed(call: Call, entries: Iterable<Entry>): Promise<HttpResponse> {
+  const { clock } = call.broker.host
+  const columns = columnsOf(call)
+  const rowsOf = (items: Entry[]): Iterable<Table> => mapped(items, ({ row }) => withColumns(row(), columns))
+  const order = { keyOf: sortKeyOf(call), isReversed: call.flag('sort_reverse') }
+  if (!call.query.has('page'))
+    return longJson(
+      rowsOf((await pageOf(clock, entries, { ...order, skip: 0, countMax: Number.POSITIVE_INFINITY })).items),
+    )
+  const page = integerOf(call.query.get('page') ?? '', { min: 1, max: 2 ** 31 })
+  const size = integerOf(call.query.get('page_size') ?? '100', { min: 1, max: PAGE_SIZE_MAX })
+  if (!page || !size)
+    throw new ApiError(
+      400,
+      'invalid_pagination_parameters',
+      `page must be at least 1, and page_size from 1 to ${PAGE_SIZE_MAX}`,
+    )
+  const skip = (page - 1) * size
+  const { items, matchCount, totalCount } = await pageOf(clock, entries, {
+    ...order,
+    matches: filterOf(call),
+    skip,
+    countMax: size,
+  })
+  if (skip > matchCount)
+    throw new ApiError(
+      400,
+      'page_out_of_range',
+      `Page out of range, page: ${page} page size: ${size}, len: ${matchCount}`,
+    )
+  return longJson({
+    filtered_count: matchCount,
+    item_count: items.length,
+    items: rowsOf(items),
+    page,
+    page_count: Math.ceil(matchCount / size),
+    page_size: size,
+    total_count: totalCount,
+  })
+}
+
+function filterOf(call: Call): (entry: Entry) => boolean {
+  const text = call.query.get('name') ?? ''
+  if (!call.flag('use_regex')) return ({ name }) => name.toLowerCase().includes(text.toLowerCase())
+  const pattern = new NamePattern(text.replace(/^(\(\?i\))?/, '(?i)'))
+  return ({ name }) => {
+    const isMatch = pattern.test(name)
+    if (pattern.isTooSlow) throw new MqError('invalidParameter', 'the pattern is too slow; simplify it')
+    return isMatch
+  }
+}
+
+function sortKeyOf({ query }: Call): PageQuery<Entry>['keyOf'] {
+  const sort = query.get('sort')
+  if (!sort) return ({ name, vhost }) => `${vhost}\0${name}`
+  if (sort === 'name') return ({ name }) => name
+  const path = sort.split('.')
+  return ({ row }) => {
+    const value = path.reduce<Value | undefined>(
+      (each, name) => (isTable(each) ? fieldOf(each, name) : undefined),
+      row(),
+    )
+    return typeof value === 'number' || typeof value === 'string' ? value : JSON.stringify(value ?? '')
+  }
+}
+
+/** Each is a path of names. An empty path selects all fields. */
+function columnsOf({ query }: Call): string[][] {
+  const text = query.get('columns')
+  return text ? text.split(',', 100).map((column) => column.split('.')) : [[]]
+}
+
+function withColumns(row: Table, paths: readonly string[][]): Table {
+  if (paths.some(({ length }) => length === 0)) return row
+  const fields = Object.entries(row).flatMap(([name, value]) => {
+    const below = paths.filter(([first]) => first === name).map((path) => path.slice(1))
+    return below.length === 0 ? [] : [[name, isTable(value) ? withColumns(value, below) : value]]
+  })
+  return Object.fromEntries(fields)
+}

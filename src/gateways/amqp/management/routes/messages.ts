@@ -1,0 +1,133 @@
+import { isUtf8 } from 'node:buffer'
+import { MqError } from '../../../../base/errors.ts'
+import type { HttpResponse } from '../../../../base/http-server.ts'
+import { WRITTEN_BYTES_MAX } from '../../../../base/written/text.ts'
+import { NEEDS_SYNC, REFUSED, ROUTED } from '../../../../broker/exchanges/model/outcome.ts'
+import { checkName } from '../../../../broker/exchanges/rules/value-checks.ts'
+import type { Queue } from '../../../../broker/queues/model/queue.ts'
+import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
+import type { Delivery } from '../../../../broker/queues/model/receiver.ts'
+import { FORMAT_ID } from '../../format/head-scan.ts'
+import { objectAt } from '../items/json-input.ts'
+import { propertiesJson, readMessageProperties } from '../items/properties-json.ts'
+import { stored } from '../items/target.ts'
+import type { Call } from './call.ts'
+import { json, longJson } from './responses.ts'
+import { type Route, route } from './route.ts'
+
+/** A get ends after the message that reaches one of these. */
+const GET_LIMITS = { count: 10_000, bytes: 16 * 1024 * 1024 }
+
+const ACK_MODES = [
+  'ack_requeue_true',
+  'reject_requeue_true',
+  'ack_requeue_false',
+  'reject_requeue_false',
+] as const
+
+export const messageRoutes: readonly Route[] = [
+  route('POST exchanges/:vhost/:exchange/publish', 'management', publish, {
+    audit: 'messages',
+    bodyBytesMax: WRITTEN_BYTES_MAX,
+  }),
+  route('POST queues/:vhost/:queue/get', 'management', get, { audit: 'messages' }),
+]
+
+async function publish(call: Call): Promise<HttpResponse> {
+  const { broker, host, login, permit } = call
+  const [fields, message] = [call.fields(), new QueueMessage()]
+  const properties = readMessageProperties(objectAt(fields, 'properties'))
+  const isBase64 = fields.word('payload_encoding', ['string', 'base64']) === 'base64'
+  const payload = fields.text('payload')
+  if (isBase64 && /[^\w\s+/=-]/.test(payload))
+    throw new MqError('invalidParameter', 'the payload is not Base64')
+  message.exchange = call.exchangeName()
+  message.key = fields.text('routing_key')
+  checkName('the routing key', message.key)
+  message.setBody(Buffer.from(payload, isBase64 ? 'base64' : 'utf8'))
+  broker.hosts.formats.of(FORMAT_ID).setProperties(message, properties)
+  checkSize(call, message)
+  for (const key of [message.key, ...message.moreKeys]) permit.toPublish(message.exchange, key)
+  if (properties.userId !== undefined) permit.toSignAs(properties.userId)
+  login.caller.admitSend({}, 1, message.bodyBytes)
+  const outcome = host.publisher.publish(message, call)
+  await stored(broker, (outcome & NEEDS_SYNC) !== 0)
+  if (outcome & REFUSED)
+    throw new MqError('invalidParameter', 'Unable to publish message. Check queue limits.')
+  return json({ routed: (outcome & ROUTED) !== 0 })
+}
+
+export function checkSize({ broker }: Call, { bodyBytes }: QueueMessage): void {
+  const { maxMessageSize } = broker.settings
+  if (bodyBytes > maxMessageSize)
+    throw new MqError(
+      'messageIllegal',
+      `a message has ${bodyBytes} bytes, but maxMessageSize is ${maxMessageSize}`,
+    )
+}
+
+async function get(call: Call): Promise<HttpResponse> {
+  const { broker, connection, host, login } = call
+  const fields = call.fields()
+  const [count, mode] = [
+    Math.min(fields.integer('count'), GET_LIMITS.count),
+    fields.word('ackmode', ACK_MODES),
+  ]
+  const form = {
+    encoding: fields.word('encoding', ['auto', 'base64']),
+    bytesMax: fields.optionalInteger('truncate'),
+  }
+  call.permit.require('read', 'queue', call.name('queue'))
+  const queue = host.queues.get(call.name('queue'), call)
+  if (login.caller.quotaWaitMs('pull', [{}]) > 0)
+    throw new MqError('busy', 'the quota for reads is used up; try again')
+  const outcome = mode.startsWith('ack') ? 'ack' : 'reject'
+  const [rows, held]: [object[], Delivery[]] = [[], []]
+  try {
+    for (let bytes = 0; rows.length < count && bytes < GET_LIMITS.bytes; ) {
+      const { delivery, message } = (await take(call, queue)) ?? {}
+      if (!delivery || !message) break
+      held.push(delivery)
+      bytes += message.head.length + message.bodyBytes
+      login.caller.chargeRead(1, message.bodyBytes)
+      rows.push({
+        redelivered: delivery.isRedelivered,
+        exchange: message.exchange,
+        routing_key: message.key,
+        message_count: host.queues.statusOf(queue).ready,
+        properties: propertiesJson(broker.hosts.formats.of(message.format).propertiesOf(message)),
+        ...payloadJson(message.body, form),
+      })
+    }
+    if (mode.endsWith('_false') && !connection.isClosed) for (const each of held) each[outcome]()
+  } finally {
+    // only the first outcome counts
+    for (const each of held) each.release(false)
+  }
+  return longJson(rows)
+}
+
+function take(
+  { host }: Call,
+  queue: Queue,
+): Promise<{ message: QueueMessage; delivery: Delivery } | undefined> {
+  return new Promise((resolve) =>
+    host.queues.take(queue, {
+      deliver: (message, delivery) => resolve({ message: message.copy(), delivery }),
+      empty: () => resolve(undefined),
+    }),
+  )
+}
+
+function payloadJson(
+  body: Buffer,
+  form: { readonly encoding: string; readonly bytesMax: number | undefined },
+): object {
+  const shown = body.subarray(0, form.bytesMax)
+  const isText = form.encoding === 'auto' && isUtf8(shown)
+  return {
+    payload_bytes: body.length,
+    payload: shown.toString(isText ? 'utf8' : 'base64'),
+    payload_encoding: isText ? 'string' : 'base64',
+  }
+}

@@ -1,0 +1,78 @@
+import type { HttpResponse } from '../../../../base/http-server.ts'
+import { RELEASE } from '../../../../base/release.ts'
+import type { Table } from '../../../../broker/exchanges/model/table.ts'
+import type { Call } from './call.ts'
+import { selected } from './connections.ts'
+import { list, one } from './listing.ts'
+import { found } from './responses.ts'
+import { type Route, route } from './route.ts'
+import { backlogJson, backlogOf, messageStats } from './statistics.ts'
+
+type Listener = {
+  readonly node: string
+  readonly protocol: string
+  readonly ip_address: string
+  readonly port: number
+}
+
+export const overviewRoutes: readonly Route[] = [
+  route('GET overview', 'management', overview),
+  route('GET cluster-name', 'management', (call) =>
+    one(call, { name: call.broker.settings.brokerClusterName }),
+  ),
+  route('GET nodes', 'monitor', (call) => list(call, [nodeRow(call)])),
+  route('GET nodes/:node', 'monitor', (call) =>
+    one(call, found(call.name('node') === call.node && nodeRow(call))),
+  ),
+]
+
+export function productJson({ parts }: Call): Table {
+  const version = parts.server.config.properties().amqpVersion ?? ''
+  return { rabbitmq_version: version, product_name: 'TernMQ', product_version: RELEASE.version }
+}
+
+export function listenersOf({ node, parts }: Call): Listener[] {
+  return [...parts.server.endpoints()].map(([name, { host, port }]) => ({
+    node,
+    protocol: name === parts.access.protocol ? 'http' : name,
+    ip_address: host,
+    port,
+  }))
+}
+
+async function overview(call: Call): Promise<HttpResponse> {
+  const { broker, monitoredHosts: hosts, node } = call
+  const backlog = await backlogOf(broker, hosts)
+  const [connections, product] = [[...selected(call)], productJson(call)]
+  return one(call, {
+    ...product,
+    management_version: product.rabbitmq_version ?? '',
+    cluster_name: broker.settings.brokerClusterName,
+    rates_mode: 'basic',
+    queue_totals: backlogJson(backlog),
+    object_totals: {
+      connections: connections.length,
+      channels: connections.reduce((sum, each) => sum + each.facts().channelCount, 0),
+      consumers: backlog.consumers,
+      exchanges: hosts.reduce((sum, { exchanges }) => sum + exchanges.count, 0),
+      queues: hosts.reduce((sum, { queues }) => sum + queues.count, 0),
+    },
+    ...(call.hasRole('monitor') && {
+      node,
+      listeners: listenersOf(call),
+      message_stats: messageStats(broker.queues.totals, broker.hosts.rates.total()),
+    }),
+  })
+}
+
+function nodeRow({ broker, node }: Call): Table {
+  return {
+    name: node,
+    type: 'disc',
+    running: true,
+    being_drained: false,
+    partitions: [],
+    mem_alarm: false,
+    disk_free_alarm: broker.queues.refusal !== undefined,
+  }
+}

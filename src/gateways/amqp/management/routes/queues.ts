@@ -1,0 +1,75 @@
+import { OPERATOR } from '../../../../broker/exchanges/model/clients.ts'
+import type { Table } from '../../../../broker/exchanges/model/table.ts'
+import type { VirtualHost } from '../../../../broker/exchanges/virtual-host.ts'
+import type { Queue } from '../../../../broker/queues/model/queue.ts'
+import { queueJson, readQueue } from '../items/topology-json.ts'
+import type { Call } from './call.ts'
+import { consumerRows } from './connections.ts'
+import { listInHosts, one } from './listing.ts'
+import { created, found, NO_CONTENT } from './responses.ts'
+import { type Route, route } from './route.ts'
+import { backlogJson, messageStats } from './statistics.ts'
+
+export const queueRoutes: readonly Route[] = [
+  ...['GET queues/detailed', 'GET queues/:vhost?'].map((line) =>
+    route(line, 'management', (call) =>
+      listInHosts(
+        call,
+        ({ queues }) => queues.all(),
+        (host, queue) => rowOf(call, host, queue),
+      ),
+    ),
+  ),
+  route('GET queues/:vhost/:queue', 'management', async (call) => {
+    const row = rowOf(call, call.host, queueOf(call))
+    return one(call, { ...row, consumer_details: row.consumers === 0 ? [] : await consumerRows(call) })
+  }),
+  route('PUT queues/:vhost/:queue', 'management', (call) => {
+    const queue = readQueue(call.name('queue'), call.fields())
+    const isNew = !call.host.queues.find(queue.name)
+    call.permit.toDeclare('queue', queue.name, queue.arguments)
+    call.host.queues.declare(queue, call)
+    return created(isNew)
+  }),
+  route('DELETE queues/:vhost/:queue', 'management', (call) => {
+    const { name } = queueOf(call)
+    call.permit.require('configure', 'queue', name)
+    const actor = call.hasRole('administrator') ? OPERATOR : call
+    call.details = `messages=${call.host.queues.delete(name, actor, { ifEmpty: call.flag('if-empty'), ifUnused: call.flag('if-unused') })}`
+    return NO_CONTENT
+  }),
+  route('DELETE queues/:vhost/:queue/contents', 'management', (call) => {
+    const { name } = queueOf(call)
+    call.permit.require('read', 'queue', name)
+    call.details = `messages=${call.host.queues.purge(name, call)}`
+    return NO_CONTENT
+  }),
+]
+
+export function queueOf(call: Call): Queue {
+  return found(call.host.queues.find(call.name('queue')))
+}
+
+function rowOf({ broker, node }: Call, { name, queues }: VirtualHost, queue: Queue): Table {
+  const [declared, status, applied] = [
+    queues.definitionOf(queue),
+    queues.statusOf(queue),
+    queues.policiesOf(queue),
+  ]
+  return {
+    vhost: name,
+    ...queueJson(declared),
+    exclusive: declared.isExclusive,
+    node,
+    state: 'running',
+    policy: applied.policy ?? null,
+    operator_policy: applied.operatorPolicy ?? null,
+    effective_policy_definition: applied.definition,
+    consumers: status.consumers,
+    ...backlogJson(status),
+    message_bytes: status.readyBytes + status.unackedBytes,
+    message_bytes_ready: status.readyBytes,
+    message_bytes_unacknowledged: status.unackedBytes,
+    message_stats: messageStats(status, broker.hosts.rates.of(queue)),
+  }
+}

@@ -1,0 +1,35 @@
+import type { Broker } from '../../../broker/broker.ts'
+import type { Cluster } from '../../../cluster/cluster.ts'
+import type { GatewayFactory } from '../../contract/gateway.ts'
+import type { Service, ServiceContext } from '../../contract/service.ts'
+import type { StartupImport } from './definitions/startup-import.ts'
+
+type Context = ServiceContext<{ readonly amqpDefinitionsFile: string }>
+
+/** The management API in one process. The import at the start needs no port. */
+export class ManagementService implements Service {
+  readonly #context: Context
+  #startup: StartupImport | undefined
+
+  constructor(context: Context) {
+    this.#context = context
+  }
+
+  async prepare(): Promise<void> {
+    const { host, settings } = this.#context
+    if (settings.amqpDefinitionsFile === '') return
+    const { StartupImport } = await import('./management-code.ts')
+    this.#startup = new StartupImport(host.disk, settings.amqpDefinitionsFile)
+  }
+
+  opened(broker: Broker, cluster: Cluster): void {
+    const accounts = this.#context.management.hostAccounts
+    broker.hosts.onDeleted((vhost) => accounts.forgetHost(vhost))
+    this.#startup?.watch({ accounts, broker, cluster })
+  }
+
+  async load(): Promise<GatewayFactory> {
+    const { ManagementGateway } = await import('./management-code.ts')
+    return (context) => new ManagementGateway(context, this.#context.management)
+  }
+}

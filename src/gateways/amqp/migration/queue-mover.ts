@@ -1,0 +1,102 @@
+import { MqError } from '../../../base/errors.ts'
+import type { Clock, Connection } from '../../../base/host.ts'
+import { BATCH_COUNT_MAX, type StoredBatch } from './message-batch.ts'
+import { SourceConnection, type SourceLogin } from './source-connection.ts'
+
+/** A larger message is a batch of its own. */
+const BATCH_BYTES = 4 * 1024 * 1024
+
+/** The wait for a message before the queue is counted again, and for a busy target. */
+const PAUSE_MS = 200
+
+type Store = (batch: Buffer) => Promise<StoredBatch>
+
+interface Parts extends SourceLogin {
+  readonly clock: Clock
+  /** Ends a move after the messages that are under way. */
+  readonly signal: AbortSignal
+  connect(): Promise<Connection>
+}
+
+/** Empties queues of one virtual host of RabbitMQ. A message is acknowledged only when the target has synced it. */
+export class QueueMover {
+  readonly #parts: Parts
+  #source: SourceConnection | undefined
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  /**
+   * Moves about as many messages as the queue has now, so that it ends although publishers go on.
+   * @returns the number of messages that are still there
+   * @throws MqError. The next call connects again
+   */
+  async move(queue: string, store: Store): Promise<number> {
+    try {
+      const source = this.#source ?? (await this.#open())
+      const count = await readyIn(source, queue, 0)
+      if (count === 0) return 0
+      // a target that refuses all must not cause redeliveries, which count towards a delivery limit
+      await store(Buffer.alloc(0))
+      await this.#drain(source, { count, queue, store })
+      return await readyIn(source, queue, 1)
+    } catch (error) {
+      await this.close()
+      throw error
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.#source?.close()
+    this.#source = undefined
+  }
+
+  async #open(): Promise<SourceConnection> {
+    this.#source = new SourceConnection(await this.#parts.connect(), this.#parts.clock)
+    await this.#source.open(this.#parts)
+    await this.#source.call('basic.qos', { prefetchCount: BATCH_COUNT_MAX }, 'basic.qos-ok')
+    return this.#source
+  }
+
+  async #drain(
+    source: SourceConnection,
+    { count, queue, store }: { count: number; queue: string; store: Store },
+  ): Promise<void> {
+    const { consumerTag } = await source.call('basic.consume', { queue }, 'basic.consume-ok')
+    for (let moved = 0; moved < count && !this.#parts.signal.aborted; ) {
+      await source.until(() => source.held.length > 0, PAUSE_MS)
+      if (source.held.length > 0) moved += await passOn(source, store)
+      // messages can expire meanwhile
+      else if ((await readyIn(source, queue, 1)) === 0) break
+    }
+    await source.call('basic.cancel', { consumerTag }, 'basic.cancel-ok')
+    while (source.held.length > 0) await passOn(source, store)
+  }
+}
+
+async function readyIn(source: SourceConnection, queue: string, ownConsumers: number): Promise<number> {
+  const { consumerCount, messageCount } = await source.call(
+    'queue.declare',
+    { queue, passive: true },
+    'queue.declare-ok',
+  )
+  if (consumerCount <= ownConsumers) return messageCount
+  throw new MqError('refused', 'it has consumers at the source. Stop them, and repeat the command')
+}
+
+/** Stores and acknowledges the first held messages. @returns their number */
+async function passOn(source: SourceConnection, store: Store): Promise<number> {
+  const entries: Buffer[] = []
+  let bytes = 0
+  for (const { entry } of source.held) {
+    bytes += entry.length
+    if (bytes > BATCH_BYTES && entries.length > 0) break
+    entries.push(entry)
+  }
+  const { count, refusal } = await store(Buffer.concat(entries))
+  source.acknowledge(count)
+  if (refusal !== undefined) throw new MqError('refused', refusal)
+  await source.until(() => count > 0, PAUSE_MS)
+  return count
+}

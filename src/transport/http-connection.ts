@@ -1,0 +1,111 @@
+import { messageOf } from '../base/errors.ts'
+import type { HttpEvents, HttpParser, HttpRequest, HttpResponse } from '../base/http-server.ts'
+import { PeerConnection } from './peer-connection.ts'
+import type { PeerLink } from './peer-link.ts'
+
+/** The parser gets this much at a time, which bounds the number of pipelined requests in memory. */
+const STEP_BYTES = 4096
+
+export interface HttpService {
+  parserOf(events: HttpEvents): HttpParser
+  respond(request: HttpRequest, connection: HttpConnection): Promise<HttpResponse>
+}
+
+/** A connection with HTTP/1.1. It serves one request at a time, and reads a body only if the service asks for it. */
+export class HttpConnection extends PeerConnection {
+  readonly #link: PeerLink
+  readonly #service: HttpService
+  readonly #parser: HttpParser
+  #unparsed: Buffer = Buffer.alloc(0)
+  #headBytes = 0
+  #bodyBytes = 0
+  #wantsBody = false
+  #serving: Promise<void> = Promise.resolve()
+
+  constructor(link: PeerLink, service: HttpService) {
+    super(link)
+    this.#link = link
+    this.#service = service
+    this.#parser = service.parserOf({
+      request: (request, respond) => {
+        this.#headBytes = 0
+        this.began()
+        this.#serving = this.#serving.then(() => this.#serve(request, respond))
+      },
+      write: (parts, written) => {
+        for (const part of parts) this.output.append(part)
+        this.whenWritten(() => link.clock.endOfTurn(written))
+      },
+      end: () => this.end(),
+    })
+    this.start()
+  }
+
+  /** Reads the body of the present request. Undefined if it is too large. */
+  async bodyOf(request: HttpRequest, bytesMax: number): Promise<Buffer | undefined> {
+    if (Number(request.header('content-length')) > bytesMax) return undefined
+    const parts: Buffer[] = []
+    this.#wantsBody = true
+    this.wake()
+    try {
+      for await (const part of request.body) {
+        this.#bodyBytes += part.length
+        this.countMemory(part.length)
+        if (this.#bodyBytes > bytesMax) return undefined
+        parts.push(part)
+      }
+      return Buffer.concat(parts)
+    } finally {
+      this.#wantsBody = false
+    }
+  }
+
+  override isBackedUp(bytesMax?: number): boolean {
+    return (
+      (this.inFlightCount > Number(this.#wantsBody) && this.#unparsed.length > 0) ||
+      super.isBackedUp(bytesMax)
+    )
+  }
+
+  protected override received(chunk: Buffer): void {
+    this.#unparsed = Buffer.concat([this.#unparsed, chunk])
+    this.countMemory(chunk.length)
+  }
+
+  /** A part of a request does not count as one, because that would restart its time limit. */
+  protected override handleNext(): boolean {
+    while (this.#unparsed.length > 0) {
+      if (this.isBackedUp()) return true
+      const step = this.#unparsed.subarray(0, STEP_BYTES)
+      this.#unparsed = this.#unparsed.subarray(step.length)
+      this.countMemory(-step.length)
+      if (this.inFlightCount === 0) this.#headBytes += step.length
+      this.#parser.push(step)
+    }
+    return false
+  }
+
+  protected override get restBytes(): number {
+    return this.#wantsBody ? this.#bodyBytes + 1 : this.#headBytes
+  }
+
+  protected override closed(): void {
+    this.#parser.push(null)
+  }
+
+  async #serve(request: HttpRequest, respond: (response: HttpResponse) => Promise<void>): Promise<void> {
+    try {
+      if (!this.isClosed) await respond(await this.#service.respond(request, this))
+    } catch (error) {
+      if (!this.isClosed)
+        this.#link.log.warn(
+          { peer: this.address, error: messageOf(error) },
+          'could not complete an HTTP response',
+        )
+      this.destroy()
+    }
+    this.countMemory(-this.#bodyBytes)
+    this.#bodyBytes = 0
+    this.ended()
+  }
+}

@@ -1,0 +1,141 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { writeWhole } from '#ternmq/base/atomic-file.ts'
+import type { DefinitionsReport } from '#ternmq/protocol/model/definitions-report.ts'
+import { eventually } from '../harness/eventually.ts'
+import { RaftGroup } from '../harness/raft-group.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { amqpSite, DEFINITIONS, DEFINITIONS_PATH } from './amqp-site.ts'
+
+describe('definitions', () => {
+  it('replace guest at the start, and their users have only their permissions', async (t) => {
+    const { api, channel, system } = await amqpSite(t, { amqpDefinitionsFile: DEFINITIONS_PATH })
+    const app = await channel('app', 'shop')
+    app.publish('events', 'order.new', Buffer.from('1'))
+    assert.ok(await app.get('orders'))
+    await assert.rejects(app.get('dead'), /ACCESS_REFUSED/)
+    await assert.rejects(channel(), /ACCESS_REFUSED/)
+    await api.expect(400, 'admin POST users/bulk-delete {"users":["admin","app","old"]}')
+    await api.expect(201, 'admin PUT users/later {"password":"later","tags":"management"}')
+    await system.stopBroker()
+    await system.startBroker()
+    await eventually(() => api.expect(200, 'later GET whoami'))
+    await assert.rejects(
+      amqpSite(t, { amqpDefinitionsFile: `${DEFINITIONS_PATH}.missing` }),
+      /does not exist/,
+    )
+  })
+
+  it('are not imported again by the next leader', async (t) => {
+    const group = await RaftGroup.create(t, 3, { amqpDefinitionsFile: '/definitions.json' })
+    for (const { disk } of group.members)
+      writeWhole(disk.openSync('/definitions.json', 'create'), DEFINITIONS)
+    const first = await group.startAll()
+    await eventually(() => first.log.some((line) => line.includes('definitions imported')))
+    assert.ok(await first.broker?.hosts.delete('shop'))
+    await new Promise((resolve) => first.broker?.queues.whenStored(resolve, true))
+    await group.crashLeader()
+    await eventually(() => group.leader?.broker?.queues.isServing === true)
+    assert.equal(group.leader?.broker?.hosts.find('shop'), undefined)
+  })
+
+  it('survive an export and an import as UTF-16', async (t) => {
+    const [cli, first, second] = [new TestCli(), await amqpSite(t), await amqpSite(t)]
+    cli.files.set('given', DEFINITIONS)
+    assert.match(
+      (await cli.run('definitions', 'import', 'given', '--api', first.api.url)).out,
+      /queues 2.*all other ports accept any client/s,
+    )
+    await cli.json('definitions', 'export', 'out', '--api', first.api.url)
+    const exported = String(cli.files.get('out'))
+    cli.files.set('saved', Buffer.from(`\uFEFF${exported.replaceAll('\n', '\r\n')}`, 'utf16le'))
+    await cli.json('definitions', 'import', 'saved', '--api', second.api.url)
+    assert.deepEqual(await second.api.expect(200, 'admin GET definitions'), JSON.parse(exported))
+    cli.files.set('latin', Buffer.from(exported, 'latin1'))
+    assert.match(
+      (await cli.run('definitions', 'import', 'latin', '--api', second.api.url)).error,
+      /Save it as UTF-8/,
+    )
+  })
+
+  it('are taken as far as possible, with a report of the rest', async (t) => {
+    const { api } = await amqpSite(t)
+    const vhost = '/'
+    const { problems } = await api.expect<DefinitionsReport>(400, 'guest POST definitions', {
+      users: [
+        { name: 'ann', password: 'ann', tags: 'management' },
+        { name: 'CN=My Shop' },
+        { name: 'bob', password_hash: 'short' },
+      ],
+      permissions: ['ann', 'bob'].map((user) => ({ user, vhost, configure: '', write: '.*', read: '' })),
+      topic_permissions: [{ user: 'ann', vhost, exchange: 'amq.topic', write: '\\Aa', read: '' }],
+      policies: [
+        { vhost, name: 'mirror', pattern: '', priority: 1, definition: { 'ha-mode': 'all' } },
+        { vhost, name: 'far', pattern: '', definition: { 'federation-upstream': 'a', 'max-length': 1 } },
+      ],
+      parameters: [{ vhost, component: 'shovel', name: 's', value: { 'src-uri': 'amqp://a:hidden@b' } }],
+      exchanges: [{ vhost, name: 'x', type: 'x-random' }],
+      queues: [{ vhost, name: 'q', durable: true, arguments: [] }, { name: 'lost' }],
+      bindings: [{ vhost, source: 'x', destination: 'q', destination_type: 'queue' }],
+      Queues: [{}],
+    })
+    assert.deepEqual(
+      problems.filter(({ isFailure }) => isFailure).map(({ item }) => item.replace(" in vhost '/'", '')),
+      [
+        "user 'bob'",
+        "permission of 'bob'",
+        "topic permission of 'ann'",
+        "policy 'far'",
+        "parameter 's'",
+        "exchange 'x'",
+        "queue 'lost'",
+        "binding 'x' to 'q'",
+        "section 'Queues'",
+      ],
+    )
+    assert.doesNotMatch(JSON.stringify(problems), /hidden/)
+    assert.deepEqual(await api.expect(200, 'ann GET queues/%2F/q?columns=policy'), { policy: 'mirror' })
+    await api.expect(
+      401,
+      'ann POST exchanges/%2F/amq.topic/publish {"routing_key":"b","payload":"","payload_encoding":"string"}',
+    )
+  })
+})
+
+describe('ternmq import from a management API', () => {
+  it('moves messages only with --take, and leaves those that the target refuses', async (t) => {
+    const [cli, source, target] = [
+      new TestCli(),
+      await amqpSite(t),
+      await amqpSite(t, { maxMessageSize: '2000' }),
+    ]
+    const [from, to] = [await source.channel(), await target.channel()]
+    const run = (...flags: string[]) => cli.run('import', source.api.url, '--api', target.api.url, ...flags)
+    const counts = (name: string) =>
+      Promise.all([from, to].map(async (each) => (await each.checkQueue(name)).messageCount))
+    for (const [name, sizes] of Object.entries({
+      all: [0, 1, 2],
+      large: [1, 3000, 2],
+      full: [1, 2, 3],
+      used: [],
+    })) {
+      await from.assertQueue(name, { maxLength: 3 })
+      for (const size of sizes) from.sendToQueue(name, Buffer.alloc(size))
+    }
+    await from.consume('used', () => undefined)
+    assert.match((await run('--follow')).error, /only for an import from RocketMQ/)
+    assert.match((await run('--take', '--dry-run')).out, /queues 4/)
+    await target.api.expect(404, 'guest GET queues/%2F/all')
+    assert.equal((await run()).exitCode, 0)
+    to.sendToQueue('full', Buffer.from('new'))
+    assert.deepEqual(await counts('all'), [3, 0])
+    const { exitCode, out } = await run('--take')
+    assert.match(out, /messages 6.*length limit.*maxMessageSize.*has consumers/s)
+    assert.notEqual(exitCode, 0)
+    assert.deepEqual(await Promise.all(['all', 'large', 'full'].map(counts)), [
+      [0, 3],
+      [2, 1],
+      [1, 3],
+    ])
+  })
+})
