@@ -6,6 +6,7 @@ import type { ReceivedMessage } from '#ternmq/client/index.ts'
 import { eventually, until } from '../harness/eventually.ts'
 import { kafkaUser, STACK_TRACE, TOPIC } from '../harness/kafka-user.ts'
 import { RaftGroup } from '../harness/raft-group.ts'
+import { TestCli } from '../harness/test-cli.ts'
 import { TestSystem } from '../harness/test-system.ts'
 
 const PORTS = { amqpListenPort: '0', kafkaListenPort: '0' }
@@ -107,6 +108,27 @@ describe('AMQP clients and topics', () => {
     const consumer = client.consumer({ group: 'g', topic: 'rmq_sys_wheel_timer', from: 'earliest' })
     const first = await new Promise<ReceivedMessage>((resolve) => void consumer.run(resolve))
     assert.equal(String(first.body), 'public')
+  })
+
+  it('leave their queue to a topic with `queue move`', async (t) => {
+    const { channel, system } = await start(t)
+    const cli = new TestCli(system)
+    await cli.json('topic', 'create', 'orders', '--queues', '1')
+    await channel.assertQueue('q')
+    for (let index = 0; index < 1100; index++) channel.sendToQueue('q', BINARY)
+    await channel.get('q')
+    const { left, moved } = await cli.json<Record<string, number>>(
+      'queue',
+      'move',
+      'q',
+      '--topic',
+      'orders',
+      '--yes',
+    )
+    assert.deepEqual(
+      [moved, left, system.broker?.store.queues.existing('orders', 0)?.maxOffset],
+      [1099, 1, 1099],
+    )
   })
 
   it('cannot bind a topic that spans brokers', async (t) => {

@@ -202,8 +202,14 @@ describe('the commands for queues', () => {
         topicPermissions: [{ vhost: '/', exchange: 'amq.topic', write: '^shop', read: '^shop' }],
       },
     })
-    await cli.does('acl grant User:shop Cluster:* Get')
+    await cli.does('acl grant User:shop Cluster:* Get', 'topic create shopping')
     cli.credentials = { accessKey: 'shop', secretKey: 'shop-secret' }
+    await cli.fails('queue move in.jobs --topic shopping --yes', /Topic:shopping.*Pub/)
+    await cli.fails('queue move secret --topic shopping --yes', /queue 'secret'.*refused/)
+    const binder = (await channelOf(system, 'shop:shop-secret')).on('error', () => undefined)
+    await binder.bindQueue('own.a', 'amq.topic', 'shop.early')
+    await binder.unbindQueue('own.a', 'amq.topic', 'shop.early')
+    await assert.rejects(binder.bindQueue('own.a', 'amq.topic', 'shopping.#'), /403.*Sub access to topic/)
     await cli.does(
       'queue browse in.jobs',
       'binding create amq.topic own.a --routing-key shop.#',

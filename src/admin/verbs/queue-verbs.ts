@@ -13,6 +13,7 @@ import { askHosts, hostOptions, hostsAddress, needs } from '../hosts/host-calls.
 import { createItem, deleteItem } from '../hosts/host-changes.ts'
 import { listOptions, pageOptions, pageTable, rowOf } from '../hosts/host-rows.ts'
 import { messageOptions, publish } from '../hosts/publishing.ts'
+import { moveQueue } from '../hosts/queue-move.ts'
 import { tableOption } from '../hosts/table-option.ts'
 import { bodyCells } from '../messages/content-cells.ts'
 import { flag, type InputOf, integer, oneOf, optionalOneOf, required } from '../option.ts'
@@ -122,6 +123,14 @@ const create = verb('queue', 'create', {
   run: (context, input) => createItem(context, RequestCode.TERN_CREATE_QUEUE, input, `Queue ${input.queue}`),
 })
 
+const move = verb('queue', 'move', {
+  about: 'move the ready messages of a queue into a topic',
+  ...ofQueue,
+  options: { queue, topic: required('topic', 'an existing topic of the same broker'), ...hostOptions },
+  ...confirmed((name) => `This removes the ready messages from ${name}, and adds them to the topic.`),
+  run: moveQueue,
+})
+
 const purge = verb('queue', 'purge', {
   about: 'delete the ready messages of a queue',
   ...ofQueue,
@@ -146,7 +155,7 @@ const remove = deletion('queue', 'delete', {
   run: (context, input) => deleteItem(context, RequestCode.TERN_DELETE_QUEUE, input, `Queue ${input.queue}`),
 })
 
-export const queueVerbs: readonly Verb[] = [list, show, consumers, browse, send, create, purge, remove]
+export const queueVerbs: readonly Verb[] = [list, show, consumers, browse, send, create, move, purge, remove]
 
 interface Confirmation {
   destroys(input: QueueInput): string

@@ -6,6 +6,9 @@ import { TEST_FORMAT, testMessage } from '../exchanges/test-kit/test-hosts.ts'
 import { TestProducers } from '../test-kit/test-producers.ts'
 import { STRANGER, TestBridge } from './test-kit/test-bridge.ts'
 
+/** The id of a message, followed by the property with that of its batch. */
+const IDS_IN_BATCH = 'id\u0002UNIQ_KEY\u0001batch'
+
 function withOrders(t: TestContext, queueCount = 1): TestBridge {
   const test = new TestBridge(t)
   test.fixture.topic('orders', queueCount)
@@ -93,7 +96,7 @@ describe('from topics to amq.topic', () => {
     test.fixture.put({
       topic: 'orders',
       body: 'paid',
-      properties: { TAGS: 'paid', KEYS: 'k', a: 'b', UNIQ_KEY: 'id' },
+      properties: { TAGS: 'paid', KEYS: 'k', a: 'b', UNIQ_KEY: IDS_IN_BATCH },
     })
     test.fixture.put({
       topic: 'orders',

@@ -245,6 +245,7 @@ export const RequestCode = {
   TERN_CREATE_BINDING: 31_116,
   TERN_DELETE_BINDING: 31_117,
   TERN_REPORT_QUEUES: 31_118,
+  TERN_MOVE_QUEUE: 31_120,
 } as const
 
 export type RequestCodeName = keyof typeof RequestCode

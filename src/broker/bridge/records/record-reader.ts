@@ -10,7 +10,7 @@ import type { HeaderValue, MessageProperties } from '../../exchanges/model/messa
 import { DEFAULT_FORMAT } from '../../exchanges/model/message-format.ts'
 import { unpackMessage } from '../../queues/journal/message-record.ts'
 import { QueueMessage } from '../../queues/model/queue-message.ts'
-import { ROUTED_MARK } from './message-origin.ts'
+import { ORIGIN_HEADER, ROUTED_MARK } from './message-origin.ts'
 import { KEY_HEADER, SHARED_PROPERTIES } from './record-headers.ts'
 
 /** Limit of a routing key, a property, and the name of a header. */
@@ -20,6 +20,7 @@ const SHORT_BYTES_MAX = 255
 const HEADERS_BYTES_MAX = 100 * 1024
 const HEADER_OVERHEAD_BYTES = 6
 
+const ID_NAMES = [PropertyName.UNIQ_KEY]
 const PERSISTENT = 2
 const NO_BYTES: Buffer = Buffer.alloc(0)
 
@@ -86,7 +87,7 @@ export class RecordReader {
 
   #propertiesOf({ bornTimestampMs }: RecordScan, headers: Map<string, HeaderValue>): MessageProperties {
     const properties: MessageProperties = { deliveryMode: PERSISTENT }
-    const id = this.#content.properties.optionalText(PropertyName.UNIQ_KEY)
+    const id = this.#id()
     if (isShort(id)) properties.messageId = id
     if (bornTimestampMs >= 0) properties.timestamp = Math.floor(bornTimestampMs / 1000)
     for (const [property, name] of SHARED_PROPERTIES) {
@@ -96,12 +97,20 @@ export class RecordReader {
     return properties
   }
 
+  /** A message of a batch has its own id first, and then that of the batch. */
+  #id(): string | undefined {
+    const { properties } = this.#content
+    for (let index = 0; index < properties.count; index++)
+      if (properties.isAnyOf(index, ID_NAMES)) return properties.text(index)
+    return undefined
+  }
+
   #headers(key: Buffer | null): Map<string, HeaderValue> {
     const headers = new Map<string, HeaderValue>()
     let room = HEADERS_BYTES_MAX
     const add = (name: string, value: Buffer | null): void => {
       const bytes = HEADER_OVERHEAD_BYTES + Buffer.byteLength(name) + (value?.length ?? 0)
-      if (bytes > room || !isShort(name)) return
+      if (bytes > room || !isShort(name) || name === ORIGIN_HEADER) return
       room -= bytes
       headers.set(name, value && isUtf8(value) ? value.toString() : value)
     }

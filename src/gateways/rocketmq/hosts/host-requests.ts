@@ -26,6 +26,7 @@ export const hostRequests = {
   TERN_CREATE_QUEUE: CHANGE,
   TERN_DELETE_QUEUE: CHANGE,
   TERN_PURGE_QUEUE: CHANGE,
+  TERN_MOVE_QUEUE: CHANGE,
   TERN_BROWSE_QUEUE: asQuery(anyUser, { audit: 'reads', atSlave: 'change' }),
   TERN_PUBLISH: asChange(anyUser, { hasLargeBody: true }),
   TERN_LIST_EXCHANGES: QUERY,

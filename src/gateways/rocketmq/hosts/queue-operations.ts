@@ -6,14 +6,14 @@ import type { Queue } from '../../../broker/queues/model/queue.ts'
 import { amountsOf } from '../../../broker/reports/queue-census.ts'
 import { rateOf } from '../../../broker/reports/report-page.ts'
 import { QUEUE_ORDERS } from '../../../protocol/body/host-reports.ts'
-import { nameOf, queueTypeOf, tableOf, wordOf } from './host-fields.ts'
+import { countOf, nameOf, queueTypeOf, tableOf, wordOf } from './host-fields.ts'
 import { hostPage } from './host-page.ts'
 import type { HostOperations } from './visit.ts'
 
 type Name =
   | 'TERN_LIST_QUEUES'
   | 'TERN_LIST_QUEUE_CONSUMERS'
-  | `TERN_${'GET' | 'CREATE' | 'DELETE' | 'PURGE'}_QUEUE`
+  | `TERN_${'GET' | 'CREATE' | 'DELETE' | 'PURGE' | 'MOVE'}_QUEUE`
 
 export const queueOperations: HostOperations<Name> = {
   TERN_LIST_QUEUES(request, visit) {
@@ -79,6 +79,14 @@ export const queueOperations: HostOperations<Name> = {
     const conditions = { ifEmpty: request.boolean('ifEmpty'), ifUnused: request.boolean('ifUnused') }
     const isMissing = !host.queues.find(name)
     return { isMissing, messages: host.queues.delete(name, visit.queueUser, conditions) }
+  },
+
+  TERN_MOVE_QUEUE(request, visit) {
+    const [{ host, permit }, name, topic] = [visit.enter(), nameOf(request, 'queue'), request.text('topic')]
+    permit.require('read', 'queue', name)
+    visit.checkTopic(topic, 'Pub')
+    const countMax = countOf(request, 'max')
+    return visit.broker.bridge.mover.move(host.queues.get(name, visit.queueUser), topic, countMax)
   },
 
   TERN_PURGE_QUEUE(request, visit) {
