@@ -103,6 +103,20 @@ describe('the memory of AMQP connections', () => {
       assert.equal(status().ready, 1)
     })
 
+  it('suffices for basic.get of large messages on many channels at once', async (t) => {
+    const amqp = await TestAmqp.open(t, SMALL_BUDGET)
+    const client = await amqp.connect()
+    amqp.queue('q')
+    for (let count = 0; count < 20; count++) client.publish('q', LARGE)
+    await amqp.pass(1)
+    for (let channel = 2; channel < 22; channel++) {
+      client.send('channel.open', {}, channel)
+      client.send('basic.get', { queue: 'q' }, channel)
+    }
+    await amqp.pass(1)
+    assert.equal(client.bodies.length, 20 * 4)
+  })
+
   it('holds few messages for a consumer without a prefetch that does not read', async (t) => {
     const amqp = await TestAmqp.open(t)
     const [status, client] = [amqp.queue('q'), await amqp.connect()]

@@ -44,6 +44,8 @@ export interface Window {
   /** If not, the consumers are resumed later. */
   readonly isOpen: boolean
   count(bodyBytes: number): void
+  /** Runs one `basic.get` at a time, when the socket has room. Each can return a message of the largest size. */
+  inTurn(get: (done: () => void) => void): Promise<void>
 }
 
 /** An open connection, as its channels see it. */

@@ -17,6 +17,7 @@ export class SendWindow implements Window {
   #state: 'open' | 'waiting' | 'closed' = 'open'
   /** Whether the budget has admitted the next message after a wait. */
   #hasRoom = false
+  #lastGet: Promise<unknown> | undefined
   #timer: Timer | undefined
 
   constructor(owner: Owner) {
@@ -38,6 +39,18 @@ export class SendWindow implements Window {
     if (bodyBytes > parts.largestBytes) parts.largestBytes = bodyBytes
     this.#hasRoom = false
     permit.login.caller.chargeRead(1, bodyBytes)
+  }
+
+  inTurn(get: (done: () => void) => void): Promise<void> {
+    const { peer } = this.#owner
+    const run = async (): Promise<void> => {
+      await this.#lastGet
+      if (peer.isBackedUp()) await new Promise<void>((resolve) => peer.whenWritten(resolve))
+      await new Promise<void>(get)
+    }
+    const running = run()
+    this.#lastGet = Promise.allSettled([running])
+    return running
   }
 
   close(): void {

@@ -37,9 +37,11 @@ export const basicMethods: Handlers = {
   'basic.cancel-ok': () => undefined,
 
   'basic.get': (channel, { noAck, queue }) => {
-    const found = readable(channel, channel.queueName(queue))
+    const name = channel.queueName(queue)
     channel.requireQuota('pull')
-    return new Promise((resolve) => channel.deliveries.take(found, !noAck, resolve))
+    return channel.session.window.inTurn((done) =>
+      channel.isOpen ? channel.deliveries.take(readable(channel, name), !noAck, done) : done(),
+    )
   },
 
   'basic.nack': (channel, { deliveryTag, multiple, requeue }) =>
