@@ -30,6 +30,8 @@ interface Parts extends Pick<AccountAdmin, 'acls' | 'copies' | 'users'> {
 
 /** The users who can log in to virtual hosts (docs/amqp/security.md). Their clients always name a user. */
 export class HostAccounts implements Authority {
+  /** Set if users are to be imported. Then `GUEST` exists neither before that nor after a failure. */
+  expectsUsers = false
   readonly tables: Pick<Parts, 'acls' | 'copies' | 'users'>
   readonly #parts: Parts
   readonly #authority: Authority
@@ -44,12 +46,12 @@ export class HostAccounts implements Authority {
 
   /** Whether `GUEST` is the only user. */
   get isOpen(): boolean {
-    return !this.#parts.authority && !this.tables.users.hasHostUsers
+    return !this.#parts.authority && !this.expectsUsers && !this.tables.users.hasHostUsers
   }
 
   /** Whether virtual hosts have users, although the other protocols need none. */
   get isEnforced(): boolean {
-    return !this.#parts.authority && this.tables.users.hasHostUsers
+    return !this.#parts.authority && !this.isOpen
   }
 
   get isGuestLocal(): boolean {

@@ -1,10 +1,12 @@
 import assert from 'node:assert/strict'
+import { writeFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
 import { writeWhole } from '#ternmq/base/atomic-file.ts'
 import type { DefinitionsReport } from '#ternmq/protocol/model/definitions-report.ts'
 import { eventually } from '../harness/eventually.ts'
 import { RaftGroup } from '../harness/raft-group.ts'
 import { TestCli } from '../harness/test-cli.ts'
+import { testFolder } from '../harness/test-end.ts'
 import { amqpSite, DEFINITIONS, DEFINITIONS_PATH } from './amqp-site.ts'
 
 describe('definitions', () => {
@@ -24,6 +26,14 @@ describe('definitions', () => {
       amqpSite(t, { amqpDefinitionsFile: `${DEFINITIONS_PATH}.missing` }),
       /does not exist/,
     )
+  })
+
+  it('do not leave guest in place of users that are refused at the start', async (t) => {
+    const folder = testFolder(t)
+    writeFileSync(`${folder}/users.json`, '{"users":[{"name":"ann","password_hash":"short"}]}')
+    const { api, system } = await amqpSite(t, { amqpDefinitionsFile: folder })
+    await eventually(() => assert.match(system.log.faults.pop() ?? '', /not imported.*ann/))
+    await api.expect(401, 'guest GET whoami')
   })
 
   it('are not imported again by the next leader', async (t) => {

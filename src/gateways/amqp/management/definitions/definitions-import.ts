@@ -56,6 +56,10 @@ export function readDefinitions(file: WrittenFile): Definitions {
   return lists
 }
 
+export function hasUsers(file: Definitions): boolean {
+  return file.get('users')?.[0] !== undefined
+}
+
 /** One import. It takes all that it can, deletes nothing, and can be repeated. */
 export class DefinitionsImport {
   readonly #target: Target
@@ -143,7 +147,7 @@ export class DefinitionsImport {
     for (const [name, { length }] of files.flatMap((file) => [...file]))
       if (length > 0 && !isSection(name))
         problems.push({ item: itemTitle('section', name), reason: 'it is unknown', isFailure: true })
-    if (!files.some((file) => file.get('users')?.length)) return
+    if (!files.some(hasUsers)) return
     const warnings = accounts.isOpen
       ? ['it has no users, so guest can log in from any address']
       : accounts.warnings()

@@ -6,7 +6,7 @@ import type { WrittenFile } from '../../../../base/written/text.ts'
 import { OPERATOR } from '../../../../broker/exchanges/model/clients.ts'
 import type { Target } from '../items/target.ts'
 import { importedDigest } from '../state/imported-digest.ts'
-import { type Definitions, DefinitionsImport, readDefinitions } from './definitions-import.ts'
+import { type Definitions, DefinitionsImport, hasUsers, readDefinitions } from './definitions-import.ts'
 
 /** Imports `amqpDefinitionsFile` when a broker of this process first serves queues. */
 export class StartupImport {
@@ -27,6 +27,7 @@ export class StartupImport {
 
   watch(target: Target): void {
     const { host, queues } = target.broker
+    if (this.#files?.some(hasUsers)) target.accounts.expectsUsers = true
     const serving = (isElected: boolean): void =>
       void this.#run(target, isElected).catch((error) =>
         host.log.error(

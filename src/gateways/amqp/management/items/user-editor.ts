@@ -91,7 +91,7 @@ export class UserEditor {
     const { users } = accounts.tables
     if (this.#changes.size === 0) return
     // the built-in guest ends with the first user, but a script that runs as guest must go on
-    if (accounts.isOpen && this.#by !== undefined && !users.get(GUEST.name)) {
+    if (accounts.isOpen && !users.get(GUEST.name)) {
       const hashes = this.#changes.get(GUEST.name)?.hashes ?? {
         salted: saltedHashOf(GUEST.secret, broker.host.random),
       }
@@ -124,7 +124,6 @@ export class UserEditor {
     const [user, staged] = [accounts.principal(name), this.#changes.get(name)]
     if (staged || !user) return staged?.grants
     if (user !== GUEST) return accounts.tables.users.get(name) && (user.grants ?? NO_GRANTS)
-    if (this.#by === undefined) return undefined
     return {
       ...NO_GRANTS,
       tags: ['administrator'],

@@ -34,7 +34,9 @@ export const bindingRoutes: readonly Route[] = [
         call.host.bindings.add(binding, call)
         return {
           status: 201,
-          headers: { location: `${quoted(binding.destination)}/${encodeURIComponent(keyOf(binding))}` },
+          headers: {
+            location: `${encodeURIComponent(binding.destination)}/${encodeURIComponent(keyOf(binding))}`,
+          },
         }
       }),
       route(`GET ${path}/:key`, 'management', (call) => one(call, rowOf(call.host, bindingOf(call)))),
@@ -106,5 +108,5 @@ function keyOf({ arguments: table, key }: Binding): string {
 function quoted(text: string): string {
   const escaped = (part: string): string =>
     Buffer.from(part).toString('hex').toUpperCase().replace(/../g, '%$&')
-  return text.replace(/[^\w.-]+/g, escaped)
+  return text.replace(/[^\w. -]+/g, escaped).replaceAll(' ', '+')
 }

@@ -4,6 +4,7 @@ import type { HttpResponse } from '../../../../base/http-server.ts'
 import { NamePattern } from '../../../../base/name-pattern.ts'
 import { integerOf } from '../../../../base/written/values.ts'
 import { type PageQuery, pageOf } from '../../../../broker/exchanges/listing.ts'
+import type { Binding } from '../../../../broker/exchanges/model/definitions.ts'
 import { fieldOf, isTable, type Table, type Value } from '../../../../broker/exchanges/model/table.ts'
 import type { VirtualHost } from '../../../../broker/exchanges/virtual-host.ts'
 import { mapped } from '../../../../protocol/json/lazy-json.ts'
@@ -32,7 +33,7 @@ export function list(call: Call, rows: Iterable<Table>): Promise<HttpResponse> {
 }
 
 /** Lists the items of the virtual host of the path, or of all that the user sees. */
-export function listInHosts<Item extends { readonly name: string } | { readonly source: string }>(
+export function listInHosts<Item extends { readonly name: string } | Binding>(
   call: Call,
   itemsOf: (host: VirtualHost) => Iterable<Item>,
   rowOf: (host: VirtualHost, item: Item) => Table,
@@ -42,11 +43,15 @@ export function listInHosts<Item extends { readonly name: string } | { readonly 
       for (const item of itemsOf(host))
         yield {
           vhost: host.name,
-          name: 'name' in item ? item.name : item.source,
+          name: nameOf(item),
           row: () => rowOf(host, item),
         }
   }
   return listed(call, entries())
+}
+
+function nameOf(item: { readonly name: string } | Binding): string {
+  return 'name' in item ? item.name : [item.source, item.key, item.kind, item.destination].join('\0')
 }
 
 async function listed(call: Call, entries: Iterable<Entry>): Promise<HttpResponse> {
