@@ -14,6 +14,8 @@ const TYPES = new Map<Value | undefined, ExchangeType>([
   ['x-consistent-hash', HASH_EXCHANGE],
 ])
 
+export const EXCHANGE_TYPES: readonly string[] = [...TYPES.keys(), DELAYED_TYPE].map(String)
+
 /** @throws HostError preconditionFailed if the type is unknown */
 export function routingOf({ type, arguments: table }: ExchangeDefinition): ExchangeType {
   const routing = TYPES.get(type === DELAYED_TYPE ? table['x-delayed-type'] : type)

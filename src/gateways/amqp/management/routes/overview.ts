@@ -1,6 +1,7 @@
 import type { HttpResponse } from '../../../../base/http-server.ts'
 import { RELEASE } from '../../../../base/release.ts'
 import type { Table } from '../../../../broker/exchanges/model/table.ts'
+import { EXCHANGE_TYPES } from '../../../../broker/exchanges/routing/exchange-types.ts'
 import type { Call } from './call.ts'
 import { selected } from './connections.ts'
 import { list, one } from './listing.ts'
@@ -48,6 +49,7 @@ async function overview(call: Call): Promise<HttpResponse> {
     ...product,
     management_version: product.rabbitmq_version ?? '',
     cluster_name: broker.settings.brokerClusterName,
+    exchange_types: EXCHANGE_TYPES.map((name) => ({ name, enabled: true })),
     rates_mode: 'basic',
     queue_totals: backlogJson(backlog),
     object_totals: {
