@@ -451,8 +451,7 @@ export const chinese = {
     '仅显示最新的 {count} 条。其他记录请按时间查询。',
   'These brokers do not offer this.': '这些 Broker 不提供此功能。',
   'This address has no page. Choose one from the menu.': '此地址没有对应的页面，请从菜单中选择。',
-  'This cannot be undone. Ready messages that are lost: {count}.':
-    '此操作无法撤销。将丢失的待投递消息：{count}。',
+  'This cannot be undone. Messages that are lost: {count}.': '此操作无法撤销。将丢失的消息：{count}。',
   'This deletes the group with its offsets, retries and dead letters, and cannot be undone. Unread messages: {lag}. Dead letters: {letters}.':
     '此操作会删除消费组及其位点、重试消息和死信，且无法撤销。未消费消息：{lag}。死信：{letters}。',
   'This deletes the topic and cannot be undone. Messages: {messages}. Groups that consume it: {groups}.':

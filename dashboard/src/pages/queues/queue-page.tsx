@@ -53,7 +53,7 @@ export function QueuePage(): ReactNode {
       kind={t('Queue')}
       title={name}
       state={queue && <Pill tone="plain">{queue.type}</Pill>}
-      actions={<Actions {...item} count={numberText(queue?.ready)} />}
+      actions={<Actions {...item} queue={queue} />}
     >
       <Figures
         figures={[
@@ -75,9 +75,10 @@ export function QueuePage(): ReactNode {
   )
 }
 
-function Actions({ count, ...item }: Item & { readonly count: string }): ReactNode {
+function Actions({ queue, ...item }: Item & { readonly queue: QueueRow | undefined }): ReactNode {
   const { name, vhost } = item
-  const effect = t('This cannot be undone. Ready messages that are lost: {count}.', { count })
+  const lossOf = (count: number | undefined): string =>
+    t('This cannot be undone. Messages that are lost: {count}.', { count: numberText(count) })
   return (
     <>
       <ChangeButton label={t('Send a message')}>
@@ -85,10 +86,10 @@ function Actions({ count, ...item }: Item & { readonly count: string }): ReactNo
       </ChangeButton>
       <ChangeButton label={t('Purge')}>
         <ChangeForm verb="queue purge" input={{ queue: name, vhost }} action={t('Purge')} confirm={name}>
-          <Text size="sm">{effect}</Text>
+          <Text size="sm">{lossOf(queue?.ready)}</Text>
         </ChangeForm>
       </ChangeButton>
-      <DeleteButton {...item} effect={effect} />
+      <DeleteButton {...item} effect={lossOf(queue && queue.ready + queue.unacked)} />
     </>
   )
 }
