@@ -12,6 +12,7 @@ import { parseArgs } from 'node:util'
 import { BrokerProcess } from '#ternmq/test/harness/broker-process.ts'
 import { runSuite } from '#ternmq/test/harness/report.ts'
 import { Ending, testFolder } from '#ternmq/test/harness/test-end.ts'
+import { freePorts } from '../dist/test/harness/free-ports.js'
 
 /** Time limit of an example. */
 const EXAMPLE_MS_MAX = 120_000
@@ -98,16 +99,18 @@ async function run(name, { namesrv = process.env.NAMESRV_ADDR, variables } = {})
 }
 
 async function startTernmq() {
+  const ports = await freePorts()
   const broker = await BrokerProcess.create(ending, {
-    protocols: ['kafka', 'amqp'],
-    settings: { ...settings, dedupWindowMs: 600_000 },
+    ports,
+    protocols: ['kafka'],
+    settings: { ...settings, dedupWindowMs: 600_000, amqpListenPort: ports.spare },
   })
   await broker.start()
   return {
     namesrv: broker.namesrv,
     variables: {
-      KAFKA_BOOTSTRAP_SERVERS: `${broker.host}:${broker.ports.kafka}`,
-      AMQP_URL: `amqp://${broker.host}:${broker.ports.amqp}`,
+      KAFKA_BOOTSTRAP_SERVERS: `${broker.host}:${ports.kafka}`,
+      AMQP_URL: `amqp://${broker.host}:${ports.spare}`,
     },
     stop: () => broker.stop(),
   }

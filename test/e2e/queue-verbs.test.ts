@@ -1,12 +1,14 @@
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import { describe, it, type TestContext } from 'node:test'
 import { type ConfirmChannel, connect } from 'amqplib'
+import { connectAs } from '#ternmq/client/connect.ts'
 import { hostRequests } from '#ternmq/gateways/rocketmq/hosts/host-requests.ts'
 import { RequestCode, type RequestCodeName } from '#ternmq/protocol/frame/request-code.ts'
-import { lineProtocol } from '../gateways/line-protocol.ts'
 import { TestCli } from '../harness/test-cli.ts'
 import { TestSystem } from '../harness/test-system.ts'
-import { GUARDED, ROOT } from './guarded.ts'
+import { basic, GUARDED, ROOT } from './guarded.ts'
+import { Agent } from './mcp-agent.ts'
 
 type Row = Readonly<Record<string, unknown>>
 
@@ -29,9 +31,22 @@ class Operator extends TestCli {
   }
 }
 
-async function start(t: TestContext, settings = {}): Promise<{ system: TestSystem; cli: Operator }> {
-  const system = await TestSystem.start(t, { settings: { amqpListenPort: '0', ...settings } })
+async function start(t: TestContext, given = {}): Promise<{ system: TestSystem; cli: Operator }> {
+  const system = await TestSystem.start(t, { settings: { amqpListenPort: '0', ...given } })
   return { system, cli: new Operator(system) }
+}
+
+/** Uses the management API. */
+async function put(
+  system: TestSystem,
+  path: string,
+  body: Row,
+  login = basic('root', ROOT.secretKey),
+): Promise<void> {
+  const headers = { ...login, 'content-type': 'application/json' }
+  const url = `http://${system.addressOf('amqpManagement')}/api/${path}`
+  const response = await fetch(url, { method: 'PUT', headers, body: JSON.stringify(body) })
+  assert(response.ok, await response.text())
 }
 
 /** The broker closes the connection at the end of the test. */
@@ -157,6 +172,45 @@ describe('the commands for queues', () => {
     assert.match(await checks(), /NO AMQP of broker-a .* does not connect/)
   })
 
+  it('report blocked publishers, and purge meanwhile', async (t) => {
+    const { cli, system } = await start(t)
+    await cli.does('queue create jobs', 'queue send jobs m', 'broker set brokerPermission 4')
+    const connection = await connect(`amqp://${system.addressOf('amqp')}`)
+    const channel = await connection.createChannel()
+    channel.sendToQueue('jobs', Buffer.from('m'))
+    await once(connection, 'blocked')
+    assert.equal((await cli.sees('cluster problems', 'kind', 'count'))[0], 'blockedPublishers 1')
+    assert((await cli.sees('doctor --read-only', 'ok', 'what')).includes('NO queues of broker-a'))
+    await cli.fails('queue send jobs m', /brokerPermission/)
+    await cli.does('queue purge jobs --yes')
+  })
+
+  it('are tools for agents, with pages and previews', async (t) => {
+    const { cli, system } = await start(t)
+    await cli.does('queue create jobs', 'queue send jobs a', 'queue send jobs b', 'queue send jobs c')
+    const agent = await new Agent().start(t, ['mcp', '-n', system.namesrv, '--allow-changes'])
+    const { more, rows, total } = await agent.call('queue_browse', { queue: 'jobs', skip: 1, max: 1 })
+    assert.deepEqual(rows[0]?.userData, { routingKey: 'jobs', properties: { deliveryMode: 2 }, body: 'b' })
+    assert.deepEqual([total, more], [3, 'There are more rows. Call again with skip: 2.'])
+    assert.equal((await agent.change('queue_purge', { queue: 'jobs' })).record.messages, 3)
+  })
+
+  it('work only locally if the virtual hosts alone have users', async (t) => {
+    const { cli, system } = await start(t, { amqpManagementPort: '0' })
+    await cli.does('queue create jobs')
+    // the address is only stated; nothing connects to it
+    const visitor = await connectAs({ via: 'dashboard', address: '192.0.2.7' }, { namesrv: system.namesrv })
+    system.clients.push(visitor)
+    const request = { code: RequestCode.TERN_BROWSE_QUEUE, extFields: { vhost: '/', queue: 'jobs' } }
+    const browse = (): Promise<unknown> =>
+      visitor.admin.ask(`127.0.0.1:${system.brokerAddress.port}`, request)
+    await browse()
+    await put(system, 'users/shop', { password: 'shop-secret', tags: '' }, basic('guest', 'guest'))
+    await assert.rejects(browse(), /on the machine of the broker/)
+    await cli.does('queue browse jobs')
+    assert.match((await cli.sees('doctor --read-only', 'finding')).join(), /Warning: only AMQP/)
+  })
+
   it('refuse each request of a user without permissions', async (t) => {
     const { cli, system } = await start(t, GUARDED)
     cli.credentials = ROOT
@@ -173,12 +227,7 @@ describe('the commands for queues', () => {
   })
 
   it('allow a user only what it may do over AMQP, and write the audit log', async (t) => {
-    const spied = { ...lineProtocol, start: t.mock.fn(lineProtocol.start) }
-    const system = await TestSystem.start(t, {
-      settings: { ...GUARDED, amqpListenPort: '0' },
-      moreProtocols: [spied],
-    })
-    const cli = new Operator(system)
+    const { cli, system } = await start(t, { ...GUARDED, amqpManagementPort: '0' })
     cli.credentials = ROOT
     await cli.does(
       'vhost create other',
@@ -195,13 +244,12 @@ describe('the commands for queues', () => {
     await channel.assertQueue('own.locked', { exclusive: true })
     await channel.consume('own.a', () => undefined)
     await cli.does('acl create-user shop --password shop-secret')
-    spied.start.mock.calls[0]?.arguments[0].management.hostAccounts.tables.users.update('shop', {
-      grants: {
-        tags: [],
-        permissions: [{ vhost: '/', configure: '^own', write: '^own|amq.topic', read: '^own|^in|amq.topic' }],
-        topicPermissions: [{ vhost: '/', exchange: 'amq.topic', write: '^shop', read: '^shop' }],
-      },
+    await put(system, 'permissions/%2F/shop', {
+      configure: '^own',
+      write: '^own|amq.topic',
+      read: '^own|^in|amq.topic',
     })
+    await put(system, 'topic-permissions/%2F/shop', { exchange: 'amq.topic', write: '^shop', read: '^shop' })
     await cli.does('acl grant User:shop Cluster:* Get', 'topic create shopping')
     cli.credentials = { accessKey: 'shop', secretKey: 'shop-secret' }
     await cli.fails('queue move in.jobs --topic shopping --yes', /Topic:shopping.*Pub/)
