@@ -101,6 +101,9 @@ export class MasterServers implements Servers {
   }
 
   tend(): void {
+    // an operator has promoted it
+    if (this.#slave?.system?.broker?.role.isSlave === false)
+      [this.leading, this.#slave] = [this.#slave, this.leading]
     if (!this.leading.disk.hasCrashed) return
     if (below(this.#world.random, 2) === 0) this.leading.crash('kill')
     else this.#losePower()

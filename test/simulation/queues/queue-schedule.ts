@@ -3,6 +3,7 @@ import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
+import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { ClientMachine } from '../cluster/client-machine.ts'
 import { differenceOf } from '../cluster/replica-state.ts'
 import { flags } from '../cluster/server-flags.ts'
@@ -48,6 +49,7 @@ export class QueueSchedule {
   readonly #clients: readonly ClientMachine[]
   /** Hands over the leadership, declares the queues and reads them at the end. */
   readonly #operator: ClientMachine
+  readonly #commands: Command[] = []
   readonly #steps: FaultSteps
 
   constructor(seed: number, notes: Notes) {
@@ -59,7 +61,7 @@ export class QueueSchedule {
     const log = watchedLog(timedLog(notes.log, clock), { ...LINES, tally: notes.tally, failed })
     const network = new SimulatedNetwork(clock, random.fork('network'))
     const world = { clock, log, network, random: random.fork('machines') }
-    const commands: Command[] = []
+    const commands = this.#commands
     const servers: Servers =
       seed % 3 === 2
         ? new GroupServers(world, FLAGS, { commands, failed })
@@ -140,6 +142,7 @@ export class QueueSchedule {
     // a single broker has synced what a quorum queue got
     for (const sent of hasLost ? ledger.sent : [])
       sent.isConfirmed &&= shape === 'single' && sent.routingKey === 'shared'
+    if (shape === 'pair') await this.#exchangeRoles()
     log.info({}, 'CALM')
     stage.isCalm = true
     const { confirmedCount } = ledger
@@ -152,6 +155,19 @@ export class QueueSchedule {
       () => this.#leader.queues.state.temporary.size === 0,
       'exclusive queues are deleted (I13)',
     )
+  }
+
+  /** A planned change loses nothing under load, even with an asynchronous slave. */
+  async #exchangeRoles(): Promise<void> {
+    const [, slave] = this.#servers.machines
+    this.#commands.push({
+      code: RequestCode.TERN_PROMOTE_SLAVE,
+      extFields: { isForced: 'true' },
+      to: `${slave?.address}:10911`,
+    })
+    await this.#steps.until(() => this.#servers.leading === slave, 'the slave is the master')
+    await this.#steps.advance(1000)
+    await this.#untilServing()
   }
 
   /** Compares the leader's memory with that of the replicas, and with a new load. Then it reads the backlogs. */
