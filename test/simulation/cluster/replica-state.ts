@@ -5,6 +5,7 @@ import { AwaitsRepair } from '#ternmq/store/commit-log/log-damage.ts'
 import type { ConsumeQueue } from '#ternmq/store/consume-queue/consume-queue.ts'
 import type { Range } from '#ternmq/store/files/range-set.ts'
 import { contentOf, firstDifference, pathsIn } from '../machine/file-faults.ts'
+import { isDeadFor } from '../queues/engine-state.ts'
 import type { ServerMachine } from './server-machine.ts'
 
 export const LOG_FOLDER = 'commitlog/'
@@ -57,7 +58,7 @@ function sortedDifferenceOf(brokers: readonly Broker[], from: number): string | 
 
 /** Describes the records from a range of the log that each replica must have, however far it has sorted or compacted. */
 function* liveRecords(
-  { policies, store, views }: Broker,
+  { policies, queues, store, views }: Broker,
   topic: string,
   { end, from }: Range,
 ): Generator<string> {
@@ -66,7 +67,7 @@ function* liveRecords(
     for (let offset = views.of(queue).start; offset < queue.maxOffset; offset++) {
       const position = queue.entrySync(offset)?.physicalOffset ?? -1
       const bytes = position >= from && position < end && store.recordOf(queue, offset)
-      if (bytes) yield* keptLines(store, queue, offset, bytes)
+      if (bytes && !isDeadFor(queues, queue, offset)) yield* keptLines(store, queue, offset, bytes)
     }
 }
 

@@ -1,11 +1,13 @@
 import assert from 'node:assert/strict'
 import type { Logger } from '#ternmq/base/host.ts'
 import { SlaveReplication } from '#ternmq/cluster/master-slave/slave-replication.ts'
+import { QUEUES_TOPIC } from '#ternmq/protocol/model/names.ts'
 import { ROLE_FILE } from '#ternmq/server/config/stored-role.ts'
 import { ENTRY_CHECKSUMS_FOLDER } from '#ternmq/store/files/entry-checksums.ts'
 import { differenceOf, LOG_FOLDER, logDifferenceOf } from '../cluster/replica-state.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
 import { contentOf, inflict, pathsIn, usedBytesOf } from '../machine/file-faults.ts'
+import { engineStateOf } from '../queues/engine-state.ts'
 import { type Cell, ROLES, type Role } from './cells.ts'
 import { unlistedFile } from './entry-groups.ts'
 import { KafkaData } from './kafka-data.ts'
@@ -62,6 +64,7 @@ export async function runCell(cell: Cell, log: Logger): Promise<void> {
       damageLeft(cell, damaged) ??
       differenceOf(machines.map(tablesOf)) ??
       differenceOf(machines.map(queuesOf)) ??
+      differenceOf(machines.map(engineStateOf)) ??
       logDifferenceOf(machines),
     COMPARE_MS,
   )
@@ -131,10 +134,11 @@ function damageLeft(
   return path && `I26: ${path} has no checksum`
 }
 
-/** The entries of all queues. */
+/** The entries of all queues but the engine's, whose dead records each replica drops at its own time. */
 function queuesOf({ system }: ServerMachine): string[] {
   const { queues } = system?.broker?.store ?? assert.fail('a replica does not run')
   return [...queues.idEnds().keys()]
+    .filter((topic) => topic !== QUEUES_TOPIC)
     .flatMap((topic) => queues.allOf(topic))
     .flatMap((queue) =>
       Array.from(

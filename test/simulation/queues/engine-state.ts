@@ -1,3 +1,7 @@
+import { JOURNAL_QUEUE_ID } from '#ternmq/broker/queues/journal/queue-topic.ts'
+import type { QueueEngine } from '#ternmq/broker/queues/queue-engine.ts'
+import { QUEUES_TOPIC } from '#ternmq/protocol/model/names.ts'
+import type { TopicQueue } from '#ternmq/protocol/model/topic-queue.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
 
 /** Describes all that the journal of the queues has left in the memory of a replica. */
@@ -26,4 +30,12 @@ export function engineStateOf({ address, system }: ServerMachine): string[] {
     for (const { destination, key, source } of bindings.all()) items.push([source, key, destination])
   }
   return items.map((item) => JSON.stringify(item))
+}
+
+/** Whether a record belongs to the engine, and a replica may have dropped it. */
+export function isDeadFor(engine: QueueEngine, { queueId, topic }: TopicQueue, offset: number): boolean {
+  if (topic !== QUEUES_TOPIC || !engine.exactBases) return false
+  if (queueId === JOURNAL_QUEUE_ID) return offset < engine.exactBases.spareBase
+  const lists = [...engine.all()].flatMap((queue) => queue.lists())
+  return lists.every((list) => list.runsFrom(offset, 1)[0] !== offset)
 }
