@@ -1,11 +1,10 @@
-import type { HostAction } from '../auth/host-grants.ts'
+import { HOST_ACTIONS, type HostAction } from '../auth/host-grants.ts'
 import type { Binding, DestinationKind } from '../broker/exchanges/model/definitions.ts'
 import { HostError, titleOf, unmet } from '../broker/exchanges/model/host-error.ts'
 import type { Table } from '../broker/exchanges/model/table.ts'
 import type { VirtualHost } from '../broker/exchanges/virtual-host.ts'
+import { DEFAULT_EXCHANGE } from '../protocol/body/host-reports.ts'
 import type { HostLogin } from './host-login.ts'
-
-const ACTIONS: readonly HostAction[] = ['configure', 'write', 'read']
 
 /** The argument with the exchange that gets the messages of a queue or an exchange. */
 const FORWARDS = { queue: 'x-dead-letter-exchange', exchange: 'alternate-exchange' } as const
@@ -28,22 +27,22 @@ export function subjectOf(kind: DestinationKind, name: string): string {
 /** The permissions that operations in a virtual host need, as in RabbitMQ. A refusal is a logged `HostDenial`. */
 export class HostPermit {
   readonly login: HostLogin
-  readonly #host: VirtualHost
+  readonly host: VirtualHost
 
   constructor(login: HostLogin, host: VirtualHost) {
     this.login = login
-    this.#host = host
+    this.host = host
   }
 
   /** Whether the user has any permission for a queue or an exchange. */
   sees(name: string): boolean {
-    return ACTIONS.some((action) => this.login.may(action, this.#host.name, name || 'amq.default'))
+    return HOST_ACTIONS.some((action) => this.login.may(action, this.host.name, name || DEFAULT_EXCHANGE))
   }
 
   /** A deletion needs `configure`. Consuming and purging need `read`. */
   require(action: HostAction, kind: DestinationKind, given: string): void {
-    const name = kind === 'exchange' ? given || 'amq.default' : given
-    if (!this.login.may(action, this.#host.name, name)) throw this.#refusal(`${action} access to`, kind, name)
+    const name = kind === 'exchange' ? given || DEFAULT_EXCHANGE : given
+    if (!this.login.may(action, this.host.name, name)) throw this.#refusal(`${action} access to`, kind, name)
   }
 
   toInspect(kind: DestinationKind, name: string): void {
@@ -53,7 +52,7 @@ export class HostPermit {
   toDeclare(kind: DestinationKind, name: string, declared: Table): void {
     this.require('configure', kind, name)
     const target = declared[FORWARDS[kind]]
-    if (typeof target !== 'string' || this.#host[`${kind}s`].find(name)) return
+    if (typeof target !== 'string' || this.host[`${kind}s`].find(name)) return
     this.require('read', kind, name)
     this.require('write', 'exchange', target)
   }
@@ -79,19 +78,19 @@ export class HostPermit {
 
   audit(request: string, subject: string, details = '', outcome: 'ok' | 'refused' = 'ok'): void {
     this.login.caller.audit(
-      { request, subject: `Vhost:${this.#host.name} ${subject}`, details, outcome },
+      { request, subject: `Vhost:${this.host.name} ${subject}`, details, outcome },
       'changes',
     )
   }
 
   #requireKey(action: 'write' | 'read', exchange: string, key: string): void {
-    const { exchanges, name } = this.#host
+    const { exchanges, name } = this.host
     if (!this.login.mayRoute(action, name, exchange, key) && exchanges.find(exchange)?.type === 'topic')
       throw this.#refusal(`${action} access to topic '${key}' in`, 'exchange', exchange)
   }
 
   #refusal(what: string, kind: DestinationKind, name: string): HostDenial {
-    const reason = `${what} ${titleOf(kind, name, this.#host.name)} refused for user '${this.login.name}'`
+    const reason = `${what} ${titleOf(kind, name, this.host.name)} refused for user '${this.login.name}'`
     this.login.caller.logRefusal(reason)
     return new HostDenial(reason, subjectOf(kind, name))
   }

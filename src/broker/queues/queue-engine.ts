@@ -55,10 +55,6 @@ export class QueueEngine extends EngineLifecycle {
     return statusOf(queue, this.term?.dispatchers.find(queue))
   }
 
-  receiversOf(queue: Queue): Iterable<Receiver> {
-    return this.term?.dispatchers.find(queue)?.consumers.all ?? []
-  }
-
   /** Returns the queue of this name if there is one. */
   create(name: string, shape: QueueShape): Queue {
     return this.find(shape.space, name) ?? this.requireTerm().create(name, shape)
@@ -117,6 +113,15 @@ export class QueueEngine extends EngineLifecycle {
   whenStored(callback: (isStored: boolean) => void, needsSync = false): void {
     if (this.term) this.term.journal.whenStored(callback, needsSync)
     else callback(this.isLoaded)
+  }
+
+  /** `whenStored` as a promise, for a single request. @throws MqError notWritable */
+  async stored(needsSync = false): Promise<void> {
+    if (!(await new Promise<boolean>((resolve) => this.whenStored(resolve, needsSync))))
+      throw new MqError(
+        'notWritable',
+        'the change was not confirmed by the disk or the replicas, and may be lost',
+      )
   }
 
   subscribe(queue: Queue, receiver: Receiver): Subscription {

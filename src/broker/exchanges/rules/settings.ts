@@ -15,7 +15,8 @@ interface Setting {
   readonly isInert?: true
 }
 
-const TEN_YEARS_MS = 315_360_000_000
+/** RabbitMQ's limit for a time to live. */
+export const TEN_YEARS_MS = 315_360_000_000
 const COUNT = integer(0)
 const LOCATOR = oneOf(
   ['client-local', 'balanced', 'random', 'least-leaders', 'min-masters'],

@@ -1,5 +1,6 @@
 import { unmet } from '../../../broker/exchanges/model/host-error.ts'
 import { isList, type Value } from '../../../broker/exchanges/model/table.ts'
+import { TEN_YEARS_MS } from '../../../broker/exchanges/rules/settings.ts'
 import { NO_KEYS, type QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import { isAscii, RepeatedTexts } from '../../../protocol/bytes/repeated-text.ts'
 import { readValue, skipValue } from '../codec/field-table.ts'
@@ -19,9 +20,6 @@ export const FORMAT_ID = 1
 
 /** The name under which a client consumes direct replies, and asks for them. */
 export const REPLY_QUEUE = 'amq.rabbitmq.reply-to'
-
-/** RabbitMQ's limit: ten years. */
-const TTL_MS_MAX = 315_360_000_000
 
 /** Checks the head of a new message, and reads the few properties that the broker acts on. */
 export class HeadScan {
@@ -105,7 +103,7 @@ export function keysOf(name: 'CC' | 'BCC', header: Value = NO_KEYS): string[] {
 
 function ttlOf(expiration: string): number {
   const ms = Number(expiration)
-  if (/^[+-]?\d+$/.test(expiration) && ms >= 0 && ms <= TTL_MS_MAX) return ms
+  if (/^[+-]?\d+$/.test(expiration) && ms >= 0 && ms <= TEN_YEARS_MS) return ms
   const rest = expiration.replace(/^[+-]?\d+/, '')
   const problem = rest ? `{leftover_string,"${rest}"}` : `{value_${ms < 0 ? 'negative' : 'too_large'},${ms}}`
   throw unmet(`invalid expiration '${expiration}': ${rest === expiration ? 'no_integer' : problem}`)

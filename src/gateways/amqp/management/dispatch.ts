@@ -4,7 +4,6 @@ import { MqError } from '../../../base/errors.ts'
 import type { HttpRequest, HttpResponse } from '../../../base/http-server.ts'
 import { waitUntil } from '../../../base/wait-until.ts'
 import type { HttpConnection } from '../../../transport/http-connection.ts'
-import { stored } from './items/target.ts'
 import { findRoute, type Match } from './router.ts'
 import { type ApiParts, Call } from './routes/call.ts'
 import { ApiError, failure } from './routes/responses.ts'
@@ -73,7 +72,7 @@ async function run(call: Call, { isChange, route }: Match): Promise<HttpResponse
   // the user may have changed during the waits
   call.requireRole(route.role)
   const response = await route.handle(call)
-  if (isChange) await stored(call.broker)
+  if (isChange) await queues.stored()
   return response
 }
 

@@ -1,6 +1,5 @@
 import { asChange, asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
 import { anyUser, onCluster } from '../../../auth/requests/rights.ts'
-import { MqError } from '../../../base/errors.ts'
 import { queueCensus } from '../../../broker/reports/queue-census.ts'
 import { encodeHostReport, type QueueReport } from '../../../protocol/body/host-reports.ts'
 import type { HandlerFamily, Request, Response } from '../../../protocol/frame/request.ts'
@@ -64,13 +63,6 @@ export function hostHandlers(parts: VisitParts): HandlerFamily {
 
 async function respond(parts: VisitParts, name: Name, request: Request): Promise<Response> {
   const report = await operations[name](request, new Visit(parts, request))
-  if (hostRequests[name].audit === 'changes') {
-    const isStored = await new Promise((resolve) => parts.broker.queues.whenStored(resolve, true))
-    if (!isStored)
-      throw new MqError(
-        'notWritable',
-        'the change was not confirmed by the disk or the replicas, and may be lost',
-      )
-  }
+  if (hostRequests[name].audit === 'changes') await parts.broker.queues.stored(true)
   return { body: encodeHostReport(report) }
 }

@@ -1,7 +1,7 @@
+import { publishOne } from '../../../access/host-publish.ts'
 import { MqError } from '../../../base/errors.ts'
-import { DEFAULT_FORMAT, type MessageProperties } from '../../../broker/exchanges/model/message-format.ts'
+import type { MessageProperties } from '../../../broker/exchanges/model/message-format.ts'
 import { REFUSED, ROUTED } from '../../../broker/exchanges/model/outcome.ts'
-import { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import {
   BROWSED_BYTES_MAX,
   type BrowsedMessage,
@@ -58,15 +58,8 @@ export const messageOperations: HostOperations<'TERN_BROWSE_QUEUE' | 'TERN_PUBLI
     const { host, permit } = visit.enter()
     const [exchange, key] = [exchangeOf(request), shortOf(request, 'routingKey')]
     visit.requirePort()
-    const { maxMessageSize } = visit.broker.settings
-    if (request.body.length > maxMessageSize)
-      throw new MqError('messageIllegal', `the body is larger than maxMessageSize (${maxMessageSize} bytes)`)
-    const message = Object.assign(new QueueMessage(), { exchange, key })
-    message.setBody(request.body)
-    visit.broker.hosts.formats.of(DEFAULT_FORMAT).setProperties(message, propertiesOf(request))
-    for (const each of [key, ...message.moreKeys]) permit.toPublish(exchange, each)
-    visit.login.caller.admitSend({}, 1, message.bodyBytes)
-    const outcome = host.publisher.publish(message, visit)
+    const properties = propertiesOf(request)
+    const outcome = publishOne(visit, permit, { exchange, key, properties, body: request.body })
     if (outcome & REFUSED)
       throw new MqError('refused', 'a full queue has refused the message. Its other queues have it')
     if (outcome & ROUTED) return {}

@@ -6,7 +6,7 @@ import type { VirtualHost } from '../../../../broker/exchanges/virtual-host.ts'
 import { JsonFields } from '../../../../protocol/json/json-fields.ts'
 import { type DefinitionsReport, itemTitle } from '../../../../protocol/model/definitions-report.ts'
 import { readJson } from '../items/json-input.ts'
-import { stored, type Target } from '../items/target.ts'
+import type { Target } from '../items/target.ts'
 import { UserEditor } from '../items/user-editor.ts'
 import { SECTIONS, type Section } from './sections.ts'
 
@@ -88,7 +88,7 @@ export class DefinitionsImport {
       }
     }
     this.#conclude(files)
-    await stored(broker, true)
+    await broker.queues.stored(true)
     return this.#report
   }
 

@@ -1,16 +1,14 @@
 import { isUtf8 } from 'node:buffer'
+import { publishOne } from '../../../../access/host-publish.ts'
 import { MqError } from '../../../../base/errors.ts'
 import type { HttpResponse } from '../../../../base/http-server.ts'
 import { WRITTEN_BYTES_MAX } from '../../../../base/written/text.ts'
 import { NEEDS_SYNC, REFUSED, ROUTED } from '../../../../broker/exchanges/model/outcome.ts'
-import { checkName } from '../../../../broker/exchanges/rules/value-checks.ts'
 import type { Queue } from '../../../../broker/queues/model/queue.ts'
-import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
+import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { Delivery } from '../../../../broker/queues/model/receiver.ts'
-import { FORMAT_ID } from '../../format/head-scan.ts'
 import { objectAt } from '../items/json-input.ts'
 import { propertiesJson, readMessageProperties } from '../items/properties-json.ts'
-import { stored } from '../items/target.ts'
 import type { Call } from './call.ts'
 import { json, longJson } from './responses.ts'
 import { type Route, route } from './route.ts'
@@ -34,36 +32,23 @@ export const messageRoutes: readonly Route[] = [
 ]
 
 async function publish(call: Call): Promise<HttpResponse> {
-  const { broker, host, login, permit } = call
-  const [fields, message] = [call.fields(), new QueueMessage()]
+  const { broker, permit } = call
+  const fields = call.fields()
   const properties = readMessageProperties(objectAt(fields, 'properties'))
   const isBase64 = fields.word('payload_encoding', ['string', 'base64']) === 'base64'
   const payload = fields.text('payload')
   if (isBase64 && /[^\w\s+/=-]/.test(payload))
     throw new MqError('invalidParameter', 'the payload is not Base64')
-  message.exchange = call.exchangeName()
-  message.key = fields.text('routing_key')
-  checkName('the routing key', message.key)
-  message.setBody(Buffer.from(payload, isBase64 ? 'base64' : 'utf8'))
-  broker.hosts.formats.of(FORMAT_ID).setProperties(message, properties)
-  checkSize(call, message)
-  for (const key of [message.key, ...message.moreKeys]) permit.toPublish(message.exchange, key)
-  if (properties.userId !== undefined) permit.toSignAs(properties.userId)
-  login.caller.admitSend({}, 1, message.bodyBytes)
-  const outcome = host.publisher.publish(message, call)
-  await stored(broker, (outcome & NEEDS_SYNC) !== 0)
+  const outcome = publishOne(call, permit, {
+    exchange: call.exchangeName(),
+    key: fields.text('routing_key'),
+    properties,
+    body: Buffer.from(payload, isBase64 ? 'base64' : 'utf8'),
+  })
+  await broker.queues.stored((outcome & NEEDS_SYNC) !== 0)
   if (outcome & REFUSED)
     throw new MqError('invalidParameter', 'Unable to publish message. Check queue limits.')
   return json({ routed: (outcome & ROUTED) !== 0 })
-}
-
-export function checkSize({ broker }: Call, { bodyBytes }: QueueMessage): void {
-  const { maxMessageSize } = broker.settings
-  if (bodyBytes > maxMessageSize)
-    throw new MqError(
-      'messageIllegal',
-      `a message has ${bodyBytes} bytes, but maxMessageSize is ${maxMessageSize}`,
-    )
 }
 
 async function get(call: Call): Promise<HttpResponse> {

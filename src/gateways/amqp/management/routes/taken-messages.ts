@@ -1,3 +1,4 @@
+import { checkBodySize } from '../../../../access/host-publish.ts'
 import { MqError } from '../../../../base/errors.ts'
 import type { HttpResponse } from '../../../../base/http-server.ts'
 import type { Queue } from '../../../../broker/queues/model/queue.ts'
@@ -7,9 +8,7 @@ import { AmqpError } from '../../codec/amqp-error.ts'
 import { continueDeaths } from '../../format/amqp-format.ts'
 import { HeadScan } from '../../format/head-scan.ts'
 import { BATCH_BYTES_MAX, readBatch, type StoredBatch } from '../../migration/message-batch.ts'
-import { stored } from '../items/target.ts'
 import type { Call } from './call.ts'
-import { checkSize } from './messages.ts'
 import { json } from './responses.ts'
 import { type Route, route } from './route.ts'
 
@@ -29,7 +28,7 @@ async function append(call: Call): Promise<HttpResponse> {
   const [result, scan]: [StoredBatch, HeadScan] = [{ count: 0 }, new HeadScan()]
   try {
     for (const message of readBatch(call.body)) {
-      checkSize(call, message)
+      checkBodySize(broker, message)
       scan.apply(message)
       continueDeaths(message.head)
       if (!hasRoom(broker.queues, queue, message) || !broker.queues.publish(message, [queue]))
@@ -40,7 +39,7 @@ async function append(call: Call): Promise<HttpResponse> {
     if (!(error instanceof MqError || error instanceof AmqpError)) throw error
     if (!('kind' in error) || error.kind !== 'busy') result.refusal = error.message
   }
-  await stored(broker, true)
+  await broker.queues.stored(true)
   return json(result)
 }
 
