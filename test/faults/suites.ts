@@ -1,3 +1,4 @@
+import { amqpFullDisk } from './amqp-full-disk.ts'
 import { failedSync } from './failed-sync.ts'
 import { fullDisk } from './full-disk.ts'
 import { kafkaFullDisk } from './kafka-full-disk.ts'
@@ -15,5 +16,6 @@ export const suites: readonly Suite[] = [
   wornDisk,
   fullDisk,
   kafkaFullDisk,
+  amqpFullDisk,
   powerCut,
 ]

@@ -1,3 +1,4 @@
+import { connect } from 'amqplib'
 import kafkajs from 'kafkajs'
 import type { BrokerProcess } from '../harness/broker-process.ts'
 import { TestCli } from '../harness/test-cli.ts'
@@ -6,11 +7,18 @@ import { clientOf } from './kafka-state.ts'
 const TOPIC = 'events'
 
 /** The other features have level 4. */
-export const LEVEL_5 = ['whole-batches', 'segments']
+export const LEVELS: Readonly<Record<string, number>> = { 'whole-batches': 5, queues: 6 }
 
 /** What first uses a feature. `hashed-users`, `host-users` and `separate-retries` have their own tests. */
 export const FIRST_USES: Record<string, (broker: BrokerProcess) => Promise<unknown>> = {
   'whole-batches': (broker) => produce(broker, Date.now()),
+  queues: async (broker) => {
+    await broker.restart({ settings: { amqpListenPort: broker.ports.spare } })
+    const connection = await connect(`amqp://${broker.host}:${broker.ports.spare}`)
+    await (await connection.createChannel()).assertQueue('work')
+    await connection.close()
+    await broker.restart({ settings: { amqpListenPort: undefined } })
+  },
   'long-names': (broker) => new TestCli(broker).json('topic', 'create', 'x'.repeat(249)),
   'client-pull-quotas': (broker) =>
     new TestCli(broker).json('broker', 'set', 'quotas', 'pull client:* 1MiB/s'),

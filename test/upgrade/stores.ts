@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { it, type TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { RELEASE } from '#ternmq/base/release.ts'
+import { FIRST_VERSIONS, RELEASE } from '#ternmq/base/release.ts'
 import { CreateAcls, DescribeAcls } from '#ternmq/gateways/kafka/admin/acl-api.ts'
 import { AlterClientQuotas } from '#ternmq/gateways/kafka/admin/client-quotas.ts'
 import { AlterUserScramCredentials } from '#ternmq/gateways/kafka/admin/scram-users.ts'
@@ -15,7 +15,7 @@ import { BrokerProcess } from '../harness/broker-process.ts'
 import { logIn } from '../harness/kafka-login.ts'
 import { MAIN, ServerProcess } from '../harness/server-process.ts'
 import { testFolder } from '../harness/test-end.ts'
-import { FIRST_USES, LEVEL_5 } from './first-uses.ts'
+import { FIRST_USES, LEVELS } from './first-uses.ts'
 import { listedPorts } from './kafka-state.ts'
 import { oldCluster, releasesOf, SETTINGS } from './old-cluster.ts'
 import { PREVIOUS, PREVIOUS_DIR } from './previous-release.ts'
@@ -102,9 +102,8 @@ async function refuseFormat(
       name,
       statSync(join(dir, name)).mtimeMs,
     ])
-  const refusal = LEVEL_5.includes(feature)
-    ? /has format 5, which needs TernMQ 0\.6\.0 or newer/
-    : /has format 4, which needs TernMQ 0\.5\.0 or newer/
+  const level = LEVELS[feature] ?? 4
+  const refusal = new RegExp(`has format ${level}, which needs TernMQ ${FIRST_VERSIONS[level]} or newer`)
   const before = files()
   const backup = new ServerProcess(t, ['backup', testFolder(t), '--store-path-root-dir', dir], {
     main: PREVIOUS,
