@@ -23,7 +23,9 @@ export const amqpFullDisk: Suite = {
   needs: DISK_NEEDS,
   async run(lab) {
     for (const shape of ['single', 'master-slave', 'raft'] as const)
-      await lab.check(`${shape}: consumers drain a full disk, and publishers resume`, () => fillAndDrain(lab, shape))
+      await lab.check(`${shape}: consumers drain a full disk, and publishers resume`, () =>
+        fillAndDrain(lab, shape),
+      )
   },
 }
 
@@ -39,7 +41,8 @@ async function fillAndDrain(lab: Lab, shape: ClusterOptions['shape']): Promise<s
     }),
   })
   const clients = new Clients(`amqp://127.0.0.1:${ports[0]}`)
-  const isFreed = ({ dir }: { dir: string }): boolean => statfsSync(dir).bavail > 0.75 * statfsSync(dir).blocks
+  const isFreed = ({ dir }: { dir: string }): boolean =>
+    statfsSync(dir).bavail > 0.75 * statfsSync(dir).blocks
   try {
     await clients.fill()
     const count = clients.confirmed.length
@@ -71,7 +74,8 @@ class Clients {
       await channel.assertQueue('dead')
       await channel.assertQueue('work', { deadLetterExchange: '', deadLetterRoutingKey: 'dead' })
       const blocked = new Promise((resolve) => connection.once('blocked', () => resolve('blocked')))
-      for (let result: unknown; result !== 'blocked'; ) result = await Promise.race([blocked, this.#publish(channel, 4)])
+      for (let result: unknown; result !== 'blocked'; )
+        result = await Promise.race([blocked, this.#publish(channel, 4)])
     })
   }
 
@@ -109,7 +113,10 @@ class Clients {
       const connection = await connect(this.#url, { noDelay: true })
       this.connectionCount++
       const failed = new Promise<void>((_, reject) => connection.on('error', reject))
-      await Promise.race([failed, connection.createConfirmChannel().then((channel) => step(channel, connection))])
+      await Promise.race([
+        failed,
+        connection.createConfirmChannel().then((channel) => step(channel, connection)),
+      ])
     })
   }
 }

@@ -61,7 +61,14 @@ export class RangeCopy {
   private constructor(parts: CopyParts, joins: boolean) {
     this.#joins = joins
     this.#parts = parts
-    this.#writer = parts.store.segments.writer({ logEnd: parts.logEnd })
+    this.#writer = this.#newWriter()
+  }
+
+  /** A full disk keeps space for one log file, so it could not rewrite a larger segment. */
+  #newWriter(): SegmentWriter {
+    const { logEnd, store } = this.#parts
+    const { fileBytes } = store.log.files
+    return store.segments.writer({ logEnd, ...(fileBytes < COMMIT_BYTES && { fileBytes }) })
   }
 
   /**
@@ -185,11 +192,11 @@ export class RangeCopy {
   }
 
   async #commit(): Promise<void> {
-    const { logEnd, store } = this.#parts
+    const { store } = this.#parts
     this.#endRun()
     const add = await this.#writer.finish()
     if (add.length > 0) await store.segments.commit({ add })
-    this.#writer = store.segments.writer({ logEnd })
+    this.#writer = this.#newWriter()
     this.#uncommittedBytes = 0
   }
 }
