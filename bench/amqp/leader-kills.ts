@@ -1,5 +1,6 @@
 // Kills the leader of a Raft group that has both a million queues and a backlog of ten million, while a client publishes.
 import assert from 'node:assert/strict'
+import { truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import type { ConfirmChannel } from 'amqplib'
 import type { BrokerProcess } from '../../test/harness/broker-process.ts'
@@ -20,16 +21,23 @@ export function measureLeaderKills({ note, runs, scaled, storeParent }: Bench): 
     const { spare } = await freePorts({ brokerCount: 3 })
     const portOf = (index: number): number => spare + 10 * index
     const dir = testFolder(t, storeParent)
+    const logOf = (index: number): string => join(dir, `n${index}.log`)
     const cluster = await startCluster({
       t,
       shape: 'raft',
-      each: (index) => ({ dir: join(dir, `n${index}`), settings: { amqpListenPort: portOf(index) } }),
+      each: (index) => ({
+        dir: join(dir, `n${index}`),
+        logPath: logOf(index),
+        settings: { amqpListenPort: portOf(index) },
+      }),
     })
     const at = (broker: BrokerProcess): Server => serverAt(broker, portOf(cluster.brokers.indexOf(broker)))
     const [count, numbers] = [scaled(MILLION), new Numbers()]
     let leader = await cluster.leader()
     await withChannel(at(leader), (channel) => channel.assertQueue(QUEUE))
     await runLoad(at(leader), { load: 'spread', count, coalesces: true })
+    // the log has an audit line for each queue, and the harness would read it during the first kill
+    truncateSync(logOf(cluster.brokers.indexOf(leader)))
     note('ternmq', 'Raft group: msgs/s into the backlog', (await fillBacklog(at(leader), 10 * count)).perS)
     for (let kill = 0; kill < 2 * runs; kill++) {
       const publishing = assert.rejects(

@@ -4,6 +4,7 @@ import type { Bench } from './amqp-result.ts'
 import { type Label, type Server, type ServerOptions, STARTS, withServers } from './servers.ts'
 
 const WINDOW_S = 3
+const WARM_MESSAGES = 60_000
 
 const CASES: Readonly<
   Record<string, { readonly load?: Partial<Load>; readonly server?: Partial<ServerOptions> }>
@@ -19,14 +20,13 @@ export async function measureMessages({ labels, note, runs, scaled, storeParent 
   const seconds = Math.max(1, scaled(WINDOW_S))
   for (const [name, given] of Object.entries(CASES))
     await withServers(async (t) => {
-      const load: Load = { load: 'flow', bodyBytes: 1024, inFlight: 200, seconds, ...given.load }
+      const load: Load = { load: 'flow', bodyBytes: 1024, inFlight: 200, ...given.load }
       const servers = new Map<Label, Server>()
       for (const label of labels) servers.set(label, await STARTS[label](t, { storeParent, ...given.server }))
-      // the warm-up
-      for (const server of servers.values()) await runLoad(server, load)
+      for (const server of servers.values()) await runLoad(server, { ...load, count: scaled(WARM_MESSAGES) })
       for (let run = 0; run < runs; run++)
         for (const [label, server] of servers) {
-          const { clientCpuUs, cpuUs, perS } = await runLoad(server, load)
+          const { clientCpuUs, cpuUs, perS } = await runLoad(server, { ...load, seconds })
           note(label, `${name}: CPU us/msg`, cpuUs, 'at most 0.25')
           note(label, `${name}: msgs/s`, perS, 'at least 2')
           note(label, `${name}: client's CPU %`, (clientCpuUs * perS) / 1e4)

@@ -1,12 +1,13 @@
 import assert from 'node:assert/strict'
 import { readdirSync, statSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { type BrokerOptions, BrokerProcess } from '../../test/harness/broker-process.ts'
 import { freePorts } from '../../test/harness/free-ports.ts'
 import { Rabbitmq } from '../../test/harness/rabbitmq.ts'
 import type { ServerProcess } from '../../test/harness/server-process.ts'
 import { Ending, type TestEnd, testFolder } from '../../test/harness/test-end.ts'
 import { memoryMiB } from '../measure/process-stats.ts'
+import { writeProperties } from '../peer/properties.ts'
 import { ADMIN, certificatePath, TERNMQ_CERTIFICATE, USER_SETTINGS } from '../peer/security.ts'
 
 export interface Server {
@@ -41,10 +42,13 @@ export async function withServers(work: (t: TestEnd) => Promise<void>): Promise<
 
 export async function startTernmq(t: TestEnd, options: ServerOptions): Promise<Ternmq> {
   const ports = await freePorts()
-  const security = options.isSecure && { ...USER_SETTINGS, ...TERNMQ_CERTIFICATE }
-  const settings = { amqpListenPort: ports.spare, ...security, ...options.settings }
+  const file = join(testFolder(t), 'security.conf')
+  writeProperties(file, options.isSecure ? { ...USER_SETTINGS, ...TERNMQ_CERTIFICATE } : {})
+  const settings = { amqpListenPort: ports.spare, ...options.settings }
   const broker = await BrokerProcess.start(t, {
     ...options,
+    args: ['-c', file],
+    logPath: join(dirname(file), 'broker.log'),
     ports,
     settings,
     dir: testFolder(t, options.storeParent),
