@@ -38,16 +38,14 @@ export function routeDeadLetter(
   const exchange = host.exchanges.find(name)
   if (!exchange) return giveUp('the exchange does not exist')
 
-  const replacesKeys = typeof key === 'string'
   const death = {
     queue: queue.name,
     reason: REASONS[reason],
     timeMs: Math.floor(clock.nowMs()),
-    replacesKeys,
   }
   const letter = Object.assign(new QueueMessage(), message, { exchange: name, ttlMs: -1 })
   letter.setHead(formats.of(message.format).headAfter(death, message))
-  if (replacesKeys) Object.assign(letter, { key, moreKeys: NO_KEYS })
+  if (typeof key === 'string') Object.assign(letter, { key, moreKeys: NO_KEYS })
 
   const route = new RouteFinder(host.state).find(exchange, letter, 'queue')
   const passed = reason === 'rejected' ? undefined : queuesSinceRejection(route.headers)

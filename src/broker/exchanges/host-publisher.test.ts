@@ -19,8 +19,8 @@ describe('HostPublisher', () => {
       outcomes,
     )
     assert.deepEqual(
-      test.host.publisher.publishAll(
-        keys.map((key) => testMessage('', [key])),
+      test.host.publisher.storeAll(
+        keys.map((key) => test.host.publisher.route(testMessage('', [key]))),
         OPERATOR,
       ),
       outcomes,
@@ -29,6 +29,16 @@ describe('HostPublisher', () => {
     assert.deepEqual(test.reached('', ['plain', 'quorum', 'plain']), ['plain', 'quorum'])
     assert.throws(() => test.publish('x'), { message: "no exchange 'x' in vhost '/'" })
     assert.throws(() => test.publish('amq.rabbitmq.trace'), { reason: 'accessRefused' })
+  })
+
+  it('leaves out the queues that were deleted during a transaction', (t) => {
+    const test = new TestHosts(t)
+    const { publisher, queues } = test.host
+    const routes = ['kept', 'deleted'].map((name) =>
+      publisher.route(testMessage('', [test.queue(name).name])),
+    )
+    queues.delete('deleted', OPERATOR)
+    assert.deepEqual(publisher.storeAll(routes, OPERATOR), [ROUTED, 0])
   })
 
   it('matches many # against a long key, and words with equal hashes', (t) => {

@@ -20,7 +20,7 @@ export class HostPublisher {
   }
 
   /** @throws HostError notFound, accessRefused if clients cannot publish to this exchange */
-  exchangeFor(name: string): ExchangeDefinition {
+  #exchangeFor(name: string): ExchangeDefinition {
     this.#state.checkExists()
     const exchange = this.#exchanges.get(name)
     if (!exchange.isInternal) return exchange
@@ -31,7 +31,7 @@ export class HostPublisher {
   }
 
   publish(message: QueueMessage, actor: Actor): number {
-    return this.#publish(this.exchangeFor(message.exchange), message, actor, 'publisher')
+    return this.#publish(this.#exchangeFor(message.exchange), message, actor, 'publisher')
   }
 
   /**
@@ -43,17 +43,16 @@ export class HostPublisher {
     return exchange ? this.#publish(exchange, message, OPERATOR, 'extension', accepts) : 0
   }
 
-  /**
-   * Stores all messages or, if it throws, none. Call `exchangeFor` when each one arrives: here, a message
-   * whose exchange is missing has no route. If a queue refuses a message, all results have `REFUSED`.
-   */
-  publishAll(messages: readonly QueueMessage[], actor: Actor): number[] {
+  /** Finds the destinations of a message for `storeAll`. As in RabbitMQ, later changes of bindings do not apply. */
+  route(message: QueueMessage): RouteFinder {
+    return new RouteFinder(this.#state).find(this.#exchangeFor(message.exchange), message, 'publisher')
+  }
+
+  /** Stores all messages or, if it throws, none. If a queue refuses a message, all results have `REFUSED`. */
+  storeAll(routes: readonly RouteFinder[], actor: Actor): number[] {
     const { engine, extension } = this.#state.parts
     this.#state.checkExists()
-    const routes = messages.map((message) => {
-      const [route, exchange] = [new RouteFinder(this.#state), this.#exchanges.find(message.exchange)]
-      return exchange && !exchange.isInternal ? route.find(exchange, message, 'publisher') : route
-    })
+    for (const route of routes) route.dropDeleted()
     const extended = routes.filter((route) => route.needsExtension)
     for (const route of extended) extension()?.check(route, actor)
     const queued = routes.filter((route) => route.queues.length > 0)

@@ -72,12 +72,25 @@ export class RouteFinder implements Route, Walk {
       for (let next = this.#pending.pop(); next; next = this.#pending.pop()) this.#pass(next, true)
     } else if (message.moreKeys.length === 0) this.#addQueue(message.key)
     else for (const name of new Set(message.moreKeys).add(message.key)) this.#addQueue(name)
+    // a transaction keeps its routes, and decoded headers are much larger than their bytes
+    this.#headers = undefined
     return this
   }
 
   follow(links: Few<Link>): void {
     if (links instanceof Set) for (const link of links) this.#reach(link)
     else if (links) this.#reach(links)
+  }
+
+  /** Removes the destinations that were deleted after `find`. */
+  dropDeleted(): void {
+    const { exchanges, parts } = this.#state
+    for (const list of [this.queues, this.streams])
+      for (const queue of list.splice(0)) if (!queue.isDeleted) list.push(queue)
+    for (const exchange of this.claims.splice(0))
+      if (exchanges.get(exchange.name) === exchange && parts.extension()?.claim(this, exchange))
+        this.claims.push(exchange)
+    if (this.queues.length === 0 && !this.needsExtension) this.outcome = 0
   }
 
   clear(): void {

@@ -47,7 +47,7 @@ export const deadLetterChecks = {
   async 'retry-loop'(s) {
     const waiting = await s.queue({ ...into(s.name), 'x-message-ttl': 10 })
     const { queue } = await s.channel.assertQueue(s.name, { arguments: into(waiting) })
-    await s.send(queue, 'a')
+    await s.send(queue, 'a', { CC: 'copy' })
     for (let round = 0; round < 3; round++) s.channel.reject(await s.next(queue), false)
     const message = await s.next(queue)
     assert.deepEqual(deathsOf(message), [
@@ -55,6 +55,8 @@ export const deadLetterChecks = {
       [queue, 'rejected', 3],
     ])
     const { headers } = message.properties
+    const keys = headers['x-death'].map((death) => death['routing-keys'])
+    assert.deepEqual([headers.CC, ...keys], [['copy'], [waiting], [queue, 'copy']])
     assert.deepEqual([headers['x-first-death-queue'], headers['x-last-death-queue']], [queue, waiting])
   },
 

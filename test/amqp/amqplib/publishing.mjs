@@ -85,6 +85,40 @@ export const publishingChecks = {
     }
   },
 
+  async 'transaction-routes-at-publish'(s) {
+    const [exchange, channel] = [await s.exchange('fanout'), await s.newChannel()]
+    const [early, deleted, late] = [
+      await s.boundQueue(exchange),
+      await s.boundQueue(exchange),
+      await s.queue(),
+    ]
+    const stream = await s.queue({ 'x-queue-type': 'stream' })
+    await tx.select(channel)
+    channel.sendToQueue(stream, Buffer.from('s'))
+    channel.publish(exchange, '', Buffer.from('a'))
+    await channel.bindQueue(late, exchange, '')
+    await channel.deleteExchange(exchange)
+    await channel.deleteQueue(deleted)
+    await tx.commit(channel)
+    await s.holds(early, ['a'])
+    await s.holds(late, [])
+    await (await s.consume(stream, { prefetch: 1, arguments: { 'x-stream-offset': 'first' } })).has(['s'])
+  },
+
+  async 'partial-transaction'(s) {
+    const [full, returned] = [await s.queue({ 'x-max-length': 0, 'x-overflow': 'reject-publish' }), []]
+    const refusal = await s.refusal(async (channel) => {
+      channel.on('return', ({ fields }) => returned.push(fields.routingKey))
+      await tx.select(channel)
+      for (const key of [full, 'nowhere']) channel.sendToQueue(key, Buffer.from('a'), { mandatory: true })
+      await tx.commit(channel)
+    })
+    assert.deepEqual(
+      [refusal, returned],
+      ['406 90.20 PRECONDITION_FAILED - partial tx completion', ['nowhere']],
+    )
+  },
+
   ...forBothTypes('transactions', async (s, type) => {
     const [from, to, channel] = [await s.queue(type, 'ab'), await s.queue(type), await s.newChannel()]
     await tx.select(channel)

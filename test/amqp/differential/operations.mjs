@@ -18,8 +18,8 @@ const WEIGHTS = {
 /** @returns objects with `act`, the name of a method of `Session`, and its arguments */
 export function operationsOf(seed, count) {
   const random = new SeededRandom(seed)
-  // Quorum queues get a part of the features: see "The differential test" in ../README.md.
-  const maker = new Maker(random, { hasQuorum: seed % 2 === 0 })
+  // Some features are not combined: see "The differential test" in ../README.md.
+  const maker = new Maker(random, { hasQuorum: seed % 3 === 0, hasExpiry: seed % 3 === 1 })
   const operation = (act, name) => ({ act, ...(maker[act]?.(name) ?? maker.onQueue()) })
   return [
     ...QUEUES.map((queue) => operation('declareQueue', queue)),
@@ -31,14 +31,16 @@ export function operationsOf(seed, count) {
 class Maker {
   #random
   #hasQuorum
+  #hasExpiry
   /** The first declaration of each name since its deletion. Later ones repeat it, or change one value. */
   #declared = new Map()
   #bindings = []
   #messageCount = 0
 
-  constructor(random, { hasQuorum }) {
+  constructor(random, { hasQuorum, hasExpiry }) {
     this.#random = random
     this.#hasQuorum = hasQuorum
+    this.#hasExpiry = hasExpiry
   }
 
   onQueue() {
@@ -59,6 +61,10 @@ class Maker {
       ...(isQuorum
         ? { 'x-delivery-limit': this.#maybe(2, [1, 2]) }
         : { 'x-max-priority': this.#maybe(3, [2, 9]) }),
+      ...(this.#hasExpiry && {
+        'x-max-priority': undefined,
+        'x-overflow': this.#oneOf(['reject-publish', 'reject-publish-dlx']),
+      }),
       'x-unknown': this.#maybe(4, [1, 2]),
     })
     return {
@@ -116,7 +122,7 @@ class Maker {
         inTx: this.#maybe(7, [true]),
       },
       priority: this.#maybe(2, [0, 1, 2, 4]),
-      expiration: this.#maybe(8, this.#hasQuorum ? [3_600_000] : [0, 0, 3_600_000]),
+      expiration: this.#maybe(8, this.#hasExpiry ? [0] : [3_600_000]),
     }
   }
 

@@ -1,6 +1,9 @@
 import amqp from 'amqplib'
 import { closeText, tx } from '../amqplib/methods.mjs'
+import { avoided, compared } from '../differences.mjs'
 import { QUEUES } from './operations.mjs'
+
+const REQUEUING = ['recover', 'closeChannel', 'settleUnknown', 'endTx']
 
 /**
  * Applies operations to one virtual host, and records all that a client can see.
@@ -11,7 +14,8 @@ export class Session {
   #vhost
   /** By purpose or queue: `channel`, the `held` delivery tags, `consumerTag`, and in a transaction `settled`. */
   #lanes = new Map()
-  #queues = new Set()
+  /** Facts for `compared`, by the name of each existing queue. */
+  #queues = new Map()
   /** Lists of what has happened since the operation began, by source. */
   #events = {}
 
@@ -23,7 +27,7 @@ export class Session {
     const { channel } = await this.#lane('dead')
     for (const queue of QUEUES.map((name) => `${name}.dead`)) {
       await channel.assertQueue(queue)
-      const record = (message) => this.#record(queue, { ...shown(message), deliveryTag: undefined })
+      const record = (message) => this.#recordDead(queue, { ...shown(message), deliveryTag: undefined })
       await channel.consume(queue, record, { noAck: true, consumerTag: queue })
     }
   }
@@ -36,6 +40,7 @@ export class Session {
     this.#events = {}
     const lane = await this.#lane(laneOf(act, operation))
     try {
+      if (operation.requeue || REQUEUING.includes(act)) await this.#beforeRequeue(lane, operation.queue)
       this.#record('result', await this[act](lane, operation))
       // a round trip, since some methods have no response
       if (act !== 'closeChannel') await lane.channel.checkExchange('amq.direct')
@@ -47,14 +52,18 @@ export class Session {
   /** The events of the latest operation so far, and the sizes of all queues. */
   async observe() {
     const { channel } = await this.#lane('dead')
-    const queues = await Promise.all([...this.#queues].map((queue) => channel.checkQueue(queue)))
+    const queues = await Promise.all(
+      [...this.#queues].map(async ([queue, facts]) =>
+        compared.status(await channel.checkQueue(queue), facts),
+      ),
+    )
     return JSON.parse(JSON.stringify({ ...this.#events, queues }).replaceAll(this.#vhost, 'V'))
   }
 
   async declareQueue({ channel }, { queue, args }) {
     const result = await channel.assertQueue(queue, { arguments: args })
-    this.#queues.add(queue)
-    return result
+    if (!this.#queues.has(queue)) this.#queues.set(queue, { args })
+    return compared.status(result, this.#queues.get(queue))
   }
 
   async deleteQueue({ channel }, { queue, ...conditions }) {
@@ -86,6 +95,7 @@ export class Session {
   }
 
   publish({ channel }, { exchange, key, body, inTx, ...options }) {
+    if (options.expiration === 0) for (const facts of this.#queues.values()) facts.mayHaveExpired = true
     return new Promise((resolve) => {
       channel.publish(exchange, key, Buffer.from(body), options, (error) =>
         resolve(error?.message ?? 'confirmed'),
@@ -101,7 +111,7 @@ export class Session {
   async get(lane, { queue, noAck }) {
     const message = await lane.channel.get(queue, { noAck })
     if (message && !noAck) lane.held.push(message.fields.deliveryTag)
-    return message && shown(message)
+    return message && compared.got(shown(message), this.#queues.get(queue))
   }
 
   async consume(lane, { queue, noAck, prefetch }) {
@@ -141,7 +151,9 @@ export class Session {
     return lane.channel.recover()
   }
 
-  selectTx(lane) {
+  selectTx(lane, { queue }) {
+    // a commit settles several messages at once
+    if (!this.#queues.has(queue) || this.#avoids('severalRequeued', queue)) return
     lane.settled ??= []
     return tx.select(lane.channel)
   }
@@ -157,6 +169,17 @@ export class Session {
     return channel.close()
   }
 
+  async #beforeRequeue(lane, queue) {
+    const hasTooMany = lane.held.length > 1 && this.#avoids('severalRequeued', queue)
+    if (hasTooMany || this.#avoids('requeueToConsumer', queue)) await this.cancel(lane)
+    if (hasTooMany)
+      for (const deliveryTag of lane.held.splice(1)) lane.channel.ack({ fields: { deliveryTag } })
+  }
+
+  #avoids(situation, queue) {
+    return avoided[situation](this.#queues.get(queue)?.args ?? {})
+  }
+
   async #lane(name) {
     if (this.#lanes.has(name)) return this.#lanes.get(name)
     const channel = await this.#connection[name === 'confirms' ? 'createConfirmChannel' : 'createChannel']()
@@ -165,6 +188,13 @@ export class Session {
     channel.on('close', () => this.#lanes.delete(name))
     if (name === 'tx') await tx.select(channel)
     return this.#lanes.set(name, { channel, held: [], consumerCount: 0 }).get(name)
+  }
+
+  #recordDead(queue, letter) {
+    const [{ reason }] = letter.headers['x-death']
+    const source = `${queue} ${reason}`
+    this.#record(source, letter)
+    if (reason === 'rejected') this.#events[source] = compared.rejected(this.#events[source])
   }
 
   #record(source, event) {
@@ -180,7 +210,10 @@ function laneOf(act, { queue, inTx }) {
 }
 
 function shown({ content, fields, properties }) {
-  const deaths = properties.headers?.['x-death']?.map((death) => ({ ...death, time: undefined }))
+  const deaths = properties.headers?.['x-death']?.map((death) => ({
+    ...compared.death(death),
+    time: undefined,
+  }))
   return {
     body: `${content}`,
     ...fields,

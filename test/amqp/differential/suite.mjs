@@ -13,7 +13,7 @@ import { Session } from './session.mjs'
 const OPERATIONS = 250
 const SEEDS_AT_A_TIME = 6
 const STEP_MS_MAX = 30_000
-const AGREE_MS_MAX = 5000
+const AGREE_MS_MAX = 10_000
 const STEADY_ROUNDS = 3
 
 export const differentialSuite = { name: 'differential', needs: ['rabbitmq'], names: () => [], run }

@@ -1,6 +1,8 @@
 // Starts what a suite runs against: TernMQ, or the real RabbitMQ.
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
+import { environmentName } from '#ternmq/server/config/config.ts'
+import { BrokerProcess } from '#ternmq/test/harness/broker-process.ts'
 import { startCluster } from '#ternmq/test/harness/cluster.ts'
 import { freePorts } from '#ternmq/test/harness/free-ports.ts'
 import { Rabbitmq } from '#ternmq/test/harness/rabbitmq.ts'
@@ -19,7 +21,14 @@ const SETUPS = {
   plain: {},
   users: {
     login: `${credentials.accessKey}:${credentials.secretKey}`,
-    ternmq: { ...aclSettings, tlsServerNeedClientAuth: 'optional', tlsServerTrustCertPath: CA },
+    ternmq: {
+      authenticationEnabled: true,
+      authorizationEnabled: true,
+      initAuthenticationUser: aclSettings.initAuthenticationUser,
+      tlsServerNeedClientAuth: 'optional',
+      tlsServerTrustCertPath: CA,
+      amqpCertificateUser: 'CN',
+    },
     rabbitmq: {
       default_user: credentials.accessKey,
       default_pass: credentials.secretKey,
@@ -69,11 +78,23 @@ async function startTernmq(t, { dir, settings, shape = 'single' }) {
     logPath: join(dir, `broker-${index}.log`),
     settings: { amqpListenPort: ports[index].broker, amqpManagementPort: ports[index].http },
   })
-  const cluster = await startCluster({ t, shape, each, settings: { ...tlsServer, ...settings } })
-  const leader = await cluster.leader()
-  const server = cluster.brokers.find((broker) => broker !== leader) ?? leader
-  const { broker: port, http: managementPort } = ports[cluster.brokers.indexOf(server)]
-  return { port, tlsPort: port, managementPort, server }
+  // secrets cannot be flags
+  const variables = Object.entries({ ...tlsServer, ...settings }).map(([name, value]) => [
+    environmentName(name),
+    value,
+  ])
+  const environment = Object.fromEntries(variables)
+  const at = (index, server) => ({
+    port: ports[index].broker,
+    tlsPort: ports[index].broker,
+    managementPort: ports[index].http,
+    server,
+  })
+  // `startCluster` waits for readiness, which a full disk prevents
+  if (shape === 'single') return at(0, await BrokerProcess.start(t, { ...each(0), environment }))
+  const cluster = await startCluster({ t, shape, each, environment })
+  const follower = (await cluster.leader()) === cluster.broker(0) ? 1 : 0
+  return at(follower, cluster.broker(follower))
 }
 
 async function startRabbitmq(t, { dir, settings }) {

@@ -28,8 +28,6 @@ export interface Death {
   readonly queue: string
   readonly reason: 'rejected' | 'expired' | 'maxlen' | 'delivery_limit'
   readonly timeMs: number
-  /** Whether the dead letter gets another routing key. Its `CC` header is removed then. */
-  readonly replacesKeys: boolean
 }
 
 /** An integer gets 64 bits. */

@@ -65,10 +65,8 @@ export class Channel extends ChannelOutput {
     this.hasPublished = true
     try {
       this.#admit(message)
-      if (transaction) {
-        session.host.publisher.exchangeFor(message.exchange)
-        transaction.add(publication)
-      } else this.published(publication, session.host.publisher.publish(message, session))
+      if (transaction) transaction.add(session.host.publisher.route(message.copy()), publication.isMandatory)
+      else this.published(publication, session.host.publisher.publish(message, session))
     } finally {
       message.setHead(head, headAt, headEnd)
     }

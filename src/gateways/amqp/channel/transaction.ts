@@ -1,4 +1,5 @@
 import { unmet } from '../../../broker/exchanges/model/host-error.ts'
+import type { RouteFinder } from '../../../broker/exchanges/route-finder.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import type { PeerConnection } from '../../../transport/peer-connection.ts'
 
@@ -15,7 +16,7 @@ export interface Publication {
 
 /** The messages that wait for `tx.commit`. `Unacked` has the acknowledgements. */
 export class Transaction {
-  publications: Publication[] = []
+  publications: (Publication & { readonly route: RouteFinder })[] = []
   readonly #peer: PeerConnection
   #bytes = 0
 
@@ -24,11 +25,13 @@ export class Transaction {
   }
 
   /** @throws HostError */
-  add({ isMandatory, message }: Publication): void {
+  add(route: RouteFinder, isMandatory: boolean): void {
     if (this.#bytes > TRANSACTION_BYTES_MAX)
       throw unmet(`transaction is larger than ${TRANSACTION_BYTES_MAX} bytes; commit more often`)
-    const bytes = memoryBytesOf(message)
-    this.publications.push({ isMandatory, message: message.copy() })
+    const { claims, message, queues, streams } = route
+    const bytes =
+      memoryBytesOf(message) + KEPT_ITEM_BYTES + 8 * (queues.length + streams.length + claims.length)
+    this.publications.push({ isMandatory, message, route })
     this.#bytes += bytes
     this.#peer.countMemory(bytes)
   }

@@ -51,18 +51,20 @@ export class AmqpFormat implements MessageFormat {
     message.setHead(changedHead(message, { headers }))
   }
 
-  headAfter({ queue, reason, replacesKeys, timeMs }: Death, message: QueueMessage): Buffer {
-    const { exchange, key } = message
+  headAfter({ queue, reason, timeMs }: Death, message: QueueMessage): Buffer {
+    const { exchange, key, moreKeys } = message
     const { expiration, headers = NO_FIELDS } = this.propertiesOf(message)
     const listed = byteAt(message.head, message.headAt + 1) & HAS_DIED ? headers['x-death'] : undefined
     const deaths = isList(listed) ? listed.filter(isTable) : []
     const same = deaths.find((each) => each.queue === queue && each.reason === reason)
+    // as in RabbitMQ, the header stays when a dead-letter routing key replaces its keys
+    const copies = moreKeys.length > 0 && isList(headers.CC) ? keysOf('CC', headers.CC) : []
     const death: Table = same
       ? { ...same, count: Number(same.count) + 1 }
       : {
           ...(expiration !== undefined && { 'original-expiration': expiration }),
           ...{ count: 1, reason, queue, time: new Timestamp(Math.floor(timeMs / 1000)), exchange },
-          'routing-keys': [key, ...(isList(headers.CC) ? keysOf('CC', headers.CC) : [])],
+          'routing-keys': [key, ...copies],
         }
     const summary = (which: 'first' | 'last'): Table => ({
       [`x-${which}-death-exchange`]: exchange,
@@ -72,7 +74,6 @@ export class AmqpFormat implements MessageFormat {
     const head = changedHead(message, {
       expiration: undefined,
       headers: {
-        ...(replacesKeys && { CC: undefined }),
         'x-death': [death, ...deaths.filter((each) => each !== same)],
         ...(deaths.length === 0 && summary('first')),
         ...summary('last'),

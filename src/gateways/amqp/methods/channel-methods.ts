@@ -34,15 +34,14 @@ export const channelMethods: Handlers = {
   'tx.commit': (channel) => {
     const transaction = transactionOf(channel)
     const { publications } = transaction
-    const messages = publications.map(({ message }) => message)
+    const routes = publications.map(({ route }) => route)
     // acknowledgements alone must pass while the disk is full
-    const outcomes =
-      messages.length > 0 ? channel.session.host.publisher.publishAll(messages, channel.session) : []
-    if (outcomes.some((outcome) => outcome & REFUSED)) throw unmet('partial tx completion')
+    const outcomes = routes.length > 0 ? channel.session.host.publisher.storeAll(routes, channel.session) : []
     transaction.clear()
-    channel.consuming?.unacked.commit()
     for (const [index, publication] of publications.entries())
       channel.published(publication, outcomes[index] ?? 0)
+    if (outcomes.some((outcome) => outcome & REFUSED)) throw unmet('partial tx completion')
+    channel.consuming?.unacked.commit()
     channel.needsSync ||= outcomes.some((outcome) => outcome & NEEDS_SYNC)
     return reply(channel, false, 'tx.commit-ok')
   },
