@@ -52,7 +52,7 @@ describe('random bytes in AMQP', () => {
       if (!isAccepted(() => scan.apply(message))) continue
       acceptedCount++
       message.setHead(
-        format.headAfter({ queue: 'q', reason: 'expired', timeMs: 0, replacesKeys: false }, message),
+        format.headAfter({ queue: 'q', reason: 'expired', timeMs: 0 }, message),
       )
       const headers = format.headersOf(message)
       assert.deepEqual([headers['x-first-death-queue'], headers.BCC], ['q', undefined])
