@@ -244,8 +244,9 @@ export class Broker extends Lifecycle {
     const requests = { ...reading, isMasterUp, lateReaders: this.lateReaders, log: new SparseLog(log, clock) }
     this.queues = new QueueEngine({ ...requests, host: this.host, confirmations: this.confirmations })
     this.hosts = new VirtualHosts({ clock, log, scope, engine: this.queues, random: random.fork('hosts') })
-    const { deletions, hosts, queues: engine, quotas } = this
-    this.bridge = new TopicBridge({ ...requests, deletions, engine, hosts, quotas, starts: retained.starts })
+    const { confirmations, deletions, hosts, queues: engine, quotas } = this
+    const { starts } = retained
+    this.bridge = new TopicBridge({ ...requests, confirmations, deletions, engine, hosts, quotas, starts })
     this.puller = new MessagePuller(requests)
     this.pulls = new Pulls({ ...requests, puller: this.puller })
     this.members = new GroupMembers(requests)
@@ -318,7 +319,8 @@ export class Broker extends Lifecycle {
     // a full disk may have no space to store waiting messages again. Only those of exchanges must stay even then
     const neededByForce = async (minOffset: number): Promise<number> => {
       if (!this.bridge.delays.isUsed) return minOffset
-      return this.role.isSlave ? neededFrom(minOffset) : this.timers.retainFrom(minOffset)
+      if (this.role.isSlave) return neededFrom(minOffset)
+      return this.bridge.delays.mayWaitIn(this.timers) ? this.timers.retainFrom(minOffset) : minOffset
     }
     this.store.keeper = this.keeper
     this.store.waitingFrom = async (minOffset, isForced) => {

@@ -75,6 +75,27 @@ describe('delayed exchanges', () => {
     assert.deepEqual(await test.bodies('q'), ['300000'])
   })
 
+  it('hold no file of a full disk when only other timers wait', async (t) => {
+    const test = declare(new TestBridge(t))
+    const { store } = test.broker
+    test.fixture.topic('other')
+    test.fixture.put({ topic: 'other', body: 'late', properties: { TIMER_DELAY_SEC: '500' } })
+    delay(test, 1000)
+    await test.pass(2000)
+    const { end } = store.log
+    assert.equal(await test.fixture.clock.advanceUntilSettled(store.waitingFrom(end, true), 1000), end)
+  })
+
+  it('count a due message that may not enter its only destination', async (t) => {
+    const test = declare(new TestBridge(t))
+    Object.assign(test.broker.settings, { hasUsers: true })
+    test.fixture.topic('orders')
+    test.bind('later', 'amq.topic', 'orders')
+    for (const key of ['orders', 'key']) test.send('later', key, 'a', { headers: { 'x-delay': 100 } })
+    await test.pass(1000)
+    assert.equal(test.broker.queues.totals.unroutable, 1)
+  })
+
   it('hide waiting messages from the readers of timers, and drop them with the exchange', async (t) => {
     const test = declare(new TestBridge(t))
     const { bridge, messages, store } = test.broker

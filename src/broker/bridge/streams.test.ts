@@ -143,6 +143,19 @@ describe('streams', () => {
     assert.equal(broker.topics.get(topic), undefined)
   })
 
+  it('get a private topic while only virtual hosts have users, and keep the topic that they have', async (t) => {
+    const test = new TestBridge(t)
+    test.queue('old', STREAM)
+    test.fixture.topic('amq%stream%new')
+    test.broker.bridge.streams.needsPrivacy = () => true
+    test.queue('new', STREAM)
+    for (const name of ['old', 'new']) test.send('', name, name)
+    await test.pass(0)
+    assert.deepEqual(await test.fixture.bodies('amq%stream%new'), [])
+    await test.crash()
+    for (const name of ['old', 'new']) assert.deepEqual((await read(test, name)).bodies, [name])
+  })
+
   it('cancel their consumers, and begin again, after their deletion or that of their topic', async (t) => {
     const test = new TestBridge(t)
     for (const remove of [

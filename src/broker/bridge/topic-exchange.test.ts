@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { OPERATOR } from '../exchanges/model/clients.ts'
-import { ROUTED } from '../exchanges/model/outcome.ts'
+import { NEEDS_SYNC, ROUTED } from '../exchanges/model/outcome.ts'
+import { RouteFinder } from '../exchanges/route-finder.ts'
 import { TEST_FORMAT, testMessage } from '../exchanges/test-kit/test-hosts.ts'
 import { TestProducers } from '../test-kit/test-producers.ts'
 import { STRANGER, TestBridge } from './test-kit/test-bridge.ts'
@@ -76,6 +77,61 @@ describe('from amq.topic to topics', () => {
     assert.deepEqual(await test.bodies('q'), await test.fixture.bodies('orders'))
   })
 
+  it('syncs as flush.messages and flush.ms require', async (t) => {
+    const test = withOrders(t)
+    const { policies, store } = test.broker
+    for (const [name, isSynced] of [
+      ['flush.messages', false],
+      ['flush.messages', true],
+      ['flush.ms', true],
+    ] as const) {
+      policies.set('orders', new Map([[name, '2']]))
+      assert.equal(test.send('amq.topic', 'orders', 'a'), isSynced ? ROUTED | NEEDS_SYNC : ROUTED)
+      const { end } = store.log
+      await test.pass(1)
+      assert.equal(store.log.durableEnd >= end, isSynced)
+    }
+  })
+
+  it('confirms only with the copies of min.insync.replicas', async (t) => {
+    const test = withOrders(t)
+    const { confirmations, policies, queues, store } = test.broker
+    const ends: number[] = []
+    const results: boolean[] = []
+    Object.defineProperty(confirmations, 'replicaCount', { value: 2 })
+    const value = { waits: false, replicaEnds: () => ends, stored: (end: number) => store.confirm(end) }
+    Object.defineProperty(store, 'copyRule', { value })
+    policies.set('orders', new Map([['min.insync.replicas', '2']]))
+    assert.throws(() => test.send('amq.topic', 'orders', 'a'), { kind: 'busy' })
+    ends.push(0)
+    for (const isCopied of [false, true]) {
+      assert.equal(test.send('amq.topic', 'orders', 'a'), ROUTED | NEEDS_SYNC)
+      queues.whenStored((isStored) => results.push(isStored), true)
+      await test.pass(100)
+      assert.equal(results.length, 0)
+      if (isCopied) ends[0] = store.log.end
+      await test.pass(store.settings.syncFlushTimeoutMs)
+      assert.deepEqual(results.splice(0), [isCopied])
+    }
+  })
+
+  it('leaves out the destinations that were deleted before a commit', async (t) => {
+    const test = withOrders(t)
+    const { broker, host } = test
+    test.queue('q')
+    test.queue('s', { 'x-queue-type': 'stream' })
+    test.exchange('later', 'x-delayed-message', { arguments: { 'x-delayed-type': 'direct' } })
+    for (const name of ['q', 's', 'later']) test.bind('amq.topic', name, '#')
+    const message = testMessage('amq.topic', ['orders'], { headers: { 'x-delay': 5 } })
+    const route = new RouteFinder(host.state).find(host.exchanges.get('amq.topic'), message, 'publisher')
+    broker.deletions.deleteTopic('orders')
+    host.queues.delete('s', OPERATOR)
+    host.exchanges.delete('later')
+    const { count } = broker.topics
+    host.publisher.store(route, OPERATOR)
+    assert.deepEqual([broker.topics.count, await test.bodies('q')], [count, ['']])
+  })
+
   for (const hasUsers of [false, true])
     it(`${hasUsers ? 'keeps dead letters from' : 'passes dead letters to'} topics ${hasUsers ? 'with' : 'without'} users`, async (t) => {
       const test = withOrders(t)
@@ -84,6 +140,7 @@ describe('from amq.topic to topics', () => {
       test.send('', 'orders.late', 'dead')
       await test.pass(1000)
       assert.deepEqual(await test.fixture.bodies('orders'), hasUsers ? [] : ['dead'])
+      assert.equal(test.broker.queues.totals.unroutable, Number(hasUsers))
     })
 })
 
@@ -161,6 +218,14 @@ describe('from topics to amq.topic', () => {
     await test.crash()
     await test.fixture.send({ topic: 'orders', body: 'b' })
     assert.deepEqual([await test.bodies('early'), await test.bodies('allowed')], [[], ['a', 'b']])
+  })
+
+  it('counts a message that a full queue refuses', async (t) => {
+    const test = withOrders(t)
+    test.queue('q', { 'x-max-length': 1, 'x-overflow': 'reject-publish' })
+    test.bind('amq.topic', 'q', 'orders')
+    for (const body of 'ab') await test.fixture.send({ topic: 'orders', body })
+    assert.deepEqual([await test.bodies('q'), test.broker.queues.totals.refused], [['a'], 1])
   })
 
   it('refuses to bind a topic that another broker has too', (t) => {

@@ -33,6 +33,7 @@ export function routeDeadLetter(
       { vhost: host.name, queue: queue.name, exchange: name, cause },
       holdsDeadLetters ? 'a dead letter is held' : 'a dead letter is dropped',
     )
+    if (!holdsDeadLetters) engine.totals.unroutable++
     return !holdsDeadLetters
   }
   const exchange = host.exchanges.find(name)

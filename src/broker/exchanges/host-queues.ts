@@ -161,10 +161,10 @@ export class HostQueues {
   }
 
   /** Passes the settings of a stream to the extension. Does nothing for other queues. */
-  configure(queue: Queue): void {
+  configure(queue: Queue, isNew = false): void {
     // the engine may not have refreshed its cache yet
     if (this.typeOf(queue) === 'stream')
-      this.#streams.configure(queue, this.#state.rules.rulesOf(queue).settings)
+      this.#streams.configure(queue, this.#state.rules.rulesOf(queue).settings, isNew)
   }
 
   /** An engine that does not serve deletes the queues at its next takeover. */
@@ -199,7 +199,7 @@ export class HostQueues {
     })
     if (isExclusive) this.#owners.add(queue, actor)
     try {
-      this.configure(queue)
+      this.configure(queue, true)
     } catch (error) {
       this.#engine.delete(queue)
       throw error

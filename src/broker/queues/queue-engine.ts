@@ -105,9 +105,14 @@ export class QueueEngine extends EngineLifecycle {
     return journal
   }
 
+  /** Asks for copies or a local sync of the tracked records. `whenStored` with `needsSync` waits for that too. */
+  demand(copies: number, needsSync: boolean): void {
+    this.requireTerm().journal.demand(copies, needsSync)
+  }
+
   /**
    * Calls back when all changes so far are as durable as a message with SEND_OK, which can be at once. Calls with the
-   * same `needsSync` get their results in order.
+   * same `needsSync` get their results in order, unless they wait for a `demand`.
    * @param needsSync whether they must also be synced or on a replica, whatever the flush mode is
    */
   whenStored(callback: (isStored: boolean) => void, needsSync = false): void {

@@ -54,6 +54,19 @@ export function hasAppendTimeAt(policy: TopicPolicy, queueId: number, offset: nu
   return hasAppendTime
 }
 
+/**
+ * Whether new records need a sync. `flush.messages` counts by offsets. A `flush.ms` that the broker's own interval does
+ * not meet syncs all.
+ */
+export function isSyncDue(
+  { unsyncedCountMax, unsyncedMsMax }: TopicPolicy,
+  offset: number,
+  count: number,
+  settings: { readonly flushIntervalMs: number },
+): boolean {
+  return (offset % unsyncedCountMax) + count >= unsyncedCountMax || unsyncedMsMax < settings.flushIntervalMs
+}
+
 /** @param configs their values must be valid */
 function policyOf(
   configs: ReadonlyMap<string, string>,

@@ -33,6 +33,14 @@ async function recall(test: BrokerFixture, handle: string, topic = 'orders'): Pr
 }
 
 describe('MessageRecall', () => {
+  it('refuses the topic of a delayed exchange', async () => {
+    const [test, topic] = [opened(), 'rmq_sys_host_due_a']
+    test.broker.topics.ensure(topic, { perm: 0 })
+    await assert.rejects(recall(test, recallHandleText({ ...HANDLE, topic }), topic), {
+      kind: 'noPermission',
+    })
+  })
+
   it('recalls a message before it is due', async () => {
     const test = opened()
     for (const id of ['id-1', 'id-2'])

@@ -2,6 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import type { Clock } from '../../base/host.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { parseRecallHandle } from '../../protocol/message/recall-handle.ts'
+import { isPrivateTopic } from '../../protocol/model/names.ts'
 import { isWritable } from '../../protocol/model/permission.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
@@ -51,7 +52,7 @@ export class MessageRecall {
    */
   async recall({ topic: name, handle: text, producerGroup, bornHost }: Recall): Promise<string> {
     const { clock, sender, settings, store, topics } = this.#parts
-    if (!settings.recallMessageEnable)
+    if (!settings.recallMessageEnable || isPrivateTopic(name))
       throw new MqError('noPermission', 'recall failed, operation is forbidden')
     if (!isWritable(settings.brokerPermission))
       throw new MqError('notWritable', 'recall failed, broker service not available')

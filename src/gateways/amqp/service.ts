@@ -1,5 +1,6 @@
 import type { Connection } from '../../base/host.ts'
 import { gauge, type Metric, one } from '../../base/metric.ts'
+import type { Broker } from '../../broker/broker.ts'
 import { AMQP_ADDRESS_INFO, AMQP_MARKS_INFO, AMQP_WARNING_INFO } from '../../protocol/model/port-facts.ts'
 import type { GatewayFactory } from '../contract/gateway.ts'
 import { ProbeMarks, ProbeWatch } from '../contract/probe-marks.ts'
@@ -30,6 +31,10 @@ export class AmqpService implements Service {
 
   get #gateway(): AmqpGateway | undefined {
     return this.#context.port.gateway as AmqpGateway | undefined
+  }
+
+  opened({ bridge }: Broker): void {
+    bridge.streams.needsPrivacy = () => this.#context.management.hostAccounts.isEnforced
   }
 
   async load(): Promise<GatewayFactory> {

@@ -2,9 +2,12 @@ import { PropertyName, propertiesText } from '../../../protocol/message/message-
 import { SystemTopic } from '../../../protocol/model/names.ts'
 import { DELAYED_TYPE, type ExchangeDefinition } from '../../exchanges/model/definitions.ts'
 import type { Route } from '../../exchanges/model/host-extension.ts'
+import { REFUSED, ROUTED } from '../../exchanges/model/outcome.ts'
 import type { Table } from '../../exchanges/model/table.ts'
 import type { Topic } from '../../metadata/topic-table.ts'
+import type { QueueMessage } from '../../queues/model/queue-message.ts'
 import { timerOutMsAt } from '../../timer/timer-message.ts'
+import type { TimerSchedule } from '../../timer/timer-schedule.ts'
 import { ONLY_ORIGIN } from '../records/record-headers.ts'
 import { DUE_PREFIX, dueTopicOf, FOR_EVER } from '../topics/host-topics.ts'
 import type { TopicAccess } from '../topics/topic-access.ts'
@@ -42,11 +45,18 @@ export class DelayedExchanges {
     return [...this.#access.parts.policies.topics()].some((name) => name.startsWith(DUE_PREFIX))
   }
 
+  /** Like `isUsed`, but exact once all timers are indexed. Only for a master or leader. */
+  mayWaitIn(timers: TimerSchedule): boolean {
+    const { end, indexed } = timers.progress
+    return indexed < end || timers.counts().all.some(({ topic }) => topic.startsWith(DUE_PREFIX))
+  }
+
   check({ host, message }: Route, exchange: ExchangeDefinition): void {
-    this.#access.writer.check(this.#open(host, exchange), message)
+    if (this.#exists(host, exchange)) this.#access.writer.check(this.#open(host, exchange), message)
   }
 
   store({ headers, host, message }: Route, exchange: ExchangeDefinition): void {
+    if (!this.#exists(host, exchange)) return
     const { store, topics } = this.#access.parts
     const delayMs = delayMsOf(headers)
     store.renewStoreTime()
@@ -91,10 +101,23 @@ export class DelayedExchanges {
       const format = parts.hosts.formats.of(message.format)
       // as in RabbitMQ, the sign keeps other exchanges from delaying it again
       format.putHeaders(message, { [DELAY_HEADER]: -delayMsOf(format.headersOf(message)) })
-      parts.hosts.find(host)?.publisher.forward(exchange.name, message)
+      this.#forward(host, exchange.name, message)
       this.#trimLater(topic)
     })
     return topic
+  }
+
+  #exists(host: string, { name }: ExchangeDefinition): boolean {
+    return this.#access.parts.hosts.find(host)?.exchanges.find(name)?.type === DELAYED_TYPE
+  }
+
+  #forward(vhost: string, exchange: string, message: QueueMessage): void {
+    const { engine, hosts, log } = this.#access.parts
+    const outcome = hosts.find(vhost)?.publisher.forward(exchange, message) ?? 0
+    if (outcome & REFUSED) log.warn({ vhost, exchange }, 'a full queue has refused a delayed message')
+    if (outcome & ROUTED) return
+    engine.totals.unroutable++
+    log.warn({ vhost, exchange }, 'a delayed message is dropped: it has no route')
   }
 
   #trimLater(topic: Topic): void {

@@ -4,6 +4,7 @@ import type { Actor } from '../../exchanges/model/clients.ts'
 import { type Binding, DEFAULT_HOST } from '../../exchanges/model/definitions.ts'
 import { unmet } from '../../exchanges/model/host-error.ts'
 import type { Route } from '../../exchanges/model/host-extension.ts'
+import { REFUSED } from '../../exchanges/model/outcome.ts'
 import { textOf } from '../../exchanges/model/table.ts'
 import type { Topic } from '../../metadata/topic-table.ts'
 import type { QueueMessage } from '../../queues/model/queue-message.ts'
@@ -53,13 +54,16 @@ export class TopicExchange {
   }
 
   check(message: QueueMessage, actor: Actor): void {
-    const topic = this.#topicOf(message.key) as Topic
+    const topic = this.#topicOf(message.key)
+    if (!topic) return
     actor.checkTopic(topic.name, 'Pub')
     this.#access.writer.check(topic, message)
   }
 
-  store(message: QueueMessage): void {
-    this.#access.writer.writeByKey(this.#topicOf(message.key) as Topic, message)
+  /** @returns as `RecordWriter.write` */
+  store(message: QueueMessage): boolean {
+    const topic = this.#topicOf(message.key)
+    return topic !== undefined && this.#access.writer.writeByKey(topic, message)
   }
 
   prepareBinding({ key }: Binding): Promise<void> | undefined {
@@ -113,7 +117,7 @@ export class TopicExchange {
   }
 
   #open(name: string): void {
-    const { engine, hosts } = this.#access.parts
+    const { engine, hosts, log } = this.#access.parts
     const topic = this.#topicOf(name)
     if (!topic || !engine.isServing) return
     const { reader } = this.#access
@@ -123,7 +127,8 @@ export class TopicExchange {
     this.#feeds.open(topic, (record) => {
       if (reader.isRouted(record)) return
       const message = reader.convert(record, NAME, name)
-      hosts.find(DEFAULT_HOST)?.publisher.forward(NAME, message, accepts)
+      const outcome = hosts.find(DEFAULT_HOST)?.publisher.forward(NAME, message, accepts) ?? 0
+      if (outcome & REFUSED) log.warn({ topic: name }, 'a full queue has refused a message of a topic')
     })
   }
 

@@ -7,6 +7,7 @@ import type { VirtualHosts } from '../../exchanges/virtual-hosts.ts'
 import type { TopicTable } from '../../metadata/topic-table.ts'
 import type { QueueEngine } from '../../queues/queue-engine.ts'
 import type { Quotas } from '../../quotas/quotas.ts'
+import type { Confirmations } from '../../replication/confirmations.ts'
 import type { StartOffsets } from '../../retention/start-offsets.ts'
 import type { TopicPolicies } from '../../retention/topic-policies.ts'
 import type { MessageSender } from '../../send/message-sender.ts'
@@ -30,6 +31,7 @@ export interface BridgeParts {
   readonly views: QueueViews
   readonly sender: MessageSender
   readonly quotas: Quotas
+  readonly confirmations: Confirmations
   readonly stats: BrokerStats
   /** See `Deletions`. */
   readonly deletions: { deleteHostTopic(topic: string): Promise<void> | undefined }

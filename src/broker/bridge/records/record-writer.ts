@@ -4,6 +4,7 @@ import { isWritable } from '../../../protocol/model/permission.ts'
 import type { Topic } from '../../metadata/topic-table.ts'
 import type { QueueMessage } from '../../queues/model/queue-message.ts'
 import { quotaExceeded } from '../../quotas/quotas.ts'
+import { isSyncDue } from '../../retention/topic-policies.ts'
 import { RecordSender } from '../../send/record-sender.ts'
 import type { BridgeParts } from '../model/bridge-parts.ts'
 import { contentOf } from './record-form.ts'
@@ -53,6 +54,7 @@ export class RecordWriter {
     if (engine.refusal !== undefined) throw new MqError('notWritable', engine.refusal)
     if (quotas.has('send') && quotas.waitMs('send', { topic: topic.name }, clock.monoMs()) > 0)
       throw new MqError('busy', quotaExceeded({ topic: topic.name }))
+    this.#checkReplicas(topic)
     engine.track()
     store.reserve(OVERHEAD_BYTES + HEAD_FACTOR * (message.headEnd - message.headAt) + message.bodyBytes)
   }
@@ -62,14 +64,15 @@ export class RecordWriter {
   }
 
   /** Writes to the queue that the routing key chooses. The tag is the key without the topic's name. */
-  writeByKey(topic: Topic, message: QueueMessage): void {
+  writeByKey(topic: Topic, message: QueueMessage): boolean {
     const { key } = message
     const tag = `${key}.`.startsWith(`${topic.name}.`) ? key.slice(topic.name.length + 1) : key
     const queueId = (murmur2(Buffer.from(key)) & 0x7fff_ffff) % topic.config.writeQueueNums
-    this.write(topic, message, this.headersOf(message, tag), queueId)
+    return this.write(topic, message, this.headersOf(message, tag), queueId)
   }
 
-  write(topic: Topic, message: QueueMessage, shown: RecordHeaders, queueId = 0): void {
+  /** @returns whether the settings of the topic have caused a `QueueEngine.demand` */
+  write(topic: Topic, message: QueueMessage, shown: RecordHeaders, queueId = 0): boolean {
     const { clock, engine, quotas, sender } = this.#parts
     this.#sender.begin(topic, queueId, sender.storeHost)
     this.#sender.sendAccepted(contentOf(message, shown), clock.nowMs(), engine.track())
@@ -79,5 +82,31 @@ export class RecordWriter {
         { topic: topic.name },
         { messages: 1, bytes: message.bodyBytes, nowMs: clock.monoMs() },
       )
+    return this.#demand(topic)
+  }
+
+  #demand(topic: Topic): boolean {
+    const { confirmations, engine, policies, store } = this.#parts
+    const copies = this.#copiesFor(topic)
+    const needsSync = isSyncDue(policies.of(topic.name), this.#sender.queue.nextOffset - 1, 1, store.settings)
+    if (!needsSync && copies <= confirmations.usualCopies) return false
+    engine.demand(copies, needsSync)
+    return true
+  }
+
+  #checkReplicas(topic: Topic): void {
+    const { confirmations, log } = this.#parts
+    const copies = this.#copiesFor(topic)
+    if (copies <= confirmations.usualCopies || copies <= confirmations.connectedCount) return
+    log.warn(
+      { topic: topic.name, copies },
+      'messages for a topic wait: too few replicas for min.insync.replicas',
+    )
+    throw new MqError('busy', `topic ${topic.name} needs ${copies} connected replicas (min.insync.replicas)`)
+  }
+
+  #copiesFor({ name }: Topic): number {
+    const { confirmations, policies } = this.#parts
+    return confirmations.copiesFor(policies.of(name).copiesMin ?? 1)
   }
 }

@@ -8,7 +8,7 @@ import type { QueueStatus } from '../../queues/model/queue-counts.ts'
 import type { QueueMessage } from '../../queues/model/queue-message.ts'
 import type { Receiver, Subscription } from '../../queues/model/receiver.ts'
 import { ONLY_ORIGIN } from '../records/record-headers.ts'
-import { streamTopicOf } from '../topics/host-topics.ts'
+import { privateStreamTopicOf, streamTopicOf } from '../topics/host-topics.ts'
 import type { TopicAccess } from '../topics/topic-access.ts'
 import { limitsOf } from './stream-arguments.ts'
 import { type Stream, StreamConsumer } from './stream-consumer.ts'
@@ -17,6 +17,8 @@ const NO_COUNTS = { published: 0, delivered: 0, acked: 0 }
 
 /** Keeps the messages of each stream in a topic. */
 export class TopicStreams implements Streams {
+  /** Whether virtual hosts need a login although topics need none. New streams get private topics then. */
+  needsPrivacy: () => boolean = () => false
   readonly #access: TopicAccess
   readonly #streams = new Map<Queue, Stream>()
 
@@ -27,8 +29,13 @@ export class TopicStreams implements Streams {
     })
   }
 
-  configure(queue: Queue, settings: Table): Stream {
-    const topic = this.#access.hostTopics.put(topicNameOf(queue), limitsOf(settings))
+  configure(queue: Queue, settings: Table, isNew = false): Stream {
+    const topic = this.#access.hostTopics.put(this.#topicNameOf(queue, isNew), limitsOf(settings))
+    if (!topic.isSystem && this.needsPrivacy())
+      this.#access.parts.log.warn(
+        { stream: queue.name, topic: topic.name },
+        'a stream is older than the users, so the other ports serve it without a login. Set authenticationEnabled',
+      )
     const stream = this.#streams.get(queue) ?? {
       queue,
       topic,
@@ -50,7 +57,7 @@ export class TopicStreams implements Streams {
   statusOf(queue: Queue): QueueStatus {
     const { store, views } = this.#access.parts
     const stream = this.#streams.get(queue)
-    const stored = store.queues.existing(stream?.topic.name ?? topicNameOf(queue), 0)
+    const stored = store.queues.existing(this.#topicNameOf(queue), 0)
     return {
       ready: stored ? stored.nextOffset - views.of(stored, 'topic').start : 0,
       readyBytes: 0,
@@ -65,22 +72,25 @@ export class TopicStreams implements Streams {
     this.#access.writer.check(this.#streamOf(queue).topic, message)
   }
 
-  store(queue: Queue, message: QueueMessage): void {
+  /** @returns as `RecordWriter.write` */
+  store(queue: Queue, message: QueueMessage): boolean {
     const { parts, writer } = this.#access
     const { counts, topic } = this.#streamOf(queue)
     const shown = topic.isSystem
       ? ONLY_ORIGIN
       : { ...writer.headersOf(message, message.key), needsOrigin: true }
-    writer.write(topic, message, shown)
+    const hasDemand = writer.write(topic, message, shown)
     counts.published++
     parts.engine.totals.published++
+    return hasDemand
   }
 
   /** Called for queues of all types. */
   deleted(queue: Queue): void {
     if (declarationOf(queue.shape).type !== 'stream') return
+    const name = this.#topicNameOf(queue)
     this.#end(queue)
-    void this.#access.hostTopics.delete(topicNameOf(queue))
+    void this.#access.hostTopics.delete(name)
   }
 
   reset(): void {
@@ -100,8 +110,15 @@ export class TopicStreams implements Streams {
     for (const consumer of this.#streams.get(queue)?.consumers ?? []) consumer.end()
     this.#streams.delete(queue)
   }
-}
 
-function topicNameOf({ name, shape }: Queue): string {
-  return streamTopicOf(shape.space, name)
+  /** A stream keeps its topic when users come or go. The policy shows which one it has, because that is synced first. */
+  #topicNameOf(queue: Queue, isNew = false): string {
+    const known = this.#streams.get(queue)
+    if (known) return known.topic.name
+    const { policies, topics } = this.#access.parts
+    const exists = (topic: string): boolean => (policies.table.get(topic) ?? topics.get(topic)) !== undefined
+    const hidden = privateStreamTopicOf(queue.shape.space, queue.name)
+    const usual = streamTopicOf(queue.shape.space, queue.name)
+    return exists(hidden) || (this.needsPrivacy() && (isNew || !exists(usual))) ? hidden : usual
+  }
 }

@@ -24,7 +24,11 @@ export const FOR_EVER: Limits = { ms: -1, bytes: -1 }
 export function streamTopicOf(host: string, stream: string): string {
   const name = PUBLIC_STREAM_PREFIX + stream.replaceAll('.', '%')
   const isPublic = host === DEFAULT_HOST && /^[\w.-]+$/.test(stream) && !isLongTopic(name)
-  return isPublic ? name : `${HOST_TOPIC_PREFIX}stream_${idFrom(JSON.stringify([host, stream]))}`
+  return isPublic ? name : privateStreamTopicOf(host, stream)
+}
+
+export function privateStreamTopicOf(host: string, stream: string): string {
+  return `${HOST_TOPIC_PREFIX}stream_${idFrom(JSON.stringify([host, stream]))}`
 }
 
 /** The topic that gets the messages of a delayed exchange when they are due. */

@@ -17,6 +17,8 @@ export interface Route {
   readonly streams: readonly Queue[]
   /** The exchanges at which the extension has claimed the message. */
   readonly claims: readonly ExchangeDefinition[]
+  /** The bits of `outcome.ts`. `HostExtension.store` can add some. */
+  outcome: number
 }
 
 /** Destinations outside the queue engine: topics, streams and delays. */
@@ -47,7 +49,7 @@ export interface Streams {
    * Called for a new stream, which is deleted again if this throws, and after a change of policies.
    * @param settings the arguments merged with the policies, without `x-`: `max-age`, `max-length-bytes`
    */
-  configure(queue: Queue, settings: Table): void
+  configure(queue: Queue, settings: Table, isNew: boolean): void
   subscribe(queue: Queue, receiver: Receiver, options: ConsumerOptions, actor: Actor): Subscription
   statusOf(queue: Queue): QueueStatus
 }

@@ -37,9 +37,16 @@ interface JournalEvents {
   failed(): void
 }
 
+/** What a record needs beyond the broker's usual durability. See `Requirement`. */
+interface Demand {
+  copies: number
+  needsSync: boolean
+}
+
 interface Waiter {
   readonly callback: (isStored: boolean) => void
   readonly needsSync: boolean
+  readonly demand?: Demand
 }
 
 interface Entry {
@@ -78,6 +85,9 @@ export class JournalWriter implements AppendWaiter {
   readonly #unanswered: Entry[] = []
   readonly #unreadable: Entry[] = []
   #waiters: Waiter[] = []
+  /** That of the open entry, and the results of all that are not decided. */
+  #demand: Demand | undefined
+  readonly #demanded = new Set<Promise<boolean>>()
   #last: Pick<Entry, 'logEnd' | 'offset'>
   #urgency: 'none' | 'lazy' | 'urgent' = 'none'
   #lazyTimer: Timer | undefined
@@ -119,9 +129,16 @@ export class JournalWriter implements AppendWaiter {
     return this.#changes
   }
 
+  /** See `QueueEngine.demand`. */
+  demand(copies: number, needsSync: boolean): void {
+    this.#demand ??= this.#openDemand()
+    this.#demand.copies = Math.max(this.#demand.copies, copies)
+    this.#demand.needsSync ||= needsSync
+  }
+
   /** See `QueueEngine.whenStored`. */
   whenStored(callback: (isStored: boolean) => void, needsSync = false): void {
-    const waiter = { callback, needsSync }
+    const waiter = { callback: needsSync ? this.#afterDemands(callback) : callback, needsSync }
     if (this.#isEnded) callback(false)
     else if (this.#urgency !== 'none') {
       this.open()
@@ -155,6 +172,7 @@ export class JournalWriter implements AppendWaiter {
     this.#state.coveredEnd = coveredEnd
     this.#last = entry
     this.#waiters = []
+    this.#demand = undefined
     this.#urgency = 'none'
     this.entryNumber++
     this.#unsent.push(entry)
@@ -174,6 +192,23 @@ export class JournalWriter implements AppendWaiter {
     this.#isEnded = true
     const lists = [...this.#unreadable.splice(0).map(({ waiters }) => waiters), this.#waiters.splice(0)]
     for (const { callback } of lists.flat()) callback(false)
+  }
+
+  #openDemand(): Demand {
+    const demand = { copies: 1, needsSync: false }
+    const result = new Promise<boolean>((callback) =>
+      this.#waiters.push({ callback, needsSync: true, demand }),
+    )
+    this.open()
+    this.#demanded.add(result)
+    void result.then(() => this.#demanded.delete(result))
+    return demand
+  }
+
+  #afterDemands(callback: Waiter['callback']): Waiter['callback'] {
+    if (this.#demanded.size === 0) return callback
+    const results = Promise.all(this.#demanded)
+    return (isStored) => void results.then((all) => callback(isStored && all.every(Boolean)))
   }
 
   readonly #sealLazy = (): void => {
@@ -253,9 +288,9 @@ export class JournalWriter implements AppendWaiter {
     waiters.length = 0
   }
 
-  #answer({ callback, needsSync }: Waiter, isStored: boolean, end: number): void {
+  #answer({ callback, demand, needsSync }: Waiter, isStored: boolean, end: number): void {
     const { clock, confirmations, store } = this.#parts
-    if (!needsSync || confirmations.usualCopies > 1) {
+    if (!demand && (!needsSync || confirmations.usualCopies > 1)) {
       callback(isStored)
       return
     }
@@ -263,8 +298,8 @@ export class JournalWriter implements AppendWaiter {
     if (store.log.durableEnd >= end) confirmations.check()
     confirmations.wait({
       end,
-      copies: 1,
-      needsSync,
+      copies: demand?.copies ?? 1,
+      needsSync: demand?.needsSync ?? needsSync,
       dueMs: clock.monoMs() + store.settings.syncFlushTimeoutMs,
       isWanted: () => true,
       ended: (outcome) => callback(isStored && outcome === 'stored'),

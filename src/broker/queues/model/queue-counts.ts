@@ -22,6 +22,8 @@ export class QueueTotals {
   acked = 0
   /** By a full queue. */
   refused = 0
+  /** Dead letters and due messages that were dropped without a destination. */
+  unroutable = 0
   /** Their records were damaged. */
   lost = 0
   readonly deaths: Record<DeathReason, number> = { rejected: 0, expired: 0, overflow: 0, returned: 0 }

@@ -1,7 +1,7 @@
 import { MqError } from '../../../base/errors.ts'
 import { remoteOf } from '../../../base/peer.ts'
 import type { Broker } from '../../../broker/broker.ts'
-import { hasAppendTimeAt } from '../../../broker/retention/topic-policies.ts'
+import { hasAppendTimeAt, isSyncDue } from '../../../broker/retention/topic-policies.ts'
 import { BATCH_PROPERTIES_BYTES_MAX, RecordSender } from '../../../broker/send/record-sender.ts'
 import { checkZstdWindows } from '../../../protocol/batch/batch-compression.ts'
 import { BatchAt } from '../../../protocol/batch/batch-layout.ts'
@@ -295,13 +295,9 @@ export class BatchAppender {
     })
   }
 
-  /** `flush.messages` counts by offsets. A `flush.ms` that the broker's own interval does not meet syncs each batch. */
   #noteSync(): void {
     const { header, policy, sent } = this.#present()
-    const { unsyncedCountMax, unsyncedMsMax } = policy
-    sent.needsSync =
-      (sent.baseOffset % unsyncedCountMax) + header.count >= unsyncedCountMax ||
-      unsyncedMsMax < this.#broker.store.settings.flushIntervalMs
+    sent.needsSync = isSyncDue(policy, sent.baseOffset, header.count, this.#broker.store.settings)
   }
 
   #checkSize(): true {
