@@ -22,6 +22,8 @@ export class Unacked {
   /** In the order of their tags. */
   #held = new Map<number, Held>()
   readonly #uncommitted: (readonly [Held, Verdict])[] = []
+  /** No tag in `#held` is smaller. */
+  #tagMin = 1
   /** No delivery is late before this tick. */
   #checkTicks = Number.POSITIVE_INFINITY
 
@@ -42,8 +44,10 @@ export class Unacked {
     const last = this.#held.get(tag)
     if (!last && !(isMultiple && tag === 0)) throw unmet(`unknown delivery tag ${tag}`)
     if (last && !isMultiple) this.#take(last, verdict, awaitsCommit)
+    else if (last && tag - this.#tagMin < this.#held.size) this.#takeUpTo(tag, verdict, awaitsCommit)
     else
       for (const held of this.#held.values()) {
+        this.#tagMin = held.tag + 1
         this.#take(held, verdict, awaitsCommit)
         if (held === last) break
       }
@@ -57,6 +61,7 @@ export class Unacked {
     if (this.#uncommitted.length === 0) return
     const all = [...this.#uncommitted.splice(0).map(([held]) => held), ...this.#held.values()]
     this.#held = new Map()
+    this.#tagMin = 1
     for (const held of all.sort((one, other) => one.tag - other.tag)) this.add(held)
   }
 
@@ -69,6 +74,14 @@ export class Unacked {
       if (ticks >= this.#checkTicks) return held.holder
     }
     return undefined
+  }
+
+  /** Uses no iterator. Each new one passes all deleted entries, which takes quadratic time without a prefetch. */
+  #takeUpTo(tag: number, verdict: Verdict, awaitsCommit: boolean): void {
+    while (this.#tagMin <= tag) {
+      const held = this.#held.get(this.#tagMin++)
+      if (held) this.#take(held, verdict, awaitsCommit)
+    }
   }
 
   #take(held: Held, verdict: Verdict, awaitsCommit: boolean): void {

@@ -1,0 +1,26 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { Unacked } from './unacked.ts'
+
+describe('Unacked', () => {
+  it('settles all earlier deliveries once, also across gaps and after a rollback', () => {
+    const [unacked, acked]: [Unacked, number[]] = [new Unacked(), []]
+    const holder = { timeoutMs: 1, settled: () => undefined }
+    const unused = {
+      isRedelivered: false,
+      returnCount: 0,
+      reject: () => assert.fail(),
+      release: () => assert.fail(),
+    }
+    for (const tag of [1, 2, 3, 4, 1000, 1001, 1002])
+      unacked.add({ tag, holder, sinceTicks: 0, delivery: { ...unused, ack: () => void acked.push(tag) } })
+    unacked.settle(2, false, 'ack', false)
+    unacked.settle(4, true, 'ack', true)
+    unacked.rollBack()
+    for (const tag of [3, 1000, 1001]) {
+      unacked.settle(tag, true, 'ack', false)
+      assert.equal(acked.at(-1), tag)
+    }
+    assert.deepEqual(acked, [2, 1, 3, 4, 1000, 1001])
+  })
+})
