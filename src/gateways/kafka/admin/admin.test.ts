@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { AclTable } from '../../../auth/acl-table.ts'
 import { UserAuthority } from '../../../auth/authority.ts'
+import { saltedHashOf } from '../../../auth/salted-hash.ts'
 import { SecretBox } from '../../../auth/secret-box.ts'
 import { UserCopies } from '../../../auth/user-copies.ts'
 import { UserTable } from '../../../auth/user-table.ts'
@@ -93,6 +94,13 @@ async function secured(t: TestContext) {
 }
 
 describe('admin calls', () => {
+  it('end the RabbitMQ password of a user who gets SCRAM credentials', async (t) => {
+    const { asRoot, users } = await secured(t)
+    users.create('eve', { hashes: { salted: saltedHashOf('old', new SeededRandom(1)) } })
+    assert.equal(await asRoot(AlterUserScramCredentials, { upsertions: [upsertionOf('eve', 'new')] }), '')
+    assert.equal(users.get('eve')?.hashes?.salted, undefined)
+  })
+
   it('all get an answer on one connection, in each version', async (t) => {
     const kafka = await TestKafka.open(t)
     kafka.test.topic('a')

@@ -1,6 +1,7 @@
 import { checkMayChange, HASHED_USERS } from '../../../auth/account-admin.ts'
 import { subjectOf } from '../../../auth/acl-table.ts'
 import {
+  type PasswordHashes,
   SCRAM_HASHES,
   type ScramCredential,
   type ScramCredentials,
@@ -184,7 +185,7 @@ function alter(
   else refusingWith(ErrorCode.POLICY_VIOLATION, () => accounts.users.create(username, { hashes }))
 }
 
-function changed(before: ScramCredentials, changes: readonly Change[]): ScramCredentials {
+function changed(before: PasswordHashes, changes: readonly Change[]): ScramCredentials {
   const given: { [Hash in ScramHash]?: ScramCredential | undefined } = {}
   for (const { mechanism, upsertion } of changes) {
     const hash = SCRAM_HASHES.find((each) => MECHANISMS[each] === mechanism)
@@ -196,7 +197,9 @@ function changed(before: ScramCredentials, changes: readonly Change[]): ScramCre
       throw new Refusal(ErrorCode.RESOURCE_NOT_FOUND, 'the user has no credential for this mechanism')
     given[hash] = upsertion && credentialOf(hash, upsertion)
   }
-  return { ...before, ...given }
+  // an imported RabbitMQ hash would keep the old password valid for AMQP
+  const { salted: _replaced, ...kept } = before
+  return { ...kept, ...given }
 }
 
 function credentialOf(hash: ScramHash, { iterations, salt, saltedPassword }: Upsertion): ScramCredential {
