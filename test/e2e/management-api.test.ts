@@ -53,6 +53,17 @@ describe('the management API', () => {
     await closed
   })
 
+  it('returns the messages that a get has removed, also if that cannot be stored', async (t) => {
+    const { api, channel, system } = await amqpSite(t)
+    const client = await channel()
+    await client.assertQueue('q')
+    client.sendToQueue('q', Buffer.from('a'))
+    await client.waitForConfirms()
+    t.mock.method(system.broker.queues, 'whenStored', (done: (isStored: boolean) => void) => done(false))
+    const body = { count: 1, ackmode: 'ack_requeue_false', encoding: 'auto' }
+    assert.equal((await api.expect<object[]>(200, 'guest POST queues/%2F/q/get', body)).length, 1)
+  })
+
   it('serves pipelined, chunked and long messages in order, and refuses bad ones, also with TLS', async (t) => {
     const { api } = await amqpSite(t, {
       tlsServerCertPath: testPemPath('server.pem'),

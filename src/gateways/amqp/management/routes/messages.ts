@@ -28,7 +28,7 @@ export const messageRoutes: readonly Route[] = [
     audit: 'messages',
     bodyBytesMax: WRITTEN_BYTES_MAX,
   }),
-  route('POST queues/:vhost/:queue/get', 'management', get, { audit: 'messages' }),
+  route('POST queues/:vhost/:queue/get', 'management', get, { audit: 'messages', returnsMessages: true }),
 ]
 
 async function publish(call: Call): Promise<HttpResponse> {

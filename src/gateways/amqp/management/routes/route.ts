@@ -4,6 +4,8 @@ import type { Call, Role } from './call.ts'
 interface RouteOptions {
   /** The part of the audit log. Default: `changes`, and none for a GET. */
   readonly audit?: 'changes' | 'messages'
+  /** The response has the only copy of messages, so it must not depend on a later write. Default: false. */
+  readonly returnsMessages?: boolean
   /** Default: 1 MiB. */
   readonly bodyBytesMax?: number
 }
