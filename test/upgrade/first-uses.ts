@@ -1,15 +1,16 @@
 import { connect } from 'amqplib'
 import kafkajs from 'kafkajs'
 import type { BrokerProcess } from '../harness/broker-process.ts'
+import { ManagementClient } from '../harness/management-client.ts'
 import { TestCli } from '../harness/test-cli.ts'
 import { clientOf } from './kafka-state.ts'
 
 const TOPIC = 'events'
 
 /** The other features have level 4. */
-export const LEVELS: Readonly<Record<string, number>> = { 'whole-batches': 5, queues: 6 }
+export const LEVELS: Readonly<Record<string, number>> = { 'whole-batches': 5, queues: 6, 'host-users': 6 }
 
-/** What first uses a feature. `hashed-users`, `host-users` and `separate-retries` have their own tests. */
+/** What first uses a feature. `hashed-users` and `separate-retries` have their own tests. */
 export const FIRST_USES: Record<string, (broker: BrokerProcess) => Promise<unknown>> = {
   'whole-batches': (broker) => produce(broker, Date.now()),
   queues: async (broker) => {
@@ -18,6 +19,14 @@ export const FIRST_USES: Record<string, (broker: BrokerProcess) => Promise<unkno
     await (await connection.createChannel()).assertQueue('work')
     await connection.close()
     await broker.restart({ settings: { amqpListenPort: undefined } })
+  },
+  'host-users': async (broker) => {
+    await broker.restart({ settings: { amqpManagementPort: broker.ports.spare } })
+    await new ManagementClient(broker.ports.spare).expect(201, 'guest PUT users/ann', {
+      password: 'ann',
+      tags: '',
+    })
+    await broker.restart({ settings: { amqpManagementPort: undefined } })
   },
   'long-names': (broker) => new TestCli(broker).json('topic', 'create', 'x'.repeat(249)),
   'client-pull-quotas': (broker) =>
