@@ -113,6 +113,24 @@ describe('definitions', () => {
 })
 
 describe('ternmq import from a management API', () => {
+  it('consumes neither an auto-delete queue nor one whose target is full', async (t) => {
+    const [source, target] = [await amqpSite(t), await amqpSite(t, { maxMessageSize: '2000' })]
+    const [from, to] = [await source.channel(), await target.channel()]
+    await from.assertQueue('passing', { autoDelete: true })
+    from.sendToQueue('passing', Buffer.alloc(3000))
+    for (const each of [from, to]) {
+      await each.assertQueue('full', { maxLength: 1 })
+      each.sendToQueue('full', Buffer.from('a'))
+      await each.waitForConfirms()
+    }
+    const { out } = await new TestCli().run('import', source.api.url, '--api', target.api.url, '--take')
+    for (const name of ['passing', 'full']) {
+      const message = await from.get(name)
+      assert.ok(message && !message.fields.redelivered, name)
+    }
+    assert.match(out, /length limit.*auto-delete/s)
+  })
+
   it('moves messages only with --take, and leaves those that the target refuses', async (t) => {
     const [cli, source, target] = [
       new TestCli(),

@@ -21,6 +21,7 @@ interface Listed {
   readonly name: string
   readonly type?: string
   readonly exclusive?: boolean
+  readonly auto_delete?: boolean
   readonly messages?: number
 }
 
@@ -28,7 +29,7 @@ interface Listed {
 export async function takeMessages(job: Job): Promise<void> {
   const { amqp, context, report, source } = job
   const listed = (kind: string): Promise<Listed[]> =>
-    source.json(`${pathOf(kind, job.vhost)}?columns=vhost,name,type,exclusive,messages`)
+    source.json(`${pathOf(kind, job.vhost)}?columns=vhost,name,type,exclusive,auto_delete,messages`)
   const queues = (await listed('queues')).filter(
     ({ exclusive, name }) => !exclusive && !name.startsWith('amq.'),
   )
@@ -73,6 +74,12 @@ async function moveQueue(
   let moved = 0
   try {
     const left = await host.move(name, async (batch) => {
+      // the first batch is empty, and precedes the consumer, whose end would delete all that was not moved
+      if (queue.auto_delete)
+        throw new MqError(
+          'refused',
+          'reading would delete this auto-delete queue. Let its consumers empty it at the source',
+        )
       const result = await target.json<{ count: number }>(pathOf('queues', vhost, name, 'messages'), batch)
       moved += result.count
       context.progress(moved, Math.max(moved, messages, 1), name)

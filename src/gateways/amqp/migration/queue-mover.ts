@@ -29,6 +29,7 @@ export class QueueMover {
 
   /**
    * Moves about as many messages as the queue has now, so that it ends although publishers go on.
+   * @param store first gets an empty batch, before anything is consumed
    * @returns the number of messages that are still there
    * @throws MqError. The next call connects again
    */
@@ -38,7 +39,8 @@ export class QueueMover {
       const count = await readyIn(source, queue, 0)
       if (count === 0) return 0
       // a target that refuses all must not cause redeliveries, which count towards a delivery limit
-      await store(Buffer.alloc(0))
+      const { refusal } = await store(Buffer.alloc(0))
+      if (refusal !== undefined) throw new MqError('refused', refusal)
       await this.#drain(source, { count, queue, store })
       return await readyIn(source, queue, 1)
     } catch (error) {
