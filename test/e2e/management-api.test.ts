@@ -59,6 +59,7 @@ describe('the management API', () => {
     await client.assertQueue('q')
     client.sendToQueue('q', Buffer.from('a'))
     await client.waitForConfirms()
+    assert.ok(system.broker)
     t.mock.method(system.broker.queues, 'whenStored', (done: (isStored: boolean) => void) => done(false))
     const body = { count: 1, ackmode: 'ack_requeue_false', encoding: 'auto' }
     assert.equal((await api.expect<object[]>(200, 'guest POST queues/%2F/q/get', body)).length, 1)
