@@ -156,6 +156,20 @@ describe('streams', () => {
     for (const name of ['old', 'new']) assert.deepEqual((await read(test, name)).bodies, [name])
   })
 
+  it('store no blind routing keys in a public topic, although a delay keeps them', async (t) => {
+    const test = new TestBridge(t)
+    test.exchange('later', 'x-delayed-message', { arguments: { 'x-delayed-type': 'direct' } })
+    const keys: (readonly string[])[] = []
+    test.consume(test.queue('s', STREAM), ({ moreKeys }) => keys.push(moreKeys))
+    test.bind('later', 's', 'secret')
+    test.host.publisher.publish(
+      testMessage('later', ['a', 'secret'], { headers: { 'x-delay': 5 } }),
+      OPERATOR,
+    )
+    await test.pass(1000)
+    assert.deepEqual(keys, [[]])
+  })
+
   it('cancel their consumers, and begin again, after their deletion or that of their topic', async (t) => {
     const test = new TestBridge(t)
     for (const remove of [

@@ -1,6 +1,6 @@
 import { packMessage } from '../../queues/journal/message-record.ts'
 import { Packer } from '../../queues/model/packing.ts'
-import type { QueueMessage } from '../../queues/model/queue-message.ts'
+import { NO_KEYS, type QueueMessage } from '../../queues/model/queue-message.ts'
 
 /** The property of each record that came from an exchange or a queue. */
 export const ROUTED_MARK = 'TERN_ROUTED'
@@ -13,11 +13,13 @@ const NO_TARGETS: readonly number[] = []
 let packer: Packer | undefined
 
 /** The value of that header, for `unpackMessage`. It is valid until the next call. */
-export function originOf(message: QueueMessage): Buffer {
-  const { bodyAt, bodyEnd } = message
+export function originOf(message: QueueMessage, hasAllKeys = false): Buffer {
+  const { bodyAt, bodyEnd, moreKeys } = message
   packer ??= new Packer()
   message.bodyEnd = bodyAt
+  if (!hasAllKeys) message.moreKeys = NO_KEYS
   const { buffer, end } = packMessage(packer, message, NO_TARGETS)
   message.bodyEnd = bodyEnd
+  message.moreKeys = moreKeys
   return buffer.subarray(0, end)
 }

@@ -19,7 +19,7 @@ let form: StoredForm | undefined
 
 /** Returns the body and the properties of the record for a message. They are valid until the next call. */
 export function contentOf(message: QueueMessage, shown: RecordHeaders): MessageContent {
-  const fields: Field[] = shown.needsOrigin ? [ORIGIN_HEADER, originOf(message)] : []
+  const fields: Field[] = shown.needsOrigin ? [ORIGIN_HEADER, originOf(message, shown.hasAllKeys)] : []
   for (const [name, value] of shown.headers) fields.push(name, value)
   form ??= new StoredForm()
   form.set(withoutValue(shown.key, fields))

@@ -22,12 +22,19 @@ export interface RecordHeaders {
   readonly headers: ReadonlyMap<string, string>
   /** Whether the record must also have the original head. */
   readonly needsOrigin: boolean
+  /** Whether that has the further routing keys. No consumer may see those of `BCC`. */
+  readonly hasAllKeys?: boolean
   /** In the format of the log. */
   readonly systemProperties?: string
 }
 
 /** For a topic that only the broker reads. */
-export const ONLY_ORIGIN: RecordHeaders = { key: undefined, headers: new Map(), needsOrigin: true }
+export const ONLY_ORIGIN: RecordHeaders = {
+  key: undefined,
+  headers: new Map(),
+  needsOrigin: true,
+  hasAllKeys: true,
+}
 
 /** @param tag empty for none */
 export function recordHeadersOf(properties: MessageProperties, tag: string): RecordHeaders {
