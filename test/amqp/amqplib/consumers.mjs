@@ -34,6 +34,17 @@ export const consumerChecks = {
     await s.holds(other, ['f'])
   },
 
+  async 'prefetch-of-channel-pauses-no-ack'(s) {
+    const [one, other, channel] = [await s.queue({}, 'a'), await s.queue(), await s.newChannel()]
+    await channel.prefetch(1, true)
+    const [held] = await (await s.consume(one, { channel })).has(['a'])
+    const { has } = await s.consume(other, { channel, noAck: true })
+    for (const body of 'bcd') await s.send(other, body)
+    await s.counts(other, 3)
+    channel.ack(held)
+    await has([...'bcd'])
+  },
+
   async 'round-robin'(s) {
     const queue = await s.queue()
     const [first, second] = [await s.consume(queue), await s.consume(queue)]
@@ -84,6 +95,18 @@ export const consumerChecks = {
     consumer.channel.ack(held)
     await consumer.channel.prefetch(1)
   }),
+
+  async 'cancel-notification-after-delete-ok'(s) {
+    const [queue, connection] = [await s.queue(), await s.connect()]
+    const channel = await s.newChannel(connection)
+    let closing
+    await channel.consume(queue, () => {
+      closing = connection.close()
+    })
+    assert.deepEqual(await channel.deleteQueue(queue), { messageCount: 0 })
+    await becomes(() => closing !== undefined, true)
+    await closing
+  },
 
   async 'requeue-in-place'(s) {
     const queue = await s.queue({}, 'abcd')

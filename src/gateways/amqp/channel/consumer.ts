@@ -6,19 +6,19 @@ import type { Delivery, Receiver, Subscription } from '../../../broker/queues/mo
 import type { ChannelOutput } from './channel-output.ts'
 import type { Holder } from './unacked.ts'
 
-/** The credit of a consumer that does not acknowledge. Only its socket limits it. */
+/** The credit of a consumer that does not acknowledge. */
 const FREE_CREDIT = 65_535
 
 /** The channel of a consumer. */
 export interface ConsumerOwner {
   readonly output: ChannelOutput
-  /** For all its consumers that acknowledge. */
+  /** For all its consumers that acknowledge. As in RabbitMQ, the others also pause while it is used up. */
   readonly credit: number
   timeoutMsOf(queue: Queue): number
   /** @param holder undefined if the consumer does not acknowledge */
   deliver(consumerTag: string, message: QueueMessage, delivery: Delivery, holder: Holder | undefined): void
   settled(): void
-  cancel(consumerTag: string): void
+  cancelled(consumerTag: string): void
 }
 
 /** One `basic.consume`. */
@@ -60,6 +60,7 @@ export class Consumer implements Receiver, Holder {
 
   get credit(): number {
     const owner = this.#owner
+    if (owner.credit <= 0) return 0
     const own = this.prefetch > 0 ? this.prefetch - this.#heldCount : FREE_CREDIT
     const credit = this.#needsAck ? Math.min(own, owner.credit) : FREE_CREDIT
     return credit > 0 && owner.output.session.window.isOpen ? credit : 0
@@ -76,10 +77,7 @@ export class Consumer implements Receiver, Holder {
   }
 
   cancelled(): void {
-    const { output } = this.#owner
-    this.#owner.cancel(this.#tag)
-    if (output.session.terms.takesCancels)
-      output.send('basic.cancel', { consumerTag: this.#tag, nowait: true })
+    this.#owner.cancelled(this.#tag)
   }
 
   facts(): ConsumerFacts {

@@ -25,6 +25,8 @@ export class Deliveries implements ConsumerOwner {
   /** Unacknowledged messages of consumers. Those of `basic.get` count for no prefetch. */
   #heldCount = 0
   #lastTag = 0
+  /** The tags of cancel notifications that wait for a reply. */
+  #heldCancels: string[] | undefined
 
   constructor(output: ChannelOutput) {
     this.output = output
@@ -79,6 +81,25 @@ export class Deliveries implements ConsumerOwner {
     } else if (this.replies?.tag === tag) {
       parts.replies.remove(this.replies.address)
       this.replies = undefined
+    }
+  }
+
+  /** Called when the queue of a consumer was deleted. */
+  cancelled(tag: string): void {
+    this.cancel(tag)
+    if (this.#heldCancels) this.#heldCancels.push(tag)
+    else this.#notify(tag)
+  }
+
+  /** Delays cancel notifications until `work` has ended. */
+  async holdCancels(work: () => Promise<void> | void): Promise<void> {
+    const tags: string[] = []
+    this.#heldCancels = tags
+    try {
+      await work()
+    } finally {
+      this.#heldCancels = undefined
+      for (const tag of tags) this.#notify(tag)
     }
   }
 
@@ -140,6 +161,11 @@ export class Deliveries implements ConsumerOwner {
     if (this.replies) this.cancel(this.replies.tag)
     this.unacked.rollBack()
     this.unacked.settle(0, true, verdict, false)
+  }
+
+  #notify(consumerTag: string): void {
+    const { output } = this
+    if (output.session.terms.takesCancels) output.send('basic.cancel', { consumerTag, nowait: true })
   }
 
   #sendContent(message: QueueMessage, delivery: Delivery, holder: Holder | undefined): void {

@@ -25,13 +25,17 @@ export const queueMethods: Handlers = {
     const { host, permit } = channel.session
     const name = stripped(channel.queueName(queue))
     permit.require('configure', 'queue', name)
-    return afterDeliveries(channel, nowait, () => {
+    const remove = (): Handled => {
       const found = host.queues.find(name)
       const messageCount = host.queues.delete(name, channel.session, { ifEmpty, ifUnused })
       if (isDurable(found))
         channel.defined('queue.delete', subjectOf('queue', name), `messages=${messageCount}`)
       return reply(channel, nowait, 'queue.delete-ok', { messageCount })
-    })
+    }
+    // as in RabbitMQ, the reply comes first: a client that closes at the notification would lose it
+    return afterDeliveries(channel, nowait, () =>
+      channel.consuming && !nowait ? channel.consuming.holdCancels(remove) : remove(),
+    )
   },
 
   'queue.purge': (channel, { nowait, queue }) => {
