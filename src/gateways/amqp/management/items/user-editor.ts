@@ -9,7 +9,7 @@ import {
   permissionPattern,
   type TopicPermission,
 } from '../../../../auth/host-grants.ts'
-import { matchesHash, saltedHashOf } from '../../../../auth/salted-hash.ts'
+import { matchesHash, type SaltedHash, saltedHashOf } from '../../../../auth/salted-hash.ts'
 import type { PasswordHashes } from '../../../../auth/scram-credentials.ts'
 import { checkUsername, isHostUser, type UserChange } from '../../../../auth/user.ts'
 import { MqError } from '../../../../base/errors.ts'
@@ -42,8 +42,7 @@ export class UserEditor {
 
   find(name: string): ShownUser | undefined {
     const grants = this.#grantsOf(name)
-    const hash = this.#owns(name) ? this.#target.accounts.tables.users.get(name)?.hashes?.salted : undefined
-    return grants && { name, hash, ...grants }
+    return grants && { name, hash: this.#shownHashOf(name), ...grants }
   }
 
   /** @returns whether the user is new */
@@ -117,6 +116,13 @@ export class UserEditor {
     accounts.asOneChange(() => {
       for (const name of names) if (users.delete(name)) acls.deleteUser(name)
     })
+  }
+
+  #shownHashOf(name: string): SaltedHash | undefined {
+    const { accounts, broker } = this.#target
+    // without a hash, a script that writes back what it has read would clear the password
+    if (accounts.principal(name) === GUEST) return saltedHashOf(GUEST.secret, broker.host.random)
+    return this.#owns(name) ? accounts.tables.users.get(name)?.hashes?.salted : undefined
   }
 
   #grantsOf(name: string): HostGrants | undefined {
