@@ -14,6 +14,8 @@ const DIFFERENCES = {
   tooLargeText: { ternmq: /maxMessageSize/, rabbitmq: /larger than configured max size/ },
   // RabbitMQ returned with an empty quorum queue if it was killed directly after the declaration.
   newQueueDurableAfterMs: { ternmq: 0, rabbitmq: 3000 },
+  // The other queues still get the message. RabbitMQ closes the connection with RESOURCE_ERROR.
+  commitsWithoutDeletedQueue: { ternmq: true, rabbitmq: false },
   // RabbitMQ needs a plugin that is not part of its release.
   hasDelayedExchange: { ternmq: true, rabbitmq: false },
   // Celery raises the prefetch for each task that waits for its countdown. On RabbitMQ 4, such tasks stall the worker.

@@ -98,7 +98,7 @@ export const publishingChecks = {
     channel.publish(exchange, '', Buffer.from('a'))
     await channel.bindQueue(late, exchange, '')
     await channel.deleteExchange(exchange)
-    await channel.deleteQueue(deleted)
+    if (s.traits.commitsWithoutDeletedQueue) await channel.deleteQueue(deleted)
     await tx.commit(channel)
     await s.holds(early, ['a'])
     await s.holds(late, [])
