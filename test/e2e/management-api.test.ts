@@ -25,6 +25,18 @@ describe('the management API', () => {
     assert.doesNotMatch(out, /hidden/)
   })
 
+  it('refuses a header whose name AMQP cannot encode', async (t) => {
+    const { api } = await amqpSite(t)
+    for (const [status, length] of [
+      [200, 255],
+      [400, 256],
+    ] as const)
+      await api.expect(status, 'guest POST exchanges/%2F/amq.direct/publish', {
+        ...{ routing_key: 'k', payload: '', payload_encoding: 'string' },
+        properties: { headers: { outer: { ['h'.repeat(length)]: 1 } } },
+      })
+  })
+
   it('counts messages, and lists and closes only the connections that a user may', async (t) => {
     const { api, channel } = await amqpSite(t)
     await api.expect(200, 'guest POST definitions', DEFINITIONS)

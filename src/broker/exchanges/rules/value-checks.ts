@@ -2,6 +2,7 @@ import { HostError, unmet } from '../model/host-error.ts'
 import { isEqual, isList, isTable, type Table, textOf, type Value } from '../model/table.ts'
 
 const NAME_BYTES_MAX = 255
+const DEPTH_MAX = 16
 const TABLE_LENGTH_MAX = 256 * 1024
 
 /** Returns RabbitMQ's term for the fault of a value. */
@@ -54,6 +55,21 @@ export const NAME: Check = text((value) => Buffer.byteLength(value) <= NAME_BYTE
 
 export function checkName(what: string, name: string): void {
   if (NAME(name)) throw unmet(`${what} is longer than ${NAME_BYTES_MAX} bytes`)
+}
+
+/** For a table from JSON, which a client's protocol must be able to encode. */
+export function checkedTable(what: string, value: Value): Table {
+  if (isTable(value) && fits(value, DEPTH_MAX)) return value
+  throw unmet(
+    `${what} must be an object with at most ${DEPTH_MAX} levels, and names of at most ${NAME_BYTES_MAX} bytes`,
+  )
+}
+
+function fits(value: Value, depthMax: number): boolean {
+  if (typeof value !== 'object' || value === null) return true
+  return (
+    depthMax > 0 && Object.entries(value).every(([name, each]) => !NAME(name) && fits(each, depthMax - 1))
+  )
 }
 
 export function checkNewName(kind: 'queue' | 'exchange', name: string): void {

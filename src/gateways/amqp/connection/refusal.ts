@@ -13,7 +13,7 @@ const BY_REASON: Readonly<Record<HostReason, ReplyName>> = {
   notImplemented: 'NOT_IMPLEMENTED',
 }
 
-const BY_KIND: Readonly<Record<ErrorKind, ReplyName>> = {
+export const REPLY_BY_KIND: Readonly<Record<ErrorKind, ReplyName>> = {
   badFrame: 'FRAME_ERROR',
   badHeader: 'FRAME_ERROR',
   badBody: 'PRECONDITION_FAILED',
@@ -41,15 +41,15 @@ const BY_KIND: Readonly<Record<ErrorKind, ReplyName>> = {
   notMaster: 'CONNECTION_FORCED',
   notLeader: 'CONNECTION_FORCED',
   shuttingDown: 'CONNECTION_FORCED',
-  flushTimeout: 'INTERNAL_ERROR',
-  replicaTimeout: 'INTERNAL_ERROR',
+  flushTimeout: 'RESOURCE_ERROR',
+  replicaTimeout: 'RESOURCE_ERROR',
   storeLocked: 'INTERNAL_ERROR',
   storeUnreadable: 'INTERNAL_ERROR',
   storeTooNew: 'INTERNAL_ERROR',
   portTaken: 'INTERNAL_ERROR',
   badSetting: 'INTERNAL_ERROR',
   connectionLost: 'INTERNAL_ERROR',
-  timeout: 'INTERNAL_ERROR',
+  timeout: 'RESOURCE_ERROR',
   refused: 'INTERNAL_ERROR',
   closed: 'CONNECTION_FORCED',
   internal: 'INTERNAL_ERROR',
@@ -59,7 +59,7 @@ const BY_KIND: Readonly<Record<ErrorKind, ReplyName>> = {
 export function refusalOf(error: unknown, log: Logger): AmqpError {
   if (error instanceof AmqpError) return error
   if (error instanceof HostError) return new AmqpError(BY_REASON[error.reason], error.message)
-  if (error instanceof MqError) return new AmqpError(BY_KIND[error.kind], error.message)
+  if (error instanceof MqError) return new AmqpError(REPLY_BY_KIND[error.kind], error.message)
   log.error({ err: error }, 'could not handle a frame of an AMQP client')
   return new AmqpError('INTERNAL_ERROR', 'see the log of the broker')
 }

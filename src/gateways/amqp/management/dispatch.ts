@@ -72,7 +72,7 @@ async function run(call: Call, { isChange, route }: Match): Promise<HttpResponse
   // the user may have changed during the waits
   call.requireRole(route.role)
   const response = await route.handle(call)
-  if (isChange && !route.returnsMessages) await queues.stored()
+  if (isChange && !route.returnsMessages) await queues.stored(true)
   return response
 }
 

@@ -1,14 +1,13 @@
 import { MqError, messageOf } from '../../../base/errors.ts'
 import { SMALL_BODY_BYTES } from '../../../base/long-requests.ts'
 import { QUEUE_TYPES, type QueueType } from '../../../broker/exchanges/model/definitions.ts'
-import { isTable, type Table, type Value } from '../../../broker/exchanges/model/table.ts'
+import type { Table, Value } from '../../../broker/exchanges/model/table.ts'
+import { checkedTable } from '../../../broker/exchanges/rules/value-checks.ts'
 import { DEFAULT_EXCHANGE } from '../../../protocol/body/host-reports.ts'
 import type { Request } from '../../../protocol/frame/request.ts'
 
 /** What AMQP can encode as a name or a key. */
 const SHORT_BYTES_MAX = 255
-
-const DEPTH_MAX = 16
 
 /** Empty if the field is absent. */
 export function shortOf(request: Request, field: string): string {
@@ -62,21 +61,7 @@ export function tableOf(request: Request, field: string): Table {
   } catch (error) {
     throw invalid(field, `valid JSON: ${messageOf(error)}`)
   }
-  if (isTable(value) && fits(value, DEPTH_MAX)) return value
-  throw invalid(
-    field,
-    `an object with at most ${DEPTH_MAX} levels, and names of at most ${SHORT_BYTES_MAX} bytes`,
-  )
-}
-
-function fits(value: Value, depthMax: number): boolean {
-  if (typeof value !== 'object' || value === null) return true
-  return (
-    depthMax > 0 &&
-    Object.entries(value).every(
-      ([name, each]) => Buffer.byteLength(name) <= SHORT_BYTES_MAX && fits(each, depthMax - 1),
-    )
-  )
+  return checkedTable(field, value)
 }
 
 function invalid(field: string, expected: string): MqError {

@@ -1,5 +1,6 @@
 import { MqError } from '../../../../base/errors.ts'
 import type { MessageProperties } from '../../../../broker/exchanges/model/message-format.ts'
+import { checkedTable } from '../../../../broker/exchanges/rules/value-checks.ts'
 import type { JsonFields } from '../../../../protocol/json/json-fields.ts'
 import { PROPERTIES, type Property } from '../../codec/properties.ts'
 import { tableAt } from './json-input.ts'
@@ -14,7 +15,7 @@ export function propertiesJson(properties: MessageProperties): object {
 }
 
 function readProperty(fields: JsonFields, name: string, type: Property['type']): unknown {
-  if (type === 'table') return tableAt(fields, name)
+  if (type === 'table') return checkedTable(name, tableAt(fields, name))
   if (type === 'shortstr') return fields.text(name)
   const value = fields.integer(name)
   if (value >= 0 && (type !== 'octet' || value <= 255)) return value

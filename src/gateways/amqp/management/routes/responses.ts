@@ -1,16 +1,19 @@
-import { type ErrorKind, MqError } from '../../../../base/errors.ts'
+import { MqError } from '../../../../base/errors.ts'
 import type { HttpResponse } from '../../../../base/http-server.ts'
+import type { ReplyName } from '../../codec/amqp-error.ts'
+import { REPLY_BY_KIND } from '../../connection/refusal.ts'
 
 const JSON_HEADERS = { 'content-type': 'application/json', 'cache-control': 'no-store' }
 
 /** A long response is created and sent in parts of this length, one in each turn. */
 const PART_LENGTH = 64 * 1024
 
-const STATUSES: readonly (readonly [number, string, readonly ErrorKind[]])[] = [
-  [400, 'bad_request', ['badBody', 'badFrame', 'invalidParameter', 'messageIllegal', 'notSupported']],
-  [401, 'not_authorised', ['noPermission']],
-  [404, 'not_found', ['notFound', 'topicNotExist']],
-  [503, 'service_unavailable', ['busy', 'notMaster', 'notWritable', 'shuttingDown', 'timeout']],
+/** The status and the `error` for what an AMQP client would get. All others are 500. */
+const STATUSES: readonly (readonly [number, string, readonly ReplyName[]])[] = [
+  [400, 'bad_request', ['FRAME_ERROR', 'NOT_IMPLEMENTED', 'PRECONDITION_FAILED']],
+  [401, 'not_authorised', ['ACCESS_REFUSED']],
+  [404, 'not_found', ['NOT_FOUND']],
+  [503, 'service_unavailable', ['CONNECTION_FORCED', 'RESOURCE_ERROR']],
 ]
 
 /** An error with RabbitMQ's own status and `error`. */
@@ -55,8 +58,8 @@ export function failure(thrown: unknown): HttpResponse {
 function apiErrorOf(error: unknown): ApiError {
   if (error instanceof ApiError) return error
   if (error instanceof MqError)
-    for (const [status, name, kinds] of STATUSES)
-      if (kinds.includes(error.kind)) return new ApiError(status, name, error.message)
+    for (const [status, name, replies] of STATUSES)
+      if (replies.includes(REPLY_BY_KIND[error.kind])) return new ApiError(status, name, error.message)
   return new ApiError(500, 'internal_server_error', "see the broker's log")
 }
 
