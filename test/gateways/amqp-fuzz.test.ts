@@ -51,9 +51,7 @@ describe('random bytes in AMQP', () => {
       message.setHead(damaged(random, headWith(drawnProperties(random))))
       if (!isAccepted(() => scan.apply(message))) continue
       acceptedCount++
-      message.setHead(
-        format.headAfter({ queue: 'q', reason: 'expired', timeMs: 0 }, message),
-      )
+      message.setHead(format.headAfter({ queue: 'q', reason: 'expired', timeMs: 0 }, message))
       const headers = format.headersOf(message)
       assert.deepEqual([headers['x-first-death-queue'], headers.BCC], ['q', undefined])
     }
