@@ -4,7 +4,8 @@ import type { Bench } from './amqp-result.ts'
 import { type Label, type Server, type ServerOptions, STARTS, withServers } from './servers.ts'
 
 const WINDOW_S = 3
-const WARM_MESSAGES = 60_000
+/** V8 optimizes during the load. Erlang compiles when it loads the code. */
+const WARM_MESSAGES = { ternmq: 250_000, rabbitmq: 60_000 } as const
 
 const CASES: Readonly<
   Record<string, { readonly load?: Partial<Load>; readonly server?: Partial<ServerOptions> }>
@@ -23,7 +24,8 @@ export async function measureMessages({ labels, note, runs, scaled, storeParent 
       const load: Load = { load: 'flow', bodyBytes: 1024, inFlight: 200, ...given.load }
       const servers = new Map<Label, Server>()
       for (const label of labels) servers.set(label, await STARTS[label](t, { storeParent, ...given.server }))
-      for (const server of servers.values()) await runLoad(server, { ...load, count: scaled(WARM_MESSAGES) })
+      for (const [label, server] of servers)
+        await runLoad(server, { ...load, count: scaled(WARM_MESSAGES[label]) })
       for (let run = 0; run < runs; run++)
         for (const [label, server] of servers) {
           const { clientCpuUs, cpuUs, perS } = await runLoad(server, { ...load, seconds })
