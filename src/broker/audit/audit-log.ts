@@ -115,8 +115,15 @@ export class AuditLog {
   #entryOf({ address, details, outcome, request, subject, user, via }: AuditEvent): AuditEntry {
     const atMs = this.#clock.nowMs()
     return {
-      ...{ id: `${atMs}-${++this.#count}`, atMs, lastMs: atMs, count: 1 },
-      ...{ user: cut(user, NAME_LENGTH_MAX), address, via, request, outcome },
+      id: `${atMs}-${++this.#count}`,
+      atMs,
+      lastMs: atMs,
+      count: 1,
+      user: cut(user, NAME_LENGTH_MAX),
+      address,
+      via,
+      request,
+      outcome,
       subject: cut(subject, SUBJECT_LENGTH_MAX),
       details: cut(details, DETAILS_LENGTH_MAX),
     }
