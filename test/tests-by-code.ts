@@ -11,7 +11,6 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
   'test/e2e/audit-log.test.ts': ['TERN_GET_AUDIT_LOG', 'TERN_TEST_PERMISSION', 'TERN_GET_LEADER_CHANGES'],
   'test/e2e/alerts.sweep.test.ts': ['TERN_GET_ALERTS', 'TERN_TEST_ALERT'],
   'test/e2e/stated-address.test.ts': ['TERN_STATE_ORIGIN'],
-  'test/e2e/amqp-topics.test.ts': ['TERN_MOVE_QUEUE'],
   'test/e2e/queue-verbs.test.ts': [
     'TERN_LIST_VHOSTS',
     'TERN_CREATE_VHOST',
@@ -22,6 +21,7 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
     'TERN_CREATE_QUEUE',
     'TERN_DELETE_QUEUE',
     'TERN_PURGE_QUEUE',
+    'TERN_MOVE_QUEUE',
     'TERN_BROWSE_QUEUE',
     'TERN_PUBLISH',
     'TERN_LIST_EXCHANGES',

@@ -88,7 +88,8 @@ describe('the commands for queues', () => {
       'exchange delete shop --yes',
       'queue delete jobs --yes',
     )
-    assert.deepEqual(await cli.sees('queue delete jobs --yes --if-exists', 'isMissing'), ['true'])
+    for (const verb of ['delete', 'purge'])
+      assert.deepEqual(await cli.sees(`queue ${verb} jobs --yes --if-exists`, 'isMissing'), ['true'])
     assert.deepEqual(await cli.sees('exchange list --contains shop'), [])
   })
 
@@ -216,7 +217,13 @@ describe('the commands for queues', () => {
     cli.credentials = ROOT
     await cli.does('acl create-user shop --password shop-secret')
     const { admin } = await system.client({ accessKey: 'shop', secretKey: 'shop-secret' })
-    for (const name of Object.keys(hostRequests) as RequestCodeName[]) {
+    const names = `TERN_BROWSE_QUEUE TERN_CREATE_BINDING TERN_CREATE_EXCHANGE TERN_CREATE_QUEUE
+      TERN_CREATE_VHOST TERN_DELETE_BINDING TERN_DELETE_EXCHANGE TERN_DELETE_QUEUE
+      TERN_DELETE_VHOST TERN_GET_EXCHANGE TERN_GET_QUEUE TERN_LIST_BINDINGS TERN_LIST_EXCHANGES
+      TERN_LIST_QUEUES TERN_LIST_QUEUE_CONSUMERS TERN_LIST_VHOSTS TERN_MOVE_QUEUE TERN_PUBLISH
+      TERN_PURGE_QUEUE TERN_REPORT_QUEUES`.split(/\s+/)
+    assert.deepEqual(Object.keys(hostRequests).sort(), names)
+    for (const name of names as RequestCodeName[]) {
       const response = admin.ask(`127.0.0.1:${system.brokerAddress.port}`, {
         code: RequestCode[name],
         extFields: { vhost: '/' },

@@ -17,12 +17,23 @@ export const createItem: Change = async (context, code, input, title) => {
 
 /** @throws NothingDeletedError */
 export const deleteItem: Change = async (context, code, input, title) => {
+  const messages = await askDeletion(context, code, input, title)
+  const content = messages === undefined ? '' : ` with ${counted(messages, 'message')}`
+  return done(`${title} was deleted${content}.`, { isMissing: false, messages })
+}
+
+/**
+ * @returns the number of deleted messages, for a queue
+ * @throws NothingDeletedError
+ */
+export async function askDeletion(
+  ...[context, code, input, title]: Parameters<Change>
+): Promise<number | undefined> {
   const { isMissing, messages } = await askHosts<{ isMissing: boolean; messages?: number }>(
     context,
     code,
     input,
   )
   if (isMissing) throw new NothingDeletedError('notFound', `${title} does not exist.`)
-  const content = messages === undefined ? '' : ` with ${counted(messages, 'message')}`
-  return done(`${title} was deleted${content}.`, { isMissing, messages })
+  return messages
 }

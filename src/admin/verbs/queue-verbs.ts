@@ -10,7 +10,7 @@ import {
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { deletion } from '../deletion.ts'
 import { askHosts, hostOptions, hostsAddress, needs } from '../hosts/host-calls.ts'
-import { createItem, deleteItem } from '../hosts/host-changes.ts'
+import { askDeletion, createItem, deleteItem } from '../hosts/host-changes.ts'
 import { listOptions, pageOptions, pageTable, rowOf } from '../hosts/host-rows.ts'
 import { messageOptions, publish } from '../hosts/publishing.ts'
 import { moveQueue } from '../hosts/queue-move.ts'
@@ -131,13 +131,14 @@ const move = verb('queue', 'move', {
   run: moveQueue,
 })
 
-const purge = verb('queue', 'purge', {
+const purge = deletion('queue', 'purge', {
   about: 'delete the ready messages of a queue',
   ...ofQueue,
   options: { queue, ...hostOptions },
   ...confirmed((name) => `This deletes the ready messages of ${name}.`),
   async run(context, input) {
-    const { messages } = await askHosts<{ messages: number }>(context, RequestCode.TERN_PURGE_QUEUE, input)
+    const messages =
+      (await askDeletion(context, RequestCode.TERN_PURGE_QUEUE, input, `Queue ${input.queue}`)) ?? 0
     return done(`Deleted ${counted(messages, 'message')} of queue ${input.queue}.`, { messages })
   },
 })

@@ -92,7 +92,9 @@ export const queueOperations: HostOperations<Name> = {
   TERN_PURGE_QUEUE(request, visit) {
     const [{ host, permit }, name] = [visit.enter(), nameOf(request, 'queue')]
     permit.require('read', 'queue', name)
-    return { messages: host.queues.purge(name, visit.queueUser) }
+    return host.queues.find(name)
+      ? { messages: host.queues.purge(name, visit.queueUser) }
+      : { isMissing: true }
   },
 }
 
