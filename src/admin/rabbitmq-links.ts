@@ -11,7 +11,7 @@ type BatchStore = (batch: Buffer) => Promise<{ count: number; refusal?: string }
 
 /** See `QueueMover`. */
 export interface SourceHost {
-  move(queue: string, store: BatchStore): Promise<number>
+  move(queue: string, store: BatchStore, shelter?: string): Promise<number>
   close(): Promise<void>
 }
 

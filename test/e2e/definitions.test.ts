@@ -131,6 +131,32 @@ describe('ternmq import from a management API', () => {
     assert.match(out, /length limit.*auto-delete/s)
   })
 
+  it('loses no message at its delivery limit, however often the target refuses it', async (t) => {
+    const [source, small, large] = [
+      await amqpSite(t),
+      await amqpSite(t, { maxMessageSize: '2000' }),
+      await amqpSite(t),
+    ]
+    const [from, to] = [await source.channel(), await large.channel()]
+    const run = (url: string) => new TestCli().run('import', source.api.url, '--api', url, '--take')
+    const bodies = [300_000, 0, 2].map((size) => Buffer.alloc(size, 'ab'))
+    await from.assertQueue('q', { arguments: { 'x-queue-type': 'quorum', 'x-delivery-limit': 0 } })
+    for (const body of bodies) from.sendToQueue('q', body, { type: 'kept' })
+    await from.waitForConfirms()
+    for (let round = 0; round < 2; round++)
+      assert.match((await run(small.api.url)).out, /maxMessageSize.*ternmq.held.q/s)
+    assert.equal((await run(large.api.url)).exitCode, 0)
+    for (const body of bodies) {
+      const message = await to.get('q')
+      assert.ok(message)
+      assert.deepEqual(
+        [message.fields.routingKey, message.properties.type, message.content],
+        ['q', 'kept', body],
+      )
+    }
+    for (const { api } of [source, large]) await api.expect(404, 'guest GET queues/%2F/ternmq.held.q')
+  })
+
   it('moves messages only with --take, and leaves those that the target refuses', async (t) => {
     const [cli, source, target] = [
       new TestCli(),

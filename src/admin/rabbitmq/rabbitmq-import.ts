@@ -3,7 +3,7 @@ import { flag, type InputOf, text } from '../option.ts'
 import { done, JsonOnly, type Output, type VerbContext } from '../verb.ts'
 import { countsText, importDefinitions, reportOutput } from './definitions.ts'
 import { apiOptions, ManagementApi, pathOf, urlOf } from './management-api.ts'
-import { takeMessages } from './take-messages.ts'
+import { SHELTER_PREFIX, takeMessages } from './take-messages.ts'
 
 export const rabbitmqOptions = {
   ...apiOptions,
@@ -31,6 +31,8 @@ export async function importRabbitmq(context: VerbContext, input: Input): Promis
     throw new MqError('invalidParameter', 'The source is also the target. Name TernMQ with --api.')
   const amqp = input.take ? await amqpUrlOf(source, input.sourceAmqp) : undefined
   const all = await source.json<Record<string, unknown>>(pathOf('definitions', vhost))
+  if (Array.isArray(all.queues))
+    all.queues = all.queues.filter(({ name }: { name: string }) => !name.startsWith(SHELTER_PREFIX))
   target.spareLogin = source.login
   await target.checkIsTernmq()
   const lists = Object.entries(all).flatMap(([name, items]) =>

@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto'
 import { MqError } from '../../base/errors.ts'
 import { groupedBy } from '../../base/lists.ts'
 import { type DefinitionsReport, itemTitle } from '../../protocol/model/definitions-report.ts'
@@ -25,13 +26,21 @@ interface Listed {
   readonly messages?: number
 }
 
+/** Begins the name of the queue at the source that keeps what a quorum queue delivered and the target did not store. */
+export const SHELTER_PREFIX = 'ternmq.held.'
+
+const NAME_BYTES_MAX = 255
+
 /** Moves the messages of all queues, one queue after the other, and reports what stays at the source. */
 export async function takeMessages(job: Job): Promise<void> {
   const { amqp, context, report, source } = job
   const listed = (kind: string): Promise<Listed[]> =>
     source.json(`${pathOf(kind, job.vhost)}?columns=vhost,name,type,exclusive,auto_delete,messages`)
-  const queues = (await listed('queues')).filter(
-    ({ exclusive, name }) => !exclusive && !name.startsWith('amq.'),
+  const all = await listed('queues')
+  const shelters = new Set(all.map((queue) => pathOf(queue.vhost, shelterOf(queue))))
+  const queues = all.filter(
+    ({ exclusive, name, vhost }) =>
+      !exclusive && !shelters.has(pathOf(vhost, name)) && !name.startsWith('amq.'),
   )
   const failed = new Set(report.problems.flatMap(({ isFailure, item }) => (isFailure ? item : [])))
   for (const { name, vhost } of (await listed('exchanges')).filter(
@@ -62,6 +71,12 @@ export async function takeMessages(job: Job): Promise<void> {
     })
 }
 
+function shelterOf({ name, type }: Listed): string | undefined {
+  if (type !== 'quorum') return undefined
+  const fits = Buffer.byteLength(SHELTER_PREFIX + name) <= NAME_BYTES_MAX
+  return SHELTER_PREFIX + (fits ? name : createHash('sha256').update(name).digest('hex'))
+}
+
 /** @returns why messages stay at the source */
 async function moveQueue(
   { context, report: { taken }, target }: Job,
@@ -73,18 +88,22 @@ async function moveQueue(
     return 'messages cannot be removed from a stream. Let its consumers read them at the source'
   let moved = 0
   try {
-    const left = await host.move(name, async (batch) => {
-      // the first batch is empty, and precedes the consumer, whose end would delete all that was not moved
-      if (queue.auto_delete)
-        throw new MqError(
-          'refused',
-          'reading would delete this auto-delete queue. Let its consumers empty it at the source',
-        )
-      const result = await target.json<{ count: number }>(pathOf('queues', vhost, name, 'messages'), batch)
-      moved += result.count
-      context.progress(moved, Math.max(moved, messages, 1), name)
-      return result
-    })
+    const left = await host.move(
+      name,
+      async (batch) => {
+        // the first batch is empty, and precedes the consumer, whose end would delete all that was not moved
+        if (queue.auto_delete)
+          throw new MqError(
+            'refused',
+            'reading would delete this auto-delete queue. Let its consumers empty it at the source',
+          )
+        const result = await target.json<{ count: number }>(pathOf('queues', vhost, name, 'messages'), batch)
+        moved += result.count
+        context.progress(moved, Math.max(moved, messages, 1), name)
+        return result
+      },
+      shelterOf(queue),
+    )
     return left > 0
       ? `${left} are still at the source. Stop its publishers, and repeat the command`
       : undefined

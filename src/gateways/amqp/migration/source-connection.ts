@@ -13,6 +13,7 @@ import {
 } from '../codec/frames.ts'
 import { type Fields, type Method, type MethodName, methodFrame, readMethod } from '../codec/methods.ts'
 import { entryStart } from './message-batch.ts'
+import { shelteredFrames, shelteredStart } from './sheltered-message.ts'
 
 const REPLY_MS_MAX = 60_000
 
@@ -36,10 +37,13 @@ interface Held {
 export class SourceConnection {
   /** In the order of their delivery. */
   readonly held: Held[] = []
+  /** Set while the consumer reads messages that `publish` has sent. */
+  readsShelter = false
   readonly #connection: Connection
   readonly #clock: Clock
   readonly #frames = new FrameReader(NEW_BUFFERS)
   #heldBytes = 0
+  #consumerTag = ''
   #partial:
     | { readonly method: Method<'basic.deliver'>; readonly parts: Buffer[]; missingBytes: number }
     | undefined
@@ -83,6 +87,27 @@ export class SourceConnection {
   ): Promise<Method<Reply>> {
     this.#send(name, values)
     return this.#expect(reply)
+  }
+
+  async consume(queue: string): Promise<void> {
+    this.#consumerTag = (await this.call('basic.consume', { queue }, 'basic.consume-ok')).consumerTag
+  }
+
+  async cancel(): Promise<void> {
+    await this.call('basic.cancel', { consumerTag: this.#consumerTag }, 'basic.cancel-ok')
+  }
+
+  /** Precedes `publish`. Sends a message to no queue, which fails without the permission or during an alarm. */
+  async checkPublishing(): Promise<void> {
+    await this.call('confirm.select', {}, 'confirm.select-ok')
+    await this.publish('', entryStart({ exchange: '', routingKey: '' }, Buffer.alloc(0), 0))
+  }
+
+  /** Resolves when the message is durable. */
+  async publish(queue: string, entry: Buffer): Promise<void> {
+    this.#send('basic.publish', { routingKey: queue, mandatory: queue !== '' })
+    for (const frame of shelteredFrames(entry, this.#frames.bytesMax)) this.#connection.write(frame)
+    await this.#expect('basic.ack')
   }
 
   /** Acknowledges the first messages of `held`. */
@@ -141,6 +166,8 @@ export class SourceConnection {
     else if (method.name === 'channel.close' || method.name === 'connection.close')
       this.#failure ??= method.replyText
     else if (method.name === 'basic.cancel') this.#failure ??= 'the queue was deleted, or its node has failed'
+    else if (method.name === 'basic.nack' || method.name === 'basic.return')
+      this.#failure ??= 'a message could not be set aside. Do not repeat the command before you know why'
     else if (method.name === this.#awaited) [this.#reply, this.#awaited] = [method, undefined]
   }
 
@@ -149,9 +176,9 @@ export class SourceConnection {
     if (!partial || (type !== HEADER_FRAME && type !== BODY_FRAME)) return
     partial.missingBytes += type === HEADER_FRAME ? readBodySize(payload) : payload.at - payload.end
     const bytes = payload.buffer.subarray(payload.at, payload.end)
-    partial.parts.push(
-      type === HEADER_FRAME ? entryStart(partial.method, bytes, partial.missingBytes) : Buffer.from(bytes),
-    )
+    if (type === BODY_FRAME) partial.parts.push(Buffer.from(bytes))
+    else if (this.readsShelter) partial.parts.push(shelteredStart(payload))
+    else partial.parts.push(entryStart(partial.method, bytes, partial.missingBytes))
     if (partial.missingBytes > 0) return
     const entry = Buffer.concat(partial.parts)
     this.held.push({ tag: partial.method.deliveryTag, entry })
