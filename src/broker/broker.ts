@@ -322,6 +322,7 @@ export class Broker extends Lifecycle {
       if (this.role.isSlave) return neededFrom(minOffset)
       return this.bridge.delays.mayWaitIn(this.timers) ? this.timers.retainFrom(minOffset) : minOffset
     }
+    this.timers.drainWhile(() => this.bridge.delays.isUsed && this.bridge.delays.mayWaitIn(this.timers))
     this.store.keeper = this.keeper
     this.store.waitingFrom = async (minOffset, isForced) => {
       const end = Math.min(minOffset, await (isForced ? neededByForce : neededFrom)(minOffset))

@@ -24,6 +24,7 @@ import type { RecoveryReport } from './recovery/recovery.ts'
 import { POSITIONS_FILE } from './recovery/recovery-positions.ts'
 import { salvagingSegments } from './recovery/segment-salvage.ts'
 import { SETTLED_DAMAGE_FILE } from './recovery/settled-damage.ts'
+import type { DueStep } from './retention/disk-watch.ts'
 import { logSpaceOf } from './retention/retention-plan.ts'
 import { checkStoreFormat } from './store-format.ts'
 import { StoreParts } from './store-parts.ts'
@@ -265,6 +266,12 @@ export class MessageStore extends StoreParts {
     const append = (): number =>
       this.intake.despiteFullGroup('hasSpareSpace', () => this.append(draft, waiter, token))
     return this.hasSpareSpace ? this.intake.despiteFullDisk(append) : append()
+  }
+
+  /** Runs appends also above diskSpaceWarningLevelRatio: for due messages that hold their space until they are copied. */
+  passDue<Result>(step: DueStep, append: () => Result): Result {
+    const inGroup = (): Result => this.intake.despiteFullGroup('hasSpareSpace', append)
+    return this.watch.hasSpaceFor(step) ? this.intake.despiteFullDisk(inGroup) : inGroup()
   }
 
   /** See `AppendPipeline.stage`. */

@@ -4,6 +4,7 @@ import { SystemTopic } from '../../protocol/model/names.ts'
 import { TEST_FORMAT } from '../exchanges/test-kit/test-hosts.ts'
 import { CommittedRecords } from '../import/committed-records.ts'
 import { TestPops } from '../test-kit/test-pops.ts'
+import { textOf } from '../test-kit/test-queues.ts'
 import { cleanLog } from '../test-kit/test-reclaim.ts'
 import { TestBridge } from './test-kit/test-bridge.ts'
 import { dueTopicOf } from './topics/host-topics.ts'
@@ -74,6 +75,32 @@ describe('delayed exchanges', () => {
     await test.pass(102_000)
     assert.deepEqual(await test.bodies('q'), ['300000'])
   })
+
+  for (const [fileBytes, lateCount] of [
+    [2_097_152, 0],
+    [1_048_576, 1],
+  ] as const)
+    it(`drain a disk that they have filled, while ${lateCount} of them must wait longer`, async (t) => {
+      const retention = { cleanForciblyRatio: 0.55, warningRatio: 0.6 }
+      const test = declare(new TestBridge(t, { fileBytes, capacityBytes: 10 * 1024 * 1024, retention }))
+      const { store } = test.broker
+      const [sent, got]: [string[], string[]] = [[], []]
+      test.consume(test.queue('q'), (message, delivery) => {
+        got.push(textOf(message).trim())
+        delivery.ack()
+      })
+      if (lateCount > 0) delay(test, 200_000)
+      while (store.refusal === undefined) {
+        const body = String(sent.length)
+        test.send('later', 'key', body.padEnd(100_000), { headers: { 'x-delay': 15_000 } })
+        sent.push(body)
+        await test.pass(10)
+      }
+      await test.pass(190_000)
+      assert.deepEqual([got.length, store.refusal], [sent.length, undefined])
+      await test.pass(11_000)
+      assert.deepEqual(got.toSorted(), [...sent, ...Array(lateCount).fill('200000')].toSorted())
+    })
 
   it('hold no file of a full disk when only other timers wait', async (t) => {
     const test = declare(new TestBridge(t))

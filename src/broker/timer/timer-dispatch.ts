@@ -112,9 +112,10 @@ export class TimerDispatch implements AppendWaiter {
 
   #deliver(tokens: readonly number[]): void {
     const { flights } = this.#state
+    const mustDrain = this.#state.mustDrain()
     for (const [index, token] of tokens.entries()) {
       try {
-        const copyAt = this.delivery.deliver(flights.entry(token), token)
+        const copyAt = mustDrain ? this.#drain(token) : this.delivery.deliver(flights.entry(token), token)
         flights.setWeight(token, this.delivery.weight)
         if (copyAt === undefined) flights.done(token)
         else flights.copied(token, copyAt)
@@ -126,6 +127,11 @@ export class TimerDispatch implements AppendWaiter {
     }
     if (flights.openCount > IN_FLIGHT_MAX / 2) this.#state.settle()
     this.#runAgain()
+  }
+
+  #drain(token: number): number | undefined {
+    const { flights, store } = this.#state
+    return store.passDue('timer', () => this.delivery.deliver(flights.entry(token), token))
   }
 
   #loadThen(load: Promise<void>, then: () => void, tokens: readonly number[]): void {

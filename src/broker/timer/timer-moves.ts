@@ -90,12 +90,20 @@ export class TimerMoves {
       await this.#checkpoints.whenIdle()
       this.#state.settle()
       if (this.#dispatch.isIdle) isDone = await this.#tryMove()
+      else if (this.#cancelRoll()) isDone = true
       else await this.#state.scope.sleep(REST_INTERVAL_MS)
     }
     if (!isDone) return
     this.#state.moving = undefined
     this.#state.isChanged = true
     this.#onMoved()
+  }
+
+  /** Refused copies wait for space, and no file is deleted during a move. `retainFrom` asks for the roll again. */
+  #cancelRoll(): boolean {
+    if (this.#isClockSet || this.#hasOldCopies || this.#rebuild || !this.#state.mustDrain()) return false
+    this.#expiringEnd = 0
+    return true
   }
 
   /** @returns whether nothing is left to change */

@@ -114,8 +114,27 @@ export class TimerSchedule implements BrokerFeature {
     places.push(await index.firstRecordAt(pause))
     const first = places.reduce((lowest, place) => Math.min(lowest, place), minOffset)
     // without a retention time, files expire at once: their messages wait for the usual time
-    if (first < minOffset && store.settings.retention.fileReservedHours > 0) this.#moves.rollBefore(minOffset)
+    if (first < minOffset && store.settings.retention.fileReservedHours > 0) this.#roll(first, minOffset)
     return first
+  }
+
+  /** @param isHeld whether timers wait that a full disk must not delete */
+  drainWhile(isHeld: () => boolean): void {
+    this.#state.mustDrain = () => this.#state.store.refusal !== undefined && isHeld()
+  }
+
+  /** A full disk has space for one file at a time, and gains little unless most stored timers are delivered. */
+  #roll(first: number, end: number): void {
+    const { log, queues } = this.#state.store
+    if (!this.#state.mustDrain()) {
+      this.#moves.rollBefore(end)
+      return
+    }
+    const { fileBytes } = log.files
+    const queue = queues.existing(SystemTopic.TIMER, 0)
+    const waiting = this.counts().all.reduce((sum, { count }) => sum + count, 0)
+    if (queue && 2 * waiting <= queue.maxOffset - queue.localStart)
+      this.#moves.rollBefore(first - (first % fileBytes) + fileBytes)
   }
 
   clockSet(byMs: number): void {

@@ -36,6 +36,8 @@ export interface TimerParts {
 
 /** What the parts of `TimerSchedule` share. */
 export class TimerState {
+  /** Whether the store refuses messages, and timers wait that it must not delete. All timers use its spare space then. */
+  mustDrain: () => boolean = () => false
   readonly store: MessageStore
   readonly clock: Clock
   readonly scope: Scope

@@ -33,6 +33,14 @@ const START_BYTES_MAX = 64 * 1024
 const SOME_BYTES_MIN = 128 * 1024
 
 /**
+ * What each copy of a due message must leave: log files, or a part of the space above the limit if that is less. The
+ * first leaves more, so that it cannot block the second.
+ */
+const LEFT_BY = { timer: { files: 2, part: 1 / 3 }, routing: { files: 1, part: 1 / 4 } } as const
+
+export type DueStep = keyof typeof LEFT_BY
+
+/**
  * Checks every second whether the store's disks have free space, and reserves some for metadata.
  */
 export class DiskWatch {
@@ -115,6 +123,16 @@ export class DiskWatch {
   get isSpareSpaceLow(): boolean {
     const lowBytes = Math.min(2 * this.#log.files.fileBytes, 0.75 * this.#aboveLimitBytes)
     return this.isOnlyAboveLimit && this.#leftBytes <= lowBytes
+  }
+
+  /** Whether messages are rejected, but this step may use the space above the limit. */
+  hasSpaceFor(step: DueStep): boolean {
+    const { files, part } = LEFT_BY[step]
+    const { fileBytes, fileCount } = this.#log.files
+    const bytesMin = Math.min(files * fileBytes, part * this.#aboveLimitBytes)
+    // the copies can only be freed after all older log files are sorted
+    const sortBytes = fileCount > 1 ? (1 + part) * fileBytes : 0
+    return this.isOnlyAboveLimit && this.#leftBytes > Math.max(bytesMin, sortBytes)
   }
 
   /** The free space without what the log has taken since the last check. */

@@ -101,7 +101,8 @@ export class DelayedExchanges {
       const format = parts.hosts.formats.of(message.format)
       // as in RabbitMQ, the sign keeps other exchanges from delaying it again
       format.putHeaders(message, { [DELAY_HEADER]: -delayMsOf(format.headersOf(message)) })
-      this.#forward(host, exchange.name, message)
+      if (parts.store.refusal === undefined) this.#forward(host, exchange.name, message)
+      else parts.store.passDue('routing', () => this.#forward(host, exchange.name, message))
       this.#trimLater(topic)
     })
     return topic
