@@ -14,6 +14,8 @@ func flow(connection *amqp.Connection) int {
 	second := dial()
 	consumer := open(second)
 	declare(consumer, *queue, false)
+	// a quorum queue of RabbitMQ can miss the last acks of the window before
+	must(consumer.QueuePurge(*queue, false))
 	check(consumer.Qos(*inFlight, 0, false))
 	deliveries := must(consumer.Consume(*queue, "", false, false, false, false, nil))
 	published := make(chan int)
