@@ -145,6 +145,11 @@ describe('ternmq import from a management API', () => {
     await from.waitForConfirms()
     for (let round = 0; round < 2; round++)
       assert.match((await run(small.api.url)).out, /maxMessageSize.*ternmq.held.q/s)
+    await from.deleteQueue('q')
+    await to.assertQueue('ternmq.held.q')
+    assert.match((await run(large.api.url)).out, /Declare\s+it\s+again/)
+    assert.equal((await to.deleteQueue('ternmq.held.q')).messageCount, 0)
+    await from.assertQueue('q', { arguments: { 'x-queue-type': 'quorum' } })
     assert.equal((await run(large.api.url)).exitCode, 0)
     for (const body of bodies) {
       const message = await to.get('q')

@@ -84,6 +84,8 @@ async function moveQueue(
   queue: Listed,
 ): Promise<string | undefined> {
   const { messages = 0, name, type, vhost } = queue
+  if (name.startsWith(SHELTER_PREFIX))
+    return 'they were set aside for a quorum queue that no longer exists. Declare it again at the source, and repeat the command'
   if (type === 'stream')
     return 'messages cannot be removed from a stream. Let its consumers read them at the source'
   let moved = 0

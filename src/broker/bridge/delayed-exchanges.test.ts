@@ -102,6 +102,24 @@ describe('delayed exchanges', () => {
       assert.deepEqual(got.toSorted(), [...sent, ...Array(lateCount).fill('200000')].toSorted())
     })
 
+  it('let a full disk free files when the clock is set while a due message is refused', async (t) => {
+    const test = declare(new TestBridge(t))
+    const { store, timers } = test.broker
+    await test.pass(100)
+    const { end } = store.log
+    delay(test, 1000)
+    await test.pass(100)
+    t.mock.getter(store, 'refusal', () => 'the disk is full')
+    t.mock.method(store, 'passDue', () => assert.fail('the disk is full'))
+    await test.pass(1500)
+    timers.clockSet(0)
+    const first = await test.fixture.clock.advanceUntilSettled(timers.retainFrom(store.log.end), 1000)
+    assert.ok(end > 0 && end <= first && first < store.log.end)
+    t.mock.restoreAll()
+    await test.pass(2000)
+    assert.deepEqual(await test.bodies('q'), ['1000'])
+  })
+
   it('hold no file of a full disk when only other timers wait', async (t) => {
     const test = declare(new TestBridge(t))
     const { store } = test.broker

@@ -20,6 +20,12 @@ export interface MoveResult {
   readonly unacked: number
 }
 
+interface Taken {
+  moved: number
+  hasDemand: boolean
+  error: unknown
+}
+
 /** Moves the messages of queues into topics. A record precedes its ack in the log, so a crash can only repeat it. */
 export class QueueMover {
   readonly #access: TopicAccess
@@ -39,16 +45,17 @@ export class QueueMover {
     if (declarationOf(queue.shape).type === 'stream')
       throw unmet(`${title} is a stream, whose messages cannot be removed`)
     const count = Math.min(countMax, engine.statusOf(queue).ready, COUNT_MAX)
-    const { error, moved } = await this.#take(queue, topic, count)
+    const { error, hasDemand, moved } = await this.#take(queue, topic, count)
+    if (hasDemand) await engine.stored('demanded')
     if (error instanceof MqError && error.kind === 'busy') await scope.sleep(BUSY_PAUSE_MS)
     else if (error && moved === 0) throw error
     const { ready, unacked } = engine.statusOf(queue)
     return { moved, ready, unacked }
   }
 
-  async #take(queue: Queue, topic: Topic, count: number): Promise<{ moved: number; error: unknown }> {
+  async #take(queue: Queue, topic: Topic, count: number): Promise<Taken> {
     const { parts, writer } = this.#access
-    const result: { moved: number; error: unknown } = { moved: 0, error: undefined }
+    const result: Taken = { moved: 0, hasDemand: false, error: undefined }
     let [left, isLate] = [count, false]
     const taken = new Promise<void>((resolve) => {
       const taker: Taker = {
@@ -57,7 +64,7 @@ export class QueueMover {
             // after a failure, the remaining requests get that same message
             if (result.error || isLate) return
             writer.check(topic, message)
-            writer.writeByKey(topic, message)
+            if (writer.writeByKey(topic, message)) result.hasDemand = true
             delivery.ack()
             result.moved++
           } catch (error) {

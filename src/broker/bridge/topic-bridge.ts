@@ -1,7 +1,7 @@
 import type { Actor } from '../exchanges/model/clients.ts'
 import { type Binding, DELAYED_TYPE, type ExchangeDefinition } from '../exchanges/model/definitions.ts'
 import type { HostExtension, Route } from '../exchanges/model/host-extension.ts'
-import { NEEDS_SYNC } from '../exchanges/model/outcome.ts'
+import { HAS_DEMAND } from '../exchanges/model/outcome.ts'
 import { DelayedExchanges, delayMsOf } from './feeds/delayed-exchanges.ts'
 import { Feeds } from './feeds/feeds.ts'
 import { isTopicExchange, TopicExchange } from './feeds/topic-exchange.ts'
@@ -43,22 +43,21 @@ export class TopicBridge implements HostExtension {
     return isTopicExchange(route.host, name) && this.exchange.claims(route) ? 'also' : undefined
   }
 
-  /** A transaction keeps its routes until the commit, so a destination may be deleted by now. It is left out. */
   check(route: Route, actor: Actor): void {
     for (const exchange of route.claims) {
       if (exchange.type === DELAYED_TYPE) this.delays.check(route, exchange)
       else this.exchange.check(route.message, actor)
     }
-    for (const queue of route.streams) if (!queue.isDeleted) this.streams.check(queue, route.message)
+    for (const queue of route.streams) this.streams.check(queue, route.message)
   }
 
   store(route: Route): void {
     for (const exchange of route.claims) {
       if (exchange.type === DELAYED_TYPE) this.delays.store(route, exchange)
-      else if (this.exchange.store(route.message)) route.outcome |= NEEDS_SYNC
+      else if (this.exchange.store(route.message)) route.outcome |= HAS_DEMAND
     }
     for (const queue of route.streams)
-      if (!queue.isDeleted && this.streams.store(queue, route.message)) route.outcome |= NEEDS_SYNC
+      if (this.streams.store(queue, route.message)) route.outcome |= HAS_DEMAND
   }
 
   prepareBinding(host: string, binding: Binding): Promise<void> | undefined {

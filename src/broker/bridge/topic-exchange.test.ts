@@ -1,8 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { OPERATOR } from '../exchanges/model/clients.ts'
-import { NEEDS_SYNC, ROUTED } from '../exchanges/model/outcome.ts'
-import { RouteFinder } from '../exchanges/route-finder.ts'
+import { HAS_DEMAND, ROUTED } from '../exchanges/model/outcome.ts'
 import { TEST_FORMAT, testMessage } from '../exchanges/test-kit/test-hosts.ts'
 import { TestProducers } from '../test-kit/test-producers.ts'
 import { STRANGER, TestBridge } from './test-kit/test-bridge.ts'
@@ -86,7 +85,7 @@ describe('from amq.topic to topics', () => {
       ['flush.ms', true],
     ] as const) {
       policies.set('orders', new Map([[name, '2']]))
-      assert.equal(test.send('amq.topic', 'orders', 'a'), isSynced ? ROUTED | NEEDS_SYNC : ROUTED)
+      assert.equal(test.send('amq.topic', 'orders', 'a'), isSynced ? ROUTED | HAS_DEMAND : ROUTED)
       const { end } = store.log
       await test.pass(1)
       assert.equal(store.log.durableEnd >= end, isSynced)
@@ -105,10 +104,12 @@ describe('from amq.topic to topics', () => {
     assert.throws(() => test.send('amq.topic', 'orders', 'a'), { kind: 'busy' })
     ends.push(0)
     for (const isCopied of [false, true]) {
-      assert.equal(test.send('amq.topic', 'orders', 'a'), ROUTED | NEEDS_SYNC)
-      queues.whenStored((isStored) => results.push(isStored), true)
+      assert.equal(test.send('amq.topic', 'orders', 'a'), ROUTED | HAS_DEMAND)
+      queues.whenStored((isStored) => results.push(isStored), 'demanded')
+      const unrelated: boolean[] = []
+      queues.whenStored((isStored) => unrelated.push(isStored), true)
       await test.pass(100)
-      assert.equal(results.length, 0)
+      assert.deepEqual([results, unrelated], [[], [true]])
       if (isCopied) ends[0] = store.log.end
       await test.pass(store.settings.syncFlushTimeoutMs)
       assert.deepEqual(results.splice(0), [isCopied])
@@ -123,12 +124,12 @@ describe('from amq.topic to topics', () => {
     test.exchange('later', 'x-delayed-message', { arguments: { 'x-delayed-type': 'direct' } })
     for (const name of ['q', 's', 'later']) test.bind('amq.topic', name, '#')
     const message = testMessage('amq.topic', ['orders'], { headers: { 'x-delay': 5 } })
-    const route = new RouteFinder(host.state).find(host.exchanges.get('amq.topic'), message, 'publisher')
+    const route = host.publisher.route(message)
     broker.deletions.deleteTopic('orders')
     host.queues.delete('s', OPERATOR)
     host.exchanges.delete('later')
     const { count } = broker.topics
-    host.publisher.store(route, OPERATOR)
+    host.publisher.storeAll([route], OPERATOR)
     assert.deepEqual([broker.topics.count, await test.bodies('q')], [count, ['']])
   })
 

@@ -57,7 +57,10 @@ export class HostPublisher {
     for (const route of extended) extension()?.check(route, actor)
     const queued = routes.filter((route) => route.queues.length > 0)
     const refusal = queued.length === 0 || engine.publishAll(queued) ? 0 : REFUSED
-    for (const route of extended) extension()?.store(route)
+    for (const route of extended) {
+      extension()?.store(route)
+      route.forgetHeaders()
+    }
     return routes.map((route) => route.outcome | refusal)
   }
 

@@ -72,8 +72,7 @@ export class RouteFinder implements Route, Walk {
       for (let next = this.#pending.pop(); next; next = this.#pending.pop()) this.#pass(next, true)
     } else if (message.moreKeys.length === 0) this.#addQueue(message.key)
     else for (const name of new Set(message.moreKeys).add(message.key)) this.#addQueue(name)
-    // a transaction keeps its routes, and decoded headers are much larger than their bytes
-    this.#headers = undefined
+    this.forgetHeaders()
     return this
   }
 
@@ -91,6 +90,12 @@ export class RouteFinder implements Route, Walk {
       if (exchanges.get(exchange.name) === exchange && parts.extension()?.claim(this, exchange))
         this.claims.push(exchange)
     if (this.queues.length === 0 && !this.needsExtension) this.outcome = 0
+    this.forgetHeaders()
+  }
+
+  /** A transaction keeps its routes, and decoded headers are much larger than their bytes. */
+  forgetHeaders(): void {
+    this.#headers = undefined
   }
 
   clear(): void {

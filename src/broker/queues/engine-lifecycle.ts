@@ -39,10 +39,13 @@ export abstract class EngineLifecycle implements BrokerFeature {
 
   constructor(parts: EngineParts) {
     this.parts = parts
-    this.#replay = new JournalReplay(parts, this.#definitions, () => {
-      this.#phase = 'loading'
-      this.epoch++
-      for (const listener of this.#listeners) listener.reset?.()
+    this.#replay = new JournalReplay(parts, this.#definitions, {
+      cleared: () => {
+        this.#phase = 'loading'
+        this.epoch++
+        for (const listener of this.#listeners) listener.reset?.()
+      },
+      cut: () => this.epoch++,
     })
   }
 
@@ -69,6 +72,11 @@ export abstract class EngineLifecycle implements BrokerFeature {
   /** The wall clock without the steps by which it was set. */
   get nowMs(): number {
     return Math.floor(this.parts.clock.nowMs()) - this.state.shiftMs
+  }
+
+  /** Whether the state has all records of the journal before this offset. */
+  hasApplied(offset: number): boolean {
+    return this.term !== undefined || this.#replay.offset >= offset
   }
 
   /** @returns a function that ends the calls */

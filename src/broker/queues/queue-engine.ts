@@ -12,6 +12,7 @@ import type { Queue, QueueShape } from './model/queue.ts'
 import type { QueueStatus } from './model/queue-counts.ts'
 import type { QueueMessage } from './model/queue-message.ts'
 import type { Receiver, Subscription, Taker } from './model/receiver.ts'
+import type { SyncNeed } from './model/sync-need.ts'
 import type { Publication, Publisher } from './publisher.ts'
 
 const READ_ONLY = 'the broker is not writable (setting brokerPermission)'
@@ -105,7 +106,7 @@ export class QueueEngine extends EngineLifecycle {
     return journal
   }
 
-  /** Asks for copies or a local sync of the tracked records. `whenStored` with `needsSync` waits for that too. */
+  /** Asks for copies or a local sync of the tracked records. `whenStored` with `demanded` waits for that too. */
   demand(copies: number, needsSync: boolean): void {
     this.requireTerm().journal.demand(copies, needsSync)
   }
@@ -115,13 +116,13 @@ export class QueueEngine extends EngineLifecycle {
    * same `needsSync` get their results in order, unless they wait for a `demand`.
    * @param needsSync whether they must also be synced or on a replica, whatever the flush mode is
    */
-  whenStored(callback: (isStored: boolean) => void, needsSync = false): void {
+  whenStored(callback: (isStored: boolean) => void, needsSync: SyncNeed = false): void {
     if (this.term) this.term.journal.whenStored(callback, needsSync)
     else callback(this.isLoaded)
   }
 
   /** `whenStored` as a promise, for a single request. @throws MqError notWritable */
-  async stored(needsSync = false): Promise<void> {
+  async stored(needsSync: SyncNeed = false): Promise<void> {
     if (!(await new Promise<boolean>((resolve) => this.whenStored(resolve, needsSync))))
       throw new MqError(
         'notWritable',

@@ -40,6 +40,11 @@ export class TimerMoves {
     this.#onMoved = onMoved
   }
 
+  /** Whether a move cannot begin before a full disk has taken some copies. The index can be read meanwhile. */
+  get waitsForSpace(): boolean {
+    return !this.#rebuild && this.#state.mustDrain() && !this.#dispatch.isIdle
+  }
+
   /**
    * Called when the wall clock was set. Messages with a delay still wait for the same duration;
    * messages with a delivery time follow the new clock.
@@ -99,7 +104,7 @@ export class TimerMoves {
     this.#onMoved()
   }
 
-  /** Refused copies wait for space, and no file is deleted during a move. `retainFrom` asks for the roll again. */
+  /** Refused copies wait for space, and a waiting move stops the feed. `retainFrom` asks for the roll again. */
   #cancelRoll(): boolean {
     if (this.#isClockSet || this.#hasOldCopies || this.#rebuild || !this.#state.mustDrain()) return false
     this.#expiringEnd = 0

@@ -107,7 +107,7 @@ export class TimerSchedule implements BrokerFeature {
   async retainFrom(minOffset: number): Promise<number> {
     const { clock, flights, index, scope, store } = this.#state
     if (!this.#state.feed) return minOffset
-    if (scope.isClosed || this.#state.moving) return 0
+    if (scope.isClosed || (this.#state.moving && !this.#moves.waitsForSpace)) return 0
     const places = flights.entries().map(({ physicalOffset }) => physicalOffset)
     places.push(this.#state.feed.firstRecordAt ?? minOffset)
     const pause = (): Promise<void> => new Promise((resolve) => clock.endOfTurn(resolve))
@@ -132,8 +132,7 @@ export class TimerSchedule implements BrokerFeature {
     }
     const { fileBytes } = log.files
     const queue = queues.existing(SystemTopic.TIMER, 0)
-    const waiting = this.counts().all.reduce((sum, { count }) => sum + count, 0)
-    if (queue && 2 * waiting <= queue.maxOffset - queue.localStart)
+    if (queue && 2 * this.counts().total <= queue.maxOffset - queue.localStart)
       this.#moves.rollBefore(first - (first % fileBytes) + fileBytes)
   }
 

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Table } from '../../broker/exchanges/model/table.ts'
+import { Unacked } from './channel/unacked.ts'
 import { DEPTH_MAX } from './codec/field-table.ts'
 import { FRAME_BYTES_MAX } from './codec/frames.ts'
 import { TestAmqp } from './test-kit/test-amqp.ts'
@@ -55,6 +56,15 @@ describe('bad input of an AMQP client', () => {
     client.send('channel.open', {}, 2)
     await amqp.expect(client, 'channel.open-ok')
     assert.ok(amqp.budget.memory.usedBytes < 1024)
+  })
+
+  it('closes the channel at a get beyond the limit of unacknowledged messages', async (t) => {
+    const amqp = await TestAmqp.open(t)
+    const client = await amqp.connect()
+    amqp.queue('q')
+    t.mock.getter(Unacked.prototype, 'count', () => 1_000_000)
+    for (const noAck of [true, false]) client.send('basic.get', { queue: 'q', noAck })
+    await amqp.expect(client, 'basic.get-empty', 'channel.close 406')
   })
 
   it('closes the channel of a transaction that is too large', async (t) => {

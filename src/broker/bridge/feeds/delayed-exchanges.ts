@@ -52,11 +52,10 @@ export class DelayedExchanges {
   }
 
   check({ host, message }: Route, exchange: ExchangeDefinition): void {
-    if (this.#exists(host, exchange)) this.#access.writer.check(this.#open(host, exchange), message)
+    this.#access.writer.check(this.#open(host, exchange), message)
   }
 
   store({ headers, host, message }: Route, exchange: ExchangeDefinition): void {
-    if (!this.#exists(host, exchange)) return
     const { store, topics } = this.#access.parts
     const delayMs = delayMsOf(headers)
     store.renewStoreTime()
@@ -106,10 +105,6 @@ export class DelayedExchanges {
       this.#trimLater(topic)
     })
     return topic
-  }
-
-  #exists(host: string, { name }: ExchangeDefinition): boolean {
-    return this.#access.parts.hosts.find(host)?.exchanges.find(name)?.type === DELAYED_TYPE
   }
 
   #forward(vhost: string, exchange: string, message: QueueMessage): void {

@@ -26,6 +26,13 @@ export interface ReplayParts {
   readonly log: Logger
 }
 
+interface ReplayEvents {
+  /** Called when the state begins again. */
+  cleared(): void
+  /** Called when an entry uses ids again. */
+  cut(): void
+}
+
 /**
  * Builds the state from the journal, and keeps it current at a replica. Its methods throw AwaitsRepair, MqError
  * shuttingDown or the disk's error, and can be called again then.
@@ -38,7 +45,7 @@ export class JournalReplay {
   lostAt = -1
   readonly #parts: ReplayParts
   readonly #definitions: ReadonlyMap<number, Definitions>
-  readonly #onCleared: () => void
+  readonly #events: ReplayEvents
   readonly #slices: WorkSlices
   /** Undefined until the beginning is chosen. */
   #next: number | undefined
@@ -50,17 +57,21 @@ export class JournalReplay {
   /** The first parts of an entry. */
   #begun: Buffer[] = []
 
-  /** @param onCleared called when the state begins again */
-  constructor(parts: ReplayParts, definitions: ReadonlyMap<number, Definitions>, onCleared: () => void) {
+  constructor(parts: ReplayParts, definitions: ReadonlyMap<number, Definitions>, events: ReplayEvents) {
     this.#parts = parts
     this.#definitions = definitions
-    this.#onCleared = onCleared
+    this.#events = events
     this.#slices = new WorkSlices(parts.clock, STEPS_PER_SLICE)
   }
 
   /** Whether no record since the last restatement is lost. */
   get isExact(): boolean {
     return this.lostAt < this.#acceptedBase
+  }
+
+  /** The offset of the next record to read. */
+  get offset(): number {
+    return this.#next ?? 0
   }
 
   /** Forgets all that was read. */
@@ -72,7 +83,7 @@ export class JournalReplay {
     this.#acceptedEnd = 0
     this.#hasGap = false
     this.#begun = []
-    this.#onCleared()
+    this.#events.cleared()
     for (const each of this.#definitions.values()) each.clear()
   }
 
@@ -120,7 +131,10 @@ export class JournalReplay {
       this.#begun.push(Buffer.from(input.bytes.subarray(input.at, input.end))) < head.partCount
     )
       return
-    if (head.coveredFrom < state.coveredEnd) state.cut(head.coveredFrom)
+    if (head.coveredFrom < state.coveredEnd) {
+      state.cut(head.coveredFrom)
+      this.#events.cut()
+    }
     applyChanges(
       head.partCount > 1 ? new Unpacker(Buffer.concat(this.#begun)) : input,
       state,

@@ -6,6 +6,7 @@ import type { MessageStore } from '../../../store/message-store.ts'
 import type { Confirmations } from '../../replication/confirmations.ts'
 import { Packer } from '../model/packing.ts'
 import type { QueueState } from '../model/queue-state.ts'
+import type { SyncNeed } from '../model/sync-need.ts'
 import { Changes } from './changes.ts'
 import { type Bases, packHead } from './entry-head.ts'
 import { JOURNAL_QUEUE_ID, MESSAGES_QUEUE_ID, TopicDrafts } from './queue-topic.ts'
@@ -137,8 +138,11 @@ export class JournalWriter implements AppendWaiter {
   }
 
   /** See `QueueEngine.whenStored`. */
-  whenStored(callback: (isStored: boolean) => void, needsSync = false): void {
-    const waiter = { callback: needsSync ? this.#afterDemands(callback) : callback, needsSync }
+  whenStored(callback: (isStored: boolean) => void, need: SyncNeed = false): void {
+    const waiter = {
+      callback: need === 'demanded' ? this.#afterDemands(callback) : callback,
+      needsSync: need !== false,
+    }
     if (this.#isEnded) callback(false)
     else if (this.#urgency !== 'none') {
       this.open()

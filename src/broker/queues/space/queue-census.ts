@@ -22,6 +22,8 @@ export class QueueCensus implements Census {
   readonly bases: Bases
   /** The log up to here has the removal of each dead message. Infinite until these are written. */
   logEnd = Number.POSITIVE_INFINITY
+  /** A replica must first read the journal up to here, because an unread entry may use ids again. */
+  journalEnd = 0
   readonly #messages: LiveIds
   readonly #journal: LiveIds
 

@@ -85,6 +85,16 @@ describe('the space of queues', () => {
     await check(run.after('kill'))
   })
 
+  it('uses no census while the state is behind the journal', async (t) => {
+    const { backlog, broker, clock } = setUp()
+    const findDead = (): Promise<boolean> => clock.advanceUntilSettled(broker.keeper.findDead('asked'), 5000)
+    await backlog.add(broker, clock, 3)
+    const behind = t.mock.method(broker.queues, 'hasApplied', (offset: number) => offset === 0)
+    assert.equal(await findDead(), false)
+    behind.mock.restore()
+    assert.equal(await findDead(), true)
+  })
+
   it('syncs a removal before it frees the messages', async () => {
     const { backlog, broker, clock, run, store } = setUp()
     await backlog.add(broker, clock, 30)

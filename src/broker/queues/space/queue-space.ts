@@ -5,7 +5,7 @@ import type { MessageStore } from '../../../store/message-store.ts'
 import type { Urgency } from '../../../store/retention/keeper.ts'
 import type { RecordOwner } from '../../retention/record-owner.ts'
 import type { Bases } from '../journal/entry-head.ts'
-import { MESSAGES_QUEUE_ID, QUEUES } from '../journal/queue-topic.ts'
+import { JOURNAL_QUEUE_ID, MESSAGES_QUEUE_ID, QUEUES } from '../journal/queue-topic.ts'
 import type { QueueState } from '../model/queue-state.ts'
 import { QueueCensus } from './queue-census.ts'
 
@@ -22,6 +22,7 @@ interface Engine {
   readonly state: QueueState
   readonly epoch: number
   readonly exactBases: Bases | undefined
+  hasApplied(offset: number): boolean
   whenStored(callback: () => void): void
 }
 
@@ -71,6 +72,7 @@ export class QueueSpace implements RecordOwner {
     const census = new QueueCensus(epoch, bases, Math.min(state.coveredEnd, nextId))
     await census.take(state, new WorkSlices(clock, STEPS_PER_SLICE))
     this.#last = { beganMs, tookMs: clock.monoMs() - beganMs }
+    census.journalEnd = this.#journalEnd
     // a late entry is in the log too, and a failed write ends the epoch
     this.#engine().whenStored(() => {
       census.logEnd = log.end
@@ -88,13 +90,19 @@ export class QueueSpace implements RecordOwner {
     this.#pending = undefined
   }
 
+  get #journalEnd(): number {
+    return this.#store.queues.existing(QUEUES_TOPIC, JOURNAL_QUEUE_ID)?.nextOffset ?? 0
+  }
+
   #isValid(census: QueueCensus | undefined): boolean {
     const { epoch, exactBases } = this.#engine()
     return census?.epoch === epoch && exactBases !== undefined
   }
 
   /** A master also waits for its slaves: after a takeover, it would have to return to the state of their log. */
-  #isCommitted({ logEnd }: QueueCensus, urgency: Urgency): boolean {
+  #isCommitted({ journalEnd, logEnd }: QueueCensus, urgency: Urgency): boolean {
+    // the log may have been cut since
+    if (!this.#engine().hasApplied(Math.min(journalEnd, this.#journalEnd))) return false
     const { confirmedEnd, copyRule } = this.#store
     const hasSlaves = copyRule?.replicaEnds !== undefined && !copyRule.isRevocable
     const copiedEnd = hasSlaves

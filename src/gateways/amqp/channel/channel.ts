@@ -3,6 +3,7 @@ import type { ChannelFacts } from '../../../broker/exchanges/model/clients.ts'
 import { HostError, unmet } from '../../../broker/exchanges/model/host-error.ts'
 import { ROUTED } from '../../../broker/exchanges/model/outcome.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
+import type { SyncNeed } from '../../../broker/queues/model/sync-need.ts'
 import type { QueueEngine } from '../../../broker/queues/queue-engine.ts'
 import { REPLY_CODES } from '../codec/amqp-error.ts'
 import type { MethodName } from '../codec/methods.ts'
@@ -35,7 +36,7 @@ export class Channel extends ChannelOutput {
   lastQueue = ''
   hasPublished = false
   /** Whether the next `stored` must include a sync. */
-  needsSync = false
+  needsSync: SyncNeed = false
 
   get deliveries(): Deliveries {
     this.consuming ??= new Deliveries(this)
@@ -102,7 +103,7 @@ export class Channel extends ChannelOutput {
 
   /** Resolves when all changes so far are stored, and the messages are confirmed and offered to consumers. */
   stored(): Promise<void> {
-    const needsSync = this.needsSync || this.confirms?.waitsForSync === true
+    const needsSync = this.confirms?.syncNeed || this.needsSync
     this.needsSync = false
     this.confirms?.seal()
     return storedIn(this.session.parts.broker.queues, needsSync)
@@ -142,7 +143,7 @@ export class Channel extends ChannelOutput {
   }
 }
 
-export function storedIn(queues: QueueEngine, needsSync = false): Promise<void> {
+export function storedIn(queues: QueueEngine, needsSync: SyncNeed = false): Promise<void> {
   return new Promise((resolve, reject) =>
     queues.whenStored((isStored) => {
       if (isStored) resolve()

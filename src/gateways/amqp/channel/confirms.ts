@@ -1,11 +1,13 @@
-import { NEEDS_SYNC, REFUSED } from '../../../broker/exchanges/model/outcome.ts'
+import { REFUSED, syncNeedOf } from '../../../broker/exchanges/model/outcome.ts'
+import type { SyncNeed } from '../../../broker/queues/model/sync-need.ts'
 import type { ChannelOutput } from './channel-output.ts'
 
 /** The messages of one turn. */
 interface Batch {
   count: number
   lastTag: number
-  needsSync: boolean
+  /** The bits of all its messages. */
+  outcome: number
   /** Undefined while it waits. */
   isStored: boolean | undefined
 }
@@ -25,8 +27,8 @@ export class Confirms {
     return this.#batches.reduce((sum, { count }) => sum + count, 0)
   }
 
-  get waitsForSync(): boolean {
-    return this.#batches.some(({ needsSync }) => needsSync)
+  get syncNeed(): SyncNeed {
+    return syncNeedOf(this.#batches.reduce((all, { outcome }) => all | outcome, 0))
   }
 
   /** @param outcome of the next message of the channel */
@@ -37,7 +39,7 @@ export class Confirms {
       const batch = this.#open ?? this.#begin()
       batch.count++
       batch.lastTag = tag
-      if (outcome & NEEDS_SYNC) batch.needsSync = true
+      batch.outcome |= outcome
     }
   }
 
@@ -49,11 +51,11 @@ export class Confirms {
     this.#output.session.parts.broker.queues.whenStored((isStored) => {
       batch.isStored = isStored
       this.#send()
-    }, batch.needsSync)
+    }, syncNeedOf(batch.outcome))
   }
 
   #begin(): Batch {
-    this.#open = { count: 0, lastTag: 0, needsSync: false, isStored: undefined }
+    this.#open = { count: 0, lastTag: 0, outcome: 0, isStored: undefined }
     this.#batches.push(this.#open)
     this.#output.session.parts.turn.addWork(this.seal)
     return this.#open

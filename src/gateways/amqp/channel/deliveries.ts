@@ -103,8 +103,10 @@ export class Deliveries implements ConsumerOwner {
     }
   }
 
-  /** Answers `basic.get`, and then calls `done`. */
+  /** Answers `basic.get`, and then calls `done`. @throws HostError */
   take(queue: Queue, needsAck: boolean, done: () => void): void {
+    if (needsAck && this.unacked.count >= UNACKED_MAX)
+      throw unmet(`channel has ${UNACKED_MAX} unacknowledged messages; acknowledge some before basic.get`)
     const { output } = this
     const { queues } = output.session.host
     const holder = needsAck ? { timeoutMs: this.timeoutMsOf(queue), settled: ignore } : undefined

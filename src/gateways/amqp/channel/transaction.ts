@@ -16,7 +16,7 @@ export interface Publication {
 
 /** The messages that wait for `tx.commit`. `Unacked` has the acknowledgements. */
 export class Transaction {
-  publications: (Publication & { readonly route: RouteFinder })[] = []
+  publications: { readonly isMandatory: boolean; readonly route: RouteFinder }[] = []
   readonly #peer: PeerConnection
   #bytes = 0
 
@@ -31,7 +31,7 @@ export class Transaction {
     const { claims, message, queues, streams } = route
     const bytes =
       memoryBytesOf(message) + KEPT_ITEM_BYTES + 8 * (queues.length + streams.length + claims.length)
-    this.publications.push({ isMandatory, message, route })
+    this.publications.push({ isMandatory, route })
     this.#bytes += bytes
     this.#peer.countMemory(bytes)
   }

@@ -1,5 +1,5 @@
 import { unmet } from '../../../broker/exchanges/model/host-error.ts'
-import { NEEDS_SYNC, REFUSED } from '../../../broker/exchanges/model/outcome.ts'
+import { REFUSED, syncNeedOf } from '../../../broker/exchanges/model/outcome.ts'
 import type { Channel } from '../channel/channel.ts'
 import { Confirms } from '../channel/confirms.ts'
 import { Transaction } from '../channel/transaction.ts'
@@ -38,11 +38,12 @@ export const channelMethods: Handlers = {
     // acknowledgements alone must pass while the disk is full
     const outcomes = routes.length > 0 ? channel.session.host.publisher.storeAll(routes, channel.session) : []
     transaction.clear()
-    for (const [index, publication] of publications.entries())
-      channel.published(publication, outcomes[index] ?? 0)
-    if (outcomes.some((outcome) => outcome & REFUSED)) throw unmet('partial tx completion')
+    for (const [index, { isMandatory, route }] of publications.entries())
+      channel.published({ isMandatory, message: route.message }, outcomes[index] ?? 0)
+    const outcome = outcomes.reduce((all, each) => all | each, 0)
+    if (outcome & REFUSED) throw unmet('partial tx completion')
     channel.consuming?.unacked.commit()
-    channel.needsSync ||= outcomes.some((outcome) => outcome & NEEDS_SYNC)
+    channel.needsSync = syncNeedOf(outcome) || channel.needsSync
     return reply(channel, false, 'tx.commit-ok')
   },
 

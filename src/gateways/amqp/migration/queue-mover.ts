@@ -12,6 +12,9 @@ const PAUSE_MS = 200
 /** A classic queue has no delivery limit. The length limit of a policy must not drop from it either. */
 const SHELTER_ARGUMENTS = { 'x-queue-type': 'classic', 'x-overflow': 'reject-publish' }
 
+/** All prefetched messages are in memory before they go to a shelter. */
+const SHELTERED_PREFETCH = 32
+
 type Store = (batch: Buffer) => Promise<StoredBatch>
 
 interface Parts extends SourceLogin {
@@ -41,6 +44,8 @@ export class QueueMover {
     try {
       const source = this.#source ?? (await this.#open())
       const count = await readyIn(source, queue, 0)
+      const prefetchCount = shelter === undefined ? BATCH_COUNT_MAX : SHELTERED_PREFETCH
+      await source.call('basic.qos', { prefetchCount }, 'basic.qos-ok')
       if (shelter !== undefined) await this.#emptyShelter(source, shelter, store)
       if (count === 0 || this.#parts.signal.aborted) return count
       // a target that refuses all must not cause redeliveries, which count towards a delivery limit
@@ -67,7 +72,6 @@ export class QueueMover {
   async #open(): Promise<SourceConnection> {
     this.#source = new SourceConnection(await this.#parts.connect(), this.#parts.clock)
     await this.#source.open(this.#parts)
-    await this.#source.call('basic.qos', { prefetchCount: BATCH_COUNT_MAX }, 'basic.qos-ok')
     return this.#source
   }
 
@@ -80,6 +84,7 @@ export class QueueMover {
         throw shelteredError(error, queue)
       })
     source.readsShelter = false
+    if (count > 0 && this.#parts.signal.aborted) return
     await source.call('queue.delete', { queue, ifEmpty: true, ifUnused: true }, 'queue.delete-ok')
   }
 

@@ -3,7 +3,7 @@ import { publishOne } from '../../../../access/host-publish.ts'
 import { MqError } from '../../../../base/errors.ts'
 import type { HttpResponse } from '../../../../base/http-server.ts'
 import { WRITTEN_BYTES_MAX } from '../../../../base/written/text.ts'
-import { NEEDS_SYNC, REFUSED, ROUTED } from '../../../../broker/exchanges/model/outcome.ts'
+import { REFUSED, ROUTED, syncNeedOf } from '../../../../broker/exchanges/model/outcome.ts'
 import type { Queue } from '../../../../broker/queues/model/queue.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { Delivery } from '../../../../broker/queues/model/receiver.ts'
@@ -45,7 +45,7 @@ async function publish(call: Call): Promise<HttpResponse> {
     properties,
     body: Buffer.from(payload, isBase64 ? 'base64' : 'utf8'),
   })
-  await broker.queues.stored((outcome & NEEDS_SYNC) !== 0)
+  await broker.queues.stored(syncNeedOf(outcome))
   if (outcome & REFUSED)
     throw new MqError('invalidParameter', 'Unable to publish message. Check queue limits.')
   return json({ routed: (outcome & ROUTED) !== 0 })
