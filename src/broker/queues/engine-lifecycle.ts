@@ -204,7 +204,8 @@ export abstract class EngineLifecycle implements BrokerFeature {
     // replicas may sort only then, and must not let the queues expire
     parts.store.features.use(SEGMENTS)
     const nextId = parts.store.queues.existing(QUEUES_TOPIC, MESSAGES_QUEUE_ID)?.nextOffset ?? 0
-    if (nextId < state.coveredEnd) state.cut(nextId)
+    const reusesIds = nextId < state.coveredEnd
+    if (reusesIds) state.cut(nextId)
     this.epoch++
     this.term = new Term(
       {
@@ -216,6 +217,8 @@ export abstract class EngineLifecycle implements BrokerFeature {
       this.#replay,
       takeover,
     )
+    // replicas must learn of the cut first, or they could take a new message for a dead one
+    if (reusesIds) this.term.journal.seal()
     return this.term
   }
 
