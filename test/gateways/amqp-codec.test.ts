@@ -9,7 +9,7 @@ import { contentFrames } from '#ternmq/gateways/amqp/codec/message-frames.ts'
 import { idOf, methodFrame, readMethod } from '#ternmq/gateways/amqp/codec/methods.ts'
 import { headWith, readProperties } from '#ternmq/gateways/amqp/codec/properties.ts'
 import { WireReader } from '#ternmq/gateways/amqp/codec/wire-reader.ts'
-import { drawnFields, drawnProperties, METHOD_NAMES } from '#ternmq/gateways/amqp/test-kit/drawn-frames.ts'
+import { drawnFields, drawnProperties, METHOD_NAMES } from './drawn-frames.ts'
 
 interface Oracle {
   encodeMethod(id: number, channel: number, fields: unknown): Buffer

@@ -12,19 +12,13 @@ import { headWith } from '#ternmq/gateways/amqp/codec/properties.ts'
 import { WireReader } from '#ternmq/gateways/amqp/codec/wire-reader.ts'
 import { AmqpFormat } from '#ternmq/gateways/amqp/format/amqp-format.ts'
 import { HeadScan } from '#ternmq/gateways/amqp/format/head-scan.ts'
-import {
-  damaged,
-  drawnFields,
-  drawnProperties,
-  METHOD_NAMES,
-  oneOf,
-} from '#ternmq/gateways/amqp/test-kit/drawn-frames.ts'
 import { TestAmqp } from '#ternmq/gateways/amqp/test-kit/test-amqp.ts'
 import {
   openingFrames,
   publishFrames,
   type TestAmqpClient,
 } from '#ternmq/gateways/amqp/test-kit/test-client.ts'
+import { damaged, drawnFields, drawnProperties, METHOD_NAMES, oneOf } from './drawn-frames.ts'
 
 const ROUNDS = Number(process.env.FUZZ_ROUNDS ?? 100)
 const SEED = Number(process.env.FUZZ_SEED ?? 1)

@@ -1,10 +1,10 @@
-import { below } from '../../../base/host/simulated/random-range.ts'
-import type { Random } from '../../../base/host.ts'
-import type { MessageProperties } from '../../../broker/exchanges/model/message-format.ts'
-import { type Table, Timestamp, type Value } from '../../../broker/exchanges/model/table.ts'
-import { METHOD_SCHEMAS } from '../codec/method-schemas.ts'
-import type { MethodName } from '../codec/methods.ts'
-import { PROPERTIES } from '../codec/properties.ts'
+import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import type { Random } from '#ternmq/base/host.ts'
+import type { MessageProperties } from '#ternmq/broker/exchanges/model/message-format.ts'
+import { type Table, Timestamp, type Value } from '#ternmq/broker/exchanges/model/table.ts'
+import { METHOD_SCHEMAS } from '#ternmq/gateways/amqp/codec/method-schemas.ts'
+import type { MethodName } from '#ternmq/gateways/amqp/codec/methods.ts'
+import { PROPERTIES } from '#ternmq/gateways/amqp/codec/properties.ts'
 
 export const METHOD_NAMES = Object.keys(METHOD_SCHEMAS) as MethodName[]
 
