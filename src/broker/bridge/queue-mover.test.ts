@@ -22,6 +22,21 @@ describe('QueueMover', () => {
     assert.deepEqual([await test.bodies('q'), await test.fixture.bodies('orders')], [[], ['a', '', 'c']])
   })
 
+  it('fails if the first of several turns has missed min.insync.replicas', async (t) => {
+    const test = new TestBridge(t)
+    const { confirmations, store } = test.broker
+    test.run.topic('orders', { 'min.insync.replicas': '2' })
+    test.queue('q')
+    for (let count = 0; count < 100; count++) test.send('', 'q', 'a')
+    await test.pass(0)
+    // the slave leaves when the first records are written
+    const replicaEnds = () => (store.queues.allOf('orders').some(({ maxOffset }) => maxOffset > 0) ? [] : [0])
+    const stored = (end: number) => store.confirm(end)
+    Object.defineProperty(confirmations, 'replicaCount', { value: 2 })
+    Object.defineProperty(store, 'copyRule', { value: { waits: false, replicaEnds, stored } })
+    await assert.rejects(move(test, 'orders'), /lack its required copies/)
+  })
+
   it('stops before a message that the topic refuses', async (t) => {
     const test = new TestBridge(t)
     test.run.topic('orders', { 'max.message.bytes': '3' })

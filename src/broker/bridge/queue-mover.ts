@@ -22,7 +22,8 @@ export interface MoveResult {
 
 interface Taken {
   moved: number
-  hasDemand: boolean
+  /** Whether the topic's demands were met, by entry of the journal. The engine forgets a demand that has failed. */
+  readonly demands: Map<number, Promise<boolean>>
   error: unknown
 }
 
@@ -45,8 +46,9 @@ export class QueueMover {
     if (declarationOf(queue.shape).type === 'stream')
       throw unmet(`${title} is a stream, whose messages cannot be removed`)
     const count = Math.min(countMax, engine.statusOf(queue).ready, COUNT_MAX)
-    const { error, hasDemand, moved } = await this.#take(queue, topic, count)
-    if (hasDemand) await engine.stored('demanded')
+    const { demands, error, moved } = await this.#take(queue, topic, count)
+    if ((await Promise.all(demands.values())).includes(false))
+      throw new MqError('notWritable', `the messages moved to ${topicName} lack its required copies or sync`)
     if (error instanceof MqError && error.kind === 'busy') await scope.sleep(BUSY_PAUSE_MS)
     else if (error && moved === 0) throw error
     const { ready, unacked } = engine.statusOf(queue)
@@ -55,7 +57,7 @@ export class QueueMover {
 
   async #take(queue: Queue, topic: Topic, count: number): Promise<Taken> {
     const { parts, writer } = this.#access
-    const result: Taken = { moved: 0, hasDemand: false, error: undefined }
+    const result: Taken = { moved: 0, demands: new Map(), error: undefined }
     let [left, isLate] = [count, false]
     const taken = new Promise<void>((resolve) => {
       const taker: Taker = {
@@ -64,7 +66,7 @@ export class QueueMover {
             // after a failure, the remaining requests get that same message
             if (result.error || isLate) return
             writer.check(topic, message)
-            if (writer.writeByKey(topic, message)) result.hasDemand = true
+            if (writer.writeByKey(topic, message)) this.#awaitDemand(result)
             delivery.ack()
             result.moved++
           } catch (error) {
@@ -84,5 +86,11 @@ export class QueueMover {
     await parts.scope.sleep(WAIT_MS_MAX, taken)
     isLate = true
     return result
+  }
+
+  #awaitDemand({ demands }: Taken): void {
+    const { engine } = this.#access.parts
+    if (!demands.has(engine.entryNumber))
+      demands.set(engine.entryNumber, new Promise((done) => engine.whenStored(done, 'demanded')))
   }
 }
