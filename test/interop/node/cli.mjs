@@ -7,6 +7,7 @@ import { decodeMessage, encodeMessage } from '../../../dist/protocol/message/mes
 import { runChecks, until } from './checks.mjs'
 import { dashboardChecks } from './cli-dashboard.mjs'
 import { messageChecks } from './cli-messages.mjs'
+import { queueChecks } from './cli-queues.mjs'
 import { reportChecks } from './cli-reports.mjs'
 import { CommandLine } from './command-line.mjs'
 
@@ -686,6 +687,7 @@ const checks = {
 
   ...messageChecks({ cli, client, producer, newTopic, isTernmq }),
   ...reportChecks({ cli, client, send, consume, newTopic, isTernmq }),
+  ...queueChecks({ cli, newTopic, isTernmq }),
 
   // the browser tests have the brokers of TernMQ
   ...(!isTernmq && dashboardChecks({ cli, producer, newTopic, namesrv, credentials })),
