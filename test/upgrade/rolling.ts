@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
 import { it, type TestContext } from 'node:test'
 import { RELEASE } from '#ternmq/base/release.ts'
 import type { BrokerProcess } from '../harness/broker-process.ts'
@@ -51,13 +52,23 @@ async function roll(t: TestContext, shape: 'raft' | 'master-slave'): Promise<voi
   await cli.json('cluster', 'upgrade', '--yes')
   await expectLevel(RELEASE.level)
   const replica = cluster.broker(1)
-  await replica.restart({ main: PREVIOUS })
-  await replica.process.printed(/TernMQ 0\.2\.0 does not support feature level/)
-  assert.equal((await replica.readiness('/readyz/in-sync')).status, 503)
-  await replica.restart({ main: MAIN })
+  await refuseRollback(replica)
+  await replica.start({ main: MAIN })
   await promote(replica)
   await expectLevel(RELEASE.level)
   t.diagnostic(await load.finish())
   await load.checkStored(namesrv)
   await kafka.check(await cluster.settled())
+}
+
+/** Leaves the replica stopped. The compacted topic can raise its format at any time after the upgrade of the level. */
+async function refuseRollback(replica: BrokerProcess): Promise<void> {
+  await replica.stop()
+  const { format } = JSON.parse(readFileSync(`${replica.dir}/ternmq/format.json`, 'utf8'))
+  const starting = replica.start({ main: PREVIOUS })
+  if (format > 1) return assert.rejects(starting, /has format 5, which needs TernMQ 0\.6\.0/)
+  await starting
+  await replica.process.printed(/TernMQ 0\.2\.0 does not support feature level/)
+  assert.equal((await replica.readiness('/readyz/in-sync')).status, 503)
+  await replica.stop()
 }
