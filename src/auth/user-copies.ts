@@ -144,7 +144,7 @@ export class UserCopies {
       acls.deleteUser(username)
     }
     for (const user of given) {
-      // the master has created this user anew, and an update would keep the grants
+      // the master has deleted and recreated this user, and an update would keep the grants
       if (!user.grants && users.get(user.username)?.grants) users.delete(user.username)
       const own = users.get(user.username)
       if (!own) users.create(user.username, user)

@@ -49,7 +49,7 @@ export function startOf(
   return async () => Math.min(await view.offsetAt(Math.max(timeMs, 0)), maxOffset)
 }
 
-/** Tests the headers of a message. Undefined if the consumer wants all. */
+/** Tests the headers of a message. Undefined if the consumer has no filter. */
 export function filterOf(table: Table): ((headers: Table) => boolean) | undefined {
   const { 'x-stream-filter': wanted, 'x-stream-match-unfiltered': wantsOthers } = table
   if (wanted === undefined) return undefined
