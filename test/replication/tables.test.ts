@@ -234,6 +234,17 @@ describe('the tables of a slave', () => {
     ])
   })
 
+  it('have a rewind from an offset of the same turn', async () => {
+    const place = { topic: 'a', group: 'g', queueId: 0 } as const
+    await new Run().run([
+      { do: 'topic', ...place, nums: 1 },
+      { do: 'wait', ms: 4 },
+      { do: 'send', ...place },
+      { do: 'commit', ...place, offset: 1 },
+      { do: 'commit', ...place, offset: 0 },
+    ])
+  })
+
   it('are those of its master, whatever changes, and while either side is away [sweep]', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(step, { maxLength: 60, size: 'max' }), (steps) => new Run().run(steps)),

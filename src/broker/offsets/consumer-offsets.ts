@@ -29,6 +29,12 @@ import { StateIndex } from './state-index.ts'
 
 const UNKNOWN = -1
 
+interface CommitListener {
+  /** Called before a commit lowers the offset of a queue. */
+  rewinding(offsets: GroupTopicState, queueId: number): void
+  committed(offsets: GroupTopicState, queueId: number): void
+}
+
 /**
  * State of one group in one topic. Hot paths keep a reference: the object stays the same until the
  * group or topic is deleted.
@@ -78,12 +84,12 @@ export class GroupTopicState {
   #offsets: number[] = []
   /** The last result of `frozen`, until the next change. It shares `#offsets`. */
   #frozen: GroupOffsets | undefined
-  readonly #committed: (offsets: GroupTopicState, queueId: number) => void
+  readonly #listener: CommitListener | undefined
 
-  constructor(group: string, topic: string, committed: (offsets: GroupTopicState, queueId: number) => void) {
+  constructor(group: string, topic: string, listener?: CommitListener) {
     this.group = group
     this.topic = topic
-    this.#committed = committed
+    this.#listener = listener
   }
 
   /** Next offset to consume, by queue id. `UNKNOWN` or a hole if none was committed. */
@@ -175,10 +181,12 @@ export class GroupTopicState {
    * lower offset.
    */
   commit(queueId: number, offset: number): void {
-    if (this.#offsets[queueId] === offset) return
+    const before = this.#offsets[queueId]
+    if (before === offset) return
+    if (offset < (before ?? UNKNOWN)) this.#listener?.rewinding(this, queueId)
     this.set(queueId, offset)
     this.changedQueues?.add(queueId)
-    this.#committed(this, queueId)
+    this.#listener?.committed(this, queueId)
   }
 
   /** Returns the highest offset from which the group has gone back. 0 once it has reached that again. */
@@ -192,14 +200,14 @@ export class GroupTopicState {
    */
   setPopRange(queueId: number, range: PopRange | undefined): void {
     setPopRange(this, queueId, range)
-    this.#committed(this, queueId)
+    this.#listener?.committed(this, queueId)
   }
 }
 
 /**
  * Consumer offsets of all groups, as in RocketMQ's ConsumerOffsetManager and consumerOffset.json.
  * Commits are written to the journal before the responses of the turn are sent. If a queue has
- * several commits in one turn, only the last is written.
+ * several commits in one turn, only the last is written, and each from which the group goes back.
  */
 export class ConsumerOffsets implements LargeMetadataTable {
   readonly fileName = 'consumerOffset.json'
@@ -240,7 +248,7 @@ export class ConsumerOffsets implements LargeMetadataTable {
     const key = keyOf(topic, group)
     this.#last = this.#offsets.get(key)
     if (this.#last) return this.#last
-    const offsets = new GroupTopicState(group, topic, this.#onCommitted)
+    const offsets = new GroupTopicState(group, topic, this.#listener)
     this.#offsets.set(key, offsets)
     this.#byGroup.add(offsets.group, offsets)
     this.#byTopic.add(offsets.topic, offsets)
@@ -468,11 +476,16 @@ export class ConsumerOffsets implements LargeMetadataTable {
     this.#resets.delete(key)
   }
 
-  readonly #onCommitted = (offsets: GroupTopicState, queueId: number): void => {
-    if (this.#committed.size === 0) this.#addWork(this.#noteCommits)
-    const queues = this.#committed.get(offsets)
-    if (queues) queues.add(queueId)
-    else this.#committed.set(offsets, new Set([queueId]))
+  readonly #listener: CommitListener = {
+    rewinding: (offsets, queueId) => {
+      if (this.#committed.get(offsets)?.has(queueId)) this.onChange(commitLineOf(offsets, queueId))
+    },
+    committed: (offsets, queueId) => {
+      if (this.#committed.size === 0) this.#addWork(this.#noteCommits)
+      const queues = this.#committed.get(offsets)
+      if (queues) queues.add(queueId)
+      else this.#committed.set(offsets, new Set([queueId]))
+    },
   }
 
   /** Writes the commits of this turn to the journal, which is flushed in the same turn. */
@@ -481,16 +494,18 @@ export class ConsumerOffsets implements LargeMetadataTable {
     this.#committed = new Map()
     if (committed.size > 0) this.#renewVersion()
     const monoMs = this.#clock.monoMs()
-    for (const [offsets, queueIds] of committed) {
-      const key = keyOf(offsets.topic, offsets.group)
+    for (const [offsets, queueIds] of committed)
       for (const queueId of queueIds) {
         offsets.activity.moved(queueId, monoMs)
-        const popped = offsets.popRanges?.get(queueId)
-        const line = `+${key} ${queueId} ${offsets.offsets[queueId] ?? UNKNOWN}`
-        this.onChange(popped ? `${line} ${popped.from} ${popped.end}` : line)
+        this.onChange(commitLineOf(offsets, queueId))
       }
-    }
   }
+}
+
+function commitLineOf({ group, offsets, popRanges, topic }: GroupTopicState, queueId: number): string {
+  const popped = popRanges?.get(queueId)
+  const line = `+${keyOf(topic, group)} ${queueId} ${offsets[queueId] ?? UNKNOWN}`
+  return popped ? `${line} ${popped.from} ${popped.end}` : line
 }
 
 function keyOf(topic: string, group: string): string {

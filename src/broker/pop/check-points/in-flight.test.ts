@@ -36,7 +36,7 @@ class Model {
   readonly redelivered = new Set<number>()
   readonly holders = new Map<number, Holder>()
   #inFlight = new InFlight()
-  #offsets = new GroupTopicState('group', 'topic', () => undefined)
+  #offsets = new GroupTopicState('group', 'topic')
   #queue: PopQueue
   readonly #log: Logged[] = []
   #pending: Pending[] = []
@@ -145,7 +145,7 @@ class Model {
   kill(): void {
     this.#pending = []
     const committed = this.#offsets.get(0)
-    this.#offsets = new GroupTopicState('group', 'topic', () => undefined)
+    this.#offsets = new GroupTopicState('group', 'topic')
     if (committed !== undefined) this.#offsets.commit(0, committed)
     this.#inFlight = new InFlight()
     this.#queue = this.#inFlight.queue(this.#offsets, 0)

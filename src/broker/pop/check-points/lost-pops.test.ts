@@ -11,7 +11,7 @@ type Logged = readonly number[] | { readonly settled: readonly number[] } | 'dam
  * these check points and acknowledgements.
  */
 function missing(log: readonly Logged[], { from = 0, minOffset = 0 } = {}): number[] {
-  const queue = new PopQueue(new GroupTopicState('group', 'topic', () => undefined), 0)
+  const queue = new PopQueue(new GroupTopicState('group', 'topic'), 0)
   const lost = new LostPops()
   lost.watch(queue, { from, end: 10 }, minOffset)
   for (const each of log) {
@@ -48,7 +48,7 @@ describe('LostPops', () => {
   })
 
   it('keeps a long gap as one range', () => {
-    const queue = new PopQueue(new GroupTopicState('group', 'topic', () => undefined), 0)
+    const queue = new PopQueue(new GroupTopicState('group', 'topic'), 0)
     const lost = new LostPops()
     lost.watch(queue, { from: 0, end: 2 ** 40 }, 0)
     lost.settled(queue, [0])
