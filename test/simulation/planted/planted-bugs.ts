@@ -277,7 +277,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'responses about tables do not wait for the commit',
     part: 'raft',
-    seed: 44,
+    seed: 82,
     file: 'access/commit-barrier.js',
     find: 'this.isStrict || this.isAlwaysStrict ? this.barrier : undefined',
     replace: 'undefined',
@@ -373,7 +373,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'gRPC: a change of the invisible time returns the old handle',
     part: 'grpc',
-    seed: 1,
+    seed: 3,
     file: 'gateways/grpc/receive/receipt-calls.js',
     find: 'receiptHandle: text',
     replace: 'receiptHandle',
