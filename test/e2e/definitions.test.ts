@@ -71,7 +71,7 @@ describe('definitions', () => {
   it('are taken as far as possible, with a report of the rest', async (t) => {
     const { api } = await amqpSite(t)
     const vhost = '/'
-    const { problems } = await api.expect<DefinitionsReport>(400, 'guest POST definitions', {
+    const { problems, taken } = await api.expect<DefinitionsReport>(400, 'guest POST definitions', {
       users: [
         { name: 'ann', password: 'ann', tags: 'management' },
         { name: 'CN=My Shop' },
@@ -87,8 +87,10 @@ describe('definitions', () => {
       exchanges: [{ vhost, name: 'x', type: 'x-random' }],
       queues: [{ vhost, name: 'q', durable: true, arguments: [] }, { name: 'lost' }],
       bindings: [{ vhost, source: 'x', destination: 'q', destination_type: 'queue' }],
+      global_parameters: [{ name: 'cluster_name', value: 'rabbit' }],
       Queues: [{}],
     })
+    assert.equal(taken.global_parameters, undefined)
     assert.deepEqual(
       problems.filter(({ isFailure }) => isFailure).map(({ item }) => item.replace(" in vhost '/'", '')),
       [
@@ -131,6 +133,23 @@ describe('ternmq import from a management API', () => {
     assert.match(out, /length limit.*auto-delete/s)
   })
 
+  it('reads a quorum queue only when its delivery limit is lifted', async (t) => {
+    const [source, target] = [await amqpSite(t), await amqpSite(t)]
+    const from = await source.channel()
+    const run = () => new TestCli().run('import', source.api.url, '--api', target.api.url, '--take')
+    for (const [name, limit] of Object.entries({ own: { 'x-delivery-limit': 0 }, usual: {} })) {
+      await from.assertQueue(name, { arguments: { 'x-queue-type': 'quorum', ...limit } })
+      from.sendToQueue(name, Buffer.from('a'))
+    }
+    await from.waitForConfirms()
+    assert.match((await run()).out, /x-delivery-limit.*set_operator_policy/s)
+    const path = 'operator-policies/%2F/ternmq-take'
+    await source.api.expect(201, `guest PUT ${path}`, { pattern: '.*', definition: { 'delivery-limit': -1 } })
+    assert.match((await run()).out, /messages 1.*x-delivery-limit/s)
+    await target.api.expect(404, `guest GET ${path}`)
+    assert.ok(await from.get('own'))
+  })
+
   it('loses no message at its delivery limit, however often the target refuses it', async (t) => {
     const [source, small, large] = [
       await amqpSite(t),
@@ -138,7 +157,8 @@ describe('ternmq import from a management API', () => {
       await amqpSite(t),
     ]
     const [from, to] = [await source.channel(), await large.channel()]
-    const run = (url: string) => new TestCli().run('import', source.api.url, '--api', url, '--take')
+    const run = (url: string) =>
+      new TestCli().run('import', source.api.url, '--api', url, '--take', '--ignore-delivery-limit')
     const bodies = [300_000, 0, 2].map((size) => Buffer.alloc(size, 'ab'))
     await from.assertQueue('q', { arguments: { 'x-queue-type': 'quorum', 'x-delivery-limit': 0 } })
     for (const body of bodies) from.sendToQueue('q', body, { type: 'kept' })

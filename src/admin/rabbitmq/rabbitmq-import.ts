@@ -2,12 +2,16 @@ import { MqError } from '../../base/errors.ts'
 import { flag, type InputOf, text } from '../option.ts'
 import { done, JsonOnly, type Output, type VerbContext } from '../verb.ts'
 import { countsText, importDefinitions, reportOutput } from './definitions.ts'
+import { LIFTING_POLICY } from './delivery-limit.ts'
 import { apiOptions, ManagementApi, pathOf, urlOf } from './management-api.ts'
 import { SHELTER_PREFIX, takeMessages } from './take-messages.ts'
 
 export const rabbitmqOptions = {
   ...apiOptions,
   take: flag("also move the messages of RabbitMQ's queues. This removes them there"),
+  ignoreDeliveryLimit: flag(
+    'with --take: also read quorum queues that can drop messages if this command is killed',
+  ),
   sourceAmqp: text(
     'url',
     "RabbitMQ's AMQP port for --take. Default: the port that it reports, at the host of the source",
@@ -24,7 +28,7 @@ const USER_SECTIONS = ['users', 'permissions', 'topic_permissions']
 
 /** Copies the definitions of a running RabbitMQ, and with `take` moves its messages. */
 export async function importRabbitmq(context: VerbContext, input: Input): Promise<Output> {
-  const { vhost } = input
+  const { ignoreDeliveryLimit, vhost } = input
   const source = await ManagementApi.open(context, 'source', input.source)
   const target = await ManagementApi.open(context, 'target', input.api)
   if (source.url.href === target.url.href)
@@ -33,6 +37,8 @@ export async function importRabbitmq(context: VerbContext, input: Input): Promis
   const all = await source.json<Record<string, unknown>>(pathOf('definitions', vhost))
   if (Array.isArray(all.queues))
     all.queues = all.queues.filter(({ name }: { name: string }) => !name.startsWith(SHELTER_PREFIX))
+  if (Array.isArray(all.parameters))
+    all.parameters = all.parameters.filter(({ name }: { name: string }) => name !== LIFTING_POLICY)
   target.spareLogin = source.login
   await target.checkIsTernmq()
   const lists = Object.entries(all).flatMap(([name, items]) =>
@@ -47,7 +53,8 @@ export async function importRabbitmq(context: VerbContext, input: Input): Promis
   const definitions = Object.fromEntries(lists)
   const report = await importDefinitions(target, vhost, Buffer.from(JSON.stringify(definitions)))
   if (!amqp) return reportOutput(report, 'The messages stay in RabbitMQ. To move them, add --take.')
-  await takeMessages({ amqp, context, report, source, target, vhost })
+  const version = String(all.rabbit_version)
+  await takeMessages({ amqp, context, ignoreDeliveryLimit, report, source, target, version, vhost })
   return reportOutput(report)
 }
 

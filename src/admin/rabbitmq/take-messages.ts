@@ -4,6 +4,7 @@ import { groupedBy } from '../../base/lists.ts'
 import { type DefinitionsReport, itemTitle } from '../../protocol/model/definitions-report.ts'
 import type { SourceHost } from '../rabbitmq-links.ts'
 import type { VerbContext } from '../verb.ts'
+import { deliveryLimitRefusal, type LimitedQueue } from './delivery-limit.ts'
 import { loginIn, type ManagementApi, pathOf } from './management-api.ts'
 
 interface Job {
@@ -12,15 +13,16 @@ interface Job {
   readonly amqp: URL
   readonly target: ManagementApi
   readonly vhost: string | undefined
+  /** RabbitMQ's. */
+  readonly version: string
+  readonly ignoreDeliveryLimit: boolean
   /** That of the definitions. The messages are added to it. */
   readonly report: DefinitionsReport
 }
 
 /** A queue or an exchange. Its count of messages is some seconds old, if the source has one. */
-interface Listed {
-  readonly vhost: string
+interface Listed extends LimitedQueue {
   readonly name: string
-  readonly type?: string
   readonly exclusive?: boolean
   readonly auto_delete?: boolean
   readonly messages?: number
@@ -29,13 +31,15 @@ interface Listed {
 /** Begins the name of the queue at the source that keeps what a quorum queue delivered and the target did not store. */
 export const SHELTER_PREFIX = 'ternmq.held.'
 
+const COLUMNS = 'vhost,name,type,exclusive,auto_delete,messages,arguments,effective_policy_definition'
+
 const NAME_BYTES_MAX = 255
 
 /** Moves the messages of all queues, one queue after the other, and reports what stays at the source. */
 export async function takeMessages(job: Job): Promise<void> {
   const { amqp, context, report, source } = job
   const listed = (kind: string): Promise<Listed[]> =>
-    source.json(`${pathOf(kind, job.vhost)}?columns=vhost,name,type,exclusive,auto_delete,messages`)
+    source.json(`${pathOf(kind, job.vhost)}?columns=${COLUMNS}`)
   const all = await listed('queues')
   const shelters = new Set(all.map((queue) => pathOf(queue.vhost, shelterOf(queue))))
   const queues = all.filter(
@@ -79,7 +83,7 @@ function shelterOf({ name, type }: Listed): string | undefined {
 
 /** @returns why messages stay at the source */
 async function moveQueue(
-  { context, report: { taken }, target }: Job,
+  { context, ignoreDeliveryLimit, report: { taken }, target, version }: Job,
   host: SourceHost,
   queue: Listed,
 ): Promise<string | undefined> {
@@ -88,6 +92,7 @@ async function moveQueue(
     return 'they were set aside for a quorum queue that no longer exists. Declare it again at the source, and repeat the command'
   if (type === 'stream')
     return 'messages cannot be removed from a stream. Let its consumers read them at the source'
+  const refusal = ignoreDeliveryLimit ? undefined : deliveryLimitRefusal(queue, version)
   let moved = 0
   try {
     const left = await host.move(
@@ -99,6 +104,7 @@ async function moveQueue(
             'refused',
             'reading would delete this auto-delete queue. Let its consumers empty it at the source',
           )
+        if (batch.length === 0 && refusal !== undefined) return { count: 0, refusal }
         const result = await target.json<{ count: number }>(pathOf('queues', vhost, name, 'messages'), batch)
         moved += result.count
         context.progress(moved, Math.max(moved, messages, 1), name)

@@ -126,7 +126,7 @@ export class DefinitionsImport {
         warn: note,
       })
       if (result instanceof Promise) return result.then(count, leave)
-      count()
+      if (!section.isIgnored) count()
     } catch (error) {
       leave(error)
     }

@@ -29,6 +29,8 @@ export interface Section {
   readonly kind: string
   /** Whether it is outside of the definitions of one virtual host. */
   readonly isGlobal?: true
+  /** Whether `take` stores nothing, so that reports do not count its entries. */
+  readonly isIgnored?: true
   /**
    * @returns a promise only if it has to wait
    * @throws MqError if the entry was not taken, or only in part
@@ -58,6 +60,7 @@ export const SECTIONS: readonly Section[] = [
   {
     name: 'global_parameters',
     kind: 'global parameter',
+    isIgnored: true,
     isGlobal: true,
     take({ fields }) {
       if (!CLUSTER_PARAMETERS.includes(fields.text('name'))) throw unsupported('global parameters')
