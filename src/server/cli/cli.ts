@@ -27,7 +27,7 @@ export async function runCli(words: readonly string[]): Promise<void> {
     throw error
   })
   const program = new Command('ternmq')
-    .description("A message broker that speaks Apache RocketMQ's protocols")
+    .description('A message broker for RocketMQ, Kafka and RabbitMQ clients')
     .version(RELEASE.version)
     .exitOverride()
     .commandsGroup('Servers:')
