@@ -193,6 +193,7 @@ export class Broker extends Lifecycle {
     const { retained, producers, stats } = this
     this.topicRetention = new TopicRetention({ topics, policies, starts: retained.starts })
     this.views = new QueueViews({
+      isLocked: this.topics.isLocked,
       store,
       transactions: producers,
       topicStarts: retained.starts,
@@ -200,7 +201,7 @@ export class Broker extends Lifecycle {
       sources: [retained],
       scopeOf: (group) => claims.scopeOf(group),
     })
-    this.messages = new MessageQuery(store, producers, this.topicRetention)
+    this.messages = new MessageQuery(store, producers, this.topicRetention, this.topics.isLocked)
     this.retryOwners = new RetryOwners({ ...base, messages: this.messages, log: new SparseLog(log, clock) })
     const core = { ...base, retained, producers, stats, views: this.views, retryOwners: this.retryOwners }
     const owner = new QueueSpace(store, () => this.queues)

@@ -6,6 +6,25 @@ import { topicOf } from '#ternmq/gateways/grpc/names.ts'
 import { QUEUES_TOPIC as topic } from '#ternmq/protocol/model/names.ts'
 import { freePorts } from '../harness/free-ports.ts'
 import { TestSystem } from '../harness/test-system.ts'
+import { amqpSite } from './amqp-site.ts'
+
+it('Kafka clients lose the topic of a stream with the first AMQP user', async (t) => {
+  const { kafka: port } = await freePorts()
+  const { api, channel } = await amqpSite(t, { kafkaListenPort: String(port) })
+  await (await channel()).assertQueue('old', { arguments: { 'x-queue-type': 'stream' } })
+  const admin = new kafkajs.Kafka({
+    brokers: [`127.0.0.1:${port}`],
+    logLevel: kafkajs.logLevel.NOTHING,
+  }).admin()
+  try {
+    assert.equal((await admin.fetchTopicOffsets('amq.stream.old')).length, 1)
+    await api.expect(201, 'guest PUT users/ann {"password":"ann","tags":""}')
+    await assert.rejects(admin.fetchTopicOffsets('amq.stream.old'), /authoriz/i)
+    await assert.rejects(admin.deleteTopics({ topics: ['amq.stream.old'] }), /authoriz/i)
+  } finally {
+    await admin.disconnect()
+  }
+})
 
 it('Kafka and gRPC clients cannot name the topic of the queue engine', async (t) => {
   const { kafka: port } = await freePorts()
@@ -26,5 +45,5 @@ it('Kafka and gRPC clients cannot name the topic of the queue engine', async (t)
   } finally {
     await admin.disconnect()
   }
-  assert.throws(() => topicOf({ name: topic, resourceNamespace: '' }), /system topic/)
+  assert.throws(() => topicOf({ name: topic, resourceNamespace: '' }), /invalid topic name/)
 })

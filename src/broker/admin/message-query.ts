@@ -53,10 +53,18 @@ export class MessageQuery {
   readonly #marks: DeletionMarks
   readonly #producers: Producers
   readonly #retention: TopicRetention
+  /** See `TopicTable.isLocked`. */
+  readonly #isLocked: (topic: string) => boolean
   readonly #record = new RecordScan()
   readonly #properties = new PropertyScan()
 
-  constructor(store: MessageStore, producers: Producers, retention: TopicRetention) {
+  constructor(
+    store: MessageStore,
+    producers: Producers,
+    retention: TopicRetention,
+    isLocked: (topic: string) => boolean,
+  ) {
+    this.#isLocked = isLocked
     this.#retention = retention
     this.#producers = producers
     this.#store = store
@@ -81,7 +89,7 @@ export class MessageQuery {
 
   #isShown(message: Buffer, includesDeleted = false): boolean {
     this.#record.readChecked(message, 0)
-    if (isPrivateRecord(this.#record)) return false
+    if (isPrivateRecord(this.#record) || this.#isLocked(this.#record.topic)) return false
     return (includesDeleted || !this.#retention.isDeleted(this.#record)) && !this.#producers.isHidden(message)
   }
 

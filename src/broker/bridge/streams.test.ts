@@ -147,12 +147,13 @@ describe('streams', () => {
     const test = new TestBridge(t)
     test.queue('old', STREAM)
     test.fixture.topic('amq%stream%new')
-    test.broker.bridge.streams.needsPrivacy = () => true
+    test.broker.topics.locksStreams = () => true
     test.queue('new', STREAM)
     for (const name of ['old', 'new']) test.send('', name, name)
     await test.pass(0)
-    assert.deepEqual(await test.fixture.bodies('amq%stream%new'), [])
+    assert.deepEqual((await read(test, 'old')).bodies, ['old'])
     await test.crash()
+    assert.deepEqual(await test.fixture.bodies('amq%stream%new'), [])
     for (const name of ['old', 'new']) assert.deepEqual((await read(test, name)).bodies, [name])
   })
 

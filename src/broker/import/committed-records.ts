@@ -149,6 +149,7 @@ export class CommittedRecords {
     const { config, readQueueNums } = topics.require(topic)
     if (!isReadable(settings.brokerPermission))
       throw new MqError('noPermission', 'brokerPermission of the broker forbids reading')
+    topics.checkUnlocked(topic)
     if (!isReadable(config.perm)) throw new MqError('noPermission', `topic ${topic} is not readable`)
     if (queueId < 0 || queueId >= readQueueNums)
       throw new MqError('invalidParameter', `topic ${topic} has no queue ${queueId}`)

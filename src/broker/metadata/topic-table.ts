@@ -21,6 +21,7 @@ import {
   isPrivateTopic,
   isRetryTopic,
   isSystemTopic,
+  PUBLIC_STREAM_PREFIX,
   replyTopicOf,
   SystemTopic,
 } from '../../protocol/model/names.ts'
@@ -98,6 +99,8 @@ export class TopicTable implements LargeMetadataTable {
   onQueuesReduced: (topic: Topic, before: number) => void = () => undefined
   /** Called after the changes of topics that are deleted together, before their queues go. */
   onDeleted: () => void = () => undefined
+  /** Whether virtual hosts need a login although topics need none. */
+  locksStreams: () => boolean = () => false
   dataVersion: DataVersion = DATA_VERSION_ZERO
   readonly ids: TopicIds<Topic>
   readonly #role: Role
@@ -215,6 +218,23 @@ export class TopicTable implements LargeMetadataTable {
     )
   }
 
+  /** Whether a topic belongs to a stream that only the clients of its virtual host may use at present. */
+  readonly isLocked = (name: string): boolean => name.startsWith(PUBLIC_STREAM_PREFIX) && this.locksStreams()
+
+  /** What the clients of topics may do. */
+  permOf({ config, name }: Topic): number {
+    return this.isLocked(name) ? 0 : config.perm
+  }
+
+  /** @throws MqError noPermission if the topic `isLocked` */
+  checkUnlocked(name: string): void {
+    if (this.isLocked(name))
+      throw new MqError(
+        'noPermission',
+        `topic ${name} belongs to a stream, which needs a login. Set authenticationEnabled`,
+      )
+  }
+
   /**
    * Creates or changes a topic for an admin.
    * @throws MqError invalidParameter
@@ -235,6 +255,7 @@ export class TopicTable implements LargeMetadataTable {
     checkTopic(name)
     if (this.isSystem(name))
       throw new MqError('invalidParameter', `topic ${name} conflicts with a system topic`)
+    this.checkUnlocked(name)
     this.#checkLength(name)
   }
 

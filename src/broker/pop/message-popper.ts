@@ -110,7 +110,7 @@ export class MessagePopper {
       )
     }
     const topic = topics.require(request.topic)
-    if (!isReadable(topic.config.perm)) {
+    if (!isReadable(topics.permOf(topic))) {
       throw new MqError('noPermission', `topic ${request.topic} is not readable`)
     }
     if (request.queueId >= topic.readQueueNums) {

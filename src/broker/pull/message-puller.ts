@@ -178,7 +178,7 @@ export class MessagePuller {
     if (!config.consumeEnable)
       throw forbidden(Forbidden.GROUP, `consuming is disabled for group ${group} (consumeEnable)`)
     const topic = this.#topics.require(request.topic)
-    if (!isReadable(topic.config.perm))
+    if (!isReadable(this.#topics.permOf(topic)))
       throw forbidden(Forbidden.TOPIC, `topic ${request.topic} is not readable`)
     if (!(queueId >= 0 && queueId < topic.readQueueNums)) {
       throw new MqError(

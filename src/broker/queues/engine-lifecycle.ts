@@ -195,6 +195,8 @@ export abstract class EngineLifecycle implements BrokerFeature {
     if (scope.isClosed) throw shuttingDown()
     const term = this.term ?? this.#beginTerm(takeover)
     await term.scope.runner().run(term.tidying(takeover.isElected))
+    await term.syncBootMark()
+    if (scope.isClosed) throw shuttingDown()
     this.refreshRules()
   }
 

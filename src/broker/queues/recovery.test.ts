@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
-import { QUEUES_TOPIC } from '../../protocol/model/names.ts'
+import { checkTopic, QUEUES_TOPIC, SystemTopic } from '../../protocol/model/names.ts'
 import { RESTORED_FILE } from '../replication/log-takeover.ts'
 import { messageWith, QueuesFixture, type TestReceiver } from '../test-kit/test-queues.ts'
 import { JOURNAL_QUEUE_ID, MESSAGES_QUEUE_ID } from './journal/queue-topic.ts'
@@ -149,6 +149,30 @@ describe('the recovery of queues', () => {
       const expected = numbers(500).map((body, index) => (index < flagged ? `${body}*` : body))
       assert.deepEqual((await f.consume('q')).bodies, expected)
     })
+
+  it('flags a delivery after a power loss right after a start, and a stop during the next load', async () => {
+    const f = new QueuesFixture()
+    f.publish('q', 'a')
+    await f.restart('stop')
+    assert.deepEqual((await f.consume('q')).bodies, ['a'])
+    await f.reopen('lost')
+    await f.restart('stop')
+    assert.deepEqual((await f.consume('q')).bodies, ['a*'])
+  })
+
+  it('shares no topic with those that producers have created', async () => {
+    assert.throws(() => checkTopic(QUEUES_TOPIC), /invalid topic name/)
+    const f = new QueuesFixture()
+    const topics = ['rmq_sys_QUEUES', 'rmq_sys_host_events']
+    for (const topic of topics) {
+      f.test.broker.topics.forSend(topic, SystemTopic.AUTO_CREATE, 2)
+      f.test.put({ topic, body: 'own' })
+    }
+    f.publish('q', 'a')
+    await f.restart('stop')
+    for (const topic of topics) assert.deepEqual(await f.test.bodies(topic), ['own'])
+    assert.deepEqual(await f.bodies('q'), ['a'])
+  })
 
   for (const cause of ['power loss', 'restore'])
     it(`flags all messages after a ${cause}, also if the first start ends before its first entry`, async () => {

@@ -85,6 +85,18 @@ export class Term {
     })
   }
 
+  /** Precedes deliveries. If a power loss took the boot mark with their marks, the journal would end like after a stop. */
+  syncBootMark(): Promise<unknown> | undefined {
+    const { clock, confirmations, store } = this.#parts
+    if (this.#state.bootMark === '') return undefined
+    this.journal.seal()
+    const dueMs = clock.monoMs() + store.settings.syncFlushTimeoutMs
+    const isWanted = (): boolean => !this.scope.isClosed
+    return new Promise((ended) =>
+      confirmations.wait({ end: store.log.end, copies: 1, needsSync: true, dueMs, isWanted, ended }),
+    )
+  }
+
   create(name: string, shape: QueueShape, id = this.#state.nextQueueId): Queue {
     const queue = this.#state.define(id, name, this.#state.shared(shape))
     this.journal.open().queue(queue)

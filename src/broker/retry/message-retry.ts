@@ -175,7 +175,7 @@ export class MessageRetry {
     const bytes = this.#store.recordAt(given.physicalOffset)
     const stored = bytes && decodeMessage(bytes)
     // consumers never receive internal messages such as half messages
-    if (!stored || isForbiddenToSend(stored.topic)) return 'notFound'
+    if (!stored || isForbiddenToSend(stored.topic) || this.#topics.isLocked(stored.topic)) return 'notFound'
     const record = this.#scanned(bytes, given.physicalOffset)
     if (this.#owners.isGone(record, given.group)) return 'ignored'
     if (isRetryTopic(stored.topic) && !this.#owners.knownOwnersOf(record)) {

@@ -138,7 +138,8 @@ export class Sends {
    * @throws MqError noPermission if the broker is not writable for such a topic, or a static topic is not
    */
   checkOpen({ config, name }: Topic): void {
-    const { mappings, settings } = this.#parts
+    const { mappings, settings, topics } = this.#parts
+    topics.checkUnlocked(name)
     const isBrokerOpen = isWritable(settings.brokerPermission)
     if (isBrokerOpen && isWritable(config.perm)) return
     const isStatic = mappings.get(name) !== undefined

@@ -34,7 +34,7 @@ async function recall(test: BrokerFixture, handle: string, topic = 'orders'): Pr
 
 describe('MessageRecall', () => {
   it('refuses the topic of a delayed exchange', async () => {
-    const [test, topic] = [opened(), 'rmq_sys_host_due_a']
+    const [test, topic] = [opened(), `rmq_sys_host_due_${'a'.repeat(22)}`]
     test.broker.topics.ensure(topic, { perm: 0 })
     await assert.rejects(recall(test, recallHandleText({ ...HANDLE, topic }), topic), {
       kind: 'noPermission',

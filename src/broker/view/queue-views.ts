@@ -11,17 +11,21 @@ interface Parts extends Omit<ViewParts, 'blocks' | 'sources'> {
   readonly sources: readonly QueueSource[]
   /** The scope of the protocol that uses a group. Undefined if that is open. */
   readonly scopeOf: (group: string) => RetentionScope | undefined
+  /** See `TopicTable.isLocked`. */
+  readonly isLocked: (topic: string) => boolean
 }
 
 /** Creates the views through which all protocols and commands read queues (docs/internals/broker.md). */
 export class QueueViews {
   readonly ranges: RangeReader
   readonly scopeOf: Parts['scopeOf']
+  readonly #isLocked: Parts['isLocked']
   readonly #parts: ViewParts
   readonly #sources: Record<RetentionScope, QueueSource[]> = { log: [], topic: [] }
 
-  constructor({ hasOneScope, scopeOf, sources, store, topicStarts, transactions }: Parts) {
+  constructor({ hasOneScope, isLocked, scopeOf, sources, store, topicStarts, transactions }: Parts) {
     this.ranges = new RangeReader(store)
+    this.#isLocked = isLocked
     this.scopeOf = scopeOf
     for (const source of sources) this.addSource(source)
     const blocks = new LoadedBlocks(store.clock)
@@ -43,7 +47,10 @@ export class QueueViews {
    * @throws MqError storeUnreadable
    */
   at({ queueId, topic }: TopicQueue, scope?: ViewScope, isolation?: Isolation): QueueView | undefined {
-    const queue = isPrivateTopic(topic) ? undefined : this.#parts.store.queues.existing(topic, queueId)
+    const queue =
+      isPrivateTopic(topic) || this.#isLocked(topic)
+        ? undefined
+        : this.#parts.store.queues.existing(topic, queueId)
     return queue && this.of(queue, scope, isolation)
   }
 

@@ -33,8 +33,8 @@ export class AmqpService implements Service {
     return this.#context.port.gateway as AmqpGateway | undefined
   }
 
-  opened({ bridge }: Broker): void {
-    bridge.streams.needsPrivacy = () => this.#context.management.hostAccounts.isEnforced
+  opened({ topics }: Broker): void {
+    topics.locksStreams = () => this.#context.management.hostAccounts.isEnforced
   }
 
   async load(): Promise<GatewayFactory> {

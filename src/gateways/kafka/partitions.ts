@@ -45,6 +45,11 @@ export function findTopic(
   if (stored === undefined) return invalid(topicNameProblem(name) ?? '')
   const topic = broker.topics.get(stored)
   if (topic ? !isVisible(topic) : isReserved(stored)) return invalid(reservation(name))
+  if (broker.topics.isLocked(stored))
+    return {
+      errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED,
+      errorMessage: `topic ${name} belongs to a stream, which needs a login. Set authenticationEnabled`,
+    }
   if (broker.mappings.get(stored) || cluster.isElsewhere(stored)) {
     const why = broker.mappings.get(stored) ? 'is static' : 'has queues on other brokers'
     const problem = `topic ${name} ${why}, so Kafka clients would not see all of it. It must be on ${broker.settings.brokerName} alone: ternmq doctor says what to do`

@@ -21,6 +21,9 @@ export const DLQ_TOPIC_PREFIX = '%DLQ%'
 /** Prefix of system topics that RocketMQ creates at run time (`rmq_sys_wheel_timer`). */
 export const SYSTEM_TOPIC_PREFIX = 'rmq_sys_'
 
+/** Begins the topics of the streams that other protocols can use. */
+export const PUBLIC_STREAM_PREFIX = 'amq%stream%'
+
 /** See `isHostTopic`. */
 export const HOST_TOPIC_PREFIX = 'rmq_sys_host_'
 
@@ -47,8 +50,11 @@ export const RETAINED_TOPIC = 'rmq_sys_kept'
 /** States of the transactions of Kafka's producers. It has a queue, but is not in the table of topics. */
 export const PRODUCER_TRANSACTION_TOPIC = 'rmq_sys_kafka_transactions'
 
-/** Has the messages and the journal of the queue engine. It is in no table of topics, and no client may use it. */
-export const QUEUES_TOPIC = 'rmq_sys_QUEUES'
+/**
+ * Has the messages and the journal of the queue engine. It is in no table of topics, and no client may use it.
+ * A producer can create any valid name, so this one has a dot.
+ */
+export const QUEUES_TOPIC = 'rmq_sys_q.data'
 
 /** Groups that RocketMQ's clients and tools use without creating them. */
 export const SystemGroup = {
@@ -115,7 +121,7 @@ export function isSystemTopic(topic: string): boolean {
 
 /** Whether a topic belongs to a stream or an exchange. It is in the table of topics, without any permission. */
 export function isHostTopic(topic: string): boolean {
-  return topic.startsWith(HOST_TOPIC_PREFIX)
+  return topic.startsWith(HOST_TOPIC_PREFIX) && /_(due|stream)_[\w-]{22}$/.test(topic)
 }
 
 /** Whether no request may read or change a topic, because that would bypass the permissions of virtual hosts. */

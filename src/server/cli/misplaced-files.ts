@@ -4,7 +4,7 @@ import { QUEUES_FOLDER } from '../../store/files/store-layout.ts'
 import { ASIDE_FOLDER } from '../config/server-files.ts'
 
 /** Names of the folders of topics, of the folders of queues, and of the files in them. */
-const LEVELS = [/^[%|!a-zA-Z0-9_~-]+$/, /^\d+$/, /^\d{20}$/]
+const LEVELS = [/^[%|!a-zA-Z0-9_.~-]+$/, /^\d+$/, /^\d{20}$/]
 
 /**
  * Moves files that are in the place of a topic's or queue's folder, and folders that are in the

@@ -17,8 +17,6 @@ const NO_COUNTS = { published: 0, delivered: 0, acked: 0 }
 
 /** Keeps the messages of each stream in a topic. */
 export class TopicStreams implements Streams {
-  /** Whether virtual hosts need a login although topics need none. New streams get private topics then. */
-  needsPrivacy: () => boolean = () => false
   readonly #access: TopicAccess
   readonly #streams = new Map<Queue, Stream>()
 
@@ -31,11 +29,6 @@ export class TopicStreams implements Streams {
 
   configure(queue: Queue, settings: Table, isNew = false): Stream {
     const topic = this.#access.hostTopics.put(this.#topicNameOf(queue, isNew), limitsOf(settings))
-    if (!topic.isSystem && this.needsPrivacy())
-      this.#access.parts.log.warn(
-        { stream: queue.name, topic: topic.name },
-        'a stream is older than the users, so the other ports serve it without a login. Set authenticationEnabled',
-      )
     const stream = this.#streams.get(queue) ?? {
       queue,
       topic,
@@ -119,6 +112,6 @@ export class TopicStreams implements Streams {
     const exists = (topic: string): boolean => (policies.table.get(topic) ?? topics.get(topic)) !== undefined
     const hidden = privateStreamTopicOf(queue.shape.space, queue.name)
     const usual = streamTopicOf(queue.shape.space, queue.name)
-    return exists(hidden) || (this.needsPrivacy() && (isNew || !exists(usual))) ? hidden : usual
+    return exists(hidden) || (topics.locksStreams() && (isNew || !exists(usual))) ? hidden : usual
   }
 }

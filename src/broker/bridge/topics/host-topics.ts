@@ -1,5 +1,10 @@
 import { MqError, messageOf } from '../../../base/errors.ts'
-import { HOST_TOPIC_PREFIX, isHostTopic, isLongTopic } from '../../../protocol/model/names.ts'
+import {
+  HOST_TOPIC_PREFIX,
+  isHostTopic,
+  isLongTopic,
+  PUBLIC_STREAM_PREFIX,
+} from '../../../protocol/model/names.ts'
 import { Permission } from '../../../protocol/model/permission.ts'
 import { RETENTION_MS } from '../../../protocol/model/reserve-time.ts'
 import { DEFAULT_HOST } from '../../exchanges/model/definitions.ts'
@@ -7,7 +12,6 @@ import { idFrom } from '../../metadata/topic-ids.ts'
 import type { Topic } from '../../metadata/topic-table.ts'
 import type { BridgeParts } from '../model/bridge-parts.ts'
 
-export const PUBLIC_STREAM_PREFIX = 'amq%stream%'
 export const DUE_PREFIX = `${HOST_TOPIC_PREFIX}due_`
 
 const RETENTION_BYTES = 'retention.bytes'

@@ -188,7 +188,7 @@ export class RunningFetch {
   #isReadable({ config, name }: Topic): boolean {
     const { broker } = this.#parts
     const isBrokerReadable = isReadable(broker.settings.brokerPermission)
-    if (isBrokerReadable && isReadable(config.perm)) return true
+    if (isBrokerReadable && isReadable(config.perm) && !broker.topics.isLocked(name)) return true
     const reason = isBrokerReadable
       ? `topic ${name} is not readable`
       : 'the broker is not readable (brokerPermission)'

@@ -69,6 +69,7 @@ export function replyHandlers(broker: Broker, calls: ClientCalls, writer: SendRe
 function fill(message: IncomingMessage, request: Request, { sender, topics }: Broker): void {
   const name = sendField(request, 'topic') ?? request.text('topic')
   checkTopicToSend(name)
+  topics.checkUnlocked(name)
   message.topic = topics.forSend(
     name,
     sendField(request, 'defaultTopic') ?? '',
