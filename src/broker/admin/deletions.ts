@@ -1,11 +1,18 @@
-import { checkGroup, isHostTopic, isRetryTopic, retryTopicOf } from '../../protocol/model/names.ts'
+import {
+  checkGroup,
+  isHostTopic,
+  isRetryTopic,
+  poppedTopicOf,
+  retryTopicOf,
+  reviveTopicOf,
+} from '../../protocol/model/names.ts'
 import { type RetryOwner, retryTopicsOf } from '../../protocol/model/retry-owner.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
 import type { GroupClaims } from '../clients/group-claims.ts'
 import { AbandonedTopics } from '../leftovers/abandoned-topics.ts'
 import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
 import type { AnnouncedDeletions } from '../metadata/announced-deletions.ts'
-import { isMarkName, markNameOf } from '../metadata/deletion-marks.ts'
+import { isMarkName, markNameOf, popMarkNameOf } from '../metadata/deletion-marks.ts'
 import type { DeletionListener, StoredTable } from '../metadata/metadata.ts'
 import type { Replication } from '../replication/replication.ts'
 import type { QueueMappings } from '../static-topics/queue-mappings.ts'
@@ -70,6 +77,7 @@ export class Deletions implements BrokerFeature {
     else plan.addTopic(topic)
     const known = topics.get(topic)
     topics.checkDeletion(topic)
+    topics.checkUnlocked(topic)
     if (!(known || plan.marked.length > 0 || store.queues.has(topic))) {
       this.#carryOut(plan)
       return undefined
@@ -95,12 +103,15 @@ export class Deletions implements BrokerFeature {
     isOffsetsToo: boolean,
     { keepsRetries = false } = {},
   ): Promise<unknown> | undefined {
-    const { claims, groups, pops } = this.#broker
+    const { claims, groups, offsets, pops } = this.#broker
     claims.refuseChange(group, 'delete')
     groups.delete(group)
     const plan = new DeletionPlan(this.#broker)
     const dropsRetries = isOffsetsToo && !keepsRetries
     if (dropsRetries) plan.addGroup(group)
+    const isUnmarked = (name: string): boolean =>
+      !plan.marked.some(({ topic }) => topic === poppedTopicOf(group, name))
+    if (isOffsetsToo) this.endPopRecords(group, offsets.topicsOf(group).filter(isUnmarked))
     // before the offsets go: only they show from which topics the group has popped
     const announced = plan.marked.length > 0 ? this.#announce(plan) : undefined
     if (announced) for (const owner of plan.marked) pops.retries.drop(owner)
@@ -108,6 +119,16 @@ export class Deletions implements BrokerFeature {
     for (const listener of this.#listeners) listener.groupDeleted?.(group, isOffsetsToo)
     const pending = finished.flatMap((name) => this.abandoned.delete(name) ?? [])
     return pending.length > 0 ? Promise.all(pending) : announced
+  }
+
+  /**
+   * Precedes a deletion of offsets. The group can pop the same messages again, and after a power loss its old records
+   * would hide a lost check point. A Raft group commits offsets and log in order.
+   */
+  endPopRecords(group: string, topics: readonly string[]): void {
+    const { replication, settings, store } = this.#broker
+    if (replication?.committed || !store.queues.has(reviveTopicOf(settings.brokerClusterName))) return
+    this.#writeMarks(topics.map((topic) => popMarkNameOf(group, topic)))
   }
 
   /**

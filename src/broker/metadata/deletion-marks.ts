@@ -65,6 +65,11 @@ export class DeletionMarks {
     return this.#marks.get(markNameOf(group, topic)) ?? 0
   }
 
+  /** See `popMarkNameOf`. */
+  ofPops(group: string, topic: string): number {
+    return this.isEmpty ? 0 : (this.#marks.get(popMarkNameOf(group, topic)) ?? 0)
+  }
+
   /** For a timer, a delayed message or a half message. */
   isWaitingObsolete(physicalOffset: number, properties: PropertyScan): boolean {
     if (this.isEmpty) return false
@@ -94,6 +99,11 @@ export function markNameOf(group: string, topic = ''): string {
   const name = `${RETRY_TOPIC_PREFIX}${group}${SEPARATOR}${topic}`
   if (name.length <= MARK_LENGTH_MAX) return name
   return `${RETRY_TOPIC_PREFIX}${SEPARATOR}${createHash('sha256').update(name).digest('hex')}`
+}
+
+/** Like `markNameOf`, for a mark that ends only the check points and acknowledgements of pops, and no retries. */
+export function popMarkNameOf(group: string, topic: string): string {
+  return markNameOf(group, `${topic}${SEPARATOR}pops`)
 }
 
 export function isMarkName(name: string): boolean {

@@ -135,7 +135,7 @@ export class PopRecovery {
    */
   #isObsolete(group: string, topic: string, reviveOffset: number): boolean {
     const ofPair = this.#marks.obsoleteBefore({ group, topic: poppedTopicOf(group, topic) })
-    const mark = Math.max(ofPair, this.#marks.ofTopic(topic))
+    const mark = Math.max(ofPair, this.#marks.ofTopic(topic), this.#marks.ofPops(group, topic))
     return mark > 0 && (this.#reviveLog.existing?.entrySync(reviveOffset)?.physicalOffset ?? mark) < mark
   }
 

@@ -243,8 +243,21 @@ describe('a pop after a group has gone back', () => {
         assert.equal(await (await stage.afterPowerLoss()).drain(), 'abc')
       })
 
-  it('survives a power loss if the group was deleted', async () => {
-    const stage = await rewound('commit')
+  for (const keepsRetries of [false, true])
+    it(`survives a power loss if the group was deleted ${keepsRetries ? 'as unused' : 'by an admin'}`, async () => {
+      const stage = await rewound('commit')
+      stage.test.broker.deletions.deleteGroup('billing', true, { keepsRetries })
+      stage.test.broker.groups.forUse('billing')
+      await stage.test.clock.advance(2000)
+      await stage.one()
+      assert.equal(await (await stage.afterPowerLoss()).drain(), 'abc')
+    })
+
+  it('survives a power loss if the group was deleted after a restart', async () => {
+    const first = await rewound('commit')
+    await first.drain()
+    await first.test.close()
+    const stage = first.restarted()
     stage.test.broker.deletions.deleteGroup('billing', true)
     stage.test.broker.groups.forUse('billing')
     await stage.test.clock.advance(2000)

@@ -1,3 +1,4 @@
+import type { Deletions } from '../../../broker/admin/deletions.ts'
 import { KeyedTable } from '../../../broker/metadata/keyed-table.ts'
 import type { SubscriptionGroupTable } from '../../../broker/metadata/subscription-group-table.ts'
 import { jsonEntries } from '../../../broker/metadata/table-codec.ts'
@@ -32,6 +33,7 @@ interface Parts {
   readonly offsets: ConsumerOffsets
   readonly queries: OffsetQueries
   readonly views: QueueViews
+  readonly deletions: Deletions
   readonly history: { readonly epoch: number }
 }
 
@@ -125,7 +127,9 @@ export class KafkaOffsets implements OffsetMetadata {
     if (state?.get(queue.queueId) === undefined) return
     this.table.delete(keyOf(group, queue))
     offsets.forget(group, queue.topic, queue.queueId)
-    if (state.offsets.findLastIndex((offset) => offset >= 0) < 0) offsets.delete(state)
+    if (state.offsets.findLastIndex((offset) => offset >= 0) >= 0) return
+    this.#parts.deletions.endPopRecords(group, [queue.topic])
+    offsets.delete(state)
   }
 
   /** Called when the offsets of a group are deleted. */
