@@ -1,4 +1,4 @@
-import { messageOf } from '../base/errors.ts'
+import { MqError, messageOf } from '../base/errors.ts'
 import type { DiskLock, DiskSpace } from '../base/host.ts'
 import { LOCK_FILE } from '../base/locked-disk.ts'
 import { runToEnd, type Steps } from '../base/steps.ts'
@@ -266,6 +266,13 @@ export class MessageStore extends StoreParts {
     const append = (): number =>
       this.intake.despiteFullGroup('hasSpareSpace', () => this.append(draft, waiter, token))
     return this.hasSpareSpace ? this.intake.despiteFullDisk(append) : append()
+  }
+
+  /** Like `appendForPop`, but leaves more space for acks, also at slaves. */
+  appendDeadLetter(draft: MessageDraft, waiter: AppendWaiter): number {
+    if (this.watch.lacksSpaceToCopy(draft.bodyEnd - draft.bodyAt))
+      throw new MqError('notWritable', this.refusal ?? 'the disk is nearly full')
+    return this.appendForPop(draft, waiter, 0)
   }
 
   /** Runs appends also above diskSpaceWarningLevelRatio: for due messages that hold their space until they are copied. */

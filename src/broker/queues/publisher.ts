@@ -86,8 +86,8 @@ export class Publisher {
     message.storedMs = nowMs()
     const { buffer, end } = packMessage(this.#body, message, targets)
     const draft = journal.messages.of(buffer, end)
-    // without dead letters, consumers could not drain a full disk. The rest of its space is for acks, also at slaves
-    if (this.#depth > 0 && !store.isSpareSpaceLow) store.appendForPop(draft, journal, 0)
+    // without dead letters, consumers could not drain a full disk
+    if (this.#depth > 0) store.appendDeadLetter(draft, journal)
     else if (isAccepted) store.appendAccepted(draft, journal)
     else store.append(draft, journal, 0)
     return draft.queueOffset

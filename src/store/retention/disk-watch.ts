@@ -121,8 +121,19 @@ export class DiskWatch {
 
   /** Whether little or none of that is left: two log files, or three quarters of the space above the limit. */
   get isSpareSpaceLow(): boolean {
-    const lowBytes = Math.min(2 * this.#log.files.fileBytes, 0.75 * this.#aboveLimitBytes)
-    return this.isOnlyAboveLimit && this.#leftBytes <= lowBytes
+    return this.isOnlyAboveLimit && this.#leftBytes <= this.#lowBytes
+  }
+
+  /**
+   * Whether a copy of this size must wait, also while messages are accepted: the copies of one turn can exceed the space
+   * above the limit before the next check.
+   */
+  lacksSpaceToCopy(bytes: number): boolean {
+    return this.#totalBytes > 0 && this.#leftBytes <= Math.max(this.#lowBytes, bytes + SOME_BYTES_MIN)
+  }
+
+  get #lowBytes(): number {
+    return Math.min(2 * this.#log.files.fileBytes, 0.75 * this.#aboveLimitBytes)
   }
 
   /** Whether messages are rejected, but this step may use the space above the limit. */
