@@ -66,7 +66,7 @@ export class QueueMover {
             // after a failure, the remaining requests get that same message
             if (result.error || isLate) return
             writer.check(topic, message)
-            if (writer.writeByKey(topic, message)) this.#awaitDemand(result)
+            this.#awaitDemand(result, writer.writeByKey(topic, message))
             delivery.ack()
             result.moved++
           } catch (error) {
@@ -88,9 +88,9 @@ export class QueueMover {
     return result
   }
 
-  #awaitDemand({ demands }: Taken): void {
+  #awaitDemand({ demands }: Taken, bit: number): void {
     const { engine } = this.#access.parts
-    if (!demands.has(engine.entryNumber))
-      demands.set(engine.entryNumber, new Promise((done) => engine.whenStored(done, 'demanded')))
+    if (bit !== 0 && !demands.has(engine.entryNumber))
+      demands.set(engine.entryNumber, new Promise((done) => engine.whenStored(done, bit)))
   }
 }

@@ -1,7 +1,7 @@
 import type { Actor } from '../exchanges/model/clients.ts'
 import { type Binding, DELAYED_TYPE, type ExchangeDefinition } from '../exchanges/model/definitions.ts'
 import type { HostExtension, Route } from '../exchanges/model/host-extension.ts'
-import { HAS_DEMAND } from '../exchanges/model/outcome.ts'
+import { DEMAND_SHIFT } from '../exchanges/model/outcome.ts'
 import { DelayedExchanges, delayMsOf } from './feeds/delayed-exchanges.ts'
 import { Feeds } from './feeds/feeds.ts'
 import { isTopicExchange, TopicExchange } from './feeds/topic-exchange.ts'
@@ -54,10 +54,10 @@ export class TopicBridge implements HostExtension {
   store(route: Route): void {
     for (const exchange of route.claims) {
       if (exchange.type === DELAYED_TYPE) this.delays.store(route, exchange)
-      else if (this.exchange.store(route.message)) route.outcome |= HAS_DEMAND
+      else route.outcome |= this.exchange.store(route.message) << DEMAND_SHIFT
     }
     for (const queue of route.streams)
-      if (this.streams.store(queue, route.message)) route.outcome |= HAS_DEMAND
+      route.outcome |= this.streams.store(queue, route.message) << DEMAND_SHIFT
   }
 
   prepareBinding(host: string, binding: Binding): Promise<void> | undefined {

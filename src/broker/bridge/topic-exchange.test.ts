@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { OPERATOR } from '../exchanges/model/clients.ts'
-import { HAS_DEMAND, ROUTED } from '../exchanges/model/outcome.ts'
+import { DEMAND_SHIFT, ROUTED, syncNeedOf } from '../exchanges/model/outcome.ts'
 import { TEST_FORMAT, testMessage } from '../exchanges/test-kit/test-hosts.ts'
 import { TestProducers } from '../test-kit/test-producers.ts'
 import { STRANGER, TestBridge } from './test-kit/test-bridge.ts'
@@ -85,7 +85,7 @@ describe('from amq.topic to topics', () => {
       ['flush.ms', true],
     ] as const) {
       policies.set('orders', new Map([[name, '2']]))
-      assert.equal(test.send('amq.topic', 'orders', 'a'), isSynced ? ROUTED | HAS_DEMAND : ROUTED)
+      assert.equal(test.send('amq.topic', 'orders', 'a'), isSynced ? ROUTED | (1 << DEMAND_SHIFT) : ROUTED)
       const { end } = store.log
       await test.pass(1)
       assert.equal(store.log.durableEnd >= end, isSynced)
@@ -103,13 +103,16 @@ describe('from amq.topic to topics', () => {
     policies.set('orders', new Map([['min.insync.replicas', '2']]))
     assert.throws(() => test.send('amq.topic', 'orders', 'a'), { kind: 'busy' })
     ends.push(0)
+    test.run.topic('synced', { 'flush.messages': '1' })
     for (const isCopied of [false, true]) {
-      assert.equal(test.send('amq.topic', 'orders', 'a'), ROUTED | HAS_DEMAND)
-      queues.whenStored((isStored) => results.push(isStored), 'demanded')
+      const outcome = test.send('amq.topic', 'orders', 'a')
+      assert.equal(outcome, ROUTED | (2 << DEMAND_SHIFT))
+      queues.whenStored((isStored) => results.push(isStored), syncNeedOf(outcome))
       const unrelated: boolean[] = []
-      queues.whenStored((isStored) => unrelated.push(isStored), true)
+      for (const need of [true, syncNeedOf(test.send('amq.topic', 'synced', 'b'))])
+        queues.whenStored((isStored) => unrelated.push(isStored), need)
       await test.pass(100)
-      assert.deepEqual([results, unrelated], [[], [true]])
+      assert.deepEqual([results, unrelated], [[], [true, true]])
       if (isCopied) ends[0] = store.log.end
       await test.pass(store.settings.syncFlushTimeoutMs)
       assert.deepEqual(results.splice(0), [isCopied])

@@ -106,9 +106,12 @@ export class QueueEngine extends EngineLifecycle {
     return journal
   }
 
-  /** Asks for copies or a local sync of the tracked records. `whenStored` with `demanded` waits for that too. */
-  demand(copies: number, needsSync: boolean): void {
-    this.requireTerm().journal.demand(copies, needsSync)
+  /**
+   * Asks for copies or a local sync of the tracked records.
+   * @returns a bit for `whenStored`. Only demands for as many copies share it
+   */
+  demand(copies: number, needsSync: boolean): number {
+    return this.requireTerm().journal.demand(copies, needsSync)
   }
 
   /**

@@ -60,9 +60,9 @@ export class TopicExchange {
   }
 
   /** @returns as `RecordWriter.write` */
-  store(message: QueueMessage): boolean {
+  store(message: QueueMessage): number {
     const topic = this.#topicOf(message.key)
-    return topic !== undefined && this.#access.writer.writeByKey(topic, message)
+    return topic ? this.#access.writer.writeByKey(topic, message) : 0
   }
 
   prepareBinding({ key }: Binding): Promise<void> | undefined {

@@ -64,15 +64,15 @@ export class RecordWriter {
   }
 
   /** Writes to the queue that the routing key chooses. The tag is the key without the topic's name. */
-  writeByKey(topic: Topic, message: QueueMessage): boolean {
+  writeByKey(topic: Topic, message: QueueMessage): number {
     const { key } = message
     const tag = `${key}.`.startsWith(`${topic.name}.`) ? key.slice(topic.name.length + 1) : key
     const queueId = (murmur2(Buffer.from(key)) & 0x7fff_ffff) % topic.config.writeQueueNums
     return this.write(topic, message, this.headersOf(message, tag), queueId)
   }
 
-  /** @returns whether the settings of the topic have caused a `QueueEngine.demand` */
-  write(topic: Topic, message: QueueMessage, shown: RecordHeaders, queueId = 0): boolean {
+  /** @returns the bit from `QueueEngine.demand`; 0 if the settings of the topic need none */
+  write(topic: Topic, message: QueueMessage, shown: RecordHeaders, queueId = 0): number {
     const { clock, engine, quotas, sender } = this.#parts
     this.#sender.begin(topic, queueId, sender.storeHost)
     this.#sender.sendAccepted(contentOf(message, shown), clock.nowMs(), engine.track())
@@ -85,13 +85,12 @@ export class RecordWriter {
     return this.#demand(topic)
   }
 
-  #demand(topic: Topic): boolean {
+  #demand(topic: Topic): number {
     const { confirmations, engine, policies, store } = this.#parts
     const copies = this.#copiesFor(topic)
     const needsSync = isSyncDue(policies.of(topic.name), this.#sender.queue.nextOffset - 1, 1, store.settings)
-    if (!needsSync && copies <= confirmations.usualCopies) return false
-    engine.demand(copies, needsSync)
-    return true
+    if (!needsSync && copies <= confirmations.usualCopies) return 0
+    return engine.demand(copies, needsSync)
   }
 
   #checkReplicas(topic: Topic): void {

@@ -66,16 +66,16 @@ export class TopicStreams implements Streams {
   }
 
   /** @returns as `RecordWriter.write` */
-  store(queue: Queue, message: QueueMessage): boolean {
+  store(queue: Queue, message: QueueMessage): number {
     const { parts, writer } = this.#access
     const { counts, topic } = this.#streamOf(queue)
     const shown = topic.isSystem
       ? ONLY_ORIGIN
       : { ...writer.headersOf(message, message.key), needsOrigin: true }
-    const hasDemand = writer.write(topic, message, shown)
+    const demand = writer.write(topic, message, shown)
     counts.published++
     parts.engine.totals.published++
-    return hasDemand
+    return demand
   }
 
   /** Called for queues of all types. */

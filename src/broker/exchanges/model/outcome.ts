@@ -9,10 +9,10 @@ export const REFUSED = 2
 /** The message went to a quorum queue, so its confirmation must wait for a sync. */
 export const NEEDS_SYNC = 4
 
-/** The message went to a topic whose settings have caused a `QueueEngine.demand`. */
-export const HAS_DEMAND = 8
+/** The higher bits are those from `QueueEngine.demand`, which the settings of a topic can cause. */
+export const DEMAND_SHIFT = 3
 
 /** @param outcome the bits of all messages that are confirmed together */
 export function syncNeedOf(outcome: number): SyncNeed {
-  return outcome & HAS_DEMAND ? 'demanded' : (outcome & NEEDS_SYNC) !== 0
+  return outcome >> DEMAND_SHIFT || (outcome & NEEDS_SYNC) !== 0
 }

@@ -22,6 +22,9 @@ const LAZY_MS = { usual: 50, refusing: 1000 } as const
 /** Interval for appends that were refused, and for entries whose sync or copy is late. */
 const RETRY_MS = 20
 
+/** Demands for more copies share the last bit. */
+const DEMAND_BITS = 16
+
 export interface JournalParts {
   readonly store: MessageStore
   readonly storeHost: Buffer
@@ -40,7 +43,7 @@ interface JournalEvents {
 
 /** What a record needs beyond the broker's usual durability. See `Requirement`. */
 interface Demand {
-  copies: number
+  readonly copies: number
   needsSync: boolean
 }
 
@@ -86,9 +89,9 @@ export class JournalWriter implements AppendWaiter {
   readonly #unanswered: Entry[] = []
   readonly #unreadable: Entry[] = []
   #waiters: Waiter[] = []
-  /** That of the open entry, and the results of all that are not decided. */
-  #demand: Demand | undefined
-  readonly #demanded = new Set<Promise<boolean>>()
+  /** Those of the open entry by their copies, and the results of all that are not decided with their bits. */
+  #demands: Map<number, Demand> | undefined
+  readonly #demanded = new Map<Promise<boolean>, number>()
   #last: Pick<Entry, 'logEnd' | 'offset'>
   #urgency: 'none' | 'lazy' | 'urgent' = 'none'
   #lazyTimer: Timer | undefined
@@ -131,16 +134,17 @@ export class JournalWriter implements AppendWaiter {
   }
 
   /** See `QueueEngine.demand`. */
-  demand(copies: number, needsSync: boolean): void {
-    this.#demand ??= this.#openDemand()
-    this.#demand.copies = Math.max(this.#demand.copies, copies)
-    this.#demand.needsSync ||= needsSync
+  demand(copies: number, needsSync: boolean): number {
+    const bit = 1 << (Math.min(copies, DEMAND_BITS) - 1)
+    const demand = this.#demands?.get(copies) ?? this.#openDemand(copies, bit)
+    demand.needsSync ||= needsSync
+    return bit
   }
 
   /** See `QueueEngine.whenStored`. */
   whenStored(callback: (isStored: boolean) => void, need: SyncNeed = false): void {
     const waiter = {
-      callback: need === 'demanded' ? this.#afterDemands(callback) : callback,
+      callback: typeof need === 'number' ? this.#afterDemands(callback, need) : callback,
       needsSync: need !== false,
     }
     if (this.#isEnded) callback(false)
@@ -176,7 +180,7 @@ export class JournalWriter implements AppendWaiter {
     this.#state.coveredEnd = coveredEnd
     this.#last = entry
     this.#waiters = []
-    this.#demand = undefined
+    this.#demands = undefined
     this.#urgency = 'none'
     this.entryNumber++
     this.#unsent.push(entry)
@@ -198,20 +202,22 @@ export class JournalWriter implements AppendWaiter {
     for (const { callback } of lists.flat()) callback(false)
   }
 
-  #openDemand(): Demand {
-    const demand = { copies: 1, needsSync: false }
+  #openDemand(copies: number, bit: number): Demand {
+    const demand = { copies, needsSync: false }
+    this.#demands ??= new Map()
+    this.#demands.set(copies, demand)
     const result = new Promise<boolean>((callback) =>
       this.#waiters.push({ callback, needsSync: true, demand }),
     )
     this.open()
-    this.#demanded.add(result)
+    this.#demanded.set(result, bit)
     void result.then(() => this.#demanded.delete(result))
     return demand
   }
 
-  #afterDemands(callback: Waiter['callback']): Waiter['callback'] {
+  #afterDemands(callback: Waiter['callback'], bits: number): Waiter['callback'] {
     if (this.#demanded.size === 0) return callback
-    const results = Promise.all(this.#demanded)
+    const results = Promise.all(Array.from(this.#demanded, ([result, bit]) => (bits & bit) === 0 || result))
     return (isStored) => void results.then((all) => callback(isStored && all.every(Boolean)))
   }
 

@@ -1,2 +1,2 @@
-/** Whether a wait includes a sync. With `demanded`, it also depends on each `QueueEngine.demand` that is not decided. */
-export type SyncNeed = boolean | 'demanded'
+/** Whether a wait needs a sync. A number does, and also waits for demands: it has the bits from `QueueEngine.demand`. */
+export type SyncNeed = boolean | number

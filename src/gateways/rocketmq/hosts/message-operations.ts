@@ -1,7 +1,7 @@
 import { publishOne } from '../../../access/host-publish.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { MessageProperties } from '../../../broker/exchanges/model/message-format.ts'
-import { HAS_DEMAND, REFUSED, ROUTED } from '../../../broker/exchanges/model/outcome.ts'
+import { DEMAND_SHIFT, REFUSED, ROUTED } from '../../../broker/exchanges/model/outcome.ts'
 import {
   BROWSED_BYTES_MAX,
   type BrowsedMessage,
@@ -62,7 +62,8 @@ export const messageOperations: HostOperations<'TERN_BROWSE_QUEUE' | 'TERN_PUBLI
     const outcome = publishOne(visit, permit, { exchange, key, properties, body: request.body })
     if (outcome & REFUSED)
       throw new MqError('refused', 'a full queue has refused the message. Its other queues have it')
-    if (outcome & HAS_DEMAND) await visit.broker.queues.stored('demanded')
+    const demands = outcome >> DEMAND_SHIFT
+    if (demands !== 0) await visit.broker.queues.stored(demands)
     if (outcome & ROUTED) return {}
     const missing = exchange === '' ? `no queue '${key}'` : `no binding of exchange '${exchange}' matches`
     throw new MqError('notFound', `${missing} in vhost '${host.name}', so the message was not stored`)
