@@ -87,14 +87,12 @@ export class Term {
 
   /** Precedes deliveries. If a power loss took the boot mark with their marks, the journal would end like after a stop. */
   syncBootMark(): Promise<unknown> | undefined {
-    const { clock, confirmations, store } = this.#parts
+    const { journal } = this
     if (this.#state.bootMark === '') return undefined
-    this.journal.seal()
-    const dueMs = clock.monoMs() + store.settings.syncFlushTimeoutMs
-    const isWanted = (): boolean => !this.scope.isClosed
-    return new Promise((ended) =>
-      confirmations.wait({ end: store.log.end, copies: 1, needsSync: true, dueMs, isWanted, ended }),
-    )
+    const synced = new Promise((resolve) => journal.whenStored(resolve, journal.demand(1, true)))
+    journal.seal()
+    // a disk without any space must not keep admins from the queues
+    return journal.obstacle ? undefined : synced
   }
 
   create(name: string, shape: QueueShape, id = this.#state.nextQueueId): Queue {
