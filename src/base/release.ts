@@ -59,3 +59,6 @@ export function programOf({ version }: Release): string {
 export function programsSince(version: string | undefined): string {
   return version === undefined ? 'a newer TernMQ' : `TernMQ ${version} or newer`
 }
+
+/** Begins the help. Deriving it from the protocols would make each command load them. */
+export const PRODUCT_DESCRIPTION = 'A message broker for RocketMQ, Kafka and RabbitMQ clients'

@@ -3,7 +3,7 @@ import { terminalWidth } from '../../admin/output/terminal.ts'
 import { checkStates } from '../../admin/verb.ts'
 import { calledWord, isVerbWord } from '../../admin/verb-files.ts'
 import { errnoOf, MqError, messageOf } from '../../base/errors.ts'
-import { RELEASE } from '../../base/release.ts'
+import { PRODUCT_DESCRIPTION, RELEASE } from '../../base/release.ts'
 import { terminalMessage, terminalText } from '../../base/written/terminal-text.ts'
 
 /** Exit code for a wrong command line, the same as that of the verbs (docs/tools/cli.md). */
@@ -27,7 +27,7 @@ export async function runCli(words: readonly string[]): Promise<void> {
     throw error
   })
   const program = new Command('ternmq')
-    .description('A message broker for RocketMQ, Kafka and RabbitMQ clients')
+    .description(PRODUCT_DESCRIPTION)
     .version(RELEASE.version)
     .exitOverride()
     .commandsGroup('Servers:')
