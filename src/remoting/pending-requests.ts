@@ -80,7 +80,10 @@ export class PendingRequests {
     this.#sweepMs = Number.POSITIVE_INFINITY
     // an error with its stack costs more than all the rest of a close
     if (this.#pending.size === 0) return
-    const error = new MqError('connectionLost', `the connection to ${this.#address} was lost`, { cause })
+    const when = this.#responseCount === 0 ? ' before its first response' : ''
+    const error = new MqError('connectionLost', `the connection to ${this.#address} was lost${when}`, {
+      cause,
+    })
     const all = [...this.#pending.values()]
     this.#pending.clear()
     for (const { listener } of all) listener.failed(error)

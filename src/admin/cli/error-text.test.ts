@@ -38,6 +38,12 @@ describe('the hint after an error', () => {
       else assert.equal(text, message)
     })
 
+  it('names TLS only if the server has never responded', () => {
+    const lost = 'the connection to 127.0.0.1:10911 was lost'
+    assert.doesNotMatch(textOf('queue move', 'connectionLost', lost), /TLS/)
+    assert.match(textOf('queue move', 'connectionLost', `${lost} before its first response`), /TLS/)
+  })
+
   it('replaces the text of RocketMQ for a missing topic', () => {
     assert.match(
       textOf('group mode', 'topicNotExist', 'topic[nosuch] not exist'),

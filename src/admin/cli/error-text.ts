@@ -88,7 +88,8 @@ export function wholeMessageOf(error: unknown): string {
 const ACCESS_REFUSED =
   /signature|not signed|access ?key|must not be used from|super user|user:\S+ (is )?(not found|disabled)|username cannot be null|no (default )?permission (to|for)|admin permission|no acl config/i
 
-const CLOSED_BY_SERVER = /connection to \S+ was lost/
+/** A server that requires TLS never responds on a plain connection. */
+const CLOSED_BY_SERVER = /connection to \S+ was lost before its first response/
 
 /** What to do after errors whose message does not say it. */
 const hints: Readonly<Partial<Record<ErrorKind, string>>> = {
