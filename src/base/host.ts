@@ -410,6 +410,8 @@ export interface Connection {
   whenTlsKnown?(callback: () => void): void
   /** Whether another member of a Raft group has opened it for the client `remote`. Default: false. */
   readonly isRelayed?: boolean
+  /** Has one callback, for the time when that member stops. It can be called repeatedly. */
+  onRelayStop?(callback: () => void): void
   /** Bytes accepted by `write` and not yet passed to the kernel. */
   readonly bufferedBytes: number
   /** Sets the event handlers. Nothing is read before this call. */

@@ -11,6 +11,8 @@ export interface RemoteLeader {
   /** Monotonic time at which it has begun to serve. */
   readonly sinceMs: number
   readonly ports: ReportedPorts
+  /** Whether it drains the proxied connections of a member that stops. */
+  readonly drainsProxied?: boolean
   /**
    * Opens a connection on which the leader serves a client.
    * @param done gets undefined if that fails

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import { describe, it } from 'node:test'
 import { connect } from 'amqplib'
 import { createTestBroker } from './test-broker.ts'
@@ -23,7 +24,7 @@ describe('a test broker with AMQP', () => {
     await connection.close()
   })
 
-  it('serves at each member, and keeps messages when the leader stops', async () => {
+  it('serves at each member, keeps messages when the leader stops, and closes with 320', async () => {
     await using broker = await createTestBroker({ amqp: true, replicas: 3 })
     const first = await connect(broker.amqpUrls.find((url) => url !== broker.amqpUrl) ?? '')
     const channel = await first.createConfirmChannel()
@@ -31,9 +32,15 @@ describe('a test broker with AMQP', () => {
     channel.sendToQueue('jobs', Buffer.from('m'))
     await channel.waitForConfirms()
     await first.close()
+    const stopped = broker.amqpUrl
     await broker.stopMember()
     const second = await connect(broker.amqpUrl)
     assert.equal((await (await second.createChannel()).checkQueue('jobs')).messageCount, 1)
-    await second.close()
+    const others = await Promise.all(
+      broker.amqpUrls.filter((url) => url !== stopped).map((url) => connect(url)),
+    )
+    const closed = Promise.all([second, ...others].map((each) => once(each, 'close')))
+    await broker.close()
+    for (const [error] of await closed) assert.equal(error.code, 320)
   })
 })

@@ -49,6 +49,7 @@ export class ConnectionServer<Served extends PeerConnection> {
   readonly #budget: ConnectionBudget
   readonly #listeners: Listener[] = []
   readonly #sweeps: StepRunner
+  readonly #finishing = new WeakMap<Served, Promise<void>>()
   #sweepTimer: Timer | undefined
 
   constructor(options: ConnectionServerOptions<Served>) {
@@ -88,11 +89,15 @@ export class ConnectionServer<Served extends PeerConnection> {
   }
 
   /** Closes the present connections as `close` does, but accepts new ones. */
-  async finishAll(): Promise<void> {
-    const open = [...this.connections.values()]
+  finishAll(): Promise<void> {
+    return this.#finish([...this.connections.values()])
+  }
+
+  async #finish(open: readonly Served[]): Promise<void> {
+    for (const each of open) if (!this.#finishing.has(each)) this.#finishing.set(each, each.finish())
     await new Promise<void>((resolve) => {
       const timer = this.#options.clock.after(RESPONSES_MS_MAX, resolve)
-      void Promise.all(open.map((connection) => connection.finish())).then(() => {
+      void Promise.all(open.map((connection) => this.#finishing.get(connection))).then(() => {
         timer.cancel()
         resolve()
       })
@@ -126,6 +131,7 @@ export class ConnectionServer<Served extends PeerConnection> {
     const { budget, clock, limits, log, pool, turn } = this.#parts
     const served = this.#options.serve({ budget, clock, limits, log, pool, turn, id, connection, onClosed })
     if (!served.isClosed) this.connections.set(id, served)
+    connection.onRelayStop?.(() => void this.#finish([served]))
   }
 
   readonly #sweep = (): void => {

@@ -23,6 +23,10 @@ export class WrappedConnection implements Connection {
     else callback()
   }
 
+  onRelayStop(callback: () => void): void {
+    this.inner.onRelayStop?.(callback)
+  }
+
   get bufferedBytes(): number {
     return this.inner.bufferedBytes
   }

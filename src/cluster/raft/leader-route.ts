@@ -68,6 +68,7 @@ export class LeaderRoute {
         return peer.isHeard
       },
       ports: peer.report?.ports ?? {},
+      drainsProxied: peer.report?.needsDrain !== undefined,
       connect: (client, done) => this.#parts.mesh.connectFor(client, peer, done),
     }
   }

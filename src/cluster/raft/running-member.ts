@@ -72,6 +72,7 @@ export class RunningMember {
   #timer: Timer | undefined
   #isRemoved = false
   #isLeaving = false
+  #needsDrain = false
 
   constructor(parts: ProcessParts) {
     const { config, host, ports } = parts
@@ -160,6 +161,8 @@ export class RunningMember {
       await this.#linger()
     }
     await Promise.all([this.#guard.close(), this.#registration.stop()])
+    this.#needsDrain = true
+    if (this.#timer) this.#mesh.report()
     this.#ports.drain()
     if (this.#ports.leader === 'self') this.broker?.refuseWaiting()
     await this.#ports.stop()
@@ -191,6 +194,7 @@ export class RunningMember {
       isServing: node.isServing && !this.#handOver.isRunning,
       address: endpointText(this.#advertised),
       ports: ports.report,
+      needsDrain: this.#needsDrain,
       processId,
       lineage: this.#guard.lineage,
       problem:

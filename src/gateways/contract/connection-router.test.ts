@@ -181,6 +181,24 @@ describe('ConnectionRouter', () => {
     assert.ok([second, ...test.passed].every(({ isClosed }) => isClosed))
   })
 
+  for (const drainsProxied of [true, false])
+    it(
+      drainsProxied
+        ? 'waits at its stop for a leader that drains'
+        : 'does not wait at its stop for an older leader',
+      async () => {
+        const test = new Fixture()
+        test.member.route({ ...test.leader(), drainsProxied })
+        const client = await test.client()
+        const closed = test.member.close()
+        await test.pass()
+        assert.equal(client.isClosed, !drainsProxied)
+        await test.pass(4000)
+        await closed
+        assert.ok(client.isClosed)
+      },
+    )
+
   it('sends nothing to a leader without the protocol', async () => {
     const test = new Fixture()
     test.member.route(test.leader(false))

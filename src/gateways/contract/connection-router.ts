@@ -1,6 +1,7 @@
 import type { Connection, Host, TlsFacts } from '../../base/host.ts'
 import { SparseLog } from '../../base/sparse-log.ts'
 import type { Turn } from '../../base/turn.ts'
+import { waitUntil } from '../../base/wait-until.ts'
 import type { Leader, RemoteLeader } from '../../cluster/client-ports.ts'
 import type { ConnectionBudget } from '../../transport/connection-budget.ts'
 import { HeldConnection } from '../../transport/held-connection.ts'
@@ -12,6 +13,9 @@ import type { LeaderWait, Router } from './service.ts'
 
 /** After this time, a client is better off with another broker. */
 const WAIT_MS_MAX = 4000
+
+/** A little more than a gateway waits for its last responses. */
+const DRAIN_MS_MAX = 3500
 
 interface Parts {
   readonly host: Pick<Host, 'clock' | 'log'>
@@ -77,9 +81,12 @@ export class ConnectionRouter implements Router {
     for (const held of this.#held) this.#settle(held)
   }
 
-  close(): void {
+  /** The leader closes the piped connections after their last responses, because this member has reported its stop. */
+  async close(): Promise<void> {
     this.#isClosed = true
     for (const held of this.#held) this.#drop(held)
+    const isDrained = (): boolean => ![...this.#pipes.values()].some((to) => to.drainsProxied && to.isHeard)
+    if (!isDrained()) await waitUntil(this.#parts.host.clock, isDrained, DRAIN_MS_MAX)
     for (const pipe of this.#pipes.keys()) pipe.end()
   }
 

@@ -30,6 +30,8 @@ export interface MemberReport extends MemberHealthReport {
   readonly address: string
   /** Its ports for the other protocols. */
   readonly ports: ReportedPorts
+  /** Whether it stops, so that the leader must drain its proxied connections. Releases before 0.7.0 omit and ignore it. */
+  readonly needsDrain?: boolean | undefined
   readonly processId: number
   /** What is wrong with it, and what to do. Empty if nothing is. */
   readonly problem: string
@@ -94,6 +96,7 @@ export const NO_NODE: Omit<
   | 'standing'
   | 'address'
   | 'ports'
+  | 'needsDrain'
   | 'processId'
   | 'problem'
   | 'peers'
@@ -147,6 +150,7 @@ export function decodeReport(content: Buffer): MemberReport {
     standing: fields.word('standing', STANDINGS),
     address: fields.text('address'),
     ports: readPorts(fields),
+    needsDrain: fields.has('needsDrain') ? fields.flag('needsDrain') : undefined,
     processId: fields.integer('processId'),
     problem: fields.text('problem'),
     peers: fields.texts('peers'),

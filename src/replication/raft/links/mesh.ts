@@ -57,8 +57,8 @@ export class Mesh {
   readonly #parts: Parts
   readonly #newcomers = new Newcomers<FrameLink>()
   readonly #handshake = new Set<FrameLink>()
-  /** Connections on which other members pass requests on to this one, with the names of these members. */
-  readonly #relayed = new Map<Connection, string>()
+  /** Connections on which other members pass requests on to this one. */
+  readonly #relayed = new Map<Connection, Relay>()
   /** Connections for clients that are to be opened, and the number of those under way. */
   readonly #clientCalls: (() => void)[] = []
   #clientCallCount = 0
@@ -249,8 +249,15 @@ export class Mesh {
       link.events = { frame: () => undefined, closed: () => this.#relayed.delete(link.connection) }
       if (opened) opened(link.release())
       else {
-        this.#relayed.set(link.connection, identity.name)
-        events.client(link.release(client), client.protocol)
+        const relay: Relay = { from: identity.name }
+        const connection = link.release(client)
+        // the member drains the main port itself, because it knows the requests there
+        if (client.protocol)
+          connection.onRelayStop = (callback): void => {
+            relay.drain = callback
+          }
+        this.#relayed.set(link.connection, relay)
+        events.client(connection, client.protocol)
       }
       return
     }
@@ -268,6 +275,8 @@ export class Mesh {
 
   #reported(peer: Peer, content: Buffer): void {
     peer.take(decodeReport(content))
+    if (peer.report?.needsDrain)
+      for (const { drain, from } of this.#relayed.values()) if (from === peer.name) drain?.()
     this.#parts.events.changed(peer)
   }
 
@@ -287,7 +296,7 @@ export class Mesh {
    * arrived later, they would move offsets back.
    */
   #endRelayed({ name }: Peer): void {
-    for (const [connection, from] of this.#relayed) if (from === name) connection.destroy()
+    for (const [connection, { from }] of this.#relayed) if (from === name) connection.destroy()
   }
 
   /** Anyone can connect, so this is logged once a minute. */
@@ -308,6 +317,12 @@ class HangUpError extends MqError {
   constructor(cause: unknown) {
     super('connectionLost', 'the connection was closed', { cause })
   }
+}
+
+interface Relay {
+  /** The name of the member. */
+  readonly from: string
+  drain?: () => void
 }
 
 /** How a handshake can end. */
