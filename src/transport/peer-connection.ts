@@ -54,7 +54,7 @@ export abstract class PeerConnection implements WaitingPeer {
   #isWorking = false
   /** Number of requests that later ones must not overtake. */
   #exclusiveCount = 0
-  /** Set if the connection was lost during such a request. */
+  /** Set if the connection was lost during such a request, or `outlastsSocket`. */
   #closeLater: (() => void) | undefined
   /** Whether it waits for time in a turn, and whether it has had some since the last data arrived. */
   #isInLine = false
@@ -138,6 +138,11 @@ export abstract class PeerConnection implements WaitingPeer {
 
   /** Returns the memory of `input`, because no more requests are handled. */
   protected dropRest(): void {}
+
+  /** Called when the socket has closed. @returns whether received requests still wait. `destroy` must follow them */
+  protected outlastsSocket(): boolean {
+    return false
+  }
 
   /** Called when the connection is closed, before `onClosed`. */
   protected closed(_error: Error | undefined): void {}
@@ -287,6 +292,7 @@ export abstract class PeerConnection implements WaitingPeer {
   destroy(): void {
     this.#isDestroyed = true
     this.#connection.destroy()
+    if (this.#closeLater) this.#parts.turn.addWork(this.#closeLater)
   }
 
   #data(chunk: Buffer): void {
@@ -512,7 +518,7 @@ export abstract class PeerConnection implements WaitingPeer {
     // a peer may close right after its last one-way request
     if ((this.#isInLine || this.#closeLater) && !error)
       this.#work(Number.POSITIVE_INFINITY, this.#parts.clock.monoMs())
-    if (this.#exclusiveCount > 0) {
+    if (this.#exclusiveCount > 0 || (!this.#isDestroyed && this.outlastsSocket())) {
       this.#closeLater = () => this.#closed(error)
       return
     }

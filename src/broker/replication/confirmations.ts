@@ -97,6 +97,12 @@ export class Confirmations implements BrokerFeature {
     return 1 + this.#replicaEnds.length
   }
 
+  /** Describes the slaves that each message waits for, but that are not connected. Undefined if there are none. */
+  get shortage(): string | undefined {
+    if (!this.#lacksConnections(this.usualCopies)) return undefined
+    return `a slave is missing: ${this.connectedCount} of ${this.usualCopies} required replicas are connected (inSyncReplicas)`
+  }
+
   /** The copies for a sender that asks for this many. A group cannot make more than it has replicas. */
   copiesFor(wanted: number): number {
     return Math.max(wanted > 1 ? Math.min(wanted, this.replicaCount) : 1, this.usualCopies)

@@ -160,6 +160,21 @@ describe('an AMQP connection', () => {
     await amqp.expect(client, 'connection.close 320')
   })
 
+  for (const ending of ['end', 'destroy'] as const)
+    it(`stores the messages that wait for a quota after a socket's ${ending}, at the rate of the quota`, async (t) => {
+      const amqp = await TestAmqp.open(t)
+      const [status, client] = [amqp.queue('q'), await amqp.connect({ heartbeat: 1 })]
+      amqp.test.broker.setQuotas('send client:guest 2/s')
+      client.send('basic.consume', { queue: 'q', noAck: true })
+      client.publish('q', ...'a'.repeat(20))
+      await amqp.clock.advance(100)
+      client.connection[ending]()
+      await amqp.pass(1)
+      assert.ok(status().ready < 7)
+      await amqp.pass(12)
+      assert.deepEqual([status().ready + client.bodies.length, amqp.gateway.connectionCount], [20, 0])
+    })
+
   it('is refused by a slave', async (t) => {
     const amqp = await TestAmqp.open(t, { settings: { isSlave: true, brokerId: 1 } })
     const client = await amqp.dial()
@@ -167,7 +182,7 @@ describe('an AMQP connection', () => {
     await amqp.expect(client, 'connection.start', 'connection.tune', 'connection.close 530')
   })
 
-  it('gets its confirms before the broker stops, which counts against no delivery limit', async (t) => {
+  it('gets its confirms before the broker stops, which counts against the delivery limit', async (t) => {
     const amqp = await TestAmqp.open(t)
     const [status, client] = [amqp.queue('q', { ...QUORUM, 'x-delivery-limit': 0 }), await amqp.connect()]
     client.publish('q', 'a')
@@ -182,7 +197,7 @@ describe('an AMQP connection', () => {
     release()
     await amqp.expect(client, 'basic.ack 1', 'connection.close 320')
     await drained
-    assert.deepEqual([client.isClosed, status().ready], [true, 2])
+    assert.deepEqual([client.isClosed, status().ready], [true, 1])
   })
 
   it('ends without a confirm if its message cannot be written', async (t) => {

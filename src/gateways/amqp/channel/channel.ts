@@ -1,10 +1,10 @@
 import { MqError } from '../../../base/errors.ts'
+import type { Broker } from '../../../broker/broker.ts'
 import type { ChannelFacts } from '../../../broker/exchanges/model/clients.ts'
 import { HostError, unmet } from '../../../broker/exchanges/model/host-error.ts'
 import { ROUTED } from '../../../broker/exchanges/model/outcome.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import type { SyncNeed } from '../../../broker/queues/model/sync-need.ts'
-import type { QueueEngine } from '../../../broker/queues/queue-engine.ts'
 import { REPLY_CODES } from '../codec/amqp-error.ts'
 import type { MethodName } from '../codec/methods.ts'
 import { changedHead } from '../format/head-scan.ts'
@@ -37,6 +37,8 @@ export class Channel extends ChannelOutput {
   hasPublished = false
   /** Whether the next `stored` must include a sync. */
   needsSync: SyncNeed = false
+  /** Whether the next `stored` fails if a slave is missing. */
+  needsReplicas = false
 
   get deliveries(): Deliveries {
     this.consuming ??= new Deliveries(this)
@@ -98,15 +100,18 @@ export class Channel extends ChannelOutput {
   /** Called for each change of a durable definition. Temporary ones would flood the audit log. */
   defined(request: MethodName, subject: string, details?: string): void {
     this.needsSync = true
+    this.needsReplicas = true
     this.session.permit.audit(request, subject, details)
   }
 
   /** Resolves when all changes so far are stored, and the messages are confirmed and offered to consumers. */
   stored(): Promise<void> {
     const needsSync = this.confirms?.syncNeed || this.needsSync
+    const { needsReplicas } = this
     this.needsSync = false
+    this.needsReplicas = false
     this.confirms?.seal()
-    return storedIn(this.session.parts.broker.queues, needsSync)
+    return storedIn(this.session.parts.broker, needsSync, needsReplicas)
   }
 
   /** Ends its consumers and its transaction, and returns its unacknowledged messages. */
@@ -143,10 +148,18 @@ export class Channel extends ChannelOutput {
   }
 }
 
-export function storedIn(queues: QueueEngine, needsSync: SyncNeed = false): Promise<void> {
+/** Consumers must be able to work while a slave is missing, so that is a failure only with `needsReplicas`. */
+export function storedIn(
+  { confirmations, queues }: Broker,
+  needsSync: SyncNeed = false,
+  needsReplicas = false,
+): Promise<void> {
   return new Promise((resolve, reject) =>
     queues.whenStored((isStored) => {
-      if (isStored) resolve()
+      const { shortage } = confirmations
+      if (isStored || (shortage && !needsReplicas && queues.isServing)) resolve()
+      else if (shortage)
+        reject(new MqError('replicaTimeout', `the change is not replicated, because ${shortage}`))
       else reject(new MqError('flushTimeout', 'the last changes are not known to be stored'))
     }, needsSync),
   )

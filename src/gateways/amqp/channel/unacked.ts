@@ -1,7 +1,7 @@
 import { unmet } from '../../../broker/exchanges/model/host-error.ts'
 import type { Delivery } from '../../../broker/queues/model/receiver.ts'
 
-/** `abandon`: the broker ends the connection, so the return does not count against a delivery limit. */
+/** `abandon`: the broker aborts the connection, so the return does not count against a delivery limit. */
 export type Verdict = 'ack' | 'requeue' | 'reject' | 'abandon'
 
 /** The consumer or the `basic.get` that has received a message. */

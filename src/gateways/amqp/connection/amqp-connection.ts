@@ -52,6 +52,8 @@ export class AmqpConnection extends PeerConnection implements SessionPeer {
   #isWaiting = false
   /** Ticks since the last data. Without a session: since the handshake has begun. */
   #lateTicks = 0
+  /** Whether the socket has closed while messages wait for a quota. */
+  #isLost = false
 
   constructor(link: PeerLink, parts: AmqpParts) {
     super(link)
@@ -87,11 +89,12 @@ export class AmqpConnection extends PeerConnection implements SessionPeer {
 
   tick(): void {
     const { session } = this
+    if (this.#isLost && !session?.isThrottled) this.destroy()
     const seconds = session?.terms.heartbeatSeconds ?? 0
     if (seconds > 0 && (this.#parts.ticks + this.id) % Math.max(seconds >> 1, 1) === 0) this.#write(HEARTBEAT)
     session?.tick()
     // the broker does not read, so the client is not late
-    if (this.isStalled || (session && seconds === 0)) return
+    if (this.isStalled || this.#isLost || (session && seconds === 0)) return
     if (++this.#lateTicks <= (session ? 2 * seconds : HANDSHAKE_TICKS_MAX)) return
     const reason = session ? `missed heartbeats, timeout: ${seconds} s` : 'the handshake has timed out'
     this.#parts.log.info({ peer: this.address, reason }, 'closed an AMQP connection')
@@ -102,11 +105,14 @@ export class AmqpConnection extends PeerConnection implements SessionPeer {
   override finish(): Promise<void> {
     const close = async (): Promise<void> => {
       await this.session?.finish()
+      // as in RabbitMQ, this counts as a failed delivery
+      this.#leave(this.#phase, 'requeue')
       this.fail(
         new AmqpError('CONNECTION_FORCED', "broker forced connection closure with reason 'shutdown'"),
         0,
         'abandon',
       )
+      await new Promise((resolve) => this.#parts.broker.queues.whenStored(resolve))
     }
     void this.exclusive(close())
     return super.finish()
@@ -138,7 +144,7 @@ export class AmqpConnection extends PeerConnection implements SessionPeer {
   }
 
   override get requestBeganMs(): number | undefined {
-    return this.isStalled ? undefined : super.requestBeganMs
+    return this.isStalled || this.#isLost ? undefined : super.requestBeganMs
   }
 
   protected override received(chunk: Buffer): void {
@@ -152,6 +158,17 @@ export class AmqpConnection extends PeerConnection implements SessionPeer {
 
   protected override dropRest(): void {
     this.#frames.clear()
+  }
+
+  override isBackedUp(bytesMax?: number): boolean {
+    return !this.#isLost && super.isBackedUp(bytesMax)
+  }
+
+  /** To store the waiting messages at once would let a client avoid its quota by reconnecting. */
+  protected override outlastsSocket(): boolean {
+    this.#isLost = this.session?.isThrottled === true
+    if (this.#isLost) this.session?.window.close()
+    return this.#isLost
   }
 
   protected override closed(): void {
@@ -255,7 +272,7 @@ export class AmqpConnection extends PeerConnection implements SessionPeer {
     if (this.session) {
       await this.session.finish()
       this.#leave(this.#phase, 'requeue')
-      await storedIn(this.#parts.broker.queues)
+      await storedIn(this.#parts.broker)
     }
     this.send('connection.close-ok')
     // the Go client reports an error if the broker closes the socket first

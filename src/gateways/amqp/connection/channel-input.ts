@@ -58,6 +58,8 @@ export class ChannelInput {
   /** Set while the first command of the backlog waits for its next attempt. */
   #timer: Timer | undefined
   #isBlocked = false
+  /** Whether the send quota has caused the last pause. */
+  #wasOverQuota = false
   /** Whether the client has sent `channel.close`, and has no reply yet. */
   #owesCloseOk = false
 
@@ -68,6 +70,11 @@ export class ChannelInput {
 
   get isIdle(): boolean {
     return !this.work && !this.#backlog
+  }
+
+  /** Whether messages wait for the send quota. */
+  get isThrottled(): boolean {
+    return this.#wasOverQuota && this.#backlog !== undefined && !this.work
   }
 
   frame(type: number, payload: WireReader): void {
@@ -152,6 +159,7 @@ export class ChannelInput {
       if (command instanceof WireReader) this.#handle(id, command)
       else this.channel.publish(command)
     } catch (error) {
+      this.#wasOverQuota = id === PUBLISH && error instanceof OverQuota
       if (this.#pauseFor(error)) return false
       this.#fail(error, id)
     }

@@ -126,7 +126,8 @@ export class Handshake implements ClientTerms {
       return await HostLogin.open({ access, accounts, isWanted: () => !this.#peer.isClosed }, source, proof)
     } catch (error) {
       if (!(error instanceof AccessDenied)) throw error
-      new Caller(access, source).audit(
+      // an unknown name can be a mistyped password
+      new Caller(access, source, accounts.principal(proof.user)).audit(
         { request, subject: '', details: error.message, outcome: 'refused' },
         'changes',
       )

@@ -86,6 +86,10 @@ export class OpenSession implements InputOwner, HostConnection {
     return true
   }
 
+  get isThrottled(): boolean {
+    return [...this.inputs.values()].some(({ isThrottled }) => isThrottled)
+  }
+
   get awaitsLargeCommit(): boolean {
     if (this.peer.heldBytes <= SMALL_ITEM_BYTES || this.isBlocked) return false
     return [...this.inputs.values()].some(({ channel }) => channel.transaction?.publications.length)

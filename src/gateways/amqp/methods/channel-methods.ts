@@ -44,6 +44,7 @@ export const channelMethods: Handlers = {
     if (outcome & REFUSED) throw unmet('partial tx completion')
     channel.consuming?.unacked.commit()
     channel.needsSync = syncNeedOf(outcome) || channel.needsSync
+    channel.needsReplicas = true
     return reply(channel, false, 'tx.commit-ok')
   },
 

@@ -12,9 +12,7 @@ const DAYS = new Map(Object.entries({ days: 1, weeks: 7, months: 30, years: 365 
 type Result = { readonly reason?: string | undefined; readonly [field: string]: unknown }
 
 export const healthRoutes: readonly Route[] = [
-  ...['health/checks/alarms', 'health/checks/local-alarms'].map((path) =>
-    check(path, ({ broker }) => ({ reason: broker.queues.refusal })),
-  ),
+  ...['health/checks/alarms', 'health/checks/local-alarms'].map((path) => check(path, alarms)),
   ...['virtual-hosts', 'is-in-service', 'ready-to-serve-clients'].map((name) =>
     check(`health/checks/${name}`, serving),
   ),
@@ -46,6 +44,11 @@ function check(path: string, resultOf: (call: Call) => Result): Route {
       ? json({ status: 'ok', ...result })
       : json({ status: 'failed', ...result }, 503)
   })
+}
+
+function alarms(call: Call): Result {
+  const { confirmations, queues } = call.broker
+  return { reason: serving(call).reason ?? queues.refusal ?? confirmations.shortage }
 }
 
 function serving({ broker }: Call): Result {
