@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { EventEmitter, once } from 'node:events'
 import { it } from 'node:test'
 import { freePorts } from '../harness/free-ports.ts'
 import { TestCli } from '../harness/test-cli.ts'
@@ -10,7 +11,8 @@ it('a master without its slave refuses only durable changes, and reports an alar
     ...{ haListenPort: `${(await freePorts()).broker}`, haSecret: 'abcdefghijklmnopqrstuvw' },
   })
   const declarer = await site.channel()
-  const reason = new Promise((resolve) => declarer.connection.once('error', resolve))
+  assert.ok(declarer.connection instanceof EventEmitter)
+  const reason = once(declarer.connection, 'error')
   await assert.rejects(declarer.assertQueue('q'))
   assert.match(String(await reason), /506.*a slave is missing: 1 of 2/)
   const channel = await site.channel()
