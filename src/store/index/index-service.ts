@@ -346,10 +346,11 @@ export class IndexService {
   /**
    * Deletes the files with messages at or after the end of the log, which was cut. Their remaining
    * messages are indexed again.
+   * @returns whether the index has gone back
    */
-  cutAfter(logEnd: number): void {
+  cutAfter(logEnd: number): boolean {
     const hasLater = this.#files.some((file) => file.nextEntry > 1 && file.endOffset >= logEnd)
-    if (!hasLater && this.#position.logEnd <= logEnd) return
+    if (!hasLater && this.#position.logEnd <= logEnd) return false
     while (hasLater && this.endOffset >= logEnd && this.#files.length > 0) {
       const newest = this.#files.pop() as IndexFile
       newest.close()
@@ -358,6 +359,7 @@ export class IndexService {
     this.#resetPosition()
     // a file that a power loss brings back would pass for the index of the messages that follow the cut
     if (hasLater) this.#folder.sync()
+    return true
   }
 
   /**

@@ -6,6 +6,7 @@ import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import type { Logger } from '../../base/host.ts'
 import { SECTOR_BYTES } from '../commit-log/log-gap.ts'
+import { FileSequence } from '../files/file-sequence.ts'
 import { silentLog, TEST_START_MS, TestStore, testHost, testSettings } from '../test-kit/test-store.ts'
 
 function opened(
@@ -101,6 +102,19 @@ describe('Recovery', () => {
       const next = opened(killed).test.store
       assert.deepEqual([next.log.end, next.recovery?.gapCount], [torn, 0], `${shift} bytes more`)
     }
+  })
+
+  it('does not read the records before the checkpoint again for the index', async (t) => {
+    const settings = testSettings({ commitLogFileBytes: 16 * 1024 * 1024 })
+    const { test, disk } = opened(undefined, undefined, settings)
+    for (let i = 0; i < 12; i++) await test.send({ topic: 'T', body: Buffer.alloc(1_000_000, 1) })
+    await test.host.clock.advance(11_000)
+    await send(test, 1)
+    const reads = t.mock.method(FileSequence.prototype, 'readRawSync').mock
+    assert.equal(opened(disk.afterProcessKill(), undefined, settings).test.store.recovery?.scannedRecords, 1)
+    const isRead = (offset: number): boolean =>
+      reads.calls.some(({ arguments: [target, from] }) => from <= offset && offset < from + target.length)
+    assert.deepEqual([isRead(1_500_000), isRead(test.store.log.end - 1)], [false, true])
   })
 
   it('ends the log at a record that lost only the first bytes of its length in a power loss', async () => {

@@ -252,7 +252,7 @@ function setAside(parts: RecoveryParts, { from, end, reason }: LogGap): void {
 }
 
 /** Ends the log where the walk ended. */
-function* endLog(parts: RecoveryParts, { isAtLimit, walk }: Scan): Steps<CutReport | undefined> {
+function* endLog(parts: RecoveryParts, { gaps, isAtLimit, walk }: Scan): Steps<CutReport | undefined> {
   const { log, queues, logger } = parts
   const { files } = log
   const { end } = walk
@@ -270,10 +270,8 @@ function* endLog(parts: RecoveryParts, { isAtLimit, walk }: Scan): Steps<CutRepo
     if (files.has(end)) files.datasyncSync(files.startOf(end))
   }
   log.open(end, end)
-  if (parts.index) {
-    parts.index.cutAfter(end)
-    yield* indexUpTo(parts, parts.index, end)
-  }
+  // otherwise the scan has indexed all records, and this would read the last file from its start
+  if (parts.index && (parts.index.cutAfter(end) || gaps.length > 0)) yield* indexUpTo(parts, parts.index, end)
   if (cut || parts.endsAt !== undefined) {
     // RocketMQ would accept entries that point beyond the end once the log has grown past it
     yield* openAll(queues)
