@@ -9,8 +9,11 @@ import type { JournalWriter } from './journal-writer.ts'
 
 const RUNS_PER_CHANGE = 1024
 
-/** The journal of a small state grows by this much, or by a share of a log file. A start reads that. */
-const GROWTH_BYTES = 4 * 1024 * 1024
+/**
+ * The journal of a small state grows by this much, or by a share of a log file. That is up to 4,096 records. They lie
+ * between the messages, so a start needs one read for each.
+ */
+const GROWTH_BYTES = 512 * 1024
 const GROWTH_FILES = 1 / 8
 
 /** The pause between two parts, and that while the store refuses messages. */
