@@ -1,3 +1,4 @@
+import type { Broker } from '../broker/broker.ts'
 import type { ReplicationStatus } from '../protocol/body/replication-status.ts'
 
 /**
@@ -19,4 +20,13 @@ export function syncProblem(status: ReplicationStatus | undefined): string | und
   return self.isInSync && self.lagBytes <= LAG_BYTES_MAX
     ? undefined
     : self.problem || 'this member is behind its leader'
+}
+
+/**
+ * Why a replica could not serve its queues at once after a takeover. A load that fails does not count: it may fail at
+ * all replicas, which still serve topics.
+ */
+export function loadProblem(broker: Broker | undefined): string | undefined {
+  if (!broker?.role.isSlave || broker.queues.isLoaded || broker.queues.problem !== undefined) return undefined
+  return 'this replica is still loading its queues'
 }

@@ -46,6 +46,8 @@ import { repairerOfMember } from './member-repair.ts'
 import { MemberTables } from './member-tables.ts'
 import { followerIdOf } from './raft-peers.ts'
 
+const LOADING: Handicap = { kind: 'loading', text: 'it is still loading its queues' }
+
 export interface MemberParts extends ProcessParts, Pick<NodeParts, 'syncTimes' | 'timing'> {
   /** Returns the handicap of the process and its machine. */
   readonly handicap: () => Handicap | undefined
@@ -157,6 +159,8 @@ export class MemberBroker {
     this.#follower = store.followLog()
     this.fitness.add(parts.handicap)
     this.fitness.add(() => (this.#follower.refusal === undefined ? undefined : fullDisk(broker)))
+    // a leader that handed over would interrupt its topics again
+    this.fitness.add(() => (broker.role.isSlave && !broker.queues.isLoaded ? LOADING : undefined))
     this.#tables = new MemberTables(broker, users, config)
     const { direct, membership, signer } = parts
     const registration = { ...setup.registration(broker), group: parts.group }

@@ -1,5 +1,6 @@
 import { endpointText } from '../../base/written/address.ts'
 import { IF_MAJORITY_LOST } from '../../protocol/body/replication-status.ts'
+import { isRoutine } from '../../replication/raft/fitness.ts'
 import type { MemberReport } from '../../replication/raft/links/member-report.ts'
 import type { MemberBroker } from './member-broker.ts'
 
@@ -32,5 +33,5 @@ export function memberProblem(member: MemberBroker | undefined, isRemoved: boole
   if (member.node?.isInDoubt)
     return 'it may have lost messages that it had confirmed, by a power loss or damage. It votes again when it reaches a leader, or all other members'
   const { handicap } = member.fitness
-  return handicap && handicap.kind !== 'stopping' ? handicap.text : ''
+  return handicap && !isRoutine(handicap) ? handicap.text : ''
 }

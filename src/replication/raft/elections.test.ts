@@ -4,6 +4,7 @@ import { Elections } from './elections.ts'
 import type { MemberReport } from './links/member-report.ts'
 import type { Peer } from './links/peer.ts'
 import { NO_POSITION } from './log/entry.ts'
+import type { RaftLog } from './log/raft-log.ts'
 import { NO_ROSTER, type RosterMember } from './log/roster.ts'
 import { Timing } from './timing.ts'
 
@@ -19,31 +20,42 @@ const report = (node: number, index: number, more: Partial<MemberReport> = {}): 
   ...more,
 })
 
-/** The index of the `positionMin` that node 1 finds in term 5; undefined while it is in doubt. */
+/** Node 1 in term 5, with entries up to 10. */
+function nodeWith(
+  seats: readonly RosterMember[],
+  reports: readonly Partial<MemberReport>[],
+  { isInDoubt = false, reachesAll = true, weight = 0 },
+): { elections: Elections; state: RaftLog['state'] } {
+  const state = {
+    ...{ groupId: 'g', name: 'n0', node: 1, term: 5, vote: 0 },
+    ...{ positionMin: NO_POSITION, isInDoubt, unsyncedBoot: undefined },
+  }
+  const roster = { ...NO_ROSTER, seats }
+  const nothing = (): void => undefined
+  const elections = new Elections({
+    log: {
+      state,
+      last: { index: 10, term: 5, logEnd: 0 },
+      change: (changes: object) => void Object.assign(state, changes),
+    },
+    logger: { debug: nothing, info: nothing, warn: nothing, error: nothing },
+    roster: () => roster,
+    peers: () => reports.map((each) => ({ isHeard: true, report: { roster, ...each } }) as Peer),
+    reachesAll: () => reachesAll,
+    fitness: { weight },
+    timing: new Timing(),
+  })
+  return { elections, state }
+}
+
+/** The index of the `positionMin` that node 1 finds; undefined while it is in doubt. */
 function indexMin(
   seats: readonly RosterMember[],
   reports: readonly Partial<MemberReport>[],
   reachesAll = true,
 ): number | undefined {
-  const state = {
-    ...{ groupId: 'g', name: 'n0', node: 1, term: 5, vote: 0 },
-    ...{ positionMin: NO_POSITION, isInDoubt: true, unsyncedBoot: undefined },
-  }
-  const roster = { ...NO_ROSTER, seats }
-  const nothing = (): void => undefined
-  new Elections({
-    log: {
-      state,
-      last: { ...NO_POSITION, logEnd: 0 },
-      change: (changes: object) => void Object.assign(state, changes),
-    },
-    logger: { debug: nothing, info: nothing, warn: nothing, error: nothing },
-    roster: () => roster,
-    peers: () => reports.map((each) => ({ report: { roster, ...each } }) as Peer),
-    reachesAll: () => reachesAll,
-    fitness: { weight: 0 },
-    timing: new Timing(),
-  }).tick(false)
+  const { elections, state } = nodeWith(seats, reports, { isInDoubt: true, reachesAll })
+  elections.tick(false)
   return state.isInDoubt ? undefined : state.positionMin.index
 }
 
@@ -70,5 +82,27 @@ describe('a member that may have lost entries', () => {
       indexMin([...voters, member('n3', 4, false)], [report(2, 20), report(3, 10), report(4, 30)]),
       20,
     )
+  })
+})
+
+describe('a member that loads its queues', () => {
+  const beside = (other: Partial<MemberReport>): Elections =>
+    nodeWith(voters, [{ isFit: true, ...other }], { weight: 5 }).elections
+
+  it('leaves the election to a fit voter, but not for ever', () => {
+    const elections = beside(report(2, 10))
+    assert.equal(elections.mayStand, false)
+    for (let tick = 0; tick <= new Timing().ticks(3000); tick++) elections.tick(false)
+    assert.equal(elections.mayStand, true)
+  })
+
+  it('stands at once if the other one is behind, unfit, the lost leader or no voter', () => {
+    const others = [
+      report(2, 9),
+      report(2, 10, { isFit: false }),
+      report(2, 10, { isLeader: true }),
+      report(4, 10),
+    ]
+    for (const other of others) assert.equal(beside(other).mayStand, true)
   })
 })

@@ -1,7 +1,7 @@
 import type { Logger } from '../../base/host.ts'
 import { IF_MAJORITY_LOST } from '../../protocol/body/replication-status.ts'
 import type { LogPosition } from './engine/engine.ts'
-import { BARRED, type Fitness } from './fitness.ts'
+import { BARRED, type Fitness, isUnhealthy } from './fitness.ts'
 import type { Peer } from './links/peer.ts'
 import { isBefore, laterOf } from './log/entry.ts'
 import type { RaftLog } from './log/raft-log.ts'
@@ -59,7 +59,8 @@ export class Elections {
   get mayStand(): boolean {
     const { weight } = this
     const isNeeded = this.#invitedTicks > 0 || this.#leaderlessTicks > this.#parts.timing.ticks(UNFIT_MS)
-    return weight === 0 || (weight < BARRED && isNeeded)
+    if (isUnhealthy(weight)) return weight < BARRED && isNeeded
+    return weight === 0 || isNeeded || !this.#hasFitCandidate
   }
 
   /** Called when a leader of this weight hands over. @returns whether this member takes over */
@@ -99,6 +100,20 @@ export class Elections {
     if (this.#hurryTicks === 0) return 1
     this.#hurryTicks--
     return HURRY_FACTOR
+  }
+
+  /** Whether another voter is fit, and would get the vote of this member. A lost leader may still count as heard. */
+  get #hasFitCandidate(): boolean {
+    const { log, peers, roster } = this.#parts
+    const voters = votersOf(roster())
+    return peers().some(
+      ({ isHeard, report }) =>
+        isHeard &&
+        report?.isFit &&
+        !report.isLeader &&
+        voters.includes(report.node) &&
+        !isBefore(report.last, log.last),
+    )
   }
 
   #isOnlyVoter(roster: Roster): boolean {

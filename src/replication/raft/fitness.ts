@@ -3,6 +3,8 @@
  * hand-overs end. Reports carry the weights, so they must keep their meaning.
  */
 const WEIGHTS = {
+  /** It could serve topics at once, but queues only later. */
+  loading: 5,
   wrongClock: 10,
   slowDisk: 20,
   /** It lacks committed data, and its readers wait for the repair. */
@@ -56,6 +58,16 @@ export class Fitness {
   get weight(): number {
     return weightOf(this.handicap)
   }
+}
+
+/** Whether a member of this weight waits before it stands, even if it knows no better candidate. */
+export function isUnhealthy(weight: number): boolean {
+  return weight > WEIGHTS.loading
+}
+
+/** Whether a handicap is part of each start or stop, so that nobody needs to act. */
+export function isRoutine({ kind }: Handicap): boolean {
+  return kind === 'loading' || kind === 'stopping'
 }
 
 /** Whether a leader with this handicap still handles all requests. */

@@ -10,7 +10,7 @@ import {
   metricsParts,
 } from '../../monitoring/metrics-page.ts'
 import type { Scrapers } from '../../monitoring/scrapers.ts'
-import { syncProblem } from '../../monitoring/sync-problem.ts'
+import { loadProblem, syncProblem } from '../../monitoring/sync-problem.ts'
 import type { ServedDashboard } from './served-dashboard.ts'
 
 /** State of a process for the HTTP server. */
@@ -41,7 +41,9 @@ export const ROUTES: ReadonlyMap<string, Route> = new Map<string, Route>([
     async (response, serving) =>
       sendReadiness(
         response,
-        (await serving.problem()) ?? syncProblem(serving.broker?.replication?.status()),
+        (await serving.problem()) ??
+          syncProblem(serving.broker?.replication?.status()) ??
+          loadProblem(serving.broker),
       ),
   ],
   ['/metrics', sendMetrics],
