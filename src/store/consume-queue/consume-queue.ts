@@ -490,7 +490,9 @@ export class ConsumeQueue implements ArrivalSource {
       return
     }
     const from = noted.queueOffset === this.maxOffset + 1 ? noted.lastRecordAt : this.#lastRecordAt
-    this.#dispatchAgain(from, this.#isEndStale ? undefined : noted.lastRecordAt + 1)
+    // the files of a member can have whole records after the end of its log
+    const end = Math.min(noted.lastRecordAt + 1, this.#log.confirmedEnd)
+    this.#dispatchAgain(from, this.#isEndStale ? undefined : end)
   }
 
   /** @throws the disk's error: the queue stays closed then, because its end would be wrong */

@@ -80,6 +80,27 @@ describe('the log of a member of a Raft group', () => {
     assert.deepEqual(await test.bodies(topic), bodies)
   })
 
+  it('does not show messages that were confirmed during a checkpoint, if their commit is lost', async () => {
+    const { bytes, endOf } = await leaderLog()
+    const host = testHost()
+    const disk = new FaultyDisk({ clock: host.clock })
+    const before = memberOf({ ...host, disk })
+    before.follower.append(bytes)
+    before.test.store.log.writeSync()
+    before.follower.confirm(endOf(3))
+    disk.slowDown(
+      ({ kind, path }) => kind === 'datasync' && path.includes('/consumequeue/'),
+      async () => void before.follower.confirm(endOf(5)),
+    )
+    await host.clock.advance(11_000)
+    assert.equal(before.test.store.confirmedEnd, endOf(5))
+    const { follower, test } = memberOf({ ...host, disk: disk.afterPowerLoss('lost', host.random) }, endOf(3))
+    assert.equal(test.store.queues.existing(topic, 0)?.maxOffset, 3)
+    follower.adopt(endOf(7))
+    follower.confirm(endOf(7))
+    assert.deepEqual(await test.bodies(topic), bodies.slice(0, 7))
+  })
+
   it('keeps its unconfirmed end at a start, as far as it is adopted, and does not show it', async () => {
     const { bytes, endOf } = await leaderLog()
     for (const committed of [0, 3, 9, 10, 11]) {
