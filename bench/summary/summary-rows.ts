@@ -33,13 +33,17 @@ function inRows(page: string, column: string, [ours, theirs]: readonly [string[]
   return { page, ours: { row: ours, column }, theirs: { row: theirs, column } }
 }
 
-function besideKafka(figure: string): Cells {
-  return {
-    page: 'kafka',
+/** For a report with a column per server. */
+function inColumns(page: string, peer: string): (figure: string) => Cells {
+  return (figure) => ({
+    page,
     ours: { row: [figure], column: 'TernMQ' },
-    theirs: { row: [figure], column: 'Kafka' },
-  }
+    theirs: { row: [figure], column: peer },
+  })
 }
+
+const besideKafka = inColumns('kafka', 'Kafka')
+const besideRabbitmq = inColumns('amqp', 'RabbitMQ 4.2.5')
 
 const BROKER_CPU = 'broker CPU us/msg'
 
@@ -83,6 +87,19 @@ export const summaryTables: readonly SummaryTable[] = [
       detail('read a backlog of lz4: CPU us/record', besideKafka('lz4: backlog, CPU us')),
       detail('live consumer, lz4: CPU us/record', besideKafka('lz4: live, CPU us')),
       detail('the same with 1,000 partitions', besideKafka('lz4, 1,000 partitions: live, CPU us')),
+    ],
+  },
+  {
+    head: ["RabbitMQ's Go client", 'TernMQ', 'RabbitMQ 4.2.5'],
+    rows: [
+      headline('classic queue: messages/s', besideRabbitmq('classic: msgs/s')),
+      headline('classic queue: CPU us/message', besideRabbitmq('classic: CPU us/msg')),
+      detail('quorum queue: CPU us/message', besideRabbitmq('quorum: CPU us/msg')),
+      detail('memory per empty queue, KiB', besideRabbitmq('RSS per empty durable queue, KiB')),
+      detail(
+        'memory for a backlog of 500,000, MiB',
+        besideRabbitmq('RSS growth by a backlog of 500,000, MiB'),
+      ),
     ],
   },
   {
