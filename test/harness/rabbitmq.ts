@@ -1,16 +1,13 @@
 import assert from 'node:assert/strict'
-import { existsSync } from 'node:fs'
-import { mkdir, rm, writeFile } from 'node:fs/promises'
-import { homedir } from 'node:os'
+import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { CACHE, installFromConda } from './conda.ts'
 import { accepts, freePorts, type Ports } from './free-ports.ts'
-import { runTool } from './run-tool.ts'
 import { ServerProcess } from './server-process.ts'
 import { type TestEnd, testFolder } from './test-end.ts'
 
 export const RABBITMQ_VERSION = '4.2.5'
 
-const CACHE = join(process.env.XDG_CACHE_HOME ?? join(homedir(), '.cache'), 'ternmq-ci')
 const INSTALLED = join(CACHE, `rabbitmq-${RABBITMQ_VERSION}`)
 
 /** Idle schedulers do not spin, as RabbitMQ recommends for shared cores. Erlang's own port is on loopback. */
@@ -29,14 +26,8 @@ export interface RabbitmqOptions {
 }
 
 /** Installs RabbitMQ from conda-forge with micromamba, unless the cache has it. */
-export async function installRabbitmq(): Promise<void> {
-  const stamp = join(INSTALLED, 'installed')
-  if (existsSync(stamp)) return
-  await rm(INSTALLED, { recursive: true, force: true })
-  await mkdir(CACHE, { recursive: true })
-  const wanted = `rabbitmq-server=${RABBITMQ_VERSION}`
-  await runTool('micromamba', ['create', '-q', '-y', '-p', INSTALLED, '-c', 'conda-forge', wanted], CACHE)
-  await writeFile(stamp, '')
+export function installRabbitmq(): Promise<void> {
+  return installFromConda(`rabbitmq-server=${RABBITMQ_VERSION}`, INSTALLED)
 }
 
 /** One node of the real RabbitMQ on free loopback ports, with the user `guest`. It is killed at the end of the test. */
