@@ -1,0 +1,20 @@
+import type { QueueMessage } from '../../queues/model/queue-message.ts'
+import type { Qos } from './options.ts'
+import type { Identity, SessionPermit } from './permit.ts'
+
+/** A client, or the owner of a will. It is the same object for all messages of a connection. */
+export interface Sender extends Identity {
+  readonly permit: SessionPermit
+}
+
+/** Connects sessions with the other protocols. */
+export interface Crossing {
+  /**
+   * Gets each message of a client, and each will, before any session does. It must leave the message as it was.
+   * @returns whether anything took it
+   * @throws MqError if it has changed nothing. `noPermission` becomes the result `denied`
+   */
+  published(message: QueueMessage, qos: Qos, sender: Sender): boolean
+  /** Called in each role when a literal first level gets its first filter or loses its last one, but not at a reset. */
+  filtersChanged(firstLevel: string, isUsed: boolean): void
+}

@@ -1,0 +1,25 @@
+import type { QueueMessage } from '../../queues/model/queue-message.ts'
+
+/** Who has connected. It is stored with a will. */
+export interface Identity {
+  readonly clientId: string
+  /** Empty for an anonymous client. */
+  readonly user: string
+  /** Without the port. */
+  readonly address: string
+}
+
+/** The present permissions of a client. Its methods are called for each message, and must not throw. */
+export interface SessionPermit {
+  /** Also asked for a will, at the connect and when it is due. */
+  mayPublish(name: string): boolean
+  /** Also asked for each subscription of a resumed session. @param filter without `$share/GROUP/` */
+  maySubscribe(filter: string): boolean
+  mayReceive(name: string, message: QueueMessage): boolean
+}
+
+export const PERMIT_ALL: SessionPermit = {
+  mayPublish: () => true,
+  maySubscribe: () => true,
+  mayReceive: () => true,
+}
