@@ -29,6 +29,8 @@ export abstract class EngineLifecycle implements BrokerFeature {
   protected readonly parts: EngineParts
   /** Undefined until the first use of queues. */
   protected term: Term | undefined
+  /** See `addOwner`. */
+  protected readonly privateOwners = new Map<string, QueueOwner>()
   readonly #definitions = new Map<number, Definitions>()
   readonly #listeners = new Set<QueueListener>()
   readonly #replay: JournalReplay
@@ -92,10 +94,15 @@ export abstract class EngineLifecycle implements BrokerFeature {
     this.#definitions.set(definitions.kind, definitions)
   }
 
+  /** Gives a space to another layer than `owner`. Listings of all queues and spaces leave it out. */
+  addOwner(space: string, owner: QueueOwner): void {
+    this.privateOwners.set(space, owner)
+  }
+
   readonly rulesOf = (queue: Queue): QueueRules => {
     // the definitions of a replica change without a refresh
-    if (!this.term) return this.owner.rulesOf(queue)
-    queue.rules ??= this.owner.rulesOf(queue)
+    if (!this.term) return this.#ownerOf(queue).rulesOf(queue)
+    queue.rules ??= this.#ownerOf(queue).rulesOf(queue)
     return queue.rules
   }
 
@@ -150,6 +157,10 @@ export abstract class EngineLifecycle implements BrokerFeature {
       throw new MqError('notMaster', 'this broker is a replica: only its master serves queues')
     if (!this.isServing) throw new MqError('busy', this.problem ?? 'the queues are being loaded. Try again')
     return this.#beginTerm(this.#takeover)
+  }
+
+  #ownerOf({ shape }: Queue): QueueOwner {
+    return this.privateOwners.get(shape.space) ?? this.owner
   }
 
   /** Without a journal, this ends before it returns. */
@@ -212,7 +223,7 @@ export abstract class EngineLifecycle implements BrokerFeature {
     this.term = new Term(
       {
         ...{ ...parts, rulesOf, totals, definitions: this.#definitions, listeners: this.#listeners },
-        deadLetter: (queue, message, reason) => this.owner.deadLetter(queue, message, reason),
+        deadLetter: (queue, message, reason) => this.#ownerOf(queue).deadLetter(queue, message, reason),
         nowMs: () => this.nowMs,
         failed: () => this.#reload(takeover),
       },

@@ -1,10 +1,11 @@
-import { empty } from '../../base/empty.ts'
 import { MqError } from '../../base/errors.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { DeliveryParts } from './delivery/delivery-parts.ts'
 import type { Dispatchers } from './delivery/dispatchers.ts'
 import { statusOf } from './delivery/queue-reports.ts'
 import { packMessage } from './journal/message-record.ts'
+import { BodyPlaces } from './journal/shared-bodies.ts'
+import { Targets } from './journal/targets.ts'
 import { Packer } from './model/packing.ts'
 import type { Queue } from './model/queue.ts'
 import type { QueueMessage } from './model/queue-message.ts'
@@ -17,6 +18,7 @@ export interface Publication {
   readonly message: QueueMessage
   /** Each at most once. */
   readonly queues: readonly Queue[]
+  readonly notes?: readonly number[] | undefined
 }
 
 interface Parts extends Omit<DeliveryParts, 'agenda' | 'source' | 'scope'> {
@@ -26,19 +28,32 @@ interface Parts extends Omit<DeliveryParts, 'agenda' | 'source' | 'scope'> {
 
 /** Stores messages, and adds them to their queues. */
 export class Publisher {
+  readonly places: BodyPlaces
   readonly #parts: Parts
   readonly #body = new Packer()
-  readonly #targets: number[] = []
+  readonly #targets = new Targets()
   /** The number of `deadLetter` calls under way. */
   #depth = 0
+  /** The entry of the last `check`. */
+  #checkedEntry = -1
 
   /** @param parts its `deadLetter` is that of the owner */
   constructor(parts: Parts) {
     this.#parts = parts
+    this.places = new BodyPlaces(parts.store)
   }
 
-  publish(message: QueueMessage, queues: readonly Queue[]): boolean {
-    const refusers = this.#list(this.#append(message, queues), message, queues)
+  /** See `QueueEngine.checkPublish`. */
+  check(bytes: number): void {
+    const { journal, store } = this.#parts
+    if (journal.obstacle) throw journal.obstacle
+    journal.open()
+    store.reserve(bytes)
+    this.#checkedEntry = journal.entryNumber
+  }
+
+  publish(message: QueueMessage, queues: readonly Queue[], notes?: readonly number[]): boolean {
+    const refusers = this.#list(this.#append(message, queues, notes), message, queues)
     if (refusers) this.#refuse(message, refusers)
     return !refusers
   }
@@ -47,7 +62,7 @@ export class Publisher {
     const { log } = this.#parts.store
     const { end } = log
     // no entry lists the records before one that fails
-    const ids = all.map(({ message, queues }) => this.#append(message, queues, log.end > end))
+    const ids = all.map(({ message, notes, queues }) => this.#append(message, queues, notes, log.end > end))
     // lists need ascending ids, so dead letters come last
     const refusers = all.map(({ message, queues }, index) =>
       this.#list(ids[index] as number, message, queues),
@@ -73,30 +88,49 @@ export class Publisher {
    *   would fill the store with that part again
    * @returns the id; -1 if no queue takes the message
    */
-  #append(message: QueueMessage, queues: readonly Queue[], isAccepted = false): number {
-    const { journal, nowMs, rulesOf, store } = this.#parts
-    const targets = this.#targets
-    empty(targets)
-    for (const queue of queues)
-      if (!queue.isDeleted && !this.isFull(queue, message))
-        targets.push(queue.id, rulesOf(queue).levelOf(message.priority))
-    if (targets.length === 0) return -1
+  #append(
+    message: QueueMessage,
+    queues: readonly Queue[],
+    notes: Publication['notes'],
+    isAccepted = false,
+  ): number {
+    const { journal, nowMs, store } = this.#parts
+    const { places } = this
+    const targets = this.#targetsOf(message, queues, notes)
+    if (targets.count === 0) return -1
     if (journal.obstacle) throw journal.obstacle
     journal.open()
     message.storedMs = nowMs()
-    const { buffer, end } = packMessage(this.#body, message, targets)
+    const place = places.of(message)
+    const isShared = place >= 0 && places.take(message, packMessage(this.#body, message, targets, place).end)
+    const { buffer, end } = isShared ? this.#body : packMessage(this.#body, message, targets)
     const draft = journal.messages.of(buffer, end)
+    let position: number
     // without dead letters, consumers could not drain a full disk
-    if (this.#depth > 0) store.appendDeadLetter(draft, journal)
-    else if (isAccepted) store.appendAccepted(draft, journal)
-    else store.append(draft, journal, 0)
+    if (this.#depth > 0) position = store.appendDeadLetter(draft, journal)
+    else if (isAccepted || (place >= 0 && this.#checkedEntry === journal.entryNumber))
+      position = store.appendAccepted(draft, journal)
+    else position = store.append(draft, journal, 0)
+    if (!isShared) places.note(message, position)
     return draft.queueOffset
+  }
+
+  #targetsOf(message: QueueMessage, queues: readonly Queue[], notes: Publication['notes']): Targets {
+    const targets = this.#targets
+    targets.clear()
+    for (let index = 0; index < queues.length; index++) {
+      const queue = queues[index] as Queue
+      if (!queue.isDeleted && !this.isFull(queue, message))
+        targets.add(queue.id, this.#parts.rulesOf(queue).levelOf(message.priority), notes?.[index] ?? 0)
+    }
+    return targets
   }
 
   /** @returns the queues that are full, if any */
   #list(id: number, message: QueueMessage, queues: readonly Queue[]): Queue[] | undefined {
     const { dispatchers, edits, rulesOf, totals } = this.#parts
     let refusers: Queue[] | undefined
+    message.id = id
     for (const queue of queues) {
       if (queue.isDeleted) continue
       if (id < 0 || this.isFull(queue, message)) {

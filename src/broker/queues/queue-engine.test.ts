@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { messageWith, QueuesFixture, textOf } from '../test-kit/test-queues.ts'
+import { PLAIN_RULES } from './model/queue-rules.ts'
 
 describe('QueueEngine', () => {
   it('stores nothing before its first use', async () => {
@@ -175,5 +176,27 @@ describe('QueueEngine', () => {
     assert.equal(names(), 'transient')
     await f.restart('kill')
     assert.equal(names(), '')
+  })
+})
+
+describe('the queues of a private space', () => {
+  it('get their own notes, and lose single messages', async () => {
+    const f = new QueuesFixture()
+    const { engine } = f
+    engine.addOwner('own', { rulesOf: () => ({ ...PLAIN_RULES, expires: false }), deadLetter: () => false })
+    const queues = [...'abcdef'].map((name) => f.queue(name, undefined, { space: 'own' })).reverse()
+    const notes = [7, 2 ** 32 - 1, 1, 0, 1, 1]
+    const [first, second] = [messageWith('first'), messageWith('second', { ttlMs: 1 })]
+    for (const message of [first, second]) engine.publish(message, queues, notes)
+    for (const queue of queues) engine.remove(queue, first.id, first.bodyBytes)
+    await f.pass(100)
+    const found = await Promise.all(
+      queues.map((queue) => engine.browse(queue, { skip: 0, countMax: 9, bytesMax: 99 })),
+    )
+    assert.deepEqual(
+      found.flat().map(({ message }) => [message.id, message.note]),
+      notes.map((note) => [second.id, note]),
+    )
+    assert.deepEqual([...engine.all(), ...engine.spaces()], [])
   })
 })

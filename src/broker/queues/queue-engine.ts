@@ -6,8 +6,8 @@ import type { AppendWaiter } from '../../store/append/pending-appends.ts'
 import { Cursor } from './delivery/cursor.ts'
 import { type BrowsedMessage, type BrowseRequest, browse, statusOf } from './delivery/queue-reports.ts'
 import { EngineLifecycle } from './engine-lifecycle.ts'
+import { MessageLookup } from './journal/message-lookup.ts'
 import { MESSAGES_QUEUE_ID } from './journal/queue-topic.ts'
-import { RecordWindow } from './journal/record-window.ts'
 import type { Queue, QueueShape } from './model/queue.ts'
 import type { QueueStatus } from './model/queue-counts.ts'
 import type { QueueMessage } from './model/queue-message.ts'
@@ -32,12 +32,17 @@ export class QueueEngine extends EngineLifecycle {
     return this.term?.journal.entryNumber ?? -1
   }
 
+  /** Messages below this id can be read. */
+  get readableEnd(): number {
+    return this.term?.journal.readableEnd ?? this.state.coveredEnd
+  }
+
   find(space: string, name: string): Queue | undefined {
     return this.state.find(space, name)
   }
 
   spaces(): Iterable<string> {
-    return this.state.spaces()
+    return [...this.state.spaces()].filter((space) => !this.privateOwners.has(space))
   }
 
   queuesOf(space: string): Iterable<Queue> {
@@ -48,8 +53,8 @@ export class QueueEngine extends EngineLifecycle {
     return this.state.countOf(space)
   }
 
-  all(): Iterable<Queue> {
-    return this.state.all()
+  *all(): Iterable<Queue> {
+    for (const space of this.spaces()) yield* this.queuesOf(space)
   }
 
   statusOf(queue: Queue): QueueStatus {
@@ -82,11 +87,36 @@ export class QueueEngine extends EngineLifecycle {
 
   /**
    * @param queues each at most once
+   * @param notes 32 bits for each queue, which its readers get with the message
    * @returns false if a full queue has refused the message
    * @throws MqError busy, notWritable, messageIllegal. Nothing has changed then
    */
-  publish(message: QueueMessage, queues: readonly Queue[]): boolean {
-    return this.#publisher.publish(message, queues)
+  publish(message: QueueMessage, queues: readonly Queue[], notes?: readonly number[]): boolean {
+    return this.#publisher.publish(message, queues, notes)
+  }
+
+  /** Call this before the first of several appends that belong together. @throws as `publish` */
+  checkPublish(bytes: number): void {
+    this.#publisher.check(bytes)
+  }
+
+  /**
+   * Notes that the body is the end of that of the message at a log position, as `publish` does for its own record.
+   * Publishes that follow at once refer to it. After a `checkPublish`, they are not `busy`.
+   */
+  shareBody(message: QueueMessage, position: number): void {
+    this.requireTerm().publisher.places.note(message, position)
+  }
+
+  /** Only for a queue that has this message, and neither readers, priorities, limits nor expiry. */
+  remove(queue: Queue, id: number, bodyBytes: number): void {
+    this.requireTerm().remove(queue, id, bodyBytes)
+  }
+
+  /** Valid until the next `reset`. */
+  reader(): MessageLookup {
+    const { store } = this.parts
+    return new MessageLookup(store, store.queues.queue(store.topic(QUEUES_TOPIC), MESSAGES_QUEUE_ID))
   }
 
   /** Like `publish`. If it throws, no queue has any of the messages. */
@@ -147,16 +177,14 @@ export class QueueEngine extends EngineLifecycle {
    * @throws AwaitsRepair; the disk's error
    */
   async browse(queue: Queue, request: BrowseRequest): Promise<BrowsedMessage[]> {
-    const { clock, store } = this.parts
-    const messages = store.queues.existing(QUEUES_TOPIC, MESSAGES_QUEUE_ID)
-    if (!messages) return []
+    const reader = this.reader()
     const dispatcher = this.term?.dispatchers.find(queue)
     const cursors = queue
       .lists()
       .map((list) => dispatcher?.cursorOf(list) ?? new Cursor(list, this.state.doubtedEnd))
     return browse(cursors, request, {
-      window: new RecordWindow(store, messages),
-      slices: new WorkSlices(clock),
+      read: (id) => reader.copyOf(id, queue.id),
+      slices: new WorkSlices(this.parts.clock),
     })
   }
 

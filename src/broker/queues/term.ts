@@ -110,6 +110,11 @@ export class Term {
     this.dispatchers.deleted(queue)
   }
 
+  /** See `QueueEngine.remove`. */
+  remove(queue: Queue, id: number, bodyBytes: number): void {
+    if (!queue.isDeleted) this.#edits.remove(queue, queue.listAt(0), id, bodyBytes)
+  }
+
   /** Writes the last acks and exact marks, unless the journal has failed. */
   end(): void {
     this.scope.close()

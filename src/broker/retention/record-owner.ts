@@ -9,7 +9,7 @@ export interface Census {
 }
 
 /** A feature that decides about each record of its system topic. None of them is deleted for age or space. */
-export interface RecordOwner extends Pick<Keeper, 'findDead'> {
+export interface RecordOwner extends Pick<Keeper, 'completed' | 'findDead'> {
   readonly topic: string
   /** True from before its first record on. */
   readonly isUsed: boolean

@@ -120,6 +120,11 @@ export class TopicKeeper implements Keeper {
     return isUrgent ? carried : Math.min(carried, producers.retainFrom())
   }
 
+  completed(record: RecordScan): RecordScan | undefined {
+    const { owner } = this.#parts
+    return record.topic === owner.topic ? owner.completed(record) : record
+  }
+
   fateOf(queue: ConsumeQueue, record: RecordScan): 'kept' | 'dropped' | 'undecided' {
     return this.#parts.producers.fateOf(queue, record)
   }

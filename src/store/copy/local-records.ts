@@ -6,6 +6,7 @@ import { recordsIn } from '../../protocol/message/record-scan.ts'
 import { AwaitsRepair } from '../commit-log/log-damage.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import { TRACE_QUEUE } from '../damage/record-traces.ts'
+import type { Range } from '../files/range-set.ts'
 import type { MessageStore } from '../message-store.ts'
 import { overlap, type QueueRange } from '../segments/run.ts'
 import { tracesInLog } from './log-traces.ts'
@@ -195,19 +196,26 @@ export class LocalRecords implements RecordSource {
     }
     const records = Buffer.allocUnsafe(reader.slices.bytes)
     reader.slices.copyTo(records, 0)
-    let [next, bytes, resumesAt] = [from, 0, reader.nextBeginOffset]
+    return this.#keptOf(queue, records, { from, end: reader.nextBeginOffset })
+  }
 
-    // offsets in the log have no gaps, except where the reader has skipped damage
-    for (const record of recordsIn(records)) {
-      resumesAt = record.queueOffset
-      if (resumesAt > next) break
+  /** Offsets in the log have no gaps, except where the reader has skipped damage. */
+  #keptOf(queue: ConsumeQueue, records: Buffer, { from, end }: Range): RecordPart {
+    const { keeper } = this.#store
+    const kept: Buffer[] = []
+    let [next, bytes, resumesAt] = [from, 0, end]
+    for (const stored of recordsIn(records)) {
+      resumesAt = stored.queueOffset
+      const record = keeper ? keeper.completed(stored) : stored
+      if (!record || resumesAt > next || bytes >= PAGE_BYTES) break
       next = record.queueOffset + record.count
-      const fate = store.keeper?.fateOf(queue, record)
+      const fate = keeper?.fateOf(queue, record)
       if (fate === 'undecided') throw new MqError('busy', `topic ${queue.topic} has an open transaction`)
-      if (fate !== 'dropped') bytes += records.copy(records, bytes, record.at, record.at + record.bytes)
+      if (fate !== 'dropped') kept.push(record.buffer.subarray(record.at, record.at + record.bytes))
+      bytes += record.bytes
     }
     if (next === from) return emptyPart('missing', Math.max(resumesAt, from + 1))
-    return { kind: 'records', records: records.subarray(0, bytes), next }
+    return { kind: 'records', records: Buffer.concat(kept), next }
   }
 }
 

@@ -164,12 +164,12 @@ export class FileSorter {
       state.writer.beginRun(queue, queueOffset)
     }
     state.next = queueOffset + count
-    if (fate === 'kept') this.#add(state.writer, record)
+    if (fate === 'kept') this.#add(state.writer, keeper.completed(record))
     return fate === 'kept'
   }
 
-  #add(writer: SegmentWriter | undefined, record: RecordScan): void {
-    if (writer?.add(record)) this.#full.push(writer)
+  #add(writer: SegmentWriter | undefined, record: RecordScan | undefined): void {
+    if (record && writer?.add(record)) this.#full.push(writer)
   }
 
   #stateOf(topic: string, queueId: number): QueueState {

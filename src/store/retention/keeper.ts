@@ -37,6 +37,12 @@ export interface Keeper {
   heldFrom(isUrgent: boolean): Promise<number>
   /** Decides about a record that the rules keep. An `undecided` one holds its file. */
   fateOf(queue: ConsumeQueue, record: RecordScan): 'kept' | 'dropped' | 'undecided'
+  /**
+   * Returns a kept record in a form that needs no other one of its log file. It is valid until the next call.
+   * @returns undefined if that other one is lost
+   * @throws AwaitsRepair; the disk's error
+   */
+  completed(record: RecordScan): RecordScan | undefined
   /** Whether a start or a takeover looks for this record in the log. See `RecordTraces`. */
   isTraced(record: RecordScan, isKept: boolean): boolean
 }

@@ -8,8 +8,6 @@ export const ROUTED_MARK = 'TERN_ROUTED'
 /** Has all of a message but its body. Its prefix keeps it among the extras of a record, where it is the first header. */
 export const ORIGIN_HEADER = 'TERN_ORIGIN'
 
-const NO_TARGETS: readonly number[] = []
-
 let packer: Packer | undefined
 
 /** The value of that header, for `unpackMessage`. It is valid until the next call. */
@@ -18,7 +16,7 @@ export function originOf(message: QueueMessage, hasAllKeys = false): Buffer {
   packer ??= new Packer()
   message.bodyEnd = bodyAt
   if (!hasAllKeys) message.moreKeys = NO_KEYS
-  const { buffer, end } = packMessage(packer, message, NO_TARGETS)
+  const { buffer, end } = packMessage(packer, message)
   message.bodyEnd = bodyEnd
   message.moreKeys = moreKeys
   return buffer.subarray(0, end)

@@ -201,7 +201,8 @@ export class Dispatcher {
   }
 
   #expiryOf({ storedMs, ttlMs }: QueueMessage): number {
-    const queueMs = this.#parts.rulesOf(this.queue).ttlMs
+    const { expires, ttlMs: queueMs } = this.#parts.rulesOf(this.queue)
+    if (expires === false) return Number.POSITIVE_INFINITY
     return storedMs + (ttlMs < 0 ? queueMs : Math.min(ttlMs, queueMs))
   }
 }
@@ -213,6 +214,6 @@ export function mayDie(rules: QueueRules, list: MessageList): boolean {
   return list.count > 0 && (isLimited || mayExpire(rules, list))
 }
 
-function mayExpire({ ttlMs }: QueueRules, list: MessageList): boolean {
-  return list.mayExpire || Number.isFinite(ttlMs)
+function mayExpire({ expires, ttlMs }: QueueRules, list: MessageList): boolean {
+  return expires !== false && (list.mayExpire || Number.isFinite(ttlMs))
 }

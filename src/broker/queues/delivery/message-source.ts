@@ -2,10 +2,9 @@ import { messageOf } from '../../../base/errors.ts'
 import type { Logger } from '../../../base/host.ts'
 import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
-import { unpackMessage } from '../journal/message-record.ts'
-import { RecordWindow } from '../journal/record-window.ts'
+import { MessageLookup } from '../journal/message-lookup.ts'
 import type { Queue } from '../model/queue.ts'
-import { QueueMessage } from '../model/queue-message.ts'
+import type { QueueMessage } from '../model/queue-message.ts'
 import type { Agenda } from './agenda.ts'
 import type { Cursor } from './cursor.ts'
 
@@ -24,8 +23,7 @@ interface Parts {
 /** Reads messages for queues. If one is not in memory, it wakes the queue later. */
 export class MessageSource {
   readonly #parts: Parts
-  readonly #window: RecordWindow
-  readonly #message = new QueueMessage()
+  readonly #window: MessageLookup
   readonly #loading = new Set<Queue>()
   /** These wait until fewer are loading. */
   readonly #parked = new Set<Queue>()
@@ -34,13 +32,13 @@ export class MessageSource {
 
   constructor(parts: Parts, messages: ConsumeQueue) {
     this.#parts = parts
-    this.#window = new RecordWindow(parts.store, messages)
+    this.#window = new MessageLookup(parts.store, messages)
     this.#began = { id: messages.nextOffset, atMs: parts.nowMs() }
   }
 
   /** Size of the last message that was read. */
   get lastBytes(): number {
-    return this.#message.bodyBytes
+    return this.#window.message.bodyBytes
   }
 
   /** See `RecordWindow`. */
@@ -55,8 +53,8 @@ export class MessageSource {
   read(queue: Queue, id: number, cursor?: Cursor, wanted = 1): QueueMessage | 'lost' | 'later' {
     const window = this.#window
     try {
-      const result = window.find(id, cursor && !window.covers(id) ? cursor.spanOf(wanted) : 1)
-      if (result !== 'cold') return result === 'found' ? this.#unpack(id) : 'lost'
+      const result = window.read(id, cursor && !window.covers(id) ? cursor.spanOf(wanted) : 1, queue.id)
+      if (result !== 'cold') return result === 'lost' ? result : this.#inTime(result)
       if (this.#loading.size === LOADS_MAX) this.#parked.add(queue)
       else if (!this.#loading.has(queue)) void this.#load(queue)
     } catch (error) {
@@ -73,9 +71,8 @@ export class MessageSource {
   }
 
   /** The clock of an earlier term may have been ahead, and a head that does not expire holds up its whole list. */
-  #unpack(id: number): QueueMessage {
-    const message = unpackMessage(this.#window.record, this.#message)
-    if (id < this.#began.id) message.storedMs = Math.min(message.storedMs, this.#began.atMs)
+  #inTime(message: QueueMessage): QueueMessage {
+    if (message.id < this.#began.id) message.storedMs = Math.min(message.storedMs, this.#began.atMs)
     return message
   }
 

@@ -1,10 +1,8 @@
 import type { WorkSlices } from '../../../base/work-slices.ts'
 import { STEPS_PER_READING } from '../../../base/work-slices.ts'
-import { unpackMessage } from '../journal/message-record.ts'
-import type { RecordWindow } from '../journal/record-window.ts'
 import type { MessageList, Queue } from '../model/queue.ts'
 import type { QueueStatus } from '../model/queue-counts.ts'
-import { QueueMessage } from '../model/queue-message.ts'
+import type { QueueMessage } from '../model/queue-message.ts'
 import { idsOf } from '../model/runs.ts'
 import type { Cursor } from './cursor.ts'
 import type { Dispatcher } from './dispatcher.ts'
@@ -47,7 +45,10 @@ export function statusOf(queue: Queue, dispatcher: Dispatcher | undefined): Queu
 export async function browse(
   cursors: readonly Cursor[],
   { bytesMax, countMax, skip }: BrowseRequest,
-  { slices, window }: { readonly window: RecordWindow; readonly slices: WorkSlices },
+  {
+    read,
+    slices,
+  }: { readonly read: (id: number) => Promise<QueueMessage | undefined>; readonly slices: WorkSlices },
 ): Promise<BrowsedMessage[]> {
   const found: BrowsedMessage[] = []
   let [passed, bytes] = [0, 0]
@@ -55,7 +56,7 @@ export async function browse(
     if (found.length >= countMax || bytes >= bytesMax) break
     if (slices.isDue(passed < skip ? 1 / 64 : STEPS_PER_READING)) await slices.pause()
     if (passed++ < skip) continue
-    const message = await window.fetch(id, (record) => unpackMessage(record, new QueueMessage()).copy())
+    const message = await read(id)
     if (message) found.push({ id, message, isRedelivered })
     bytes += message ? message.head.length + message.bodyBytes : 0
   }

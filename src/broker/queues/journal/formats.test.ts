@@ -7,9 +7,13 @@ import { QueueMessage } from '../model/queue-message.ts'
 import { QueueState } from '../model/queue-state.ts'
 import { applyChanges } from './changes.ts'
 import { packMessage, unpackMessage } from './message-record.ts'
+import { namedTargets, Targets } from './targets.ts'
 
 /** As in stores of format 6. */
-const MESSAGE = Buffer.from('01ac0202 0105 0b 8001 0178 02c3a4 010163 0168 6264'.replaceAll(' ', ''), 'hex')
+const MESSAGE = Buffer.from(
+  '05ac02020700 01 0a00000000000700000009 0105 0b 8001 0178 02c3a4 010163 0168 006264'.replaceAll(' ', ''),
+  'hex',
+)
 const ENTRY = Buffer.from(
   '010902040301 62 02012f00010164 03070171 050700 0a0501 020704 02 0108 07070003 02 06070006 030801 72 0408 08010174'.replaceAll(
     ' ',
@@ -25,17 +29,30 @@ function applied(bytes: Buffer) {
   return { state, texts }
 }
 
-const unpacked = (buffer: Buffer, targets?: number[]) =>
-  unpackMessage({ buffer, bodyAt: 0, bodyEnd: buffer.length }, new QueueMessage(), targets).copy()
+function unpacked(buffer: Buffer, queueId?: number) {
+  const message = new QueueMessage()
+  unpackMessage({ buffer, bodyAt: 0, bodyEnd: buffer.length }, message, queueId)
+  return message.copy()
+}
 
 describe('the records of the queues', () => {
   it('keep the format of a message', () => {
-    const targets: number[] = []
-    const message = unpacked(MESSAGE, targets)
+    const message = unpacked(MESSAGE)
     const { body, exchange, format, head, key, moreKeys, priority, storedMs, ttlMs } = message
     assert.deepEqual(
-      [targets, format, priority, ttlMs, storedMs, exchange, key, moreKeys, `${head}`, `${body}`],
-      [[300, 2], 1, 5, 10, 64, 'x', 'ä', ['c'], 'h', 'bd'],
+      [format, priority, ttlMs, storedMs, exchange, key, moreKeys, `${head}`, `${body}`],
+      [1, 5, 10, 64, 'x', 'ä', ['c'], 'h', 'bd'],
+    )
+    const named = [...namedTargets(new Unpacker(MESSAGE))].map(
+      ({ level, queueId }) => [queueId, level, unpacked(MESSAGE, queueId).note] as const,
+    )
+    assert.deepEqual(named.flat(), [300, 2, 1, 7, 0, 9])
+    const targets = new Targets()
+    for (const target of named) targets.add(...target)
+    const shared = packMessage(new Packer(), message, targets, 300)
+    assert.equal(
+      shared.buffer.toString('hex', 0, shared.end),
+      MESSAGE.toString('hex').replace(/006264$/, '02ac02'),
     )
     const { buffer, end } = packMessage(new Packer(), message, targets)
     assert.deepEqual(buffer.subarray(0, end), MESSAGE)

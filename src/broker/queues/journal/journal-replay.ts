@@ -15,6 +15,7 @@ import { type Bases, type EntryHead, unpackHead } from './entry-head.ts'
 import { unpackMessage } from './message-record.ts'
 import { MESSAGES_QUEUE_ID } from './queue-topic.ts'
 import { RecordWindow } from './record-window.ts'
+import { namedTargets } from './targets.ts'
 
 const STEPS_PER_SLICE = 16_384
 const BYTES_PER_STEP = 256
@@ -197,12 +198,9 @@ function bodyOf({ bodyAt, bodyEnd, buffer }: RecordScan): Unpacker {
 /** @returns the next id */
 function restore(state: QueueState, record: RecordScan): number {
   const id = record.queueOffset
-  const targets: number[] = []
-  const message = unpackMessage(record, new QueueMessage(), targets)
-  for (let at = 0; at < targets.length; at += 2)
-    state
-      .byId(targets[at] as number)
-      .listAt(targets[at + 1] as number)
-      .push(id, message)
+  const message = new QueueMessage()
+  unpackMessage(record, message)
+  for (const { level, queueId } of namedTargets(bodyOf(record)))
+    state.byId(queueId).listAt(level).push(id, message)
   return id + 1
 }

@@ -19,6 +19,12 @@ function putNumber(target: Uint8Array, at: number, value: number): number {
   return to + 1
 }
 
+export function numberBytes(value: number): number {
+  let bytes = 1
+  for (let limit = 0x80; value >= limit; limit *= 0x80) bytes++
+  return bytes
+}
+
 /** @returns the end of the run */
 export function putRun(target: Uint8Array, at: number, distance: number, count: number): number {
   if (count === 1) return putNumber(target, at, 2 * distance)

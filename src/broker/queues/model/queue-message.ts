@@ -15,6 +15,12 @@ export class QueueMessage {
   ttlMs = -1
   /** `QueueEngine.nowMs` when it was stored. Set by the engine. */
   storedMs = 0
+  /** Set by the engine. -1 if no queue has taken it. */
+  id = -1
+  /** What `publish` got for the queue from which it was read. */
+  note = 0
+  /** See `QueueEngine.shareBody`. */
+  hasStoredBody = false
   exchange = ''
   key = ''
   /** Further routing keys. */
@@ -38,6 +44,7 @@ export class QueueMessage {
   }
 
   setBody(body: Buffer, at = 0, end = body.length): void {
+    this.hasStoredBody = false
     this.body = body
     this.bodyAt = at
     this.bodyEnd = end

@@ -1,11 +1,13 @@
 import { waitUntil } from '../../../base/wait-until.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
+import type { RecordScan } from '../../../protocol/message/record-scan.ts'
 import { QUEUES_TOPIC } from '../../../protocol/model/names.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
 import type { Urgency } from '../../../store/retention/keeper.ts'
 import type { RecordOwner } from '../../retention/record-owner.ts'
 import type { Bases } from '../journal/entry-head.ts'
 import { JOURNAL_QUEUE_ID, MESSAGES_QUEUE_ID, QUEUES } from '../journal/queue-topic.ts'
+import { withOwnBody } from '../journal/shared-bodies.ts'
 import type { QueueState } from '../model/queue-state.ts'
 import { QueueCensus } from './queue-census.ts'
 
@@ -47,6 +49,10 @@ export class QueueSpace implements RecordOwner {
 
   get census(): QueueCensus | undefined {
     return this.#isValid(this.#durable) ? this.#durable : undefined
+  }
+
+  completed(record: RecordScan): RecordScan | undefined {
+    return record.queueId === MESSAGES_QUEUE_ID ? withOwnBody(this.#store, record) : record
   }
 
   async findDead(urgency: Urgency): Promise<boolean> {

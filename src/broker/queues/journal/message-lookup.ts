@@ -1,0 +1,39 @@
+import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts'
+import type { MessageStore } from '../../../store/message-store.ts'
+import { QueueMessage } from '../model/queue-message.ts'
+import { unpackMessage } from './message-record.ts'
+import { RecordWindow } from './record-window.ts'
+import { readBody } from './shared-bodies.ts'
+
+/** Reads stored messages by their ids. */
+export class MessageLookup extends RecordWindow {
+  /** The result of each `read`, valid until the store is used again. */
+  readonly message = new QueueMessage()
+  readonly #store: MessageStore
+
+  constructor(store: MessageStore, messages: ConsumeQueue) {
+    super(store, messages)
+    this.#store = store
+  }
+
+  /**
+   * Like `find`.
+   * @param queueId the queue whose note the message gets
+   */
+  read(id: number, count = 1, queueId = -1): QueueMessage | 'lost' | 'cold' {
+    const { message } = this
+    const result = this.find(id, count)
+    if (result !== 'found') return result === 'cold' ? result : 'lost'
+    const sharedAt = unpackMessage(this.record, message, queueId)
+    message.id = id
+    return sharedAt < 0 || readBody(this.#store, message, sharedAt) ? message : 'lost'
+  }
+
+  /** Returns a message with its own memory, wherever it is; undefined if it is lost. */
+  async copyOf(id: number, queueId = -1): Promise<QueueMessage | undefined> {
+    for (this.forget(); ; await this.load()) {
+      const message = this.read(id, 1, queueId)
+      if (message !== 'cold') return message === 'lost' ? undefined : message.copy()
+    }
+  }
+}

@@ -1,0 +1,83 @@
+// A message can refer to a body in the same log file (docs/decisions/0053-bodies-are-shared-within-a-log-file.md).
+
+import { RecordScan } from '../../../protocol/message/record-scan.ts'
+import { recordWithBody } from '../../../protocol/message/rewrite-record.ts'
+import type { MessageStore } from '../../../store/message-store.ts'
+import { QueueMessage } from '../model/queue-message.ts'
+import { unpackMessage } from './message-record.ts'
+
+/** A smaller body is no larger than a reference. */
+const BODY_BYTES_MIN = 8
+
+/** Bodies are read synchronously, so they should be in the page cache when their references are. */
+const DISTANCE_BYTES_MAX = 16 * 1024 * 1024
+
+/** More than a record needs beside its body. */
+const RECORD_BYTES = 256
+
+const OWN_BODY = Buffer.of(0)
+
+const holder = new RecordScan()
+const completed = new RecordScan()
+const sorted = new QueueMessage()
+
+/** Knows where the log has the body of the last message. */
+export class BodyPlaces {
+  readonly #log: MessageStore['log']
+  #message: QueueMessage | undefined
+  #position = -1
+  /** The last log file with references, and the size of their bodies. */
+  #file = -1
+  #sharedBytes = 0
+
+  constructor({ log }: MessageStore) {
+    this.#log = log
+  }
+
+  note(message: QueueMessage, position: number): void {
+    message.hasStoredBody = true
+    this.#message = message
+    this.#position = position
+  }
+
+  /** @returns -1 if it is unknown */
+  of(message: QueueMessage): number {
+    return message.hasStoredBody && message === this.#message ? this.#position : -1
+  }
+
+  /** Whether the next record may refer to that body. Its copies must fit into one more file when they are sorted. */
+  take({ bodyBytes }: QueueMessage, packedBytes: number): boolean {
+    const { end, files } = this.#log
+    const file = files.startOf(end + packedBytes + RECORD_BYTES)
+    const sharedBytes = (file === this.#file ? this.#sharedBytes : 0) + bodyBytes
+    const isNear = this.#position >= Math.max(file, end - bodyBytes - DISTANCE_BYTES_MAX)
+    if (!isNear || bodyBytes < BODY_BYTES_MIN || sharedBytes > files.fileBytes) return false
+    this.#file = file
+    this.#sharedBytes = sharedBytes
+    return true
+  }
+}
+
+/**
+ * Completes a result of `unpackMessage`.
+ * @returns false if the body is lost
+ * @throws AwaitsRepair; the disk's error
+ */
+export function readBody(store: MessageStore, message: QueueMessage, sharedAt: number): boolean {
+  const record = store.recordAt(sharedAt)
+  if (!record) return false
+  holder.readChecked(record, 0)
+  message.setBody(record, holder.bodyEnd - message.bodyBytes, holder.bodyEnd)
+  return message.bodyAt >= holder.bodyAt
+}
+
+/** See `Keeper.completed`. */
+export function withOwnBody(store: MessageStore, record: RecordScan): RecordScan | undefined {
+  const sharedAt = unpackMessage(record, sorted)
+  if (sharedAt < 0) return record
+  if (!readBody(store, sorted, sharedAt)) return undefined
+  const { body, bodyAt, bodyEnd, headEnd } = sorted
+  const parts = [record.buffer.subarray(record.bodyAt, headEnd), OWN_BODY, body.subarray(bodyAt, bodyEnd)]
+  completed.readChecked(recordWithBody(record, Buffer.concat(parts)), 0)
+  return completed
+}
