@@ -63,10 +63,10 @@ export class Caller implements ReadPermit {
   readonly #control: AccessControl
   readonly #source: CallerSource
   /** The user as it was at the login. */
-  #principal: Principal | undefined
+  #principal: Pick<Principal, 'name' | 'secret'> | undefined
 
   /** @param principal a user whose credentials are checked elsewhere. Default: none until `logIn` */
-  constructor(control: AccessControl, source: CallerSource, principal?: Principal) {
+  constructor(control: AccessControl, source: CallerSource, principal?: Pick<Principal, 'name' | 'secret'>) {
     this.#control = control
     this.#source = source
     this.#principal = principal

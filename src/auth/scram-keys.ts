@@ -47,7 +47,12 @@ export class ScramKeys {
     { password, salting }: { readonly password: string; readonly salting: Salting },
     isWanted: () => boolean,
   ): Promise<ScramKey | undefined> {
-    const derived = this.#last.then(() => (isWanted() ? keyOf(hash, password, salting) : undefined))
+    return this.enqueue(() => keyOf(hash, password, salting), isWanted)
+  }
+
+  /** Like `derive`, for any kind of key. */
+  enqueue<Key>(derive: () => Promise<Key>, isWanted: () => boolean): Promise<Key | undefined> {
+    const derived = this.#last.then(() => (isWanted() ? derive() : undefined))
     this.#last = Promise.allSettled([derived]).then(() => undefined)
     return derived
   }

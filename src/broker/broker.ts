@@ -20,6 +20,7 @@ import { Compactor } from './compaction/compactor.ts'
 import { Deduplication } from './dedup/deduplication.ts'
 import { delayDiversion } from './delay/delay-diversion.ts'
 import { DelaySchedule } from './delay/delay-schedule.ts'
+import { DeviceTables } from './devices/device-tables.ts'
 import { VirtualHosts } from './exchanges/virtual-hosts.ts'
 import { ConsumerFilters } from './filter/consumer-filters.ts'
 import { FilterBudget } from './filter/filter-budget.ts'
@@ -157,6 +158,7 @@ export class Broker extends Lifecycle {
   readonly tableCopies: TableCopies
   readonly history: LogTakeover
   readonly lateReaders: LateReaders
+  readonly devices: DeviceTables = new DeviceTables(this.scope)
   readonly confirmations: Confirmations
   readonly queues: QueueEngine
   readonly hosts: VirtualHosts
@@ -276,7 +278,7 @@ export class Broker extends Lifecycle {
     this.register({ checkTables: () => refuseLostPolicies(store, policies) })
     this.register({ tables: [this.offsetChanges] }, new Leftovers({ ...core, pops: this.pops }))
     this.register(this.tableCopies.feature, this.startMover, carrier, offsetsAhead(core))
-    this.register(timeSwitches(core), systemNames(core), this.closingQueues, this.stats)
+    this.register(timeSwitches(core), systemNames(core), this.closingQueues, this.stats, this.devices)
     this.register(this.delays, this.timers, this.transactions, this.dedup, consumerFilters)
     this.register(this.pulls, this.pops, this.popRequests, this.popNotifications, this.requestModes)
     this.register(new ClientUpkeep({ ...core, pulls: this.pulls }), this.lateReaders, this.confirmations)

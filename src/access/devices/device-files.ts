@@ -1,0 +1,72 @@
+import { createHash } from 'node:crypto'
+import { DEVICE_FILES, type DeviceFileKind, readingDeviceFile } from '../../auth/devices/mosquitto-files.ts'
+import { readFile } from '../../base/atomic-file.ts'
+import { errnoOf, MqError, messageOf } from '../../base/errors.ts'
+import type { Disk, Host } from '../../base/host.ts'
+import { runToEnd, type Steps } from '../../base/steps.ts'
+import type { WrittenFile } from '../../base/written/text.ts'
+import type { Broker } from '../../broker/broker.ts'
+import type { DeviceSettings } from './device-settings.ts'
+
+const SETTING_OF = { passwords: 'mqttPasswordFile', rules: 'mqttAclFile' } as const
+
+/** Imports the password and ACL files of the settings whenever a broker of this process begins to lead. */
+export class DeviceFiles {
+  readonly #disk: Disk
+  readonly #settings: DeviceSettings
+  readonly #kinds: readonly DeviceFileKind[]
+
+  /** @throws MqError badSetting if a file is missing or invalid */
+  constructor({ disk, log }: Pick<Host, 'disk' | 'log'>, settings: DeviceSettings) {
+    this.#disk = disk
+    this.#settings = settings
+    this.#kinds = DEVICE_FILES.filter((kind) => settings[SETTING_OF[kind]] !== '')
+    for (const kind of this.#kinds) {
+      const { problems, warnings } = runToEnd(readingDeviceFile(kind, this.#read(kind)))
+      for (const reason of problems) log.error({ reason }, 'a device user is left out')
+      for (const reason of warnings) log.warn({ reason }, `check this line of ${SETTING_OF[kind]}`)
+    }
+  }
+
+  watch(broker: Broker): void {
+    if (this.#kinds.length === 0) return
+    const serving = (): void => {
+      broker.devices.startupImport = Promise.all(this.#kinds.map((kind) => this.#import(broker, kind)))
+    }
+    broker.queues.listen({ serving })
+    if (broker.queues.isServing) serving()
+  }
+
+  async #import(broker: Broker, kind: DeviceFileKind): Promise<void> {
+    try {
+      await broker.devices.run(this.#importing(broker, kind))
+    } catch (error) {
+      if (broker.scope.isClosed) return
+      const advice = `the import of ${SETTING_OF[kind]} has failed. Repeat it with ternmq device import`
+      broker.host.log.error({ error: messageOf(error) }, advice)
+    }
+  }
+
+  /** Reads the file again: a member that has run for long must not bring back the users of its start. */
+  *#importing({ devices, host }: Broker, kind: DeviceFileKind): Steps {
+    const file = this.#read(kind)
+    const digest = createHash('sha256').update(file.content).digest('hex')
+    if (devices[kind].fileDigest === digest) return
+    const { entries } = yield* readingDeviceFile(kind, file)
+    const counts = yield* devices[kind].importing(entries, true, digest)
+    host.log.info({ file: file.path, ...counts }, `${SETTING_OF[kind]} imported`)
+  }
+
+  #read(kind: DeviceFileKind): WrittenFile {
+    const path = this.#settings[SETTING_OF[kind]]
+    const title = `${SETTING_OF[kind]} ${path}`
+    try {
+      const content = readFile(this.#disk, path)
+      if (content) return { path, content, kind: 'badSetting' }
+    } catch (cause) {
+      if (!errnoOf(cause)) throw cause
+      throw new MqError('badSetting', `${title} cannot be read: ${messageOf(cause)}`, { cause })
+    }
+    throw new MqError('badSetting', `${title} does not exist`)
+  }
+}

@@ -1,0 +1,76 @@
+import { DeviceHashes } from '../../auth/devices/device-hash.ts'
+import { MqError } from '../../base/errors.ts'
+import type { CallerSource } from '../caller.ts'
+import { HostLogin } from '../host-login.ts'
+import { WRONG_CREDENTIALS } from '../passwords.ts'
+import { DeviceAccounts, type DeviceParts } from './device-accounts.ts'
+import { DevicePermit } from './device-permit.ts'
+
+/** What a client presents when it connects. */
+export interface DeviceClaim {
+  readonly clientId: string
+  readonly user?: string | undefined
+  readonly password?: Buffer | undefined
+  /** The name in a verified certificate. It replaces user and password. */
+  readonly certifiedUser?: string | undefined
+}
+
+const OFFLINE: CallerSource = { address: '', ip: '' }
+
+/** The logins of MQTT clients. */
+export class DeviceGate {
+  readonly #accounts: DeviceAccounts
+  readonly #hashes: DeviceHashes
+
+  constructor(parts: DeviceParts) {
+    this.#accounts = new DeviceAccounts(parts)
+    this.#hashes = new DeviceHashes(parts.broker.host.clock, parts.accounts.keys)
+  }
+
+  /** Whether some clients are refused or restricted. */
+  get isGuarded(): boolean {
+    const { allowsAnonymous, hasRules, hasUsers } = this.#accounts
+    return hasRules || hasUsers || !allowsAnonymous
+  }
+
+  /**
+   * @param isWanted whether the client still waits
+   * @throws AccessDenied, which is logged; MqError busy
+   */
+  async logIn(source: CallerSource, claim: DeviceClaim, isWanted: () => boolean): Promise<DevicePermit> {
+    const accounts = this.#accounts
+    const { broker, settings } = accounts.parts
+    await broker.devices.startupImport
+    // without its rules, a session would lose its backlog
+    if (settings.mqttAclFile !== '' && !broker.devices.rules.isInForce)
+      throw new MqError('busy', 'mqttAclFile is not imported yet')
+    // a name that nothing can prove must not select rules
+    const user = accounts.hasUsers ? claim.certifiedUser || claim.user || '' : ''
+    // the permit comes first, so that it notices a change of the password during the check
+    const permit = new DevicePermit(accounts, source, { user, clientId: claim.clientId })
+    if ((user === '' || (await this.#proves(user, source, claim, isWanted))) && permit.isValid) return permit
+    throw permit.caller.deny(
+      user === '' ? 'the client has no user. Give it one, or set mqttAllowAnonymous' : WRONG_CREDENTIALS,
+    )
+  }
+
+  /** For a stored will or an offline session, whose user has logged in earlier. */
+  permitOf(user: string, clientId: string): DevicePermit {
+    return new DevicePermit(this.#accounts, OFFLINE, { user, clientId })
+  }
+
+  async #proves(
+    user: string,
+    source: CallerSource,
+    { certifiedUser, password }: DeviceClaim,
+    isWanted: () => boolean,
+  ): Promise<boolean> {
+    if (this.#accounts.brokerUser(user)) {
+      const proof = certifiedUser ? { isCertified: true as const } : { password: password?.toString() ?? '' }
+      return (await HostLogin.open({ ...this.#accounts.parts, isWanted }, source, { user, ...proof })).isValid
+    }
+    if (certifiedUser) return true
+    const hash = this.#accounts.hashOf(user)
+    return hash !== undefined && password !== undefined && this.#hashes.matches(hash, password, isWanted)
+  }
+}

@@ -1,0 +1,157 @@
+import { topicAccess } from '../../auth/accesses.ts'
+import type { Principal } from '../../auth/authority.ts'
+import {
+  type DeviceAction,
+  type DeviceNames,
+  type DeviceRule,
+  decidingRule,
+  NO_RULES,
+  patternsFor,
+  rulesIn,
+  sectionOf,
+} from '../../auth/devices/device-rules.ts'
+import type { Actor } from '../../broker/exchanges/model/clients.ts'
+import { Caller, type CallerSource } from '../caller.ts'
+import type { DeviceAccounts } from './device-accounts.ts'
+
+const RESERVED = /^\$(SYS|share)(\/|$)/
+
+/** Where a Mosquitto bridge reports whether it is connected. */
+const BRIDGE_STATE = /^\$SYS\/broker\/connection\/([^/]+)\/state$/
+
+/** What one MQTT client may do. Each check uses the present users and rules, so changes apply to open connections. */
+export class DevicePermit implements Actor, DeviceNames {
+  /** Empty for an anonymous client. */
+  readonly user: string
+  readonly clientId: string
+  /** For quotas and the log. */
+  readonly caller: Caller
+  readonly #accounts: DeviceAccounts
+  readonly #source: CallerSource
+  /** The hash of a device user at the login. */
+  readonly #hash: string | undefined
+  /** Set for a user of the other protocols. */
+  #principal: Principal | undefined
+  #hasEnded: boolean
+  #revision = -1
+  /** Undefined if no rules are in force. */
+  #own: readonly DeviceRule[] | undefined
+  #patterns = NO_RULES
+
+  constructor(accounts: DeviceAccounts, source: CallerSource, { clientId, user }: DeviceNames) {
+    const { access, settings } = accounts.parts
+    this.user = user
+    this.clientId = clientId
+    this.#accounts = accounts
+    this.#source = source
+    this.#hash = accounts.hashOf(user)
+    this.#principal = accounts.brokerUser(user)
+    this.#hasEnded = this.#principal
+      ? this.#principal.refusal(source.ip) !== undefined
+      : user !== '' && this.#hash === undefined && settings.mqttCertificateUser === 'none'
+    // no user has an empty secret, so a device never gets the policies of a user with its name
+    const named = user === '' ? undefined : { name: user, secret: '' }
+    this.caller = new Caller(access, source, this.#principal ?? named)
+  }
+
+  /** False for good when the user was deleted or disabled, or has another password. Nothing is allowed then. */
+  get isValid(): boolean {
+    if (this.#revision !== this.#accounts.revision) this.#reload()
+    if (this.#principal) this.#renew(this.#principal)
+    return !this.#hasEnded && (this.user !== '' || this.#accounts.allowsAnonymous)
+  }
+
+  /** Also for a will. Logs a refusal. */
+  mayPublish(topic: string): boolean {
+    if (this.may('write', topic)) return true
+    this.caller.logRefusal(`${this.#title} may not publish to '${topic.slice(0, 200)}'`)
+    return false
+  }
+
+  /** Must be asked for each delivery, because a filter can be wider than the permission. */
+  mayReceive(topic: string): boolean {
+    return this.may('read', topic)
+  }
+
+  /** Refuses only a single topic that a rule denies: clients of Mosquitto expect that wider filters are accepted. */
+  maySubscribe(filter: string): boolean {
+    if (this.isValid && (/[+#]/.test(filter) || this.ruleFor('read', filter)?.access !== 'deny')) return true
+    this.caller.logRefusal(`${this.#title} may not subscribe to '${filter.slice(0, 200)}'`)
+    return false
+  }
+
+  /** Whether the client may resume, replace or discard a session of this user. An anonymous one reserves no client id. */
+  mayResume(owner: string): boolean {
+    if (owner === this.user || owner === '' || !this.#accounts.parts.settings.mqttSessionsArePrivate)
+      return true
+    this.caller.logRefusal(`${this.#title} may not take over the session of user '${owner}'`)
+    const entry = { request: 'CONNECT', subject: `User:${owner}`, details: `clientId=${this.clientId}` }
+    this.caller.audit({ ...entry, outcome: 'refused' }, 'messages')
+    return false
+  }
+
+  /** Whether the client may use a topic of the other protocols. */
+  mayUseTopic(topic: string, action: 'Pub' | 'Sub'): boolean {
+    const { access, settings } = this.#accounts.parts
+    if (!this.isValid) return false
+    if (!access.authority) return true
+    const user = this.#principal ?? access.authority.principal(settings.mqttTopicUser)
+    const { ip } = this.#source
+    return (
+      user !== undefined && user.refusal(ip) === undefined && user.mayDo(topicAccess(topic, [action]), ip)
+    )
+  }
+
+  checkTopic(topic: string, action: 'Pub' | 'Sub'): void {
+    if (this.mayUseTopic(topic, action)) return
+    const advice = this.#principal ? '' : ': grant it to the user of the setting mqttTopicUser'
+    throw this.caller.deny(`${this.#title} needs ${action} for Topic:${topic}${advice}`)
+  }
+
+  may(action: DeviceAction, topic: string): boolean {
+    if (!this.isValid) return false
+    const rule = this.ruleFor(action, topic)
+    const isAllowed = rule ? rule.access !== 'deny' : this.#mayWithoutRule(action, topic)
+    if (action === 'read' || topic[0] !== '$' || !RESERVED.test(topic)) return isAllowed
+    const bridge = BRIDGE_STATE.exec(topic)?.[1]
+    return bridge !== undefined && (isAllowed || (!rule && bridge === this.clientId))
+  }
+
+  /** As in Mosquitto, the rules of the user come before the patterns. It uses the rules of the last check. */
+  ruleFor(action: DeviceAction, topic: string): DeviceRule | undefined {
+    if (!this.#own || this.#principal?.isSuper) return undefined
+    return decidingRule(this.#own, action, topic) ?? decidingRule(this.#patterns, action, topic, this)
+  }
+
+  get #title(): string {
+    return `client '${this.clientId.slice(0, 200)}' ${this.user === '' ? 'without a user' : `of user '${this.user}'`}`
+  }
+
+  /** MQTT shares its messages with `amq.topic`, so a user of the other protocols gets no more than it has there. */
+  #mayWithoutRule(action: DeviceAction, topic: string): boolean {
+    const user = this.#principal
+    if (!user) return !this.#own
+    if (this.#own || user.isSuper) return user.isSuper
+    const rights = this.#accounts.parts.accounts.rightsOf(user)
+    return (
+      rights.may(action, '/', 'amq.topic') &&
+      rights.mayRoute(action, '/', 'amq.topic', topic.replaceAll('/', '.'))
+    )
+  }
+
+  #reload(): void {
+    const accounts = this.#accounts
+    const { rules } = accounts.parts.broker.devices
+    this.#revision = accounts.revision
+    this.#hasEnded ||= accounts.hashOf(this.user) !== this.#hash
+    this.#own = accounts.hasRules ? rulesIn(rules.get(sectionOf(this.user))) : undefined
+    this.#patterns = patternsFor(accounts.patterns, this)
+  }
+
+  #renew(before: Principal): void {
+    const user = this.#accounts.brokerUser(this.user)
+    if (user === before) return
+    this.#hasEnded ||= user?.secret !== before.secret || user.refusal(this.#source.ip) !== undefined
+    this.#principal = user
+  }
+}

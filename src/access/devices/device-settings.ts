@@ -1,0 +1,41 @@
+import { flag, path, text, type ValuesOf, word } from '../../base/setting.ts'
+
+export const deviceSettings = {
+  mqttAclFile: path(
+    '',
+    "Mosquitto's ACL file. If it has changed, it replaces the rules of devices at the start",
+  ),
+  mqttAllowAnonymous: word(
+    'auto',
+    ['auto', 'true', 'false'] as const,
+    'whether MQTT clients can connect without a user. auto: only while the broker has no users of any kind',
+  ),
+  mqttCertificateUser: word(
+    'none',
+    ['none', 'CN', 'DN'] as const,
+    'user of an MQTT client with a verified certificate: its common name or its distinguished name. none: it needs a password',
+  ),
+  mqttPasswordFile: path(
+    '',
+    "Mosquitto's password file. If it has changed, it replaces the device users at the start",
+  ),
+  mqttSessionsArePrivate: flag(
+    true,
+    "refuse an MQTT client whose client id belongs to another user's session",
+  ),
+  mqttTopicUser: text(
+    '',
+    'with authentication: the user whose Pub and Sub permissions apply to device users and anonymous MQTT clients. Empty: they have none',
+  ),
+}
+
+export type DeviceSettings = ValuesOf<typeof deviceSettings>
+
+/** For another gateway, which gets the settings as texts. */
+export function deviceSettingsIn(texts: Readonly<Record<string, string>>): DeviceSettings {
+  const values = Object.entries(deviceSettings).map(([name, { fallback, parse }]) => [
+    name,
+    texts[name] ? parse(name, texts[name]) : fallback,
+  ])
+  return Object.fromEntries(values)
+}
