@@ -4,9 +4,10 @@ import { appendFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { eventually } from '#ternmq/test/harness/eventually.ts'
+import { installRabbitmq } from '#ternmq/test/harness/rabbitmq.ts'
 import { within } from '#ternmq/test/harness/within.ts'
+import { sideBySide } from '../../client-kit/side-by-side.mjs'
 import { withBroker } from '../runner/brokers.mjs'
-import { sideBySide } from '../runner/side-by-side.mjs'
 import { operationsOf } from './operations.mjs'
 import { Session } from './session.mjs'
 
@@ -16,7 +17,7 @@ const STEP_MS_MAX = 30_000
 const AGREE_MS_MAX = 10_000
 const STEADY_ROUNDS = 3
 
-export const differentialSuite = { name: 'differential', needs: ['rabbitmq'], names: () => [], run }
+export const differentialSuite = { name: 'differential', needs: [installRabbitmq], names: () => [], run }
 
 function run({ dir, kind, seeds, report }) {
   return withBroker({ kind: 'rabbitmq', dir }, (reference) => {

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { connect } from 'amqplib'
 import { apiSteps, ManagementClient } from '#ternmq/test/harness/management-client.ts'
+import { installRabbitmq } from '#ternmq/test/harness/rabbitmq.ts'
 import { TestCli } from '#ternmq/test/harness/test-cli.ts'
 import { withBroker } from '../runner/brokers.mjs'
 
@@ -17,7 +18,7 @@ const checks = { responses, take }
 
 export const managementSuite = {
   name: 'management',
-  needs: ['rabbitmq'],
+  needs: [installRabbitmq],
   isTernmqOnly: true,
   names: () => Object.keys(checks),
   run: ({ dir, kind, checks: wanted, report }) =>

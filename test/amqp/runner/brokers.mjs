@@ -1,18 +1,13 @@
 // Starts what a suite runs against: TernMQ, or the real RabbitMQ.
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
-import { environmentName } from '#ternmq/server/config/config.ts'
-import { BrokerProcess } from '#ternmq/test/harness/broker-process.ts'
-import { startCluster } from '#ternmq/test/harness/cluster.ts'
-import { freePorts } from '#ternmq/test/harness/free-ports.ts'
 import { Rabbitmq } from '#ternmq/test/harness/rabbitmq.ts'
 import { Ending } from '#ternmq/test/harness/test-end.ts'
+import { startServer } from '../../client-kit/ternmq.mjs'
 import { aclSettings, certificates, credentials, tlsServer } from '../../interop/runner/settings.mjs'
 import { traitsOf } from '../differences.mjs'
 
 const starts = { ternmq: startTernmq, rabbitmq: startRabbitmq }
-
-export const targetKinds = Object.keys(starts)
 
 const CA = join(certificates, 'ca.pem')
 
@@ -65,36 +60,17 @@ export async function withBroker({ kind, setup = 'plain', ...options }, use) {
     await use({
       ...{ port, managementPort, url, tlsUrl, traits, api: apiAt(managementPort, login) },
       killAndStart: () => server.kill().then(() => server.start()),
-      env: { AMQP_URL: url, AMQP_TLS_URL: tlsUrl, AMQP_CA: CA, AMQP_TRAITS: JSON.stringify(traits) },
+      env: { BROKER_URL: url, AMQP_TLS_URL: tlsUrl, AMQP_CA: CA, BROKER_TRAITS: JSON.stringify(traits) },
     })
   } finally {
     await ending.run()
   }
 }
 
-async function startTernmq(t, { dir, settings, shape = 'single' }) {
-  const ports = await Promise.all(Array.from({ length: shape === 'raft' ? 3 : 1 }, () => freePorts()))
-  const each = (index) => ({
-    logPath: join(dir, `broker-${index}.log`),
-    settings: { amqpListenPort: ports[index].broker, amqpManagementPort: ports[index].http },
-  })
-  // secrets cannot be flags
-  const variables = Object.entries({ ...tlsServer, ...settings }).map(([name, value]) => [
-    environmentName(name),
-    value,
-  ])
-  const environment = Object.fromEntries(variables)
-  const at = (index, server) => ({
-    port: ports[index].broker,
-    tlsPort: ports[index].broker,
-    managementPort: ports[index].http,
-    server,
-  })
-  // `startCluster` waits for readiness, which a full disk prevents
-  if (shape === 'single') return at(0, await BrokerProcess.start(t, { ...each(0), environment }))
-  const cluster = await startCluster({ t, shape, each, environment })
-  const follower = (await cluster.leader()) === cluster.broker(0) ? 1 : 0
-  return at(follower, cluster.broker(follower))
+async function startTernmq(t, options) {
+  const listeners = ({ broker, http }) => ({ amqpListenPort: broker, amqpManagementPort: http })
+  const { ports, server } = await startServer(t, options, listeners)
+  return { port: ports.broker, tlsPort: ports.broker, managementPort: ports.http, server }
 }
 
 async function startRabbitmq(t, { dir, settings }) {

@@ -11,12 +11,12 @@ import java.util.concurrent.TimeUnit;
 
 /** Runs checks one after the other, and reports them to the runner. */
 final class Checks {
-    static final String URL = System.getenv("AMQP_URL");
+    static final String URL = System.getenv("BROKER_URL");
     static final int WAIT_MS = 30_000;
 
     private static final Map<String, Body> CHECKS = new LinkedHashMap<>();
 
-    /** A check. It uses its name for its queue. */
+    /** A check. It uses its name for its queue or topic. */
     interface Body {
         void run(String name) throws Exception;
     }

@@ -6,8 +6,8 @@ import time
 import traceback
 
 SECONDS_MAX = 45
-URL = os.environ['AMQP_URL']
-TRAITS = json.loads(os.environ['AMQP_TRAITS'])
+URL = os.environ['BROKER_URL']
+TRAITS = json.loads(os.environ['BROKER_TRAITS'])
 
 checks = {}
 
