@@ -9,6 +9,16 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
     'TERN_CHECK_GROUP_LIST',
   ],
   'test/e2e/audit-log.test.ts': ['TERN_GET_AUDIT_LOG', 'TERN_TEST_PERMISSION', 'TERN_GET_LEADER_CHANGES'],
+  'test/e2e/device-verbs.test.ts': [
+    'TERN_LIST_DEVICE_USERS',
+    'TERN_SET_DEVICE_PASSWORD',
+    'TERN_DELETE_DEVICE_USER',
+    'TERN_LIST_DEVICE_RULES',
+    'TERN_ADD_DEVICE_RULE',
+    'TERN_DELETE_DEVICE_RULE',
+    'TERN_TEST_DEVICE',
+    'TERN_IMPORT_DEVICES',
+  ],
   'test/e2e/alerts.sweep.test.ts': ['TERN_GET_ALERTS', 'TERN_TEST_ALERT'],
   'test/e2e/stated-address.test.ts': ['TERN_STATE_ORIGIN'],
   'test/e2e/queue-verbs.test.ts': [

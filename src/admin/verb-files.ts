@@ -20,6 +20,7 @@ export const nouns: Readonly<Record<string, string>> = {
   definitions: "import and export RabbitMQ's definitions",
   store: 'check, repair and restore stores',
   acl: 'manage users and permissions (ACL 2.0)',
+  device: 'manage the users and permissions of MQTT devices',
   tls: 'create a certificate for a trial',
   trace: 'show message traces of clients',
   check: 'check a cluster from a monitoring system (Nagios plugins)',
@@ -129,6 +130,10 @@ const files: readonly VerbFile[] = [
   {
     words: ['acl'],
     load: async () => (await import('./verbs/acl-verbs.ts')).aclVerbs,
+  },
+  {
+    words: ['device'],
+    load: async () => (await import('./verbs/device-verbs.ts')).deviceVerbs,
   },
   {
     words: ['tls'],

@@ -15,6 +15,7 @@ import { clusterFileVerbs } from './verbs/cluster-file-verbs.ts'
 import { clusterVerbs } from './verbs/cluster-verbs.ts'
 import { coldReadVerbs } from './verbs/cold-read-verbs.ts'
 import { definitionsVerbs } from './verbs/definitions-verbs.ts'
+import { deviceVerbs } from './verbs/device-verbs.ts'
 import { dlqVerbs } from './verbs/dlq-verbs.ts'
 import { doctorVerbs } from './verbs/doctor-verb.ts'
 import { exchangeVerbs } from './verbs/exchange-verbs.ts'
@@ -64,6 +65,7 @@ export const verbs: readonly Verb[] = [
   ...namesrvVerbs,
   ...traceVerbs,
   ...aclVerbs,
+  ...deviceVerbs,
   ...tlsVerbs,
   ...checkVerbs,
   ...doctorVerbs,

@@ -29,7 +29,11 @@ const TIMEOUT_MS = 5000
 const PROGRESS_TIMEOUT_MS = 15_000
 
 /** Requests with that timeout. For a test alert, the broker waits 10 s for its webhook. */
-const SLOW_CODES: readonly number[] = [RequestCode.GET_CONSUME_STATS, RequestCode.TERN_TEST_ALERT]
+const SLOW_CODES: readonly number[] = [
+  RequestCode.TERN_IMPORT_DEVICES,
+  RequestCode.GET_CONSUME_STATS,
+  RequestCode.TERN_TEST_ALERT,
+]
 
 /** An admin request: its code, header fields and body. */
 export type AdminRequest = Pick<CommandParts, 'code' | 'extFields' | 'body'>

@@ -36,6 +36,7 @@ import { popPollingRequests } from './consume/pop-polling.ts'
 import { popQueryRequests } from './consume/pop-queries.ts'
 import { pullRequests } from './consume/pull.ts'
 import { retryRequests } from './consume/retry.ts'
+import { deviceRequests } from './devices/device-requests.ts'
 import { hostRequests } from './hosts/host-requests.ts'
 import { memberRequests } from './member/member-requests.ts'
 import { endTransactionRequests } from './send/end-transaction.ts'
@@ -57,6 +58,7 @@ const families = [
   coldReadRequests,
   brokerConfigRequests,
   groupRequests,
+  deviceRequests,
   hostRequests,
   importRequests,
   messageRequests,

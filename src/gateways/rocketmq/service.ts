@@ -8,6 +8,7 @@ import { protocolHandlers } from './admin/protocol-requests.ts'
 import { roleCheck, roleHandlers } from './admin/role-requests.ts'
 import { upgradeHandlers } from './admin/upgrade-request.ts'
 import { leaderHistoryHandlers } from './audit/history-requests.ts'
+import { deviceHandlers } from './devices/device-requests.ts'
 import { Sources } from './guard/sources.ts'
 import { hostHandlers } from './hosts/host-requests.ts'
 import { MemberPort } from './member/member-port.ts'
@@ -51,6 +52,7 @@ export class RocketmqService implements Service {
     gateway.add(protocolHandlers(management.protocols))
     gateway.add(hostHandlers({ access, broker, management, senders: gateway.senders }))
     gateway.add(leaderHistoryHandlers(leaders))
+    gateway.add(deviceHandlers({ access, broker, management }))
     gateway.add(upgradeHandlers(broker, roleCheck(mayChange, 'the feature level')))
     gateway.add(alertHandlers(broker, (peer) => config.mayChange(peer)))
     if (cluster.roleChanges) gateway.add(roleHandlers(cluster.roleChanges, mayChange))

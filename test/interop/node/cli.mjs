@@ -6,6 +6,7 @@ import { connect, Reject } from '../../../dist/client/index.js'
 import { decodeMessage, encodeMessage } from '../../../dist/protocol/message/message-codec.js'
 import { runChecks, until } from './checks.mjs'
 import { dashboardChecks } from './cli-dashboard.mjs'
+import { deviceChecks } from './cli-devices.mjs'
 import { messageChecks } from './cli-messages.mjs'
 import { queueChecks } from './cli-queues.mjs'
 import { reportChecks } from './cli-reports.mjs'
@@ -686,6 +687,7 @@ const checks = {
   },
 
   ...messageChecks({ cli, client, producer, newTopic, isTernmq }),
+  ...deviceChecks({ cli, isTernmq }),
   ...reportChecks({ cli, client, send, consume, newTopic, isTernmq }),
   ...queueChecks({ cli, newTopic, isTernmq }),
 

@@ -34,6 +34,7 @@ const SHOWN = [
   ...['isForced', 'slaveAddress', 'successor', 'userType', 'userStatus', 'resource', 'policyType'],
   ...['admin', 'whiteRemoteAddress', 'defaultTopicPerm', 'defaultGroupPerm', 'topicPerms', 'groupPerms'],
   ...['type', 'queueType', 'kind', 'destination', 'bindingKey', 'arguments'],
+  ...['clients', 'access', 'filter', 'prune'],
 ]
 
 /** Only their presence is shown. */

@@ -1,0 +1,161 @@
+import { DeviceGate } from '../../../access/devices/device-gate.ts'
+import { deviceSettingsIn } from '../../../access/devices/device-settings.ts'
+import { deviceHashOf } from '../../../auth/devices/device-hash.ts'
+import {
+  checkDeviceUser,
+  checkRuleFilter,
+  PATTERNS,
+  RULE_ACCESSES,
+  ruleLine,
+  rulesIn,
+  sectionOf,
+} from '../../../auth/devices/device-rules.ts'
+import { DEVICE_FILES, readingDeviceFile } from '../../../auth/devices/mosquitto-files.ts'
+import { asChange, asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
+import { onCluster } from '../../../auth/requests/rights.ts'
+import { MqError } from '../../../base/errors.ts'
+import { wordOf } from '../../../base/written/values.ts'
+import type { DeviceTable } from '../../../broker/devices/device-tables.ts'
+import { encodeHostReport } from '../../../protocol/body/host-reports.ts'
+import type { HandlerFamily, Request, Response } from '../../../protocol/frame/request.ts'
+import { RequestCode } from '../../../protocol/frame/request-code.ts'
+import { roleCheck } from '../admin/role-requests.ts'
+import { hostPage } from '../hosts/host-page.ts'
+import type { VisitParts } from '../hosts/visit.ts'
+
+const QUERY = asQuery(onCluster('Get'))
+const CHANGE = asChange(onCluster('Update'))
+
+export const deviceRequests = {
+  TERN_LIST_DEVICE_USERS: QUERY,
+  TERN_SET_DEVICE_PASSWORD: CHANGE,
+  TERN_DELETE_DEVICE_USER: CHANGE,
+  TERN_LIST_DEVICE_RULES: QUERY,
+  TERN_ADD_DEVICE_RULE: CHANGE,
+  TERN_DELETE_DEVICE_RULE: CHANGE,
+  TERN_TEST_DEVICE: QUERY,
+  TERN_IMPORT_DEVICES: asChange(onCluster('Update'), { hasLargeBody: true }),
+} satisfies Declarations
+
+type Name = keyof typeof deviceRequests
+type Parts = Omit<VisitParts, 'senders'>
+
+const operations: Readonly<Record<Name, (request: Request, parts: Parts) => object | Promise<object>>> = {
+  TERN_LIST_DEVICE_USERS: (request, { broker }) =>
+    hostPage(broker, request, {
+      items: broker.devices.passwords.names(),
+      nameOf: (username) => username,
+      isVisible: () => true,
+      rowOf: (username) => ({
+        username,
+        rules: rulesIn(broker.devices.rules.get(sectionOf(username))).length,
+      }),
+    }),
+
+  TERN_SET_DEVICE_PASSWORD(request, { broker: { devices, host } }) {
+    const [user, password] = [userOf(request), request.text('password')]
+    if (password === '') throw new MqError('invalidParameter', 'the password is empty')
+    devices.passwords.put(user, deviceHashOf(password, host.random))
+    return {}
+  },
+
+  TERN_DELETE_DEVICE_USER(request, { broker: { devices } }) {
+    const user = userOf(request)
+    const isMissing = devices.passwords.get(user) === undefined
+    devices.passwords.delete(user)
+    return { isMissing }
+  },
+
+  TERN_LIST_DEVICE_RULES: (request, { broker }) =>
+    hostPage(broker, request, {
+      items: ruleRows(broker.devices.rules),
+      nameOf: ({ clients, filter }) => `${clients} ${filter}`,
+      isVisible: () => true,
+      rowOf: (row) => row,
+    }),
+
+  TERN_ADD_DEVICE_RULE(request, { broker: { devices } }) {
+    const { line, lines, section } = editOf(request, devices.rules)
+    if (!devices.rules.isInForce && request.optionalText('enforce') !== 'true')
+      throw new MqError(
+        'invalidParameter',
+        'after the first rule, MQTT clients may do only what a rule allows. Confirm that with --enforce',
+      )
+    devices.rules.put(section, [...lines.add(line)].join('\n'))
+    return {}
+  },
+
+  TERN_DELETE_DEVICE_RULE(request, { broker: { devices } }) {
+    const { line, lines, section } = editOf(request, devices.rules)
+    if (!lines.delete(line)) return { isMissing: true }
+    if (lines.size === 0) devices.rules.delete(section)
+    else devices.rules.put(section, [...lines].join('\n'))
+    return { isMissing: false }
+  },
+
+  TERN_TEST_DEVICE(request, { access, broker, management }) {
+    const settings = deviceSettingsIn(management.config.properties())
+    const gate = new DeviceGate({ access, accounts: management.hostAccounts, broker, settings })
+    const permit = gate.permitOf(
+      request.optionalText('username') ?? '',
+      request.optionalText('clientId') ?? '',
+    )
+    const topic = request.text('topicName')
+    return (['read', 'write'] as const).map((action) => {
+      if (!permit.isValid) return { action, isAllowed: false, reason: 'this client cannot log in' }
+      const rule = permit.ruleFor(action, topic)
+      return {
+        action,
+        isAllowed: permit.may(action, topic),
+        reason: rule ? ruleLine(rule) : 'no rule applies',
+      }
+    })
+  },
+
+  async TERN_IMPORT_DEVICES(request, { broker: { devices } }) {
+    const [kind, prunes] = [wordIn(request, 'kind', DEVICE_FILES), request.optionalText('prune') === 'true']
+    const file = { path: kind, content: Buffer.from(request.body), kind: 'invalidParameter' } as const
+    const { entries } = await devices.run(readingDeviceFile(kind, file))
+    return devices.run(devices[kind].importing(entries, prunes))
+  },
+}
+
+/** The requests of `ternmq device` (docs/protocol/requests.md#devices). */
+export function deviceHandlers(parts: Parts): HandlerFamily {
+  const checkSender = roleCheck(({ peer }) => parts.management.config.mayChange(peer), 'devices')
+  const respond = async (name: Name, request: Request): Promise<Response> => {
+    checkSender(request)
+    return { body: encodeHostReport(await operations[name](request, parts)) }
+  }
+  const names = Object.keys(deviceRequests) as Name[]
+  return Object.fromEntries(
+    names.map((name) => [RequestCode[name], (request: Request) => respond(name, request)]),
+  )
+}
+
+function* ruleRows(rules: DeviceTable): Iterable<{ clients: string; filter: string }> {
+  for (const clients of rules.names())
+    for (const rule of rulesIn(rules.get(clients))) yield { clients, ...rule }
+}
+
+/** Returns the rule of a request, and the present lines of its section. */
+function editOf(request: Request, rules: DeviceTable): { section: string; line: string; lines: Set<string> } {
+  const clients = wordIn(request, 'clients', [PATTERNS, 'anonymous', 'user'])
+  const section = clients === 'user' ? sectionOf(userOf(request)) : clients
+  const filter = request.text('filter')
+  checkRuleFilter(filter)
+  const line = ruleLine({ access: wordIn(request, 'access', RULE_ACCESSES), filter })
+  return { section, line, lines: new Set(rules.get(section)?.split('\n')) }
+}
+
+function userOf(request: Request): string {
+  const user = request.text('username')
+  checkDeviceUser(user)
+  return user
+}
+
+function wordIn<Word extends string>(request: Request, field: string, words: readonly Word[]): Word {
+  const word = wordOf(request.text(field), words)
+  if (word === undefined) throw new MqError('invalidParameter', `${field} must be one of ${words.join(', ')}`)
+  return word
+}

@@ -1,0 +1,28 @@
+// Checks of the commands for the users and rules of devices. They are a part of cli.mjs.
+import assert from 'node:assert/strict'
+import { fileURLToPath } from 'node:url'
+
+const ACL_FILE = fileURLToPath(new URL('devices.acl', import.meta.url))
+
+/** The words after `device`, and what TernMQ's result has. */
+const STEPS = [
+  [['import', '--acl-file', ACL_FILE], /"entries":1/],
+  [['set-password', 'ann', '--password', 'secret'], /was set/],
+  [['users'], /"ann"/],
+  [['add-rule', 'deny', 'a', '--all'], /was added/],
+  [['rules'], /"deny"/],
+  [['test', 'a', '--username', 'ann'], /deny a/],
+  [['delete-rule', 'deny', 'a', '--all'], /was deleted/],
+  [['delete-user', 'ann', '--yes'], /was deleted/],
+]
+
+export function deviceChecks({ cli, isTernmq }) {
+  return {
+    async devices() {
+      for (const [words, expected] of STEPS) {
+        if (isTernmq) assert.match(JSON.stringify(await cli.value('device', ...words)), expected)
+        else assert.match(await cli.fail('device', ...words), /Only TernMQ brokers/)
+      }
+    },
+  }
+}
