@@ -1,0 +1,100 @@
+import type { Connection, ConnectionEvents } from '../../base/host.ts'
+import { SMALL_BYTES } from '../buffer-pool.ts'
+import { WrappedConnection } from '../wrapped-connection.ts'
+import { CloseCode, FrameReader, frameOf, Opcode } from './frames.ts'
+import { UpgradeRequest, type WebSocketRules } from './upgrade.ts'
+
+const FIRST_OF_GET = 0x47
+
+/**
+ * The byte stream inside a WebSocket, if the client begins with `GET`. Otherwise the connection is unchanged.
+ * The client must speak first, and the owner must limit the time until its first data.
+ */
+export class OptionalWebSocket extends WrappedConnection implements ConnectionEvents {
+  readonly #rules: WebSocketRules
+  #events: ConnectionEvents | undefined
+  #state: 'new' | 'plain' | UpgradeRequest | FrameReader | 'ended' = 'new'
+  #hasUnsentPong = false
+
+  constructor(inner: Connection, rules: WebSocketRules) {
+    super(inner)
+    this.#rules = rules
+  }
+
+  override start(events: ConnectionEvents): void {
+    this.#events = events
+    this.inner.start(this)
+  }
+
+  override write(bytes: Buffer): boolean {
+    const { inner } = this
+    if (this.#state === 'plain') return inner.write(bytes)
+    if (!(this.#state instanceof FrameReader)) return inner.bufferedBytes === 0
+    // a small copy saves a system call, but copies that pile up would not count in the memory budget
+    if (bytes.length <= SMALL_BYTES && inner.bufferedBytes === 0)
+      return inner.write(frameOf(Opcode.BINARY, bytes.length, bytes))
+    inner.write(frameOf(Opcode.BINARY, bytes.length))
+    return inner.write(bytes)
+  }
+
+  override end(): void {
+    if (this.#state instanceof FrameReader) {
+      const code = this.#state.closeCode ?? CloseCode.NORMAL
+      this.inner.write(frameOf(Opcode.CLOSE, 2, Buffer.of(code >> 8, code & 0xff)))
+    }
+    this.#state = 'ended'
+    this.inner.end()
+  }
+
+  data(chunk: Buffer): void {
+    if (this.#state === 'new') this.#state = chunk[0] === FIRST_OF_GET ? new UpgradeRequest() : 'plain'
+    const state = this.#state
+    if (state === 'plain') this.#events?.data(chunk)
+    else if (state instanceof FrameReader) this.#readFrames(state, chunk, 0)
+    else if (state !== 'ended') this.#upgrade(state, chunk)
+  }
+
+  drained(): void {
+    this.#hasUnsentPong = false
+    this.#events?.drained()
+    this.#pong()
+  }
+
+  closed(error: Error | undefined): void {
+    this.#events?.closed(error)
+  }
+
+  #upgrade(request: UpgradeRequest, chunk: Buffer): void {
+    const end = request.read(chunk)
+    if (end < 0) return
+    const { refusal, text } = request.respond(this.inner, this.#rules)
+    this.inner.write(Buffer.from(text))
+    if (refusal === undefined) {
+      this.#state = new FrameReader(this.#rules.acceptsText)
+      this.#readFrames(this.#state, chunk, end)
+    } else {
+      this.#rules.log.warn({ peer: this.remote, reason: refusal }, 'refused a WebSocket')
+      this.end()
+    }
+  }
+
+  /** One event per chunk, so nothing is left here if the owner pauses. */
+  #readFrames(reader: FrameReader, chunk: Buffer, from: number): void {
+    const bytes = reader.read(chunk, from)
+    if (bytes > 0) this.#events?.data(chunk.subarray(0, bytes))
+    this.#pong()
+    const { closeCode } = reader
+    if (closeCode === undefined) return
+    if (closeCode !== CloseCode.NORMAL)
+      this.#rules.log.warn({ peer: this.remote, closeCode }, 'closed a WebSocket that sent an invalid frame')
+    this.end()
+  }
+
+  /** Only the latest ping needs a pong (RFC 6455 §5.5.3), so pongs do not pile up. */
+  #pong(): void {
+    const reader = this.#state
+    if (!(reader instanceof FrameReader) || !reader.ping || this.#hasUnsentPong) return
+    this.#hasUnsentPong = !this.inner.write(frameOf(Opcode.PONG, reader.ping.length, reader.ping))
+    reader.ping = undefined
+  }
+}

@@ -1,0 +1,27 @@
+import type { Connection } from '../../base/host.ts'
+import { isLoopback } from '../../base/written/address.ts'
+
+/**
+ * Whether the page with this `Origin` may connect. Browsers let any page open a WebSocket to any address, also to
+ * loopback, and add the user's client certificate.
+ * @param listed further origins, joined by commas, or `*`
+ */
+export function isAllowedOrigin(
+  { host, origin }: { readonly host: string; readonly origin: string },
+  connection: Pick<Connection, 'local' | 'tls'>,
+  listed: string,
+): boolean {
+  // other schemes belong to installed programs. Any page can get `null` with a sandboxed frame
+  if (!/^(https?:|null$)/i.test(origin)) return true
+  if (listed.split(',').some((each) => ['*', origin].includes(each.trim().toLowerCase()))) return true
+  const name = hostNameOf(origin)
+  if (name === undefined) return false
+  if (isLoopback(name)) return true
+  // a foreign name can resolve to loopback (DNS rebinding), but the broker has no certificate for it
+  const isOwnName = !isLoopback(connection.local.host) || connection.tls !== undefined
+  return isOwnName && name === hostNameOf(`http://${host}`)
+}
+
+function hostNameOf(url: string): string | undefined {
+  return URL.canParse(url) ? new URL(url).hostname.replace(/^\[|\]$/g, '') : undefined
+}
