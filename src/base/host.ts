@@ -300,6 +300,8 @@ export interface TlsCredentials {
 export interface ServerTls {
   /** Connections without TLS are served (`permissive`), or closed unless this network has opened them. */
   readonly mode: 'permissive' | 'enforcing'
+  /** The reason for `enforcing` in the log. Default: tlsServerMode. */
+  readonly enforcedBy?: string
   /**
    * Whether clients may or must send a certificate. A certificate that is sent is always verified.
    */
@@ -380,7 +382,7 @@ export interface Listener {
 
 /** Events of a connection. `closed` is called exactly once, after the last `data`. */
 export interface ConnectionEvents {
-  /** The chunk is valid only during the call. Copy the parts that are needed later. */
+  /** The chunk is valid only during the call, which may overwrite it. Copy the parts that are needed later. */
   data(chunk: Buffer): void
   /** Called after a `write` returned false, when the kernel has taken all written data. */
   drained(): void

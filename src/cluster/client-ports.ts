@@ -16,8 +16,13 @@ export interface RemoteLeader {
   /**
    * Opens a connection on which the leader serves a client.
    * @param done gets undefined if that fails
+   * @param isWanted asked when the attempt has waited for others. It fails if the client has left
    */
-  connect(client: ClientEnds, done: (connection: Connection | undefined) => void): void
+  connect(
+    client: ClientEnds,
+    done: (connection: Connection | undefined) => void,
+    isWanted?: () => boolean,
+  ): void
 }
 
 /** Undefined while there is no leader. */

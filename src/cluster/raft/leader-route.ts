@@ -69,7 +69,7 @@ export class LeaderRoute {
       },
       ports: peer.report?.ports ?? {},
       drainsProxied: peer.report?.needsDrain !== undefined,
-      connect: (client, done) => this.#parts.mesh.connectFor(client, peer, done),
+      connect: (client, done, isWanted) => this.#parts.mesh.connectFor(client, peer, done, isWanted),
     }
   }
 }

@@ -163,6 +163,7 @@ export class ConnectionRouter implements Router {
         if (upstream && leader === this.#leader && this.#held.delete(held)) this.#pipe(held, upstream, leader)
         else upstream?.destroy()
       },
+      () => this.#held.has(held),
     )
   }
 

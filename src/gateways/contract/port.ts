@@ -98,7 +98,7 @@ export class Port implements PortState {
     const { clients, listener, title } = this.protocol
     if (!listener.isLazy) await this.slot.load()
     try {
-      await this.listen(this.values.port)
+      await this.listen()
     } catch (error) {
       if (this.values.mode === 'required' || !(error instanceof MqError)) throw error
       this.offReason = messageOf(error)
@@ -107,10 +107,10 @@ export class Port implements PortState {
   }
 
   /**
-   * @param port that of the settings, or a reserved one in place of 0
+   * @param reserved a port in place of that of the settings
    * @throws MqError portTaken, badSetting
    */
-  async listen(port: number): Promise<Endpoint> {
+  async listen(reserved?: number): Promise<Endpoint> {
     const { protocol, values } = this
     const { sockets } = this.#parts
     const given = values.address === '' ? undefined : endpointOf(values.address)
@@ -120,9 +120,9 @@ export class Port implements PortState {
       this.#listeners.push(listener)
       return listener.endpoint
     }
-    const [first, ...aliases] = namedPorts(protocol.listener, values.port)
-    const endpoint = await listen({ ...first, port })
-    for (const alias of aliases) await listen(alias)
+    const [first, ...others] = namedPorts(protocol.listener, values)
+    const endpoint = await listen({ ...first, port: reserved ?? first.port })
+    for (const other of others) await listen(other)
     this.endpoint = endpoint
     this.advertised = given ?? { host: clientsHost, port: endpoint.port }
     this.offReason = undefined

@@ -41,7 +41,7 @@ export interface Protocol<Table extends SettingTable = SettingTable> {
 export interface ListenerSpec {
   /** Name of the port in errors: `the listener for MQTT clients`. */
   readonly what: string
-  /** Name of the setting with the port. 0: any free port. -1: the protocol is off. */
+  /** Name of the setting with the port. 0: any free port. -1: none. */
   readonly portSetting: string
   /** Name of the setting with the `host:port` that clients get. Default: the broker's host with the port. */
   readonly addressSetting?: string
@@ -52,6 +52,8 @@ export interface ListenerSpec {
   readonly modeSetting?: string
   /** Further ports with the same service, by their distance. They exist only if the port is not 0. */
   readonly aliases?: readonly { readonly what: string; readonly distance: number }[]
+  /** Further ports with the same service, each with its setting. Any of them turns the protocol on. Not with `brokerDistance`. */
+  readonly morePorts?: readonly Omit<NamedPort, 'port'>[]
   /** The conventional port, and the programs that probably hold it if it is in use. */
   readonly usual?: { readonly port: number; readonly holders: string }
   /** Set if clients use TLS by default. The port then has a self-signed certificate, unless the operator sets one. */
@@ -79,11 +81,15 @@ export interface NamedPort {
   readonly what: string
   readonly setting: string
   readonly port: number
+  /** Whether plain connections are closed, whatever `tlsServerMode` says. */
+  readonly isTlsOnly?: boolean
 }
 
 /** What the settings say about a listener. */
 export interface ListenerValues {
   readonly port: number
+  /** Those of `morePorts` that are set. */
+  readonly more: readonly NamedPort[]
   /** Empty if it is not set. */
   readonly address: string
   readonly mode: (typeof PORT_MODES)[number]
@@ -95,19 +101,24 @@ export function hasMainPort({ atFollower }: Protocol): boolean {
 }
 
 export function listenerValues(
-  { addressSetting = '', modeSetting = '', portSetting }: ListenerSpec,
+  { addressSetting = '', modeSetting = '', morePorts = [], portSetting }: ListenerSpec,
   values: ValuesOf<SettingTable>,
 ): ListenerValues {
   const port = Number(values[portSetting])
-  const mode = PORT_MODES.find((each) => each === values[modeSetting]) ?? (port < 0 ? 'disabled' : 'required')
-  return { port, address: String(values[addressSetting] ?? ''), mode }
+  const more = morePorts
+    .map((each) => ({ ...each, port: Number(values[each.setting]) }))
+    .filter((each) => each.port >= 0)
+  const isOff = port < 0 && more.length === 0
+  const mode = PORT_MODES.find((each) => each === values[modeSetting]) ?? (isOff ? 'disabled' : 'required')
+  return { port, more, address: String(values[addressSetting] ?? ''), mode }
 }
 
-/** Returns the port of a listener, and then its aliases. */
+/** Returns all ports of a listener that is on. Clients are told the first. */
 export function namedPorts(
   { aliases = [], portSetting: setting, what }: ListenerSpec,
-  port: number,
+  { more, port }: ListenerValues,
 ): [NamedPort, ...NamedPort[]] {
+  if (port < 0 && more[0]) return [more[0], ...more.slice(1)]
   const others = aliases.map((alias) => ({ what: alias.what, setting, port: port + alias.distance }))
-  return [{ what, setting, port }, ...others.filter((alias) => port > 0 && alias.port > 0)]
+  return [{ what, setting, port }, ...others.filter((alias) => port > 0 && alias.port > 0), ...more]
 }

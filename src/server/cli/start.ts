@@ -337,8 +337,8 @@ function warnOfPorts({ config: { protocols, sources, values }, log, parts }: Sta
   if (parts.hasBroker && !parts.hasNamesrv && values.namesrvAddr === '')
     log.warn({}, 'no NameServer is set, so clients cannot find this broker: add -n host:9876')
   for (const { clients, listener } of protocols) {
-    const { address, port } = listenerValues(listener, values)
-    if (address !== '' && port < 0 && sources.get(listener.portSetting) === 'default')
+    const { address, more, port } = listenerValues(listener, values)
+    if (address !== '' && port < 0 && more.length === 0 && sources.get(listener.portSetting) === 'default')
       log.warn(
         {},
         `${listener.addressSetting} has no effect, so ${clients} cannot connect: set ${listener.portSetting} too`,

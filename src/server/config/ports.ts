@@ -45,8 +45,9 @@ export function checkPorts(list: readonly Protocol[], config: Config, isSet: IsS
   for (const name of ['listenPort', 'haListenPort', 'namesrvDirectPort', 'httpPort'] as const)
     if (isSet(name)) claim(name, config[name])
   for (const protocol of list) {
-    const { mode, port } = listenerValues(protocol.listener, config)
+    const { mode, more, port } = listenerValues(protocol.listener, config)
     if (mode === 'required' && !hasMainPort(protocol)) claim(protocol.listener.portSetting, port)
+    for (const each of more) claim(each.setting, each.port)
   }
 }
 

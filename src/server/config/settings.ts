@@ -54,7 +54,12 @@ const hosts = {
 
 /** The settings for the addresses and ports of all protocols. */
 const listenerNames = protocols.flatMap(({ listener }) =>
-  [listener.addressSetting, listener.portSetting, listener.modeSetting].filter((each) => each !== undefined),
+  [
+    listener.addressSetting,
+    listener.portSetting,
+    listener.modeSetting,
+    ...(listener.morePorts ?? []).map(({ setting }) => setting),
+  ].filter((each) => each !== undefined),
 )
 
 /**

@@ -59,8 +59,8 @@ function portsOf(config: Config, isNamesrv: boolean): NamedPort[] {
   const { brokerRole, enableDLegerCommitLog, haListenPort, listenPort, namesrvPort } = config
   if (isNamesrv) return [{ what: 'the NameServer', setting: 'namesrvPort', port: namesrvPort }]
   const ports = protocols.flatMap(({ listener }) => {
-    const { mode, port } = listenerValues(listener, config)
-    return mode === 'required' ? namedPorts(listener, port) : []
+    const values = listenerValues(listener, config)
+    return values.mode === 'required' ? namedPorts(listener, values) : []
   })
   if (enableDLegerCommitLog) {
     const port = Number(ownAddressOf(config).split(':').at(-1))

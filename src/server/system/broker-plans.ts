@@ -3,7 +3,12 @@ import { MqError } from '../../base/errors.ts'
 import { endpointOf, endpointText } from '../../base/written/address.ts'
 import { raftPeersOf } from '../../cluster/raft/raft-peers.ts'
 import { shardFolder } from '../../cluster/shard-folder.ts'
-import { type ListenerSpec, type ListenerValues, listenerValues } from '../../gateways/contract/protocol.ts'
+import {
+  type ListenerSpec,
+  type ListenerValues,
+  listenerValues,
+  namedPorts,
+} from '../../gateways/contract/protocol.ts'
 import { replicaFolder } from '../../replication/replica-folder.ts'
 import { localHostOf } from '../config/addresses.ts'
 import { foldersOf } from '../config/broker-config.ts'
@@ -108,7 +113,9 @@ function needsPort(config: Config, { member, settings }: BrokerPlan, port: numbe
     dLegerPeers: settings.dLegerPeers ?? '',
     ...(member !== undefined && { enableDLegerCommitLog: true, dLegerSelfId: member }),
   }
-  const required = listenersIn('required', config).map(({ portSetting }) => settings[portSetting])
+  const required = listenersIn('required', config)
+    .flatMap((listener) => namedPorts(listener, listenerValues(listener, config)))
+    .map(({ setting }) => settings[setting])
   return [settings.httpPort, ...required].includes(String(port)) || otherUseOf(own, port) !== undefined
 }
 
@@ -205,12 +212,16 @@ function portsOf(config: Config, position: Position): Texts {
 
 /** The members of the first shard have consecutive ports. */
 function portOfFirstShard(listener: ListenerSpec, config: Config, { member, shard }: Position): Texts {
-  const { address, mode, port } = listenerValues(listener, config)
-  if (port < 0) return {}
-  if (shard > 0) return textsOf(listener, listener.modeSetting ? { mode: 'disabled' } : { port: '-1' })
-  const given = address === '' ? undefined : endpointOf(address)
+  const { address, mode, more, port } = listenerValues(listener, config)
+  if (port < 0 && more.length === 0) return {}
+  if (shard > 0 && listener.modeSetting) return textsOf(listener, { mode: 'disabled' })
+  const own = (first: number): string => (shard > 0 || first < 0 ? '-1' : portOf(first, member))
+  const given = address === '' || shard > 0 ? undefined : endpointOf(address)
   const moved = given && endpointText({ ...given, port: given.port + member })
-  return textsOf(listener, { port: portOf(port, member), mode, address: moved })
+  return {
+    ...textsOf(listener, { port: own(port), mode, address: moved }),
+    ...Object.fromEntries(more.map((each) => [each.setting, own(each.port)])),
+  }
 }
 
 /** The ports of the later brokers follow `listenPort`, so they are mapped by the same distance as that. */

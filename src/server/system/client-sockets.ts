@@ -33,7 +33,7 @@ export class ClientSockets implements Sockets {
   }
 
   async listen(request: ListenRequest, accept: (connection: Connection) => void): Promise<Listener> {
-    const { clientsHost, port, protocol, setting } = request
+    const { port, protocol, setting } = request
     const use = hasMainPort(protocol) ? undefined : otherUseOf(this.#config, port)
     if (use !== undefined)
       throw new MqError(
@@ -41,7 +41,7 @@ export class ClientSockets implements Sockets {
         `port ${port} is ${use}: choose another port with --${flagName(setting)}`,
       )
     const { defaultTls } = protocol.listener
-    const net = defaultTls ? this.#withTls(defaultTls.alpn, clientsHost) : this.#host.net
+    const net = this.#netOf(request)
     const at = { host: this.bindAddress, port }
     const listener = await listenFor(request, at, () => net.listen(at, accept, 'clients'))
     const close = async (): Promise<void> => {
@@ -49,6 +49,26 @@ export class ClientSockets implements Sockets {
       await this.#certificate?.saved
     }
     return defaultTls ? { endpoint: listener.endpoint, close } : listener
+  }
+
+  #netOf({ clientsHost, isTlsOnly, protocol, setting }: ListenRequest): Net {
+    const { defaultTls } = protocol.listener
+    if (!isTlsOnly) return defaultTls ? this.#withTls(defaultTls.alpn, clientsHost) : this.#host.net
+    const given = this.#tls
+    if (!given)
+      throw new MqError(
+        'badSetting',
+        `${setting} requires TLS: set tlsServerCertPath and tlsServerKeyPath, and do not disable tlsServerMode`,
+      )
+    const server: ServerTls = {
+      mode: 'enforcing',
+      enforcedBy: `its port is ${setting}`,
+      clientAuth: given.clientAuth,
+      get credentials(): TlsCredentials {
+        return given.credentials
+      },
+    }
+    return securedNet(this.#host.net, this.#config, { server })
   }
 
   /** Returns a network that has TLS also without a certificate of the operator. */

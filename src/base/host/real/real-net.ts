@@ -46,6 +46,9 @@ import { secureContextOf, TLS_VERSION_MIN } from './tls-credentials.ts'
  */
 const KEEP_ALIVE_MS = 30_000
 
+/** After a restart, all clients connect at once. The system lowers this to its limit (`net.core.somaxconn`). */
+const BACKLOG = 65_535
+
 /** The network of the machine, accessed with `node:net` and `node:tls`. */
 export class RealNet implements Net {
   readonly #log: Logger
@@ -104,7 +107,7 @@ export class RealNet implements Net {
         reject(errnoOf(error) === 'EADDRINUSE' ? portTaken(at, error) : error)
       }
       server.once('error', onFailure)
-      server.listen({ host: at.host, port: at.port }, () => {
+      server.listen({ host: at.host, port: at.port, backlog: BACKLOG }, () => {
         server.off('error', onFailure)
         server.on('error', (error) =>
           this.#acceptLog.warn({ err: error, port: at.port }, 'could not accept a connection'),

@@ -8,9 +8,6 @@ import type { Ends } from './socket-ends.ts'
 import { secureContextOf } from './tls-credentials.ts'
 import { TlsHandshakes } from './tls-handshakes.ts'
 
-const WITHOUT_TLS =
-  'closed a connection without TLS, because tlsServerMode is enforcing. Turn TLS on in the client'
-
 /**
  * Starts TLS on accepted sockets whose first byte begins a handshake. Plain and TLS connections
  * share a port (docs/protocol/remoting.md#tls).
@@ -46,12 +43,14 @@ export class TlsAcceptor {
   }
 
   #plainPartOf(first: Buffer, ends: Ends, isOwn: () => boolean): Buffer | undefined {
-    const { mode, siblings } = this.#tls
+    const { enforcedBy = 'tlsServerMode is enforcing', mode, siblings } = this.#tls
     const passBytes = siblings ? passBytesIn(first, siblings, ends) : 0
     if (passBytes > 0 || mode === 'permissive' || isOwn()) return first.subarray(passBytes)
     this.#log.warn(
       { peer: ends.remote, port: ends.local.port },
-      beginsWithProxyHeader(first) ? UNEXPECTED_PROXY_HEADER : WITHOUT_TLS,
+      beginsWithProxyHeader(first)
+        ? UNEXPECTED_PROXY_HEADER
+        : `closed a connection without TLS, because ${enforcedBy}. Turn TLS on in the client`,
     )
     return undefined
   }

@@ -106,15 +106,20 @@ export class Mesh {
    * Opens a connection on which another member handles the requests of a client.
    * @param done gets undefined if that fails. It must start the connection at once
    */
-  connectFor(client: ClientEnds, peer: Peer, done: (connection: Connection | undefined) => void): void {
+  connectFor(
+    client: ClientEnds,
+    peer: Peer,
+    done: (connection: Connection | undefined) => void,
+    isWanted?: () => boolean,
+  ): void {
     const ended = (connection: Connection | undefined): void => {
       done(connection)
       this.#clientCallCount--
       this.#callForClients()
     }
     this.#clientCalls.push(() => {
-      // a leader that has failed meanwhile must not keep the others waiting
-      if (peer.report?.isLeader && peer.isHeard)
+      // a leader that has failed meanwhile, or a client that has left, must not keep the others waiting
+      if (peer.report?.isLeader && peer.isHeard && isWanted?.() !== false)
         void this.#call(peer.address, client, { opened: ended, failed: () => ended(undefined) })
       else this.#parts.turn.addWork(() => ended(undefined))
     })
