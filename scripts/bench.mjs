@@ -26,7 +26,7 @@ else {
 /** Some benches have no help of their own. Their first comment says what they do. */
 async function printHelp() {
   const source = readFileSync(`bench/${name}.ts`, 'utf8')
-  if (source.includes('options.help')) {
+  if (/options\.help|runParts/.test(source)) {
     await runProgram({ file: `dist/bench/${name}.js`, args: ['--help'] })
   } else {
     const about = source.slice(0, source.indexOf('\nimport ')).replaceAll(/^\/\/ ?/gm, '')

@@ -1,14 +1,13 @@
-import { execFile, execFileSync } from 'node:child_process'
-import { join } from 'node:path'
+import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { type ConfirmChannel, connect } from 'amqplib'
-import { benchDir } from '../measure/paths.ts'
 import { cpuS, endedChildrenCpuS } from '../measure/process-stats.ts'
+import { loadProgram } from '../parts/bench.ts'
 import { interrupted } from '../peer/interruption.ts'
 import { certificatePath } from '../peer/security.ts'
 import type { Server } from './servers.ts'
 
-const program = join(benchDir, 'gen/bin/amqp-load')
+const program = loadProgram('amqp')
 const LOAD_MS_MAX = 600_000
 
 /** The flags of load/main.go. */
@@ -29,14 +28,6 @@ export interface LoadFigures {
   readonly perS: number
   readonly cpuUs: number
   readonly clientCpuUs: number
-}
-
-/** Compiles the load program if necessary. */
-export function buildLoad(): void {
-  execFileSync('go', ['build', '-buildvcs=false', '-o', program, '.'], {
-    cwd: join(benchDir, 'amqp/load'),
-    stdio: ['ignore', 2, 2],
-  })
 }
 
 export async function runLoad(server: Server, load: Load): Promise<LoadFigures> {

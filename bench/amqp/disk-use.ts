@@ -1,10 +1,10 @@
 // Disk space while messages flow beside a backlog that nobody consumes. The backlog is spread over all log files.
 import assert from 'node:assert/strict'
+import { type Bench, withServers } from '../parts/bench.ts'
+import { TurnProbe } from '../parts/turn-probe.ts'
 import { pause } from '../peer/interruption.ts'
 import { backlogCount, runLoad } from './amqp-load.ts'
-import type { Bench } from './amqp-result.ts'
-import { startTernmq, storeUse, withServers } from './servers.ts'
-import { TurnProbe } from './turn-probe.ts'
+import { startTernmq, storeUse } from './servers.ts'
 
 const LOG_FILE_MIB = 80
 const ROUNDS = 40

@@ -3,10 +3,10 @@
 import { setTimeout } from 'node:timers/promises'
 import { type ChannelModel, connect } from 'amqplib'
 import type { TestEnd } from '../../test/harness/test-end.ts'
+import { type Bench, rssMiB, withServers } from '../parts/bench.ts'
 import { pause } from '../peer/interruption.ts'
 import { fillBacklog, runLoad } from './amqp-load.ts'
-import type { Bench } from './amqp-result.ts'
-import { type Label, rssMiB, type Server, STARTS, withServers } from './servers.ts'
+import { type Label, type Server, STARTS } from './servers.ts'
 
 const REST_MS = 8000
 const CONNECTIONS = 2000
@@ -15,14 +15,19 @@ const BACKLOG = 500_000
 const QUEUES = { ternmq: 100_000, rabbitmq: 10_000 } as const
 
 /** Loads a server. Returns the function that notes its growth after a rest. */
-type Step = (bench: Bench, label: Label, server: Server, t: TestEnd) => Promise<(grownMiB: number) => void>
+type Step = (
+  bench: Bench<Label>,
+  label: Label,
+  server: Server,
+  t: TestEnd,
+) => Promise<(grownMiB: number) => void>
 
-export async function measureFootprint(bench: Bench): Promise<void> {
+export async function measureFootprint(bench: Bench<Label>): Promise<void> {
   for (let run = 0; run < bench.runs; run++) await withServers((t) => measureOnce(bench, t))
 }
 
 /** One server is loaded at a time, while the others rest. */
-async function measureOnce(bench: Bench, t: TestEnd): Promise<void> {
+async function measureOnce(bench: Bench<Label>, t: TestEnd): Promise<void> {
   const { labels, note, scaled, storeParent } = bench
   const cases: { step: Step; label: Label; server: Server }[] = []
   for (const step of [connections, backlog, queues])

@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict'
 import { touchMemory } from '../measure/page-cache.ts'
 import { memoryMiB } from '../measure/process-stats.ts'
+import { type Bench, rssMiB, withServers } from '../parts/bench.ts'
+import { TurnProbe } from '../parts/turn-probe.ts'
 import { pause, poll } from '../peer/interruption.ts'
 import { backlogCount, fillBacklog, type LoadFigures, runLoad, withChannel } from './amqp-load.ts'
-import type { Bench } from './amqp-result.ts'
-import { rssMiB, startTernmq, storeUse, type Ternmq, withServers } from './servers.ts'
-import { TurnProbe } from './turn-probe.ts'
+import { startTernmq, storeUse, type Ternmq } from './servers.ts'
 
 export const MILLION = 1_000_000
 const REST_MS = 8000

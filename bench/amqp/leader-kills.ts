@@ -7,11 +7,11 @@ import type { BrokerProcess } from '../../test/harness/broker-process.ts'
 import { startCluster } from '../../test/harness/cluster.ts'
 import { freePorts } from '../../test/harness/free-ports.ts'
 import { testFolder } from '../../test/harness/test-end.ts'
+import { type Bench, withServers } from '../parts/bench.ts'
 import { pause, poll } from '../peer/interruption.ts'
 import { backlogCount, fillBacklog, runLoad, withChannel } from './amqp-load.ts'
-import type { Bench } from './amqp-result.ts'
 import { MILLION } from './large-states.ts'
-import { type Server, serverAt, withServers } from './servers.ts'
+import { type Server, serverAt } from './servers.ts'
 
 const QUEUE = 'numbers'
 const LOAD_MS = 500

@@ -1,7 +1,8 @@
 // A persistent message of 1 KiB that is confirmed, delivered and acknowledged.
+
+import { type Bench, withServers } from '../parts/bench.ts'
 import { type Load, runLoad } from './amqp-load.ts'
-import type { Bench } from './amqp-result.ts'
-import { type Label, type Server, type ServerOptions, STARTS, withServers } from './servers.ts'
+import { type Label, type Server, type ServerOptions, STARTS } from './servers.ts'
 
 const WINDOW_S = 3
 /** V8 optimizes during the load. Erlang compiles when it loads the code. */
@@ -17,7 +18,13 @@ const CASES: Readonly<
   'classic, joined writes': { load: { coalesces: true } },
 }
 
-export async function measureMessages({ labels, note, runs, scaled, storeParent }: Bench): Promise<void> {
+export async function measureMessages({
+  labels,
+  note,
+  runs,
+  scaled,
+  storeParent,
+}: Bench<Label>): Promise<void> {
   const seconds = Math.max(1, scaled(WINDOW_S))
   for (const [name, given] of Object.entries(CASES))
     await withServers(async (t) => {

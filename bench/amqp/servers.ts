@@ -5,8 +5,7 @@ import { type BrokerOptions, BrokerProcess } from '../../test/harness/broker-pro
 import { freePorts } from '../../test/harness/free-ports.ts'
 import { Rabbitmq } from '../../test/harness/rabbitmq.ts'
 import type { ServerProcess } from '../../test/harness/server-process.ts'
-import { Ending, type TestEnd, testFolder } from '../../test/harness/test-end.ts'
-import { memoryMiB } from '../measure/process-stats.ts'
+import { type TestEnd, testFolder } from '../../test/harness/test-end.ts'
 import { writeProperties } from '../peer/properties.ts'
 import { ADMIN, certificatePath, TERNMQ_CERTIFICATE, USER_SETTINGS } from '../peer/security.ts'
 
@@ -29,16 +28,6 @@ export interface ServerOptions extends BrokerOptions {
 export const STARTS = { ternmq: startTernmq, rabbitmq: startRabbitmq } as const
 
 export type Label = keyof typeof STARTS
-
-/** Runs `work`, then ends the servers that it has started, and deletes their stores. */
-export async function withServers(work: (t: TestEnd) => Promise<void>): Promise<void> {
-  const ending = new Ending()
-  try {
-    await work(ending)
-  } finally {
-    await ending.run()
-  }
-}
 
 export async function startTernmq(t: TestEnd, options: ServerOptions): Promise<Ternmq> {
   const ports = await freePorts()
@@ -74,10 +63,6 @@ export function serverAt(owner: { readonly process: ServerProcess }, port: numbe
     url: `${login}@127.0.0.1:${port}`,
     pids: () => [owner.process.pid ?? assert.fail('the server has no process')],
   }
-}
-
-export function rssMiB(server: Server): number {
-  return memoryMiB(server.pids(), 'VmRSS')
 }
 
 /** The number of files in the store, and their space on the disk. */

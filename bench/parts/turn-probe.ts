@@ -1,11 +1,11 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import type { BrokerProcess } from '../../test/harness/broker-process.ts'
 import type { ProcessOptions } from '../../test/harness/server-process.ts'
 import { type TestEnd, testFolder } from '../../test/harness/test-end.ts'
 import { poll } from '../peer/interruption.ts'
 import { PROBE_SIGNAL, RECORD_FILE, type TurnRecord } from '../turns/turn-record.ts'
-import type { Bench } from './amqp-result.ts'
-import type { Ternmq } from './servers.ts'
+import type { Bench } from './bench.ts'
 
 /** Measures one period in a broker that was started with `options`, with the probe of the bench `turns`. */
 export class TurnProbe {
@@ -19,7 +19,7 @@ export class TurnProbe {
   }
 
   async during(
-    { broker }: Ternmq,
+    { broker }: { readonly broker: BrokerProcess },
     { name, note }: Pick<Bench, 'note'> & { readonly name: string },
     work: () => Promise<void>,
   ): Promise<void> {

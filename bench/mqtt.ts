@@ -1,0 +1,24 @@
+// Measures MQTT: messages and connections beside Mosquitto and aedes, and large states of TernMQ alone.
+// The parts `devices` and `follower` need a limit of 20,000 open files.
+import { MOSQUITTO_VERSION } from '../test/harness/mosquitto.ts'
+import { measureDevices, measureFollower, measureSimulated } from './mqtt/devices.ts'
+import { measureFootprint } from './mqtt/footprint.ts'
+import { measureOffline, measureRetained } from './mqtt/large-states.ts'
+import { measureMessages } from './mqtt/messages.ts'
+import { runParts } from './parts/bench.ts'
+
+const PARTS = {
+  messages: measureMessages,
+  footprint: measureFootprint,
+  devices: measureDevices,
+  follower: measureFollower,
+  simulated: measureSimulated,
+  offline: measureOffline,
+  retained: measureRetained,
+} as const
+
+await runParts({
+  name: 'mqtt',
+  parts: PARTS,
+  peers: { mosquitto: `Mosquitto ${MOSQUITTO_VERSION}`, aedes: 'aedes 1.2.0' },
+})

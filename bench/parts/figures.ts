@@ -1,0 +1,47 @@
+import { type Machine, machineLine } from '../measure/machine.ts'
+import type { Recorded } from '../measure/records.ts'
+import { table } from '../measure/report.ts'
+import { formatSpread, spreadOf } from '../measure/spread.ts'
+
+/** One value of one figure. */
+export interface Figure extends Recorded {
+  readonly label: string
+  readonly figure: string
+  readonly value: number
+  readonly goal: string
+}
+
+/**
+ * Markdown report: the figures beside the peers with their ratios in the same run, then those of TernMQ alone.
+ * @param peers their titles by their labels
+ */
+export function figuresReport(
+  peers: Readonly<Record<string, string>>,
+  machines: readonly Machine[],
+  results: readonly Figure[],
+): string {
+  const compared: string[][] = []
+  const alone: string[][] = []
+  for (const [figure, goal] of new Map(results.map((result) => [result.figure, result.goal]))) {
+    const valuesOf = (label: string): number[] =>
+      results.filter((result) => result.figure === figure && result.label === label).map(({ value }) => value)
+    const [ours, others] = [valuesOf('ternmq'), Object.keys(peers).map(valuesOf)]
+    const cells = others.flatMap((theirs) => [
+      cell(theirs),
+      cell(ours.map((value, run) => value / (theirs[run] ?? Number.NaN))),
+    ])
+    if (others.flat().length > 0) compared.push([figure, cell(ours), ...cells, goal])
+    else alone.push([figure, cell(ours), goal])
+  }
+  const titles = Object.values(peers).flatMap((title) => [title, 'ratio'])
+  return [
+    ...machines.map((machine) => `${machineLine(machine)}. Command: \`${machine.command}\`.`),
+    ...(compared.length > 0 ? [table(['figure', 'TernMQ', ...titles, 'goal for the ratio'], compared)] : []),
+    ...(alone.length > 0 ? [table(['figure', 'TernMQ', 'goal'], alone)] : []),
+  ].join('\n\n')
+}
+
+function cell(values: readonly number[]): string {
+  const digits = values.some((value) => value >= 10) ? 1 : 2
+  return formatSpread(spreadOf(values), values.every(Number.isInteger) ? 0 : digits)
+}
