@@ -51,7 +51,7 @@ class Device implements ConnectionEvents {
 
 const real = realHost(new FaultLog())
 const net = new SimulatedNetwork(real.clock, real.random, { slowShare: 0, cutShare: 0 }).net(BROKER.host)
-const host = { ...real, net }
+const host = { ...real, net, socketFilesMax: Number.POSITIVE_INFINITY }
 const flags = {
   ...{ storePathRootDir, mqttListenPort: `${BROKER.port}` },
   ...{ connectionsMax: '1000000', connectionsPerAddressMax: '1000000', connectionsPerSecondMax: '1000000' },

@@ -100,7 +100,7 @@ export class System {
     this.#budget = new ConnectionBudget(
       host.clock,
       {
-        totalMax: fileSharesOf(config.values).connections,
+        totalMax: fileSharesOf(config.values, host.socketFilesMax).connections,
         perAddressMax: connectionsPerAddressMax,
         perSecondMax: connectionsPerSecondMax,
         memoryBytesMax: config.values.connectionMemoryBytes,
