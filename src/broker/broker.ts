@@ -76,6 +76,7 @@ import { mayBeCopy } from './send/copied-records.ts'
 import { MessageCopier } from './send/message-copier.ts'
 import { MessageSender } from './send/message-sender.ts'
 import { Sends } from './send/sends.ts'
+import { Sessions } from './sessions/sessions.ts'
 import { QueueMappings } from './static-topics/queue-mappings.ts'
 import { BrokerCounters } from './stats/broker-counters.ts'
 import { BrokerStats } from './stats/broker-stats.ts'
@@ -162,6 +163,7 @@ export class Broker extends Lifecycle {
   readonly confirmations: Confirmations
   readonly queues: QueueEngine
   readonly hosts: VirtualHosts
+  readonly sessions: Sessions
   readonly bridge: TopicBridge
   /** Set if the process checks for alerts. */
   alerting: Alerting | undefined
@@ -249,6 +251,7 @@ export class Broker extends Lifecycle {
     this.hosts = new VirtualHosts({ clock, log, scope, engine: this.queues, random: random.fork('hosts') })
     const { confirmations, deletions, hosts, queues: engine, quotas } = this
     const { starts } = retained
+    this.sessions = new Sessions({ ...requests, engine })
     this.bridge = new TopicBridge({ ...requests, confirmations, deletions, engine, hosts, quotas, starts })
     this.puller = new MessagePuller(requests)
     this.pulls = new Pulls({ ...requests, puller: this.puller })
@@ -283,6 +286,7 @@ export class Broker extends Lifecycle {
     this.register(this.pulls, this.pops, this.popRequests, this.popNotifications, this.requestModes)
     this.register(new ClientUpkeep({ ...core, pulls: this.pulls }), this.lateReaders, this.confirmations)
     this.register(this.history, { tables: [this.alerts, this.ownAlerts] }, this.producers, this.queues)
+    this.register(this.sessions)
     for (const factory of parts.features) this.#added.set(factory, factory.create(this))
     // a new leader deletes topics, for which all other features must have started
     this.register(...this.#added.values(), this.deletions)

@@ -149,14 +149,26 @@ export abstract class EngineLifecycle implements BrokerFeature {
     this.#phase = 'loading'
   }
 
+  /**
+   * @param willStore whether a change follows, which needs the feature level
+   * @throws as `requireTerm`
+   */
+  checkServing(willStore = false): void {
+    this.#requireTakeover()
+    if (willStore) this.requireTerm()
+  }
+
   /** @throws MqError notMaster, busy, shuttingDown; notSupported below the feature level */
   protected requireTerm(): Term {
-    if (this.term) return this.term
+    return this.term ?? this.#beginTerm(this.#requireTakeover())
+  }
+
+  #requireTakeover(): Takeover {
     if (this.parts.scope.isClosed) throw shuttingDown()
     if (!this.#takeover)
       throw new MqError('notMaster', 'this broker is a replica: only its master serves queues')
     if (!this.isServing) throw new MqError('busy', this.problem ?? 'the queues are being loaded. Try again')
-    return this.#beginTerm(this.#takeover)
+    return this.#takeover
   }
 
   #ownerOf({ shape }: Queue): QueueOwner {

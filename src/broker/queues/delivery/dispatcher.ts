@@ -149,7 +149,7 @@ export class Dispatcher {
     if (typeof message === 'boolean') return message
     if (cursor.isMarkDue) edits.touch(queue, list, true)
     const lease = new Lease(this, cursor, message.bodyBytes)
-    if (this.#expiryOf(message) <= nowMs && (lease.isRedelivered || !this.#isFlowing)) {
+    if (this.#expiryOf(message, lease.isRedelivered) <= nowMs && (lease.isRedelivered || !this.#isFlowing)) {
       this.#removals.kill(lease, 'expired', message)
       return true
     }
@@ -182,7 +182,7 @@ export class Dispatcher {
   #killHead(cursor: Cursor, reason: DeathReason, nowMs: number): boolean {
     const message = this.#readHead(cursor, 1)
     if (typeof message === 'boolean') return message
-    const leftMs = this.#expiryOf(message) - nowMs
+    const leftMs = this.#expiryOf(message, cursor.head < cursor.deliveredEnd) - nowMs
     if (leftMs > 0 && reason === 'expired') {
       this.#parts.agenda.wakeWithin(this.queue, leftMs)
       return false
@@ -200,9 +200,10 @@ export class Dispatcher {
     return true
   }
 
-  #expiryOf({ storedMs, ttlMs }: QueueMessage): number {
-    const { expires, ttlMs: queueMs } = this.#parts.rulesOf(this.queue)
-    if (expires === false) return Number.POSITIVE_INFINITY
+  #expiryOf(message: QueueMessage, wasDelivered: boolean): number {
+    const { storedMs, ttlMs } = message
+    const { expires, keepsDelivered, ttlMs: queueMs } = this.#parts.rulesOf(this.queue)
+    if (expires === false || (wasDelivered && keepsDelivered?.(message))) return Number.POSITIVE_INFINITY
     return storedMs + (ttlMs < 0 ? queueMs : Math.min(ttlMs, queueMs))
   }
 }

@@ -8,6 +8,7 @@ import type { Changes } from './changes.ts'
 import type { JournalWriter } from './journal-writer.ts'
 
 const RUNS_PER_CHANGE = 1024
+const STEPS_PER_PART = 8192
 
 /**
  * The journal of a small state grows by this much, or by a share of a log file. That is up to 4,096 records. They lie
@@ -60,7 +61,12 @@ export class Restater {
       // damage to a restated part then loses nothing else
       journal.seal()
       const changes = journal.open()
-      while (!isDone && changes.bytes < (3 / 4) * journal.partBytes) isDone = steps.next().done === true
+      for (
+        let left = STEPS_PER_PART;
+        left > 0 && !isDone && changes.bytes < (3 / 4) * journal.partBytes;
+        left--
+      )
+        isDone = steps.next().done === true
       bytes += changes.bytes
       journal.seal()
     }
@@ -82,7 +88,7 @@ export class Restater {
     }
     for (const each of definitions.values()) {
       for (const text of each.restate()) {
-        changes.definition(each.kind, text)
+        if (text !== undefined) changes.definition(each.kind, text)
         yield
       }
     }

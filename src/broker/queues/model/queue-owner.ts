@@ -22,8 +22,8 @@ export interface Definitions {
   /** Called during a load, and at replicas. It can get the same text again. */
   apply(text: string): void
   clear(): void
-  /** Is read over many turns, and must yield each item as it is at that moment. */
-  restate(): Iterable<string>
+  /** Is read over many turns, and must yield each item as it is at that moment. Undefined is a step without an item. */
+  restate(): Iterable<string | undefined>
 }
 
 export interface QueueListener {

@@ -1,8 +1,12 @@
+import type { QueueMessage } from './queue-message.ts'
+
 /** How the engine treats the messages of a queue. Queues with equal rules should share the object. */
 export interface QueueRules {
   readonly ttlMs: number
   /** False: no time to live applies, not even that of a message. */
   readonly expires?: boolean
+  /** Whether a message no longer expires once it may have been delivered. */
+  keepsDelivered?(message: QueueMessage): boolean
   /** The queue is deleted after this time without a consumer, a `take` or a `touch`. */
   readonly unusedMsMax: number
   /** Limits of the ready messages, and of their bodies. */

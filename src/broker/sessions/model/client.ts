@@ -27,6 +27,9 @@ export interface ConnectRequest extends Identity {
 /** `unavailable`: the broker has lost its role, or could not store a change. */
 export type CloseReason = 'takenOver' | 'operator' | 'unavailable'
 
+/** `normal` discards the will, and `lost` publishes it. After `shutdown`, the client has a grace period to return. */
+export type EndCause = 'normal' | 'lost' | 'shutdown'
+
 /** What the tools show of a connection. */
 export interface LinkFacts {
   /** With the port. */
@@ -43,12 +46,19 @@ export interface SessionLink {
   /** False while the socket is full. Call `SessionClient.resume` afterwards. */
   readonly isWritable: boolean
   /**
-   * @param message valid only during the call. It can have another format: see `nameOf`
+   * @param message valid only during the call
    * @param note see `noteOf`
    * @param packetId 0 at QoS 0
+   * @param identifiers replace the subscription identifier of the note
    * @returns false if the client cannot take a packet of this size. The message is then dropped and counted
    */
-  send(message: QueueMessage, note: number, packetId: number, isDuplicate: boolean): boolean
+  send(
+    message: QueueMessage,
+    note: number,
+    packetId: number,
+    isDuplicate: boolean,
+    identifiers?: readonly number[],
+  ): boolean
   /** PUBREL. @param isKnown false if the session has no such packet id */
   sendRelease(packetId: number, isKnown: boolean): void
   /** The client has ended already. */
@@ -56,14 +66,14 @@ export interface SessionLink {
   facts(): LinkFacts
 }
 
-/** `overLimit`: too many levels, retained messages or unreleased packet ids. */
+/** `overLimit`: too many levels or retained messages. */
 export type PublishResult = 'accepted' | 'noSubscribers' | 'denied' | 'invalid' | 'overLimit'
 
 export type SubscribeResult = 'granted' | 'denied' | 'invalid' | 'overLimit'
 
 /**
  * A connection's use of its session. Send each answer from CONNACK on after `QueueEngine.whenStored`. Calls after the
- * end change nothing.
+ * end change nothing; `publish` and `subscribe` then throw.
  */
 export interface SessionClient {
   /** Whether the session existed before. */
@@ -88,9 +98,6 @@ export interface SessionClient {
   received(packetId: number): void
   /** PUBCOMP. */
   completed(packetId: number): void
-  /**
-   * @param cause `normal` discards the will, and `lost` publishes it. `shutdown` leaves it to the next leader
-   * @param expirySeconds replaces that of the request, unless that was 0
-   */
-  end(cause: 'normal' | 'lost' | 'shutdown', expirySeconds?: number): void
+  /** @param expirySeconds replaces that of the request, unless that was 0 */
+  end(cause: EndCause, expirySeconds?: number): void
 }

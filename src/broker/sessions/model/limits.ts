@@ -14,6 +14,8 @@ export interface SessionLimits {
   readonly retainedMax: number
   /** The time for clients to return after a restart or leader change, before their wills are published. */
   readonly willGraceMs: number
+  /** Whether overlapping subscriptions with different identifiers share one copy, which Node-RED would drop. */
+  readonly mergesOverlaps: boolean
 }
 
 export const DEFAULT_LIMITS: SessionLimits = {
@@ -26,4 +28,5 @@ export const DEFAULT_LIMITS: SessionLimits = {
   sessionsMax: 2_000_000,
   retainedMax: 2_000_000,
   willGraceMs: 30_000,
+  mergesOverlaps: false,
 }

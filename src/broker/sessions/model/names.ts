@@ -1,16 +1,9 @@
-import type { QueueMessage } from '../../queues/model/queue-message.ts'
-
 /** The `QueueMessage.format` whose key is a topic name, and whose head has the properties of MQTT 5. */
 export const SESSION_FORMAT = 2
 
 const SHARE = '$share/'
 const WILDCARD = /[+#\0]/
 const MISPLACED = /[^/][+#]|\+[^/]|#.|\0/s
-
-/** The topic name of a message. The key of another format has dots between its levels. */
-export function nameOf({ format, key }: QueueMessage): string {
-  return format === SESSION_FORMAT ? key : key.replaceAll('.', '/').replace(/[+#\0]/g, encodeURIComponent)
-}
 
 export function isValidName(name: string): boolean {
   return name !== '' && !WILDCARD.test(name)

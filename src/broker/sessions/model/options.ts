@@ -2,7 +2,7 @@
 //
 //     bits 0-1   QoS
 //     bit  2     note: the retain flag. Grant: Retain As Published
-//     bit  3     note: it comes from a shared subscription. Grant: No Local
+//     bit  3     note: it has the identifiers of all matching subscriptions. Grant: No Local
 //     bits 4-31  subscription identifier, or 0
 
 export type Qos = 0 | 1 | 2
@@ -18,9 +18,9 @@ export interface FilterOptions {
   readonly identifier: number
 }
 
-export const RETAIN = 4
+const RETAIN = 4
 export const NO_LOCAL = 8
-export const SHARED = 8
+export const MERGED = 8
 
 export function noteOf(qos: number, isRetained: boolean, identifier: number): number {
   return identifier * 16 + (isRetained ? RETAIN : 0) + qos
@@ -45,4 +45,10 @@ export function identifierOf(note: number): number {
 /** The note of a subscriber's copy, from the note with which the message was published. */
 export function granted(note: number, grant: number): number {
   return noteOf(Math.min(qosOf(note), qosOf(grant)), hasRetain(note & grant), identifierOf(grant))
+}
+
+/** The note of one copy for two subscriptions. */
+export function merged(one: number, other: number): number {
+  const note = noteOf(Math.max(qosOf(one), qosOf(other)), hasRetain(one | other), identifierOf(one))
+  return note + (identifierOf(one) === identifierOf(other) ? one & MERGED : MERGED)
 }

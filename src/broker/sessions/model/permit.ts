@@ -11,15 +11,21 @@ export interface Identity {
 
 /** The present permissions of a client. Its methods are called for each message, and must not throw. */
 export interface SessionPermit {
+  /** False after the login was revoked. Messages then wait for the next connection. */
+  readonly isValid: boolean
   /** Also asked for a will, at the connect and when it is due. */
   mayPublish(name: string): boolean
   /** Also asked for each subscription of a resumed session. @param filter without `$share/GROUP/` */
   maySubscribe(filter: string): boolean
   mayReceive(name: string, message: QueueMessage): boolean
+  /** Whether the client may resume or end the session of this user. */
+  mayResume(owner: string): boolean
 }
 
 export const PERMIT_ALL: SessionPermit = {
+  isValid: true,
   mayPublish: () => true,
   maySubscribe: () => true,
   mayReceive: () => true,
+  mayResume: () => true,
 }

@@ -15,8 +15,10 @@ export class SessionTotals {
   sent = 0
   sentBytes = 0
   wills = 0
-  /** Publishes and wills. */
-  readonly refused = { denied: 0, invalid: 0, overLimit: 0 }
+  /** Wall clock at which a limit last cost a message; 0 if none has. */
+  lastLimitMs = 0
+  /** Publishes and wills. `notStored` counts only wills. */
+  readonly refused = { denied: 0, invalid: 0, overLimit: 0, notStored: 0 }
   readonly dropped: Record<DropReason, number> = {
     backlog: 0,
     slow: 0,

@@ -1,0 +1,89 @@
+import { empty } from '../../../base/empty.ts'
+import { firstLevelOf, isShared, withoutShare } from '../model/names.ts'
+import { NameTree } from './name-tree.ts'
+import type { SessionSetup } from './parts.ts'
+import { type Route, type Session, Share, Subscription } from './session.ts'
+
+/** The subscriptions of all sessions, in memory. */
+export class Filters {
+  count = 0
+  readonly shares = new Map<string, Share>()
+  readonly #setup: SessionSetup
+  readonly #found: Route[] = []
+  #tree = new NameTree<Route>()
+
+  constructor(setup: SessionSetup) {
+    this.#setup = setup
+  }
+
+  /** Returns the first route of each filter that matches. The list is valid until the next call. */
+  match(name: string, isLiteral: boolean): readonly Route[] {
+    empty(this.#found)
+    this.#tree.filtersOf(name, isLiteral, this.#found)
+    return this.#found
+  }
+
+  hasFirstLevel(level: string): boolean {
+    return this.#tree.hasFirstLevel(level)
+  }
+
+  /** Creates the subscription if it is missing. */
+  ensure(session: Session, filter: string): Subscription {
+    const known = session.subscription(filter)
+    if (known) return known
+    const subscription = new Subscription(filter, session)
+    this.count++
+    if (isShared(filter)) (this.shares.get(filter) ?? this.#addShare(filter)).members.add(subscription)
+    else this.#link(subscription)
+    session.add(subscription)
+    return subscription
+  }
+
+  remove(subscription: Subscription): void {
+    const share = this.shares.get(subscription.name)
+    this.count--
+    subscription.owner.remove(subscription)
+    if (!share) this.#unlink(subscription)
+    else if (share.members.delete(subscription) && share.members.size === 0) {
+      this.shares.delete(share.name)
+      this.#unlink(share.route)
+    }
+  }
+
+  clear(): void {
+    this.count = 0
+    this.shares.clear()
+    this.#tree = new NameTree()
+  }
+
+  #addShare(filter: string): Share {
+    const share = new Share(filter, withoutShare(filter))
+    this.shares.set(filter, share)
+    this.#link(share.route)
+    return share
+  }
+
+  #link(route: Route): void {
+    const level = firstLevelOf(route.name)
+    const isNewLevel = !this.hasFirstLevel(level)
+    route.next = this.#tree.put(route)
+    if (route.next) {
+      route.next.previous = route
+      // equal filters share one string
+      route.name = route.next.name
+    } else if (isNewLevel) this.#report(level, true)
+  }
+
+  #unlink({ name, next, previous }: Route): void {
+    if (next) next.previous = previous
+    if (previous) previous.next = next
+    else if (next) this.#tree.put(next)
+    else this.#tree.delete(name)
+    const level = firstLevelOf(name)
+    if (!this.hasFirstLevel(level)) this.#report(level, false)
+  }
+
+  #report(level: string, isUsed: boolean): void {
+    if (level !== '+' && level !== '#') this.#setup.crossing?.filtersChanged(level, isUsed)
+  }
+}

@@ -1,0 +1,36 @@
+import type { Clock, Logger } from '../../../base/host.ts'
+import type { Scope } from '../../../base/scope.ts'
+import type { TimingWheel } from '../../../base/timing-wheel.ts'
+import type { QueueShape } from '../../queues/model/queue.ts'
+import type { QueueEngine } from '../../queues/queue-engine.ts'
+import type { Crossing } from '../model/crossing.ts'
+import type { SessionLimits } from '../model/limits.ts'
+import type { Identity, SessionPermit } from '../model/permit.ts'
+import type { SessionTotals } from '../model/reports.ts'
+
+/** The kinds of `Definitions`. Each text is a JSON array, which has only the key of an item that is deleted. */
+export const KINDS = { session: 30, subscription: 31, packetId: 32, retained: 33, will: 34 } as const
+
+export const SPACES = { sessions: '\0sessions', shares: '\0shares', retained: '\0retained' } as const
+
+/** What other layers set. */
+export interface SessionSetup {
+  readonly limits: SessionLimits
+  readonly crossing: Crossing | undefined
+  permitOf(identity: Identity): SessionPermit
+}
+
+export interface BaseParts {
+  readonly clock: Clock
+  readonly scope: Scope
+  /** A `SparseLog`. */
+  readonly log: Logger
+  readonly engine: QueueEngine
+  readonly wheel: TimingWheel
+  readonly totals: SessionTotals
+  readonly setup: SessionSetup
+}
+
+export function shapeOf(space: string, isStored: boolean): QueueShape {
+  return { space, lifetime: isStored ? 'durable' : 'connection', isAutoDelete: false, details: '' }
+}

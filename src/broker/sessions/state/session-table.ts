@@ -1,0 +1,163 @@
+import { SplitMap } from '../../../base/split-map.ts'
+import { Filters } from './filters.ts'
+import { type BaseParts, KINDS, SPACES } from './parts.ts'
+import { Session, type Subscription } from './session.ts'
+
+/** The deletion of a session includes its subscriptions and packet ids. */
+type SessionRow =
+  | [id: string]
+  | [id: string, user: string, expirySeconds: number, sinceMs: number, isOnline: number]
+type SubscriptionRow =
+  | [id: string, filter: string]
+  | [id: string, filter: string, grant: number, retainedEnd: number]
+type PacketRow = [id: string, packetId: number, order?: number]
+
+/** The sessions, and their form in the journal. */
+export class SessionTable {
+  readonly filters: Filters
+  readonly #parts: BaseParts
+  readonly #expire: (session: Session) => void
+  #sessions = new SplitMap<Session>()
+
+  constructor(parts: BaseParts, expire: (session: Session) => void) {
+    this.#parts = parts
+    this.#expire = expire
+    this.filters = new Filters(parts.setup)
+    this.#declare(KINDS.session, (session) => [sessionRow(session)], this.#applySession)
+    this.#declare(KINDS.subscription, subscriptionRows, this.#applySubscription)
+    this.#declare(KINDS.packetId, packetRows, this.#applyPacketId)
+  }
+
+  get count(): number {
+    return this.#sessions.size
+  }
+
+  find(id: string): Session | undefined {
+    return this.#sessions.get(id)
+  }
+
+  all(): Iterable<Session> {
+    return this.#sessions.values()
+  }
+
+  /** The journal gets it with `setOnline`. */
+  create(id: string, isStored: boolean): Session {
+    const session = new Session(id, isStored, this.#expire)
+    this.#sessions.set(id, session)
+    return session
+  }
+
+  /** Also stores the user and the expiry interval. */
+  setOnline(session: Session, isOnline: boolean): void {
+    session.isOnline = isOnline
+    session.sinceMs = this.#parts.engine.nowMs
+    this.#define(session, KINDS.session, sessionRow(session))
+  }
+
+  delete(session: Session): void {
+    this.#forget(session)
+    this.#define(session, KINDS.session, [session.name])
+  }
+
+  saveSubscription(subscription: Subscription): void {
+    this.#define(subscription.owner, KINDS.subscription, subscriptionRow(subscription))
+  }
+
+  unsubscribe(subscription: Subscription): void {
+    const { name, owner } = subscription
+    this.filters.remove(subscription)
+    this.#define(owner, KINDS.subscription, [owner.name, name])
+  }
+
+  /** See `Session.packetIds`. @param order undefined deletes the id */
+  setPacketId(session: Session, packetId: number, order: number | undefined): void {
+    const { name } = session
+    putPacketId(session, packetId, order)
+    this.#define(session, KINDS.packetId, order === undefined ? [name, packetId] : [name, packetId, order])
+  }
+
+  /** A client that waits for a change makes it urgent, with `whenStored`. */
+  #define({ isStored }: Session, kind: number, row: SessionRow | SubscriptionRow | PacketRow): void {
+    if (isStored) this.#parts.engine.define(kind, JSON.stringify(row), false)
+  }
+
+  #declare<Row>(kind: number, rowsOf: (session: Session) => Iterable<Row>, apply: (row: Row) => void): void {
+    this.#parts.engine.addDefinitions({
+      kind,
+      apply: (text) => apply(JSON.parse(text)),
+      clear: () => this.#clear(),
+      restate: () => this.#restate(rowsOf),
+    })
+  }
+
+  *#restate(rowsOf: (session: Session) => Iterable<unknown>): Generator<string | undefined> {
+    for (const session of this.all()) {
+      if (session.isStored) for (const row of rowsOf(session)) yield JSON.stringify(row)
+      yield
+    }
+  }
+
+  readonly #applySession = (row: SessionRow): void => {
+    const session = this.#ensure(row[0])
+    if (row.length === 1) this.#forget(session)
+    else {
+      session.user = row[1] === session.name ? session.name : row[1]
+      session.expirySeconds = row[2]
+      session.sinceMs = row[3]
+      session.isOnline = row[4] === 1
+    }
+  }
+
+  readonly #applySubscription = (row: SubscriptionRow): void => {
+    const subscription = this.filters.ensure(this.#ensure(row[0]), row[1])
+    if (row.length === 2) this.filters.remove(subscription)
+    else {
+      subscription.grant = row[2]
+      subscription.retainedEnd = row[3]
+    }
+  }
+
+  readonly #applyPacketId = ([id, packetId, order]: PacketRow): void => {
+    putPacketId(this.#ensure(id), packetId, order)
+  }
+
+  /** A load can see the parts of a session before the session. */
+  #ensure(id: string): Session {
+    return this.find(id) ?? this.create(this.#parts.engine.find(SPACES.sessions, id)?.name ?? id, true)
+  }
+
+  #forget(session: Session): void {
+    this.#parts.wheel.cancel(session)
+    this.#sessions.delete(session.name)
+    for (const subscription of session.subscriptions()) this.filters.remove(subscription)
+    // a restatement may be reading them
+    session.packetIds?.clear()
+  }
+
+  #clear(): void {
+    for (const session of this.all()) this.#parts.wheel.cancel(session)
+    this.#sessions = new SplitMap()
+    this.filters.clear()
+  }
+}
+
+function putPacketId(session: Session, packetId: number, order: number | undefined): void {
+  if (order !== undefined) session.packetIds = (session.packetIds ?? new Map()).set(packetId, order)
+  else if (session.packetIds?.delete(packetId) && session.packetIds.size === 0) session.packetIds = undefined
+}
+
+function sessionRow({ expirySeconds, isOnline, name, sinceMs, user }: Session): SessionRow {
+  return [name, user, expirySeconds, sinceMs, Number(isOnline)]
+}
+
+function subscriptionRow({ grant, name, owner, retainedEnd }: Subscription): SubscriptionRow {
+  return [owner.name, name, grant, retainedEnd]
+}
+
+function* subscriptionRows(session: Session): Generator<SubscriptionRow> {
+  for (const subscription of session.subscriptions()) yield subscriptionRow(subscription)
+}
+
+function* packetRows({ name, packetIds }: Session): Generator<PacketRow> {
+  for (const [packetId, order] of packetIds ?? []) yield [name, packetId, order]
+}
