@@ -1,8 +1,5 @@
 import type { Buffers } from '../../base/buffers.ts'
 
-/** The size of a frame is known from this many bytes. No frame is smaller. */
-const PREFIX_BYTES = 8
-
 const FIRST_REST_BYTES = 4096
 
 /** The memory for an incomplete frame doubles up to this size. After that it is taken for the whole frame. */
@@ -37,11 +34,17 @@ export abstract class FrameSplitter {
     this.#memory = memory
   }
 
+  /** No frame is smaller. */
+  protected get prefixBytes(): number {
+    return 8
+  }
+
   /**
-   * Returns the size of the whole frame that begins with these eight bytes.
+   * Returns the size of the whole frame that begins here.
+   * @param knownBytes at least `prefixBytes`. If they do not show the size, the result is one more than this
    * @throws MqError badFrame
    */
-  protected abstract frameBytesAt(source: Buffer, at: number): number
+  protected abstract frameBytesAt(source: Buffer, at: number, knownBytes: number): number
 
   /** Called with each complete frame. It must set `buffer`. */
   protected abstract emit(buffer: Buffer, at: number, frameBytes: number): void
@@ -71,8 +74,8 @@ export abstract class FrameSplitter {
     if (this.#restBytes > 0) return this.#nextFromRest()
     if (this.#rest !== EMPTY) this.#dropRest()
     const bytes = this.#chunk.length - this.#chunkAt
-    if (bytes >= PREFIX_BYTES) {
-      const frameBytes = this.frameBytesAt(this.#chunk, this.#chunkAt)
+    if (bytes >= this.prefixBytes) {
+      const frameBytes = this.frameBytesAt(this.#chunk, this.#chunkAt, bytes)
       if (bytes >= frameBytes) {
         this.emit(this.#chunk, this.#chunkAt, frameBytes)
         this.#chunkAt += frameBytes
@@ -80,7 +83,7 @@ export abstract class FrameSplitter {
       }
       return this.#fill(frameBytes)
     }
-    return this.#fill(PREFIX_BYTES)
+    return this.#fill(this.prefixBytes)
   }
 
   /** Like `next`, for a frame whose size the subclass knows. Until it is complete, calls must have the same size. */
@@ -123,7 +126,11 @@ export abstract class FrameSplitter {
   }
 
   #nextFromRest(): boolean {
-    return this.#fill(PREFIX_BYTES) && this.#complete(this.frameBytesAt(this.#rest, 0))
+    for (let bytes = this.prefixBytes; this.#fill(bytes); ) {
+      bytes = this.frameBytesAt(this.#rest, 0, this.#restBytes)
+      if (bytes <= this.#restBytes) return this.#complete(bytes)
+    }
+    return false
   }
 
   #complete(frameBytes: number): boolean {

@@ -1,0 +1,52 @@
+/** The reason codes of MQTT 5.0 §2.4 that the broker uses. */
+export const REASONS = {
+  success: 0,
+  noMatchingSubscribers: 0x10,
+  noSubscriptionExisted: 0x11,
+  unspecifiedError: 0x80,
+  malformedPacket: 0x81,
+  protocolError: 0x82,
+  implementationSpecificError: 0x83,
+  unsupportedProtocolVersion: 0x84,
+  clientIdentifierNotValid: 0x85,
+  badUserNameOrPassword: 0x86,
+  notAuthorized: 0x87,
+  serverUnavailable: 0x88,
+  serverBusy: 0x89,
+  serverShuttingDown: 0x8b,
+  badAuthenticationMethod: 0x8c,
+  keepAliveTimeout: 0x8d,
+  sessionTakenOver: 0x8e,
+  topicFilterInvalid: 0x8f,
+  topicNameInvalid: 0x90,
+  packetIdentifierNotFound: 0x92,
+  receiveMaximumExceeded: 0x93,
+  topicAliasInvalid: 0x94,
+  packetTooLarge: 0x95,
+  quotaExceeded: 0x97,
+  administrativeAction: 0x98,
+  useAnotherServer: 0x9c,
+} as const
+
+export type Reason = keyof typeof REASONS
+
+/** Lower codes report a success. */
+export const FAILURE = 0x80
+
+/** Ends a connection. */
+export class MqttError extends Error {
+  readonly reason: Reason
+
+  constructor(reason: Reason, message: string) {
+    super(message)
+    this.reason = reason
+  }
+}
+
+export function malformed(problem: string): MqttError {
+  return new MqttError('malformedPacket', problem)
+}
+
+export function violation(problem: string): MqttError {
+  return new MqttError('protocolError', problem)
+}

@@ -1,0 +1,43 @@
+import { isUtf8 } from 'node:buffer'
+import type { MessageProperties } from '../../../broker/exchanges/model/message-format.ts'
+import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
+import { isValidName, SESSION_FORMAT } from '../../../broker/sessions/model/names.ts'
+import { FieldReader, isAllowedText, UINT16_MAX } from '../codec/fields.ts'
+import { headWith, readProperties } from '../codec/properties.ts'
+
+/** The properties of MQTT 5, for the parts of the broker that know no protocol. */
+export class MqttFormat {
+  readonly id = SESSION_FORMAT
+  readonly #reader = new FieldReader()
+
+  /** Of user properties with the same name, the last one counts. Binary correlation data is left out. */
+  propertiesOf({ head, headAt, headEnd }: QueueMessage): MessageProperties {
+    if (headAt === headEnd) return {}
+    const reader = this.#reader.set(head, headAt, headEnd)
+    const { contentType, correlationData, responseTopic, user } = readProperties(reader, headEnd - headAt, 'publish')
+    return {
+      ...(contentType !== undefined && { contentType }),
+      ...(correlationData && isUtf8(correlationData) && { correlationId: correlationData.toString() }),
+      ...(responseTopic !== undefined && { replyTo: responseTopic }),
+      ...(user && { headers: Object.fromEntries(user) }),
+    }
+  }
+
+  /** Leaves out what MQTT cannot carry. Headers that are not strings become JSON. */
+  setProperties(message: QueueMessage, properties: MessageProperties): void {
+    const { contentType = '', correlationId = '', headers = {}, replyTo = '' } = properties
+    const correlationData = Buffer.from(correlationId)
+    const user = Object.entries(headers)
+      .map(([name, value]): [string, string] => [name, typeof value === 'string' ? value : JSON.stringify(value)])
+      .filter((pair) => pair.every(isAllowedText))
+    message.format = SESSION_FORMAT
+    message.setHead(
+      headWith({
+        ...(contentType && isAllowedText(contentType) && { contentType }),
+        ...(isValidName(replyTo) && isAllowedText(replyTo) && { responseTopic: replyTo }),
+        ...(correlationId && correlationData.length <= UINT16_MAX && { correlationData }),
+        user,
+      }),
+    )
+  }
+}
