@@ -5,6 +5,7 @@ import { HostError, unmet } from '../../../broker/exchanges/model/host-error.ts'
 import { ROUTED } from '../../../broker/exchanges/model/outcome.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import type { SyncNeed } from '../../../broker/queues/model/sync-need.ts'
+import { CLIENT_ONLY } from '../../contract/send-window.ts'
 import { REPLY_CODES } from '../codec/amqp-error.ts'
 import type { MethodName } from '../codec/methods.ts'
 import { changedHead } from '../format/head-scan.ts'
@@ -13,9 +14,6 @@ import type { Confirms } from './confirms.ts'
 import { Deliveries } from './deliveries.ts'
 import type { Publication, Transaction } from './transaction.ts'
 import type { Verdict } from './unacked.ts'
-
-/** Quotas of topics and groups do not apply to queues. */
-export const CLIENT_ONLY = [{}] as const
 
 /** A command must be repeated after this time. */
 export class OverQuota extends MqError {

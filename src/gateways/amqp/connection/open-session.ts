@@ -1,3 +1,4 @@
+import type { Caller } from '../../../access/caller.ts'
 import type { HostLogin } from '../../../access/host-login.ts'
 import { HostDenial, HostPermit } from '../../../access/host-permit.ts'
 import { topicAccess } from '../../../auth/accesses.ts'
@@ -18,8 +19,8 @@ import { type FrameReader, METHOD_FRAME } from '../codec/frames.ts'
 import { readMethod } from '../codec/methods.ts'
 import { ChannelInput, type InputOwner } from './channel-input.ts'
 import type { ContentMemory } from './content-memory.ts'
+import { GetWindow } from './get-window.ts'
 import type { AmqpPeer, Handshake } from './handshake.ts'
-import { SendWindow } from './send-window.ts'
 
 /** Reading pauses above this size of waiting commands. While the disk is full, consumers depend on further reading. */
 const BACKLOG_BYTES_MAX = 256 * 1024
@@ -42,7 +43,7 @@ export class OpenSession implements InputOwner, HostConnection {
   readonly terms: Handshake
   readonly host: VirtualHost
   permit: HostPermit
-  readonly window: SendWindow = new SendWindow(this)
+  readonly window: GetWindow = new GetWindow(this)
   readonly inputs = new Map<number, ChannelInput>()
   readonly #connectedMs: number
   /** Channels whose wait has ended. */
@@ -61,6 +62,10 @@ export class OpenSession implements InputOwner, HostConnection {
     this.host = parts.broker.hosts.connect(host, this)
     this.permit = new HostPermit(login, this.host)
     this.#connectedMs = parts.broker.host.clock.nowMs()
+  }
+
+  get caller(): Caller {
+    return this.permit.login.caller
   }
 
   get memory(): ContentMemory {

@@ -14,7 +14,9 @@ import { qosIn, readMessageProperties } from './publish.ts'
 /** Mosquitto sets this bit of the level when it connects as a bridge. */
 const BRIDGE = 0x80
 
-const [RESERVED, CLEAN_START, HAS_WILL, WILL_QOS, WILL_RETAIN, HAS_PASSWORD, HAS_USER] = [1, 2, 4, 24, 32, 64, 128]
+const [RESERVED, CLEAN_START, HAS_WILL, WILL_QOS, WILL_RETAIN, HAS_PASSWORD, HAS_USER] = [
+  1, 2, 4, 24, 32, 64, 128,
+]
 
 /** The codes before MQTT 5. Other refusals have no CONNACK there. */
 const RETURN_CODES: Partial<Record<Reason, number>> = {
@@ -25,7 +27,6 @@ const RETURN_CODES: Partial<Record<Reason, number>> = {
   serverBusy: 3,
   quotaExceeded: 3,
   useAnotherServer: 3,
-  badUserNameOrPassword: 4,
   notAuthorized: 5,
 }
 
@@ -87,12 +88,26 @@ function readWill(reader: FieldReader, level: Level, flags: number): Will {
   const { willDelay: delaySeconds = 0 } = readMessageProperties(reader, level, 'will', message)
   message.key = reader.text()
   message.setBody(reader.binary())
-  return { message: message.copy(), qos: qosIn(flags >> 3), isRetained: (flags & WILL_RETAIN) !== 0, delaySeconds }
+  return {
+    message: message.copy(),
+    qos: qosIn(flags >> 3),
+    isRetained: (flags & WILL_RETAIN) !== 0,
+    delaySeconds,
+  }
 }
 
 /** @returns undefined if the level has no code for the reason */
-export function connack(level: Level, reason: Reason, properties: Properties, isResumed = false): Buffer | undefined {
+export function connack(
+  level: Level,
+  reason: Reason,
+  properties: Properties,
+  isResumed = false,
+): Buffer | undefined {
   const code = (level === 5 ? REASONS : RETURN_CODES)[reason]
   if (code === undefined) return undefined
-  return packet(headerOf(CONNACK), Buffer.of(Number(isResumed && level > 3), code), propertiesField(level, properties))
+  return packet(
+    headerOf(CONNACK),
+    Buffer.of(Number(isResumed && level > 3), code),
+    propertiesField(level, properties),
+  )
 }

@@ -4,7 +4,7 @@
 import { byteAt } from '../../../protocol/bytes/big-endian.ts'
 import { FrameSplitter } from '../../../protocol/bytes/frame-splitter.ts'
 import { type FieldReader, varint } from './fields.ts'
-import { MqttError, malformed } from './mqtt-error.ts'
+import { MqttError, malformed, violation } from './mqtt-error.ts'
 
 export const CONNECT = 1
 export const CONNACK = 2
@@ -27,6 +27,10 @@ export const DUP = 8
 
 export const PACKET_BYTES_MAX: number = 2 ** 28 + 4
 
+const TLS_HANDSHAKE = 0x16
+const NO_CERTIFICATE =
+  'the client uses TLS, but this port has no certificate. Set tlsServerCertPath and tlsServerKeyPath'
+
 /** 3: MQTT 3.1. 4: MQTT 3.1.1. */
 export type Level = 3 | 4 | 5
 
@@ -36,12 +40,18 @@ export function headerOf(type: number): number {
 }
 
 export function packet(header: number, ...fields: Buffer[]): Buffer {
-  return Buffer.concat([Buffer.of(header), varint(fields.reduce((sum, { length }) => sum + length, 0)), ...fields])
+  return Buffer.concat([
+    Buffer.of(header),
+    varint(fields.reduce((sum, { length }) => sum + length, 0)),
+    ...fields,
+  ])
 }
 
 /** Finds the packets in the data of a connection. `next` throws MqttError, and the rest is then unreadable. */
 export class PacketSplitter extends FrameSplitter {
   bytesMax = PACKET_BYTES_MAX
+  /** Set until the first packet of a client. */
+  expectsConnect = false
   #at = 0
   #end = 0
 
@@ -56,6 +66,8 @@ export class PacketSplitter extends FrameSplitter {
   }
 
   protected override frameBytesAt(source: Buffer, at: number, knownBytes: number): number {
+    if (this.expectsConnect && source[at] !== headerOf(CONNECT))
+      throw violation(source[at] === TLS_HANDSHAKE ? NO_CERTIFICATE : 'the first packet is not CONNECT')
     for (let i = 1, bytes = 1; i <= 4; i++) {
       if (i === knownBytes) return knownBytes + 1
       const byte = byteAt(source, at + i)
@@ -69,6 +81,7 @@ export class PacketSplitter extends FrameSplitter {
 
   protected override emit(buffer: Buffer, at: number, frameBytes: number): void {
     this.buffer = buffer
+    this.expectsConnect = false
     this.#at = at
     this.#end = at + frameBytes
   }

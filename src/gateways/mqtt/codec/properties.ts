@@ -16,7 +16,15 @@ interface Values {
 }
 
 /** `ack` stands for the packets with a packet id and reason codes. */
-export type Place = 'connect' | 'connack' | 'will' | 'publish' | 'ack' | 'subscribe' | 'unsubscribe' | 'disconnect'
+export type Place =
+  | 'connect'
+  | 'connack'
+  | 'will'
+  | 'publish'
+  | 'ack'
+  | 'subscribe'
+  | 'unsubscribe'
+  | 'disconnect'
 
 interface Declaration {
   readonly id: number
@@ -70,7 +78,12 @@ const BY_ID: ReadonlyMap<number, Named> = new Map(
 )
 
 /** Reads the field of a packet, which only MQTT 5 has. @throws MqttError */
-export function propertiesIn(reader: FieldReader, level: number, place: Place, message?: QueueMessage): Properties {
+export function propertiesIn(
+  reader: FieldReader,
+  level: number,
+  place: Place,
+  message?: QueueMessage,
+): Properties {
   const bytes = level < 5 ? 0 : reader.varint()
   return bytes === 0 ? NO_PROPERTIES : readProperties(reader, bytes, place, message)
 }
@@ -80,7 +93,12 @@ export function propertiesIn(reader: FieldReader, level: number, place: Place, m
  * @param message gets the forwarded ones as its head, which must be empty. User properties are then only checked
  * @throws MqttError
  */
-export function readProperties(reader: FieldReader, bytes: number, place: Place, message?: QueueMessage): Properties {
+export function readProperties(
+  reader: FieldReader,
+  bytes: number,
+  place: Place,
+  message?: QueueMessage,
+): Properties {
   const { buffer, end } = reader
   const found: Record<string, Value> & { user?: Values['pairs'] } = {}
   let runAt = reader.skip(bytes)

@@ -26,7 +26,8 @@ export class PublishScan {
     this.qos = qosIn(header >> 1)
     this.isRetained = (header & RETAIN) !== 0
     this.isDuplicate = (header & DUP) !== 0
-    if (this.isDuplicate && this.qos === 0 && level > 3) throw malformed('a PUBLISH with QoS 0 has the flag DUP')
+    if (this.isDuplicate && this.qos === 0 && level > 3)
+      throw malformed('a PUBLISH with QoS 0 has the flag DUP')
     message.key = this.#topics.at(0, reader.buffer, reader.skipText(), reader.at)
     this.packetId = this.qos === 0 ? 0 : readPacketId(reader)
     this.alias = readMessageProperties(reader, level, 'publish', message).topicAlias
@@ -36,7 +37,12 @@ export class PublishScan {
 }
 
 /** Sets the format, the head and the time to live of a client's message. @throws MqttError */
-export function readMessageProperties(reader: FieldReader, level: Level, place: 'publish' | 'will', message: QueueMessage): Properties {
+export function readMessageProperties(
+  reader: FieldReader,
+  level: Level,
+  place: 'publish' | 'will',
+  message: QueueMessage,
+): Properties {
   message.format = SESSION_FORMAT
   message.setHead(NO_BYTES, 0, 0)
   const properties = propertiesIn(reader, level, place, message)

@@ -14,7 +14,11 @@ export class MqttFormat {
   propertiesOf({ head, headAt, headEnd }: QueueMessage): MessageProperties {
     if (headAt === headEnd) return {}
     const reader = this.#reader.set(head, headAt, headEnd)
-    const { contentType, correlationData, responseTopic, user } = readProperties(reader, headEnd - headAt, 'publish')
+    const { contentType, correlationData, responseTopic, user } = readProperties(
+      reader,
+      headEnd - headAt,
+      'publish',
+    )
     return {
       ...(contentType !== undefined && { contentType }),
       ...(correlationData && isUtf8(correlationData) && { correlationId: correlationData.toString() }),
@@ -28,7 +32,10 @@ export class MqttFormat {
     const { contentType = '', correlationId = '', headers = {}, replyTo = '' } = properties
     const correlationData = Buffer.from(correlationId)
     const user = Object.entries(headers)
-      .map(([name, value]): [string, string] => [name, typeof value === 'string' ? value : JSON.stringify(value)])
+      .map(([name, value]): [string, string] => [
+        name,
+        typeof value === 'string' ? value : JSON.stringify(value),
+      ])
       .filter((pair) => pair.every(isAllowedText))
     message.format = SESSION_FORMAT
     message.setHead(

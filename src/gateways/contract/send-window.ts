@@ -1,7 +1,11 @@
-import type { Timer } from '../../../base/host.ts'
-import { SMALL_ITEM_BYTES } from '../../../transport/memory-budget.ts'
-import { CLIENT_ONLY } from '../channel/channel.ts'
-import type { Session, Window } from '../channel/session.ts'
+import type { Caller } from '../../access/caller.ts'
+import type { Timer } from '../../base/host.ts'
+import type { Broker } from '../../broker/broker.ts'
+import { SMALL_ITEM_BYTES } from '../../transport/memory-budget.ts'
+import type { PeerConnection } from '../../transport/peer-connection.ts'
+
+/** Quotas of topics and groups do not apply to queues. */
+export const CLIENT_ONLY = [{}] as const
 
 /** Far below the limit at which reading pauses, so that a slow consumer can still acknowledge and publish. */
 const UNSENT_BYTES_MAX = 256 * 1024
@@ -9,48 +13,40 @@ const UNSENT_BYTES_MAX = 256 * 1024
 /** A quota may be raised in the meantime. */
 const QUOTA_PAUSE_MS_MAX = 1000
 
-type Owner = Pick<Session, 'parts' | 'peer' | 'permit'> & { resumeConsumers(): void }
+export interface WindowOwner {
+  /** `largestBytes` is the largest body of the recent deliveries of a gateway, which lets it decay. */
+  readonly parts: { readonly broker: Broker; largestBytes: number }
+  readonly peer: PeerConnection
+  readonly caller: Caller
+  resumeConsumers(): void
+}
 
 /** Stops the deliveries of a connection while its socket is full, memory is scarce, or its quota is used up. */
-export class SendWindow implements Window {
-  readonly #owner: Owner
+export class SendWindow {
+  protected readonly owner: WindowOwner
   #state: 'open' | 'waiting' | 'closed' = 'open'
   /** Whether the budget has admitted the next message after a wait. */
   #hasRoom = false
-  #lastGet: Promise<unknown> | undefined
   #timer: Timer | undefined
 
-  constructor(owner: Owner) {
-    this.#owner = owner
+  constructor(owner: WindowOwner) {
+    this.owner = owner
   }
 
   get isOpen(): boolean {
     if (this.#state !== 'open') return false
-    const { parts, peer, permit } = this.#owner
+    const { caller, parts, peer } = this.owner
     const isFull = peer.isBackedUp(UNSENT_BYTES_MAX)
-    if (!isFull && parts.largestBytes <= SMALL_ITEM_BYTES && !permit.login.caller.isLimited('pull'))
-      return true
+    if (!isFull && parts.largestBytes <= SMALL_ITEM_BYTES && !caller.isLimited('pull')) return true
     if (this.#beginsWait(isFull)) this.#state = 'waiting'
     return this.#state === 'open'
   }
 
   count(bodyBytes: number): void {
-    const { parts, permit } = this.#owner
+    const { caller, parts } = this.owner
     if (bodyBytes > parts.largestBytes) parts.largestBytes = bodyBytes
     this.#hasRoom = false
-    permit.login.caller.chargeRead(1, bodyBytes)
-  }
-
-  inTurn(get: (done: () => void) => void): Promise<void> {
-    const { peer } = this.#owner
-    const run = async (): Promise<void> => {
-      await this.#lastGet
-      if (peer.isBackedUp()) await new Promise<void>((resolve) => peer.whenWritten(resolve))
-      await new Promise<void>(get)
-    }
-    const running = run()
-    this.#lastGet = Promise.allSettled([running])
-    return running
+    caller.chargeRead(1, bodyBytes)
   }
 
   close(): void {
@@ -59,8 +55,8 @@ export class SendWindow implements Window {
   }
 
   #beginsWait(isFull: boolean): boolean {
-    const { parts, peer, permit } = this.#owner
-    const waitMs = Math.min(permit.login.caller.quotaWaitMs('pull', CLIENT_ONLY), QUOTA_PAUSE_MS_MAX)
+    const { caller, parts, peer } = this.owner
+    const waitMs = Math.min(caller.quotaWaitMs('pull', CLIENT_ONLY), QUOTA_PAUSE_MS_MAX)
     if (isFull) peer.whenWritten(() => this.#reopen(false))
     else if (waitMs > 0) this.#timer = parts.broker.host.clock.after(waitMs, () => this.#reopen(false))
     // blocked publishers can hold all that is granted, and only consumers can release them
@@ -74,6 +70,6 @@ export class SendWindow implements Window {
     if (this.#state === 'closed') return
     this.#state = 'open'
     this.#hasRoom = hasRoom
-    this.#owner.resumeConsumers()
+    this.owner.resumeConsumers()
   }
 }

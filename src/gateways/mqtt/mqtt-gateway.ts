@@ -1,0 +1,105 @@
+import { DeviceGate } from '../../access/devices/device-gate.ts'
+import type { HostAccounts } from '../../auth/host-accounts.ts'
+import type { Connection } from '../../base/host.ts'
+import { SparseLog } from '../../base/sparse-log.ts'
+import { ConnectionServer } from '../../transport/connection-server.ts'
+import type { Gateway, GatewayContext } from '../contract/gateway.ts'
+import { FieldReader } from './codec/fields.ts'
+import { PublishScan } from './codec/publish.ts'
+import { PublishWriter } from './codec/publish-writer.ts'
+import { MqttConnection } from './connection/mqtt-connection.ts'
+import type { MqttParts } from './connection/parts.ts'
+import { limitsOf } from './settings.ts'
+import { SystemTopics } from './system-topics.ts'
+
+/** Permits refuse a revoked login at once. This check only closes the connections that are idle. */
+const LOGIN_CHECKS_PER_TICK = 2000
+
+interface Options extends Pick<MqttParts, 'counters' | 'settings'> {
+  readonly accounts: HostAccounts
+}
+
+/** Serves the MQTT clients of a broker. */
+export class MqttGateway implements Gateway {
+  readonly #parts: MqttParts
+  readonly #server: ConnectionServer<MqttConnection>
+  readonly #system: SystemTopics
+  readonly #stopListening: () => void
+  #unchecked: Iterator<MqttConnection> | undefined
+
+  constructor(
+    { access, broker, budget, turn }: Omit<GatewayContext, 'cluster'>,
+    { accounts, counters, settings }: Options,
+  ) {
+    const { host, queues, sessions } = broker
+    const gate = new DeviceGate({ access, accounts, broker, settings })
+    this.#parts = {
+      ...{ broker, budget, counters, gate, settings, turn },
+      log: new SparseLog(host.log, host.clock),
+      random: host.random.fork('mqtt'),
+      reader: new FieldReader(),
+      scan: new PublishScan(),
+      writer: new PublishWriter(),
+      earlyClients: [],
+      largestBytes: 0,
+    }
+    this.#server = new ConnectionServer({
+      // the keep-alive finds dead clients, and a client may turn it off
+      ...{ ...host, turn, budget, idleMsMax: Number.POSITIVE_INFINITY },
+      serve: (link) => new MqttConnection(link, this.#parts),
+      onClosed: () => host.trimMemory?.(),
+    })
+    this.#server.watch()
+    this.#system = new SystemTopics(broker)
+    this.#stopListening = queues.listen({
+      serving: () => this.#wakeEarlyClients(),
+      reset: () => this.#system.reset(),
+    })
+    sessions.limits = limitsOf(settings)
+    sessions.permitOf = (identity) => gate.permitOf(identity)
+  }
+
+  get connectionCount(): number {
+    return this.#server.connections.size
+  }
+
+  accept(connection: Connection): void {
+    this.#server.accept(connection)
+  }
+
+  tick(): void {
+    const { broker, settings } = this.#parts
+    broker.sessions.limits = limitsOf(settings)
+    this.#parts.largestBytes -= this.#parts.largestBytes >> 3
+    this.#system.tick(settings.mqttSysIntervalSeconds)
+    this.#wakeEarlyClients()
+    this.#checkLogins()
+  }
+
+  async drain(): Promise<void> {
+    this.#stopListening()
+    const finished = this.#server.finishAll()
+    this.#wakeEarlyClients()
+    await Promise.all([finished, this.#server.close()])
+    // the last acknowledgements of subscribers, and the ends of their connections
+    await new Promise((resolve) => this.#parts.broker.queues.whenStored(resolve))
+  }
+
+  abort(): void {
+    for (const connection of this.#server.connections.values()) connection.abort()
+    void this.drain()
+  }
+
+  #wakeEarlyClients(): void {
+    for (const wake of this.#parts.earlyClients.splice(0)) wake()
+  }
+
+  #checkLogins(): void {
+    this.#unchecked ??= this.#server.connections.values()
+    for (let left = LOGIN_CHECKS_PER_TICK; left > 0 && this.#unchecked; left--) {
+      const next = this.#unchecked.next()
+      if (next.done) this.#unchecked = undefined
+      else next.value.device?.checkLogin()
+    }
+  }
+}

@@ -1,0 +1,25 @@
+import type { Protocol } from '../contract/protocol.ts'
+import { mqttDialect } from './dialect.ts'
+import { MqttService } from './service.ts'
+import { mqttSettings } from './settings.ts'
+import { mqttState } from './state/mqtt-state.ts'
+
+/** MQTT 3.1, 3.1.1 and 5. Its clients cannot be redirected, so followers pass them on. */
+export const mqtt: Protocol<typeof mqttSettings> = {
+  name: 'mqtt',
+  title: 'MQTT',
+  clients: 'MQTT clients',
+  settings: mqttSettings,
+  listener: {
+    what: 'the listener for MQTT clients',
+    portSetting: 'mqttListenPort',
+    addressSetting: 'advertisedMqttAddress',
+    usual: { port: 1883, holders: 'another TernMQ or Mosquitto' },
+    readsTls: true,
+  },
+  dialect: mqttDialect,
+  atFollower: 'proxy',
+  awaitsCommits: true,
+  features: [mqttState],
+  start: (context) => new MqttService(context),
+}

@@ -1,0 +1,71 @@
+import { DeviceFiles } from '../../access/devices/device-files.ts'
+import type { Connection } from '../../base/host.ts'
+import { counter, gauge, type Metric, one } from '../../base/metric.ts'
+import type { Broker } from '../../broker/broker.ts'
+import { MQTT_ADDRESS_INFO, MQTT_MARKS_INFO } from '../../protocol/model/port-facts.ts'
+import type { GatewayFactory } from '../contract/gateway.ts'
+import { ProbeMarks, ProbeWatch } from '../contract/probe-marks.ts'
+import type { Service, ServiceContext } from '../contract/service.ts'
+import { MqttCounters } from './counters.ts'
+import { PROBE_PREFIX } from './dialect.ts'
+import { limitsOf, type MqttSettings } from './settings.ts'
+
+/** MQTT in one process. */
+export class MqttService implements Service {
+  readonly metrics: readonly Metric<undefined>[] = [
+    gauge('ternmq_mqtt_connections', 'Connections of MQTT clients', [], () =>
+      one(this.#context.port.gateway?.connectionCount ?? 0),
+    ),
+    gauge(
+      'ternmq_mqtt_waiting_connections',
+      'MQTT connections that wait for the store, a quota or disk space',
+      [],
+      () => one(this.#counters.waiting),
+    ),
+    counter(
+      'ternmq_mqtt_closed_connections_total',
+      'MQTT connections that the broker has refused or closed',
+      ['kind'],
+      () => Object.entries(this.#counters.closed).map(([kind, value]) => ({ labels: { kind }, value })),
+    ),
+    counter(
+      'ternmq_mqtt_discarded_publishes_total',
+      'Unacknowledged MQTT publishes that the store could not take',
+      [],
+      () => one(this.#counters.discarded),
+    ),
+  ]
+  readonly #counters = new MqttCounters()
+  readonly #marks = new ProbeMarks()
+  readonly #context: ServiceContext<MqttSettings>
+  #files: DeviceFiles | undefined
+
+  constructor(context: ServiceContext<MqttSettings>) {
+    this.#context = context
+  }
+
+  async prepare(): Promise<void> {
+    this.#files = new DeviceFiles(this.#context.host, this.#context.settings)
+  }
+
+  opened(broker: Broker): void {
+    broker.sessions.limits = limitsOf(this.#context.settings)
+    this.#files?.watch(broker)
+  }
+
+  async load(): Promise<GatewayFactory> {
+    const { MqttGateway } = await import('./gateway-code.ts')
+    const { management, settings } = this.#context
+    return (context) =>
+      new MqttGateway(context, { accounts: management.hostAccounts, counters: this.#counters, settings })
+  }
+
+  wrap(connection: Connection): Connection {
+    return new ProbeWatch(connection, PROBE_PREFIX, this.#marks)
+  }
+
+  facts(): Record<string, string> {
+    const { address } = this.#context.port
+    return address === '' ? {} : { [MQTT_ADDRESS_INFO]: address, [MQTT_MARKS_INFO]: this.#marks.text }
+  }
+}
