@@ -21,19 +21,6 @@ async function clientsOf(amqp: TestAmqp, count: number): Promise<TestAmqpClient[
   return clients
 }
 
-/** @returns a function that frees the disk */
-async function fillDisk(amqp: TestAmqp): Promise<() => Promise<void>> {
-  const { clock, disk, test } = amqp
-  const space = disk.space.bind(disk)
-  disk.space = (path) => ({ ...space(path), totalBytes: 10_000 * MIB, freeBytes: 200 * MIB })
-  assert.ok(await clock.advanceUntil(() => test.broker.queues.refusal !== undefined, 120_000))
-  return async () => {
-    disk.space = space
-    assert.ok(await clock.advanceUntil(() => test.broker.queues.refusal === undefined, 120_000))
-    await amqp.pass(3)
-  }
-}
-
 describe('bad input of an AMQP client', () => {
   it('closes the connection if a table is too deep', async (t) => {
     const amqp = await TestAmqp.open(t)
@@ -148,7 +135,7 @@ describe('a full disk', () => {
     client.publish('q', 'old')
     client.send('confirm.select')
     await amqp.expect(client, 'confirm.select-ok')
-    const free = await fillDisk(amqp)
+    const free = await amqp.fillDisk()
     client.publish('q', 'a', 'b')
     client.send('channel.open', {}, 2)
     client.send('basic.get', { queue: 'q' }, 2)
@@ -165,7 +152,7 @@ describe('a full disk', () => {
     const publishers = await clientsOf(amqp, 16)
     consumer.publish('q', LARGE, LARGE, LARGE)
     await amqp.pass(1)
-    const free = await fillDisk(amqp)
+    const free = await amqp.fillDisk()
     const frames = publishFrames(1, 'q', LARGE)
     for (let at = 0; at < frames.length; at += 50_000) {
       for (const client of publishers) client.write(frames.subarray(at, at + 50_000))

@@ -56,7 +56,7 @@ export class MqttGateway implements Gateway {
       reset: () => this.#system.reset(),
     })
     sessions.limits = limitsOf(settings)
-    sessions.permitOf = (identity) => gate.permitOf(identity)
+    sessions.permitOf = ({ clientId, user }) => gate.permitOf(user, clientId)
   }
 
   get connectionCount(): number {

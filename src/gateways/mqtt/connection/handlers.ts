@@ -1,4 +1,4 @@
-import type { PublishResult, SubscribeResult } from '../../../broker/sessions/model/client.ts'
+import type { PublishResult } from '../../../broker/sessions/model/client.ts'
 import { isValidFilter } from '../../../broker/sessions/model/names.ts'
 import { CLIENT_ONLY } from '../../contract/send-window.ts'
 import { ackOf, readCode, readEnd } from '../codec/acks.ts'
@@ -29,11 +29,11 @@ type Handler = (device: Device, reader: FieldReader, type: number) => void
 
 const PONG = packet(headerOf(PINGRESP))
 
-const CODES: Readonly<Record<PublishResult | Exclude<SubscribeResult, 'granted'>, number>> = {
+const CODES: Readonly<Record<PublishResult, number>> = {
   accepted: REASONS.success,
   noSubscribers: REASONS.noMatchingSubscribers,
   denied: REASONS.notAuthorized,
-  invalid: REASONS.topicFilterInvalid,
+  invalid: REASONS.topicNameInvalid,
   overLimit: REASONS.quotaExceeded,
 }
 
@@ -123,7 +123,8 @@ function subscribe(device: Device, reader: FieldReader): void {
   const codes = readSubscribe(reader, device).map((options) => {
     const result = client.subscribe(checked(options.filter), options)
     if (result === 'granted') return options.qos
-    return level === 5 ? CODES[result] : FAILURE
+    // Paho's conformance suite requires this code for a denied filter also in MQTT 5
+    return level === 5 && result === 'overLimit' ? REASONS.quotaExceeded : FAILURE
   })
   answer(device, filterReply(SUBACK, level, packetId, codes))
 }

@@ -62,6 +62,7 @@ export class TestMqttClient {
   isClosed = false
   onPacket = (packet: TestPacket): void => void this.packets.push(packet)
   onClosed = (): void => undefined
+  #takenCount = 0
 
   constructor(connection: Connection) {
     const [splitter, reader] = [new PacketSplitter(NEW_BUFFERS), new FieldReader()]
@@ -105,6 +106,13 @@ export class TestMqttClient {
 
   ack(type: 'puback' | 'pubrec' | 'pubrel' | 'pubcomp', packetId: number): void {
     this.send(type, uint16(packetId))
+  }
+
+  /** Returns the packets since the last call as texts, and then `closed` if the socket is. */
+  take(): string[] {
+    const texts = this.packets.slice(this.#takenCount).map(String)
+    this.#takenCount = this.packets.length
+    return this.isClosed ? [...texts, 'closed'] : texts
   }
 
   send(type: PacketType, ...fields: Buffer[]): void {
