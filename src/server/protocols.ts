@@ -2,7 +2,8 @@ import { amqpManagement } from '../gateways/amqp/management/protocol.ts'
 import { amqp } from '../gateways/amqp/protocol.ts'
 import { grpc } from '../gateways/grpc/protocol.ts'
 import { kafka } from '../gateways/kafka/protocol.ts'
+import { mqtt } from '../gateways/mqtt/protocol.ts'
 import { rocketmq } from '../gateways/rocketmq/protocol.ts'
 
 /** The protocols of a server, in the order of its output. */
-export const protocols = [rocketmq, grpc, kafka, amqp, amqpManagement] as const
+export const protocols = [rocketmq, grpc, kafka, amqp, amqpManagement, mqtt] as const

@@ -25,6 +25,8 @@ export class MqttGateway implements Gateway {
   readonly #server: ConnectionServer<MqttConnection>
   readonly #system: SystemTopics
   readonly #stopListening: () => void
+  /** Whether a connection has closed since the last tick. */
+  #hasClosed = false
   #unchecked: Iterator<MqttConnection> | undefined
 
   constructor(
@@ -47,7 +49,7 @@ export class MqttGateway implements Gateway {
       // the keep-alive finds dead clients, and a client may turn it off
       ...{ ...host, turn, budget, idleMsMax: Number.POSITIVE_INFINITY },
       serve: (link) => new MqttConnection(link, this.#parts),
-      onClosed: () => host.trimMemory?.(),
+      onClosed: () => { this.#hasClosed = true },
     })
     this.#server.watch()
     this.#system = new SystemTopics(broker)
@@ -74,6 +76,8 @@ export class MqttGateway implements Gateway {
     this.#system.tick(settings.mqttSysIntervalSeconds)
     this.#wakeEarlyClients()
     this.#checkLogins()
+    if (this.#hasClosed) broker.host.trimMemory?.()
+    this.#hasClosed = false
   }
 
   async drain(): Promise<void> {

@@ -1,5 +1,5 @@
 import { deviceSettings } from '../../access/devices/device-settings.ts'
-import { dialedAddress, dynamic, integer, type Setting, type ValuesOf } from '../../base/setting.ts'
+import { dialedAddress, dynamic, flag, integer, type Setting, type ValuesOf } from '../../base/setting.ts'
 import { NEVER_SECONDS } from '../../broker/sessions/model/client.ts'
 import { DEFAULT_LIMITS, type SessionLimits } from '../../broker/sessions/model/limits.ts'
 
@@ -37,6 +37,7 @@ export const mqttSettings = {
     65_535,
     'unacknowledged messages to one MQTT client, unless its Receive Maximum is lower',
   ),
+  mqttKeepAlivePercent: count(150, 0, 10_000, 'how long an MQTT client may be silent, in percent of its keep-alive. 0: no limit'),
   mqttKeepAliveSecondsMax: count(
     0,
     0,
@@ -44,6 +45,7 @@ export const mqttSettings = {
     'Server Keep Alive for MQTT 5 clients that ask for a longer time, or for none. 0: no limit',
   ),
   mqttLevelsMax: count(DEFAULT_LIMITS.levelsMax, 8, 1024, 'levels of an MQTT topic or filter'),
+  mqttMergeOverlaps: dynamic(flag(false, 'send one copy with all subscription identifiers if filters of an MQTT client overlap. Node-RED drops such messages')),
   mqttPacketBytesMax: dynamic(
     integer(
       2 ** 28,
@@ -106,6 +108,7 @@ export function limitsOf(settings: MqttSettings): SessionLimits {
     inFlightMax: settings.mqttInFlightMax,
     sessionsMax: settings.mqttSessionsMax,
     retainedMax: settings.mqttRetainedMax,
+    mergesOverlaps: settings.mqttMergeOverlaps,
     willGraceMs: settings.mqttWillGraceMs,
   }
 }

@@ -23,5 +23,8 @@ export const AMQP_ADDRESS_INFO = 'amqpAddress'
 export const AMQP_MARKS_INFO = 'amqpProbeMarks'
 export const AMQP_WARNING_INFO = 'amqpWarning'
 
+export const MQTT_ADDRESS_INFO = 'mqttAddress'
+export const MQTT_MARKS_INFO = 'mqttProbeMarks'
+
 /** Why gRPC is off. */
 export const GRPC_OFF_INFO = 'grpcOffReason'

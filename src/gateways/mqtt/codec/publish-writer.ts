@@ -23,6 +23,8 @@ export class PublishWriter {
   expirySeconds = 0
   subscriptionId = 0
   alias = 0
+  /** For a copy that serves several subscriptions. */
+  subscriptionIds: readonly number[] | undefined
   omitsTopic = false
   #key = ''
   #keyBytes = 0
@@ -70,7 +72,8 @@ export class PublishWriter {
 
   #ownBytes(): number {
     const { alias, expirySeconds, subscriptionId } = this
-    return (expirySeconds && 5) + (alias && 3) + (subscriptionId && 1 + varintBytes(subscriptionId))
+    const bytes = (expirySeconds && 5) + (alias && 3) + idBytes(subscriptionId)
+    return this.subscriptionIds?.reduce((sum, id) => sum + idBytes(id), bytes) ?? bytes
   }
 
   #putOwn(buffer: Buffer, from: number): number {
@@ -85,9 +88,8 @@ export class PublishWriter {
       putInt16(buffer, at + 1, this.alias)
       at += 3
     }
-    if (this.subscriptionId === 0) return at
-    buffer[at] = PROPERTIES.subscriptionId.id
-    return putVarint(buffer, at + 1, this.subscriptionId)
+    if (this.subscriptionIds) for (const id of this.subscriptionIds) at = putId(buffer, at, id)
+    return putId(buffer, at, this.subscriptionId)
   }
 
   #copy(at: number, source: Buffer, from: number, end: number): number {
@@ -95,4 +97,14 @@ export class PublishWriter {
     this.#source.of(source)
     return copyBytes(this.#target, at, this.#source, from, end)
   }
+}
+
+function idBytes(subscriptionId: number): number {
+  return subscriptionId && 1 + varintBytes(subscriptionId)
+}
+
+function putId(buffer: Buffer, at: number, subscriptionId: number): number {
+  if (subscriptionId === 0) return at
+  buffer[at] = PROPERTIES.subscriptionId.id
+  return putVarint(buffer, at + 1, subscriptionId)
 }

@@ -95,7 +95,7 @@ export class Device implements SessionLink, WindowOwner, Version {
     return this.window.isOpen && this.#permit.isValid
   }
 
-  send(message: QueueMessage, note: number, packetId: number, isDuplicate: boolean): boolean {
+  send(message: QueueMessage, note: number, packetId: number, isDuplicate: boolean, identifiers?: readonly number[]): boolean {
     const { aliases, peer } = this
     const { writer } = peer.parts
     const known = aliases?.sentFor(message.key)
@@ -103,7 +103,8 @@ export class Device implements SessionLink, WindowOwner, Version {
     writer.header = (PUBLISH << 4) | (qosOf(note) << 1) | flags
     writer.packetId = packetId
     writer.expirySeconds = message.ttlMs < 0 ? 0 : this.#secondsLeft(message)
-    writer.subscriptionId = identifierOf(note)
+    writer.subscriptionId = identifiers ? 0 : identifierOf(note)
+    writer.subscriptionIds = identifiers
     writer.alias = known ?? aliases?.next ?? 0
     writer.omitsTopic = known !== undefined
     if (!writer.write(peer, message)) return false

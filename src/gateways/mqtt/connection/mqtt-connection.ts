@@ -21,9 +21,6 @@ const HANDSHAKE_MS_MAX = 30_000
 /** For the last acknowledgements, and for the client to read them. */
 const CLOSING_MS_MAX = 10_000
 
-/** MQTT 5.0 §3.1.2.10. */
-const SILENT_MS_PER_SECOND = 1500
-
 /** `closing`: it handles no more packets, and waits for the store. `ended`: it sends nothing more either. */
 type Phase = 'new' | 'connecting' | 'connected' | 'closing' | 'ended'
 
@@ -203,11 +200,12 @@ export class MqttConnection extends PeerConnection implements MqttPeer, Timed {
   #checkKeepAlive(): void {
     const { host, sessions } = this.parts.broker
     const seconds = this.device?.keepAliveSeconds ?? 0
+    const silentMsMax = seconds * 10 * this.parts.settings.mqttKeepAlivePercent
     const nowMs = host.clock.monoMs()
     // the broker may have stopped reading, so the client is not late
     if (this.isStalled || this.#input?.isLost || this.inFlightCount > 0) this.#heardMs = nowMs
-    const leftMs = this.#heardMs + seconds * SILENT_MS_PER_SECOND - nowMs
-    if (seconds === 0) sessions.wheel.cancel(this)
+    const leftMs = this.#heardMs + silentMsMax - nowMs
+    if (silentMsMax === 0) sessions.wheel.cancel(this)
     else if (leftMs > 0) sessions.wheel.set(this, leftMs)
     else
       this.close(new MqttError('keepAliveTimeout', `the client has exceeded its keep-alive of ${seconds} s`))

@@ -7,7 +7,7 @@ import type { Device } from './device.ts'
 import { handlePacket } from './handlers.ts'
 
 /** Pauses before a packet is repeated. A quota may be raised in the meantime. */
-const BUSY_MS = 5
+const BUSY_MS = 1
 const BLOCKED_MS = 500
 
 /** Reading pauses above this size of waiting packets. While the disk is full, subscribers depend on further reading. */
