@@ -9,7 +9,13 @@ import { TestSystem } from '../harness/test-system.ts'
 import type { Client, Driver } from './drivers/driver.ts'
 import { lineProtocol } from './line-protocol.ts'
 
-export const PORTS = { grpcServerPort: '0', kafkaListenPort: '0', amqpListenPort: '0', mqttListenPort: '0', linePort: '0' }
+export const PORTS = {
+  grpcServerPort: '0',
+  kafkaListenPort: '0',
+  amqpListenPort: '0',
+  mqttListenPort: '0',
+  linePort: '0',
+}
 
 /** Brokers of one name that serve all protocols. */
 export interface Site {

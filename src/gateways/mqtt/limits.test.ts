@@ -77,7 +77,16 @@ describe('bad input of an MQTT client', () => {
     client.publish(...[1, 1, 2].map((qos, index) => ({ topic: 'a', qos, packetId: index + 1 })))
     client.ack('pubrel', 3)
     client.publish(...[4, 5].map((packetId) => ({ topic: 'a', qos: 2, packetId })))
-    await mqtt.expect(client, 'puback 0x10', 'puback 0x10', 'pubrec', 'pubcomp', 'pubrec', 'disconnect 0x93', 'closed')
+    await mqtt.expect(
+      client,
+      'puback 0x10',
+      'puback 0x10',
+      'pubrec',
+      'pubcomp',
+      'pubrec',
+      'disconnect 0x93',
+      'closed',
+    )
   })
 
   it('gets no positive acknowledgement beyond a limit', async (t) => {
@@ -97,11 +106,16 @@ describe('backpressure for MQTT clients', () => {
     while (clients.length < 24) clients.push(await mqtt.subscriber('0'))
     const packets = clients.map((_, index) => publishPacket(5, { topic: `${index}`, payload: LARGE, qos: 1 }))
     for (let at = 0; at < LARGE.length; at += 50_000) {
-      for (const [index, packet] of packets.entries()) clients[index]?.connection.write(packet.subarray(at, at + 50_000))
+      for (const [index, packet] of packets.entries())
+        clients[index]?.connection.write(packet.subarray(at, at + 50_000))
       await mqtt.clock.advance(5)
     }
     await mqtt.pass(2)
-    assert.ok(clients.every(({ packets }) => packets.length === 4 && packets.some(({ payload }) => LARGE.equals(payload))))
+    assert.ok(
+      clients.every(
+        ({ packets }) => packets.length === 4 && packets.some(({ payload }) => LARGE.equals(payload)),
+      ),
+    )
     assert.deepEqual([mqtt.budget.memory.waitedCount > 0, mqtt.budget.memory.evictedCount], [true, 0])
   })
 
@@ -115,7 +129,10 @@ describe('backpressure for MQTT clients', () => {
     assert.ok(mqtt.budget.memory.usedBytes < 2 * MIB)
     slow.connection.resume()
     await mqtt.pass(2)
-    assert.deepEqual(slow.packets.slice(2).map(({ topic }) => topic), topics)
+    assert.deepEqual(
+      slow.packets.slice(2).map(({ topic }) => topic),
+      topics,
+    )
   })
 
   it('reads acknowledgements and pings while a publish waits for disk space', async (t) => {
@@ -130,7 +147,10 @@ describe('backpressure for MQTT clients', () => {
     client.ack('puback', client.packets.at(-1)?.packetId ?? 0)
     await mqtt.pass(1)
     await mqtt.expect(client, 'pingresp', 'publish b')
-    assert.deepEqual([mqtt.counters.waiting, mqtt.counters.discarded, mqtt.gateway.connectionCount], [1, 1, 1])
+    assert.deepEqual(
+      [mqtt.counters.waiting, mqtt.counters.discarded, mqtt.gateway.connectionCount],
+      [1, 1, 1],
+    )
     await free()
     await mqtt.expect(client, 'puback')
     assert.equal(mqtt.counters.waiting, 0)
@@ -138,7 +158,8 @@ describe('backpressure for MQTT clients', () => {
 
   for (const direction of ['send', 'pull'])
     it(`keeps the order behind a ${direction} quota, also after the publisher has left`, async (t) => {
-      const mqtt = await TestMqtt.open(t, { settings: { quotas: `${direction} client:* 2/s` } })
+      const mqtt = await TestMqtt.open(t)
+      mqtt.test.broker.setQuotas(`${direction} client:* 2/s`)
       const [watcher, client] = [await mqtt.subscriber('#'), await mqtt.connect({ will: { topic: 'will' } })]
       const topics = [...'abcdefghij']
       client.publish(...topics.map((topic) => ({ topic })))

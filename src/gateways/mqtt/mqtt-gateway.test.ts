@@ -22,7 +22,10 @@ describe('the MQTT gateway', () => {
       const client = await mqtt.connect({ ...PERSISTENT, level }, 'publish a/2')
       await mqtt.expect(old, ...(level === 5 ? ['disconnect 0x8e'] : []), 'closed')
       const [connack, resent] = client.packets
-      assert.deepEqual([connack?.isResumed, resent?.isDuplicate, resent?.packetId], [level > 3, true, packetId])
+      assert.deepEqual(
+        [connack?.isResumed, resent?.isDuplicate, resent?.packetId],
+        [level > 3, true, packetId],
+      )
       client.ack('pubrec', packetId)
       await mqtt.expect(client, 'pubrel')
     })
@@ -30,12 +33,29 @@ describe('the MQTT gateway', () => {
   it('forwards properties, with the remaining expiry and the subscription identifier', async (t) => {
     const mqtt = await TestMqtt.open(t)
     const client = await mqtt.connect()
-    const properties: Properties = { contentType: 'é', messageExpiry: 10, user: [['b', '1'], ['a', ''], ['b', '2']] }
-    client.publish({ topic: 'a', payload: 'x', isRetained: true, properties: { ...properties, topicAlias: 1 } })
+    const properties: Properties = {
+      contentType: 'é',
+      messageExpiry: 10,
+      user: [
+        ['b', '1'],
+        ['a', ''],
+        ['b', '2'],
+      ],
+    }
+    client.publish({
+      topic: 'a',
+      payload: 'x',
+      isRetained: true,
+      properties: { ...properties, topicAlias: 1 },
+    })
     await mqtt.clock.advance(3500)
     client.subscribe('a', 0, { subscriptionId: 2 ** 28 - 1 })
     await mqtt.expect(client, 'suback', 'publish a x')
-    assert.deepEqual(client.packets.at(-1)?.properties, { ...properties, messageExpiry: 7, subscriptionId: 2 ** 28 - 1 })
+    assert.deepEqual(client.packets.at(-1)?.properties, {
+      ...properties,
+      messageExpiry: 7,
+      subscriptionId: 2 ** 28 - 1,
+    })
     client.publish({ topic: 'a', properties })
     await mqtt.expect(client, 'publish a')
     assert.equal(client.packets.at(-1)?.properties.messageExpiry, 10)
@@ -47,7 +67,10 @@ describe('the MQTT gateway', () => {
     const aliased = { topic: '', properties: { topicAlias: 7 } }
     client.publish({ ...aliased, topic: 'a', payload: Buffer.alloc(64) }, aliased, { topic: 'b' }, aliased)
     await mqtt.expect(client, 'publish a', 'publish b', 'publish')
-    assert.deepEqual(client.packets.slice(2).map(({ properties }) => properties.topicAlias), [1, undefined, 1])
+    assert.deepEqual(
+      client.packets.slice(2).map(({ properties }) => properties.topicAlias),
+      [1, undefined, 1],
+    )
     assert.equal(mqtt.test.broker.sessions.totals.dropped.tooLarge, 1)
   })
 
@@ -61,8 +84,14 @@ describe('the MQTT gateway', () => {
   })
 
   it('reports what it has chosen in CONNACK', async (t) => {
-    const mqtt = await TestMqtt.open(t, { mqtt: { mqttKeepAliveSecondsMax: 60, mqttSessionExpirySecondsMax: 5 } })
-    for (const [keepAliveSeconds, expected] of [[0, 60], [30, undefined], [120, 60]] as const) {
+    const mqtt = await TestMqtt.open(t, {
+      mqtt: { mqttKeepAliveSecondsMax: 60, mqttSessionExpirySecondsMax: 5 },
+    })
+    for (const [keepAliveSeconds, expected] of [
+      [0, 60],
+      [30, undefined],
+      [120, 60],
+    ] as const) {
       const { packets } = await mqtt.connect({ keepAliveSeconds, properties: { sessionExpiry: 6 } })
       const { assignedClientId, serverKeepAlive, sessionExpiry } = packets[0]?.properties ?? {}
       assert.deepEqual([assignedClientId?.length, serverKeepAlive, sessionExpiry], [23, expected, 5])
@@ -137,10 +166,17 @@ describe('the MQTT gateway', () => {
   it('writes once to each socket for a burst', async (t) => {
     const mqtt = await TestMqtt.open(t)
     const accept = t.mock.method(mqtt.gateway, 'accept')
-    const [publisher] = [await mqtt.connect(), await mqtt.subscriber('a'), await mqtt.subscriber('a', PERSISTENT)]
+    const [publisher] = [
+      await mqtt.connect(),
+      await mqtt.subscriber('a'),
+      await mqtt.subscriber('a', PERSISTENT),
+    ]
     const writes = accept.mock.calls.map(({ arguments: [socket] }) => t.mock.method(socket, 'write'))
     publisher.publish(...[1, 2, 3].map((packetId) => ({ topic: 'a', qos: 1, packetId })))
     await mqtt.expect(publisher, 'puback', 'puback', 'puback')
-    assert.deepEqual(writes.map(({ mock }) => mock.callCount()), [1, 1, 1])
+    assert.deepEqual(
+      writes.map(({ mock }) => mock.callCount()),
+      [1, 1, 1],
+    )
   })
 })

@@ -49,7 +49,9 @@ export class MqttGateway implements Gateway {
       // the keep-alive finds dead clients, and a client may turn it off
       ...{ ...host, turn, budget, idleMsMax: Number.POSITIVE_INFINITY },
       serve: (link) => new MqttConnection(link, this.#parts),
-      onClosed: () => { this.#hasClosed = true },
+      onClosed: () => {
+        this.#hasClosed = true
+      },
     })
     this.#server.watch()
     this.#system = new SystemTopics(broker)

@@ -37,7 +37,12 @@ export const mqttSettings = {
     65_535,
     'unacknowledged messages to one MQTT client, unless its Receive Maximum is lower',
   ),
-  mqttKeepAlivePercent: count(150, 0, 10_000, 'how long an MQTT client may be silent, in percent of its keep-alive. 0: no limit'),
+  mqttKeepAlivePercent: count(
+    150,
+    0,
+    10_000,
+    'how long an MQTT client may be silent, in percent of its keep-alive. 0: no limit',
+  ),
   mqttKeepAliveSecondsMax: count(
     0,
     0,
@@ -45,7 +50,12 @@ export const mqttSettings = {
     'Server Keep Alive for MQTT 5 clients that ask for a longer time, or for none. 0: no limit',
   ),
   mqttLevelsMax: count(DEFAULT_LIMITS.levelsMax, 8, 1024, 'levels of an MQTT topic or filter'),
-  mqttMergeOverlaps: dynamic(flag(false, 'send one copy with all subscription identifiers if filters of an MQTT client overlap. Node-RED drops such messages')),
+  mqttMergeOverlaps: dynamic(
+    flag(
+      false,
+      'send one copy with all subscription identifiers if filters of an MQTT client overlap. Node-RED drops such messages',
+    ),
+  ),
   mqttPacketBytesMax: dynamic(
     integer(
       2 ** 28,

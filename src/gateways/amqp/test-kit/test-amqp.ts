@@ -2,15 +2,18 @@ import type { TestContext } from 'node:test'
 import { OPERATOR } from '../../../broker/exchanges/model/clients.ts'
 import type { Table } from '../../../broker/exchanges/model/table.ts'
 import type { QueueStatus } from '../../../broker/queues/model/queue-counts.ts'
+import { fallbacksOf, TestGateway, type TestGatewayOptions } from '../../contract/test-kit/test-gateway.ts'
 import { AmqpGateway } from '../amqp-gateway.ts'
 import { amqpSettings } from '../settings.ts'
 import { amqpState } from '../state/amqp-state.ts'
 import { openingFrames, TestAmqpClient, type TestLogin } from './test-client.ts'
-import { fallbacksOf, TestGateway, type TestGatewayOptions } from '../../contract/test-kit/test-gateway.ts'
 
 /** The AMQP gateway of a test broker. */
 export class TestAmqp extends TestGateway {
-  readonly gateway: AmqpGateway = new AmqpGateway(this.context, { accounts: this.accounts, settings: fallbacksOf(amqpSettings) })
+  readonly gateway: AmqpGateway = new AmqpGateway(this.context, {
+    accounts: this.accounts,
+    settings: fallbacksOf(amqpSettings),
+  })
 
   static open(t: Pick<TestContext, 'after'>, options: TestGatewayOptions = {}): Promise<TestAmqp> {
     return new TestAmqp({ ...options, features: [amqpState] }).listen(t)
@@ -38,5 +41,4 @@ export class TestAmqp extends TestGateway {
     )
     return () => queues.statusOf(queue)
   }
-
 }

@@ -4,11 +4,11 @@ import { testAccess } from '../../../access/test-kit/test-access.ts'
 import { testHostAccounts } from '../../../access/test-kit/test-users.ts'
 import { FaultyDisk } from '../../../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../../../base/host/simulated/virtual-clock.ts'
+import type { Connection } from '../../../base/host.ts'
+import type { ValuesOf } from '../../../base/setting.ts'
 import { SILENT_LOG } from '../../../base/silent-log.ts'
 import { BrokerFixture, TEST_START_MS, testHost } from '../../../broker/test-kit/broker-fixture.ts'
 import { CONNECTION_CAPS, ConnectionBudget } from '../../../transport/connection-budget.ts'
-import type { Connection } from '../../../base/host.ts'
-import type { ValuesOf } from '../../../base/setting.ts'
 import type { Gateway, GatewayContext } from '../gateway.ts'
 import type { SettingTable } from '../protocol.ts'
 
@@ -21,7 +21,9 @@ export interface TestGatewayOptions extends NonNullable<Parameters<typeof Broker
 }
 
 export function fallbacksOf<Table extends SettingTable>(table: Table): ValuesOf<Table> {
-  return Object.fromEntries(Object.entries(table).map(([name, { fallback }]) => [name, fallback])) as ValuesOf<Table>
+  return Object.fromEntries(
+    Object.entries(table).map(([name, { fallback }]) => [name, fallback]),
+  ) as ValuesOf<Table>
 }
 
 /** A gateway of a test broker, on a simulated network and in virtual time. */
@@ -61,7 +63,7 @@ export abstract class TestGateway {
     return this
   }
 
-  protected socket(): Promise<Connection> {
+  socket(): Promise<Connection> {
     return this.clock.advanceUntilSettled(this.test.host.net.connect(ADDRESS, 1000), 1000)
   }
 

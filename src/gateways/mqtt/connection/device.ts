@@ -95,7 +95,13 @@ export class Device implements SessionLink, WindowOwner, Version {
     return this.window.isOpen && this.#permit.isValid
   }
 
-  send(message: QueueMessage, note: number, packetId: number, isDuplicate: boolean, identifiers?: readonly number[]): boolean {
+  send(
+    message: QueueMessage,
+    note: number,
+    packetId: number,
+    isDuplicate: boolean,
+    identifiers?: readonly number[],
+  ): boolean {
     const { aliases, peer } = this
     const { writer } = peer.parts
     const known = aliases?.sentFor(message.key)

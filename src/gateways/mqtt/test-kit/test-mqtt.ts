@@ -19,7 +19,11 @@ export class TestMqtt extends TestGateway {
   private constructor({ mqtt, ...options }: Options) {
     super({ ...options, features: [mqttState] })
     const settings = { ...fallbacksOf(mqttSettings), ...mqtt }
-    this.gateway = new MqttGateway(this.context, { accounts: this.accounts, counters: this.counters, settings })
+    this.gateway = new MqttGateway(this.context, {
+      accounts: this.accounts,
+      counters: this.counters,
+      settings,
+    })
   }
 
   static open(t: Pick<TestContext, 'after'>, options: Options = {}): Promise<TestMqtt> {
