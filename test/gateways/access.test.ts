@@ -94,8 +94,10 @@ for (const driver of drivers) {
       await Promise.all([assert.rejects(client.receive('billing', 'orders'), Refused), closing()])
     })
 
+    if (!creation) return
     it('writes changes and their refusals to the audit log', async (t) => {
       const { ask, broker, client } = await start(t, driver)
+      assert.ok(client.createTopic)
       await client.createTopic('new')
       await assert.rejects(client.createTopic('other'), { code: codes.noPermission })
       const find = (name: string) => (usesQueues ? broker.queues.find('/', name) : broker.topics.get(name))
@@ -145,9 +147,10 @@ describe('the gateways of a Raft leader', () => {
       ),
     )
     assert.deepEqual(acknowledged, [])
+    const queueCount = drivers.filter(({ usesQueues }) => usesQueues).length
     for (const { protocol, usesQueues } of drivers)
       assert.equal(
-        usesQueues ? broker.queues.totals.acked : broker.offsets.find(protocol, protocol)?.get(0),
+        usesQueues ? broker.queues.totals.acked / queueCount : broker.offsets.find(protocol, protocol)?.get(0),
         2,
         `the leader has applied the ack of ${protocol}`,
       )

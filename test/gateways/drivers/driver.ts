@@ -12,14 +12,15 @@ export interface Driver {
   /** The codes of the protocol's refusals. `CLOSED` if it closes the connection instead. */
   readonly codes: Readonly<Record<'noPermission' | 'deletedUser' | 'quota', number | string>>
   /** The name of `Client.createTopic` in the audit log, and whether a success gets an entry. */
-  readonly creation: { readonly request: string; readonly isChange: boolean }
+  readonly creation?: { readonly request: string; readonly isChange: boolean }
   /** @param address `ip:port` */
   connect(address: string, user?: Credentials): Promise<Client>
 }
 
 /** One connection, for topics with one queue. It repeats no request, and its methods reject with `Refused`. */
 export interface Client {
-  createTopic(topic: string): Promise<void>
+  /** Missing if clients create nothing. */
+  createTopic?(topic: string): Promise<void>
   /** @param waitMs for a protocol whose sends wait for their quota. Default: `WAIT_MS` */
   send(topic: string, text: string, waitMs?: number): Promise<void>
   /** Waits for the first message that the group has not acknowledged. */

@@ -3,7 +3,8 @@ import type { Driver } from './driver.ts'
 import { grpc } from './grpc.ts'
 import { kafka } from './kafka.ts'
 import { line } from './line.ts'
+import { mqtt } from './mqtt.ts'
 import { rocketmq } from './rocketmq.ts'
 
 /** A new protocol adds its driver here. */
-export const drivers: readonly Driver[] = [rocketmq, grpc, kafka, amqp, line]
+export const drivers: readonly Driver[] = [rocketmq, grpc, kafka, amqp, mqtt, line]
