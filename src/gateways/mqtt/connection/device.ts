@@ -90,9 +90,8 @@ export class Device implements SessionLink, WindowOwner, Version {
     return this.#permit.caller
   }
 
-  /** After a change of its password, a session must keep its messages instead of dropping them as denied. */
   get isWritable(): boolean {
-    return this.window.isOpen && this.#permit.isValid
+    return this.window.isOpen
   }
 
   send(
