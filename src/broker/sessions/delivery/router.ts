@@ -8,6 +8,10 @@ import { Copies } from './copies.ts'
 import type { Dealer } from './dealer.ts'
 import type { DeliveryParts } from './delivery-parts.ts'
 
+/** A socket takes this much at once. Larger copies stay in memory, so only some bypass the queues, which pace the rest. */
+const SMALL_BYTES = 16 * 1024
+const DIRECT_BYTES_MAX = 1024 * 1024
+
 export interface Routing {
   /** The client id of the publisher. */
   readonly from: string | undefined
@@ -49,7 +53,8 @@ export class Router {
     try {
       for (const first of table.filters.match(message.key, isLiteral)) this.#collect(first, note, from)
       for (const share of this.#shares) this.#planShare(share, message, note)
-      for (let index = 0; index < sessions.length; index++) this.#planCopy(index)
+      const bytes = message.bodyBytes + message.headEnd - message.headAt
+      for (let index = 0; index < sessions.length; index++) this.#planCopy(index, bytes)
       if (shelf) this.#target(shelf, note)
       if (this.#further.length > 0 && !isChecked) engine.checkPublish(message.bodyBytes)
       this.#store(message)
@@ -83,11 +88,12 @@ export class Router {
     }
   }
 
-  #planCopy(index: number): void {
+  #planCopy(index: number, bytes: number): void {
     const session = this.#copies.sessions[index] as Session
     const note = this.#copies.notes[index] as number
     const rank = this.#copies.ranks[index] as number
-    if (session.outlet?.takesNow(note, rank)) this.#direct.push(index)
+    const fits = bytes <= SMALL_BYTES || bytes * this.#direct.length < DIRECT_BYTES_MAX
+    if (fits && session.outlet?.takesNow(note, rank)) this.#direct.push(index)
     else if (!this.#admits(session, note, session.outlet !== undefined)) return
     else if (rank > 0) this.#further.push(index)
     else this.#target(this.#parts.backlogs.open(session), note)
