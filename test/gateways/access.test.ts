@@ -150,7 +150,9 @@ describe('the gateways of a Raft leader', () => {
     const queueCount = drivers.filter(({ usesQueues }) => usesQueues).length
     for (const { protocol, usesQueues } of drivers)
       assert.equal(
-        usesQueues ? broker.queues.totals.acked / queueCount : broker.offsets.find(protocol, protocol)?.get(0),
+        usesQueues
+          ? broker.queues.totals.acked / queueCount
+          : broker.offsets.find(protocol, protocol)?.get(0),
         2,
         `the leader has applied the ack of ${protocol}`,
       )

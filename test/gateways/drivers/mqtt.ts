@@ -54,19 +54,14 @@ export const mqtt: Driver = {
 }
 
 /** Takes the first packet of a type. A refusal also fails all later calls, unless it is a PUBACK. */
-function next(client: TestMqttClient, type: TestPacket['type'], waitMs = WAIT_MS): Promise<TestPacket> {
+async function next(client: TestMqttClient, type: TestPacket['type'], waitMs = WAIT_MS): Promise<TestPacket> {
   const { packets } = client
-  return new Promise((resolve, reject) => {
+  const find = () => packets.find(isRefusal) ?? packets.find((each) => each.type === type)
+  await new Promise<void>((resolve) => {
     const check = (): void => {
-      const found = packets.find(isRefusal) ?? packets.find((each) => each.type === type)
-      if (!found && !client.isClosed) return
-      clearTimeout(timer)
-      client.onPacket = (packet) => void packets.push(packet)
-      if (found && (found.type === 'puback' || !isRefusal(found))) packets.splice(packets.indexOf(found), 1)
-      if (found && !isRefusal(found)) resolve(found)
-      else reject(new Refused(found?.type === 'suback' ? REASONS.notAuthorized : (found?.codes[0] ?? CLOSED)))
+      if (find() || client.isClosed) resolve()
     }
-    const timer = setTimeout(reject, waitMs, new Refused(DELAYED))
+    setTimeout(resolve, waitMs).unref()
     client.onClosed = check
     client.onPacket = (packet) => {
       packets.push(packet)
@@ -74,6 +69,11 @@ function next(client: TestMqttClient, type: TestPacket['type'], waitMs = WAIT_MS
     }
     check()
   })
+  const found = find()
+  if (!found) throw new Refused(client.isClosed ? CLOSED : DELAYED)
+  if (found.type === 'puback' || !isRefusal(found)) packets.splice(packets.indexOf(found), 1)
+  if (isRefusal(found)) throw new Refused(found.type === 'suback' ? REASONS.notAuthorized : found.codes[0])
+  return found
 }
 
 function isRefusal({ codes }: TestPacket): boolean {
