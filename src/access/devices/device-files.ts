@@ -22,7 +22,8 @@ export class DeviceFiles {
     this.#settings = settings
     this.#kinds = DEVICE_FILES.filter((kind) => settings[SETTING_OF[kind]] !== '')
     for (const kind of this.#kinds) {
-      const { problems, warnings } = runToEnd(readingDeviceFile(kind, this.#read(kind)))
+      const { entries, problems, warnings } = runToEnd(readingDeviceFile(kind, this.#read(kind)))
+      if (entries.size === 0) log.warn({}, `${SETTING_OF[kind]} is empty, so it allows nothing`)
       for (const reason of problems) log.error({ reason }, 'a device user is left out')
       for (const reason of warnings) log.warn({ reason }, `check this line of ${SETTING_OF[kind]}`)
     }

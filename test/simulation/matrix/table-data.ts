@@ -38,6 +38,8 @@ export async function fillTables(client: Client, replicas: Replicas, round: numb
     { subject },
     fastJsonBytes({ subject, policies: [{ entries, policyType: 'Custom' }] }),
   )
+  await ask(RequestCode.TERN_SET_DEVICE_PASSWORD, { username, password })
+  await ask(RequestCode.TERN_IMPORT_DEVICES, { kind: 'rules' }, Buffer.from(`user ${username}\ntopic #`))
   await ask(RequestCode.UPDATE_BROKER_CONFIG, {}, Buffer.from(`timerMaxDelaySec=${100_000 + round}`))
   await ask(RequestCode.INVOKE_BROKER_TO_RESET_OFFSET, {
     topic,

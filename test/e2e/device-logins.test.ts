@@ -1,0 +1,73 @@
+import assert from 'node:assert/strict'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { it, type TestContext } from 'node:test'
+import { connect, type MqttClient } from 'mqtt'
+import { deviceHashOf } from '#ternmq/auth/devices/device-hash.ts'
+import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
+import { eventually } from '../harness/eventually.ts'
+import { TestSystem } from '../harness/test-system.ts'
+import { Operator } from './operator.ts'
+
+const HASH = deviceHashOf('secret', new SeededRandom(1))
+const NOT_AUTHORIZED = { code: 0x87 }
+const QOS = { qos: 1 } as const
+
+/** The users ann and bob may read `to/NAME/#`, and bob may write everything. */
+async function start(t: TestContext) {
+  const dir = mkdtempSync(`${tmpdir()}/ternmq-devices-`)
+  t.after(() => rmSync(dir, { recursive: true }))
+  const settings = { mqttListenPort: '0', mqttPasswordFile: `${dir}/passwd`, mqttAclFile: `${dir}/acl` }
+  writeFileSync(settings.mqttPasswordFile, `ann:${HASH}\nbob:${HASH}`)
+  writeFileSync(settings.mqttAclFile, 'pattern read to/%u/#\nuser bob\ntopic write #')
+  const system = await TestSystem.start(t, { onDisk: true, settings })
+  const received: string[] = []
+  const logIn = (username: string, more = {}): Promise<MqttClient> => {
+    const client = connect(`mqtt://${system.addressOf('mqtt')}`, {
+      ...{ protocolVersion: 5, reconnectPeriod: 0, clean: false, properties: { sessionExpiryInterval: 600 } },
+      ...{ username, password: 'secret', clientId: username, ...more },
+    })
+    t.after(() => client.end(true))
+    client.on('message', (topic) => received.push(topic))
+    return new Promise((resolve, reject) => client.on('connect', () => resolve(client)).on('error', reject))
+  }
+  return { cli: new Operator(system), logIn, received, settings, system }
+}
+
+it('a device keeps its session from other users, and its backlog when its password changes', async (t) => {
+  const { cli, logIn, received } = await start(t)
+  const [ann, bob] = [await logIn('ann'), await logIn('bob')]
+  await bob.publishAsync('to/bob/retained', 'x', { ...QOS, retain: true })
+  await ann.subscribeAsync('#', QOS)
+  await assert.rejects(ann.publishAsync('to/ann/own', '', QOS), NOT_AUTHORIZED)
+  for (const clean of [true, false])
+    await assert.rejects(logIn('bob', { clientId: 'ann', clean }), NOT_AUTHORIZED)
+  await cli.does('device set-password ann --password new')
+  for (const topic of ['to/bob/1', 'to/ann/1', 'to/ann/2', 'to/ann/3']) await bob.publishAsync(topic, '', QOS)
+  await eventually(() => !ann.connected)
+  assert.equal(received.length, 0)
+  await assert.rejects(logIn('ann'), NOT_AUTHORIZED)
+  await assert.rejects(logIn('bob', { clientId: 'ann' }), NOT_AUTHORIZED)
+  await cli.does('device add-rule deny to/ann/2 --username ann')
+  await logIn('ann', { password: 'new' })
+  await eventually(() => received.includes('to/ann/3'))
+  assert.deepEqual(received, ['to/ann/1', 'to/ann/3'])
+})
+
+it("Mosquitto's files replace the device users at a start only if they have changed", async (t) => {
+  const { cli, logIn, settings, system } = await start(t)
+  await (await logIn('ann')).endAsync()
+  await cli.does('device delete-user ann --yes')
+  await system.stopBroker()
+  await system.startBroker()
+  await assert.rejects(logIn('ann'), NOT_AUTHORIZED)
+  await assert.rejects(logIn('bob', { clientId: 'ann' }), NOT_AUTHORIZED)
+  await system.stopBroker()
+  writeFileSync(settings.mqttPasswordFile, `ann:${HASH}`)
+  await system.startBroker()
+  await assert.rejects(logIn('bob'), NOT_AUTHORIZED)
+  await (await logIn('ann')).endAsync()
+  await system.stopBroker()
+  writeFileSync(settings.mqttAclFile, 'topic denny a')
+  await assert.rejects(system.startBroker(), /acl:1/)
+})
