@@ -119,6 +119,18 @@ describe('backpressure for MQTT clients', () => {
     assert.deepEqual([mqtt.budget.memory.waitedCount > 0, mqtt.budget.memory.evictedCount], [true, 0])
   })
 
+  it('closes nobody for a fan-out that is larger than the memory', async (t) => {
+    const mqtt = await TestMqtt.open(t, { memoryBytesMax: 4 * MIB })
+    const clients: TestMqttClient[] = []
+    while (clients.length < 150) clients.push(await mqtt.subscriber('a'))
+    for (const bytes of [10_000, 40_000, 200_000]) {
+      clients[0]?.publish({ topic: 'a', payload: Buffer.alloc(bytes) })
+      await mqtt.pass(1)
+      assert.equal(clients.filter(({ packets }) => packets.at(-1)?.payload.length === bytes).length, 150, `${bytes} bytes`)
+    }
+    assert.equal(mqtt.budget.memory.evictedCount, 0)
+  })
+
   it('keeps the messages for a subscriber that does not read on the disk', async (t) => {
     const mqtt = await TestMqtt.open(t)
     const [slow, publisher] = [await mqtt.subscriber('#'), await mqtt.connect()]
@@ -154,6 +166,17 @@ describe('backpressure for MQTT clients', () => {
     await free()
     await mqtt.expect(client, 'puback')
     assert.equal(mqtt.counters.waiting, 0)
+  })
+
+  it('survives values of $SYS that a full disk cannot queue', async (t) => {
+    const mqtt = await TestMqtt.open(t, { mqtt: { mqttInFlightMax: 1 } })
+    const client = await mqtt.subscriber('a', PERSISTENT)
+    client.subscribe('$SYS/#')
+    client.publish({ topic: 'a', qos: 1 }, { topic: 'a', qos: 1 })
+    await mqtt.pass(1)
+    await mqtt.fillDisk()
+    await mqtt.pass(11)
+    assert.deepEqual([client.isClosed, mqtt.errors.filter((line) => !/disk/.test(String(line)))], [false, []])
   })
 
   for (const direction of ['send', 'pull'])

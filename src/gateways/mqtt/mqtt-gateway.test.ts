@@ -151,6 +151,22 @@ describe('the MQTT gateway', () => {
     await mqtt.expect(client, 'disconnect 0x89', 'closed')
   })
 
+  it('refuses clients at a slave, and lets them wait while the sessions load', async (t) => {
+    const mqtt = await TestMqtt.open(t)
+    const { queues, role } = mqtt.test.broker
+    const [early, refused] = [await mqtt.dial(), await mqtt.dial()]
+    const loading = t.mock.getter(queues, 'isServing', () => false)
+    early.connect()
+    await mqtt.pass(2)
+    await mqtt.expect(early)
+    loading.mock.restore()
+    await mqtt.pass(1)
+    await mqtt.expect(early, 'connack')
+    Object.assign(role, { isSlave: true })
+    refused.connect()
+    await mqtt.expect(refused, 'connack 0x9c', 'closed')
+  })
+
   it('publishes the values of $SYS when they change, and lets no client do so', async (t) => {
     const mqtt = await TestMqtt.open(t)
     const [client, topic] = [await mqtt.connect(), '$SYS/broker/clients/connected']

@@ -1,3 +1,4 @@
+import { MqError } from '../../base/errors.ts'
 import { RELEASE } from '../../base/release.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { QueueMessage } from '../../broker/queues/model/queue-message.ts'
@@ -6,7 +7,7 @@ import { SESSION_FORMAT } from '../../broker/sessions/model/names.ts'
 /** Publishes the common values of Mosquitto's `$SYS/broker` as retained messages, when they have changed. */
 export class SystemTopics {
   readonly #broker: Broker
-  #published: Readonly<Record<string, string | number>> = {}
+  readonly #published = new Map<string, string | number>()
   #ticks = 0
 
   constructor(broker: Broker) {
@@ -14,25 +15,30 @@ export class SystemTopics {
   }
 
   tick(intervalSeconds: number): void {
-    const { queues, sessions } = this.#broker
+    const { host, queues } = this.#broker
     if (intervalSeconds === 0 || !queues.isServing || this.#ticks++ % intervalSeconds > 0) return
-    const values = valuesOf(this.#broker)
-    for (const [name, value] of Object.entries(values)) {
-      if (value === this.#published[name]) continue
-      const message = Object.assign(new QueueMessage(), {
-        format: SESSION_FORMAT,
-        key: `$SYS/broker/${name}`,
-      })
-      message.setBody(Buffer.from(String(value)))
-      sessions.announce(message)
-    }
-    this.#published = values
+    for (const [name, value] of Object.entries(valuesOf(this.#broker)))
+      try {
+        if (value !== this.#published.get(name)) this.#publish(name, value)
+      } catch (error) {
+        if (!(error instanceof MqError)) throw error
+        host.log.debug({ name, error: error.message }, 'could not queue a value of $SYS; retrying')
+      }
   }
 
   /** Called when the sessions have lost their state. */
   reset(): void {
-    this.#published = {}
+    this.#published.clear()
     this.#ticks = 0
+  }
+
+  #publish(name: string, value: string | number): void {
+    const message = new QueueMessage()
+    message.format = SESSION_FORMAT
+    message.key = `$SYS/broker/${name}`
+    message.setBody(Buffer.from(String(value)))
+    this.#broker.sessions.announce(message)
+    this.#published.set(name, value)
   }
 }
 

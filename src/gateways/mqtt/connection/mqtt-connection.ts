@@ -202,13 +202,18 @@ export class MqttConnection extends PeerConnection implements MqttPeer, Timed {
     const seconds = this.device?.keepAliveSeconds ?? 0
     const silentMsMax = seconds * 10 * this.parts.settings.mqttKeepAlivePercent
     const nowMs = host.clock.monoMs()
-    // the broker may have stopped reading, so the client is not late
-    if (this.isStalled || this.#input?.isLost || this.inFlightCount > 0) this.#heardMs = nowMs
+    if (this.#mayBeUnread) this.#heardMs = nowMs
     const leftMs = this.#heardMs + silentMsMax - nowMs
     if (silentMsMax === 0) sessions.wheel.cancel(this)
     else if (leftMs > 0) sessions.wheel.set(this, leftMs)
     else
       this.close(new MqttError('keepAliveTimeout', `the client has exceeded its keep-alive of ${seconds} s`))
+  }
+
+  /** Whether the broker waits for the store or for memory. A client is not late then. */
+  get #mayBeUnread(): boolean {
+    if (this.isStalled || this.#input?.isLost || this.inFlightCount > 0) return true
+    return (this.restBytes > 0 || this.room?.isEmpty === false) && !this.waitsForPeer()
   }
 
   #leave(phase: Phase, cause: 'lost' | 'shutdown'): void {
