@@ -265,6 +265,13 @@ export abstract class PeerConnection implements WaitingPeer {
     this.#parts.turn.addSend(this.#flush)
   }
 
+  /** Sends `output` at once if memory runs out. The caller must allow that, and must still call `markDirty`. */
+  protected sendIfNearlyFull(): void {
+    if (!this.#account?.budget.isNearlyFull || this.#isClosed) return
+    this.#passedBytes += this.output.bytes
+    this.output.flush(this.#connection)
+  }
+
   /**
    * Accepts no more requests, and closes when those in flight have responses. Does not wait for
    * long polls.

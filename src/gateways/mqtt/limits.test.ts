@@ -126,7 +126,11 @@ describe('backpressure for MQTT clients', () => {
     for (const bytes of [10_000, 40_000, 200_000]) {
       clients[0]?.publish({ topic: 'a', payload: Buffer.alloc(bytes) })
       await mqtt.pass(1)
-      assert.equal(clients.filter(({ packets }) => packets.at(-1)?.payload.length === bytes).length, 150, `${bytes} bytes`)
+      assert.equal(
+        clients.filter(({ packets }) => packets.at(-1)?.payload.length === bytes).length,
+        150,
+        `${bytes} bytes`,
+      )
     }
     assert.equal(mqtt.budget.memory.evictedCount, 0)
   })

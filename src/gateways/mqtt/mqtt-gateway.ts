@@ -15,6 +15,9 @@ import { SystemTopics } from './system-topics.ts'
 /** Permits refuse a revoked login at once. This check only closes the connections that are idle. */
 const LOGIN_CHECKS_PER_TICK = 2000
 
+/** After a restart or a leader change, all devices may wait at once. */
+const LOGINS_PER_TURN = 128
+
 interface Options extends Pick<MqttParts, 'counters' | 'settings'> {
   readonly accounts: HostAccounts
 }
@@ -96,8 +99,9 @@ export class MqttGateway implements Gateway {
     void this.drain()
   }
 
-  #wakeEarlyClients(): void {
-    for (const wake of this.#parts.earlyClients.splice(0)) wake()
+  #wakeEarlyClients(clients = this.#parts.earlyClients.splice(0)): void {
+    for (const wake of clients.splice(0, LOGINS_PER_TURN)) wake()
+    if (clients.length > 0) this.#parts.broker.host.clock.endOfTurn(() => this.#wakeEarlyClients(clients))
   }
 
   #checkLogins(): void {

@@ -64,6 +64,12 @@ export class MqttConnection extends PeerConnection implements MqttPeer, Timed {
     this.markDirty()
   }
 
+  /** A fan-out takes a buffer for each subscriber. Without this, the memory budget would close them. */
+  override markDirty(): void {
+    super.markDirty()
+    this.sendIfNearlyFull()
+  }
+
   proceed(): void {
     this.handleMore()
   }
