@@ -252,7 +252,8 @@ export class Broker extends Lifecycle {
     const { confirmations, deletions, hosts, queues: engine, quotas } = this
     const { starts } = retained
     this.sessions = new Sessions({ ...requests, engine })
-    this.bridge = new TopicBridge({ ...requests, confirmations, deletions, engine, hosts, quotas, starts })
+    const bridged = { ...requests, engine, hosts, sessions: this.sessions }
+    this.bridge = new TopicBridge({ ...bridged, confirmations, deletions, quotas, starts })
     this.puller = new MessagePuller(requests)
     this.pulls = new Pulls({ ...requests, puller: this.puller })
     this.members = new GroupMembers(requests)

@@ -122,7 +122,7 @@ describe('the MQTT codec', () => {
   it('leaves out the properties of other protocols that MQTT cannot carry', () => {
     const [format, message] = [new MqttFormat(), new QueueMessage()]
     const kept = { contentType: 'text/plain', correlationId: 'é' }
-    const headers = { text: 'é', list: [1, true], lines: 'a\nb', long: 'é'.repeat(40_000) }
+    const headers = { text: 'é', list: [1, true], lines: 'a\nb', binary: '\ufffd', long: 'é'.repeat(40_000) }
     format.setProperties(message, { ...kept, headers, replyTo: 'a/#', appId: 'shop' })
     assert.deepEqual(format.propertiesOf(message), { ...kept, headers: { text: 'é', list: '[1,true]' } })
   })

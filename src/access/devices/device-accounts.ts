@@ -43,6 +43,10 @@ export class DeviceAccounts {
     return mqttAllowAnonymous === 'auto' ? !this.hasUsers : mqttAllowAnonymous === 'true'
   }
 
+  get isGuarded(): boolean {
+    return this.hasRules || this.hasUsers || !this.allowsAnonymous
+  }
+
   get patterns(): readonly DeviceRule[] {
     const text = this.parts.broker.devices.rules.get(PATTERNS)
     if (text !== this.#patternText) this.#patterns = rulesIn(text)

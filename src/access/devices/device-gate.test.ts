@@ -5,6 +5,7 @@ import { NO_GRANTS } from '../../auth/host-grants.ts'
 import { Scope } from '../../base/scope.ts'
 import { DeviceTables } from '../../broker/devices/device-tables.ts'
 import { testHost } from '../../broker/test-kit/broker-fixture.ts'
+import { messageWith } from '../../broker/test-kit/test-queues.ts'
 import { AccessDenied } from '../caller.ts'
 import { testAccess } from '../test-kit/test-access.ts'
 import { testHostAccounts, testUsers } from '../test-kit/test-users.ts'
@@ -43,7 +44,36 @@ function rightsOf(permit: DevicePermit, ...topics: string[]): string {
     .join(' ')
 }
 
+/** From where the client may get messages. */
+function originsOf(permit: DevicePermit): string[] {
+  const key = 'readings/a'
+  return ['exchange', 'topic', 'both'].filter((exchange) =>
+    permit.mayReceive(key, messageWith('', { exchange, key })),
+  )
+}
+
 describe('DeviceGate', () => {
+  it('shares nothing with open ports while it has users or rules', async () => {
+    const { devices, logIn } = setUp()
+    const device = await logIn('')
+    const shared = () => [
+      originsOf(device).length,
+      device.mayUseExchange('write', 'a'),
+      !device.hasOpenTopics,
+    ]
+    assert.deepEqual(shared(), [3, true, true])
+    devices.rules.put('anonymous', 'readwrite #')
+    assert.deepEqual(shared(), [0, false, false])
+  })
+
+  it('gives anonymous clients nothing of protected ports', async () => {
+    const device = await setUp({ mqttAllowAnonymous: 'true' }, testUsers('app')).logIn('')
+    assert.deepEqual(
+      [originsOf(device), device.mayUseExchange('write', 'a'), device.mayUseTopic('a', 'Pub')],
+      [[], false, false],
+    )
+  })
+
   it('is open until the first user, and does not open again', async () => {
     const { add, devices, logIn } = setUp()
     const early = await logIn('admin')
@@ -124,8 +154,19 @@ describe('DeviceGate', () => {
     const { add, logIn } = setUp({ mqttTopicUser: 'fleet' }, known)
     add('root')
     const device = await logIn('root')
-    device.checkTopic('readings', 'Pub')
-    assert.throws(() => device.checkTopic('readings', 'Sub'), /mqttTopicUser/)
+    assert.deepEqual(
+      [device.mayUseTopic('readings', 'Pub'), device.mayUseTopic('readings', 'Sub')],
+      [true, false],
+    )
+    assert.deepEqual([originsOf(device), device.mayUseExchange('write', 'a')], [[], false])
+    const permissions = [{ vhost: '/', configure: '', write: '.*', read: '.*' }]
+    const topicPermissions = [{ vhost: '/', exchange: 'amq.topic', write: '^b', read: '^readings[.]a$' }]
+    known.users.update('fleet', { grants: { tags: [], permissions, topicPermissions } })
+    assert.deepEqual(originsOf(device), ['exchange', 'both'])
+    assert.deepEqual(
+      ['a', 'b'].map((key) => device.mayUseExchange('write', key)),
+      [false, true],
+    )
     assert.throws(() => device.caller.require([]), AccessDenied)
   })
 })

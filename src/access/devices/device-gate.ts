@@ -29,8 +29,7 @@ export class DeviceGate {
 
   /** Whether some clients are refused or restricted. */
   get isGuarded(): boolean {
-    const { allowsAnonymous, hasRules, hasUsers } = this.#accounts
-    return hasRules || hasUsers || !allowsAnonymous
+    return this.#accounts.isGuarded
   }
 
   /**

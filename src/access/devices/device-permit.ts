@@ -10,7 +10,9 @@ import {
   rulesIn,
   sectionOf,
 } from '../../auth/devices/device-rules.ts'
-import type { Actor } from '../../broker/exchanges/model/clients.ts'
+import { DEFAULT_HOST, TOPIC_EXCHANGE } from '../../broker/exchanges/model/definitions.ts'
+import type { QueueMessage } from '../../broker/queues/model/queue-message.ts'
+import { type ForeignPermit, keyOfName, mayReadOrigin } from '../../broker/sessions/model/foreign.ts'
 import { Caller, type CallerSource } from '../caller.ts'
 import type { DeviceAccounts } from './device-accounts.ts'
 
@@ -20,7 +22,7 @@ const RESERVED = /^\$(SYS|share)(\/|$)/
 const BRIDGE_STATE = /^\$SYS\/broker\/connection\/([^/]+)\/state$/
 
 /** What one MQTT client may do. Each check uses the present users and rules, so changes apply to open connections. */
-export class DevicePermit implements Actor, DeviceNames {
+export class DevicePermit implements ForeignPermit, DeviceNames {
   /** Empty for an anonymous client. */
   readonly user: string
   readonly clientId: string
@@ -69,8 +71,8 @@ export class DevicePermit implements Actor, DeviceNames {
   }
 
   /** Must be asked for each delivery, because a filter can be wider than the permission. */
-  mayReceive(topic: string): boolean {
-    return this.may('read', topic)
+  mayReceive(topic: string, message: QueueMessage): boolean {
+    return this.may('read', topic) && mayReadOrigin(this, message)
   }
 
   /** Refuses only a single topic that a rule denies: clients of Mosquitto expect that wider filters are accepted. */
@@ -90,22 +92,26 @@ export class DevicePermit implements Actor, DeviceNames {
     return false
   }
 
-  /** Whether the client may use a topic of the other protocols. */
-  mayUseTopic(topic: string, action: 'Pub' | 'Sub'): boolean {
-    const { access, settings } = this.#accounts.parts
-    if (!this.isValid) return false
-    if (!access.authority) return true
-    const user = this.#principal ?? access.authority.principal(settings.mqttTopicUser)
-    const { ip } = this.#source
-    return (
-      user !== undefined && user.refusal(ip) === undefined && user.mayDo(topicAccess(topic, [action]), ip)
-    )
+  get hasOpenTopics(): boolean {
+    return !this.#accounts.parts.access.authority && this.#accounts.isGuarded
   }
 
-  checkTopic(topic: string, action: 'Pub' | 'Sub'): void {
-    if (this.mayUseTopic(topic, action)) return
+  /** Logs a refusal. */
+  mayUseTopic(topic: string, action: 'Pub' | 'Sub'): boolean {
+    if (!this.isValid) return false
+    if (!this.#accounts.parts.access.authority) return true
+    if (this.#foreignUser()?.mayDo(topicAccess(topic, [action]), this.#source.ip)) return true
     const advice = this.#principal ? '' : ': grant it to the user of the setting mqttTopicUser'
-    throw this.caller.deny(`${this.#title} needs ${action} for Topic:${topic}${advice}`)
+    this.caller.logRefusal(`${this.#title} needs ${action} for Topic:${topic}${advice}`)
+    return false
+  }
+
+  mayUseExchange(action: DeviceAction, key: string): boolean {
+    if (!this.isValid) return false
+    // anyone can use an exchange without users
+    if (this.#accounts.parts.accounts.isOpen) return !this.#accounts.isGuarded
+    const user = this.#foreignUser()
+    return user !== undefined && this.#mayRoute(user, action, key)
   }
 
   may(action: DeviceAction, topic: string): boolean {
@@ -132,11 +138,22 @@ export class DevicePermit implements Actor, DeviceNames {
     const user = this.#principal
     if (!user) return !this.#own
     if (this.#own || user.isSuper) return user.isSuper
+    return this.#mayRoute(user, action, keyOfName(topic))
+  }
+
+  #mayRoute(user: Principal, action: DeviceAction, key: string): boolean {
     const rights = this.#accounts.parts.accounts.rightsOf(user)
     return (
-      rights.may(action, '/', 'amq.topic') &&
-      rights.mayRoute(action, '/', 'amq.topic', topic.replaceAll('/', '.'))
+      rights.may(action, DEFAULT_HOST, TOPIC_EXCHANGE) &&
+      rights.mayRoute(action, DEFAULT_HOST, TOPIC_EXCHANGE, key)
     )
+  }
+
+  /** Whose permissions apply in the other protocols. */
+  #foreignUser(): Principal | undefined {
+    const { accounts, settings } = this.#accounts.parts
+    const user = this.#principal ?? accounts.principal(settings.mqttTopicUser)
+    return user?.refusal(this.#source.ip) === undefined ? user : undefined
   }
 
   #reload(): void {

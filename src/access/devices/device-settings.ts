@@ -1,4 +1,5 @@
 import { flag, path, text, type ValuesOf, word } from '../../base/setting.ts'
+import { mqttTopicMappings } from './mapping-setting.ts'
 
 export const deviceSettings = {
   mqttAclFile: path(
@@ -23,9 +24,10 @@ export const deviceSettings = {
     true,
     "refuse an MQTT client whose client id belongs to another user's session",
   ),
+  mqttTopicMappings,
   mqttTopicUser: text(
     '',
-    'with authentication: the user whose Pub and Sub permissions apply to device users and anonymous MQTT clients. Empty: they have none',
+    'the user whose permissions for topics and amq.topic apply to device users and anonymous MQTT clients. Empty: they have none',
   ),
 }
 

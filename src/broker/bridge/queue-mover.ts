@@ -4,7 +4,6 @@ import { declarationOf } from '../exchanges/rules/queue-arguments.ts'
 import type { Topic } from '../metadata/topic-table.ts'
 import type { Queue } from '../queues/model/queue.ts'
 import type { Taker } from '../queues/model/receiver.ts'
-import { isOrdinary } from './feeds/topic-exchange.ts'
 import type { TopicAccess } from './topics/topic-access.ts'
 
 /** Limits of one call, so that its request gets a response in time. */
@@ -42,7 +41,8 @@ export class QueueMover {
   async move(queue: Queue, topicName: string, countMax = COUNT_MAX): Promise<MoveResult> {
     const { engine, scope, topics } = this.#access.parts
     const [topic, title] = [topics.require(topicName), titleOf('queue', queue.name, queue.shape.space)]
-    if (!isOrdinary(topic)) throw unmet(`topic ${topicName} belongs to the broker, a group or a stream`)
+    if (!this.#access.ordinary(topicName))
+      throw unmet(`topic ${topicName} belongs to the broker, a group or a stream`)
     if (declarationOf(queue.shape).type === 'stream')
       throw unmet(`${title} is a stream, whose messages cannot be removed`)
     const count = Math.min(countMax, engine.statusOf(queue).ready, COUNT_MAX)

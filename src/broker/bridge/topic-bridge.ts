@@ -5,14 +5,17 @@ import { DEMAND_SHIFT } from '../exchanges/model/outcome.ts'
 import { DelayedExchanges, delayMsOf } from './feeds/delayed-exchanges.ts'
 import { Feeds } from './feeds/feeds.ts'
 import { isTopicExchange, TopicExchange } from './feeds/topic-exchange.ts'
+import { TopicFeeds } from './feeds/topic-feeds.ts'
 import type { BridgeParts } from './model/bridge-parts.ts'
 import { QueueMover } from './queue-mover.ts'
+import { SessionBridge } from './sessions/session-bridge.ts'
 import { TopicStreams } from './streams/topic-streams.ts'
 import { TopicAccess } from './topics/topic-access.ts'
 
-/** All that virtual hosts keep in topics, or get from them (docs/internals/bridge.md). */
+/** Connects virtual hosts, sessions and topics (docs/internals/bridge.md). */
 export class TopicBridge implements HostExtension {
   readonly exchange: TopicExchange
+  readonly sessions: SessionBridge
   readonly streams: TopicStreams
   readonly delays: DelayedExchanges
   readonly mover: QueueMover
@@ -20,13 +23,18 @@ export class TopicBridge implements HostExtension {
   constructor(parts: BridgeParts) {
     const access = new TopicAccess(parts)
     const feeds = new Feeds(access)
-    this.exchange = new TopicExchange(access, feeds)
+    const topicFeeds = new TopicFeeds(access, feeds)
+    this.exchange = new TopicExchange(access, topicFeeds)
+    this.sessions = new SessionBridge(access, topicFeeds, this.exchange)
+    topicFeeds.audiences.push(this.exchange, this.sessions)
     this.streams = new TopicStreams(access)
     this.delays = new DelayedExchanges(access, feeds)
     this.mover = new QueueMover(access)
     parts.hosts.extension = this
+    parts.sessions.crossing = this.sessions
     parts.engine.listen({
       serving: () => {
+        topicFeeds.serving()
         this.exchange.serving()
         this.delays.serving()
         feeds.dropUnused()
@@ -40,13 +48,14 @@ export class TopicBridge implements HostExtension {
 
   claim(route: Route, { name, type }: ExchangeDefinition): 'also' | 'instead' | undefined {
     if (type === DELAYED_TYPE) return delayMsOf(route.headers) > 0 ? 'instead' : undefined
-    return isTopicExchange(route.host, name) && this.exchange.claims(route) ? 'also' : undefined
+    if (!isTopicExchange(route.host, name)) return undefined
+    return this.exchange.topicFor(route) || this.sessions.claims(route.message) ? 'also' : undefined
   }
 
   check(route: Route, actor: Actor): void {
     for (const exchange of route.claims) {
       if (exchange.type === DELAYED_TYPE) this.delays.check(route, exchange)
-      else this.exchange.check(route.message, actor)
+      else this.exchange.check(route, actor)
     }
     for (const queue of route.streams) this.streams.check(queue, route.message)
   }
@@ -54,10 +63,14 @@ export class TopicBridge implements HostExtension {
   store(route: Route): void {
     for (const exchange of route.claims) {
       if (exchange.type === DELAYED_TYPE) this.delays.store(route, exchange)
-      else route.outcome |= this.exchange.store(route.message) << DEMAND_SHIFT
+      else route.outcome |= this.exchange.store(route) << DEMAND_SHIFT
     }
     for (const queue of route.streams)
       route.outcome |= this.streams.store(queue, route.message) << DEMAND_SHIFT
+  }
+
+  deliver(route: Route): void {
+    for (const { type } of route.claims) if (type !== DELAYED_TYPE) this.sessions.deliver(route)
   }
 
   prepareBinding(host: string, binding: Binding): Promise<void> | undefined {

@@ -4,6 +4,7 @@ import type { HostState } from './host-state.ts'
 import { type Actor, OPERATOR } from './model/clients.ts'
 import type { ExchangeDefinition } from './model/definitions.ts'
 import { HostError, titleOf } from './model/host-error.ts'
+import { recordBytesMax } from './model/host-extension.ts'
 import { REFUSED } from './model/outcome.ts'
 import { type BindingFilter, RouteFinder, type Sender } from './route-finder.ts'
 
@@ -56,22 +57,44 @@ export class HostPublisher {
     const extended = routes.filter((route) => route.needsExtension)
     for (const route of extended) extension()?.check(route, actor)
     const queued = routes.filter((route) => route.queues.length > 0)
-    const refusal = queued.length === 0 || engine.publishAll(queued) ? 0 : REFUSED
-    for (const route of extended) {
-      extension()?.store(route)
-      route.forgetHeaders()
+    const store = (): boolean => {
+      for (const route of extended) {
+        extension()?.store(route)
+        route.forgetHeaders()
+      }
+      const isTaken = queued.length === 0 || engine.publishAll(queued)
+      for (const route of extended) extension()?.deliver(route)
+      return isTaken
     }
-    return routes.map((route) => route.outcome | refusal)
+    const bytesMax = routes.reduce((most, { message }) => Math.max(most, recordBytesMax(message)), 0)
+    const isTaken = extended.length > 0 ? engine.together(bytesMax, store) : store()
+    return routes.map(({ outcome }) => (isTaken ? outcome : outcome | REFUSED))
   }
 
   /** @param queues those of the route that get the message */
   store(route: RouteFinder, actor: Actor, queues = route.queues): number {
+    return this.storeChecked(this.#checked(route, actor), queues)
+  }
+
+  /** The first half of `forward`, which changes nothing. `storeChecked` must follow in the same stretch. */
+  checkForward(exchangeName: string, message: QueueMessage, accepts: BindingFilter): RouteFinder {
+    const exchange = this.#exchanges.get(exchangeName)
+    return this.#checked(new RouteFinder(this.#state).find(exchange, message, 'extension', accepts), OPERATOR)
+  }
+
+  /** Only the first record of a message can be refused: see `QueueEngine.shareBody`. */
+  storeChecked(route: RouteFinder, queues = route.queues): number {
     const { parts } = this.#state
     const extension = route.needsExtension ? parts.extension() : undefined
-    extension?.check(route, actor)
-    const isTaken = queues.length === 0 || parts.engine.publish(route.message, queues)
     extension?.store(route)
+    const isTaken = queues.length === 0 || parts.engine.publish(route.message, queues)
+    extension?.deliver(route)
     return isTaken ? route.outcome : route.outcome | REFUSED
+  }
+
+  #checked(route: RouteFinder, actor: Actor): RouteFinder {
+    if (route.needsExtension) this.#state.parts.extension()?.check(route, actor)
+    return route
   }
 
   #publish(

@@ -28,7 +28,7 @@ interface Parts extends Omit<DeliveryParts, 'agenda' | 'source' | 'scope'> {
 
 /** Stores messages, and adds them to their queues. */
 export class Publisher {
-  readonly places: BodyPlaces
+  readonly #places: BodyPlaces
   readonly #parts: Parts
   readonly #body = new Packer()
   readonly #targets = new Targets()
@@ -36,20 +36,33 @@ export class Publisher {
   #depth = 0
   /** The entry of the last `check`. */
   #checkedEntry = -1
+  #isTogether = false
 
   /** @param parts its `deadLetter` is that of the owner */
   constructor(parts: Parts) {
     this.#parts = parts
-    this.places = new BodyPlaces(parts.store)
+    this.#places = new BodyPlaces(parts.store)
   }
 
   /** See `QueueEngine.checkPublish`. */
   check(bytes: number): void {
     const { journal, store } = this.#parts
+    if (this.#isTogether) return
     if (journal.obstacle) throw journal.obstacle
     journal.open()
     store.reserve(bytes)
     this.#checkedEntry = journal.entryNumber
+  }
+
+  /** See `QueueEngine.together`. */
+  together<Result>(bytesMax: number, append: () => Result): Result {
+    this.check(bytesMax)
+    this.#isTogether = true
+    try {
+      return append()
+    } finally {
+      this.#isTogether = false
+    }
   }
 
   publish(message: QueueMessage, queues: readonly Queue[], notes?: readonly number[]): boolean {
@@ -95,23 +108,23 @@ export class Publisher {
     isAccepted = false,
   ): number {
     const { journal, nowMs, store } = this.#parts
-    const { places } = this
     const targets = this.#targetsOf(message, queues, notes)
     if (targets.count === 0) return -1
     if (journal.obstacle) throw journal.obstacle
     journal.open()
     message.storedMs = nowMs()
-    const place = places.of(message)
-    const isShared = place >= 0 && places.take(message, packMessage(this.#body, message, targets, place).end)
+    const place = message.storedAt
+    const isShared =
+      place >= 0 && this.#places.take(message, packMessage(this.#body, message, targets, place).end)
     const { buffer, end } = isShared ? this.#body : packMessage(this.#body, message, targets)
     const draft = journal.messages.of(buffer, end)
     let position: number
     // without dead letters, consumers could not drain a full disk
     if (this.#depth > 0) position = store.appendDeadLetter(draft, journal)
-    else if (isAccepted || (place >= 0 && this.#checkedEntry === journal.entryNumber))
+    else if (isAccepted || this.#isTogether || (place >= 0 && this.#checkedEntry === journal.entryNumber))
       position = store.appendAccepted(draft, journal)
     else position = store.append(draft, journal, 0)
-    if (!isShared) places.note(message, position)
+    if (!isShared) message.storedAt = position
     return draft.queueOffset
   }
 

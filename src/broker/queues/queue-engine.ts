@@ -105,7 +105,15 @@ export class QueueEngine extends EngineLifecycle {
    * Publishes that follow at once refer to it. After a `checkPublish`, they are not `busy`.
    */
   shareBody(message: QueueMessage, position: number): void {
-    this.requireTerm().publisher.places.note(message, position)
+    message.storedAt = position
+  }
+
+  /**
+   * Like `checkPublish`, for several messages: none that `append` publishes is `busy`.
+   * @param bytesMax of the largest record
+   */
+  together<Result>(bytesMax: number, append: () => Result): Result {
+    return this.#publisher.together(bytesMax, append)
   }
 
   /** Only for a queue that has this message, and neither readers, priorities, limits nor expiry. */

@@ -151,12 +151,13 @@ export class RecordSender {
     this.release()
   }
 
-  /** Stores one message after `begin`. See `AppendPipeline.appendAccepted`. */
-  sendAccepted(content: MessageContent, bornTimestampMs: number, waiter: AppendWaiter): void {
+  /** Stores one message after `begin`. See `AppendPipeline.appendAccepted`. @returns its log position */
+  sendAccepted(content: MessageContent, bornTimestampMs: number, waiter: AppendWaiter): number {
     const { stats, store } = this.#parts
     const topic = this.#topic as Topic
     const at = store.appendAccepted(this.#drafted(content, bornTimestampMs), waiter)
     stats.put(topic, this.queue.queueId, store.log.end - at, 'normal')
+    return at
   }
 
   addKeys(record: RecordWalk): void {

@@ -37,9 +37,14 @@ export class ConnectedClient extends Outbox<ClientParts> implements SessionClien
     this.address = request.address
   }
 
+  get outcome(): number {
+    return this.parts.intake.outcome
+  }
+
   publish(message: QueueMessage, qos: Qos, isRetained: boolean, packetId: number): PublishResult {
     const { intake, table } = this.parts
     this.#requireOpen()
+    intake.outcome = 0
     if (qos === 2 && this.session.packetIds?.has(packetId)) return 'accepted'
     if (intake.isBusy) throw new MqError('busy', 'too many messages are being routed. Try again')
     const result = intake.publish(message, noteOf(qos, isRetained, 0), this)

@@ -27,6 +27,8 @@ interface Parts extends DeliveryParts {
 /** Checks each new message, retains it, and passes it on. */
 export class Intake {
   readonly tails = new Set<Tail>()
+  /** See `SessionClient.outcome`. */
+  outcome = 0
   readonly #parts: Parts
   #copiesLeft = COPIES_PER_TURN
   #isRenewing = false
@@ -108,7 +110,8 @@ export class Intake {
 
   #cross(message: QueueMessage, qos: Qos, sender: Sender): boolean | 'denied' {
     try {
-      return this.#parts.setup.crossing?.published(message, qos, sender) ?? false
+      this.outcome = this.#parts.setup.crossing?.published(message, qos, sender) ?? 0
+      return this.outcome !== 0
     } catch (error) {
       if (error instanceof MqError && error.kind === 'noPermission') return 'denied'
       throw error

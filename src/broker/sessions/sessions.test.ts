@@ -118,6 +118,7 @@ describe('Sessions', () => {
     const test = new SessionsFixture()
     const levels: string[] = []
     test.sessions.crossing = {
+      admitFilter: () => true,
       filtersChanged: (level, isUsed) => levels.push(`${level} ${isUsed}`),
       published: ({ key }) => {
         throw new MqError(key === 'T' ? 'noPermission' : 'busy', 'refused')

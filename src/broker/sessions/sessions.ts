@@ -12,7 +12,7 @@ import type { ConnectRequest, PublishResult, SessionClient, SessionLink } from '
 import type { Crossing, Sender } from './model/crossing.ts'
 import { DEFAULT_LIMITS } from './model/limits.ts'
 import { noteOf, type Qos } from './model/options.ts'
-import { type Identity, PERMIT_ALL, type SessionPermit } from './model/permit.ts'
+import { type Identity, PERMIT_UNKNOWN, type SessionPermit } from './model/permit.ts'
 import { type SessionCounts, SessionTotals } from './model/reports.ts'
 import { SessionReports } from './session-reports.ts'
 import type { BaseParts, SessionSetup } from './state/parts.ts'
@@ -28,8 +28,8 @@ import { Wills } from './wills.ts'
 export class Sessions implements BrokerFeature, SessionSetup {
   limits = DEFAULT_LIMITS
   crossing: Crossing | undefined
-  /** For the wills of an earlier leader's clients. */
-  permitOf: (identity: Identity) => SessionPermit = () => PERMIT_ALL
+  /** For offline sessions, and the wills of an earlier leader's clients. */
+  permitOf: (identity: Identity) => SessionPermit = () => PERMIT_UNKNOWN
   readonly totals = new SessionTotals()
   readonly wheel: TimingWheel
   readonly reports: SessionReports
@@ -104,6 +104,14 @@ export class Sessions implements BrokerFeature, SessionSetup {
   /** Whether `deliver` would find a subscriber. */
   hasMatch(name: string, isLiteral: boolean): boolean {
     return this.#parts.table.filters.match(name, isLiteral).length > 0
+  }
+
+  /** Whether one of the subscribers of a name has such a permit. */
+  hasPermitted(name: string, accepts: (permit: SessionPermit) => boolean): boolean {
+    for (const { name: clientId, outlet, user } of this.#parts.table.filters.subscribers(name))
+      if (accepts(outlet?.permit.isValid ? outlet.permit : this.permitOf({ clientId, user, address: '' })))
+        return true
+    return false
   }
 
   hasFilters(firstLevel: string): boolean {

@@ -28,11 +28,12 @@ export class Subscriptions {
   }
 
   add(session: Session, filter: string, options: FilterOptions, permit: SessionPermit): SubscribeResult {
-    const { retained, table } = this.#parts
+    const { retained, setup, table } = this.#parts
     const isNew = !session.subscription(filter)
     if (!isValidFilter(filter) || (options.isNoLocal && isShared(filter))) return 'invalid'
     if (isNew && !this.#hasRoom(session, filter)) return 'overLimit'
     if (!permit.maySubscribe(withoutShare(filter))) return 'denied'
+    if (setup.crossing?.admitFilter(withoutShare(filter), permit) === false) return 'denied'
     const subscription = table.filters.ensure(session, filter)
     subscription.grant = grantOf(options)
     if (isShared(filter)) this.#join(subscription)

@@ -11,6 +11,7 @@ interface Options {
   readonly fileBytes?: number
   readonly queueFileBytes?: number
   readonly capacityBytes?: number
+  readonly memoryBytes?: number
   readonly dedupWindowMs?: number
   readonly index?: StoreSettings['index']
   readonly scrub?: StoreSettings['scrub']
@@ -78,7 +79,10 @@ export class TestReclaim {
       void this.problems.push(`${text} ${JSON.stringify(fields)}`)
     const retention = { ...testSettings().retention, ...options.retention }
     this.test = BrokerFixture.open({
-      host: testHost(this.disk, clock, { ...silentLog, warn: note, error: note }),
+      host: {
+        ...testHost(this.disk, clock, { ...silentLog, warn: note, error: note }),
+        ...(options.memoryBytes && { memoryBytes: options.memoryBytes }),
+      },
       settings: { dedupWindowMs },
       store: {
         commitLogFileBytes: fileBytes,

@@ -1,6 +1,7 @@
 import { DeviceFiles } from '../../access/devices/device-files.ts'
 import type { Connection } from '../../base/host.ts'
 import { counter, gauge, type Metric, one } from '../../base/metric.ts'
+import { readMappings } from '../../broker/bridge/sessions/topic-mappings.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { MQTT_ADDRESS_INFO, MQTT_MARKS_INFO } from '../../protocol/model/port-facts.ts'
 import type { GatewayFactory } from '../contract/gateway.ts'
@@ -50,6 +51,7 @@ export class MqttService implements Service {
 
   opened(broker: Broker): void {
     broker.sessions.limits = limitsOf(this.#context.settings)
+    broker.bridge.sessions.mappings = readMappings(this.#context.settings.mqttTopicMappings) ?? []
     this.#files?.watch(broker)
   }
 

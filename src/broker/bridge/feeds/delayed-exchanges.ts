@@ -1,4 +1,5 @@
 import { PropertyName, propertiesText } from '../../../protocol/message/message-properties.ts'
+import type { RecordScan } from '../../../protocol/message/record-scan.ts'
 import { SystemTopic } from '../../../protocol/model/names.ts'
 import { DELAYED_TYPE, type ExchangeDefinition } from '../../exchanges/model/definitions.ts'
 import type { Route } from '../../exchanges/model/host-extension.ts'
@@ -100,15 +101,16 @@ export class DelayedExchanges {
       const format = parts.hosts.formats.of(message.format)
       // as in RabbitMQ, the sign keeps other exchanges from delaying it again
       format.putHeaders(message, { [DELAY_HEADER]: -delayMsOf(format.headersOf(message)) })
-      if (parts.store.refusal === undefined) this.#forward(host, exchange.name, message)
-      else parts.store.passDue('routing', () => this.#forward(host, exchange.name, message))
+      if (parts.store.refusal === undefined) this.#forward(host, exchange.name, message, record)
+      else parts.store.passDue('routing', () => this.#forward(host, exchange.name, message, record))
       this.#trimLater(topic)
     })
     return topic
   }
 
-  #forward(vhost: string, exchange: string, message: QueueMessage): void {
+  #forward(vhost: string, exchange: string, message: QueueMessage, record: RecordScan): void {
     const { engine, hosts, log } = this.#access.parts
+    this.#feeds.admit(message, record)
     const outcome = hosts.find(vhost)?.publisher.forward(exchange, message) ?? 0
     if (outcome & REFUSED) log.warn({ vhost, exchange }, 'a full queue has refused a delayed message')
     if (outcome & ROUTED) return

@@ -1,7 +1,10 @@
 import { messageOf } from '../../../base/errors.ts'
 import type { RecordScan } from '../../../protocol/message/record-scan.ts'
+import { MessageSysFlag } from '../../../protocol/message/sys-flag.ts'
+import { recordBytesMax } from '../../exchanges/model/host-extension.ts'
 import { idOf } from '../../metadata/topic-ids.ts'
 import type { Topic } from '../../metadata/topic-table.ts'
+import type { QueueMessage } from '../../queues/model/queue-message.ts'
 import { DefinitionKind } from '../model/bridge-parts.ts'
 import { DefinedMap } from '../model/defined-map.ts'
 import type { TopicAccess } from '../topics/topic-access.ts'
@@ -20,7 +23,7 @@ interface Feed {
 }
 
 /**
- * Reads topics for exchanges, while the engine serves. The copies of a batch and the position after it are in one entry
+ * Reads topics for exchanges and sessions, while the engine serves. The copies of a batch and the position after it are in one entry
  * of the journal, so each record gets to its queues exactly once.
  */
 export class Feeds {
@@ -55,6 +58,16 @@ export class Feeds {
     const feed = this.#open.get(topic.name) ?? { topic, publish, tails: [] }
     this.#open.set(topic.name, feed)
     this.#extend(feed)
+  }
+
+  /**
+   * Must precede the publishes of a record's message, which then share its body.
+   * @throws as `QueueEngine.publish`
+   */
+  admit(message: QueueMessage, { physicalOffset, sysFlag }: RecordScan): void {
+    const { engine } = this.#access.parts
+    engine.checkPublish(recordBytesMax(message))
+    if ((sysFlag & MessageSysFlag.COMPRESSED) === 0) engine.shareBody(message, physicalOffset)
   }
 
   /** Also deletes the positions. */

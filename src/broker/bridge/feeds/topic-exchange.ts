@@ -1,68 +1,87 @@
 import { MqError } from '../../../base/errors.ts'
-import { groupOfTopic, PUBLIC_STREAM_PREFIX } from '../../../protocol/model/names.ts'
 import type { Actor } from '../../exchanges/model/clients.ts'
-import { type Binding, DEFAULT_HOST } from '../../exchanges/model/definitions.ts'
+import { type Binding, DEFAULT_HOST, TOPIC_EXCHANGE } from '../../exchanges/model/definitions.ts'
 import { unmet } from '../../exchanges/model/host-error.ts'
-import type { Route } from '../../exchanges/model/host-extension.ts'
+import { type Route, recordBytesMax } from '../../exchanges/model/host-extension.ts'
 import { REFUSED } from '../../exchanges/model/outcome.ts'
 import { textOf } from '../../exchanges/model/table.ts'
+import type { BindingFilter } from '../../exchanges/route-finder.ts'
 import type { Topic } from '../../metadata/topic-table.ts'
 import type { QueueMessage } from '../../queues/model/queue-message.ts'
 import { DefinitionKind, type TopicSpread } from '../model/bridge-parts.ts'
 import { DefinedMap } from '../model/defined-map.ts'
 import type { TopicAccess } from '../topics/topic-access.ts'
-import type { Feeds } from './feeds.ts'
-
-const NAME = 'amq.topic'
+import type { Audience, TopicFeeds } from './topic-feeds.ts'
 
 export function isTopicExchange(host: string, exchange: string): boolean {
-  return exchange === NAME && host === DEFAULT_HOST
-}
-
-/** Whether exchanges and queues may use a topic. Those of the broker, of groups and of streams have other permissions. */
-export function isOrdinary({ isSystem, name }: Topic): boolean {
-  return !isSystem && groupOfTopic(name) === undefined && !name.startsWith(PUBLIC_STREAM_PREFIX)
+  return exchange === TOPIC_EXCHANGE && host === DEFAULT_HOST
 }
 
 /** Connects `amq.topic` of the default host with the topics that the first words of its keys name. */
-export class TopicExchange {
+export class TopicExchange implements Audience {
   spread: TopicSpread | undefined
   readonly #access: TopicAccess
-  readonly #feeds: Feeds
+  readonly #feeds: TopicFeeds
   /** The number of bindings, by their first word. */
   readonly #counts = new Map<string, number>()
   /** Bindings that were made before their topic, by a user who may not read it. */
   readonly #barred: DefinedMap<true>
 
-  constructor(access: TopicAccess, feeds: Feeds) {
-    const { engine, topics } = access.parts
+  constructor(access: TopicAccess, feeds: TopicFeeds) {
     this.#access = access
     this.#feeds = feeds
-    this.#barred = new DefinedMap(engine, DefinitionKind.BARRED_BINDING)
-    topics.follow((configs) => {
-      for (const { topicName } of configs) if (this.#counts.has(topicName)) this.#open(topicName)
-    })
-    topics.followRemovals(({ name }) => feeds.close(name))
+    this.#barred = new DefinedMap(access.parts.engine, DefinitionKind.BARRED_BINDING)
   }
 
-  claims({ hasPublisher, message }: Route): boolean {
+  /** The topic that gets a message which has reached the exchange. */
+  topicFor({ hasPublisher, message }: Route): Topic | undefined {
     const topic = this.#topicOf(message.key)
-    if (!topic || hasPublisher) return topic !== undefined
+    if (!topic || hasPublisher) return topic
     // nobody has a permission for such a message, and nobody would get its refusal
-    return !this.#access.parts.settings.hasUsers && !this.#access.writer.refusalOf(topic, message)
+    return this.#access.parts.settings.hasUsers || this.#access.writer.refusalOf(topic, message)
+      ? undefined
+      : topic
   }
 
-  check(message: QueueMessage, actor: Actor): void {
-    const topic = this.#topicOf(message.key)
-    if (!topic) return
-    actor.checkTopic(topic.name, 'Pub')
-    this.#access.writer.check(topic, message)
+  /** For a message that a topic or sessions get. */
+  check(route: Route, actor: Actor): void {
+    const topic = this.topicFor(route)
+    if (topic) {
+      actor.checkTopic(topic.name, 'Pub')
+      this.#access.writer.check(topic, route.message)
+    } else this.#access.parts.engine.checkPublish(recordBytesMax(route.message))
   }
 
   /** @returns as `RecordWriter.write` */
-  store(message: QueueMessage): number {
-    const topic = this.#topicOf(message.key)
-    return topic ? this.#access.writer.writeByKey(topic, message) : 0
+  store(route: Route): number {
+    const topic = this.topicFor(route)
+    return topic ? this.#access.writer.writeByKey(topic, route.message) : 0
+  }
+
+  get hasBindings(): boolean {
+    return this.#counts.size > 0
+  }
+
+  /** False if no binding matches a key with this first word. */
+  mayMatch(word: string): boolean {
+    return this.#counts.has(word) || this.#counts.has('#') || this.#counts.has('*')
+  }
+
+  wants(topic: string): boolean {
+    return this.#counts.has(topic)
+  }
+
+  take(message: QueueMessage, topic: string): void {
+    const { hosts, log } = this.#access.parts
+    const outcome =
+      hosts.find(DEFAULT_HOST)?.publisher.forward(TOPIC_EXCHANGE, message, this.subscribersOf(topic)) ?? 0
+    if (outcome & REFUSED) log.warn({ topic }, 'a full queue has refused a message of a topic')
+  }
+
+  subscribersOf(topic: string): BindingFilter {
+    const barred = this.#barred.all
+    return (binding) =>
+      firstWordOf(binding.key) === topic && (barred.size === 0 || !barred.has(keyOf(binding)))
   }
 
   prepareBinding({ key }: Binding): Promise<void> | undefined {
@@ -87,7 +106,7 @@ export class TopicExchange {
       throw unmet(
         `topic ${name} is static or has queues on other brokers. To bind it, it must be on ${settings.brokerName} alone`,
       )
-    if (!this.#counts.has(name)) this.#feeds.skipAll(topic)
+    this.#feeds.prepare(name)
   }
 
   bindingChanged(binding: Binding, isAdded: boolean): void {
@@ -96,17 +115,15 @@ export class TopicExchange {
     if (count > 0) this.#counts.set(name, count)
     else this.#counts.delete(name)
     if (!this.#access.parts.engine.isServing) return
-    if (isAdded) this.#open(name)
-    else this.#barred.delete(keyOf(binding))
-    if (count === 0 && this.#topicOf(name)) this.#feeds.close(name)
+    if (!isAdded) this.#barred.delete(keyOf(binding))
+    this.#feeds.update(name)
   }
 
   serving(): void {
-    for (const name of this.#counts.keys()) this.#open(name)
     if (this.#barred.all.size === 0) return
     // the takeover has deleted the bindings of temporary queues
     const kept = new Set(
-      Array.from(this.#access.parts.hosts.find(DEFAULT_HOST)?.bindings.from(NAME) ?? [], keyOf),
+      Array.from(this.#access.parts.hosts.find(DEFAULT_HOST)?.bindings.from(TOPIC_EXCHANGE) ?? [], keyOf),
     )
     for (const key of this.#barred.all.keys()) if (!kept.has(key)) this.#barred.delete(key)
   }
@@ -115,25 +132,8 @@ export class TopicExchange {
     this.#counts.clear()
   }
 
-  #open(name: string): void {
-    const { engine, hosts, log } = this.#access.parts
-    const topic = this.#topicOf(name)
-    if (!topic || !engine.isServing) return
-    const { reader } = this.#access
-    const barred = this.#barred.all
-    const accepts = (binding: Binding): boolean =>
-      firstWordOf(binding.key) === name && (barred.size === 0 || !barred.has(keyOf(binding)))
-    this.#feeds.open(topic, (record) => {
-      if (reader.isRouted(record)) return
-      const message = reader.convert(record, NAME, name)
-      const outcome = hosts.find(DEFAULT_HOST)?.publisher.forward(NAME, message, accepts) ?? 0
-      if (outcome & REFUSED) log.warn({ topic: name }, 'a full queue has refused a message of a topic')
-    })
-  }
-
   #topicOf(key: string): Topic | undefined {
-    const topic = this.#access.parts.topics.get(firstWordOf(key))
-    return topic && isOrdinary(topic) ? topic : undefined
+    return this.#access.ordinary(firstWordOf(key))
   }
 }
 

@@ -11,6 +11,7 @@ import type { Confirmations } from '../../replication/confirmations.ts'
 import type { StartOffsets } from '../../retention/start-offsets.ts'
 import type { TopicPolicies } from '../../retention/topic-policies.ts'
 import type { MessageSender } from '../../send/message-sender.ts'
+import type { Sessions } from '../../sessions/sessions.ts'
 import type { QueueMappings } from '../../static-topics/queue-mappings.ts'
 import type { BrokerStats } from '../../stats/broker-stats.ts'
 import type { QueueViews } from '../../view/queue-views.ts'
@@ -37,6 +38,7 @@ export interface BridgeParts {
   readonly deletions: { deleteHostTopic(topic: string): Promise<void> | undefined }
   readonly engine: QueueEngine
   readonly hosts: VirtualHosts
+  readonly sessions: Sessions
 }
 
 /** What the NameServers say about the other brokers. */

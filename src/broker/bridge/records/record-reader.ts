@@ -10,15 +10,9 @@ import type { HeaderValue, MessageProperties } from '../../exchanges/model/messa
 import { DEFAULT_FORMAT } from '../../exchanges/model/message-format.ts'
 import { unpackMessage } from '../../queues/journal/message-record.ts'
 import { QueueMessage } from '../../queues/model/queue-message.ts'
+import { FittingHeaders, isShort } from './host-head.ts'
 import { ORIGIN_HEADER, ROUTED_MARK } from './message-origin.ts'
 import { KEY_HEADER, SHARED_PROPERTIES } from './record-headers.ts'
-
-/** Limit of a routing key, a property, and the name of a header. */
-const SHORT_BYTES_MAX = 255
-
-/** A head cannot be split, so it must fit into a frame of the usual 128 KiB. */
-const HEADERS_BYTES_MAX = 100 * 1024
-const HEADER_OVERHEAD_BYTES = 6
 
 const ID_NAMES = [PropertyName.UNIQ_KEY]
 const PERSISTENT = 2
@@ -106,17 +100,13 @@ export class RecordReader {
   }
 
   #headers(key: Buffer | null): Map<string, HeaderValue> {
-    const headers = new Map<string, HeaderValue>()
-    let room = HEADERS_BYTES_MAX
+    const headers = new FittingHeaders()
     const add = (name: string, value: Buffer | null): void => {
-      const bytes = HEADER_OVERHEAD_BYTES + Buffer.byteLength(name) + (value?.length ?? 0)
-      if (bytes > room || !isShort(name) || name === ORIGIN_HEADER) return
-      room -= bytes
-      headers.set(name, value && isUtf8(value) ? value.toString() : value)
+      if (name !== ORIGIN_HEADER) headers.add(name, value && isUtf8(value) ? value.toString() : value)
     }
     for (let left = this.#reader.varint(); left > 0; left--) add(String(this.#field()), this.#field())
     if (key) add(KEY_HEADER, key)
-    return headers
+    return headers.all
   }
 
   #field(): Buffer | null {
@@ -124,8 +114,4 @@ export class RecordReader {
     const bytes = reader.field(-1)
     return bytes < 0 ? null : reader.buffer.subarray(reader.at - bytes, reader.at)
   }
-}
-
-function isShort(value: HeaderValue | undefined): value is string {
-  return typeof value === 'string' && Buffer.byteLength(value) <= SHORT_BYTES_MAX
 }

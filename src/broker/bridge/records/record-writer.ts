@@ -1,6 +1,7 @@
 import { MqError } from '../../../base/errors.ts'
 import { murmur2 } from '../../../protocol/bytes/murmur2.ts'
 import { isWritable } from '../../../protocol/model/permission.ts'
+import { recordBytesMax } from '../../exchanges/model/host-extension.ts'
 import type { Topic } from '../../metadata/topic-table.ts'
 import type { QueueMessage } from '../../queues/model/queue-message.ts'
 import { quotaExceeded } from '../../quotas/quotas.ts'
@@ -10,11 +11,7 @@ import type { BridgeParts } from '../model/bridge-parts.ts'
 import { contentOf } from './record-form.ts'
 import { type RecordHeaders, recordHeadersOf } from './record-headers.ts'
 
-/** Room for the fields and the routing keys of a record, and for each byte of a head as text and in Base64. */
-const OVERHEAD_BYTES = 2048
-const HEAD_FACTOR = 4
-
-/** Stores queue messages in topics. `QueueEngine.whenStored` covers the records. */
+/** Stores queue messages in topics. `QueueEngine.whenStored` covers the records, and queues share their bodies. */
 export class RecordWriter {
   readonly #parts: BridgeParts
   readonly #sender: RecordSender
@@ -48,34 +45,39 @@ export class RecordWriter {
    * @throws MqError busy, notWritable; that of `refusalOf`
    */
   check(topic: Topic, message: QueueMessage): void {
-    const { clock, engine, quotas, store } = this.#parts
+    const { clock, engine, quotas } = this.#parts
     const refusal = this.refusalOf(topic, message)
     if (refusal) throw refusal
     if (engine.refusal !== undefined) throw new MqError('notWritable', engine.refusal)
     if (quotas.has('send') && quotas.waitMs('send', { topic: topic.name }, clock.monoMs()) > 0)
       throw new MqError('busy', quotaExceeded({ topic: topic.name }))
     this.#checkReplicas(topic)
-    engine.track()
-    store.reserve(OVERHEAD_BYTES + HEAD_FACTOR * (message.headEnd - message.headAt) + message.bodyBytes)
+    engine.checkPublish(recordBytesMax(message))
   }
 
   headersOf(message: QueueMessage, tag: string): RecordHeaders {
-    return recordHeadersOf(this.#parts.hosts.formats.of(message.format).propertiesOf(message), tag)
+    return recordHeadersOf(this.#parts.hosts.formats.headOf(message.format).propertiesOf(message), tag)
   }
 
-  /** Writes to the queue that the routing key chooses. The tag is the key without the topic's name. */
+  /** Writes to the queue that the routing key chooses. */
   writeByKey(topic: Topic, message: QueueMessage): number {
     const { key } = message
-    const tag = `${key}.`.startsWith(`${topic.name}.`) ? key.slice(topic.name.length + 1) : key
-    const queueId = (murmur2(Buffer.from(key)) & 0x7fff_ffff) % topic.config.writeQueueNums
-    return this.write(topic, message, this.headersOf(message, tag), queueId)
+    return this.write(topic, message, this.headersOf(message, tagOf(topic, key)), queueIdOf(topic, key))
+  }
+
+  /** For the message of a session. Its name is the key of the record, and chooses the queue. */
+  writeByName(topic: Topic, message: QueueMessage): number {
+    const { key } = message
+    const { headers } = this.headersOf(message, tagOf(topic, key.replaceAll('/', '.')))
+    return this.write(topic, message, { key, headers, needsOrigin: false }, queueIdOf(topic, key))
   }
 
   /** @returns the bit from `QueueEngine.demand`; 0 if the settings of the topic need none */
   write(topic: Topic, message: QueueMessage, shown: RecordHeaders, queueId = 0): number {
     const { clock, engine, quotas, sender } = this.#parts
     this.#sender.begin(topic, queueId, sender.storeHost)
-    this.#sender.sendAccepted(contentOf(message, shown), clock.nowMs(), engine.track())
+    const position = this.#sender.sendAccepted(contentOf(message, shown), clock.nowMs(), engine.track())
+    engine.shareBody(message, position)
     if (quotas.has('send') && !topic.isSystem)
       quotas.charge(
         'send',
@@ -108,4 +110,13 @@ export class RecordWriter {
     const { confirmations, policies } = this.#parts
     return confirmations.copiesFor(policies.of(name).copiesMin ?? 1)
   }
+}
+
+/** The key without the topic's name. */
+function tagOf({ name }: Topic, key: string): string {
+  return `${key}.`.startsWith(`${name}.`) ? key.slice(name.length + 1) : key
+}
+
+function queueIdOf({ config }: Topic, key: string): number {
+  return (murmur2(Buffer.from(key)) & 0x7fff_ffff) % config.writeQueueNums
 }

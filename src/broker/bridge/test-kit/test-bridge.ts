@@ -63,6 +63,14 @@ export class TestBridge extends TestHosts {
     return (await this.messages(name)).map(textOf)
   }
 
+  /** How often the first log file has a text. */
+  copiesOf(text: string): number {
+    const { files } = this.run.store.log
+    const file = Buffer.alloc(files.fileBytes)
+    files.readRawSync(file, 0)
+    return file.toString('latin1').split(text).length - 1
+  }
+
   crash(outcome: Outcome = 'kill', stoppedMs = 0): Promise<void> {
     this.run = this.run.after(outcome, stoppedMs)
     return this.continueWith(this.run.test)

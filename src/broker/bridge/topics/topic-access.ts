@@ -1,3 +1,5 @@
+import { groupOfTopic, PUBLIC_STREAM_PREFIX } from '../../../protocol/model/names.ts'
+import type { Topic } from '../../metadata/topic-table.ts'
 import { QueueWatches } from '../../pull/queue-watches.ts'
 import type { BridgeParts } from '../model/bridge-parts.ts'
 import { RecordReader } from '../records/record-reader.ts'
@@ -15,6 +17,13 @@ export class TopicAccess {
   constructor(parts: BridgeParts) {
     this.parts = parts
     this.hostTopics = new HostTopics(parts)
+  }
+
+  /** Finds a topic that messages may cross to and from. Those of the broker, of groups and of streams have other permissions. */
+  ordinary(name: string): Topic | undefined {
+    const topic = this.parts.topics.get(name)
+    if (!topic || topic.isSystem || name.startsWith(PUBLIC_STREAM_PREFIX)) return undefined
+    return groupOfTopic(name) === undefined ? topic : undefined
   }
 
   get reader(): RecordReader {

@@ -2,6 +2,9 @@ import type { Table } from './table.ts'
 
 export const DEFAULT_HOST = '/'
 
+/** The exchange of the default host at which messages cross to and from other protocols. */
+export const TOPIC_EXCHANGE = 'amq.topic'
+
 /** An exchange of this type routes as its argument `x-delayed-type` says. The `HostExtension` adds the delay. */
 export const DELAYED_TYPE = 'x-delayed-message'
 

@@ -6,6 +6,15 @@ import type { Actor, ConsumerOptions } from './clients.ts'
 import type { Binding, ExchangeDefinition } from './definitions.ts'
 import type { Table } from './table.ts'
 
+/** Room for the fields and the routing keys of a record, and for each byte of a head as text and in Base64. */
+const OVERHEAD_BYTES = 2048
+const HEAD_FACTOR = 4
+
+/** What the record of a message needs in any of its destinations. The key can be in it twice. */
+export function recordBytesMax({ bodyBytes, headAt, headEnd, key }: QueueMessage): number {
+  return OVERHEAD_BYTES + HEAD_FACTOR * (headEnd - headAt + 2 * key.length) + bodyBytes
+}
+
 /** Where a message goes. It is valid only during the call that gets it. */
 export interface Route {
   readonly host: string
@@ -21,7 +30,7 @@ export interface Route {
   outcome: number
 }
 
-/** Destinations outside the queue engine: topics, streams and delays. */
+/** Destinations outside the queues of virtual hosts: topics, streams, delays and sessions. */
 export interface HostExtension {
   /**
    * Called at each exchange that a message reaches, except the default one. It must change nothing.
@@ -30,8 +39,10 @@ export interface HostExtension {
   claim(route: Route, exchange: ExchangeDefinition): 'also' | 'instead' | undefined
   /** Called for a route with streams or claims, before anything is stored. It throws to refuse the message. */
   check(route: Route, actor: Actor): void
-  /** Called after `check`, when the queues have the message. */
+  /** Called after `check`, and before the queues get the message, so that they can share the body of a record. */
   store(route: Route): void
+  /** Called when the queues have the message. */
+  deliver(route: Route): void
   /** Loads what `checkBinding` must know of other brokers. It never rejects. */
   prepareBinding(host: string, binding: Binding): Promise<void> | undefined
   /** Called right before a new binding is added. It throws to refuse that. */

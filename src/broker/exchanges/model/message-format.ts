@@ -51,3 +51,6 @@ export interface MessageFormat {
    */
   headAfter(death: Death, message: QueueMessage): Buffer
 }
+
+/** Enough for messages that are converted before they reach an exchange. */
+export type HeadFormat = Pick<MessageFormat, 'id' | 'propertiesOf' | 'setProperties'>

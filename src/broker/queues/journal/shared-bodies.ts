@@ -21,11 +21,9 @@ const holder = new RecordScan()
 const completed = new RecordScan()
 const sorted = new QueueMessage()
 
-/** Knows where the log has the body of the last message. */
+/** Decides which messages refer to a body that the log has already. */
 export class BodyPlaces {
   readonly #log: MessageStore['log']
-  #message: QueueMessage | undefined
-  #position = -1
   /** The last log file with references, and the size of their bodies. */
   #file = -1
   #sharedBytes = 0
@@ -34,23 +32,12 @@ export class BodyPlaces {
     this.#log = log
   }
 
-  note(message: QueueMessage, position: number): void {
-    message.hasStoredBody = true
-    this.#message = message
-    this.#position = position
-  }
-
-  /** @returns -1 if it is unknown */
-  of(message: QueueMessage): number {
-    return message.hasStoredBody && message === this.#message ? this.#position : -1
-  }
-
   /** Whether the next record may refer to that body. Its copies must fit into one more file when they are sorted. */
-  take({ bodyBytes }: QueueMessage, packedBytes: number): boolean {
+  take({ bodyBytes, storedAt }: QueueMessage, packedBytes: number): boolean {
     const { end, files } = this.#log
     const file = files.startOf(end + packedBytes + RECORD_BYTES)
     const sharedBytes = (file === this.#file ? this.#sharedBytes : 0) + bodyBytes
-    const isNear = this.#position >= Math.max(file, end - bodyBytes - DISTANCE_BYTES_MAX)
+    const isNear = storedAt >= Math.max(file, end - bodyBytes - DISTANCE_BYTES_MAX)
     if (!isNear || bodyBytes < BODY_BYTES_MIN || sharedBytes > files.fileBytes) return false
     this.#file = file
     this.#sharedBytes = sharedBytes

@@ -19,8 +19,8 @@ export class QueueMessage {
   id = -1
   /** What `publish` got for the queue from which it was read. */
   note = 0
-  /** See `QueueEngine.shareBody`. */
-  hasStoredBody = false
+  /** Where the log has the body, or -1: see `QueueEngine.shareBody`. */
+  storedAt = -1
   exchange = ''
   key = ''
   /** Further routing keys. */
@@ -44,7 +44,7 @@ export class QueueMessage {
   }
 
   setBody(body: Buffer, at = 0, end = body.length): void {
-    this.hasStoredBody = false
+    this.storedAt = -1
     this.body = body
     this.bodyAt = at
     this.bodyEnd = end

@@ -78,6 +78,8 @@ export type SubscribeResult = 'granted' | 'denied' | 'invalid' | 'overLimit'
 export interface SessionClient {
   /** Whether the session existed before. */
   readonly isResumed: boolean
+  /** Right after `publish`: the result of `Crossing.published`, whose `syncNeedOf` applies to the answer. */
+  readonly outcome: number
   /** Lets messages flow. Call this after CONNACK, and whenever the link has become writable. */
   resume(): void
   /**

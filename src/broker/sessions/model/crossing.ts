@@ -11,10 +11,12 @@ export interface Sender extends Identity {
 export interface Crossing {
   /**
    * Gets each message of a client, and each will, before any session does. It must leave the message as it was.
-   * @returns whether anything took it
+   * @returns the bits of a publish at an exchange; 0 if nothing took it
    * @throws MqError if it has changed nothing. `noPermission` becomes the result `denied`
    */
-  published(message: QueueMessage, qos: Qos, sender: Sender): boolean
+  published(message: QueueMessage, qos: Qos, sender: Sender): number
+  /** Called right before a subscription is added. @returns false to deny it */
+  admitFilter(filter: string, permit: SessionPermit): boolean
   /** Called in each role when a literal first level gets its first filter or loses its last one, but not at a reset. */
   filtersChanged(firstLevel: string, isUsed: boolean): void
 }

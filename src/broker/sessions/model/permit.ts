@@ -1,4 +1,5 @@
 import type { QueueMessage } from '../../queues/model/queue-message.ts'
+import type { ForeignPermit } from './foreign.ts'
 
 /** Who has connected. It is stored with a will. */
 export interface Identity {
@@ -10,7 +11,7 @@ export interface Identity {
 }
 
 /** The present permissions of a client. Its methods are called for each message, and must not throw. */
-export interface SessionPermit {
+export interface SessionPermit extends ForeignPermit {
   /** False after the login was revoked. Messages then wait for the next connection. */
   readonly isValid: boolean
   /** Also asked for a will, at the connect and when it is due. */
@@ -28,4 +29,15 @@ export const PERMIT_ALL: SessionPermit = {
   maySubscribe: () => true,
   mayReceive: () => true,
   mayResume: () => true,
+  hasOpenTopics: false,
+  mayUseTopic: () => true,
+  mayUseExchange: () => true,
+}
+
+/** For a client whose permissions are unknown. Its will stays among sessions, and its session keeps getting messages. */
+export const PERMIT_UNKNOWN: SessionPermit = {
+  ...PERMIT_ALL,
+  hasOpenTopics: true,
+  mayUseTopic: () => false,
+  mayUseExchange: (action) => action === 'read',
 }

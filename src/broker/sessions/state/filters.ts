@@ -23,6 +23,14 @@ export class Filters {
     return this.#found
   }
 
+  /** Includes the members of shared subscriptions. Valid as the result of `match`. */
+  *subscribers(name: string): Iterable<Session> {
+    for (const first of this.match(name, false))
+      for (let route: Route | undefined = first; route; route = route.next)
+        if (route.owner instanceof Share) for (const { owner } of route.owner.members) yield owner
+        else yield route.owner
+  }
+
   hasFirstLevel(level: string): boolean {
     return this.#tree.hasFirstLevel(level)
   }

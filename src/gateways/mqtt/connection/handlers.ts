@@ -95,7 +95,7 @@ function confirm(device: Device, type: number, packetId: number, result: Publish
   if (result === 'denied' && !device.checkLogin()) return
   // some clients take each code in PUBREC for a failure
   const code = result === 'noSubscribers' && type === PUBREC ? REASONS.success : CODES[result]
-  replies.add(ackOf(type, level, packetId, code))
+  replies.add(ackOf(type, level, packetId, code), device.client.outcome)
 }
 
 function acknowledge(device: Device, reader: FieldReader, type: number): void {

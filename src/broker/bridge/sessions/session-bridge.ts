@@ -1,0 +1,148 @@
+import { MqError } from '../../../base/errors.ts'
+import { DEFAULT_HOST, TOPIC_EXCHANGE } from '../../exchanges/model/definitions.ts'
+import { type Route, recordBytesMax } from '../../exchanges/model/host-extension.ts'
+import { DEMAND_SHIFT, REFUSED, ROUTED } from '../../exchanges/model/outcome.ts'
+import type { BindingFilter, RouteFinder } from '../../exchanges/route-finder.ts'
+import type { Topic } from '../../metadata/topic-table.ts'
+import type { QueueMessage } from '../../queues/model/queue-message.ts'
+import type { Crossing, Sender } from '../../sessions/model/crossing.ts'
+import { type ForeignPermit, keyOfName, nameOfKey, type Origin } from '../../sessions/model/foreign.ts'
+import { firstLevelOf, matches } from '../../sessions/model/names.ts'
+import type { Qos } from '../../sessions/model/options.ts'
+import type { TopicExchange } from '../feeds/topic-exchange.ts'
+import type { Audience, TopicFeeds } from '../feeds/topic-feeds.ts'
+import { isShort } from '../records/host-head.ts'
+import type { TopicAccess } from '../topics/topic-access.ts'
+import { forExchange, forSessions } from './conversions.ts'
+import type { TopicMapping } from './topic-mappings.ts'
+
+/** A producer of another protocol can repeat a message. */
+const FOREIGN_QOS = 1
+
+const ALL_BINDINGS: BindingFilter = () => true
+
+/** Connects sessions with `amq.topic` and with topics (docs/mqtt/topics.md). */
+export class SessionBridge implements Crossing, Audience {
+  mappings: readonly TopicMapping[] = []
+  readonly #access: TopicAccess
+  readonly #feeds: TopicFeeds
+  readonly #exchange: TopicExchange
+
+  constructor(access: TopicAccess, feeds: TopicFeeds, exchange: TopicExchange) {
+    this.#access = access
+    this.#feeds = feeds
+    this.#exchange = exchange
+  }
+
+  published(message: QueueMessage, qos: Qos, { permit }: Sender): number {
+    const topic = this.#topicFor(message.key, permit)
+    if (topic) {
+      if (!permit.mayUseTopic(topic.name, 'Pub'))
+        throw new MqError('noPermission', `the client has no Pub permission for topic ${topic.name}`)
+      this.#access.writer.check(topic, message)
+    }
+    const route = this.#exchange.hasBindings ? this.#checkedRoute(message, qos, permit, topic) : undefined
+    const outcome = topic ? ROUTED | (this.#access.writer.writeByName(topic, message) << DEMAND_SHIFT) : 0
+    return route ? outcome | this.#store(route, message) : outcome
+  }
+
+  admitFilter(filter: string, permit: ForeignPermit): boolean {
+    const name = firstLevelOf(filter)
+    if (!this.#access.ordinary(name)) return true
+    if (!permit.mayUseTopic(name, 'Sub')) return false
+    this.#feeds.prepare(name)
+    return true
+  }
+
+  filtersChanged(firstLevel: string): void {
+    this.#feeds.update(firstLevel)
+  }
+
+  wants(topic: string): boolean {
+    return this.#access.parts.sessions.hasFilters(topic)
+  }
+
+  take(message: QueueMessage): void {
+    // both dots and slashes separate the levels of a tag
+    this.#deliver(message, nameOfKey(message.key.replaceAll('/', '.')), 'topic')
+  }
+
+  /** Whether a subscriber may read a message of the exchange. Others must not keep it from being returned. */
+  claims({ key }: QueueMessage): boolean {
+    const { sessions } = this.#access.parts
+    if (sessions.counts.subscriptions === 0 || !isCrossing(key)) return false
+    return sessions.hasPermitted(nameOfKey(key), (permit) => permit.mayUseExchange('read', key))
+  }
+
+  /** For a message that sessions or a topic have claimed. */
+  deliver(route: Route): void {
+    const { message } = route
+    if (this.#access.parts.sessions.counts.subscriptions > 0)
+      this.#deliver(message, nameOfKey(message.key), this.#exchange.topicFor(route) ? 'both' : 'exchange')
+  }
+
+  #deliver(message: QueueMessage, name: string, origin: Origin): void {
+    const { hosts, sessions } = this.#access.parts
+    const isLiteral = origin === 'topic'
+    if (sessions.hasMatch(name, isLiteral))
+      sessions.deliver(forSessions(hosts.formats, message, name, origin), FOREIGN_QOS, isLiteral)
+  }
+
+  #topicFor(name: string, permit: ForeignPermit): Topic | undefined {
+    const named = this.#access.ordinary(firstLevelOf(name))
+    // otherwise anyone could create a topic to read the messages of devices
+    if (named && !permit.hasOpenTopics) return named
+    for (const { filter, topic } of this.mappings) {
+      if (!matches(filter, name)) continue
+      const mapped = this.#access.ordinary(topic)
+      if (mapped) return mapped
+      this.#missed({ filter, topic }, 'a message does not reach its mapped topic: create the topic')
+      break
+    }
+    return undefined
+  }
+
+  /** @returns undefined if the exchange has no destination for it */
+  #checkedRoute(
+    message: QueueMessage,
+    qos: Qos,
+    permit: ForeignPermit,
+    topic: Topic | undefined,
+  ): RouteFinder | undefined {
+    const { engine, hosts } = this.#access.parts
+    const word = firstLevelOf(message.key).replaceAll('.', '/')
+    if (!isCrossing(message.key) || !this.#exchange.mayMatch(word)) return undefined
+    const key = keyOfName(message.key)
+    const mayWrite = permit.mayUseExchange('write', key)
+    // the feed leaves the record out, so its subscribers get it here
+    if (!mayWrite && topic?.name !== word) return undefined
+    if (!isShort(key))
+      return this.#missed({}, 'a message does not reach amq.topic: its name is too long for a key')
+    const accepts = mayWrite ? ALL_BINDINGS : this.#exchange.subscribersOf(word)
+    const converted = forExchange(hosts.formats, message, key, qos)
+    const route = hosts.find(DEFAULT_HOST)?.publisher.checkForward(TOPIC_EXCHANGE, converted, accepts)
+    if (!route?.outcome) return undefined
+    engine.checkPublish(recordBytesMax(message))
+    return route
+  }
+
+  #store(route: RouteFinder, original: QueueMessage): number {
+    const { hosts, log } = this.#access.parts
+    route.message.storedAt = original.storedAt
+    const outcome = hosts.get(DEFAULT_HOST).publisher.storeChecked(route)
+    original.storedAt = route.message.storedAt
+    if (outcome & REFUSED) log.warn({ name: original.key }, 'a full queue has refused a message of a session')
+    return outcome
+  }
+
+  #missed(fields: object, text: string): undefined {
+    const { engine, log } = this.#access.parts
+    engine.totals.unroutable++
+    log.warn(fields, text)
+  }
+}
+
+/** Names with `$` belong to the broker. */
+function isCrossing(nameOrKey: string): boolean {
+  return nameOrKey !== '' && nameOrKey[0] !== '$'
+}
