@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { MqError } from '../../base/errors.ts'
 import type { Properties } from './codec/properties.ts'
 import { TestMqtt } from './test-kit/test-mqtt.ts'
 
@@ -165,6 +166,27 @@ describe('the MQTT gateway', () => {
     Object.assign(role, { isSlave: true })
     refused.connect()
     await mqtt.expect(refused, 'connack 0x9c', 'closed')
+  })
+
+  it('warns if it is the only port with a login', async (t) => {
+    for (const mqttAllowAnonymous of ['auto', 'false'] as const) {
+      const mqtt = await TestMqtt.open(t, { mqtt: { mqttAllowAnonymous } })
+      await mqtt.pass(1)
+      assert.equal(mqtt.gateway.warning !== undefined, mqttAllowAnonymous === 'false')
+    }
+  })
+
+  it('ends no connection of MQTT 5 if a topic refuses a message', async (t) => {
+    const mqtt = await TestMqtt.open(t)
+    t.mock.method(mqtt.test.broker.bridge.sessions, 'published', () => {
+      throw new MqError('messageIllegal', 'the body is too large')
+    })
+    for (const level of [4, 5] as const) {
+      const client = await mqtt.connect({ level })
+      client.publish({ topic: 'a' }, { topic: 'a', qos: 1 })
+      await mqtt.expect(client, level === 5 ? 'puback 0x83' : 'closed')
+    }
+    assert.equal(mqtt.test.broker.sessions.totals.refused.invalid, 3)
   })
 
   it('publishes the values of $SYS when they change, and lets no client do so', async (t) => {

@@ -18,12 +18,18 @@ const LOGIN_CHECKS_PER_TICK = 2000
 /** After a restart or a leader change, all devices may wait at once. */
 const LOGINS_PER_TURN = 128
 
+const ONLY_GUARDED =
+  'only MQTT has users or an ACL: all other ports accept any client. Set authenticationEnabled and authorizationEnabled'
+
 interface Options extends Pick<MqttParts, 'counters' | 'settings'> {
   readonly accounts: HostAccounts
 }
 
 /** Serves the MQTT clients of a broker. */
 export class MqttGateway implements Gateway {
+  /** For the doctor. It is logged when it appears. */
+  warning: string | undefined
+  readonly #accounts: HostAccounts
   readonly #parts: MqttParts
   readonly #server: ConnectionServer<MqttConnection>
   readonly #system: SystemTopics
@@ -38,6 +44,7 @@ export class MqttGateway implements Gateway {
   ) {
     const { host, queues, sessions } = broker
     const gate = new DeviceGate({ access, accounts, broker, settings })
+    this.#accounts = accounts
     this.#parts = {
       ...{ broker, budget, counters, gate, settings, turn },
       log: new SparseLog(host.log, host.clock),
@@ -81,6 +88,7 @@ export class MqttGateway implements Gateway {
     this.#system.tick(settings.mqttSysIntervalSeconds)
     this.#wakeEarlyClients()
     this.#checkLogins()
+    this.#checkGuards()
     if (this.#hasClosed) broker.host.trimMemory?.()
     this.#hasClosed = false
   }
@@ -102,6 +110,12 @@ export class MqttGateway implements Gateway {
   #wakeEarlyClients(clients = this.#parts.earlyClients.splice(0)): void {
     for (const wake of clients.splice(0, LOGINS_PER_TURN)) wake()
     if (clients.length > 0) this.#parts.broker.host.clock.endOfTurn(() => this.#wakeEarlyClients(clients))
+  }
+
+  #checkGuards(): void {
+    const warning = this.#parts.gate.isGuarded && this.#accounts.isOpen ? ONLY_GUARDED : undefined
+    if (warning && !this.warning) this.#parts.broker.host.log.warn({}, warning)
+    this.warning = warning
   }
 
   #checkLogins(): void {

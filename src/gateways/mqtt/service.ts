@@ -3,12 +3,13 @@ import type { Connection } from '../../base/host.ts'
 import { counter, gauge, type Metric, one } from '../../base/metric.ts'
 import { readMappings } from '../../broker/bridge/sessions/topic-mappings.ts'
 import type { Broker } from '../../broker/broker.ts'
-import { MQTT_ADDRESS_INFO, MQTT_MARKS_INFO } from '../../protocol/model/port-facts.ts'
+import { MQTT_ADDRESS_INFO, MQTT_MARKS_INFO, MQTT_WARNING_INFO } from '../../protocol/model/port-facts.ts'
 import type { GatewayFactory } from '../contract/gateway.ts'
 import { ProbeMarks, ProbeWatch } from '../contract/probe-marks.ts'
 import type { Service, ServiceContext } from '../contract/service.ts'
 import { MqttCounters } from './counters.ts'
 import { PROBE_PREFIX } from './dialect.ts'
+import type { MqttGateway } from './mqtt-gateway.ts'
 import { limitsOf, type MqttSettings } from './settings.ts'
 
 /** MQTT in one process. */
@@ -67,7 +68,13 @@ export class MqttService implements Service {
   }
 
   facts(): Record<string, string> {
-    const { address } = this.#context.port
-    return address === '' ? {} : { [MQTT_ADDRESS_INFO]: address, [MQTT_MARKS_INFO]: this.#marks.text }
+    const { address, gateway } = this.#context.port
+    const warning = (gateway as MqttGateway | undefined)?.warning
+    if (address === '') return {}
+    return {
+      [MQTT_ADDRESS_INFO]: address,
+      [MQTT_MARKS_INFO]: this.#marks.text,
+      ...(warning && { [MQTT_WARNING_INFO]: warning }),
+    }
   }
 }

@@ -25,6 +25,7 @@ export const AMQP_WARNING_INFO = 'amqpWarning'
 
 export const MQTT_ADDRESS_INFO = 'mqttAddress'
 export const MQTT_MARKS_INFO = 'mqttProbeMarks'
+export const MQTT_WARNING_INFO = 'mqttWarning'
 
 /** Why gRPC is off. */
 export const GRPC_OFF_INFO = 'grpcOffReason'

@@ -30,7 +30,7 @@ export const mqtt: Driver = {
     return {
       async send(topic, payload, waitMs) {
         // the publish must show its own refusal
-        if (!sessions.has(topic)) await Promise.allSettled([subscribed(topic)])
+        if (!sessions.has(topic)) await Promise.allSettled([subscribed(topic).then(leave)])
         sender.publish({ topic, payload, qos: 1 })
         await next(sender, 'puback', waitMs)
       },
@@ -74,6 +74,13 @@ async function next(client: TestMqttClient, type: TestPacket['type'], waitMs = W
   if (found.type === 'puback' || !isRefusal(found)) packets.splice(packets.indexOf(found), 1)
   if (isRefusal(found)) throw new Refused(found.type === 'suback' ? REASONS.notAuthorized : found.codes[0])
   return found
+}
+
+function leave(client: TestMqttClient): Promise<void> {
+  return new Promise((resolve) => {
+    client.onClosed = resolve
+    client.send('disconnect')
+  })
 }
 
 function isRefusal({ codes }: TestPacket): boolean {

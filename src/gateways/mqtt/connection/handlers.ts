@@ -1,3 +1,4 @@
+import { MqError } from '../../../base/errors.ts'
 import type { PublishResult } from '../../../broker/sessions/model/client.ts'
 import { isValidFilter } from '../../../broker/sessions/model/names.ts'
 import { CLIENT_ONLY } from '../../contract/send-window.ts'
@@ -55,7 +56,7 @@ const HANDLERS: Readonly<Record<number, Handler>> = {
 export function handlePacket(device: Device, header: number, reader: FieldReader): void {
   const type = header >> 4
   if (type === PUBLISH) {
-    publish(device, device.parts.scan.read(header, reader, device.level))
+    publishOrRefuse(device, device.parts.scan.read(header, reader, device.level))
     return
   }
   const handler = HANDLERS[type]
@@ -64,6 +65,21 @@ export function handlePacket(device: Device, header: number, reader: FieldReader
     throw malformed(`no packet begins with 0x${header.toString(16)}`)
   if (!handler) throw violation(`a connected client must not send a packet of type ${type}`)
   handler(device, reader, type)
+}
+
+/** After a disconnect, a client would repeat a message that a topic or the store never takes. */
+function publishOrRefuse(device: Device, scan: PublishScan): void {
+  try {
+    publish(device, scan)
+  } catch (error) {
+    const { clientId, level, parts, replies } = device
+    if (!(error instanceof MqError) || error.kind !== 'messageIllegal' || (level < 5 && scan.qos > 0))
+      throw error
+    parts.broker.sessions.totals.refused.invalid++
+    parts.log.warn({ clientId, reason: error.message }, 'refused a message of an MQTT client')
+    const type = scan.qos === 1 ? PUBACK : PUBREC
+    if (scan.qos > 0) replies.add(ackOf(type, level, scan.packetId, REASONS.implementationSpecificError))
+  }
 }
 
 function publish(
