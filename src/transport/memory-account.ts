@@ -6,7 +6,7 @@ export interface AccountOwner {
   movedBytes(): number
   waitsForPeer(): boolean
   /** Called when a claim is granted after a wait. */
-  granted(): void
+  wake(): void
   /** Must close the account. */
   evict(): void
 }
@@ -25,8 +25,8 @@ export class MemoryAccount implements MemoryHolder {
   constructor(budget: MemoryBudget, owner: AccountOwner) {
     this.budget = budget
     this.#owner = owner
-    this.request = new Room(this, owner.granted)
-    this.response = new Room(this, owner.granted)
+    this.request = new Room(this, owner)
+    this.response = new Room(this, owner)
     budget.add(this)
   }
 
@@ -66,12 +66,12 @@ export class MemoryAccount implements MemoryHolder {
 /** The claim of a connection for one request or response at a time. */
 class Room {
   readonly #account: MemoryAccount
-  readonly #onGranted: () => void
+  readonly #owner: AccountOwner
   #claim: Claim | undefined
 
-  constructor(account: MemoryAccount, onGranted: () => void) {
+  constructor(account: MemoryAccount, owner: AccountOwner) {
     this.#account = account
-    this.#onGranted = onGranted
+    this.#owner = owner
   }
 
   get isWaiting(): boolean {
@@ -85,7 +85,7 @@ class Room {
   /** Whether this much memory may be taken now. If not, the owner is called when it may. */
   admits(bytes: number): boolean {
     if (bytes <= SMALL_ITEM_BYTES) return true
-    this.#claim ??= this.#account.budget.claim(this.#account, bytes, this.#onGranted)
+    this.#claim ??= this.#account.budget.claim(this.#account, bytes, () => this.#owner.wake())
     return this.#claim.isGranted
   }
 

@@ -1,10 +1,10 @@
 import { type Buffers, NEW_BUFFERS } from '../base/buffers.ts'
 import { messageOf } from '../base/errors.ts'
-import type { Connection, Endpoint } from '../base/host.ts'
+import type { Connection, ConnectionEvents, Endpoint } from '../base/host.ts'
 import type { WaitingPeer } from '../base/peer.ts'
 import { beginsWithProxyHeader, UNEXPECTED_PROXY_HEADER } from '../base/proxy-signature.ts'
-import { DeferredResponses } from './deferred-responses.ts'
-import { CountedBuffers, InputMemory, MemoryAccount } from './memory-account.ts'
+import { DeferredResponses, type Responder } from './deferred-responses.ts'
+import { type AccountOwner, CountedBuffers, InputMemory, MemoryAccount } from './memory-account.ts'
 import { SMALL_ITEM_BYTES } from './memory-budget.ts'
 import { Output } from './output.ts'
 import type { PeerLink } from './peer-link.ts'
@@ -44,6 +44,7 @@ export abstract class PeerConnection implements WaitingPeer {
   readonly #time: TurnShare | undefined
   readonly #parts: PeerLink
   readonly #connection: Connection
+  readonly #hooks: ConnectionEvents & AccountOwner & Responder
   #inFlight = 0
   #inFlightBytes = 0
   #isNew = true
@@ -87,27 +88,13 @@ export abstract class PeerConnection implements WaitingPeer {
     this.isLocal = connection.remote.host === connection.local.host
     this.lastActiveMs = link.clock.monoMs()
     const { budget, pool } = link
-    const wake = (): void => this.wake()
-    const account =
-      budget &&
-      new MemoryAccount(budget.memory, {
-        movedBytes: () => this.#passedBytes - connection.bufferedBytes,
-        waitsForPeer: () => this.waitsForPeer(),
-        granted: wake,
-        evict: () => this.#evict(),
-      })
+    this.#hooks = new PeerConnection.#Hooks(this)
+    const account = budget && new MemoryAccount(budget.memory, this.#hooks)
     this.#account = account
     this.#time = budget?.time
     this.output = new Output(account ? new CountedBuffers(pool, account) : pool)
     this.input = account ? new InputMemory(budget.buffers, account) : NEW_BUFFERS
-    this.room =
-      account &&
-      new DeferredResponses(account, {
-        isBackedUp: () => this.isBackedUp(),
-        isWorking: () => this.#isWorking,
-        markDirty: () => this.markDirty(),
-        wake,
-      })
+    this.room = account && new DeferredResponses(account, this.#hooks)
   }
 
   /**
@@ -149,11 +136,7 @@ export abstract class PeerConnection implements WaitingPeer {
 
   /** Starts reading. Call it at the end of the constructor. */
   protected start(): void {
-    this.#connection.start({
-      data: (chunk) => this.#data(chunk),
-      drained: () => this.#drained(),
-      closed: (error) => this.#closed(error),
-    })
+    this.#connection.start(this.#hooks)
   }
 
   get isClosed(): boolean {
@@ -537,5 +520,54 @@ export abstract class PeerConnection implements WaitingPeer {
     this.#callWritten()
     this.#onFinished?.()
     this.#parts.onClosed()
+  }
+
+  /** What the socket, the account and the room call. It is one object, because closures cost memory in each idle connection. */
+  static readonly #Hooks = class {
+    readonly #peer: PeerConnection
+
+    constructor(peer: PeerConnection) {
+      this.#peer = peer
+    }
+
+    data(chunk: Buffer): void {
+      this.#peer.#data(chunk)
+    }
+
+    drained(): void {
+      this.#peer.#drained()
+    }
+
+    closed(error: Error | undefined): void {
+      this.#peer.#closed(error)
+    }
+
+    movedBytes(): number {
+      return this.#peer.#passedBytes - this.#peer.#connection.bufferedBytes
+    }
+
+    waitsForPeer(): boolean {
+      return this.#peer.waitsForPeer()
+    }
+
+    evict(): void {
+      this.#peer.#evict()
+    }
+
+    isBackedUp(): boolean {
+      return this.#peer.isBackedUp()
+    }
+
+    isWorking(): boolean {
+      return this.#peer.#isWorking
+    }
+
+    markDirty(): void {
+      this.#peer.markDirty()
+    }
+
+    wake(): void {
+      this.#peer.wake()
+    }
   }
 }

@@ -22,9 +22,12 @@ export class ProbeMarks {
  * A connection that notes the mark if it begins with a probe. A gateway cannot do that if members of a Raft group pass
  * all bytes on to their leader.
  */
-export class ProbeWatch extends WrappedConnection {
+export class ProbeWatch extends WrappedConnection implements ConnectionEvents {
   readonly #prefix: Buffer
   readonly #marks: ProbeMarks
+  #events: ConnectionEvents | undefined
+  /** The first bytes, as long as they can be the start of a probe. */
+  #first: string | undefined = ''
 
   /** @param prefix the bytes of a probe before its mark */
   constructor(inner: Connection, prefix: Buffer, marks: ProbeMarks) {
@@ -38,21 +41,29 @@ export class ProbeWatch extends WrappedConnection {
   }
 
   override start(events: ConnectionEvents): void {
-    const prefix = this.#prefix
-    let first: Buffer | undefined = Buffer.alloc(prefix.length + MARK_BYTES)
-    let bytes = 0
-    this.inner.start({
-      data: (chunk) => {
-        if (first) bytes += chunk.copy(first, bytes)
-        if (bytes === first?.length) {
-          if (prefix.compare(first, 0, prefix.length) === 0)
-            this.#marks.add(first.toString('hex', prefix.length))
-          first = undefined
-        }
-        events.data(chunk)
-      },
-      drained: () => events.drained(),
-      closed: (error) => events.closed(error),
-    })
+    this.#events = events
+    this.inner.start(this)
+  }
+
+  data(chunk: Buffer): void {
+    if (this.#first !== undefined) this.#watch(chunk)
+    this.#events?.data(chunk)
+  }
+
+  drained(): void {
+    this.#events?.drained()
+  }
+
+  closed(error: Error | undefined): void {
+    this.#events?.closed(error)
+  }
+
+  #watch(chunk: Buffer): void {
+    const prefix = this.#prefix.toString('hex')
+    const digits = prefix.length + 2 * MARK_BYTES
+    const first = this.#first + chunk.toString('hex', 0, digits / 2)
+    const isProbe = first.startsWith(prefix.slice(0, first.length))
+    this.#first = isProbe && first.length < digits ? first : undefined
+    if (isProbe && first.length >= digits) this.#marks.add(first.slice(prefix.length, digits))
   }
 }
