@@ -199,6 +199,17 @@ describe('ConnectionRouter', () => {
       },
     )
 
+  it('withdraws its call to the leader for a client that has waited too long', async () => {
+    const test = new Fixture()
+    const calls: Parameters<RemoteLeader['connect']>[2][] = []
+    test.member.route({ ...test.leader(), connect: (_, __, isWanted) => void calls.push(isWanted) })
+    await test.client()
+    assert.equal(calls[0]?.(), true)
+    await test.pass(4000)
+    await test.pass()
+    assert.equal(calls[0]?.(), false)
+  })
+
   it('sends nothing to a leader without the protocol', async () => {
     const test = new Fixture()
     test.member.route(test.leader(false))

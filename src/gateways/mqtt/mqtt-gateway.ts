@@ -3,6 +3,8 @@ import type { HostAccounts } from '../../auth/host-accounts.ts'
 import type { Connection } from '../../base/host.ts'
 import { SparseLog } from '../../base/sparse-log.ts'
 import { ConnectionServer } from '../../transport/connection-server.ts'
+import { OptionalWebSocket } from '../../transport/websocket/optional-websocket.ts'
+import type { WebSocketRules } from '../../transport/websocket/upgrade.ts'
 import type { Gateway, GatewayContext } from '../contract/gateway.ts'
 import { FieldReader } from './codec/fields.ts'
 import { PublishScan } from './codec/publish.ts'
@@ -32,6 +34,7 @@ export class MqttGateway implements Gateway {
   readonly #accounts: HostAccounts
   readonly #parts: MqttParts
   readonly #server: ConnectionServer<MqttConnection>
+  readonly #webSocket: WebSocketRules
   readonly #system: SystemTopics
   readonly #stopListening: () => void
   /** Whether a connection has closed since the last tick. */
@@ -54,6 +57,13 @@ export class MqttGateway implements Gateway {
       writer: new PublishWriter(),
       earlyClients: [],
       largestBytes: 0,
+    }
+    this.#webSocket = {
+      subprotocols: ['mqtt', 'mqttv3.1'],
+      acceptsText: false,
+      originsSetting: 'mqttWebSocketOrigins',
+      origins: () => settings.mqttWebSocketOrigins,
+      log: this.#parts.log,
     }
     this.#server = new ConnectionServer({
       // the keep-alive finds dead clients, and a client may turn it off
@@ -78,7 +88,7 @@ export class MqttGateway implements Gateway {
   }
 
   accept(connection: Connection): void {
-    this.#server.accept(connection)
+    this.#server.accept(new OptionalWebSocket(connection, this.#webSocket))
   }
 
   tick(): void {

@@ -14,6 +14,10 @@ export const mqtt: Protocol<typeof mqttSettings> = {
     what: 'the listener for MQTT clients',
     portSetting: 'mqttListenPort',
     addressSetting: 'advertisedMqttAddress',
+    morePorts: [
+      { what: 'the TLS listener for MQTT clients', setting: 'mqttTlsListenPort', isTlsOnly: true },
+      { what: 'the WebSocket listener for MQTT clients', setting: 'mqttWebSocketPort' },
+    ],
     usual: { port: 1883, holders: 'another TernMQ or Mosquitto' },
     readsTls: true,
   },

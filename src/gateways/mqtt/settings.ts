@@ -1,5 +1,13 @@
 import { deviceSettings } from '../../access/devices/device-settings.ts'
-import { dialedAddress, dynamic, flag, integer, type Setting, type ValuesOf } from '../../base/setting.ts'
+import {
+  dialedAddress,
+  dynamic,
+  flag,
+  integer,
+  type Setting,
+  text,
+  type ValuesOf,
+} from '../../base/setting.ts'
 import { NEVER_SECONDS } from '../../broker/sessions/model/client.ts'
 import { DEFAULT_LIMITS, type SessionLimits } from '../../broker/sessions/model/limits.ts'
 
@@ -15,6 +23,22 @@ export const mqttSettings = {
     -1,
     { min: -1, max: 65_535 },
     'port for MQTT clients, usually 1883. 0: any free port. -1: none',
+  ),
+  mqttTlsListenPort: integer(
+    -1,
+    { min: -1, max: 65_535 },
+    'port for MQTT clients that accepts only TLS, usually 8883. -1: none',
+  ),
+  mqttWebSocketPort: integer(
+    -1,
+    { min: -1, max: 65_535 },
+    'further port for MQTT clients, usually 9001. All MQTT ports accept WebSocket. -1: none',
+  ),
+  mqttWebSocketOrigins: dynamic(
+    text('', "web pages that may connect with MQTT, besides those of localhost and of the broker's host", {
+      pattern: /^((\*|null|https?:\/\/[\w.:[\]-]+)(, *|$))*$/,
+      expected: '* or origins such as https://app.example.com, joined by commas',
+    }),
   ),
   ...deviceSettings,
   mqttBacklogBytesMax: dynamic(

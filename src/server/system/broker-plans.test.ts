@@ -34,6 +34,17 @@ describe('the ports for Kafka clients', () => {
   })
 })
 
+it('gives the further ports of a protocol to the members of the first shard, also without its first port', () => {
+  const plans = brokerPlans(configOf({ mqttTlsListenPort: '8883' }), { shards: 2, replicas: 2 }, [
+    [1, 2],
+    [3, 4],
+  ])
+  assert.deepEqual(
+    plans.map(({ settings }) => `${settings.mqttListenPort} ${settings.mqttTlsListenPort}`),
+    ['-1 8883', '-1 8884', '-1 -1', '-1 -1'],
+  )
+})
+
 describe('shardSettings', () => {
   it('maps the ports of later shards by the same distance as that of the first', () => {
     const addressesOf = (flags: Readonly<Record<string, string>>): unknown[] => {
