@@ -41,10 +41,10 @@ export class LentReads {
   receiver: ((chunk: Buffer) => boolean) | undefined
   /** File descriptor of the socket after `takeOver`; -1 before that, and on Windows. */
   descriptor = -1
+
   /** Option for a socket that uses these reads. */
-  readonly onread: OnReadOpts = {
-    buffer: sharedBuffer,
-    callback: (bytes) => this.receiver?.(chunkOf(bytes)) ?? true,
+  get onread(): OnReadOpts {
+    return { buffer: sharedBuffer, callback: (bytes) => this.receiver?.(chunkOf(bytes)) ?? true }
   }
 
   /**

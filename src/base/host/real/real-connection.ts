@@ -23,6 +23,11 @@ const RETRIED: ReadonlySet<string | undefined> = new Set(['EAGAIN', 'ENOBUFS', '
  */
 const endings = new PacedWork(new RealClock(), 128)
 
+/** For a second `end`, Node.js would create an error with its stack. */
+function endSoon(this: Socket): void {
+  if (this.writable) endings.run(() => this.end())
+}
+
 /** A connection that uses a `node:net` socket. */
 export class RealConnection implements Connection {
   readonly remote: Endpoint
@@ -83,7 +88,7 @@ export class RealConnection implements Connection {
     if (this.#reads) this.#reads.receiver = this.#take
     this.#socket.on('data', this.#take)
     this.#socket.allowHalfOpen = true
-    this.#socket.on('end', () => endings.run(() => this.#socket.end()))
+    this.#socket.on('end', endSoon)
     this.#socket.resume()
     if (this.#owesDrained) queueMicrotask(() => this.#onWritten())
   }
@@ -162,12 +167,12 @@ export class RealConnection implements Connection {
     // more data waits after a full read. The other connections come first: Node.js would read up to
     // 32 times in a row
     if (chunk.length < READ_BYTES) return true
-    setImmediate(this.#readOn)
+    setImmediate(RealConnection.#readOn, this)
     return false
   }
 
-  readonly #readOn = (): void => {
-    if (!this.#isPaused) this.#socket.resume()
+  static #readOn(connection: RealConnection): void {
+    if (!connection.#isPaused) connection.#socket.resume()
   }
 
   readonly #onWritten = (): void => {
