@@ -1,16 +1,13 @@
 // Many connected devices, each with a persistent session and a subscription.
-import { execFile } from 'node:child_process'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
-import { promisify } from 'node:util'
 import type { BrokerProcess } from '../../test/harness/broker-process.ts'
 import { startCluster } from '../../test/harness/cluster.ts'
 import { freePorts } from '../../test/harness/free-ports.ts'
 import { testFolder } from '../../test/harness/test-end.ts'
 import { memoryMiB } from '../measure/process-stats.ts'
 import { type Bench, rssMiB, withServers } from '../parts/bench.ts'
-import { interrupted, pause } from '../peer/interruption.ts'
-import { runLoad } from './mqtt-load.ts'
+import { pause } from '../peer/interruption.ts'
+import { runLoad, runSimulated } from './mqtt-load.ts'
 import { REST_MS, type Server, serverAt, startTernmq } from './servers.ts'
 
 export async function measureDevices({ note, runs, scaled, storeParent }: Bench): Promise<void> {
@@ -75,15 +72,7 @@ export function measureFollower({ note, scaled, storeParent }: Bench): Promise<v
 
 export function measureSimulated({ note, scaled, storeParent }: Bench): Promise<void> {
   return withServers(async (t) => {
-    const main = fileURLToPath(new URL('simulated-devices.js', import.meta.url))
-    const args = [
-      '--expose-gc',
-      '--max-old-space-size=4096',
-      main,
-      testFolder(t, storeParent),
-      `${scaled(50_000)}`,
-    ]
-    const { stdout } = await promisify(execFile)(process.execPath, args, { signal: interrupted })
+    const stdout = await runSimulated('devices', testFolder(t, storeParent), scaled(200_000))
     const figures: Record<string, number[]> = JSON.parse(stdout)
     for (const [figure, values] of Object.entries(figures))
       for (const [step, value] of values.entries())

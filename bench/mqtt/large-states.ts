@@ -1,19 +1,21 @@
 // A million offline sessions, and a million retained messages, on one TernMQ. Each state is built once.
+import { testFolder } from '../../test/harness/test-end.ts'
 import { memoryMiB } from '../measure/process-stats.ts'
 import { type Bench, rssMiB, withServers } from '../parts/bench.ts'
 import { TurnProbe } from '../parts/turn-probe.ts'
 import { pause } from '../peer/interruption.ts'
-import { runLoad } from './mqtt-load.ts'
+import { runLoad, runSimulated } from './mqtt-load.ts'
 import { REST_MS, startTernmq } from './servers.ts'
 
 const MILLION = 1_000_000
 
 export function measureOffline({ note, scaled, storeParent }: Bench): Promise<void> {
   return withServers(async (t) => {
-    const server = await startTernmq(t, { storeParent, settings: { connectionsPerSecondMax: MILLION } })
+    const dir = testFolder(t, storeParent)
+    await runSimulated('sessions', dir, scaled(MILLION))
+    const server = await startTernmq(t, { storeParent, dir })
     const each = { qos: 1, count: scaled(MILLION), topics: scaled(MILLION), burst: 200 } as const
     const name = 'million offline sessions'
-    note('ternmq', `${name}: created per s`, (await runLoad(t, server, { load: 'leave', ...each })).perS)
     await runLoad(t, server, { load: 'fill', ...each })
     await pause(scaled(REST_MS))
     note('ternmq', `${name}: RSS, MiB`, rssMiB(server), 'at most 1,024')
@@ -31,7 +33,7 @@ export function measureOffline({ note, scaled, storeParent }: Bench): Promise<vo
   })
 }
 
-export function measureRetained({ note, runs, scaled, storeParent }: Bench): Promise<void> {
+export function measureRetained({ note, scaled, storeParent }: Bench): Promise<void> {
   return withServers(async (t) => {
     const probe = new TurnProbe(t)
     const server = await startTernmq(t, { storeParent, ...probe.options })
@@ -47,8 +49,7 @@ export function measureRetained({ note, runs, scaled, storeParent }: Bench): Pro
     note('ternmq', `${name}: stored per s`, perS)
     note('ternmq', `${name}: RSS, MiB`, rssMiB(server))
     await probe.during(server, { note, name }, async () => {
-      for (let run = 0; run < runs; run++)
-        note('ternmq', `${name}: delivered per s`, (await runLoad(t, server, { load: 'read', count })).perS)
+      note('ternmq', `${name}: delivered per s`, (await runLoad(t, server, { load: 'read', count })).perS)
     })
   })
 }

@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
+import { execFile, spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
 import type { TestEnd } from '../../test/harness/test-end.ts'
 import { cpuS } from '../measure/process-stats.ts'
 import { loadProgram } from '../parts/bench.ts'
@@ -58,4 +60,16 @@ export async function runLoad(
     return result()
   }
   return { ...(await result()), next }
+}
+
+/** Runs a program that uses simulated-broker.ts, and returns its output. */
+export async function runSimulated(
+  name: 'devices' | 'sessions',
+  dir: string,
+  count: number,
+): Promise<string> {
+  const main = fileURLToPath(new URL(`simulated-${name}.js`, import.meta.url))
+  const args = ['--expose-gc', '--max-old-space-size=4096', main, dir, String(count)]
+  return (await promisify(execFile)(process.execPath, args, { signal: interrupted, timeout: LOAD_MS_MAX }))
+    .stdout
 }

@@ -47,7 +47,7 @@ export async function startTernmq(
     logPath: join(testFolder(t), 'broker.log'),
     ports,
     settings: { mqttListenPort: ports.spare, ...secure, ...options.settings },
-    dir: testFolder(t, options.storeParent),
+    dir: options.dir ?? testFolder(t, options.storeParent),
   })
   return { broker, ...serverAt(broker, ports.spare, options.isSecure) }
 }
