@@ -173,7 +173,7 @@ export class ConnectionRouter implements Router {
       this.#pipes.delete(pipe)
       budget.release(connection.remote.host)
     }
-    const pipe = new Pipe({ ...this.#peerParts, id: budget.nextId(), connection, onClosed }, upstream)
+    const pipe = new Pipe({ id: budget.nextId(), connection, onClosed, ...this.#peerParts }, upstream)
     this.#pipes.set(pipe, leader)
   }
 
