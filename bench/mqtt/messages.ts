@@ -4,7 +4,8 @@ import { type Load, runLoad } from './mqtt-load.ts'
 import { type Label, STARTS } from './servers.ts'
 
 /** V8 optimizes during the load. */
-const WARM_WINDOWS = { ternmq: 2, aedes: 2, mosquitto: 0 } as const
+const WARM_DELIVERIES = { ternmq: 400_000, aedes: 50_000, mosquitto: 0 } as const
+const WARM_S_MAX = 8
 const PAIRS = { publishers: 10, burst: 20 }
 
 const CASES: Readonly<Record<string, Partial<Load> & { ratioMax?: number; isSecure?: boolean }>> = {
@@ -16,14 +17,21 @@ const CASES: Readonly<Record<string, Partial<Load> & { ratioMax?: number; isSecu
   'one to 1,000, bursts of 10': { subscribers: 1000, burst: 10, ratioMax: 0.25 },
 }
 
-export async function measureMessages({ labels, note, runs, storeParent }: Bench<Label>): Promise<void> {
+export async function measureMessages({
+  labels,
+  note,
+  runs,
+  scaled,
+  storeParent,
+}: Bench<Label>): Promise<void> {
   for (const [name, { isSecure = false, ratioMax, ...load }] of Object.entries(CASES))
     await withServers(async (t) => {
       const windows: (() => Promise<void>)[] = []
       for (const label of labels.filter((each) => !isSecure || each !== 'aedes')) {
         const server = await STARTS[label](t, { storeParent, isSecure })
         const flow = await runLoad(t, server, { load: 'flow', seconds: 1, ...load })
-        for (let window = 0; window < WARM_WINDOWS[label]; window++) await flow.next()
+        let left = scaled(WARM_DELIVERIES[label])
+        for (let second = 0; second < WARM_S_MAX && left > 0; second++) left -= (await flow.next()).perS
         windows.push(async () => {
           const { cpuUs, perS } = await flow.next()
           note(label, `${name}: CPU us/delivery`, cpuUs, ratioMax ? `at most ${ratioMax} of Mosquitto` : '')

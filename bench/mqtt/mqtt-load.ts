@@ -47,7 +47,7 @@ export async function runLoad(
   child.on('error', (error) => {
     failure = error
   })
-  t.after(() => child.kill())
+  t.after(() => child.kill('SIGKILL'))
   const lines = createInterface(child.stdout)[Symbol.asyncIterator]()
   const result = async (): Promise<LoadFigures> => {
     const beforeS = cpuS(server.pids())
