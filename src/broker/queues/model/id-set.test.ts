@@ -6,14 +6,17 @@ import { idsOf, runsOf } from './runs.ts'
 
 describe('IdSet', () => {
   it('behaves like a sorted set, also beyond 32 bits', () => {
-    for (let seed = 1; seed <= 10; seed++) {
+    for (let seed = 1; seed <= 30; seed++) {
       const random = new SeededRandom(seed)
       const below = (end: number) => random.u32() % end
       const [set, model] = [new IdSet(), new Set<number>()]
       const first = seed % 2 === 0 ? 0 : 2 ** 45
       let end = first + 1
       const some = (from: number) => {
-        const [gapMax, count] = [[1, 2, 300][below(3)] as number, [1, 5, 900][below(3)] as number]
+        const [gapMax, count] = [
+          [1, 2, 300][below(3)] as number,
+          [1, 5, 900][below(seed <= 10 ? 3 : 2)] as number,
+        ]
         const ids = [from]
         while (ids.length < count) ids.push((ids.at(-1) as number) + 1 + below(gapMax))
         end = Math.max(end, (ids.at(-1) as number) + 1)

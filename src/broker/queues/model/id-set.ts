@@ -5,6 +5,9 @@ import { countOf, pushRun, type Runs, unionOf, without } from './runs.ts'
 /** V8 keeps an array of the first size in its heap. A change unpacks a whole chunk, which limits the second. */
 const [CHUNK_BYTES_MIN, CHUNK_BYTES_MAX] = [64, 1024]
 
+/** So many ranges need less memory as numbers than the smallest chunk does. */
+const FEW_RUNS_MAX = 16
+
 /** Packed runs with the ids in `[from, end)`. */
 interface Chunk {
   readonly from: number
@@ -14,9 +17,13 @@ interface Chunk {
   length: number
 }
 
+type Combine = (own: Runs, given: Runs) => Runs
+
 /** A sorted set of message ids. A single range of any length needs no memory beyond this object. */
 export class IdSet {
+  /** At most one of these has the ranges before the last one. */
   #chunks: Chunk[] | undefined
+  #few: Runs | undefined
   /** The last range, which is not packed yet. It can be empty. */
   #from = 0
   #end = 0
@@ -29,7 +36,7 @@ export class IdSet {
   /** Adds ids that are higher than all others. */
   append(from: number, end: number): void {
     if (from !== this.#end) {
-      this.#pack()
+      this.#keepLast()
       this.#from = from
     }
     this.#end = end
@@ -42,7 +49,7 @@ export class IdSet {
   }
 
   remove(runs: Runs): void {
-    if (!this.#chunks && runs.length === 2 && runs[0] === this.#from) {
+    if (!this.#chunks && !this.#few && runs.length === 2 && runs[0] === this.#from) {
       this.#from = Math.min(runs[1] as number, this.#end)
       this.#count = this.#end - this.#from
     } else if (runs.length > 0) this.#change(runs, without)
@@ -56,7 +63,7 @@ export class IdSet {
 
   /** Returns the first ranges of the ids from `id` on. */
   runsFrom(id: number, runsMax: number): Runs {
-    const runs: Runs = []
+    const runs: Runs = this.#few ? without(this.#few, [-1, id]).slice(0, 2 * runsMax) : []
     const chunks = this.#chunks ?? []
     for (let index = indexOf(chunks, id); index < chunks.length && runs.length < 2 * runsMax; index++)
       unpack(chunks[index] as Chunk, runs, id, runsMax)
@@ -65,16 +72,34 @@ export class IdSet {
     return runs
   }
 
-  #pack(): void {
+  #keepLast(): void {
     if (this.#from === this.#end) return
-    this.#chunks ??= []
-    pack(this.#chunks, this.#from, this.#end)
+    if (this.#chunks) pack(this.#chunks, this.#from, this.#end)
+    // `push` would reserve space
+    else
+      this.#keep(this.#few?.toSpliced(this.#few.length, 0, this.#from, this.#end) ?? [this.#from, this.#end])
+  }
+
+  #keep(runs: Runs): void {
+    this.#chunks = runs.length > 2 * FEW_RUNS_MAX ? chunksOf(runs) : undefined
+    this.#few = this.#chunks || runs.length === 0 ? undefined : runs
+  }
+
+  #change(runs: Runs, combine: Combine): void {
+    if (this.#chunks) {
+      this.#changeChunks(this.#chunks, runs, combine)
+      return
+    }
+    const after = combine(this.runsFrom(0, FEW_RUNS_MAX + 1), runs)
+    this.#count = countOf(after)
+    this.#from = after.at(-2) ?? 0
+    this.#end = after.at(-1) ?? 0
+    this.#keep(after.slice(0, -2))
   }
 
   /** Packs only those chunks again that the ranges touch. */
-  #change(runs: Runs, combine: (own: Runs, given: Runs) => Runs): void {
-    this.#pack()
-    const chunks = this.#chunks ?? []
+  #changeChunks(chunks: Chunk[], runs: Runs, combine: Combine): void {
+    this.#keepLast()
     for (let at = 0, next = 0; at < runs.length; at = next) {
       const first = indexOf(chunks, runs[at] as number)
       const limit = chunks[first]?.end ?? Number.POSITIVE_INFINITY
