@@ -26,8 +26,13 @@ export class SplitMap<Value> {
   }
 }
 
-function indexOf(key: string): number {
+/** 32 bits, of which the highest are the best. Stored data depends on it. */
+export function hashOf(key: string): number {
   let hash = 0
   for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key.charCodeAt(i), 0x9e37_79b1)
-  return (hash >>> 24) % PART_COUNT
+  return hash
+}
+
+function indexOf(key: string): number {
+  return (hashOf(key) >>> 24) % PART_COUNT
 }

@@ -46,7 +46,8 @@ export class ConnectedClient extends Outbox<ClientParts> implements SessionClien
     this.#requireOpen()
     intake.outcome = 0
     if (qos === 2 && this.session.packetIds?.has(packetId)) return 'accepted'
-    if (intake.isBusy) throw new MqError('busy', 'too many messages are being routed. Try again')
+    if (intake.holdsBack(this.clientId))
+      throw new MqError('busy', 'too many messages are being routed. Try again')
     const result = intake.publish(message, noteOf(qos, isRetained, 0), this)
     if (qos === 2 && (result === 'accepted' || result === 'noSubscribers'))
       table.setPacketId(this.session, packetId, 0)

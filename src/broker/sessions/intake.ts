@@ -1,7 +1,8 @@
 import { MqError } from '../../base/errors.ts'
 import type { QueueMessage } from '../queues/model/queue-message.ts'
+import type { Broadcasts } from './broadcasts.ts'
 import type { DeliveryParts } from './delivery/delivery-parts.ts'
-import type { Router, Routing } from './delivery/router.ts'
+import type { Routing } from './delivery/router.ts'
 import type { PublishResult } from './model/client.ts'
 import type { Sender } from './model/crossing.ts'
 import { hasMoreLevels, isValidName, matches } from './model/names.ts'
@@ -20,7 +21,7 @@ export interface Tail {
 }
 
 interface Parts extends DeliveryParts {
-  readonly router: Router
+  readonly broadcasts: Broadcasts
   readonly subscriptions: Subscriptions
 }
 
@@ -40,6 +41,11 @@ export class Intake {
   /** Whether this turn has had its share of work. */
   get isBusy(): boolean {
     return this.#copiesLeft <= 0
+  }
+
+  /** Whether a client must wait with its next message. */
+  holdsBack(clientId: string): boolean {
+    return this.isBusy || this.#parts.broadcasts.holds(clientId)
   }
 
   /** Counts work that costs as much as so many copies. */
@@ -100,7 +106,7 @@ export class Intake {
   }
 
   #route(message: QueueMessage, note: number, routing: Routing): boolean {
-    const count = this.#parts.router.route(message, note, routing)
+    const count = this.#parts.broadcasts.route(message, note, routing)
     // the transport limits the number of messages in a turn
     if (count > 1) this.charge(count)
     if (this.tails.size > 0)

@@ -96,6 +96,25 @@ describe('Sessions', () => {
     await assert.rejects(test.connect('d'), /limit of 1 sessions/)
   })
 
+  it('returns to the state of the log after a failed write', async () => {
+    const test = new SessionsFixture()
+    const first = await test.subscriber('c', 'a')
+    test.send('a', 'stored')
+    await test.stored()
+    const mend = test.disk.fail(
+      ({ kind, path }) => kind.startsWith('write') && path.includes('commitlog'),
+      'ENOSPC',
+    )
+    first.subscribe('b')
+    test.send('a', 'failed', 1, { isRetained: true })
+    assert.equal(await test.stored(), false)
+    mend()
+    await test.pass(5000)
+    const { retained, subscriptions } = test.sessions.counts
+    assert.deepEqual([first.closedFor, retained, subscriptions], ['unavailable', 0, 1])
+    assert.deepEqual((await test.connect('c')).bodies, ['stored*'])
+  })
+
   it('asks the permit of the present connection', async () => {
     const test = new SessionsFixture()
     const first = await test.subscriber('c', 'a/#', 1, { user: 'u' })

@@ -3,6 +3,7 @@ import { forEachInSteps, StepRunner, type Steps } from '../../base/steps.ts'
 import { TimingWheel } from '../../base/timing-wheel.ts'
 import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
 import type { QueueMessage } from '../queues/model/queue-message.ts'
+import { Broadcasts } from './broadcasts.ts'
 import { Backlogs } from './delivery/backlogs.ts'
 import type { DeliveryParts } from './delivery/delivery-parts.ts'
 import { Router } from './delivery/router.ts'
@@ -35,6 +36,7 @@ export class Sessions implements BrokerFeature, SessionSetup {
   readonly reports: SessionReports
   readonly #parts: DeliveryParts
   readonly #subscriptions: Subscriptions
+  readonly #broadcasts: Broadcasts
   readonly #intake: Intake
   readonly #wills: Wills
   readonly #lifetimes: Lifetimes
@@ -49,7 +51,8 @@ export class Sessions implements BrokerFeature, SessionSetup {
     const subscriptions = new Subscriptions(parts, router.dealers)
     this.#parts = parts
     this.#subscriptions = subscriptions
-    this.#intake = new Intake({ ...parts, router, subscriptions })
+    this.#broadcasts = new Broadcasts({ ...parts, router, subscriptions })
+    this.#intake = new Intake({ ...parts, broadcasts: this.#broadcasts, subscriptions })
     this.#wills = new Wills(parts, this.#intake)
     this.#lifetimes = new Lifetimes({ ...parts, intake: this.#intake, subscriptions }, this.#wills)
     this.reports = new SessionReports({ ...parts, clients: this.#lifetimes.clients, wills: this.#wills })
@@ -155,6 +158,7 @@ export class Sessions implements BrokerFeature, SessionSetup {
 
   #adopt(): void {
     const { clock, log } = this.#parts
+    this.#broadcasts.adopt()
     this.#adoption = new StepRunner(clock)
     this.#adoption.begin(this.#adopting(), (error) =>
       log.error({ error: messageOf(error) }, 'could not take over all sessions'),

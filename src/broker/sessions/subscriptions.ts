@@ -56,6 +56,8 @@ export class Subscriptions {
     const share = table.filters.shares.get(subscription.name)
     this.#feeds.get(subscription.owner)?.remove(subscription)
     this.#leave(subscription)
+    // its feed or dealer may be waiting
+    subscription.owner.outlet?.freed()
     if (share?.members.size === 1) backlogs.delete(backlogs.find(share))
   }
 
@@ -132,7 +134,7 @@ export class Subscriptions {
     if (!share) return
     const dealer = this.#dealers.get(share) ?? new Dealer(this.#parts, share)
     this.#dealers.set(share, dealer)
-    dealer.join(member)
+    if (!dealer.connected.has(member)) dealer.join(member)
   }
 
   #leave(member: Subscription): void {

@@ -50,6 +50,12 @@ export class QueueMessage {
     this.bodyEnd = end
   }
 
+  /** Keeps its time of expiry when it is stored again. */
+  age(nowMs: number): void {
+    if (this.ttlMs >= 0) this.ttlMs = Math.max(this.storedMs + this.ttlMs - nowMs, 0)
+    this.storedMs = nowMs
+  }
+
   /** Returns a message with its own memory. */
   copy(): QueueMessage {
     const copy = Object.assign(new QueueMessage(), this)

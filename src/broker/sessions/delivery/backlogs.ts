@@ -93,7 +93,7 @@ export class Backlogs implements QueueOwner {
       return false
     }
     const refusal = this.refusal(session, note)
-    if (message.ttlMs >= 0) message.ttlMs = Math.max(message.storedMs + message.ttlMs - engine.nowMs, 0)
+    message.age(engine.nowMs)
     if (refusal) this.drop(session, refusal)
     return !refusal && engine.publish(message, [this.open(session)], [note])
   }

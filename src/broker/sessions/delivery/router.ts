@@ -43,15 +43,21 @@ export class Router {
     this.#parts = parts
   }
 
+  /** Adds a subscriber of the next message. `finish` must follow. */
+  add({ grant, owner }: Route, note: number, from: string | undefined): void {
+    if (owner instanceof Share) this.#shares.push(owner)
+    else if ((grant & NO_LOCAL) === 0 || owner.name !== from)
+      this.#copies.merge(owner, granted(note, grant), this.#parts.setup.limits.mergesOverlaps)
+  }
+
   /**
    * @returns the number of subscribers
    * @throws as `QueueEngine.publish`
    */
-  route(message: QueueMessage, note: number, { from, isChecked, isLiteral, shelf }: Routing): number {
-    const { backlogs, engine, table } = this.#parts
+  finish(message: QueueMessage, note: number, { isChecked, shelf }: Routing): number {
+    const { backlogs, engine } = this.#parts
     const { notes, sessions } = this.#copies
     try {
-      for (const first of table.filters.match(message.key, isLiteral)) this.#collect(first, note, from)
       for (const share of this.#shares) this.#planShare(share, message, note)
       const bytes = message.bodyBytes + message.headEnd - message.headAt
       for (let index = 0; index < sessions.length; index++) this.#planCopy(index, bytes)
@@ -64,16 +70,6 @@ export class Router {
       return sessions.length + this.#shares.length
     } finally {
       this.#clear()
-    }
-  }
-
-  #collect(first: Route, note: number, from: string | undefined): void {
-    const { mergesOverlaps } = this.#parts.setup.limits
-    for (let route: Route | undefined = first; route; route = route.next) {
-      const { grant, owner } = route
-      if (owner instanceof Share) this.#shares.push(owner)
-      else if ((grant & NO_LOCAL) === 0 || owner.name !== from)
-        this.#copies.merge(owner, granted(note, grant), mergesOverlaps)
     }
   }
 

@@ -2,6 +2,8 @@ import type { Clock, Logger } from '../../../base/host.ts'
 import type { Scope } from '../../../base/scope.ts'
 import type { TimingWheel } from '../../../base/timing-wheel.ts'
 import type { QueueShape } from '../../queues/model/queue.ts'
+import type { QueueOwner } from '../../queues/model/queue-owner.ts'
+import { PLAIN_RULES, type QueueRules } from '../../queues/model/queue-rules.ts'
 import type { QueueEngine } from '../../queues/queue-engine.ts'
 import type { Crossing } from '../model/crossing.ts'
 import type { SessionLimits } from '../model/limits.ts'
@@ -9,9 +11,26 @@ import type { Identity, SessionPermit } from '../model/permit.ts'
 import type { SessionTotals } from '../model/reports.ts'
 
 /** The kinds of `Definitions`. Each text is a JSON array, which has only the key of an item that is deleted. */
-export const KINDS = { session: 30, subscription: 31, packetId: 32, retained: 33, will: 34 } as const
+export const KINDS = {
+  session: 30,
+  subscription: 31,
+  packetId: 32,
+  retained: 33,
+  will: 34,
+  broadcast: 35,
+} as const
 
-export const SPACES = { sessions: '\0sessions', shares: '\0shares', retained: '\0retained' } as const
+export const SPACES = {
+  sessions: '\0sessions',
+  shares: '\0shares',
+  retained: '\0retained',
+  broadcasts: '\0broadcasts',
+} as const
+
+const SHELF_RULES: QueueRules = { ...PLAIN_RULES, expires: false }
+
+/** For queues from which the engine removes nothing by itself. */
+export const SHELF_OWNER: QueueOwner = { rulesOf: () => SHELF_RULES, deadLetter: () => true }
 
 /** What other layers set. */
 export interface SessionSetup {

@@ -2,12 +2,10 @@ import type { Timed } from '../../../base/timing-wheel.ts'
 import type { Queue } from '../../queues/model/queue.ts'
 import type { QueueMessage } from '../../queues/model/queue-message.ts'
 import type { Definitions } from '../../queues/model/queue-owner.ts'
-import { PLAIN_RULES, type QueueRules } from '../../queues/model/queue-rules.ts'
 import { NameTree } from './name-tree.ts'
-import { type BaseParts, KINDS, SPACES, shapeOf } from './parts.ts'
+import { type BaseParts, KINDS, SHELF_OWNER, SPACES, shapeOf } from './parts.ts'
 
 const SHELF = shapeOf(SPACES.retained, true)
-const SHELF_RULES: QueueRules = { ...PLAIN_RULES, expires: false }
 
 /** `expiresMs` is engine time, or 0. */
 type Row = [name: string] | [name: string, id: number, bytes: number, qos: number, expiresMs: number]
@@ -53,7 +51,7 @@ export class RetainedTable implements Definitions {
   constructor(parts: BaseParts) {
     this.#parts = parts
     parts.engine.addDefinitions(this)
-    parts.engine.addOwner(SHELF.space, { rulesOf: () => SHELF_RULES, deadLetter: () => true })
+    parts.engine.addOwner(SHELF.space, SHELF_OWNER)
   }
 
   get count(): number {
