@@ -125,17 +125,18 @@ export class Intake {
   }
 
   #retainedRefusal(name: string): Refusal | undefined {
-    const { retained, setup } = this.#parts
-    return retained.count < setup.limits.retainedMax || retained.tree.get(name) ? undefined : 'overLimit'
+    const { hasMemory, retained, setup } = this.#parts
+    const hasRoom = retained.count < setup.limits.retainedMax && hasMemory()
+    return hasRoom || retained.tree.get(name) ? undefined : 'overLimit'
   }
 
   #refuse(refusal: Refusal, { clientId }: Sender): Refusal {
     const { clock, log, setup, totals } = this.#parts
-    const { levelsMax, retainedMax } = setup.limits
+    const { levelsMax, memoryBytesMax, retainedMax } = setup.limits
     totals.refused[refusal]++
     if (refusal !== 'overLimit') return refusal
     totals.lastLimitMs = clock.nowMs()
-    log.warn({ clientId, levelsMax, retainedMax }, 'refused a message that exceeds a limit')
+    log.warn({ clientId, levelsMax, memoryBytesMax, retainedMax }, 'refused a message that exceeds a limit')
     return refusal
   }
 

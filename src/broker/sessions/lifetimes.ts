@@ -6,6 +6,9 @@ import { SPACES } from './state/parts.ts'
 import type { Session } from './state/session.ts'
 import type { Wills } from './wills.ts'
 
+/** The wills of returning clients may exceed the memory limit, so that these can still read their backlogs. */
+const RETURNING_FACTOR = 1.125
+
 /** Begins, resumes and ends sessions at the serving broker. */
 export class Lifetimes {
   readonly clients = new Map<string, ConnectedClient>()
@@ -69,13 +72,20 @@ export class Lifetimes {
   }
 
   #check(request: ConnectRequest): void {
-    const { engine, intake, table } = this.#parts
+    const { engine, hasMemory, intake, log, table } = this.#parts
     const { clientId, expirySeconds, permit, will } = request
     const session = table.find(clientId)
     const refusal = will && intake.refusal(will.message.key, request)
     engine.checkServing(expirySeconds > 0 || will !== undefined)
-    if (refusal === 'denied') throw new MqError('noPermission', `${clientId} may not publish its will`)
-    if (refusal) throw new MqError('messageIllegal', `the will of ${clientId} has an invalid topic name`)
+    // Mosquitto accepts such a client too
+    if (refusal === 'denied')
+      log.warn(
+        { clientId },
+        'a client may not publish its will; the will is dropped if that is still so when it is due',
+      )
+    else if (refusal) throw new MqError('messageIllegal', `the will of ${clientId} has an invalid topic name`)
+    if ((will || (!session && expirySeconds > 0)) && !hasMemory(session ? RETURNING_FACTOR : 1))
+      throw new MqError('notWritable', 'the sessions and retained messages have reached their memory limit')
     if (!session) this.#checkRoom(expirySeconds > 0)
     else if (!permit.mayResume(session.user))
       throw new MqError('noPermission', `the session ${clientId} belongs to another user`)

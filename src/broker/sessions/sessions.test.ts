@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { MqError } from '../../base/errors.ts'
-import { CLEAN, SessionsFixture, topicMessage } from '../test-kit/test-sessions.ts'
+import { CLEAN, SessionsFixture, topicMessage, willOf } from '../test-kit/test-sessions.ts'
 import { PERMIT_ALL } from './model/permit.ts'
 
 describe('Sessions', () => {
@@ -14,7 +14,7 @@ describe('Sessions', () => {
     assert.equal(test.sessions.reports.session('c')?.inFlight, 0)
     link.client.end('normal')
     assert.equal(test.engine.entryNumber, -1)
-    assert.deepEqual(Object.values(test.sessions.counts), [0, 0, 0, 0, 0])
+    assert.deepEqual(Object.values(test.sessions.counts), [0, 0, 0, 0, 0, 0])
   })
 
   it('keeps the order across topics and QoS within Receive Maximum', async () => {
@@ -113,6 +113,34 @@ describe('Sessions', () => {
     const { retained, subscriptions } = test.sessions.counts
     assert.deepEqual([first.closedFor, retained, subscriptions], ['unavailable', 0, 1])
     assert.deepEqual((await test.connect('c')).bodies, ['stored*'])
+  })
+
+  it('stops growing at its memory limit, and frees all that it has counted', async () => {
+    const test = new SessionsFixture()
+    const deep = '/'.repeat(100)
+    const link = await test.subscriber('c', `${deep}a`, 1, { will: willOf('gone') })
+    link.subscribe(`$share/g/${deep}b`)
+    test.send('r', 'x', 0, { isRetained: true })
+    assert.ok(test.sessions.counts.memoryBytes > 20_000)
+    test.limit({ memoryBytesMax: test.sessions.counts.memoryBytes })
+    assert.deepEqual(
+      [link.subscribe('b'), test.send('s', 'x', 0, { isRetained: true })],
+      ['overLimit', 'overLimit'],
+    )
+    await assert.rejects(test.connect('new'), /memory limit/)
+    await test.connect('c', { will: willOf('gone') })
+    for (const body of ['y', '']) assert.equal(test.send('r', body, 0, { isRetained: true }), 'noSubscribers')
+    test.sessions.delete('c')
+    await test.pass(0)
+    assert.equal(test.sessions.counts.memoryBytes, 0)
+  })
+
+  it('accepts a client whose will is denied, and drops the will', async () => {
+    const test = new SessionsFixture()
+    const watcher = await test.subscriber('w', 'will')
+    await test.connect('c', { will: willOf('gone'), permit: { ...PERMIT_ALL, mayPublish: () => false } })
+    test.sessions.disconnect('c')
+    assert.deepEqual([await test.drain(watcher), test.sessions.totals.refused.denied], [[], 1])
   })
 
   it('asks the permit of the present connection', async () => {

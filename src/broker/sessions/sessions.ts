@@ -44,7 +44,8 @@ export class Sessions implements BrokerFeature, SessionSetup {
 
   constructor({ clock, engine, log, scope }: Pick<BaseParts, 'clock' | 'engine' | 'log' | 'scope'>) {
     this.wheel = new TimingWheel(clock)
-    const base = { clock, engine, log, scope, wheel: this.wheel, totals: this.totals, setup: this }
+    const hasMemory = (factor = 1): boolean => this.#memoryBytes < factor * this.limits.memoryBytesMax
+    const base = { clock, engine, hasMemory, log, scope, wheel: this.wheel, totals: this.totals, setup: this }
     const table = new SessionTable(base, (session) => this.#lifetimes.expire(session))
     const parts = { ...base, table, retained: new RetainedTable(base), backlogs: new Backlogs(base, table) }
     const router = new Router(parts)
@@ -67,6 +68,7 @@ export class Sessions implements BrokerFeature, SessionSetup {
       subscriptions: table.filters.count,
       retained: retained.count,
       retainedBytes: retained.bytes,
+      memoryBytes: this.#memoryBytes,
     }
   }
 
@@ -154,6 +156,10 @@ export class Sessions implements BrokerFeature, SessionSetup {
   stop(): void {
     this.wheel.stop()
     this.#reset()
+  }
+
+  get #memoryBytes(): number {
+    return this.#parts.table.memoryBytes + this.#parts.retained.memoryBytes + this.#wills.memoryBytes
   }
 
   #adopt(): void {

@@ -105,10 +105,11 @@ export class Subscriptions {
   }
 
   #hasRoom({ name, subscriptionCount }: Session, filter: string): boolean {
-    const { levelsMax, subscriptionsMax } = this.#parts.setup.limits
-    if (subscriptionCount < subscriptionsMax && !hasMoreLevels(withoutShare(filter), levelsMax)) return true
+    const { levelsMax, memoryBytesMax, subscriptionsMax } = this.#parts.setup.limits
+    const hasRoom = subscriptionCount < subscriptionsMax && this.#parts.hasMemory()
+    if (hasRoom && !hasMoreLevels(withoutShare(filter), levelsMax)) return true
     this.#parts.log.warn(
-      { clientId: name, levelsMax, subscriptionsMax },
+      { clientId: name, levelsMax, memoryBytesMax, subscriptionsMax },
       'refused a subscription that exceeds a limit',
     )
     return false

@@ -13,6 +13,8 @@ import { parseWill, willText } from './state/will-text.ts'
 /** See `Intake.charge`. */
 const COPIES_PER_WILL = 128
 
+const WILL_BYTES = 160
+
 type Row = [clientId: string] | [clientId: string, text: string, delayMs: number, lostMs: number]
 
 class StoredWill implements Timed {
@@ -41,6 +43,7 @@ class StoredWill implements Timed {
 /** Keeps each will from its connect until it is published or discarded. */
 export class Wills implements Definitions {
   readonly kind = KINDS.will
+  memoryBytes = 0
   readonly #parts: BaseParts
   readonly #intake: Intake
   readonly #all = new Map<string, StoredWill>()
@@ -64,14 +67,13 @@ export class Wills implements Definitions {
     const delayMs = 1000 * Math.min(will.delaySeconds, expirySeconds)
     const stored = new StoredWill(clientId, willText(will, request), delayMs, this.#onDue)
     stored.permit = permit
-    this.#all.set(clientId, stored)
+    this.#put(stored)
     this.#parts.engine.define(this.kind, textOf(stored))
   }
 
   discard(clientId: string): void {
-    const will = this.#all.get(clientId)
+    const will = this.#take(clientId)
     if (!will) return
-    this.#all.delete(clientId)
     this.#due.delete(will)
     this.#parts.wheel.cancel(will)
     this.#parts.engine.define(this.kind, JSON.stringify([clientId]))
@@ -123,22 +125,32 @@ export class Wills implements Definitions {
 
   apply(text: string): void {
     const row: Row = JSON.parse(text)
-    if (row.length === 1) this.#all.delete(row[0])
-    else
-      this.#all.set(
-        row[0],
-        Object.assign(new StoredWill(row[0], row[1], row[2], this.#onDue), { lostMs: row[3] }),
-      )
+    this.#take(row[0])
+    if (row.length !== 1)
+      this.#put(Object.assign(new StoredWill(row[0], row[1], row[2], this.#onDue), { lostMs: row[3] }))
   }
 
   clear(): void {
     for (const will of this.#all.values()) this.#parts.wheel.cancel(will)
+    this.memoryBytes = 0
     this.#all.clear()
     this.#due.clear()
   }
 
   *restate(): Generator<string> {
     for (const will of this.#all.values()) yield textOf(will)
+  }
+
+  #put(will: StoredWill): void {
+    this.#all.set(will.clientId, will)
+    this.memoryBytes += WILL_BYTES + will.text.length
+  }
+
+  #take(clientId: string): StoredWill | undefined {
+    const will = this.#all.get(clientId)
+    this.#all.delete(clientId)
+    if (will) this.memoryBytes -= WILL_BYTES + will.text.length
+    return will
   }
 
   readonly #onDue = (will: StoredWill): void => {

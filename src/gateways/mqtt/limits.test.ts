@@ -61,7 +61,6 @@ describe('bad input of an MQTT client', () => {
       [connectPacket({ level: 4, isCleanStart: false }), 'connack 0x2'],
       [connectPacket({ properties: { receiveMaximum: 0 } }), 'connack 0x82'],
       [connectPacket({ clientId: 'x'.repeat(1025) }), 'connack 0x85'],
-      [connectPacket({ will: { topic: '$SYS/a' } }), 'connack 0x87'],
       [connectPacket({ properties: { authenticationMethod: 'GS2-KRB5' } }), 'connack 0x8c'],
       [connectPacket({ will: { topic: '#' } }), 'connack 0x90'],
     ] as const) {

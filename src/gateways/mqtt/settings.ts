@@ -114,6 +114,13 @@ export const mqttSettings = {
     `how long an MQTT session may outlast its connection. ${NEVER_SECONDS}: no limit`,
   ),
   mqttSessionsMax: count(DEFAULT_LIMITS.sessionsMax, 1, 16e6, 'MQTT sessions, connected or not'),
+  mqttStateBytesMax: dynamic(
+    integer(
+      DEFAULT_LIMITS.memoryBytesMax,
+      { min: 1, max: Number.MAX_SAFE_INTEGER, unit: 'bytes' },
+      'estimated memory of all MQTT sessions, subscriptions, wills and names of retained messages. New ones are refused',
+    ),
+  ),
   mqttSubscriptionsMax: count(DEFAULT_LIMITS.subscriptionsMax, 1, 16e6, 'subscriptions of one MQTT session'),
   mqttSysIntervalSeconds: count(
     10,
@@ -142,6 +149,7 @@ export function limitsOf(settings: MqttSettings): SessionLimits {
     inFlightMax: settings.mqttInFlightMax,
     sessionsMax: settings.mqttSessionsMax,
     retainedMax: settings.mqttRetainedMax,
+    memoryBytesMax: settings.mqttStateBytesMax,
     mergesOverlaps: settings.mqttMergeOverlaps,
     willGraceMs: settings.mqttWillGraceMs,
   }

@@ -12,6 +12,8 @@ export interface SessionLimits {
   readonly inFlightMax: number
   readonly sessionsMax: number
   readonly retainedMax: number
+  /** For the estimated memory of all sessions, subscriptions, retained names and wills. New ones are refused. */
+  readonly memoryBytesMax: number
   /** The time for clients to return after a restart or leader change, before their wills are published. */
   readonly willGraceMs: number
   /** Whether overlapping subscriptions with different identifiers share one copy, which Node-RED would drop. */
@@ -27,6 +29,7 @@ export const DEFAULT_LIMITS: SessionLimits = {
   inFlightMax: 1024,
   sessionsMax: 2_000_000,
   retainedMax: 2_000_000,
+  memoryBytesMax: 2 ** 30,
   willGraceMs: 30_000,
   mergesOverlaps: false,
 }

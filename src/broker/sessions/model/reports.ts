@@ -36,6 +36,8 @@ export interface SessionCounts {
   readonly subscriptions: number
   readonly retained: number
   readonly retainedBytes: number
+  /** See `SessionLimits.memoryBytesMax`. */
+  readonly memoryBytes: number
 }
 
 export interface SubscriptionReport extends Omit<FilterOptions, 'retainHandling'> {

@@ -4,6 +4,8 @@ import { NameTree } from './name-tree.ts'
 import type { SessionSetup } from './parts.ts'
 import { type Route, type Session, Share, Subscription } from './session.ts'
 
+const SUBSCRIPTION_BYTES = 160
+
 /** The subscriptions of all sessions, in memory. */
 export class Filters {
   count = 0
@@ -11,9 +13,14 @@ export class Filters {
   readonly #setup: SessionSetup
   readonly #found: Route[] = []
   #tree = new NameTree<Route>()
+  #nameBytes = 0
 
   constructor(setup: SessionSetup) {
     this.#setup = setup
+  }
+
+  get memoryBytes(): number {
+    return (this.count + 3 * this.shares.size) * SUBSCRIPTION_BYTES + this.#nameBytes + this.#tree.bytes
   }
 
   /** Returns the first route of each filter that matches. The list is valid until the next call. */
@@ -41,6 +48,7 @@ export class Filters {
     if (known) return known
     const subscription = new Subscription(filter, session)
     this.count++
+    this.#nameBytes += filter.length
     if (isShared(filter)) (this.shares.get(filter) ?? this.#addShare(filter)).members.add(subscription)
     else this.#link(subscription)
     session.add(subscription)
@@ -50,6 +58,7 @@ export class Filters {
   remove(subscription: Subscription): void {
     const share = this.shares.get(subscription.name)
     this.count--
+    this.#nameBytes -= subscription.name.length
     subscription.owner.remove(subscription)
     if (!share) this.#unlink(subscription)
     else if (share.members.delete(subscription) && share.members.size === 0) {
@@ -60,6 +69,7 @@ export class Filters {
 
   clear(): void {
     this.count = 0
+    this.#nameBytes = 0
     this.shares.clear()
     this.#tree = new NameTree()
   }

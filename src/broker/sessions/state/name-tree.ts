@@ -3,6 +3,9 @@ import { levelEnd, matches } from '../model/names.ts'
 
 const FEW_CHILDREN = 16_384
 
+/** About the memory of a `Branch`. */
+const BRANCH_BYTES = 256
+
 interface Named {
   readonly name: string
 }
@@ -41,6 +44,8 @@ class Branch<Item> {
 
 /** A trie of topic names or filters. A walk over many turns finds each item that is there all the time. */
 export class NameTree<Item extends Named> {
+  /** About its memory, without the items. */
+  bytes = 0
   readonly #root = new Branch<Item>()
 
   get count(): number {
@@ -58,12 +63,12 @@ export class NameTree<Item extends Named> {
 
   /** @returns the item that it replaces */
   put(item: Item): Item | undefined {
-    return put(this.#root, item, 0)
+    return this.#put(this.#root, item, 0)
   }
 
   delete(name: string): Item | undefined {
     const item = this.get(name)
-    if (item) remove(this.#root, name, 0)
+    if (item) this.#remove(this.#root, name, 0)
     return item
   }
 
@@ -103,6 +108,43 @@ export class NameTree<Item extends Named> {
     }
   }
 
+  #put(branch: Branch<Item>, item: Item, at: number): Item | undefined {
+    let before = branch.own
+    if (at > item.name.length) branch.own = item
+    else before = this.#putChild(branch, item, at)
+    if (!before) branch.count++
+    return before
+  }
+
+  #putChild(branch: Branch<Item>, item: Item, at: number): Item | undefined {
+    const end = levelEnd(item.name, at)
+    const level = item.name.slice(at, end)
+    const child = branch.child(level)
+    if (child instanceof Branch) return this.#put(child, item, end + 1)
+    if (!child || child.name === item.name) {
+      branch.set(level, item)
+      return child
+    }
+    const fork = new Branch<Item>()
+    this.bytes += BRANCH_BYTES
+    branch.set(level, fork)
+    this.#put(fork, child, end + 1)
+    return this.#put(fork, item, end + 1)
+  }
+
+  /** @returns whether the branch is empty now */
+  #remove(branch: Branch<Item>, name: string, at: number): boolean {
+    if (at > name.length) branch.own = undefined
+    else {
+      const end = levelEnd(name, at)
+      const level = name.slice(at, end)
+      const child = branch.child(level)
+      if (!(child instanceof Branch) || this.#remove(child, name, end + 1)) branch.delete(level)
+    }
+    if (--branch.count === 0 && branch !== this.#root) this.bytes -= BRANCH_BYTES
+    return branch.count === 0
+  }
+
   #nodeOf(name: string): Node<Item> | undefined {
     let node: Node<Item> | undefined = this.#root
     for (let at = 0, end = 0; at <= name.length && node instanceof Branch; at = end + 1) {
@@ -124,41 +166,6 @@ function anyOf<Item>(node: Node<Item> | undefined): Item | undefined {
 function childrenOf<Item>(branch: Branch<Item>, level: string | undefined): Iterator<Node<Item> | undefined> {
   if (level === '+' || level === '#') return branch.children()
   return (level === undefined ? [] : [branch.child(level)]).values()
-}
-
-function put<Item extends Named>(branch: Branch<Item>, item: Item, at: number): Item | undefined {
-  let before = branch.own
-  if (at > item.name.length) branch.own = item
-  else before = putChild(branch, item, at)
-  if (!before) branch.count++
-  return before
-}
-
-function putChild<Item extends Named>(branch: Branch<Item>, item: Item, at: number): Item | undefined {
-  const end = levelEnd(item.name, at)
-  const level = item.name.slice(at, end)
-  const child = branch.child(level)
-  if (child instanceof Branch) return put(child, item, end + 1)
-  if (!child || child.name === item.name) {
-    branch.set(level, item)
-    return child
-  }
-  const fork = new Branch<Item>()
-  branch.set(level, fork)
-  put(fork, child, end + 1)
-  return put(fork, item, end + 1)
-}
-
-/** @returns whether the branch is empty now */
-function remove<Item>(branch: Branch<Item>, name: string, at: number): boolean {
-  if (at > name.length) branch.own = undefined
-  else {
-    const end = levelEnd(name, at)
-    const level = name.slice(at, end)
-    const child = branch.child(level)
-    if (!(child instanceof Branch) || remove(child, name, end + 1)) branch.delete(level)
-  }
-  return --branch.count === 0
 }
 
 function collect<Item extends Named>(

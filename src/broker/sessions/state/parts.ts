@@ -48,6 +48,8 @@ export interface BaseParts {
   readonly wheel: TimingWheel
   readonly totals: SessionTotals
   readonly setup: SessionSetup
+  /** Whether the state may grow. @param factor scales the limit */
+  hasMemory(factor?: number): boolean
 }
 
 export function shapeOf(space: string, isStored: boolean): QueueShape {

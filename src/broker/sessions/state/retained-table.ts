@@ -5,6 +5,7 @@ import type { Definitions } from '../../queues/model/queue-owner.ts'
 import { NameTree } from './name-tree.ts'
 import { type BaseParts, KINDS, SHELF_OWNER, SPACES, shapeOf } from './parts.ts'
 
+const ENTRY_BYTES = 160
 const SHELF = shapeOf(SPACES.retained, true)
 
 /** `expiresMs` is engine time, or 0. */
@@ -47,6 +48,7 @@ export class RetainedTable implements Definitions {
   /** The broker's own messages, which are only in memory. */
   readonly announced = new Map<string, QueueMessage>()
   readonly #parts: BaseParts
+  #nameBytes = 0
 
   constructor(parts: BaseParts) {
     this.#parts = parts
@@ -56,6 +58,10 @@ export class RetainedTable implements Definitions {
 
   get count(): number {
     return this.tree.count - this.announced.size
+  }
+
+  get memoryBytes(): number {
+    return this.tree.count * ENTRY_BYTES + this.#nameBytes + this.tree.bytes
   }
 
   get shelf(): Queue {
@@ -101,6 +107,7 @@ export class RetainedTable implements Definitions {
     this.tree = new NameTree()
     this.bytes = 0
     this.idEnd = 0
+    this.#nameBytes = 0
     this.announced.clear()
   }
 
@@ -123,12 +130,14 @@ export class RetainedTable implements Definitions {
     if (before.expiry) this.#parts.wheel.cancel(before.expiry)
     if (before.id < 0) this.announced.delete(before.name)
     else this.bytes -= before.bytes
+    this.#nameBytes -= before.name.length
     before.bytes = 0
   }
 
   #add(name: string, id: number, bytes: number, qos: number, expiresMs: number): Retained | undefined {
     const expiry = expiresMs === 0 ? undefined : new Expiry(this, name, expiresMs)
     if (id >= 0) this.bytes += bytes
+    this.#nameBytes += name.length
     this.idEnd = Math.max(this.idEnd, id + 1)
     return this.tree.put({ name, id, bytes, qos, expiry })
   }

@@ -9,7 +9,7 @@ function stateOf({ counts, reports }: Sessions): unknown {
     const { backlog, hasWill, user } = reports.session(id) ?? {}
     return [id, backlog, hasWill, user, new Set(reports.subscriptions(id))]
   })
-  return [sessions, { ...counts, connected: 0 }, new Set(reports.branches('t'))]
+  return [sessions, { ...counts, connected: 0, memoryBytes: 0 }, new Set(reports.branches('t'))]
 }
 
 describe('the stored state of sessions', () => {

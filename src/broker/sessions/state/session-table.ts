@@ -3,6 +3,9 @@ import { Filters } from './filters.ts'
 import { type BaseParts, KINDS, SPACES } from './parts.ts'
 import { Session, type Subscription } from './session.ts'
 
+/** With its queue. */
+const SESSION_BYTES = 480
+
 /** The deletion of a session includes its subscriptions and packet ids. */
 type SessionRow =
   | [id: string]
@@ -18,6 +21,7 @@ export class SessionTable {
   readonly #parts: BaseParts
   readonly #expire: (session: Session) => void
   #sessions = new SplitMap<Session>()
+  #sessionBytes = 0
 
   constructor(parts: BaseParts, expire: (session: Session) => void) {
     this.#parts = parts
@@ -32,6 +36,10 @@ export class SessionTable {
     return this.#sessions.size
   }
 
+  get memoryBytes(): number {
+    return this.#sessionBytes + this.filters.memoryBytes
+  }
+
   find(id: string): Session | undefined {
     return this.#sessions.get(id)
   }
@@ -44,6 +52,7 @@ export class SessionTable {
   create(id: string, isStored: boolean): Session {
     const session = new Session(id, isStored, this.#expire)
     this.#sessions.set(id, session)
+    this.#sessionBytes += SESSION_BYTES + id.length
     return session
   }
 
@@ -129,6 +138,7 @@ export class SessionTable {
   #forget(session: Session): void {
     this.#parts.wheel.cancel(session)
     this.#sessions.delete(session.name)
+    this.#sessionBytes -= SESSION_BYTES + session.name.length
     for (const subscription of session.subscriptions()) this.filters.remove(subscription)
     // a restatement may be reading them
     session.packetIds?.clear()
@@ -137,6 +147,7 @@ export class SessionTable {
   #clear(): void {
     for (const session of this.all()) this.#parts.wheel.cancel(session)
     this.#sessions = new SplitMap()
+    this.#sessionBytes = 0
     this.filters.clear()
   }
 }
