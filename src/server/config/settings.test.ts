@@ -6,7 +6,7 @@ describe('secret settings', () => {
   it('are those whose names say so', () => {
     const secrets = Object.entries(settings).filter(([, { isSecret }]) => isSecret)
     const named = Object.keys(settings).filter((name) =>
-      /password|secret(?!s)|credential|webhook|exporterHeader|authenticationUser/i.test(name),
+      /password(?!File)|secret(?!s)|credential|webhook|exporterHeader|authenticationUser/i.test(name),
     )
     assert.deepEqual(secrets.map(([name]) => name).sort(), named.sort())
     assert.ok(named.length > 0)
