@@ -55,6 +55,17 @@ describe('a persistent session', () => {
     assert.deepEqual([await test.drain(link), link.packetIds], [[...'123'], [1, 1, 0]])
   })
 
+  it('pauses at the limit of QoS 2, which does not count QoS 1', async () => {
+    for (const request of [CLEAN, {}]) {
+      const test = new SessionsFixture()
+      const link = await test.subscriber('c', '#', 2, { ...request, qos2Max: 2 })
+      for (const [index, qos] of ([1, 1, 2, 1, 2, 1, 2] as const).entries()) test.send('a', `${index}`, qos)
+      await test.pass(0)
+      assert.deepEqual(link.bodies, [...'01234'])
+      assert.deepEqual(await test.drain(link), [...'0123456'])
+    }
+  })
+
   it('leaves no packet id of QoS 2 open at the client', async () => {
     const test = new SessionsFixture()
     const first = await test.subscriber('c', '#', 2, { receiveMax: 2 })

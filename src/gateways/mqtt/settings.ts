@@ -93,6 +93,12 @@ export const mqttSettings = {
     1e9,
     'backlog of a connected MQTT client at which messages with QoS 0 are dropped',
   ),
+  mqttQos2InFlightMax: count(
+    20,
+    1,
+    65_535,
+    'unfinished messages with QoS 2 to one MQTT 3 client. A Mosquitto bridge drops those above its max_inflight_messages',
+  ),
   mqttReceiveMax: count(
     65_535,
     1,

@@ -18,6 +18,7 @@ export abstract class Outbox<Parts extends DeliveryParts>
   readonly priority = 0
   readonly permit: SessionPermit
   readonly #inFlightMax: number
+  readonly #qos2Max: number
   #phase: 'new' | 'flowing' | 'ended' = 'new'
   #subscription: Subscription | undefined
   /** A message whose packet id is in use. All later ones wait behind it. */
@@ -28,6 +29,7 @@ export abstract class Outbox<Parts extends DeliveryParts>
     super(parts, session, link)
     this.permit = request.permit
     this.#inFlightMax = Math.min(request.receiveMax, parts.setup.limits.inFlightMax)
+    this.#qos2Max = request.qos2Max ?? request.receiveMax
   }
 
   get isOpen(): boolean {
@@ -35,7 +37,10 @@ export abstract class Outbox<Parts extends DeliveryParts>
   }
 
   get credit(): number {
-    return this.#maySend ? Math.max(this.#inFlightMax - this.inFlight, 0) : 0
+    if (!this.#maySend) return 0
+    const free = this.#inFlightMax - this.inFlight
+    // the credit also sizes the reads of the queue, which stay large without QoS 2
+    return Math.max(this.qos2InFlight === 0 ? free : Math.min(free, this.#qos2Max - this.qos2InFlight), 0)
   }
 
   resume(): void {

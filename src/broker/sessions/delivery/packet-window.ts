@@ -36,6 +36,10 @@ export abstract class PacketWindow<Parts extends DeliveryParts> {
     return this.#flights?.size ?? 0
   }
 
+  protected get qos2InFlight(): number {
+    return this.#stages?.size ?? 0
+  }
+
   acknowledged(packetId: number): void {
     const stage = this.#stages?.get(packetId)
     if (!this.isOpen || (stage && stage !== 'sent')) return

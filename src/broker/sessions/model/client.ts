@@ -21,6 +21,8 @@ export interface ConnectRequest extends Identity {
   readonly expirySeconds: number
   /** How many unacknowledged messages the client takes. */
   readonly receiveMax: number
+  /** While this many of them have QoS 2, it takes none of QoS 1 either. Default: `receiveMax`. */
+  readonly qos2Max?: number
   readonly will: Will | undefined
 }
 

@@ -68,6 +68,7 @@ export class Device implements SessionLink, WindowOwner, Version {
         isCleanStart,
         expirySeconds,
         receiveMax,
+        qos2Max: level === 5 ? receiveMax : settings.mqttQos2InFlightMax,
         will,
       },
       this,

@@ -58,7 +58,8 @@ export function connackProperties(connect: Connect, terms: Terms): Properties {
       sessionExpiry: terms.expirySeconds,
     }),
     maximumPacketSize: terms.packetBytesMax,
-    receiveMaximum: terms.receiveMax,
+    // Paho for Java reads a signed number. The largest one is the default, and a lower one is always allowed
+    ...(terms.receiveMax < 0xffff && { receiveMaximum: Math.min(terms.receiveMax, 0x7fff) }),
     topicAliasMaximum: terms.aliasesMax,
   }
 }
