@@ -61,6 +61,7 @@ export const stages = [
       npm('cluster', 'test:faults -- cluster --short'),
       npm('kafka', 'test:kafka -- --short'),
       npm('amqp', 'test:amqp -- --short'),
+      npm('mqtt', 'test:mqtt'),
     ],
   ],
   [
