@@ -20,6 +20,16 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
     'TERN_IMPORT_DEVICES',
   ],
   'test/e2e/alerts.sweep.test.ts': ['TERN_GET_ALERTS', 'TERN_TEST_ALERT'],
+  'test/e2e/lite-topics.test.ts': [
+    'POP_LITE_MESSAGE',
+    'LITE_SUBSCRIPTION_CTL',
+    'GET_BROKER_LITE_INFO',
+    'GET_PARENT_TOPIC_INFO',
+    'GET_LITE_TOPIC_INFO',
+    'GET_LITE_CLIENT_INFO',
+    'GET_LITE_GROUP_INFO',
+    'TRIGGER_LITE_DISPATCH',
+  ],
   'test/e2e/stated-address.test.ts': ['TERN_STATE_ORIGIN'],
   'test/e2e/queue-verbs.test.ts': [
     'TERN_LIST_VHOSTS',

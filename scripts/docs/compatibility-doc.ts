@@ -12,7 +12,6 @@ export interface SupportedRequests {
 }
 
 const CONTROLLER = 'no: controllers'
-const LITE = 'no: lite topics'
 const UNUSED = 'no: RocketMQ 5 does not support it either'
 const ACTING = 'no: acting masters'
 const PLAIN_ACL = 'broker, if aclEnable is on'
@@ -46,16 +45,7 @@ const missingReasons: Readonly<Partial<Record<RequestCodeName, string>>> = {
   CHECK_ROCKSDB_CQ_WRITE_PROGRESS: 'no: RocksDB',
   EXPORT_ROCKSDB_CONFIG_TO_JSON: 'no: RocksDB',
   SWITCH_TIMER_ENGINE: 'no: RocksDB timers',
-  POP_LITE_MESSAGE: LITE,
-  LITE_SUBSCRIPTION_CTL: LITE,
-  ACK_LITE_MESSAGE: LITE,
-  NOTIFY_UNSUBSCRIBE_LITE: LITE,
-  GET_BROKER_LITE_INFO: LITE,
-  GET_PARENT_TOPIC_INFO: LITE,
-  GET_LITE_TOPIC_INFO: LITE,
-  GET_LITE_CLIENT_INFO: LITE,
-  GET_LITE_GROUP_INFO: LITE,
-  TRIGGER_LITE_DISPATCH: LITE,
+  ACK_LITE_MESSAGE: UNUSED,
   ADD_BROKER: 'no: broker containers',
   REMOVE_BROKER: 'no: broker containers',
   NOTIFY_MIN_BROKER_ID_CHANGE: ACTING,
@@ -96,6 +86,7 @@ const replicationDoc: readonly string[] = [
 const toClients: readonly RequestCodeName[] = [
   'CHECK_TRANSACTION_STATE',
   'NOTIFY_CONSUMER_IDS_CHANGED',
+  'NOTIFY_UNSUBSCRIBE_LITE',
   'RESET_CONSUMER_CLIENT_OFFSET',
   'GET_CONSUMER_STATUS_FROM_CLIENT',
   'GET_CONSUMER_RUNNING_INFO',

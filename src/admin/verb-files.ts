@@ -217,7 +217,7 @@ const files: readonly VerbFile[] = [
   },
   {
     words: ['lite'],
-    load: async () => (await import('./rocketmq-only/lite-verbs.ts')).liteVerbs,
+    load: async () => (await import('./verbs/lite-verbs.ts')).liteVerbs,
   },
   {
     words: ['container', 'broker', 'topic', 'store', 'rocksdb'],

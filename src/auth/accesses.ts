@@ -1,11 +1,12 @@
+import { parseLightName } from '../protocol/model/lite-names.ts'
 import { isRetryTopic, RETRY_TOPIC_PREFIX } from '../protocol/model/names.ts'
 import type { Access, Action } from './policy.ts'
 
-/** Permissions for a retry topic are those of its group. `%RETRY%group+topic` also names a topic. */
+/** Permissions for a retry topic are those of its group. `%RETRY%group+topic` also names a topic. Those for a lite topic are its parent's. */
 export function topicAccess(topic: string, anyOf: readonly Action[]): Access {
   if (isRetryTopic(topic))
     return groupAccess(topic.slice(RETRY_TOPIC_PREFIX.length).replace(/\+.*/, ''), anyOf)
-  return { resource: { type: 'Topic', name: topic }, anyOf }
+  return { resource: { type: 'Topic', name: parseLightName(topic)?.parent ?? topic }, anyOf }
 }
 
 export function groupAccess(group: string, anyOf: readonly Action[]): Access {

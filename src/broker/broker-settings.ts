@@ -83,6 +83,8 @@ export interface BrokerSettings {
   readonly timerRollWindowSec: number
   /** Whether timer messages may be recalled before they are due. */
   readonly recallMessageEnable: boolean
+  readonly enableLmq: boolean
+  readonly maxLiteSubscriptionCount: number
   /**
    * Milliseconds in which messages with the same TERN_DEDUP_KEY are stored only once; 0:
    * deduplication is off.

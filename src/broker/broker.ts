@@ -30,6 +30,7 @@ import { GroupMembers } from './groups/group-members.ts'
 import { Leftovers } from './leftovers/leftovers.ts'
 import type { BrokerFeature } from './lifecycle/broker-feature.ts'
 import { Lifecycle, type LifecycleParts } from './lifecycle/lifecycle.ts'
+import { LiteTopics } from './lite/lite-topics.ts'
 import { OffsetCommitGuard } from './locks/offset-commit-guard.ts'
 import { PreviousLockHolders } from './locks/previous-lock-holders.ts'
 import { QueueLocks } from './locks/queue-locks.ts'
@@ -47,6 +48,7 @@ import { offsetsAhead } from './offsets/offsets-ahead.ts'
 import { ReadersAhead } from './offsets/readers-ahead.ts'
 import { SlaveReads } from './offsets/slave-reads.ts'
 import { MessageRequestModes } from './pop/message-request-modes.ts'
+import type { HeldMessage, PopAcks } from './pop/pop-acks.ts'
 import { PopNotifications } from './pop/pop-notifications.ts'
 import { PopRequests } from './pop/pop-requests.ts'
 import { PopService } from './pop/pop-service.ts'
@@ -165,6 +167,7 @@ export class Broker extends Lifecycle {
   readonly hosts: VirtualHosts
   readonly sessions: Sessions
   readonly bridge: TopicBridge
+  readonly lite: LiteTopics
   /** Set if the process checks for alerts. */
   alerting: Alerting | undefined
   /** The metrics of the protocols that serve this broker. */
@@ -254,6 +257,8 @@ export class Broker extends Lifecycle {
     this.sessions = new Sessions({ ...requests, engine })
     const bridged = { ...requests, engine, hosts, sessions: this.sessions }
     this.bridge = new TopicBridge({ ...bridged, confirmations, deletions, quotas, starts })
+    this.lite = new LiteTopics({ ...requests, engine })
+    this.sender.checkLight = (topic) => this.lite.index.checkSend(topic, this.sender.properties)
     this.puller = new MessagePuller(requests)
     this.pulls = new Pulls({ ...requests, puller: this.puller })
     this.members = new GroupMembers(requests)
@@ -286,6 +291,7 @@ export class Broker extends Lifecycle {
     this.register(this.delays, this.timers, this.transactions, this.dedup, consumerFilters)
     this.register(this.pulls, this.pops, this.popRequests, this.popNotifications, this.requestModes)
     this.register(new ClientUpkeep({ ...core, pulls: this.pulls }), this.lateReaders, this.confirmations)
+    this.register(this.lite)
     this.register(this.history, { tables: [this.alerts, this.ownAlerts] }, this.producers, this.queues)
     this.register(this.sessions)
     for (const factory of parts.features) this.#added.set(factory, factory.create(this))
@@ -298,6 +304,16 @@ export class Broker extends Lifecycle {
     const feature = this.#added.get(factory)
     if (!feature) throw new MqError('internal', `the broker was created without the feature ${factory.name}`)
     return feature as Feature
+  }
+
+  /** The part that handles the receipt of a popped message. */
+  acksOf({ topic }: HeldMessage): Pick<PopAcks, 'ack' | 'changeInvisible' | 'renew' | 'visibleMs'> {
+    return this.lite.index.has(topic) ? this.lite.flights : this.pops.acks
+  }
+
+  /** See `PopDeadLetters.move`. */
+  deadLetter(message: HeldMessage): Promise<void> {
+    return (this.lite.index.has(message.topic) ? this.lite.flights : this.pops.deadLetters).move(message)
   }
 
   /** Called when this slave has all messages of its master, which accepts no more. */

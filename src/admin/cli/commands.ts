@@ -126,7 +126,7 @@ function addMqadmin(program: Command, environment: CliEnvironment, onDone: (exit
 }
 
 /** Features that only RocketMQ has; listed last. */
-const rocketmqNouns: ReadonlySet<string> = new Set(['controller', 'container', 'rocksdb', 'lite'])
+const rocketmqNouns: ReadonlySet<string> = new Set(['controller', 'container', 'rocksdb'])
 
 /** Options of every verb. They are also accepted before the verb. */
 interface SharedFlags {

@@ -1,14 +1,12 @@
 import { decodeConsumerConnection } from '../../protocol/body/consumer-connection.ts'
 import { decodePendingTransactions, PENDING_COUNT_MAX } from '../../protocol/body/pending-messages.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { LMQ_PREFIX } from '../../protocol/model/lite-names.ts'
 import { SystemGroup, SystemTopic } from '../../protocol/model/names.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 import { type ImportJob, unlessLacking } from './import-job.ts'
 import type { Selection } from './selection.ts'
 import { rangeOf, type SourceBroker } from './source-broker.ts'
-
-/** Prefix of RocketMQ's light message queues. */
-const LMQ_PREFIX = '%LMQ%'
 
 const PARKED = 'These are parked transactions. Resume them at the source, and run the import again.'
 
@@ -66,7 +64,7 @@ export async function surveyBroker(
       what: 'topic',
       name: topic,
       reason:
-        'TernMQ has no light message queues. Its messages are imported with the topic that they were sent to.',
+        'The offsets of groups in lite topics and LMQs are not imported. Their messages are, with the topic that they were sent to.',
     })
 }
 

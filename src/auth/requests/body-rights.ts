@@ -9,6 +9,7 @@ import { readingLockBatch } from '../../protocol/body/lock-batch.ts'
 import { decodeMessageRequestMode } from '../../protocol/body/message-request-mode.ts'
 import { decodeAssignmentQuery } from '../../protocol/body/query-assignment.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
+import { readingLiteSubscriptions } from '../../protocol/model/lite-subscription.ts'
 import {
   decodeSubscriptionGroupConfig,
   readingSubscriptionGroupList,
@@ -39,6 +40,11 @@ export function* batchAckAccesses(body: Buffer): Steps<Access[]> {
     pushAll(accesses, consumingAccess(topic, consumerGroup, ['Sub'])),
   )
   return accesses
+}
+
+export function* liteSubscriptionAccesses(body: Buffer): Steps<Access[]> {
+  const changes = yield* readingLiteSubscriptions(body)
+  return (yield* mapInSteps(changes, ({ group, topic }) => consumingAccess(topic, group, ['Sub']))).flat()
 }
 
 export function* clientConfigCheckAccesses(body: Buffer): Steps<Access[]> {

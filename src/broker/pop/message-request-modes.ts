@@ -6,6 +6,7 @@ import {
   type MessageRequestModeSetting,
   messageRequestModeTableJson,
 } from '../../protocol/body/message-request-mode.ts'
+import { isLmqName, parseLightName } from '../../protocol/model/lite-names.ts'
 import { isRetryTopic } from '../../protocol/model/names.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
 import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
@@ -82,7 +83,9 @@ export class MessageRequestModes implements BrokerFeature {
   set(setting: MessageRequestModeSetting): void {
     const { consumerGroup, topic } = setting
     if (isRetryTopic(topic)) throw new MqError('noPermission', 'retry topic is not allowed to set mode')
-    if (!this.#topics.get(topic)) throw new MqError('topicNotExist', `topic[${topic}] not exist`)
+    const isLmq = this.#settings.enableLmq && isLmqName(topic)
+    if (!isLmq && !this.#topics.get(parseLightName(topic)?.parent ?? topic))
+      throw new MqError('topicNotExist', `topic[${topic}] not exist`)
     // the mode is usually set before the first consumer starts
     this.#groups.forUse(consumerGroup)
     this.table.set(keyOf(setting), setting)

@@ -8,6 +8,7 @@ import { PRIORITY_PROPERTY, PropertyName } from '../../protocol/message/message-
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { CRC_PROPERTY_BYTES } from '../../protocol/message/record-draft.ts'
 import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
+import { LITE_TOPIC_PROPERTY } from '../../protocol/model/lite-names.ts'
 import { isDlqTopic } from '../../protocol/model/names.ts'
 import { MessageDraft } from '../../store/append/message-draft.ts'
 import type { AppendOutcome, AppendWaiter } from '../../store/append/pending-appends.ts'
@@ -47,6 +48,8 @@ export type { AppendOutcome, AppendWaiter }
 
 const NO_LAYOUT = -1
 
+const LIGHT_PROPERTIES = [LITE_TOPIC_PROPERTY, PropertyName.INNER_MULTI_DISPATCH]
+
 /**
  * Stores messages from gateways and features. Checks them and determines properties, tag hash and
  * keys.
@@ -80,6 +83,10 @@ export class MessageSender {
   #typedLayout = NO_LAYOUT
   /** Whether that layout has the property COPIED_FROM. */
   #isCopy = false
+  /** Whether it names a lite topic or LMQs. */
+  #isLight = false
+  /** See `LightIndex.checkSend`. */
+  checkLight: (topic: Topic) => void = () => undefined
   /** Called with the offset id of the original, when a message that was sent again is stored. */
   onCopy: (original: string | undefined) => void = () => undefined
   /** Called when an import has stored messages that were sent again at its source. */
@@ -151,11 +158,12 @@ export class MessageSender {
       this.#type = messageTypeOf(scan)
       this.#typedLayout = scan.layout
       this.#isCopy = scan.find(COPIED_FROM) >= 0
+      this.#isLight = scan.hasAny(LIGHT_PROPERTIES)
     }
     if (isStoredAgain) {
       this.#type = 'committed'
       this.#typedLayout = NO_LAYOUT
-    } else if (scan.find(PRIORITY_PROPERTY) >= 0) applyPriority(message, this.properties, this.#type)
+    } else this.#admitNew(message)
     this.#diversion = undefined
     this.#first = undefined
     if (this.dedup) {
@@ -173,6 +181,11 @@ export class MessageSender {
         `the message properties have ${bytes} bytes, but a delayed or transactional message may have at most ${DIVERTED_PROPERTIES_BYTES_MAX}`,
       )
     if (isReturned) this.#makeRoom(message)
+  }
+
+  #admitNew(message: IncomingMessage): void {
+    if (this.#isLight) this.checkLight(message.topic as Topic)
+    if (this.properties.scan.find(PRIORITY_PROPERTY) >= 0) applyPriority(message, this.properties, this.#type)
   }
 
   #makeRoom(message: IncomingMessage): void {

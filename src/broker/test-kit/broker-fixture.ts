@@ -83,6 +83,8 @@ function testBrokerSettings(overrides: Partial<BrokerSettings> = {}): BrokerSett
     timerMaxDelaySec: 3 * 24 * 3600,
     timerRollWindowSec: 2 * 24 * 3600,
     recallMessageEnable: true,
+    enableLmq: false,
+    maxLiteSubscriptionCount: 100_000,
     rejectTransactionMessage: false,
     transactionTimeOut: 6000,
     transactionCheckInterval: 30_000,

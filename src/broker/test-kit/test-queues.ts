@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { imageOf, type Outcome } from '../../store/test-kit/test-crash.ts'
+import type { BrokerSettings } from '../broker-settings.ts'
 import type { Queue, QueueShape } from '../queues/model/queue.ts'
 import { QueueMessage } from '../queues/model/queue-message.ts'
 import { PLAIN_RULES, type QueueRules } from '../queues/model/queue-rules.ts'
@@ -56,9 +57,15 @@ export class QueuesFixture {
   test: BrokerFixture
   readonly #store: Partial<StoreSettings>
   readonly #host: { readonly memoryBytes?: number }
+  readonly #settings: Partial<BrokerSettings>
   #boots = 0
 
-  constructor(store: Partial<StoreSettings> = {}, host: { readonly memoryBytes?: number } = {}) {
+  constructor(
+    store: Partial<StoreSettings> = {},
+    host: { readonly memoryBytes?: number } = {},
+    settings: Partial<BrokerSettings> = {},
+  ) {
+    this.#settings = settings
     this.#host = host
     const clock = new VirtualClock(TEST_START_MS)
     this.#store = { commitLogFileBytes: 65_536, consumeQueueFileBytes: 20_000, ...store }
@@ -121,7 +128,7 @@ export class QueuesFixture {
 
   #open(clock: VirtualClock): BrokerFixture {
     const host = { ...testHost(this.disk, clock), ...this.#host, bootId: `boot ${this.#boots}` }
-    const test = BrokerFixture.make({ host, store: this.#store })
+    const test = BrokerFixture.make({ host, store: this.#store, settings: this.#settings })
     test.broker.queues.owner = {
       rulesOf: ({ name }) => ({ ...PLAIN_RULES, ...this.rules.get(name) }),
       deadLetter: (_, message, reason) =>

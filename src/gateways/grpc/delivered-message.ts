@@ -6,6 +6,7 @@ import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { offsetMessageIdText } from '../../protocol/message/message-id.ts'
 import { PRIORITY_PROPERTY, PropertyName } from '../../protocol/message/message-properties.ts'
 import { PLAIN_BODY_BYTES_MAX } from '../../protocol/model/body-limits.ts'
+import { LITE_TOPIC_PROPERTY } from '../../protocol/model/lite-names.ts'
 import type { Draft } from './codec/codec.ts'
 import {
   type DeadLetterQueue,
@@ -55,6 +56,7 @@ export function deliveredMessageOf(message: MessageExt, delivery: Delivery): Dra
     queueOffset: message.queueOffset,
     deliveryAttempt: delivery.attempt,
     messageGroup: properties.get(PropertyName.SHARDING_KEY),
+    liteTopic: properties.get(LITE_TOPIC_PROPERTY),
     traceContext: properties.get(PropertyName.TRACE_CONTEXT),
     deadLetterQueue: originOf(properties),
     priority: priority === undefined ? undefined : Number(priority) | 0,

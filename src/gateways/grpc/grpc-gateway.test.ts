@@ -115,13 +115,7 @@ describe('bad input', () => {
 
   it('of methods that the broker lacks gets UNIMPLEMENTED', async (t) => {
     const grpc = await opened(t)
-    for (const name of [
-      'PullMessage',
-      'UpdateOffset',
-      'GetOffset',
-      'QueryOffset',
-      'SyncLiteSubscription',
-    ] as const)
+    for (const name of ['PullMessage', 'UpdateOffset', 'GetOffset', 'QueryOffset'] as const)
       assert.equal(
         (await grpc.settled(grpc.client.post(name, {}).ended)).grpcStatus,
         GrpcStatus.UNIMPLEMENTED,

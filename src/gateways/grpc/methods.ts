@@ -5,6 +5,7 @@ import type { Broker } from '../../broker/broker.ts'
 import { parseRecallHandle } from '../../protocol/message/recall-handle.ts'
 import type { Call } from './call.ts'
 import type { ClientSessions } from './clients/client-sessions.ts'
+import { syncLiteSubscription } from './clients/lite-subscription.ts'
 import type { Resource, Settings } from './codec/generated/definition.ts'
 import type { methods } from './codec/generated/service.ts'
 import type { RawRequest } from './forwarding.ts'
@@ -99,7 +100,13 @@ export function messageHandlers({ broker, receipts, sends }: HandlerParts): Hand
 }
 
 /** The other methods, without Telemetry. */
-export function clientHandlers({ receives, renewal, routes, sessions }: HandlerParts): Handlers<StreamCall> {
+export function clientHandlers({
+  broker,
+  receives,
+  renewal,
+  routes,
+  sessions,
+}: HandlerParts): Handlers<StreamCall> {
   return {
     QueryRoute: {
       lookup: 'GRPC_QUERY_ROUTE',
@@ -114,13 +121,18 @@ export function clientHandlers({ receives, renewal, routes, sessions }: HandlerP
       permissions: ({ group, messageQueue }) => consuming({ group, topic: messageQueue?.topic }),
       handle: (request, call) => receives.receive(request, call),
     },
+    SyncLiteSubscription: {
+      permissions: consuming,
+      handle: (request, call) => syncLiteSubscription({ broker, sessions }, request, call),
+    },
     Heartbeat: {
       permissions: membership,
       handle: (request, call) => sessions.heartbeat(request, call),
     },
     NotifyClientTermination: {
       permissions: membership,
-      handle: (_, call) => {
+      handle: ({ group }, call) => {
+        if (group) broker.lite.subscriptions.end(group.name, call.caller.clientId)
         sessions.terminated(call.caller)
         renewal.terminated(call.caller.key)
         call.respond(StatusOnly, { status: OK })

@@ -91,7 +91,8 @@ export class Routes {
         Code.FORBIDDEN,
         `topic ${topic} has no readable queue. Change that with ternmq topic perm`,
       )
-    const isFifo = this.#broker.groups.get(group)?.consumeMessageOrderly ?? false
+    const isFifo =
+      this.#broker.groups.get(group)?.consumeMessageOrderly && !this.#broker.lite.isBound(group, topic)
     const assignments = readable.flatMap((route) => {
       const shared = {
         topic: request.topic,

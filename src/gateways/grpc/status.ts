@@ -1,5 +1,6 @@
 import { AccessDenied } from '../../access/caller.ts'
 import { type ErrorKind, MqError, messageOf } from '../../base/errors.ts'
+import { LiteError } from '../../protocol/model/lite-names.ts'
 import { Code, type Status } from './codec/generated/definition.ts'
 
 /** Codes of gRPC itself. They report problems of the transport; all others are a `Status` in the response. */
@@ -70,10 +71,13 @@ const codes: Readonly<Record<ErrorKind, number>> = {
   internal: Code.INTERNAL_ERROR,
 }
 
+const liteCodes = { name: Code.ILLEGAL_LITE_TOPIC, quota: Code.LITE_SUBSCRIPTION_QUOTA_EXCEEDED } as const
+
 /** Returns the status for any thrown value. Its code is INTERNAL_ERROR if that is a bug. */
 export function statusOf(error: unknown): Status {
   const message = messageOf(error)
   if (error instanceof Refusal) return { code: error.code, message }
+  if (error instanceof LiteError) return { code: liteCodes[error.reason], message }
   // RocketMQ's proxy has one code for wrong signatures and for missing permissions
   if (error instanceof AccessDenied) return { code: Code.UNAUTHORIZED, message }
   return { code: error instanceof MqError ? codes[error.kind] : Code.INTERNAL_ERROR, message }

@@ -38,6 +38,7 @@ import { pullRequests } from './consume/pull.ts'
 import { retryRequests } from './consume/retry.ts'
 import { deviceRequests } from './devices/device-requests.ts'
 import { hostRequests } from './hosts/host-requests.ts'
+import { liteRequests } from './lite/lite-requests.ts'
 import { memberRequests } from './member/member-requests.ts'
 import { endTransactionRequests } from './send/end-transaction.ts'
 import { recallRequests } from './send/recall.ts'
@@ -77,6 +78,7 @@ const families = [
   connectionRequests,
   peerRequests,
   ackRequests,
+  liteRequests,
   lockRequests,
   offsetRequests,
   popPollingRequests,

@@ -38,6 +38,7 @@ import { StartEnds } from './consume/start-ends.ts'
 import type { Senders } from './guard/senders.ts'
 import { SlaveGuard } from './guard/slave-guard.ts'
 import { GuardedDispatcher, type GuardParts } from './guarded-dispatcher.ts'
+import { liteHandlers } from './lite/lite-requests.ts'
 import type { MemberPort } from './member/member-port.ts'
 import { declarationOf } from './requests.ts'
 import { endTransactionHandlers, transactionHandlers } from './send/end-transaction.ts'
@@ -183,6 +184,7 @@ export class RocketmqGateway implements Gateway {
       queueOffsetHandlers(broker, ends, this.#statics),
       clientHandlers(broker, this.channels, starts, senders),
       lockHandlers(broker),
+      liteHandlers(broker, this.channels, senders),
       batchAckHandlers(broker),
       popQueryHandlers(broker, senders),
       assignmentHandlers(broker, { queuesOf: (topic) => readableQueuesOf(broker, placements, topic) }),

@@ -2,7 +2,10 @@
  * Request codes that are too large for the 16-bit code field of a binary header
  * (docs/protocol/remoting.md#binary-header).
  */
-const WIDE_CODES = [200050, 200051, 200052, 200053, 200054, 200055, 200056, 200151] as const
+const WIDE_CODES = [
+  200050, 200051, 200052, 200053, 200054, 200055, 200056, 200070, 200071, 200072, 200073, 200074, 200075,
+  200076, 200077, 200078, 200079, 200151,
+] as const
 
 const wideByNarrow = new Map<number, number>(WIDE_CODES.map((code) => [code & 0xffff, code]))
 

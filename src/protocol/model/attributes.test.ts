@@ -59,7 +59,7 @@ describe('alterAttributes', () => {
     const faults: [ReadonlyMap<string, string> | undefined, string, RegExp][] = [
       [undefined, '+no.such=1', /no\.such does not exist/],
       [undefined, '+message.type=ODD', /must be one of UNSPECIFIED, NORMAL/],
-      [undefined, '+message.type=LITE', /LITE is not supported/],
+      [undefined, '+cleanup.policy=COMPACTION', /COMPACTION is not supported/],
       [undefined, '+queue.type=Batch', /must be one of SimpleCQ, BatchCQ/],
       [undefined, '+reserve.time=long', /must be an integer of -1 or more/],
       [undefined, '-message.type', /is not set and cannot be removed/],

@@ -22,15 +22,15 @@ export const topicAttributeRules: AttributeRules = {
   'message.type': {
     isChangeable: true,
     faultOf: wordFault(
-      ['UNSPECIFIED', 'NORMAL', 'FIFO', 'DELAY', 'TRANSACTION', 'PRIORITY', 'MIXED'],
-      ['LITE'],
+      ['UNSPECIFIED', 'NORMAL', 'FIFO', 'DELAY', 'TRANSACTION', 'PRIORITY', 'LITE', 'MIXED'],
+      [],
     ),
   },
   'reserve.time': changeable(integerFault(-1)),
   'lite.topic.expiration': changeable(integerFault(-1, 43_200)),
 }
 
-/** Attributes of consumer groups (RocketMQ's SubscriptionGroupAttributes). Those for lite topics have no effect. */
+/** Attributes of consumer groups (RocketMQ's SubscriptionGroupAttributes). */
 export const groupAttributeRules: AttributeRules = {
   'priority.factor': changeable(integerFault(0, 100)),
   'lite.bind.topic': changeable(textFault),

@@ -106,6 +106,10 @@ export function brokerSettingsOf(config: Config, { direct, host, ip, port }: Adv
       const longestSec = Math.floor((config.fileReservedTime * 3600 * 2) / 3)
       return Math.max(Math.min(config.timerRollWindowSlot, longestSec), ROLL_WINDOW_SEC_MIN)
     },
+    enableLmq: config.enableLmq,
+    get maxLiteSubscriptionCount() {
+      return config.maxLiteSubscriptionCount
+    },
     get recallMessageEnable() {
       return config.recallMessageEnable
     },

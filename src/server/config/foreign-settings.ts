@@ -65,7 +65,8 @@ const foreignSettings: Readonly<Record<string, ForeignSetting>> = {
   },
   enableMultiDispatch: {
     isHarmless: isOff,
-    reason: 'it also puts messages into queues of light topics, which TernMQ does not have',
+    reason:
+      'it keeps LMQs and their offsets in files that TernMQ does not read. On a new store, enableLmq alone is enough',
   },
   messageStorePlugIn: {
     isHarmless: (value) => value === '',

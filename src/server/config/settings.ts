@@ -468,6 +468,15 @@ export const settings = {
     ),
   ),
   recallMessageEnable: dynamic(flag(false, 'allow clients to recall timer messages')),
+  // lite topics
+  enableLmq: flag(false, 'also put messages into the light message queues that INNER_MULTI_DISPATCH names'),
+  maxLiteSubscriptionCount: dynamic(
+    integer(
+      100_000,
+      { min: 0, max: 10_000_000 },
+      'maximum number of subscriptions to lite topics, of all clients together',
+    ),
+  ),
   // transactions
   rejectTransactionMessage: dynamic(flag(false, 'refuse transactional messages')),
   transactionTimeOut: dynamic(

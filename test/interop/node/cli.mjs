@@ -584,6 +584,18 @@ const checks = {
     await cli.value('cold-read', 'read-ahead', 'normal')
   },
 
+  async lite() {
+    const [topic, group] = ['cli-lite', 'cli-lite']
+    await cli.value('topic', 'create', topic, '--attributes', '+message.type=LITE')
+    await cli.value('group', 'create', group, '--attributes', `+lite.bind.topic=${topic}`)
+    assert.equal((await cli.value('lite', 'broker'))[0].currentLmqNum, 0)
+    assert.equal((await cli.value('lite', 'parent', topic)).liteTopicCount, 0)
+    assert.equal((await cli.value('lite', 'topic', topic, 'a')).liteTopic, 'a')
+    assert.equal((await cli.value('lite', 'client', topic, group, 'somebody')).liteTopicCount, -1)
+    assert.equal((await cli.value('lite', 'group', topic, group)).totalLagCount, 0)
+    await cli.value('lite', 'dispatch', topic, group)
+  },
+
   /**
    * Commands for features that only RocketMQ has. With TernMQ they explain why they are not
    * supported.
@@ -594,18 +606,12 @@ const checks = {
       ['rocksdb', 'queues', '--topic', topic],
       ['rocksdb', 'export-tables'],
       ['rocksdb', 'timer-engine', 'file'],
-      ['lite', 'broker'],
     ]
     for (const words of rocketmqOnly) {
       if (isTernmq) assert.match(await cli.fail(...words), /does not support \w+\n {2}.*TernMQ/)
       else await cli.value(...words)
     }
     const refused = [
-      ['lite', 'parent', topic],
-      ['lite', 'topic', topic, 'lite'],
-      ['lite', 'client', topic, 'cli-elsewhere', 'somebody'],
-      ['lite', 'group', topic, 'cli-elsewhere'],
-      ['lite', 'dispatch', topic, 'cli-elsewhere'],
       ['controller', 'metadata', broker],
       ['controller', 'replicas', broker],
       ['controller', 'config', broker],

@@ -17,7 +17,7 @@ const guarded = {
 }
 
 /** These also run with several brokers, which only TernMQ starts with one command. */
-const clusterChecks = ['normal', 'transaction', 'recall', 'fifo', 'push-retry', 'invisible']
+const clusterChecks = ['normal', 'transaction', 'recall', 'fifo', 'push-retry', 'invisible', 'lite-order']
 const shardChecks = [...clusterChecks, 'all-shards']
 const raftChecks = [...clusterChecks, 'leaders-killed']
 
@@ -40,6 +40,16 @@ export const grpcJavaSuites = [
     ternmqOnly: grpcJavaNames('Tool'),
   }),
   grpcSuite({
+    name: 'grpc-lite',
+    names: () => grpcJavaNames('Lite', 'Lmq'),
+    program: javaProgram(),
+    settings: { enableLmq: true },
+    rocketmqSettings: { enableMultiDispatch: true },
+    transports: ['plain'],
+    // the proxy of RocketMQ 5.5.0 knows only the push consumer
+    ternmqOnly: ['lite-simple'],
+  }),
+  grpcSuite({
     name: 'grpc-shards',
     names: () => shardChecks,
     program: javaProgram(['-Dinterop.brokerCount=2']),
@@ -59,7 +69,17 @@ export const grpcJavaSuites = [
   }),
   grpcSuite({
     name: 'proxy',
-    names: () => ['normal', 'invisible', 'push-retry', 'fifo', 'delay', 'recall', 'transaction'],
+    names: () => [
+      'normal',
+      'invisible',
+      'push-retry',
+      'fifo',
+      'delay',
+      'recall',
+      'transaction',
+      'lite-order',
+      'lite-exclusive',
+    ],
     program: javaProgram(),
     transports: ['tls'],
     isBehindProxy: true,

@@ -31,7 +31,7 @@ const varying = [
   [/\b\d+ms\b/g, 'Nms'],
   [/ true\s+\d+\s*$/gm, ' true N'],
   [/(MasterCommitLogMaxOffset\s+)\d+/g, '$1N'],
-  [/\b(default \s*20000)(\s+\d+)+/g, '$1 N'],
+  [/\b(default \s*(?:20000|-1))(\s+\d+)+/g, '$1 N'],
   [/\bV5_5_\d\b/g, 'V5_5_N'],
   // appended by clients to every error message
   [/See https:\S+ for further details\.|For more information, please visit the url, https?:[\w./]+/g, ''],

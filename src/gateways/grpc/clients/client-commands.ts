@@ -46,6 +46,10 @@ export class ClientCommands implements PoppingClient {
     })
   }
 
+  unsubscribeLite(liteTopic: string): void {
+    this.#stream()?.send({ notifyUnsubscribeLiteCommand: { liteTopic } })
+  }
+
   async stackTrace(): Promise<string> {
     const result = await this.#ask((nonce) => ({ printThreadStackTraceCommand: { nonce } }))
     if (result.status?.code !== Code.OK) throw refusalOf(result)

@@ -9,7 +9,7 @@ import { retryTopicOf } from '../../../protocol/model/names.ts'
 import type { SubscriptionData } from '../../../protocol/model/subscription-data.ts'
 import type { Http2Connection } from '../../../transport/http2/http2-connection.ts'
 import { decode, encode } from '../codec/codec.ts'
-import { ClientType, Code, Language, Settings } from '../codec/generated/definition.ts'
+import { Code, Language, Settings } from '../codec/generated/definition.ts'
 import type { GrpcCaller } from '../grpc-caller.ts'
 import type { GrpcSettings } from '../grpc-parts.ts'
 import { groupOf, topicOf } from '../names.ts'
@@ -17,6 +17,7 @@ import { subscriptionOf } from '../receive/filters.ts'
 import { OK, Refusal } from '../status.ts'
 import { ClientCommands } from './client-commands.ts'
 import { completedSettings, mayMissSettings } from './client-settings.ts'
+import { checkLiteMode, isLiteType, isPushType } from './client-types.ts'
 import type { TelemetryStream } from './telemetry-stream.ts'
 
 /** The names that RocketMQ's tools have for the languages of the protocol, and of its headers. */
@@ -102,11 +103,13 @@ export class ClientSession {
    */
   take({ clientType, publishing, subscription, userAgent }: Settings): void {
     const { clients, host } = this.#parts.broker
+    if (subscription) checkLiteMode(this.#parts.broker, clientType, subscription)
     const version = BigInt(host.clock.nowMs())
     const consumer = subscription && {
       group: groupOf(subscription.group),
-      isPush: clientType === ClientType.PUSH_CONSUMER,
-      subscriptions: subscription.subscriptions.map(({ expression, topic }) =>
+      isPush: isPushType(clientType),
+      // reports would count the whole parent as the lag of a lite consumer
+      subscriptions: (isLiteType(clientType) ? [] : subscription.subscriptions).map(({ expression, topic }) =>
         subscriptionOf(topicOf(topic), expression, version),
       ),
     }

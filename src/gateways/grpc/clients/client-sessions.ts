@@ -11,6 +11,7 @@ import { groupOf } from '../names.ts'
 import { OK, Refusal } from '../status.ts'
 import { StatusOnly, type StreamCall } from '../stream-call.ts'
 import { ClientSession, type SessionParts } from './client-session.ts'
+import { isLiteType, isPushType } from './client-types.ts'
 import type { TelemetryStream } from './telemetry-stream.ts'
 
 /** Approximate memory of a session without its settings. */
@@ -88,7 +89,7 @@ export class ClientSessions {
     const name = group?.name ? groupOf(group) : undefined
     const session = this.#sessionOf(call.caller, call.connection)
     session.heartbeatMs = this.#parts.broker.host.clock.monoMs()
-    if (name !== undefined) session.consumes(name, clientType === ClientType.PUSH_CONSUMER)
+    if (name !== undefined) session.consumes(name, isPushType(clientType))
     await this.#register(session, NO_BYTES)
     this.#counted(session, () => session.sendChangedSettings())
     call.respond(StatusOnly, { status: OK })
@@ -98,6 +99,11 @@ export class ClientSessions {
   produces({ key }: GrpcCaller, topic: string): void {
     const session = this.#sessions.get(key)
     if (session?.produces(topic)) this.#counted(session, () => runToEnd(session.registering()))
+  }
+
+  /** Tells a client that another one has taken its lite topic. @param key see `GrpcCaller.key` */
+  evicted(key: string, liteTopic: string): void {
+    this.#sessions.get(key)?.commands.unsubscribeLite(liteTopic)
   }
 
   /** Returns the id by which the broker's groups know a client. */
@@ -204,7 +210,7 @@ export class ClientSessions {
 function checkClientType({ clientType = 0, publishing, subscription }: Settings): void {
   if (!publishing && !subscription)
     throw new Refusal(Code.BAD_REQUEST, 'the settings must have publishing or subscription')
-  if (subscription && !CONSUMER_TYPES.includes(clientType))
+  if (subscription && !CONSUMER_TYPES.includes(clientType) && !isLiteType(clientType))
     throw new Refusal(
       Code.UNRECOGNIZED_CLIENT_TYPE,
       `client_type ${clientType} is not supported: use a push consumer or a simple consumer`,

@@ -1,4 +1,6 @@
 import type { Broker } from '../../../broker/broker.ts'
+import { liteRulesOf } from '../../../protocol/model/lite-attributes.ts'
+import { LITE_TOPIC_LENGTH_MAX } from '../../../protocol/model/lite-names.ts'
 import { subscriptionGroupConfig } from '../../../protocol/model/subscription-group-config.ts'
 import type { Draft } from '../codec/codec.ts'
 import { Language, type Settings } from '../codec/generated/definition.ts'
@@ -8,6 +10,7 @@ import { isEarlyNodeClient } from '../node-client.ts'
 import { backoffOf, earlyNodePolicyOf, retryPolicyOf } from '../receive/backoff.ts'
 import { POLLING_MS_MAX } from '../receive/polling-time.ts'
 import { BATCH_SIZE_MAX } from '../receive/receive.ts'
+import { isLiteType } from './client-types.ts'
 
 /** Both as in RocketMQ. */
 const PRODUCER_POLICY = retryPolicyOf({ initial: 10, max: 1000, multiplier: 2 }, 3)
@@ -49,6 +52,10 @@ export function completedSettings(given: Settings, broker: Broker, settings: Grp
     subscription: {
       ...subscription,
       fifo,
+      ...(isLiteType(given.clientType) && {
+        liteSubscriptionQuota: liteRulesOf(broker.groups.get(name)).quota,
+        maxLiteTopicSize: LITE_TOPIC_LENGTH_MAX,
+      }),
       receiveBatchSize: BATCH_SIZE_MAX,
       longPollingTimeout: timeOf(POLLING_MS_MAX),
     },

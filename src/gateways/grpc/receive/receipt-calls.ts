@@ -1,7 +1,6 @@
 import { MqError } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { HeldMessage } from '../../../broker/pop/pop-acks.ts'
-import { type PopHandle, popHandleText } from '../../../protocol/message/pop-handle.ts'
 import { delayMsOf } from '../../../protocol/model/retry-backoff.ts'
 import type { Call } from '../call.ts'
 import { Code, type Resource, type Status } from '../codec/generated/definition.ts'
@@ -19,7 +18,14 @@ import { isEarlyNodeClient } from '../node-client.ts'
 import { commonStatus, OK, Refusal, statusOf } from '../status.ts'
 import { StatusOnly } from '../stream-call.ts'
 import { backoffOf } from './backoff.ts'
-import { checkInvisibleTime, heldMessageOf, INVISIBLE_MS_MAX, parseReceiptHandle } from './receipt-handle.ts'
+import {
+  checkInvisibleTime,
+  heldMessageOf,
+  INVISIBLE_MS_MAX,
+  parseReceiptHandle,
+  type ReceiptHandle,
+  receiptHandleText,
+} from './receipt-handle.ts'
 import type { HeldDelivery, ReceiptRenewal } from './receipt-renewal.ts'
 
 /** A receive returns at most 32 messages. */
@@ -59,7 +65,9 @@ export class ReceiptCalls {
       }
       try {
         const message = this.#messageOf(parseReceiptHandle(entry.receiptHandle), group, topic)
-        this.#broker.pops.acks.ack(message, (isStored) => done(isStored ? OK : statusOf(this.#notStored())))
+        this.#broker
+          .acksOf(message)
+          .ack(message, (isStored) => done(isStored ? OK : statusOf(this.#notStored())))
       } catch (error) {
         done(statusOfReceipt(error))
       }
@@ -79,9 +87,10 @@ export class ReceiptCalls {
       const message = this.#named(handle, request)
       const pushed = this.#renewal.forget(call.caller.key, message)
       const invisibleMs = pushed ? this.#retryMsOf(pushed, askedMs, call.caller) : askedMs
-      this.#broker.pops.acks.changeInvisible(message, invisibleMs, (changed) => {
+      if (request.suspend) this.#broker.lite.flights.suspend(message, invisibleMs)
+      this.#broker.acksOf(message).changeInvisible(message, invisibleMs, (changed) => {
         if (!changed) return refuse(statusOf(this.#notStored()))
-        const text = popHandleText({ ...handle, ...changed })
+        const text = receiptHandleText({ ...handle, ...changed })
         call.respond(ChangeInvisibleDurationResponse, { status: OK, receiptHandle: text })
       })
     } catch (error) {
@@ -91,7 +100,7 @@ export class ReceiptCalls {
 
   /** ForwardMessageToDeadLetterQueue. Push consumers of FIFO groups use it after their last attempt. */
   async deadLetter(request: ForwardMessageToDeadLetterQueueRequest, call: Call): Promise<void> {
-    await this.#broker.pops.deadLetters.move(this.#named(parseReceiptHandle(request.receiptHandle), request))
+    await this.#broker.deadLetter(this.#named(parseReceiptHandle(request.receiptHandle), request))
     call.respond(StatusOnly, { status: OK })
   }
 
@@ -102,13 +111,13 @@ export class ReceiptCalls {
     return delayMs > askedMs ? Math.min(delayMs, INVISIBLE_MS_MAX) : askedMs
   }
 
-  #named(handle: PopHandle, { group, topic }: Names): HeldMessage {
+  #named(handle: ReceiptHandle, { group, topic }: Names): HeldMessage {
     return this.#messageOf(handle, groupOf(group), topicOf(topic))
   }
 
   /** @throws Refusal if the handle has expired. One that was renewed has not, whatever time it contains */
-  #messageOf(handle: PopHandle, group: string, topic: string): HeldMessage {
-    const { host, pops, settings } = this.#broker
+  #messageOf(handle: ReceiptHandle, group: string, topic: string): HeldMessage {
+    const { host, settings } = this.#broker
     if (handle.brokerName !== settings.brokerName)
       throw new Refusal(
         Code.INVALID_RECEIPT_HANDLE,
@@ -117,7 +126,7 @@ export class ReceiptCalls {
     const message = heldMessageOf(handle, group, topic)
     const nowMs = host.clock.nowMs()
     const lateMs = nowMs - handle.popTimeMs - handle.invisibleMs
-    if (lateMs < 0 || (pops.acks.visibleMs(message) ?? 0) > nowMs) return message
+    if (lateMs < 0 || (this.#broker.acksOf(message).visibleMs(message) ?? 0) > nowMs) return message
     throw new Refusal(
       Code.INVALID_RECEIPT_HANDLE,
       `receipt_handle expired ${lateMs} ms ago (INVALID_RECEIPT_HANDLE), so the message is delivered again. Use a longer invisible_duration`,

@@ -1,19 +1,37 @@
 import { MqError } from '../../../base/errors.ts'
 import type { HeldMessage } from '../../../broker/pop/pop-acks.ts'
-import { type PopHandle, parseWholePopHandle, popTopicOf } from '../../../protocol/message/pop-handle.ts'
+import {
+  ORDER_REVIVE_QUEUE_ID,
+  type PopHandle,
+  parseWholePopHandle,
+  popHandleText,
+  popTopicOf,
+} from '../../../protocol/message/pop-handle.ts'
+import { lightNameOf } from '../../../protocol/model/lite-names.ts'
 import { Code } from '../codec/generated/definition.ts'
 import { quoted, Refusal } from '../status.ts'
 
 /** The longest invisible time: 12 hours, as in RocketMQ's proxy. */
 export const INVISIBLE_MS_MAX = 12 * 3_600_000
 
+/** The handle of a pop. That of a lite topic's message ends with ` $NAME`. */
+export interface ReceiptHandle extends PopHandle {
+  readonly liteTopic?: string | undefined
+}
+
+export function receiptHandleText(handle: ReceiptHandle): string {
+  return handle.liteTopic ? `${popHandleText(handle)} $${handle.liteTopic}` : popHandleText(handle)
+}
+
 /**
- * Parses a receipt handle, which is that of a pop.
+ * Parses a receipt handle.
  * @throws Refusal
  */
-export function parseReceiptHandle(text: string): PopHandle {
+export function parseReceiptHandle(text: string): ReceiptHandle {
   try {
-    return parseWholePopHandle(text)
+    const handle = parseWholePopHandle(text)
+    const liteTopic = handle.reviveQueueId === ORDER_REVIVE_QUEUE_ID && / \$([\w-]+)$/.exec(text)?.[1]
+    return liteTopic ? { ...handle, liteTopic } : handle
   } catch (error) {
     if (!(error instanceof MqError)) throw error
     throw new Refusal(
@@ -24,9 +42,10 @@ export function parseReceiptHandle(text: string): PopHandle {
 }
 
 /** Returns the message of a handle. */
-export function heldMessageOf(handle: PopHandle, group: string, topic: string): HeldMessage {
-  const { origin, popTimeMs, queueId, queueOffset, reviveQueueId } = handle
-  return { group, topic: popTopicOf(topic, group, origin), queueId, queueOffset, popTimeMs, reviveQueueId }
+export function heldMessageOf(handle: ReceiptHandle, group: string, named: string): HeldMessage {
+  const { liteTopic, origin, popTimeMs, queueId, queueOffset, reviveQueueId } = handle
+  const topic = liteTopic ? lightNameOf(named, liteTopic) : popTopicOf(named, group, origin)
+  return { group, topic, queueId, queueOffset, popTimeMs, reviveQueueId }
 }
 
 /**

@@ -81,10 +81,11 @@ export class ReceiptRenewal {
 
   /** Makes messages visible soon, because their client will not consume them. */
   release(messages: readonly HeldMessage[]): void {
-    const { host, pops } = this.#broker
+    const { host } = this.#broker
     if (this.#isStopped) return
     for (const message of messages)
-      if (pops.acks.visibleMs(message) !== undefined) this.#renew(message, host.clock.nowMs() + RELEASED_MS)
+      if (this.#broker.acksOf(message).visibleMs(message) !== undefined)
+        this.#renew(message, host.clock.nowMs() + RELEASED_MS)
   }
 
   stop(): void {
@@ -120,11 +121,11 @@ export class ReceiptRenewal {
 
   /** @returns the messages that are not acknowledged yet */
   #renewHeld(messages: readonly HeldDelivery[]): HeldDelivery[] {
-    const { host, pops } = this.#broker
+    const { host } = this.#broker
     const invisibleMs = this.#settings.defaultInvisibleTimeMills
     const nowMs = host.clock.nowMs()
     return messages.filter((message) => {
-      const visibleMs = pops.acks.visibleMs(message)
+      const visibleMs = this.#broker.acksOf(message).visibleMs(message)
       if (visibleMs === undefined) return false
       if (visibleMs - nowMs < Math.min(AHEAD_MS, invisibleMs / 2)) this.#renew(message, nowMs + invisibleMs)
       return true
@@ -133,9 +134,9 @@ export class ReceiptRenewal {
 
   /** If the log is not writable, the message is delivered again at its former time. */
   #renew(message: HeldMessage, visibleMs: number): void {
-    const { host, pops } = this.#broker
+    const { host } = this.#broker
     try {
-      pops.acks.renew(message, visibleMs)
+      this.#broker.acksOf(message).renew(message, visibleMs)
     } catch (error) {
       if (!(error instanceof MqError)) throw error
       host.log.debug({ ...message, error: error.message }, 'could not renew a receipt')

@@ -6,7 +6,8 @@ import type { PoppedQueue, PopRequest, PopResult } from '../../../broker/pop/pop
 import type { PopWaiter } from '../../../broker/pop/pop-requests.ts'
 import type { ReadPermit } from '../../../broker/view/read-permit.ts'
 import { decodeMessages, type MessageExt } from '../../../protocol/message/message-codec.ts'
-import { ORDER_REVIVE_QUEUE_ID, popHandleText, popOriginOf } from '../../../protocol/message/pop-handle.ts'
+import { ORDER_REVIVE_QUEUE_ID, popOriginOf } from '../../../protocol/message/pop-handle.ts'
+import { parseLightName } from '../../../protocol/model/lite-names.ts'
 import { writer } from '../codec/codec.ts'
 import { Code, type Status } from '../codec/generated/definition.ts'
 import { ReceiveMessageResponse } from '../codec/generated/service.ts'
@@ -14,6 +15,7 @@ import { timeOf } from '../codec/times.ts'
 import { deliveredMessageOf } from '../delivered-message.ts'
 import { GrpcStatus, OK, statusOf } from '../status.ts'
 import type { StreamCall } from '../stream-call.ts'
+import { receiptHandleText } from './receipt-handle.ts'
 import type { HeldDelivery, ReceiptRenewal } from './receipt-renewal.ts'
 
 const NO_MESSAGE: Status = { code: Code.MESSAGE_NOT_FOUND, message: 'no new message' }
@@ -193,7 +195,7 @@ export class ReceiveResponse implements PopWaiter, WaitingPeer {
     if (!this.request.isOrdered || retryMaxTimes < 0) return popped
     for (const { held, repeatCount } of popped)
       if (repeatCount > retryMaxTimes)
-        broker.pops.deadLetters.move(held).catch((error) => {
+        broker.deadLetter(held).catch((error) => {
           log.warn(
             { ...held, error: messageOf(error) },
             'could not store a dead letter; retrying at the next receive',
@@ -232,8 +234,9 @@ export class ReceiveResponse implements PopWaiter, WaitingPeer {
         brokerName,
         queueId,
         queueOffset,
+        liteTopic: parseLightName(queue.topic)?.liteTopic,
       }
-      const delivery = { topic, attempt, receiptHandle: popHandleText(handle) }
+      const delivery = { topic, attempt, receiptHandle: receiptHandleText(handle) }
       writer.framed(ReceiveMessageResponse.write, { message: deliveredMessageOf(message, delivery) })
     }
     if (index < popped.length) this.call.write(writer.take(), () => this.#write(popped, index))
@@ -265,6 +268,7 @@ export class ReceiveResponse implements PopWaiter, WaitingPeer {
     if (this.#isEnded) return
     this.#isEnded = true
     this.#parts.broker.popRequests.connectionClosed(this.id)
+    this.#parts.broker.lite.connectionClosed(this.id)
     this.#parts.onEnded(this)
   }
 }

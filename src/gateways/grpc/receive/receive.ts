@@ -98,7 +98,7 @@ export class ReceiveCalls {
       countMax: Math.min(batchSize, BATCH_SIZE_MAX),
       invisibleMs: autoRenew ? settings.defaultInvisibleTimeMills : ownMs,
       isFromEnd: true,
-      isOrdered: broker.groups.forUse(group).consumeMessageOrderly,
+      isOrdered: broker.groups.forUse(group).consumeMessageOrderly || broker.lite.isBound(group, topic),
       attemptId: attemptId || undefined,
       expressionType: expressionTypeOf(filterExpression),
       expression: filterExpression?.expression,
@@ -148,7 +148,10 @@ export class ReceiveCalls {
     const response = new ReceiveResponse(this.#shared, call, { id: budget.nextId(), request, isRenewed })
     this.#began(response)
     try {
-      broker.popRequests.pop(request, Math.max(untilMs - broker.host.clock.monoMs(), 0), response)
+      const waitMs = Math.max(untilMs - broker.host.clock.monoMs(), 0)
+      if (broker.lite.isBound(request.group, request.topic))
+        broker.lite.pops.forClient(call.caller.clientId, request, waitMs, response)
+      else broker.popRequests.pop(request, waitMs, response)
     } catch (error) {
       if (!(error instanceof MqError)) throw error
       response.refused(error)

@@ -1,10 +1,11 @@
 import { PRIORITY_PROPERTY, PropertyName } from '../../../protocol/message/message-properties.ts'
+import { LITE_TOPIC_PROPERTY } from '../../../protocol/model/lite-names.ts'
 import { MessageType } from '../codec/generated/definition.ts'
 
 /** A type of message, as the attribute `message.type` of a topic names it. */
-export type TypeName = 'NORMAL' | 'FIFO' | 'DELAY' | 'TRANSACTION' | 'PRIORITY'
+export type TypeName = 'NORMAL' | 'FIFO' | 'DELAY' | 'TRANSACTION' | 'PRIORITY' | 'LITE'
 
-const ALL: readonly TypeName[] = ['NORMAL', 'FIFO', 'DELAY', 'TRANSACTION', 'PRIORITY']
+const ALL: readonly TypeName[] = ['NORMAL', 'FIFO', 'DELAY', 'TRANSACTION', 'PRIORITY', 'LITE']
 
 /** Returns the type of a message with these properties. */
 export function typeOf(properties: ReadonlyMap<string, string>): TypeName {
@@ -16,13 +17,14 @@ export function typeOf(properties: ReadonlyMap<string, string>): TypeName {
     Number(properties.get(PropertyName.DELAY)) > 0
   if (isDelayed) return 'DELAY'
   if (properties.has(PropertyName.SHARDING_KEY)) return 'FIFO'
-  return properties.has(PRIORITY_PROPERTY) ? 'PRIORITY' : 'NORMAL'
+  if (properties.has(PRIORITY_PROPERTY)) return 'PRIORITY'
+  return properties.has(LITE_TOPIC_PROPERTY) ? 'LITE' : 'NORMAL'
 }
 
 /** Whether a topic with this `message.type` accepts a message. One without a type accepts normal messages. */
 export function accepts(topicType: string | undefined, type: TypeName): boolean {
   if (topicType === undefined || topicType === 'UNSPECIFIED') return type === 'NORMAL'
-  return topicType === type || topicType === 'MIXED'
+  return topicType === type || (topicType === 'MIXED' && type !== 'LITE')
 }
 
 /** Returns the types for a route. Clients check them before they send. */

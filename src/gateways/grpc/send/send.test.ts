@@ -157,7 +157,7 @@ describe('SendMessage', () => {
         'BAD_REQUEST',
         /3600 s/,
       ],
-      [[message('orders', 'x', { liteTopic: 'a' })], 'UNSUPPORTED', /lite/],
+      [[message('orders', 'x', { liteTopic: 'a b' })], 'ILLEGAL_LITE_TOPIC', /lite/],
       [[withProperties([['REAL_TOPIC', 'x']])], 'ILLEGAL_MESSAGE_PROPERTY_KEY', /"REAL_TOPIC"/],
       [[withProperties([['a', 'b\u0002DELAY\u00013']])], 'ILLEGAL_MESSAGE_PROPERTY_KEY', /value/],
       [

@@ -170,7 +170,7 @@ export class SendCalls {
         throw new Refusal(
           Code.MESSAGE_PROPERTY_CONFLICT_WITH_TYPE,
           `the message has the type ${type}, but topic ${topic} has message.type=${topicType ?? 'NORMAL'}. ` +
-            `Use another topic, or: ternmq topic create ${topic} --attributes +message.type=MIXED`,
+            `Use another topic, or: ternmq topic create ${topic} --attributes +message.type=${type === 'LITE' ? type : 'MIXED'}`,
         )
   }
 
@@ -217,7 +217,7 @@ function add(messages: SentMessage[], message: SentMessage): number {
   if (messages.length > 0 && message.group !== messages[0]?.group)
     throw new Refusal(
       Code.ILLEGAL_MESSAGE_GROUP,
-      'all messages of a request must have the same message_group, or none',
+      'all messages of a request must have the same message_group or lite_topic, or none',
     )
   messages.push(message)
   return message.body.length

@@ -1,6 +1,7 @@
 import { unzipSync } from 'node:zlib'
 import { errnoOf, messageOf } from '../../../base/errors.ts'
 import { PRIORITY_PROPERTY, PropertyName } from '../../../protocol/message/message-properties.ts'
+import { checkLiteTopic, LITE_TOPIC_PROPERTY } from '../../../protocol/model/lite-names.ts'
 import {
   Code,
   Encoding,
@@ -28,6 +29,7 @@ const CONTROL_CHARACTER = /\p{Cc}/u
 export interface SentMessage {
   readonly id: string
   readonly type: TypeName
+  /** Its message group or lite topic, which chooses the queue. */
   readonly group: string | undefined
   readonly body: Buffer
   readonly properties: ReadonlyMap<string, string>
@@ -73,7 +75,7 @@ export function sentMessageOf(
   return {
     id,
     type: typeOf(properties),
-    group: system.messageGroup || undefined,
+    group: system.messageGroup || system.liteTopic || undefined,
     body,
     properties,
     bornTimestampMs,
@@ -86,9 +88,9 @@ function addTypeProperties(
   topic: string,
   limits: SendLimits,
 ): void {
-  const { deliveryTimestamp, messageGroup, messageType, priority } = system
-  if (system.liteTopic || messageType === MessageType.LITE)
-    throw new Refusal(Code.UNSUPPORTED, 'lite topics are not supported: use a FIFO topic and message groups')
+  const { deliveryTimestamp, liteTopic = '', messageGroup, messageType, priority } = system
+  if (liteTopic || messageType === MessageType.LITE) checkLiteTopic(liteTopic)
+  if (liteTopic) properties.set(LITE_TOPIC_PROPERTY, liteTopic)
   if (messageGroup) properties.set(PropertyName.SHARDING_KEY, messageGroupOf(messageGroup))
   if (deliveryTimestamp)
     properties.set(PropertyName.TIMER_DELIVER_MS, deliveryTimeOf(msOf(deliveryTimestamp), limits))

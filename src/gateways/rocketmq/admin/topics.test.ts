@@ -87,7 +87,7 @@ describe('topicHandlers', () => {
       [{ readQueueNums: 'four' }, 'invalidParameter', /readQueueNums must be an integer/],
       [{ perm: '8' }, 'invalidParameter', /perm must be from 0 to 7, got 8/],
       [{ topicFilterType: 'ODD' }, 'invalidParameter', /SINGLE_TAG or MULTI_TAG/],
-      [{ attributes: '+message.type=LITE' }, 'invalidParameter', /LITE is not supported/],
+      [{ attributes: '+cleanup.policy=COMPACTION' }, 'invalidParameter', /COMPACTION is not supported/],
     ]
     for (const [fields, kind, message] of faults)
       await assert.rejects(create(family, fields), { kind, message })

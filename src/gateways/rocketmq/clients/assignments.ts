@@ -33,6 +33,10 @@ export function assignmentHandlers(broker: Broker, routes: TopicQueuesPort): Han
   const { clients, longRequests, mappings, requestModes, settings } = broker
   const words = { entries: 'request modes', advice: 'read config/messageRequestMode.json in its store' }
   const allModes = new WholeTable(broker.host.clock, words, () => requestModes.table.content())
+  const queuesOf = (topic: string) =>
+    broker.lite.index.has(topic)
+      ? [{ topic, brokerName: settings.brokerName, queueId: 0 }]
+      : routes.queuesOf(topic)
   return {
     [RequestCode.QUERY_ASSIGNMENT]: async (request) => {
       const reading = JsonFields.readingBody(request.body, 'assignment query')
@@ -43,7 +47,7 @@ export function assignmentHandlers(broker: Broker, routes: TopicQueuesPort): Han
       const mapping = setting.mode === 'POP' ? undefined : mappings.get(query.topic)?.mapping
       const queues = mapping
         ? logicalQueues(query.topic, mapping.scope, mapping.totalQueues)
-        : await routes.queuesOf(query.topic)
+        : await queuesOf(query.topic)
       const assignments =
         queues &&
         (await longRequests.run(

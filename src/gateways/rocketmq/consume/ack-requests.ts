@@ -8,7 +8,8 @@ import type { HeaderScan } from '../../../protocol/frame/header-scan.ts'
 import type { HandlerFamily, Response } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
-import { parsePopHandle } from '../../../protocol/message/pop-handle.ts'
+import { ORDER_REVIVE_QUEUE_ID, parsePopHandle } from '../../../protocol/message/pop-handle.ts'
+import { lightNameOf } from '../../../protocol/model/lite-names.ts'
 import type { RemotingConnection } from '../../../remoting/remoting-connection.ts'
 import type { FastHandler } from '../../../remoting/request-dispatcher.ts'
 import { inSteps } from '../in-steps.ts'
@@ -24,15 +25,17 @@ export const ackRequests = {
  * (docs/protocol/requests.md#acknowledge).
  */
 export function popAckHandlers(broker: Broker): Readonly<Record<number, FastHandler>> {
-  const { acks } = broker.pops
   return {
     [RequestCode.ACK_MESSAGE]: (connection, header) => {
-      acks.ack(heldMessageOf(header), responder(broker, connection, header))
+      const message = heldMessageOf(header)
+      broker.acksOf(message).ack(message, responder(broker, connection, header))
     },
     [RequestCode.CHANGE_MESSAGE_INVISIBLETIME]: (connection, header) => {
       const invisibleMs = Math.max(header.requiredInteger('invisibleTime'), 0)
       const done = responder(broker, connection, header)
-      acks.changeInvisible(heldMessageOf(header), invisibleMs, (handle) => {
+      const message = heldMessageOf(header)
+      if (header.optionalBoolean('suspend')) broker.lite.flights.suspend(message, invisibleMs)
+      broker.acksOf(message).changeInvisible(message, invisibleMs, (handle) => {
         const extFields = handle && {
           popTime: String(handle.popTimeMs),
           invisibleTime: String(handle.invisibleMs),
@@ -77,9 +80,10 @@ function responder(broker: Broker, connection: RemotingConnection, { isOneway, o
 
 function heldMessageOf(header: HeaderScan): HeldMessage {
   const { popTimeMs, reviveQueueId } = parsePopHandle(header.requiredText('extraInfo'))
+  const [topic, liteTopic] = [header.requiredText('topic'), header.optionalText('liteTopic')]
   return {
     group: header.requiredText('consumerGroup'),
-    topic: header.requiredText('topic'),
+    topic: liteTopic && reviveQueueId === ORDER_REVIVE_QUEUE_ID ? lightNameOf(topic, liteTopic) : topic,
     queueId: header.requiredInteger('queueId'),
     queueOffset: header.requiredInteger('offset'),
     popTimeMs,

@@ -8,6 +8,7 @@ import type { HeaderScan } from '../../../protocol/frame/header-scan.ts'
 import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
+import { lightNameOf } from '../../../protocol/model/lite-names.ts'
 import { logicalOffset } from '../../../protocol/model/queue-mapping.ts'
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 import type { RemotingConnection } from '../../../remoting/remoting-connection.ts'
@@ -34,12 +35,14 @@ export function consumerOffsetHandlers(
   starts: GroupStarts,
   statics: StaticTopics,
 ): Readonly<Record<number, FastHandler>> {
-  const { lateReaders, mappings, members, queries } = broker
+  const { lateReaders, lite, mappings, members, queries } = broker
   return {
     [RequestCode.QUERY_CONSUMER_OFFSET]: (connection, header) => {
       const group = header.requiredText('consumerGroup')
       const isZeroAllowed = header.optionalBoolean('setZeroIfNotFound') ?? true
       const named = scannedQueue(header)
+      if (lite.index.has(named.topic))
+        return answerOffset(connection, header, lite.pulls.consumerOffset(group, named, isZeroAllowed))
       const led = statics.ledOf(named, header.optionalBoolean('lo'))
       const queue = led?.physical ?? named
       const notFound = (error: unknown): never => {
@@ -66,7 +69,8 @@ export function consumerOffsetHandlers(
       const offset = header.requiredInteger('commitOffset')
       const queue = scannedQueue(header)
       let done: Promise<void> | undefined
-      if (mappings.get(queue.topic)) {
+      if (lite.index.has(queue.topic)) lite.pulls.commit(group, queue, offset)
+      else if (mappings.get(queue.topic)) {
         const led = statics.ledOf(queue, header.optionalBoolean('lo'))
         if (led) done = statics.offsets.commit(connection.id, group, led, offset)
         // the broker that leads the queue has checked its lock
@@ -80,11 +84,12 @@ export function consumerOffsetHandlers(
 
 /** Requests for the first and last offset of queues, and for offsets by time. */
 export function queueOffsetHandlers(
-  { lateReaders, queries }: Broker,
+  { lateReaders, lite, queries }: Broker,
   ends: StartEnds,
   statics: StaticTopics,
 ): HandlerFamily {
   const logical = statics.offsets
+  const queriesOf = (request: Request) => (lite.index.has(queueOf(request).topic) ? lite.pulls : queries)
   const ledOf = (request: Request): LedQueue | undefined =>
     statics.ledOf(queueOf(request), request.optionalBoolean('lo', true))
   return {
@@ -95,24 +100,26 @@ export function queueOffsetHandlers(
       const end = lateReaders.told(
         request.peer.id,
         queue,
-        ends.take(request.peer, queue) ?? queries.max(queue),
+        ends.take(request.peer, queue) ?? queriesOf(request).max(queue),
       )
       return offsetResponse(led ? logicalOffset(led.newest, end) : end)
     },
     [RequestCode.GET_MIN_OFFSET]: (request) => {
       const led = ledOf(request)
-      return led ? logical.min(led).then(offsetResponse) : offsetResponse(queries.min(queueOf(request)))
+      return led
+        ? logical.min(led).then(offsetResponse)
+        : offsetResponse(queriesOf(request).min(queueOf(request)))
     },
     [RequestCode.GET_EARLIEST_MSG_STORETIME]: (request) => {
       const led = ledOf(request)
       if (led) return logical.earliestStoredMs(led).then(timeResponse)
-      return queries.earliestStoredMs(queueOf(request)).then(timeResponse)
+      return queriesOf(request).earliestStoredMs(queueOf(request)).then(timeResponse)
     },
     [RequestCode.SEARCH_OFFSET_BY_TIMESTAMP]: (request) => {
       const [led, timestampMs, boundary] = [ledOf(request), request.integer('timestamp'), boundaryOf(request)]
       if (led) return logical.byTime(led, timestampMs, boundary).then(offsetResponse)
       const [queue, { id }] = [queueOf(request), request.peer]
-      return queries
+      return queriesOf(request)
         .byTime(queue, timestampMs, boundary)
         .then((offset) => offsetResponse(lateReaders.told(id, queue, offset)))
     },
@@ -136,7 +143,8 @@ function scannedQueue(header: HeaderScan): TopicQueue {
 }
 
 function queueOf(request: Request): TopicQueue {
-  return { topic: request.text('topic'), queueId: request.integer('queueId') }
+  const [topic, liteTopic] = [request.text('topic'), request.optionalText('liteTopic')]
+  return { topic: liteTopic ? lightNameOf(topic, liteTopic) : topic, queueId: request.integer('queueId') }
 }
 
 /** @throws MqError invalidParameter if the field has another value */

@@ -1,4 +1,5 @@
 import { lowestOf } from '../../../base/lists.ts'
+import type { LightPop } from '../../../broker/lite/consume/light-pops.ts'
 import type { PopRequest, PopResult } from '../../../broker/pop/pop-request.ts'
 import type { HeaderScan } from '../../../protocol/frame/header-scan.ts'
 import {
@@ -31,6 +32,33 @@ export function popRequestOf(header: HeaderScan, connectionId: number): PopReque
     attemptId: header.optionalText('attemptId'),
     expressionType: header.optionalText('expType') ?? '',
     expression: header.optionalText('exp'),
+  }
+}
+
+/** Reads POP_LITE_MESSAGE. @throws MqError invalidParameter */
+export function litePopOf(header: HeaderScan): LightPop {
+  return {
+    group: header.requiredText('consumerGroup'),
+    topic: header.requiredText('topic'),
+    countMax: header.requiredInteger('maxMsgNum'),
+    invisibleMs: Math.max(header.requiredInteger('invisibleTime'), 0),
+  }
+}
+
+/** The response to POP_LITE_MESSAGE has the number of earlier deliveries of each message. */
+export function litePopFieldsOf(
+  { invisibleMs }: LightPop,
+  { popTimeMs, queues }: PopResult,
+): Record<string, string> {
+  return {
+    popTime: String(popTimeMs),
+    invisibleTime: String(invisibleMs),
+    reviveQid: String(ORDER_REVIVE_QUEUE_ID),
+    orderCountInfo: queues
+      .flatMap(({ consumedCounts, queueOffsets }) =>
+        queueOffsets.map((offset) => consumedCounts?.get(offset) ?? 0),
+      )
+      .join(';'),
   }
 }
 

@@ -13,10 +13,11 @@ import type { RemotingConnection } from '../../../remoting/remoting-connection.t
 import type { FastHandler } from '../../../remoting/request-dispatcher.ts'
 import { responseCodeOf } from '../../../remoting/response-code-of.ts'
 import type { Senders } from '../guard/senders.ts'
-import { popFieldsOf, popRequestOf } from './pop-fields.ts'
+import { litePopFieldsOf, litePopOf, popFieldsOf, popRequestOf } from './pop-fields.ts'
 
 export const popMessageRequests = {
   POP_MESSAGE: asTraffic(onConsumed('Sub'), { atMember: 'pop', quota: 'pull', isLongPoll: true }),
+  POP_LITE_MESSAGE: asTraffic(onConsumed('Sub'), { atMember: 'pop', quota: 'pull', isLongPoll: true }),
 } satisfies Declarations
 
 /**
@@ -25,54 +26,69 @@ export const popMessageRequests = {
  * client's clock, so a client whose clock is 16 s slow would never get a message.
  */
 export function popHandlers(
-  { groups, popRequests }: Broker,
+  { groups, lite, popRequests }: Broker,
   senders: Senders,
 ): Readonly<Record<number, FastHandler>> {
   const pop: FastHandler = (connection, header) => {
     const pollMs = header.requiredInteger('pollTime')
-    const request = popRequestOf(header, connection.id)
+    const given = popRequestOf(header, connection.id)
+    const isLight = lite.index.has(given.topic)
+    const request = isLight ? { ...given, isOrdered: true } : given
     const asked = {
       opaque: header.opaque,
+      fieldsOf: popFieldsOf,
       groups: header.optionalBoolean('withRetryLimit') ? groups : undefined,
     }
-    popRequests.pop(
+    const response = new PopResponse(connection, asked, request, senders.permitOf(connection, header))
+    if (isLight) lite.pops.fromQueue(request, pollMs, response)
+    else popRequests.pop(request, Math.max(pollMs, 0), response)
+  }
+  const popLite: FastHandler = (connection, header) => {
+    const request = litePopOf(header)
+    const asked = { opaque: header.opaque, fieldsOf: litePopFieldsOf, groups: undefined }
+    const response = new PopResponse(connection, asked, request, senders.permitOf(connection, header))
+    lite.pops.forClient(
+      header.requiredText('clientId'),
       request,
-      Math.max(pollMs, 0),
-      new PopResponse(connection, asked, request, senders.permitOf(connection, header)),
+      header.requiredInteger('pollTime'),
+      response,
     )
   }
-  return { [RequestCode.POP_MESSAGE]: pop }
+  return { [RequestCode.POP_MESSAGE]: pop, [RequestCode.POP_LITE_MESSAGE]: popLite }
 }
 
-interface Asked {
+interface Asked<Request> {
+  readonly fieldsOf: (request: Request, result: PopResult) => Record<string, string>
   readonly opaque: number
   /** Set if the client has asked for the retry limit of its group. */
   readonly groups: SubscriptionGroupTable | undefined
 }
 
 /** Writes the response to one pop. */
-class PopResponse implements PopWaiter {
+class PopResponse<Request extends Pick<PopRequest, 'group'>> implements PopWaiter {
   readonly peer: RemotingConnection
   readonly permit: ReadPermit | undefined
   readonly #opaque: number
-  readonly #groups: Asked['groups']
-  readonly #request: PopRequest
+  readonly #groups: Asked<Request>['groups']
+  readonly #fieldsOf: Asked<Request>['fieldsOf']
+  readonly #request: Request
 
   constructor(
     peer: RemotingConnection,
-    { groups, opaque }: Asked,
-    request: PopRequest,
+    { fieldsOf, groups, opaque }: Asked<Request>,
+    request: Request,
     permit: ReadPermit | undefined,
   ) {
     this.peer = peer
     this.permit = permit
     this.#opaque = opaque
     this.#groups = groups
+    this.#fieldsOf = fieldsOf
     this.#request = request
   }
 
   popped(result: PopResult): void {
-    const extFields = popFieldsOf(this.#request, result)
+    const extFields = this.#fieldsOf(this.#request, result)
     const group = this.#groups?.get(this.#request.group)
     // without retry queues, a message that the client sends back is dropped
     if (group && group.retryQueueNums > 0) extFields.retryLimit = String(retryLimitOf(group))
@@ -88,7 +104,7 @@ class PopResponse implements PopWaiter {
     this.peer.respond(this.#opaque, {
       code: isFull ? ResponseCode.POLLING_FULL : ResponseCode.POLLING_TIMEOUT,
       remark: 'NO_MESSAGE_IN_QUEUE',
-      extFields: popFieldsOf(this.#request, result),
+      extFields: this.#fieldsOf(this.#request, result),
     })
   }
 

@@ -7,6 +7,7 @@ import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { PullSysFlag } from '../../../protocol/message/sys-flag.ts'
 import type { FastHandler } from '../../../remoting/request-dispatcher.ts'
 import type { Senders } from '../guard/senders.ts'
+import { lightPullResponse } from '../reply/light-pull-response.ts'
 import { PullResponse } from '../reply/pull-response.ts'
 import type { StaticTopics } from '../static-topics/static-topics.ts'
 
@@ -29,7 +30,7 @@ export const pullRequests = {
 
 /** PULL_MESSAGE and LITE_PULL_MESSAGE (docs/protocol/requests.md#pull). */
 export function pullHandlers(
-  { mappings, pulls }: Broker,
+  { lite, mappings, pulls }: Broker,
   statics: StaticTopics,
   senders: Senders,
 ): Readonly<Record<number, FastHandler>> {
@@ -40,6 +41,8 @@ export function pullHandlers(
     const waitMs = (sysFlag & PullSysFlag.SUSPEND) !== 0 ? suspendMs : 0
     const permit = senders.permitOf(connection, header)
     if (mappings.get(request.topic)) statics.pull(connection, header, { request, waitMs, permit })
+    else if (lite.index.has(request.topic))
+      lite.pulls.pull(request, waitMs, lightPullResponse(connection, header.opaque, permit))
     else pulls.pull(request, waitMs, new PullResponse(connection, header.opaque, permit))
   }
   return { [RequestCode.PULL_MESSAGE]: pull, [RequestCode.LITE_PULL_MESSAGE]: pull }

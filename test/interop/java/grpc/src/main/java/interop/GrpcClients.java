@@ -5,6 +5,8 @@ import org.apache.rocketmq.client.apis.ClientException;
 import org.apache.rocketmq.client.apis.ClientServiceProvider;
 import org.apache.rocketmq.client.apis.StaticSessionCredentialsProvider;
 import org.apache.rocketmq.client.apis.consumer.FilterExpression;
+import org.apache.rocketmq.client.apis.consumer.LitePushConsumer;
+import org.apache.rocketmq.client.apis.consumer.LiteSimpleConsumer;
 import org.apache.rocketmq.client.apis.consumer.MessageListener;
 import org.apache.rocketmq.client.apis.consumer.PushConsumer;
 import org.apache.rocketmq.client.apis.consumer.SimpleConsumer;
@@ -23,6 +25,7 @@ import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -49,6 +52,16 @@ record GrpcClients(
         var clients = named(context, "t", "g");
         clients.createTopic(type);
         clients.createGroup(type.equals("FIFO"), BACKOFF_MS.size());
+        return clients;
+    }
+
+    /** Creates a parent of lite topics, and an orderly group for them with further attributes. */
+    static GrpcClients ofLite(Context context, Map<String, String> further) throws Exception {
+        var clients = named(context, "t", "g");
+        var attributes = new HashMap<>(further);
+        attributes.put("+lite.bind.topic", clients.topic);
+        clients.createTopic("LITE");
+        clients.createGroup(true, BACKOFF_MS.size(), attributes);
         return clients;
     }
 
@@ -156,7 +169,13 @@ record GrpcClients(
     }
 
     private void createGroup(boolean isOrderly, int retryCountMax) throws Exception {
+        createGroup(isOrderly, retryCountMax, Map.of());
+    }
+
+    private void createGroup(boolean isOrderly, int retryCountMax, Map<String, String> attributes)
+            throws Exception {
         var config = Versions.group(group, retryCountMax);
+        config.setAttributes(attributes);
         config.setConsumeMessageOrderly(isOrderly);
         var next = LongStream.range(0, 18).map(at -> BACKOFF_MS.get(at < 1 ? 0 : 1));
         config.getGroupRetryPolicy().setType(GroupRetryPolicyType.CUSTOMIZED);
@@ -211,6 +230,27 @@ record GrpcClients(
                         .setSubscriptionExpressions(Map.of(topic, filter))
                         .setConsumptionThreadCount(4)
                         .setMessageListener(listener)
+                        .build());
+    }
+
+    LitePushConsumer litePush(MessageListener listener) throws ClientException {
+        return owned(
+                PROVIDER.newLitePushConsumerBuilder()
+                        .setClientConfiguration(configuration())
+                        .setConsumerGroup(group)
+                        .bindTopic(topic)
+                        .setConsumptionThreadCount(4)
+                        .setMessageListener(listener)
+                        .build());
+    }
+
+    LiteSimpleConsumer liteSimple() throws ClientException {
+        return owned(
+                PROVIDER.newLiteSimpleConsumerBuilder()
+                        .setClientConfiguration(configuration())
+                        .setConsumerGroup(group)
+                        .bindTopic(topic)
+                        .setAwaitDuration(Duration.ofSeconds(5))
                         .build());
     }
 

@@ -14,6 +14,8 @@ public final class GrpcMain {
                         GrpcRequestChecks.all(),
                         GrpcAclChecks.all(),
                         GrpcToolChecks.all(),
+                        GrpcLiteChecks.all(),
+                        GrpcLmqChecks.all(),
                         GrpcLoadChecks.all(),
                         GrpcClusterChecks.all());
         var chosen =

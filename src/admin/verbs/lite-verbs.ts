@@ -3,10 +3,9 @@ import { flag, integer, required, text } from '../option.ts'
 import { rowOfBody } from '../output/json-rows.ts'
 import { namesOf } from '../output/rows.ts'
 import { done, type Output, record, table, type Verb, type VerbContext, verb } from '../verb.ts'
-import { choice } from '../verbs/topic-verbs.ts'
+import { choice } from './topic-verbs.ts'
 
-const needs =
-  'This requires a RocketMQ broker with lite topics (5.5 or newer). TernMQ has none, as its normal topics are cheap: 50,000 queues are no problem.'
+const needs = 'Lite topics require TernMQ 0.7 or RocketMQ 5.5.'
 
 const parent = required('topic', 'parent topic')
 const group = required('group', 'name of the consumer group')
@@ -48,7 +47,7 @@ const broker = verb('lite', 'broker', {
 })
 
 const ofParent = verb('lite', 'parent', {
-  about: 'list the lite topics of a parent topic',
+  about: 'show the number of lite topics of a parent topic, and their groups',
   options: { parent },
   positional: ['parent'],
   needs,

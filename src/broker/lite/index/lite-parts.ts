@@ -1,0 +1,42 @@
+import type { Clock, Logger } from '../../../base/host.ts'
+import type { Scope } from '../../../base/scope.ts'
+import type { Arrivals } from '../../../store/consume-queue/arrivals.ts'
+import type { MessageStore } from '../../../store/message-store.ts'
+import type { BrokerSettings } from '../../broker-settings.ts'
+import type { ClientRegistry } from '../../clients/client-registry.ts'
+import type { GroupClaims } from '../../clients/group-claims.ts'
+import type { FilterSelection } from '../../filter/filter-selection.ts'
+import type { SubscriptionGroupTable } from '../../metadata/subscription-group-table.ts'
+import type { TopicTable } from '../../metadata/topic-table.ts'
+import type { QueueEngine } from '../../queues/queue-engine.ts'
+import type { MessageRetry } from '../../retry/message-retry.ts'
+import type { RetryOwners } from '../../retry/retry-owners.ts'
+import type { BrokerCounters } from '../../stats/broker-counters.ts'
+import type { BrokerStats } from '../../stats/broker-stats.ts'
+import type { QueueViews } from '../../view/queue-views.ts'
+
+/** The parts of a broker that lite topics use. */
+export interface LiteParts {
+  readonly settings: BrokerSettings
+  readonly clock: Clock
+  readonly log: Logger
+  readonly scope: Scope
+  readonly memoryBytes: number
+  readonly addWork: (callback: () => void) => void
+  readonly store: MessageStore
+  readonly arrivals: Arrivals
+  readonly views: QueueViews
+  readonly topics: TopicTable
+  readonly groups: SubscriptionGroupTable
+  readonly claims: GroupClaims
+  readonly clients: ClientRegistry
+  readonly filters: FilterSelection
+  readonly retry: MessageRetry
+  readonly retryOwners: RetryOwners
+  readonly counters: BrokerCounters
+  readonly stats: BrokerStats
+  readonly engine: QueueEngine
+}
+
+/** The kinds of their `Definitions`. */
+export const DefinitionKind = { INDEX: 50, SUBSCRIPTION: 51 } as const
