@@ -4,6 +4,7 @@ import { MOSQUITTO_VERSION } from '../test/harness/mosquitto.ts'
 import { measureDevices, measureFollower, measureSimulated } from './mqtt/devices.ts'
 import { measureFootprint } from './mqtt/footprint.ts'
 import { measureOffline, measureRetained } from './mqtt/large-states.ts'
+import { measureLiteTopics } from './mqtt/lite-topics.ts'
 import { measureMessages } from './mqtt/messages.ts'
 import { runParts } from './parts/bench.ts'
 
@@ -15,6 +16,7 @@ const PARTS = {
   simulated: measureSimulated,
   offline: measureOffline,
   retained: measureRetained,
+  lite: measureLiteTopics,
 } as const
 
 await runParts({
