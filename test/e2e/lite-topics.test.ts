@@ -63,6 +63,9 @@ describe('lite topics', () => {
     for (const use of uses) await assert.rejects(use, /topic.chats/i)
     await show('acl grant User:ann Topic:chats Sub')
     for (const use of uses) await use()
+    const pop = { maxMsgNum: 33, invisibleTime: 1, pollTime: 0 }
+    await assert.rejects(ann.ask('POP_LITE_MESSAGE', pop), /1 to 32 messages/)
+    await assert.rejects(ann.ask('LITE_SUBSCRIPTION_CTL', {}, { subscriptionSet: [{}] }), /action/)
     await assert.rejects(ann.ask('GET_BROKER_LITE_INFO', {}), /Cluster/)
     await assert.rejects(ann.ask('TRIGGER_LITE_DISPATCH', { group: 'other' }), /Group:other/)
 
