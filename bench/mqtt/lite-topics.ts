@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { type Client, connect } from '#ternmq/client/index.ts'
 import { LITE_TOPIC_PROPERTY } from '#ternmq/protocol/model/lite-names.ts'
+import { StartPolicy } from '#ternmq/protocol/model/lite-subscription.ts'
 import { BrokerProcess } from '../../test/harness/broker-process.ts'
 import { eventually } from '../../test/harness/eventually.ts'
 import { declareLite, LiteClient } from '../../test/harness/lite-client.ts'
@@ -12,7 +13,9 @@ import { type Bench, rssMiB, withServers } from '../parts/bench.ts'
 import { serverAt } from './servers.ts'
 
 const BATCH_COUNT = 500
-const CONSUMER_COUNT = 25
+
+/** This part is popped and acknowledged. The others get their offsets from subscriptions, which is faster. */
+const POPPED_PART = 1 / 50
 
 export function measureLiteTopics({ note, scaled, storeParent }: Bench): Promise<void> {
   return withServers(async (t) => {
@@ -30,9 +33,11 @@ export function measureLiteTopics({ note, scaled, storeParent }: Bench): Promise
       await eventually(isComplete, { what: 'all lite topics' })
       return (performance.now() - beganMs) / 1000
     }
-    await declareLite(new TestCli(broker), ',+lite.sub.wildcard=true')
+    await declareLite(new TestCli(broker))
     note('ternmq', `${name}: created per s`, count / (await secondsOf(() => fill(client, count))))
-    note('ternmq', `${name}: consumed per s`, count / (await secondsOf(() => consume(lite, count))))
+    const popped = count * POPPED_PART
+    note('ternmq', `${name}: consumed per s`, popped / (await secondsOf(() => consume(lite, popped))))
+    for (let from = popped; from < count; from += BATCH_COUNT) await visit(lite, from, StartPolicy.MAX)
     note('ternmq', `${name}: peak RSS, MiB`, memoryMiB(server.pids(), 'VmHWM'), 'at most 1,024')
     await broker.kill()
     note('ternmq', `${name}: kill -9 until they are served, s`, await secondsOf(() => broker.start()))
@@ -48,15 +53,27 @@ async function fill(client: Client, count: number): Promise<void> {
       Array.from({ length: BATCH_COUNT }, (_, at) => ({
         topic: 'chats',
         body: 'hello',
-        properties: { [LITE_TOPIC_PROPERTY]: `conversation-${from + at}` },
+        properties: { [LITE_TOPIC_PROPERTY]: nameOf(from + at) },
       })),
     )
 }
 
 async function consume(lite: LiteClient, count: number): Promise<void> {
-  const consumeShare = async (): Promise<void> => {
-    for (let left = count / CONSUMER_COUNT; left > 0; )
-      left -= (await lite.consume(Math.min(left, 32))).length
+  for (let from = 0; from < count; from += BATCH_COUNT) {
+    await visit(lite, from, StartPolicy.MIN)
+    for (let left = BATCH_COUNT; left > 0; ) left -= (await lite.consume()).length
   }
-  await Promise.all(Array.from({ length: CONSUMER_COUNT }, consumeShare))
+}
+
+/** Replaces the subscriptions with one batch of lite topics. */
+async function visit(lite: LiteClient, from: number, value: number): Promise<void> {
+  const liteTopicSet = Array.from({ length: BATCH_COUNT }, (_, at) => nameOf(from + at))
+  await lite.change(
+    { action: 'COMPLETE_REMOVE' },
+    { action: 'PARTIAL_ADD', liteTopicSet, offsetOption: { type: 'POLICY', value } },
+  )
+}
+
+function nameOf(index: number): string {
+  return `conversation-${index}`
 }

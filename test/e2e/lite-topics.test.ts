@@ -1,6 +1,11 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { realHost } from '#ternmq/base/host/real/real-host.ts'
+import { Turn } from '#ternmq/base/turn.ts'
 import { type Client, connect } from '#ternmq/client/index.ts'
+import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
+import { RemotingClient } from '#ternmq/remoting/remoting-client.ts'
+import { RequestDispatcher } from '#ternmq/remoting/request-dispatcher.ts'
 import { BrokerProcess } from '../harness/broker-process.ts'
 import { eventually } from '../harness/eventually.ts'
 import { declareLite, LiteClient } from '../harness/lite-client.ts'
@@ -81,6 +86,28 @@ describe('lite topics', () => {
     await pull()
     await show('acl grant User:ann Topic:chats Sub --decision Deny')
     await assert.rejects(pull, /not allowed to read topic chats/)
+  })
+
+  it('tell the proxy of a client that has lost an exclusive one', async (t) => {
+    const system = await TestSystem.start(t)
+    const address = `127.0.0.1:${system.brokerAddress.port}`
+    await declareLite(new TestCli(system), ',+lite.sub.model=Exclusive')
+    const [host, dispatcher] = [realHost(system.log), new RequestDispatcher(system.log)]
+    const notices: object[] = []
+    dispatcher.add({
+      [RequestCode.NOTIFY_UNSUBSCRIBE_LITE]: ({ fields }) => {
+        notices.push({ ...fields })
+        return {}
+      },
+    })
+    const proxy = new RemotingClient({ ...host, dispatcher, turn: new Turn(host.clock) })
+    t.after(() => proxy.close())
+    const change = { action: 'PARTIAL_ADD', group: 'agents', topic: 'chats', liteTopicSet: ['a'] }
+    const body = Buffer.from(
+      JSON.stringify({ subscriptionSet: ['one', 'two'].map((clientId) => ({ ...change, clientId })) }),
+    )
+    await proxy.invoke(address, { code: RequestCode.LITE_SUBSCRIPTION_CTL, body }, 20_000)
+    assert.deepEqual(notices, [{ liteTopic: 'a', consumerGroup: 'agents', clientId: 'one' }])
   })
 
   it('keep messages, offsets and subscriptions when the leader crashes', async (t) => {

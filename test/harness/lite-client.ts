@@ -34,9 +34,13 @@ export class LiteClient {
     return this.#client.admin.ask(this.#address, { code: RequestCode[name], extFields, body })
   }
 
-  async subscribe(...liteTopicSet: string[]): Promise<void> {
-    const change = { ...NAMES, action: 'PARTIAL_ADD', group: NAMES.consumerGroup, liteTopicSet }
-    await this.ask('LITE_SUBSCRIPTION_CTL', {}, { subscriptionSet: [change] })
+  subscribe(...liteTopicSet: string[]): Promise<void> {
+    return this.change({ action: 'PARTIAL_ADD', liteTopicSet })
+  }
+
+  async change(...changes: object[]): Promise<void> {
+    const subscriptionSet = changes.map((change) => ({ ...NAMES, group: NAMES.consumerGroup, ...change }))
+    await this.ask('LITE_SUBSCRIPTION_CTL', {}, { subscriptionSet })
   }
 
   /** Pops once, and acknowledges. @returns the bodies, of which there must be some */

@@ -1,5 +1,5 @@
 import type { Timer } from '../../../base/host.ts'
-import { highestOf, lowestOf } from '../../../base/lists.ts'
+import { lowestOf } from '../../../base/lists.ts'
 import { redeliveryCopyOf } from '../../pop/check-points/redelivery-copy.ts'
 import type { AckDone, ChangedHandle, HeldMessage } from '../../pop/pop-acks.ts'
 import type { PopResult } from '../../pop/pop-request.ts'
@@ -212,10 +212,9 @@ function lease(flight: Flight, { next, records }: LightRecords, dueMs: number, i
 }
 
 function dueMsOf({ leases }: Flight): number {
-  return highestOf(
-    Array.from(leases.values(), ({ dueMs }) => dueMs),
-    Number.NEGATIVE_INFINITY,
-  )
+  let last = Number.NEGATIVE_INFINITY
+  for (const { dueMs } of leases.values()) last = Math.max(last, dueMs)
+  return last
 }
 
 function keyOf(group: string, topic: string): string {
