@@ -23,6 +23,7 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
   'test/e2e/lite-topics.test.ts': [
     'POP_LITE_MESSAGE',
     'LITE_SUBSCRIPTION_CTL',
+    'NOTIFY_UNSUBSCRIBE_LITE',
     'GET_BROKER_LITE_INFO',
     'GET_PARENT_TOPIC_INFO',
     'GET_LITE_TOPIC_INFO',
