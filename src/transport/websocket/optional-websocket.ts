@@ -21,6 +21,10 @@ export class OptionalWebSocket extends WrappedConnection implements ConnectionEv
     this.#rules = rules
   }
 
+  get isUpgraded(): boolean {
+    return this.#state instanceof FrameReader
+  }
+
   override start(events: ConnectionEvents): void {
     this.#events = events
     this.inner.start(this)

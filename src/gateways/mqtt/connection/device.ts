@@ -8,6 +8,7 @@ import type {
   SessionLink,
 } from '../../../broker/sessions/model/client.ts'
 import { hasRetain, identifierOf, qosOf } from '../../../broker/sessions/model/options.ts'
+import { OptionalWebSocket } from '../../../transport/websocket/optional-websocket.ts'
 import { SendWindow, type WindowOwner } from '../../contract/send-window.ts'
 import { ackOf } from '../codec/acks.ts'
 import type { Connect, Version } from '../codec/connect.ts'
@@ -132,7 +133,9 @@ export class Device implements SessionLink, WindowOwner, Version {
 
   facts(): LinkFacts {
     const { address, level, socket } = this.peer
-    const transport = socket.tls ? 'tls' : 'tcp'
+    const isWebSocket = socket instanceof OptionalWebSocket && socket.isUpgraded
+    const [plain, secure] = isWebSocket ? ['ws', 'wss'] : ['tcp', 'tls']
+    const transport = socket.tls ? secure : plain
     return { address, protocol: VERSIONS[level], transport, keepAliveSeconds: this.keepAliveSeconds }
   }
 
