@@ -153,7 +153,7 @@ export class Broadcasts implements Definitions, Receiver {
       isChecked: false,
     }
     message.moreKeys = NO_KEYS
-    subscriptions.beforeMessage(message.key, true)
+    subscriptions.beforeMessage(message.key, true, routing.isLiteral)
     const parts = yield* this.#dividing(message.key, routing.isLiteral)
     for (let partEnd = this.#progress?.[0] === id ? this.#progress[1] : 0; partEnd < parts.length; ) {
       let routes: Route[] = []

@@ -90,7 +90,7 @@ export class Intake {
   /** See `Sessions.deliver`. */
   deliver(message: QueueMessage, qos: Qos, isLiteral: boolean): boolean {
     if (!isValidName(message.key)) return false
-    this.#parts.subscriptions.beforeMessage(message.key, false)
+    this.#parts.subscriptions.beforeMessage(message.key, false, isLiteral)
     return this.#route(message, qos, { from: undefined, shelf: undefined, isLiteral, isChecked: true })
   }
 

@@ -113,9 +113,8 @@ export class Sessions implements BrokerFeature, SessionSetup {
 
   /** Whether one of the subscribers of a name has such a permit. */
   hasPermitted(name: string, accepts: (permit: SessionPermit) => boolean): boolean {
-    for (const { name: clientId, outlet, user } of this.#parts.table.filters.subscribers(name))
-      if (accepts(outlet?.permit.isValid ? outlet.permit : this.permitOf({ clientId, user, address: '' })))
-        return true
+    for (const session of this.#parts.table.filters.subscribers(name))
+      if (accepts(session.permit(this.permitOf))) return true
     return false
   }
 

@@ -48,6 +48,8 @@ export class Subscriptions {
   remove(subscription: Subscription): void {
     this.ending(subscription)
     this.#parts.table.unsubscribe(subscription)
+    // its feed or dealer may wait for a client that never reads
+    subscription.owner.outlet?.freed()
   }
 
   /** Called before a subscription leaves the table. */
@@ -85,11 +87,11 @@ export class Subscriptions {
    * Keeps the retained message of a topic from following a newer one.
    * @param mayUseStore whether it may be sent now. Otherwise it is left out
    */
-  beforeMessage(name: string, mayUseStore: boolean): void {
+  beforeMessage(name: string, mayUseStore: boolean, isLiteral = false): void {
     const { retained, table } = this.#parts
     const entry = this.#feeds.size === 0 ? undefined : retained.tree.get(name)
     if (!entry) return
-    for (const first of table.filters.match(name, false))
+    for (const first of table.filters.match(name, isLiteral))
       for (let route: Route | undefined = first; route; route = route.next) {
         if (route.retainedEnd < 0) continue
         const feed = this.#feeds.get(route.owner)

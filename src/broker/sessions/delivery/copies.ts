@@ -2,6 +2,9 @@ import { empty } from '../../../base/empty.ts'
 import { identifierOf, merged } from '../model/options.ts'
 import type { Session } from '../state/session.ts'
 
+/** For one session. A client could otherwise multiply each message by the number of its subscriptions. */
+const COPIES_MAX = 16
+
 /** The copies of one message, as columns. */
 export class Copies {
   readonly sessions: Session[] = []
@@ -15,10 +18,14 @@ export class Copies {
     session.slot = this.sessions.push(session) - 1
   }
 
-  /** Uses the last copy of the session if that has the same subscription identifier, or if `isAlways`. */
+  isFull(session: Session): boolean {
+    return this.#has(session) && this.ranks[session.slot] === COPIES_MAX - 1
+  }
+
+  /** Uses the last copy of the session if that has the same subscription identifier, if `isAlways`, or if `isFull`. */
   merge(session: Session, note: number, isAlways: boolean): void {
     const last = this.#has(session) ? this.notes[session.slot] : undefined
-    if (last !== undefined && (isAlways || identifierOf(last) === identifierOf(note)))
+    if (last !== undefined && (isAlways || this.isFull(session) || identifierOf(last) === identifierOf(note)))
       this.notes[session.slot] = merged(last, note)
     else this.add(session, note)
   }

@@ -17,6 +17,8 @@ export class Dealer implements Receiver, Timed {
   /** The members that may have room. The one that has waited longest is the first. */
   readonly #line = new Set<Subscription>()
   #consumption: Consumption | undefined
+  /** Whether only members without room may read the next message. */
+  #isStalled = false
 
   constructor(parts: DeliveryParts, share: Share) {
     this.#parts = parts
@@ -26,20 +28,21 @@ export class Dealer implements Receiver, Timed {
   }
 
   get credit(): number {
-    const member = this.dueTick === 0 ? this.#next() : undefined
+    const member = this.dueTick === 0 && !this.#isStalled ? this.#next() : undefined
     return member?.owner.outlet?.credit ?? 0
   }
 
   join(member: Subscription): void {
+    if (this.connected.has(member)) return
     this.connected.add(member)
-    this.#line.add(member)
-    this.due()
+    this.#lineUp(member)
   }
 
   leave(member: Subscription): void {
     this.connected.delete(member)
     this.#line.delete(member)
     if (this.connected.size === 0) this.#consumption?.cancel()
+    else this.due()
   }
 
   consume(queue: Queue): void {
@@ -62,7 +65,12 @@ export class Dealer implements Receiver, Timed {
       next.owner.outlet?.send(message, granted(message.note, next.grant), delivery)
       return
     }
-    const member = next ?? [...this.connected].find((each) => mayReceive(each, message))
+    if (!next && [...this.connected].some((each) => mayReceive(each, message))) {
+      this.#isStalled = true
+      delivery.release(false)
+      return
+    }
+    const member = next ?? this.#offlineReader(message)
     try {
       if (member) backlogs.assign(member.owner, message, granted(message.note, member.grant))
       else backlogs.drop(this.#share, 'denied')
@@ -79,6 +87,7 @@ export class Dealer implements Receiver, Timed {
   }
 
   due(): void {
+    this.#isStalled = false
     this.#consumption?.resume()
   }
 
@@ -93,10 +102,22 @@ export class Dealer implements Receiver, Timed {
     return undefined
   }
 
+  /** Any client can join, and must not take the messages that it may not read from those that may. */
+  #offlineReader(message: QueueMessage): Subscription | undefined {
+    for (const member of this.#share.members)
+      if (member.owner.permit(this.#parts.setup.permitOf).mayReceive(message.key, message)) return member
+    return undefined
+  }
+
+  #lineUp(member: Subscription): void {
+    this.#line.add(member)
+    this.due()
+  }
+
   #park(member: Subscription): void {
     this.#line.delete(member)
     member.owner.outlet?.whenFreed(() => {
-      if (this.connected.has(member)) this.join(member)
+      if (this.connected.has(member)) this.#lineUp(member)
     })
   }
 

@@ -104,7 +104,7 @@ export abstract class Outbox<Parts extends DeliveryParts>
 
   protected proceed(): void {
     const held = this.#held
-    if (held && this.idFor(held.message.id) > 0) {
+    if (held && this.permit.isValid && this.idFor(held.message.id) > 0) {
       this.#held = undefined
       this.send(held.message, held.message.note, held.delivery)
     }

@@ -76,7 +76,8 @@ export class Router {
   #planShare(share: Share, message: QueueMessage, note: number): void {
     const dealer = this.dealers.get(share)
     const member = dealer?.choose(message, note)
-    if (member) this.#copies.add(member.owner, granted(note, member.grant))
+    if (member && !this.#copies.isFull(member.owner))
+      this.#copies.add(member.owner, granted(note, member.grant))
     else if (this.#admits(share, note, dealer !== undefined)) {
       const queue = this.#parts.backlogs.open(share)
       dealer?.consume(queue)

@@ -3,7 +3,7 @@ import type { Queue } from '../../queues/model/queue.ts'
 import type { QueueMessage } from '../../queues/model/queue-message.ts'
 import type { Delivery } from '../../queues/model/receiver.ts'
 import { NEVER_SECONDS } from '../model/client.ts'
-import type { SessionPermit } from '../model/permit.ts'
+import type { Identity, SessionPermit } from '../model/permit.ts'
 
 /** The way to the connected client of a session. */
 export interface Outlet {
@@ -113,6 +113,12 @@ export class Session implements Timed {
   remove({ name }: Subscription): void {
     if (this.#subscriptions instanceof Map) this.#subscriptions.delete(name)
     else this.#subscriptions = undefined
+  }
+
+  /** That of its connection, or else that of its user. */
+  permit(permitOf: (identity: Identity) => SessionPermit): SessionPermit {
+    const { name: clientId, outlet, user } = this
+    return outlet?.permit.isValid ? outlet.permit : permitOf({ clientId, user, address: '' })
   }
 
   due(): void {
