@@ -32,7 +32,7 @@ export class Publisher {
   readonly #parts: Parts
   readonly #body = new Packer()
   readonly #targets = new Targets()
-  /** The number of `deadLetter` calls under way. */
+  /** The number of `moving` calls under way. */
   #depth = 0
   /** The entry of the last `check`. */
   #checkedEntry = -1
@@ -84,15 +84,23 @@ export class Publisher {
     return !refusers.some(Boolean)
   }
 
+  /** See `QueueEngine.moving`. */
+  moving<Result>(append: () => Result): Result {
+    this.#depth++
+    try {
+      return append()
+    } finally {
+      this.#depth--
+    }
+  }
+
   deadLetter(queue: Queue, message: QueueMessage, reason: DeathReason): boolean {
     try {
-      return this.#depth++ < DEPTH_MAX && this.#parts.deadLetter(queue, message, reason)
+      return this.#depth < DEPTH_MAX && this.moving(() => this.#parts.deadLetter(queue, message, reason))
     } catch (error) {
       if (!(error instanceof MqError)) throw error
       this.#parts.log.warn({ queue: queue.name, error: error.message }, 'could not publish a dead letter')
       return false
-    } finally {
-      this.#depth--
     }
   }
 
@@ -119,7 +127,7 @@ export class Publisher {
     const { buffer, end } = isShared ? this.#body : packMessage(this.#body, message, targets)
     const draft = journal.messages.of(buffer, end)
     let position: number
-    // without dead letters, consumers could not drain a full disk
+    // without moves, consumers could not drain a full disk
     if (this.#depth > 0) position = store.appendDeadLetter(draft, journal)
     else if (isAccepted || this.#isTogether || (place >= 0 && this.#checkedEntry === journal.entryNumber))
       position = store.appendAccepted(draft, journal)

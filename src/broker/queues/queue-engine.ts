@@ -95,6 +95,11 @@ export class QueueEngine extends EngineLifecycle {
     return this.#publisher.publish(message, queues, notes)
   }
 
+  /** For messages that leave another queue. Like dead letters, they may use the spare space of a full disk. */
+  moving<Result>(append: () => Result): Result {
+    return this.#publisher.moving(append)
+  }
+
   /** Call this before the first of several appends that belong together. @throws as `publish` */
   checkPublish(bytes: number): void {
     this.#publisher.check(bytes)

@@ -17,6 +17,9 @@ import { type FilterOptions, noteOf, type Qos } from './model/options.ts'
 import type { Session } from './state/session.ts'
 import type { Subscriptions } from './subscriptions.ts'
 
+/** Above the memory limit, a session may still have so many open packet ids. */
+const FEW_PACKET_IDS = 64
+
 export interface ClientParts extends DeliveryParts {
   readonly intake: Intake
   readonly subscriptions: Subscriptions
@@ -42,10 +45,12 @@ export class ConnectedClient extends Outbox<ClientParts> implements SessionClien
   }
 
   publish(message: QueueMessage, qos: Qos, isRetained: boolean, packetId: number): PublishResult {
-    const { intake, table } = this.parts
+    const { hasMemory, intake, table } = this.parts
     this.#requireOpen()
     intake.outcome = 0
     if (qos === 2 && this.session.packetIds?.has(packetId)) return 'accepted'
+    if (qos === 2 && (this.session.packetIds?.size ?? 0) >= FEW_PACKET_IDS && !hasMemory())
+      return intake.refuse('overLimit', this)
     if (intake.holdsBack(this.clientId))
       throw new MqError('busy', 'too many messages are being routed. Try again')
     const result = intake.publish(message, noteOf(qos, isRetained, 0), this)

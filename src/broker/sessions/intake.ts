@@ -69,10 +69,10 @@ export class Intake {
     const { bodyBytes, key } = message
     const isKept = hasRetain(note) && bodyBytes > 0
     const refusal = this.refusal(key, sender) ?? (isKept ? this.#retainedRefusal(key) : undefined)
-    if (refusal) return this.#refuse(refusal, sender)
+    if (refusal) return this.refuse(refusal, sender)
     subscriptions.beforeMessage(key, true)
     const crossed = this.#cross(message, qosOf(note), sender)
-    if (crossed === 'denied') return this.#refuse(crossed, sender)
+    if (crossed === 'denied') return this.refuse(crossed, sender)
     const shelf = isKept ? retained.shelf : undefined
     const isRouted = this.#route(message, note, {
       from: sender.clientId,
@@ -130,7 +130,8 @@ export class Intake {
     return hasRoom || retained.tree.get(name) ? undefined : 'overLimit'
   }
 
-  #refuse(refusal: Refusal, { clientId }: Sender): Refusal {
+  /** Counts and logs it. */
+  refuse(refusal: Refusal, { clientId }: Sender): Refusal {
     const { clock, log, setup, totals } = this.#parts
     const { levelsMax, memoryBytesMax, retainedMax } = setup.limits
     totals.refused[refusal]++

@@ -198,3 +198,16 @@ describe('backpressure for MQTT clients', () => {
       assert.equal(mqtt.gateway.connectionCount, 1)
     })
 })
+
+describe('a shared subscription', () => {
+  it('drains into a persistent session while the disk is full', async (t) => {
+    const mqtt = await TestMqtt.open(t)
+    const worker = await mqtt.subscriber('$share/g/a', PERSISTENT)
+    worker.send('disconnect')
+    const publisher = await mqtt.connect()
+    publisher.publish({ topic: 'a', qos: 1 })
+    await mqtt.expect(publisher, 'puback')
+    await mqtt.fillDisk()
+    await mqtt.connect({ ...PERSISTENT, isCleanStart: false }, 'publish a')
+  })
+})

@@ -58,7 +58,7 @@ export class Dealer implements Receiver, Timed {
   }
 
   deliver(message: QueueMessage, delivery: Delivery): void {
-    const { backlogs, wheel } = this.#parts
+    const { backlogs, engine, wheel } = this.#parts
     const next = this.#next(message)
     if (next) this.#rotate(next)
     if (next && borrows(next, message.note)) {
@@ -72,7 +72,8 @@ export class Dealer implements Receiver, Timed {
     }
     const member = next ?? this.#offlineReader(message)
     try {
-      if (member) backlogs.assign(member.owner, message, granted(message.note, member.grant))
+      if (member)
+        engine.moving(() => backlogs.assign(member.owner, message, granted(message.note, member.grant)))
       else backlogs.drop(this.#share, 'denied')
       delivery.ack()
     } catch (error) {

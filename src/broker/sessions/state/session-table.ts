@@ -5,6 +5,7 @@ import { Session, type Subscription } from './session.ts'
 
 /** With its queue. */
 const SESSION_BYTES = 480
+const PACKET_ID_BYTES = 40
 
 /** The deletion of a session includes its subscriptions and packet ids. */
 type SessionRow =
@@ -81,7 +82,7 @@ export class SessionTable {
   /** See `Session.packetIds`. @param order undefined deletes the id */
   setPacketId(session: Session, packetId: number, order: number | undefined): void {
     const { name } = session
-    putPacketId(session, packetId, order)
+    this.#putPacketId(session, packetId, order)
     this.#define(session, KINDS.packetId, order === undefined ? [name, packetId] : [name, packetId, order])
   }
 
@@ -127,7 +128,16 @@ export class SessionTable {
   }
 
   readonly #applyPacketId = ([id, packetId, order]: PacketRow): void => {
-    putPacketId(this.#ensure(id), packetId, order)
+    this.#putPacketId(this.#ensure(id), packetId, order)
+  }
+
+  #putPacketId(session: Session, packetId: number, order: number | undefined): void {
+    const ids = session.packetIds ?? new Map<number, number>()
+    const { size } = ids
+    if (order === undefined) ids.delete(packetId)
+    else ids.set(packetId, order)
+    session.packetIds = ids.size > 0 ? ids : undefined
+    this.#sessionBytes += PACKET_ID_BYTES * (ids.size - size)
   }
 
   /** A load can see the parts of a session before the session. */
@@ -139,6 +149,7 @@ export class SessionTable {
     this.#parts.wheel.cancel(session)
     this.#sessions.delete(session.name)
     this.#sessionBytes -= SESSION_BYTES + session.name.length
+    this.#sessionBytes -= PACKET_ID_BYTES * (session.packetIds?.size ?? 0)
     for (const subscription of session.subscriptions()) this.filters.remove(subscription)
     // a restatement may be reading them
     session.packetIds?.clear()
@@ -150,11 +161,6 @@ export class SessionTable {
     this.#sessionBytes = 0
     this.filters.clear()
   }
-}
-
-function putPacketId(session: Session, packetId: number, order: number | undefined): void {
-  if (order !== undefined) session.packetIds = (session.packetIds ?? new Map()).set(packetId, order)
-  else if (session.packetIds?.delete(packetId) && session.packetIds.size === 0) session.packetIds = undefined
 }
 
 function sessionRow({ expirySeconds, isOnline, name, sinceMs, user }: Session): SessionRow {

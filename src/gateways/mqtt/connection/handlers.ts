@@ -106,7 +106,7 @@ function confirm(device: Device, type: number, packetId: number, result: Publish
   if (result === 'overLimit' && level < 5)
     throw new MqttError(
       'quotaExceeded',
-      'a PUBLISH exceeds mqttLevelsMax, mqttRetainedMax or the limit of QoS 2',
+      'a PUBLISH exceeds mqttLevelsMax, mqttRetainedMax or mqttStateBytesMax',
     )
   if (result === 'denied' && !device.checkLogin()) return
   // some clients take each code in PUBREC for a failure

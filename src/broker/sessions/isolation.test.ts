@@ -91,3 +91,16 @@ describe('a retained message', () => {
     assert.deepEqual(await test.drain(link), ['retained'])
   })
 })
+
+describe('packet ids without PUBREL', () => {
+  it('count in the memory limit', async () => {
+    const test = new SessionsFixture()
+    const { client } = await test.connect('c')
+    const publish = (packetId: number): string => client.publish(topicMessage('a', 'x'), 2, false, packetId)
+    test.limit({ memoryBytesMax: test.sessions.counts.memoryBytes + 1 })
+    for (let packetId = 1; packetId <= 64; packetId++) assert.equal(publish(packetId), 'noSubscribers')
+    assert.deepEqual([publish(65), client.release(1), publish(65)], ['overLimit', true, 'noSubscribers'])
+    test.sessions.delete('c')
+    assert.equal(test.sessions.counts.memoryBytes, 0)
+  })
+})
