@@ -18,6 +18,9 @@ export const nouns: Readonly<Record<string, string>> = {
   binding: 'list, create and delete the bindings of exchanges',
   vhost: 'list, create and delete virtual hosts',
   definitions: "import and export RabbitMQ's definitions",
+  session: 'list, disconnect and delete the sessions of MQTT clients',
+  retained: 'show and delete retained MQTT messages',
+  mqtt: 'count, tail and send MQTT messages',
   store: 'check, repair and restore stores',
   acl: 'manage users and permissions (ACL 2.0)',
   device: 'manage the users and permissions of MQTT devices',
@@ -178,6 +181,18 @@ const files: readonly VerbFile[] = [
   {
     words: ['vhost'],
     load: async () => (await import('./verbs/vhost-verbs.ts')).vhostVerbs,
+  },
+  {
+    words: ['session'],
+    load: async () => (await import('./verbs/session-verbs.ts')).sessionVerbs,
+  },
+  {
+    words: ['retained'],
+    load: async () => (await import('./verbs/retained-verbs.ts')).retainedVerbs,
+  },
+  {
+    words: ['mqtt'],
+    load: async () => (await import('./verbs/mqtt-verbs.ts')).mqttVerbs,
   },
   {
     words: ['tail', 'top'],

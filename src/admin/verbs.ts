@@ -25,6 +25,7 @@ import { importVerbs } from './verbs/import-verb.ts'
 import { liteVerbs } from './verbs/lite-verbs.ts'
 import { memberVerbs } from './verbs/member-verbs.ts'
 import { messageVerbs } from './verbs/message-verbs.ts'
+import { mqttVerbs } from './verbs/mqtt-verbs.ts'
 import { namesrvVerbs } from './verbs/namesrv-verbs.ts'
 import { offsetVerbs } from './verbs/offset-verbs.ts'
 import { pendingVerbs } from './verbs/pending-verbs.ts'
@@ -32,7 +33,9 @@ import { queueVerbs } from './verbs/queue-verbs.ts'
 import { replicationVerbs } from './verbs/replication-verb.ts'
 import { reportVerbs } from './verbs/report-verbs.ts'
 import { rescueVerbs } from './verbs/rescue-verbs.ts'
+import { retainedVerbs } from './verbs/retained-verbs.ts'
 import { roleVerbs } from './verbs/role-verbs.ts'
+import { sessionVerbs } from './verbs/session-verbs.ts'
 import { staticTopicVerbs } from './verbs/static-topic-verbs.ts'
 import { storeVerbs } from './verbs/store-verbs.ts'
 import { tlsVerbs } from './verbs/tls-verbs.ts'
@@ -77,6 +80,9 @@ export const verbs: readonly Verb[] = [
   ...exchangeVerbs,
   ...bindingVerbs,
   ...vhostVerbs,
+  ...sessionVerbs,
+  ...retainedVerbs,
+  ...mqttVerbs,
   ...watchVerbs,
   ...clusterFileVerbs,
   ...importVerbs,

@@ -1,14 +1,15 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { LARGEST_MAX, queueCensus } from '../broker/reports/queue-census.ts'
-import { messageWith, QueuesFixture } from '../broker/test-kit/test-queues.ts'
+import { messageWith } from '../broker/test-kit/test-queues.ts'
+import { SessionsFixture } from '../broker/test-kit/test-sessions.ts'
 import { AlertBook } from './alert-book.ts'
 import { IgnoredAlerts } from './ignored-alerts.ts'
 import { queueReadings } from './queue-readings.ts'
 
 /** `check` returns the alerts that have started or ended. Five messages are a backlog. */
-function watched(t: TestContext): { f: QueuesFixture; check: () => Promise<string[]> } {
-  const f = new QueuesFixture()
+function watched(t: TestContext): { f: SessionsFixture; check: () => Promise<string[]> } {
+  const f = new SessionsFixture()
   t.after(() => f.test.close())
   const { broker, clock } = f.test
   const rules = { afterMs: 0, ignored: new IgnoredAlerts('noConsumers:/parked.*') }
@@ -70,4 +71,16 @@ describe('the alerts of queues', () => {
     f.engine.problem = 'could not load the queues: EIO'
     assert.deepEqual(await check(), ['queuesDown broker-a firing'])
   })
+})
+
+it('the alert of dropped messages ends 15 minutes after the last one', async (t) => {
+  const { check, f } = watched(t)
+  f.limit({ backlogCountMax: 1 })
+  await f.subscriber('lamp', 'set')
+  f.send('set', 'on')
+  assert.deepEqual(await check(), [])
+  f.send('set', 'off')
+  assert.deepEqual(await check(), ['droppedMessages broker-a firing'])
+  await f.pass(16 * 60_000)
+  assert.deepEqual(await check(), ['droppedMessages broker-a solved'])
 })

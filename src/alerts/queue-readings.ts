@@ -1,7 +1,9 @@
 import type { Problem } from '../admin/reports/problem.ts'
 import { engineProblems, problemsOfQueue, queueCommand, readyText } from '../admin/reports/queue-problems.ts'
+import { sessionProblems } from '../admin/reports/session-problems.ts'
 import type { Broker } from '../broker/broker.ts'
 import { figuresOf, LARGEST_MAX } from '../broker/reports/queue-census.ts'
+import { sessionsReport } from '../broker/reports/session-census.ts'
 import type { Alert, AlertKind } from '../protocol/body/alerts.ts'
 import type { QueueFigures, QueueReport } from '../protocol/body/host-reports.ts'
 import type { Reading } from './alert-book.ts'
@@ -10,7 +12,7 @@ import { ratioOf, stateBelow } from './group-readings.ts'
 const ENGINE_KINDS = ['queuesDown', 'blockedPublishers', 'lostMessages'] as const
 const QUEUE_KINDS = ['noConsumers', 'recoveredMessages'] as const
 
-/** The readings of the queues with an open alert, and of the largest other ones. */
+/** The readings of the sessions, of the queues with an open alert, and of the largest other ones. */
 export function* queueReadings(
   broker: Broker,
   report: QueueReport,
@@ -18,6 +20,7 @@ export function* queueReadings(
 ): Generator<Reading[]> {
   const { brokerName } = broker.settings
   yield readingsOf(ENGINE_KINDS, brokerName, engineProblems(brokerName, report))
+  yield readingsOf(['droppedMessages'], brokerName, sessionProblems(brokerName, sessionsReport(broker)))
   const open = broker.alerts.open.filter(isAboutQueue)
   if (!broker.queues.isServing) {
     yield open.map(({ kind, subject }) => ({ kind, subject, state: 'undecided' }))

@@ -18,6 +18,7 @@ const USER_CELLS: Readonly<Record<string, string>> = {
   tag: 'tag',
   keys: 'keys',
   routingKey: 'routingKey',
+  topicName: 'topicName',
   propertyMap: 'properties',
   keyBase64: 'keyBase64',
   headerList: 'headers',

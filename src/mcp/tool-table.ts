@@ -97,6 +97,15 @@ export const toolTable: Readonly<Record<string, ToolTerms>> = {
   'acl users': list('The users of each broker, without their secrets.'),
   'acl list': list('The permissions of users on each broker.'),
   'acl test': list('Shows whether a user may do an action on a resource, and which policy decides that.'),
+  'mqtt status': {
+    about: 'Numbers of MQTT sessions and retained messages, and of dropped messages by reason.',
+  },
+  'session list': paged(
+    'MQTT sessions by client id. Sort by backlog or dropped to find devices that miss messages.',
+  ),
+  'session subscriptions': paged('The filters of one MQTT session.'),
+  'retained tree': paged('One level of the names of retained MQTT messages, with their numbers.'),
+  'retained list': paged('The retained MQTT messages that match a filter.'),
   'vhost list': paged(
     'The virtual hosts, which contain the queues and exchanges of AMQP (RabbitMQ) clients.',
   ),
@@ -158,6 +167,12 @@ export const toolTable: Readonly<Record<string, ToolTerms>> = {
   },
   'binding create': { about: 'Binds an AMQP queue or exchange to an exchange.', onlyAdds: true },
   'binding delete': { about: 'Deletes one AMQP binding.' },
+  'mqtt send': { about: 'Publishes one MQTT message. Devices may act on it.' },
+  'session disconnect': { about: 'Closes the connection of an MQTT client, and publishes its will.' },
+  'session delete': { about: 'Deletes an MQTT session with its backlog. This cannot be undone.' },
+  'retained delete': {
+    about: 'Deletes the retained MQTT messages that match a filter. This cannot be undone.',
+  },
   'broker set': { about: 'Changes a setting of running brokers. It stays after a restart.' },
   'broker promote': {
     about:

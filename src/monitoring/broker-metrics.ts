@@ -6,6 +6,7 @@ import type { Topic, TopicEvent } from '../broker/metadata/topic-table.ts'
 import type { GroupTopicState } from '../broker/offsets/consumer-offsets.ts'
 import { storedMsAt } from '../broker/offsets/stored-time.ts'
 import { queueCensus } from '../broker/reports/queue-census.ts'
+import { type Backlogs, backlogCensus } from '../broker/reports/session-census.ts'
 import type { ConsumeType } from '../protocol/body/heartbeat-data.ts'
 import type { QueueReport } from '../protocol/body/host-reports.ts'
 import type { ReplicationStatus } from '../protocol/body/replication-status.ts'
@@ -24,6 +25,7 @@ import { groupLabels, type Lag, lagsOf, retryLabels } from './consumer-lags.ts'
 import { queueMetrics } from './queue-metrics.ts'
 import { raftMetrics } from './raft-metrics.ts'
 import { replicationMetrics } from './replication-metrics.ts'
+import { sessionMetrics } from './session-metrics.ts'
 import { type Sizes, sizeMetrics, sizesOf } from './size-metrics.ts'
 
 /** One reading of all metrics. Shares what several metrics need. */
@@ -31,6 +33,7 @@ export class Scrape {
   readonly broker: Broker
   readonly replication: ReplicationStatus | undefined
   #lags: Promise<readonly Lag[]> | undefined
+  #backlogs: Promise<Backlogs> | undefined
   #queues: Promise<QueueReport> | undefined
   #sizes: Promise<Sizes> | undefined
 
@@ -53,6 +56,11 @@ export class Scrape {
   get queues(): Promise<QueueReport> {
     this.#queues ??= queueCensus(this.broker)
     return this.#queues
+  }
+
+  get backlogs(): Promise<Backlogs> {
+    this.#backlogs ??= backlogCensus(this.broker)
+    return this.#backlogs
   }
 
   get lags(): Promise<readonly Lag[]> {
@@ -388,6 +396,7 @@ export const brokerMetrics: readonly Metric<Scrape>[] = [
   ),
   ...sizeMetrics,
   ...queueMetrics,
+  ...sessionMetrics,
   ...replicationMetrics,
   ...alertMetrics,
   ...raftMetrics,

@@ -75,6 +75,8 @@ export interface TestBrokerOptions {
   readonly kafka?: boolean
   /** Serves AMQP 0-9-1 (RabbitMQ) clients too, at `amqpUrl`. Default: false. */
   readonly amqp?: boolean
+  /** Serves MQTT clients too, at `mqttUrl`. Default: false. */
+  readonly mqtt?: boolean
   /** Broker settings with RocketMQ's names (docs/reference/settings.md). Default: none. */
   readonly settings?: Readonly<Record<string, string | number | boolean>>
   /** Logger for the broker and the NameServer, with pino's methods. Default: none. */
@@ -110,6 +112,7 @@ const optionRules: RulesOf<TestBrokerOptions> = {
   grpc: yesOrNo,
   kafka: yesOrNo,
   amqp: yesOrNo,
+  mqtt: yesOrNo,
   settings: settingsRule,
   log: LOGGER_RULE,
 }
@@ -154,16 +157,21 @@ export class TestBroker {
     grpc = false,
     kafka = false,
     amqp = false,
+    mqtt = false,
     replicas,
     settings = {},
     log = silent,
   }: TestBrokerOptions) {
     this.#machine = new Machine({ isVirtual: clock === 'virtual', log })
+    // MQTT clients ping in real time, so `advance` would disconnect them
+    const usual = mqtt && clock === 'virtual' && { mqttKeepAlivePercent: 0 }
     this.#settings = Object.fromEntries(
-      Object.entries(settings).map(([name, value]) => [name, String(value)]),
+      Object.entries({ ...usual, ...settings }).map(([name, value]) => [name, String(value)]),
     )
-    this.#group = new TestGroup(this.#machine, { replicas, serves: { grpc, kafka, amqp } }, (host, own) =>
-      this.#startPart(host, { ...own, namesrvAddr: this.namesrv }, 'broker'),
+    this.#group = new TestGroup(
+      this.#machine,
+      { replicas, serves: { grpc, kafka, amqp, mqtt } },
+      (host, own) => this.#startPart(host, { ...own, namesrvAddr: this.namesrv }, 'broker'),
     )
   }
 
@@ -198,12 +206,22 @@ export class TestBroker {
 
   /** URL for AMQP clients. With `replicas`, that of the present leader. Empty without the option `amqp`. */
   get amqpUrl(): string {
-    return this.amqpUrls[Math.max(this.#group.names.indexOf(this.leader ?? ''), 0)] ?? ''
+    return this.#ofLeader(this.amqpUrls)
   }
 
   /** The URLs of all members, for AMQP clients that reconnect to another one. */
   get amqpUrls(): string[] {
     return this.#group.portsOf('amqp').map((port) => `amqp://guest:guest@127.0.0.1:${port}`)
+  }
+
+  /** URL for MQTT clients. With `replicas`, that of the present leader. Empty without the option `mqtt`. */
+  get mqttUrl(): string {
+    return this.#ofLeader(this.mqttUrls)
+  }
+
+  /** The URLs of all members, for MQTT clients that reconnect to another one. */
+  get mqttUrls(): string[] {
+    return this.#group.portsOf('mqtt').map((port) => `mqtt://127.0.0.1:${port}`)
   }
 
   /**
@@ -331,6 +349,10 @@ export class TestBroker {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close()
+  }
+
+  #ofLeader(urls: readonly string[]): string {
+    return urls[Math.max(this.#group.names.indexOf(this.leader ?? ''), 0)] ?? ''
   }
 
   async #close(): Promise<void> {

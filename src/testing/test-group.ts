@@ -15,6 +15,7 @@ const PORTS = {
   grpc: { setting: 'grpcServerPort', distance: 2 },
   kafka: { setting: 'kafkaListenPort', distance: 3 },
   amqp: { setting: 'amqpListenPort', distance: 4 },
+  mqtt: { setting: 'mqttListenPort', distance: 5 },
 } as const
 
 type Protocol = keyof typeof PORTS

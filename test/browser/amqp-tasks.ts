@@ -30,7 +30,7 @@ export const amqpTasks: Checks = {
         )
         await phone.visit('queue?name=shipping')
         await phone.sees('amq.ctag')
-        await examine(phone, 'phone')
+        await phone.examine('amqp-phone')
         await phone.page.goto('about:blank')
         await remove(visitor)
       } finally {
@@ -39,65 +39,47 @@ export const amqpTasks: Checks = {
     }),
 }
 
-async function examine(visitor: Visitor, name: string): Promise<void> {
-  await visitor.screenshot(`amqp-${name}`)
-  assert.deepEqual(await visitor.accessibilityProblems(), [])
-}
-
-async function change(
-  visitor: Visitor,
-  button: string,
-  fields: Record<string, string>,
-  action = button,
-): Promise<void> {
-  await visitor.click(button)
-  await visitor.fill(fields)
-  await visitor.click(action)
-  await visitor.click('Close')
-}
-
 async function browse(visitor: Visitor): Promise<void> {
   await visitor.page.reload()
   await visitor.click('Open the queue')
   await visitor.click('Messages', visitor.page.getByRole('main'))
   await visitor.click('Next page')
   await visitor.rows('Ready messages', '{"order":51}').waitFor()
-  await examine(visitor, 'messages')
+  await visitor.examine('amqp-messages')
   await visitor.click('Show', visitor.rows('Ready messages', '{"order":51}'))
   await visitor.sees('headers.region')
-  await examine(visitor, 'message')
+  await visitor.examine('amqp-message')
   await visitor.click('Close the dialog')
 }
 
 async function route(visitor: Visitor): Promise<void> {
   await visitor.menu('AMQP queues')
-  await change(visitor, 'Create queue', { Name: 'shipping', Type: 'quorum' }, 'Create')
+  await visitor.change('Create queue', { Name: 'shipping', Type: 'quorum' }, 'Create')
   await visitor.rows('Queues', 'shippingquorum').waitFor()
-  await examine(visitor, 'queues')
+  await visitor.examine('amqp-queues')
   await visitor.menu('AMQP exchanges')
-  await change(visitor, 'Create exchange', { Name: 'shop', Type: 'topic' }, 'Create')
-  await examine(visitor, 'exchanges')
+  await visitor.change('Create exchange', { Name: 'shop', Type: 'topic' }, 'Create')
+  await visitor.examine('amqp-exchanges')
   await visitor.click('Bindings')
-  await change(
-    visitor,
+  await visitor.change(
     'Add a binding',
     { Exchange: 'shop', 'Routing key': 'paid.*', Destination: 'shipping' },
     'Create',
   )
   await visitor.click('shop')
-  await change(visitor, 'Send a message', { Body: 'a kite', 'Routing key': 'paid.jp' }, 'Send')
-  await examine(visitor, 'exchange')
+  await visitor.change('Send a message', { Body: 'a kite', 'Routing key': 'paid.jp' }, 'Send')
+  await visitor.examine('amqp-exchange')
 }
 
 async function remove(visitor: Visitor): Promise<void> {
   await visitor.click('shipping')
   await visitor.rows('Consumers', 'guest').waitFor()
-  await examine(visitor, 'queue')
-  await change(visitor, 'Unbind', {})
+  await visitor.examine('amqp-queue')
+  await visitor.change('Unbind', {})
   await visitor.sees('No bindings were found.')
-  await change(visitor, 'Delete', { 'Type shipping to confirm': 'shipping' })
+  await visitor.change('Delete', { 'Type shipping to confirm': 'shipping' })
   await visitor.click('invoices')
-  await change(visitor, 'Purge', { 'Type invoices to confirm': 'invoices' })
+  await visitor.change('Purge', { 'Type invoices to confirm': 'invoices' })
   await visitor.click('Messages', visitor.page.getByRole('main'))
   await visitor.sees('The queue has no ready messages.')
 }

@@ -11,6 +11,7 @@ import type { CheckParts, Checks } from './check.ts'
 import { launchChromium } from './chromium.ts'
 import { firstStart } from './first-start.ts'
 import { kafkaTasks } from './kafka-tasks.ts'
+import { mqttTasks } from './mqtt-tasks.ts'
 import { pictures } from './pictures.ts'
 import { promises } from './promises.ts'
 import { type Scene, type SceneOptions, startScene } from './scene.ts'
@@ -18,7 +19,16 @@ import { tasks } from './tasks.ts'
 import { DESKTOP, Visitor } from './visitor.ts'
 
 const checksBySize: Readonly<Record<SceneOptions['size'], Checks>> = {
-  small: { ...tasks, ...promises, ...firstStart, ...kafkaTasks, ...amqpTasks, ...allPages, ...pictures },
+  small: {
+    ...tasks,
+    ...promises,
+    ...firstStart,
+    ...kafkaTasks,
+    ...amqpTasks,
+    ...mqttTasks,
+    ...allPages,
+    ...pictures,
+  },
   large: tasks,
 }
 const names = Object.keys(checksBySize.small)

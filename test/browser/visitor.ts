@@ -127,6 +127,20 @@ export class Visitor {
     }
   }
 
+  /** Makes a change in its dialog. */
+  async change(button: string, fields: Record<string, string>, action: string = button): Promise<void> {
+    await this.click(button)
+    await this.fill(fields)
+    await this.click(action)
+    await this.click('Close')
+  }
+
+  /** Saves a screenshot, and fails for a problem of layout or accessibility. */
+  async examine(name: string): Promise<void> {
+    await this.screenshot(name)
+    assert.deepEqual(await this.accessibilityProblems(), [])
+  }
+
   async sees(text: string | RegExp): Promise<void> {
     await this.page.getByText(text).first().waitFor()
   }

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { connect } from 'amqplib'
+import { connectAsync } from 'mqtt'
 import { callOf } from '#ternmq/admin/calls/call.ts'
 import { callVerb } from '#ternmq/admin/calls/call-verb.ts'
 import { offerNamed, offers } from '#ternmq/admin/calls/offers.ts'
@@ -91,6 +92,7 @@ const SETTINGS = {
   ...GUARDED,
   messageDelayLevel: '0s 0s 0s 0s 1h',
   amqpListenPort: '0',
+  mqttListenPort: '0',
   traceTopicEnable: 'true',
   transactionCheckMax: '1',
   transactionCheckInterval: '100',
@@ -148,6 +150,20 @@ it('the OpenAPI document describes the result of each offered verb', async (t) =
   await channel.prefetch(1)
   await channel.consume(queue, () => undefined)
 
+  const [session, topicName] = ['lamp', 'home']
+  const login = {
+    clientId: session,
+    username: 'root',
+    password: ROOT.secretKey,
+    clean: false,
+    reconnectPeriod: 0,
+  }
+  const device = await connectAsync(`mqtt://${system.addressOf('mqtt')}`, login)
+  await device.subscribeAsync('$share/workers/jobs')
+  await change('mqtt send', { topicName, body: 'm', retain: true })
+  const sensor = setInterval(() => device.publish(topicName, Buffer.alloc(5000, 0xff)), 20)
+  await call('mqtt tail', { topicFilter: '#', max: 1 }).finally(() => clearInterval(sensor))
+
   await t.test('of those that read', async () => {
     const user = { username: 'shop', password: 'shop-secret' }
     await change('acl create-user', user)
@@ -163,10 +179,12 @@ it('the OpenAPI document describes the result of each offered verb', async (t) =
       'message browse': [{ topic, max: 1, oldestFirst: true }],
       'broker list': [{}, { more: true }],
       'trace show': [{ id }],
+      'mqtt tail': [],
       tail: [{ topic, from: 'now-1h', max: 1 }],
     }
     const values: Json = {
       queue,
+      session,
       exchange,
       topic,
       group,
@@ -221,6 +239,9 @@ it('the OpenAPI document describes the result of each offered verb', async (t) =
     await change('broker set', { name: 'fileReservedTime', value: 24 })
     await change('acl revoke', { subject: 'User:shop' })
     await change('acl delete-user', { username: 'shop' })
+    await change('session disconnect', { session })
+    await change('session delete', { session })
+    await change('retained delete', { topicFilter: topicName })
     await change('binding delete', binding)
     await change('exchange delete', { exchange })
     await change('queue purge', { queue })

@@ -5,31 +5,12 @@ import { type ConfirmChannel, connect } from 'amqplib'
 import { connectAs } from '#ternmq/client/connect.ts'
 import { hostRequests } from '#ternmq/gateways/rocketmq/hosts/host-requests.ts'
 import { RequestCode, type RequestCodeName } from '#ternmq/protocol/frame/request-code.ts'
-import { TestCli } from '../harness/test-cli.ts'
 import { TestSystem } from '../harness/test-system.ts'
 import { basic, GUARDED, ROOT } from './guarded.ts'
 import { Agent } from './mcp-agent.ts'
+import { Operator } from './operator.ts'
 
 type Row = Readonly<Record<string, unknown>>
-
-/** The command line, with commands as one text. */
-class Operator extends TestCli {
-  async does(...commands: string[]): Promise<void> {
-    for (const command of commands) await this.json(...command.split(' '))
-  }
-
-  /** Returns some fields of each row, joined by spaces. */
-  async sees(command: string, ...fields: string[]): Promise<string[]> {
-    const rows = [await this.rows<Row>(...command.split(' '))].flat()
-    return rows.map((row) => fields.map((field) => row[field]).join(' '))
-  }
-
-  async fails(command: string, reason: RegExp): Promise<void> {
-    const { error, exitCode } = await this.run(...command.split(' '))
-    assert.match(error, reason, command)
-    assert.notEqual(exitCode, 0, command)
-  }
-}
 
 async function start(t: TestContext, given = {}): Promise<{ system: TestSystem; cli: Operator }> {
   const system = await TestSystem.start(t, { settings: { amqpListenPort: '0', ...given } })

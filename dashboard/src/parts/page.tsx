@@ -79,6 +79,13 @@ export function Facts({ facts }: { readonly facts: readonly (readonly [string, R
   )
 }
 
+export function factsOf(table: object): [string, string][] {
+  return Object.entries(table).map(([name, value]) => [
+    name,
+    (typeof value === 'string' && value) || JSON.stringify(value),
+  ])
+}
+
 interface Tab {
   readonly name: string
   readonly title: string

@@ -1,6 +1,8 @@
 import {
   Cable,
   Clock,
+  Cpu,
+  FolderTree,
   Gauge,
   Layers,
   ListOrdered,
@@ -26,6 +28,9 @@ import { GroupPage } from '../pages/groups/group-page.tsx'
 import { GroupsPage } from '../pages/groups/groups-page.tsx'
 import { MessagePage } from '../pages/messages/message-page.tsx'
 import { MessagesPage } from '../pages/messages/messages-page.tsx'
+import { MqttMessagesPage } from '../pages/mqtt/mqtt-messages-page.tsx'
+import { SessionPage } from '../pages/mqtt/session-page.tsx'
+import { SessionsPage } from '../pages/mqtt/sessions-page.tsx'
 import { OverviewPage } from '../pages/overview/overview-page.tsx'
 import { PendingPage } from '../pages/pending/pending-page.tsx'
 import { QueuePage } from '../pages/queues/queue-page.tsx'
@@ -92,6 +97,14 @@ export const sections: readonly Section[] = [
     List: ExchangesPage,
     detail: { page: 'exchange', by: 'name', View: ExchangePage },
   },
+  {
+    page: 'sessions',
+    title: 'MQTT sessions',
+    Icon: Cpu,
+    List: SessionsPage,
+    detail: { page: 'session', by: 'name', View: SessionPage },
+  },
+  { page: 'mqtt', title: 'MQTT messages', Icon: FolderTree, List: MqttMessagesPage },
   { page: 'clients', title: 'Clients', Icon: Cable, List: ClientsPage },
   { page: 'brokers', title: 'Brokers', Icon: Server, List: BrokersPage },
   { page: 'users', title: 'Users and policies', Icon: ShieldCheck, List: UsersPage },

@@ -53,9 +53,9 @@ export class DeviceGate {
     )
   }
 
-  /** For a stored will or an offline session, whose user has logged in earlier. */
-  permitOf(user: string, clientId: string): DevicePermit {
-    return new DevicePermit(this.#accounts, OFFLINE, { user, clientId })
+  /** For a stored will, an offline session or a tool, whose user has logged in earlier. */
+  permitOf(user: string, clientId: string, source: CallerSource = OFFLINE): DevicePermit {
+    return new DevicePermit(this.#accounts, source, { user, clientId })
   }
 
   async #proves(

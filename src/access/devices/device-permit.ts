@@ -100,7 +100,8 @@ export class DevicePermit implements ForeignPermit, DeviceNames {
   mayUseTopic(topic: string, action: 'Pub' | 'Sub'): boolean {
     if (!this.isValid) return false
     if (!this.#accounts.parts.access.authority) return true
-    if (this.#foreignUser()?.mayDo(topicAccess(topic, [action]), this.#source.ip)) return true
+    const [user, access, { claimed, ip }] = [this.#foreignUser(), topicAccess(topic, [action]), this.#source]
+    if (user?.mayDo(access, ip) && (claimed === undefined || user.mayDo(access, claimed))) return true
     const advice = this.#principal ? '' : ': grant it to the user of the setting mqttTopicUser'
     this.caller.logRefusal(`${this.#title} needs ${action} for Topic:${topic}${advice}`)
     return false

@@ -125,6 +125,18 @@ export const offeredTerms: Readonly<Record<string, Terms>> = {
   'binding list': READS,
   'binding create': CHANGES,
   'binding delete': CHANGES,
+  'session list': READS,
+  'session show': READS,
+  'session subscriptions': READS,
+  'session shared': READS,
+  'session disconnect': CHANGES,
+  'session delete': CHANGES,
+  'retained tree': READS,
+  'retained list': READS,
+  'retained delete': CHANGES,
+  'mqtt status': READS,
+  'mqtt tail': { changes: false, isEndless: true },
+  'mqtt send': CHANGES,
   tail: { changes: false, isEndless: true },
 }
 

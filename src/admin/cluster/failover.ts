@@ -4,7 +4,7 @@ import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import { pause, type VerbContext } from '../verb.ts'
 
 /** Enough for an election, and for most restarts. */
-const WAIT_SECONDS_MAX = 30
+export const WAIT_SECONDS_MAX = 30
 
 const RETRY_MS = 250
 

@@ -1,4 +1,9 @@
-import { type HostPage, type JsonTable, PAGE_ITEMS_MAX } from '../../protocol/body/host-reports.ts'
+import {
+  BROWSED_BYTES_MAX,
+  type HostPage,
+  type JsonTable,
+  PAGE_ITEMS_MAX,
+} from '../../protocol/body/host-reports.ts'
 import { integer, text } from '../option.ts'
 import { JsonOnly, type Output, type Row, table, type Value } from '../verb.ts'
 
@@ -8,6 +13,12 @@ export const pageOptions = {
 }
 
 export const listOptions = { contains: text('text', 'only names that contain this text'), ...pageOptions }
+
+export const bodyBytes = integer(
+  4096,
+  { min: 16, max: BROWSED_BYTES_MAX, unit: 'bytes' },
+  'longer bodies are cut',
+)
 
 /** One page of a list. Its note leads to the next one. */
 export function pageTable(

@@ -10,6 +10,7 @@ import { groupProblems } from './group-problems.ts'
 import { groupSummaries, queuesOf } from './group-summaries.ts'
 import { type Problem, problemKinds } from './problem.ts'
 import { queueProblems, queueReportOf } from './queue-problems.ts'
+import { sessionProblems, sessionsReportOf } from './session-problems.ts'
 import type { Survey } from './survey.ts'
 import { userProblems } from './user-problems.ts'
 
@@ -37,6 +38,7 @@ export async function clusterProblems(
       .collect(choice, async (each) => [
         ...(await parkedProblems(survey, each)),
         ...queueProblems(each.brokerName, await queueReportOf(survey, each)),
+        ...sessionProblems(each.brokerName, await sessionsReportOf(survey, each)),
       ])
       .catch(orNone),
     userProblems(survey, choice),

@@ -21,6 +21,7 @@ export const problemKinds = [
   'wrongClock',
   'userDiffers',
   'groupDisabled',
+  'droppedMessages',
   'noConsumers',
   'deadLetters',
   'parkedTransactions',

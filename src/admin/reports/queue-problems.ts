@@ -1,23 +1,13 @@
-import { decodeHostReport, type QueueFigures, type QueueReport } from '../../protocol/body/host-reports.ts'
+import type { QueueFigures, QueueReport } from '../../protocol/body/host-reports.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
-import { type BrokerAddress, type Cluster, isMaster } from '../cluster/cluster.ts'
+import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { counted } from '../output/rows.ts'
 import { ternmq } from '../output/shell-words.ts'
+import { masterReportOf } from './master-report.ts'
 import type { Problem } from './problem.ts'
-import { isLacking } from './survey.ts'
 
-/** Undefined for a replica, which has no consumers, and for a broker without virtual hosts. */
-export async function queueReportOf(
-  cluster: Cluster,
-  broker: BrokerAddress,
-): Promise<QueueReport | undefined> {
-  if (!isMaster(broker)) return undefined
-  try {
-    return decodeHostReport((await cluster.broker(broker.address, RequestCode.TERN_REPORT_QUEUES)).body)
-  } catch (error) {
-    if (isLacking(error)) return undefined
-    throw error
-  }
+export function queueReportOf(cluster: Cluster, broker: BrokerAddress): Promise<QueueReport | undefined> {
+  return masterReportOf(cluster, broker, RequestCode.TERN_REPORT_QUEUES)
 }
 
 export function queueProblems(broker: string, report: QueueReport | undefined): Problem[] {

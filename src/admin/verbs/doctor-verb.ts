@@ -22,6 +22,7 @@ import { checkReplication } from '../doctor/replication-checks.ts'
 import { OUTSIDE_ONLY, type Report, SKIPPED } from '../doctor/report.ts'
 import { checkRetention } from '../doctor/retention-checks.ts'
 import { checkRoundTrips, DOCTOR_TOPIC } from '../doctor/round-trip.ts'
+import { checkSessions } from '../doctor/session-checks.ts'
 import { checkStaticTopics } from '../doctor/static-checks.ts'
 import { checkUsers } from '../doctor/user-checks.ts'
 import { flag, text } from '../option.ts'
@@ -157,6 +158,7 @@ async function checkListed(
     await checkKafkaTransactions(cluster, broker, report)
     await checkRetention(cluster, broker, report)
     await checkQueues(cluster, broker, report)
+    await checkSessions(cluster, broker, report)
     return true
   } catch (error) {
     if (isForbidden(error)) {

@@ -11,12 +11,12 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { deletion } from '../deletion.ts'
 import { askHosts, hostOptions, hostsAddress, needs } from '../hosts/host-calls.ts'
 import { askDeletion, createItem, deleteItem } from '../hosts/host-changes.ts'
-import { listOptions, pageOptions, pageTable, rowOf } from '../hosts/host-rows.ts'
+import { bodyBytes, listOptions, pageOptions, pageTable, rowOf } from '../hosts/host-rows.ts'
 import { messageOptions, publish } from '../hosts/publishing.ts'
 import { moveQueue } from '../hosts/queue-move.ts'
 import { tableOption } from '../hosts/table-option.ts'
 import { bodyCells } from '../messages/content-cells.ts'
-import { flag, type InputOf, integer, oneOf, optionalOneOf, required } from '../option.ts'
+import { flag, type InputOf, oneOf, optionalOneOf, required } from '../option.ts'
 import { counted, timeCells } from '../output/rows.ts'
 import { unlessRefused } from '../reports/survey.ts'
 import { done, record, type Verb, type VerbContext, verb } from '../verb.ts'
@@ -69,7 +69,7 @@ const browse = verb('queue', 'browse', {
     queue,
     ...pageOptions,
     max: { ...pageOptions.max, fallback: 20 },
-    bodyBytes: integer(4096, { min: 16, max: BROWSED_BYTES_MAX, unit: 'bytes' }, 'longer bodies are cut'),
+    bodyBytes,
     ...hostOptions,
   },
   async run(context, input) {

@@ -25,10 +25,13 @@ interface Keyed<Item> {
   readonly item: Item
 }
 
-/** Filters and sorts in slices. The memory depends on the end of the page, not on the number of items. */
+/**
+ * Filters and sorts in slices. The memory depends on the end of the page, not on the number of items.
+ * @param items undefined is a step of a search that has found nothing
+ */
 export async function pageOf<Item>(
   clock: Clock,
-  items: Iterable<Item>,
+  items: Iterable<Item | undefined>,
   query: PageQuery<Item>,
 ): Promise<Page<Item>> {
   const slices = new WorkSlices(clock, 16 * RUN_LENGTH)
@@ -39,8 +42,8 @@ export async function pageOf<Item>(
   let kept: Keyed<Item>[] = []
   let [matchCount, totalCount] = [0, 0]
   for (const item of items) {
-    totalCount++
-    if (query.matches?.(item) ?? true) {
+    if (item !== undefined) totalCount++
+    if (item !== undefined && (query.matches?.(item) ?? true)) {
       matchCount++
       kept.push({ key: query.keyOf(item), item })
     }

@@ -1,11 +1,19 @@
 import { count, decimal, type Fields, objectOf, plain, ref, text, time, yesOrNo } from './fields.ts'
 
 /** The two fields that `rowOf` makes of a table. */
-function pairs(name: string, mapName: string, about: string): Fields {
+export function pairs(name: string, mapName: string, about: string): Fields {
   return {
     [name]: text(`${about}, as name=value`),
     [mapName]: { type: 'object', description: about, additionalProperties: ref('TableValue') },
   }
+}
+
+export const messageContent: Fields = {
+  isBodyCut: yesOrNo(),
+  ...pairs('properties', 'propertyMap', 'its properties, with its headers'),
+  body: text('read as UTF-8'),
+  bodyBase64: text('the bytes of a body that is not text'),
+  bodyBytes: count('of the whole body'),
 }
 
 const declared = pairs('arguments', 'argumentMap', 'the arguments of its declaration')
@@ -61,11 +69,8 @@ export const hostShapes = {
     position: count('among the ready messages, from 1'),
     ...time('stored', 'when the broker stored it'),
     ...plain(text, 'exchange', 'routingKey'),
-    ...plain(yesOrNo, 'isRedelivered', 'isBodyCut'),
-    ...pairs('properties', 'propertyMap', 'its properties, with its headers'),
-    body: text('read as UTF-8'),
-    bodyBase64: text('the bytes of a body that is not text'),
-    bodyBytes: count('of the whole body'),
+    isRedelivered: yesOrNo(),
+    ...messageContent,
   }),
   PublishedMessage: objectOf(plain(text, 'exchange', 'routingKey')),
   Exchange: objectOf({ ...definition, exchange: text(), isInternal: yesOrNo() }),

@@ -1,6 +1,7 @@
 import { problemKinds } from '../../admin/reports/problem.ts'
 import { count, decimal, listOf, objectOf, plain, type Schema, text, texts, time, yesOrNo } from './fields.ts'
 import { hostShapes } from './host-shapes.ts'
+import { sessionShapes } from './session-shapes.ts'
 
 const id = text('the unique id of the message')
 const offsetId = text('the id that names its broker and its place in the log')
@@ -387,6 +388,7 @@ export type ShapeName = keyof (typeof messageShapes &
   typeof groupShapes &
   typeof brokerShapes &
   typeof userShapes &
+  typeof sessionShapes &
   typeof hostShapes)
 
 /** The fields of rows and records. Generated clients name their types after the keys. */
@@ -396,5 +398,6 @@ export const shapes: Readonly<Record<ShapeName, Schema>> = {
   ...groupShapes,
   ...brokerShapes,
   ...userShapes,
+  ...sessionShapes,
   ...hostShapes,
 }

@@ -8,7 +8,6 @@ export const PROBE_PREFIX: Buffer = Buffer.from('AMQP\0\0\x09\x01\x08\0\0\0\0\0\
 export const amqpDialect: Dialect = {
   name: 'amqp',
   title: 'AMQP',
-  hasQueues: true,
   checks: {
     title: 'AMQP',
     clients: 'AMQP clients',

@@ -44,6 +44,7 @@ import { endTransactionRequests } from './send/end-transaction.ts'
 import { recallRequests } from './send/recall.ts'
 import { replyRequests } from './send/replies.ts'
 import { sendRequests } from './send/send.ts'
+import { sessionRequests } from './sessions/session-requests.ts'
 import { unsupportedRequests } from './unsupported-requests.ts'
 
 /** The declarations of all files with handlers. A member of a Raft group needs them also while it has no broker. */
@@ -60,6 +61,7 @@ const families = [
   brokerConfigRequests,
   groupRequests,
   deviceRequests,
+  sessionRequests,
   hostRequests,
   importRequests,
   messageRequests,

@@ -14,6 +14,7 @@ import { hostHandlers } from './hosts/host-requests.ts'
 import { MemberPort } from './member/member-port.ts'
 import { memberHandlers } from './member/member-requests.ts'
 import { RocketmqGateway } from './rocketmq-gateway.ts'
+import { sessionHandlers } from './sessions/session-requests.ts'
 
 /** The remoting protocol in one process. Its gateways also handle the requests that manage the server. */
 export class RocketmqService implements Service {
@@ -50,7 +51,8 @@ export class RocketmqService implements Service {
     const mayChange = ({ peer }: Request): boolean => config.mayChange(peer)
     for (const family of management.accountHandlers(broker)) gateway.add(family)
     gateway.add(protocolHandlers(management.protocols))
-    gateway.add(hostHandlers({ access, broker, management, senders: gateway.senders }))
+    for (const handlers of [hostHandlers, sessionHandlers])
+      gateway.add(handlers({ access, broker, management, senders: gateway.senders }))
     gateway.add(leaderHistoryHandlers(leaders))
     gateway.add(deviceHandlers({ access, broker, management }))
     gateway.add(upgradeHandlers(broker, roleCheck(mayChange, 'the feature level')))

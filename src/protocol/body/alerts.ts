@@ -21,6 +21,7 @@ export const ALERT_KINDS = [
   'recoveredMessages',
   'noConsumers',
   'queueBacklog',
+  'droppedMessages',
 ] as const
 
 export type AlertKind = (typeof ALERT_KINDS)[number]

@@ -23,11 +23,14 @@ export interface HostPage<Item> {
   readonly total: number
 }
 
-export type BrowsedMessage = {
+export type BrowsedMessage = MessageContent & {
   readonly exchange: string
   readonly routingKey: string
   readonly isRedelivered: boolean
   readonly storedMs: number
+}
+
+export type MessageContent = {
   readonly properties: JsonTable
   /** The start of the body. */
   readonly bodyBase64: string
@@ -71,6 +74,6 @@ export function decodeHostReport<Report>(body: Buffer): Report {
   try {
     return JSON.parse(body.toString())
   } catch (cause) {
-    throw new MqError('badBody', 'the response about a virtual host is not JSON', { cause })
+    throw new MqError('badBody', 'the report of the broker is not JSON', { cause })
   }
 }

@@ -16,8 +16,6 @@ export interface Dialect {
   readonly isAlwaysServed?: boolean
   /** Whether its clients can use only topics that are on one broker. */
   readonly needsOneBroker?: boolean
-  /** Whether its clients use virtual hosts. Commands about those go to a broker that serves it. */
-  readonly hasQueues?: boolean
   readonly checks?: PortChecks
   readonly names?: Names
   readonly records?: Records

@@ -8,6 +8,7 @@ import { runChecks, until } from './checks.mjs'
 import { dashboardChecks } from './cli-dashboard.mjs'
 import { deviceChecks } from './cli-devices.mjs'
 import { messageChecks } from './cli-messages.mjs'
+import { mqttChecks } from './cli-mqtt.mjs'
 import { queueChecks } from './cli-queues.mjs'
 import { reportChecks } from './cli-reports.mjs'
 import { CommandLine } from './command-line.mjs'
@@ -695,6 +696,7 @@ const checks = {
   ...messageChecks({ cli, client, producer, newTopic, isTernmq }),
   ...deviceChecks({ cli, isTernmq }),
   ...reportChecks({ cli, client, send, consume, newTopic, isTernmq }),
+  ...mqttChecks({ cli, isTernmq }),
   ...queueChecks({ cli, newTopic, isTernmq }),
 
   // the browser tests have the brokers of TernMQ

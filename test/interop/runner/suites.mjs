@@ -358,7 +358,7 @@ function nodeSuite({ program, settings, signer, args = [], env = () => ({}), cho
 
 /** Runs the command line against both servers, because it supports RocketMQ too. */
 async function cliSuite({ name, dir, kind, ...rest }) {
-  const settings = { ...featureSettings, ...aclSettings, amqpListenPort: 0 }
+  const settings = { ...featureSettings, ...aclSettings, amqpListenPort: 0, mqttListenPort: 0 }
   const java = { module: 'client5', serialization: 'JSON', properties: signedBy(credentials) }
   const env = ({ dir, target }) => ({ INTEROP_JAVA: JSON.stringify(javaProgram({ ...java, dir, target })) })
   const run = nodeSuite({ program: 'node/cli.mjs', settings, signer: credentials, args: signerWords, env })

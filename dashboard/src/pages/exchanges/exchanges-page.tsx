@@ -1,11 +1,11 @@
 import type { ReactNode } from 'react'
 import { ChangeButton } from '../../parts/dialog.tsx'
 import { Page, PageTabs } from '../../parts/page.tsx'
+import { PagedList } from '../../parts/paged-list.tsx'
 import { useRoute } from '../../shell/route.ts'
 import { t } from '../../text/language.ts'
 import { Bindings } from '../queues/bindings.tsx'
 import type { Declared } from '../queues/definition.tsx'
-import { HostList } from '../queues/host-list.tsx'
 import { HostSearch, useHosts } from '../queues/host-search.tsx'
 import { CreateForm, ItemLink } from '../queues/item.tsx'
 
@@ -23,7 +23,7 @@ export function ExchangesPage(): ReactNode {
     </ChangeButton>
   )
   const exchanges = (
-    <HostList<ExchangeRow>
+    <PagedList<ExchangeRow>
       title={t('Exchanges')}
       verb="exchange list"
       input={{ vhost, contains }}

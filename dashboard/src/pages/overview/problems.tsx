@@ -1,5 +1,6 @@
 import { Button, Group, Stack, Text } from '@mantine/core'
 import { type ReactNode, useState } from 'react'
+import type { Input } from '../../api/http.ts'
 import { useVerb } from '../../api/queries.ts'
 import type { Maybe } from '../../api/rows.ts'
 import { Command } from '../../parts/command.tsx'
@@ -33,6 +34,7 @@ interface Advice {
   readonly button?: Phrase
   readonly page?: string
   readonly tab?: string
+  readonly params?: (problem: Problem) => Input
   /** Whether the sentence of the server is shown too, as it has the cause. */
   readonly hasCause?: boolean
 }
@@ -97,6 +99,13 @@ const adviceByKind: Readonly<Record<string, Advice>> = {
   blockedPublishers: {
     sentence: 'Broker {broker} blocks publishers: {count}.',
     ...toBrokers,
+    hasCause: true,
+  },
+  droppedMessages: {
+    sentence: 'Broker {broker} has dropped MQTT messages: {count}.',
+    button: 'Show the sessions',
+    page: 'sessions',
+    params: ({ broker }) => ({ broker: broker ?? undefined, sort: 'dropped' }),
     hasCause: true,
   },
   parkedTransactions: {
@@ -213,6 +222,7 @@ function ProblemItem({ problem }: { readonly problem: Problem }): ReactNode {
               name: group ?? problem.queueName,
               vhost: problem.vhost,
               tab: advice.tab,
+              ...advice.params?.(problem),
             })}
           >
             {t(advice.button)}

@@ -2,9 +2,9 @@ import { NativeSelect, Text, TextInput } from '@mantine/core'
 import type { ReactNode } from 'react'
 import { ChangeForm } from '../../parts/change-form.tsx'
 import { ChangeButton } from '../../parts/dialog.tsx'
+import { PagedList } from '../../parts/paged-list.tsx'
 import { useFields } from '../../parts/use-fields.ts'
 import { t } from '../../text/language.ts'
-import { HostList } from './host-list.tsx'
 import { type Item, ItemLink } from './item.tsx'
 
 type BindingRow = {
@@ -28,7 +28,7 @@ interface BindingsProps extends Ends {
 export function Bindings({ title = t('Bindings'), contains, ...ends }: BindingsProps): ReactNode {
   const { vhost } = ends
   return (
-    <HostList<BindingRow>
+    <PagedList<BindingRow>
       title={title}
       verb="binding list"
       input={{ ...ends, contains }}

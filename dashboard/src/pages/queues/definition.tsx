@@ -1,6 +1,6 @@
 import type { ReactNode } from 'react'
 import type { VerbQuery } from '../../api/queries.ts'
-import { Facts } from '../../parts/page.tsx'
+import { Facts, factsOf } from '../../parts/page.tsx'
 import { VerbPanel } from '../../parts/panel.tsx'
 import { flagText, UNKNOWN } from '../../text/format.ts'
 import { t } from '../../text/language.ts'
@@ -39,11 +39,4 @@ export function Definition<Fields extends Declared>({
       }
     </VerbPanel>
   )
-}
-
-export function factsOf(table: object): [string, string][] {
-  return Object.entries(table).map(([name, value]) => [
-    name,
-    (typeof value === 'string' && value) || JSON.stringify(value),
-  ])
 }

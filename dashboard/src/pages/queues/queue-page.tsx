@@ -6,12 +6,12 @@ import { ChangeForm } from '../../parts/change-form.tsx'
 import { ChangeButton } from '../../parts/dialog.tsx'
 import { ErrorNotice, Pill } from '../../parts/notice.tsx'
 import { Figures, Page, PageTabs } from '../../parts/page.tsx'
+import { PagedList } from '../../parts/paged-list.tsx'
 import { useRoute } from '../../shell/route.ts'
 import { bytesText, numberText } from '../../text/format.ts'
 import { t } from '../../text/language.ts'
 import { Bindings } from './bindings.tsx'
 import { type Declared, Definition } from './definition.tsx'
-import { HostList } from './host-list.tsx'
 import { DeleteButton, type Item, SendForm } from './item.tsx'
 import { QueueMessages } from './queue-messages.tsx'
 import type { QueueRow } from './queues-page.tsx'
@@ -96,7 +96,7 @@ function Actions({ queue, ...item }: Item & { readonly queue: QueueRow | undefin
 
 function Consumers({ name, vhost }: Item): ReactNode {
   return (
-    <HostList<ConsumerRow>
+    <PagedList<ConsumerRow>
       title={t('Consumers')}
       verb="queue consumers"
       input={{ queue: name, vhost }}

@@ -2,9 +2,9 @@ import { NativeSelect } from '@mantine/core'
 import type { ReactNode } from 'react'
 import { ChangeButton } from '../../parts/dialog.tsx'
 import { Page } from '../../parts/page.tsx'
+import { PagedList } from '../../parts/paged-list.tsx'
 import { setParams, useRoute } from '../../shell/route.ts'
 import { t } from '../../text/language.ts'
-import { HostList } from './host-list.tsx'
 import { HostSearch, useHosts } from './host-search.tsx'
 import { CreateForm, ItemLink } from './item.tsx'
 
@@ -46,7 +46,7 @@ export function QueuesPage(): ReactNode {
           onChange={({ target }) => setParams({ sort: target.value })}
         />
       </HostSearch>
-      <HostList<QueueRow>
+      <PagedList<QueueRow>
         title={t('Queues')}
         verb="queue list"
         input={{ vhost, contains, sort }}

@@ -20,6 +20,9 @@ const SUBJECT_FIELDS = Object.entries({
   accessKey: 'Account:',
   brokerName: 'Broker:',
   name: 'Member:',
+  session: 'Session:',
+  topicName: 'Mqtt:',
+  topicFilter: 'Mqtt:',
   vhost: 'Vhost:',
   exchange: 'Exchange:',
   queue: 'Queue:',
@@ -33,6 +36,7 @@ const SHOWN = [
   ...['consumeEnable', 'consumeBroadcastEnable', 'consumeMessageOrderly', 'retryMaxTimes', 'retryQueueNums'],
   ...['isForced', 'slaveAddress', 'successor', 'userType', 'userStatus', 'resource', 'policyType'],
   ...['admin', 'whiteRemoteAddress', 'defaultTopicPerm', 'defaultGroupPerm', 'topicPerms', 'groupPerms'],
+  ...['qos', 'retain'],
   ...['type', 'queueType', 'kind', 'destination', 'bindingKey', 'arguments'],
   ...['clients', 'access', 'filter', 'prune'],
 ]

@@ -1,5 +1,5 @@
 import type { AccessControl } from '../../../access/access-control.ts'
-import { Caller } from '../../../access/caller.ts'
+import { Caller, type CallerSource } from '../../../access/caller.ts'
 import { groupAccess, topicAccess } from '../../../auth/accesses.ts'
 import type { Principal } from '../../../auth/authority.ts'
 import { ACTIONS, type Action } from '../../../auth/policy.ts'
@@ -88,8 +88,12 @@ export class Senders {
     }
   }
 
+  sourceOf(request: Request): CallerSource {
+    return { address: request.peer.address, ...this.#sources.ofRequest(request) }
+  }
+
   callerOf(request: Request): Caller {
-    const source = { address: request.peer.address, ...this.#sources.ofRequest(request) }
+    const source = this.sourceOf(request)
     return new Caller(this.#access, source, this.#access.authority?.principal(request.text(ACCESS_KEY)))
   }
 }

@@ -6,13 +6,17 @@ import type { Request } from '../../../protocol/frame/request.ts'
 import { countOf } from './host-fields.ts'
 
 interface Listing<Item> {
-  readonly items: Iterable<Item>
+  /** See `pageOf`. */
+  readonly items: Iterable<Item | undefined>
   /** The text that is searched and sorted. */
   readonly nameOf: (item: Item) => string
   /** Sorts by a figure instead, the largest first. */
   readonly figureOf?: ((item: Item) => number) | undefined
   readonly isVisible: (item: Item) => boolean
-  readonly rowOf: (item: Item) => object
+  /** Undefined if the item has gone meanwhile. */
+  readonly rowOf: (item: Item) => object | undefined | Promise<object | undefined>
+  /** Default: `PAGE_BYTES_MAX`. */
+  readonly bytesMax?: number
 }
 
 export function rangeOf(request: Request): { readonly skip: number; readonly countMax: number } {
@@ -28,7 +32,7 @@ export async function hostPage<Item>(
   request: Request,
   listing: Listing<Item>,
 ): Promise<HostPage<object>> {
-  const { figureOf, isVisible, nameOf, rowOf } = listing
+  const { bytesMax = PAGE_BYTES_MAX, figureOf, isVisible, nameOf, rowOf } = listing
   const sought = request.optionalText('contains') ?? ''
   const page = await pageOf(broker.host.clock, listing.items, {
     ...rangeOf(request),
@@ -39,10 +43,11 @@ export async function hostPage<Item>(
   const items: object[] = []
   let length = 0
   for (const item of page.items) {
-    const row = rowOf(item)
+    const row = await rowOf(item)
+    if (!row) continue
     items.push(row)
     length += JSON.stringify(row).length
-    if (length > PAGE_BYTES_MAX) break
+    if (length > bytesMax) break
     if (slices.isDue()) await slices.pause()
   }
   return { items, total: page.matchCount }

@@ -1,13 +1,13 @@
 import { asChange, asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
 import { anyUser, onCluster } from '../../../auth/requests/rights.ts'
 import { queueCensus } from '../../../broker/reports/queue-census.ts'
-import { encodeHostReport, type QueueReport } from '../../../protocol/body/host-reports.ts'
-import type { HandlerFamily, Request, Response } from '../../../protocol/frame/request.ts'
-import { RequestCode } from '../../../protocol/frame/request-code.ts'
+import type { QueueReport } from '../../../protocol/body/host-reports.ts'
+import type { HandlerFamily } from '../../../protocol/frame/request.ts'
 import { bindingOperations } from './binding-operations.ts'
 import { exchangeOperations } from './exchange-operations.ts'
 import { messageOperations } from './message-operations.ts'
 import { queueOperations } from './queue-operations.ts'
+import { reportHandlers } from './report-handlers.ts'
 import { vhostOperations } from './vhost-operations.ts'
 import { type HostOperation, Visit, type VisitParts } from './visit.ts'
 
@@ -55,14 +55,7 @@ const operations: Readonly<Record<Name, HostOperation>> = {
 
 /** The requests of the tools about virtual hosts (docs/protocol/requests.md#virtual-hosts). */
 export function hostHandlers(parts: VisitParts): HandlerFamily {
-  const names = Object.keys(hostRequests) as Name[]
-  return Object.fromEntries(
-    names.map((name) => [RequestCode[name], (request: Request) => respond(parts, name, request)]),
+  return reportHandlers(parts.broker, hostRequests, (name, request) =>
+    operations[name](request, new Visit(parts, request)),
   )
-}
-
-async function respond(parts: VisitParts, name: Name, request: Request): Promise<Response> {
-  const report = await operations[name](request, new Visit(parts, request))
-  if (hostRequests[name].audit === 'changes') await parts.broker.queues.stored(true)
-  return { body: encodeHostReport(report) }
 }

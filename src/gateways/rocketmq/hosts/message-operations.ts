@@ -3,7 +3,6 @@ import { MqError } from '../../../base/errors.ts'
 import type { MessageProperties } from '../../../broker/exchanges/model/message-format.ts'
 import { DEMAND_SHIFT, REFUSED, ROUTED } from '../../../broker/exchanges/model/outcome.ts'
 import {
-  BROWSED_BYTES_MAX,
   type BrowsedMessage,
   DEFAULT_EXCHANGE,
   type HostPage,
@@ -12,6 +11,7 @@ import {
 import type { Request } from '../../../protocol/frame/request.ts'
 import { countOf, exchangeOf, nameOf, shortOf, tableOf } from './host-fields.ts'
 import { rangeOf } from './host-page.ts'
+import { contentOf, shownBytesOf } from './message-content.ts'
 import type { HostOperations } from './visit.ts'
 
 const PERSISTENT = 2
@@ -29,10 +29,9 @@ export const messageOperations: HostOperations<'TERN_BROWSE_QUEUE' | 'TERN_PUBLI
         'invalidParameter',
         `${name} is a stream: read it with a consumer, which deletes nothing`,
       )
-    const { hosts, queues } = visit.broker
+    const { queues } = visit.broker
     const { countMax, skip } = rangeOf(request)
-    // one more byte shows whether the cut is inside a character
-    const shownBytes = (countOf(request, 'bodyBytes', BROWSED_BYTES_MAX) ?? BROWSED_BYTES_MAX) + 1
+    const shownBytes = shownBytesOf(request)
     const found = await queues.browse(queue, {
       skip,
       countMax: Math.min(countMax, MESSAGES_MAX),
@@ -43,13 +42,7 @@ export const messageOperations: HostOperations<'TERN_BROWSE_QUEUE' | 'TERN_PUBLI
       routingKey: message.key,
       isRedelivered,
       storedMs: message.storedMs,
-      properties: { ...hosts.formats.of(message.format).propertiesOf(message) },
-      bodyBase64: message.body.toString(
-        'base64',
-        message.bodyAt,
-        Math.min(message.bodyEnd, message.bodyAt + shownBytes),
-      ),
-      bodyBytes: message.bodyBytes,
+      ...contentOf(visit.broker, message, shownBytes),
     }))
     return { items, total: queues.statusOf(queue).ready }
   },

@@ -47,8 +47,7 @@ export class Visit implements Actor {
         'noPermission',
         'the virtual hosts have users, but this port has none: run the command on the machine of the broker, or set authenticationEnabled',
       )
-    const { isLoaded, problem } = this.broker.queues
-    if (!isLoaded) throw new MqError('busy', problem ?? 'the broker is still loading its queues')
+    requireLoaded(this.broker)
     return this.#login
   }
 
@@ -76,17 +75,24 @@ export class Visit implements Actor {
     return host !== undefined && this.#login !== undefined && new HostPermit(this.#login, host).sees(name)
   }
 
-  /** Called before something is added. No client could use it, and the store would get a newer format. */
   requirePort(): void {
-    if (this.#parts.management.protocols().includes('amqp')) return
-    const { brokerName } = this.broker.settings
-    throw new MqError(
-      'invalidParameter',
-      `${brokerName} does not serve AMQP: start it with --amqp-listen-port 5672`,
-    )
+    requirePort(this.#parts, 'amqp', 5672)
   }
 
   checkTopic(topic: string, action: 'Pub' | 'Sub'): void {
     this.login.caller.require([topicAccess(topic, [action])])
   }
+}
+
+/** Called before something is added. No client could use it, and the store would get a newer format. */
+export function requirePort({ broker, management }: VisitParts, protocol: string, usualPort: number): void {
+  if (management.protocols().includes(protocol)) return
+  throw new MqError(
+    'invalidParameter',
+    `${broker.settings.brokerName} does not serve ${protocol.toUpperCase()}: start it with --${protocol}-listen-port ${usualPort}`,
+  )
+}
+
+export function requireLoaded({ queues: { isLoaded, problem } }: Broker): void {
+  if (!isLoaded) throw new MqError('busy', problem ?? 'the broker is still loading its queues')
 }

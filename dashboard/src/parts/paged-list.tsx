@@ -1,16 +1,16 @@
 import { Stack, Text } from '@mantine/core'
 import { type ReactNode, useState } from 'react'
-import type { Input } from '../../api/http.ts'
-import { useVerb } from '../../api/queries.ts'
-import type { Column } from '../../parts/columns.ts'
-import { DataTable, Pages } from '../../parts/data-table.tsx'
-import { VerbPanel } from '../../parts/panel.tsx'
-import { numberText } from '../../text/format.ts'
-import { t } from '../../text/language.ts'
+import type { Input } from '../api/http.ts'
+import { useVerb } from '../api/queries.ts'
+import { numberText } from '../text/format.ts'
+import { t } from '../text/language.ts'
+import type { Column } from './columns.ts'
+import { DataTable, Pages } from './data-table.tsx'
+import { VerbPanel } from './panel.tsx'
 
 const PAGE_SIZE = 50
 
-interface HostListProps<Row> {
+interface PagedListProps<Row> {
   readonly title: string
   readonly verb: string
   readonly input: Input
@@ -23,7 +23,7 @@ interface HostListProps<Row> {
 }
 
 /** A list of which the broker sends one page at a time, because it can have a million rows. */
-export function HostList<Row>(props: HostListProps<Row>): ReactNode {
+export function PagedList<Row>(props: PagedListProps<Row>): ReactNode {
   return <Paged key={JSON.stringify(props.input)} {...props} />
 }
 
@@ -36,7 +36,7 @@ function Paged<Row>({
   keyOf,
   actions,
   ...options
-}: HostListProps<Row>): ReactNode {
+}: PagedListProps<Row>): ReactNode {
   const [page, setPage] = useState(1)
   const range = { max: PAGE_SIZE, skip: (page - 1) * PAGE_SIZE || undefined }
   const query = useVerb<Row, { total: number }>(verb, { ...input, ...range }, options)
