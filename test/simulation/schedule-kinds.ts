@@ -1,6 +1,7 @@
 import { clusterSchedules } from './cluster/cluster-schedules.ts'
 import { grpcSchedules } from './grpc/grpc-schedules.ts'
 import { kafkaSchedules } from './kafka/kafka-schedules.ts'
+import { mqttSchedules } from './mqtt/mqtt-schedules.ts'
 import { queueSchedules } from './queues/queue-schedules.ts'
 import { raftSchedules } from './raft/raft-schedules.ts'
 import { replicationSchedules } from './replication/replication-schedules.ts'
@@ -18,6 +19,7 @@ export const scheduleKinds: readonly ScheduleKind[] = [
   grpcSchedules,
   retentionSchedules,
   queueSchedules,
+  mqttSchedules,
 ]
 
 /** @throws RangeError if there is no kind of this name */

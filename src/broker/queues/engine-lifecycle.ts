@@ -31,7 +31,7 @@ export abstract class EngineLifecycle implements BrokerFeature {
   protected term: Term | undefined
   /** See `addOwner`. */
   protected readonly privateOwners = new Map<string, QueueOwner>()
-  readonly #definitions = new Map<number, Definitions>()
+  readonly definitions = new Map<number, Definitions>()
   readonly #listeners = new Set<QueueListener>()
   readonly #replay: JournalReplay
   #takeover: Takeover | undefined
@@ -41,7 +41,7 @@ export abstract class EngineLifecycle implements BrokerFeature {
 
   constructor(parts: EngineParts) {
     this.parts = parts
-    this.#replay = new JournalReplay(parts, this.#definitions, {
+    this.#replay = new JournalReplay(parts, this.definitions, {
       cleared: () => {
         this.#phase = 'loading'
         this.epoch++
@@ -89,9 +89,9 @@ export abstract class EngineLifecycle implements BrokerFeature {
 
   /** Must be called before the broker opens. */
   addDefinitions(definitions: Definitions): void {
-    if (this.#definitions.has(definitions.kind))
+    if (this.definitions.has(definitions.kind))
       throw new MqError('internal', `two definitions of the queues have the kind ${definitions.kind}`)
-    this.#definitions.set(definitions.kind, definitions)
+    this.definitions.set(definitions.kind, definitions)
   }
 
   /** Gives a space to another layer than `owner`. Listings of all queues and spaces leave it out. */
@@ -234,7 +234,7 @@ export abstract class EngineLifecycle implements BrokerFeature {
     this.epoch++
     this.term = new Term(
       {
-        ...{ ...parts, rulesOf, totals, definitions: this.#definitions, listeners: this.#listeners },
+        ...{ ...parts, rulesOf, totals, definitions: this.definitions, listeners: this.#listeners },
         deadLetter: (queue, message, reason) => this.#ownerOf(queue).deadLetter(queue, message, reason),
         nowMs: () => this.nowMs,
         failed: () => this.#reload(takeover),

@@ -17,6 +17,7 @@ import {
 import type { Group, Member } from './group.ts'
 import type { Loops } from './loops.ts'
 import { PATIENCE_MS } from './patience.ts'
+import type { QueueLoad } from './queue-kills.ts'
 
 const REST_MS = 50
 const BURST = 6
@@ -26,7 +27,9 @@ const PREFETCH = 50
 type Session = (connection: ChannelModel) => Promise<void>
 
 /** The clients of the simulation's part `queues`, with amqplib. Each connects to any member. */
-export class AmqpLoad {
+export class AmqpLoad implements QueueLoad {
+  static readonly flags = { amqpListenPort: String(AMQP_PORT) }
+  readonly promise = 'no confirmed message is lost, and each repetition is flagged'
   readonly ledger = new QueueLedger()
   readonly #group: Group
   readonly #random: Random
@@ -66,7 +69,7 @@ export class AmqpLoad {
   }
 
   /** Stops the clients, empties all queues, and compares them with the ledger. */
-  async audit(loops: Loops): Promise<void> {
+  async audit(loops: Loops): Promise<string> {
     const { ledger } = this
     const backlogs: Record<keyof Backlogs, string[]> = { kept: [], moved: [], dead: [] }
     this.#isStopped = true
@@ -85,6 +88,11 @@ export class AmqpLoad {
       await eventually(check, { what: 'all messages', withinMs: PATIENCE_MS })
     })
     if (this.#violation) throw this.#violation
+    const { confirmedCount, deliveryCount, removalCount, repeatCount, sent } = ledger
+    return (
+      `${confirmedCount} of ${sent.length} messages confirmed, ${deliveryCount} deliveries, ` +
+      `${repeatCount} of them repeated, ${removalCount} messages moved by transactions`
+    )
   }
 
   readonly #publish: Session = async (connection) => {

@@ -1,7 +1,7 @@
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
-import { AMQP_PORT } from '../../simulation/queues/topology.ts'
+import type { Random } from '#ternmq/base/host.ts'
+import type { TestEnd } from '../../harness/test-end.ts'
 import type { Lab } from '../lab.ts'
-import { AmqpLoad } from './amqp-load.ts'
 import { killed, type Scene, stopped, suspended } from './faults.ts'
 import { Group } from './group.ts'
 import { Loops } from './loops.ts'
@@ -15,20 +15,41 @@ const MESSAGES_MIN = 20
 /** One of these follows the first kill of the leader, and each tenth after it. */
 const OTHER_FAULTS = [stopped, allKilled, (scene: Scene) => suspended(scene, 0), followerErased]
 
-/** Kills the leader under the load of amqplib, until it was replaced often enough. */
-export async function queueKills(lab: Lab, { changeCount = 2, network, print, seed }: Plan): Promise<void> {
+/** Clients of the queue engine. */
+export interface QueueLoad {
+  /** What `audit` checks. */
+  readonly promise: string
+  start(loops: Loops, namesrv: string): Promise<void>
+  untilAcked(count: number): Promise<void>
+  /** @returns the counts for the report */
+  audit(loops: Loops): Promise<string>
+}
+
+interface LoadKind {
+  /** Settings of the brokers. */
+  readonly flags: Readonly<Record<string, string>>
+  new (group: Group, random: Random, cleanup: TestEnd): QueueLoad
+}
+
+/** Kills the leader under a load, until it was replaced often enough. */
+export async function queueKills(
+  lab: Lab,
+  { changeCount = 2, network, print, seed }: Plan,
+  Load: LoadKind,
+): Promise<void> {
+  const namesrvAddr = await startNameServer(lab, HUB)
   const group = await Group.start(lab, {
     brokerName: 'broker-a',
     machines: [await network.add(), await network.add(), await network.add()],
-    namesrvAddr: await startNameServer(lab, HUB),
+    namesrvAddr,
     flags: {
-      amqpListenPort: String(AMQP_PORT),
+      ...Load.flags,
       mappedFileSizeCommitLog: String(1024 * 1024),
       raftLingerMs: '0',
     },
   })
   const loops = new Loops(lab.cleanup)
-  const load = new AmqpLoad(group, new SeededRandom(`${seed} load`))
+  const load = new Load(group, new SeededRandom(`${seed} load`), lab.cleanup)
   const scene = { group, load, network, random: new SeededRandom(seed) }
   /** @returns whether another member leads afterwards */
   const strike = async (fault: (scene: Scene) => Promise<void>): Promise<boolean> => {
@@ -39,9 +60,9 @@ export async function queueKills(lab: Lab, { changeCount = 2, network, print, se
     await load.untilAcked(MESSAGES_MIN)
     return group.leader !== leader
   }
-  await load.start(loops)
+  await load.start(loops, namesrvAddr)
   await load.untilAcked(MESSAGES_MIN)
-  await lab.check('the queues continue after each fault', async () => {
+  await lab.check('the clients continue after each fault', async () => {
     let [kills, changes, others] = [0, 0, 0]
     while (changes < changeCount) {
       print(
@@ -52,14 +73,7 @@ export async function queueKills(lab: Lab, { changeCount = 2, network, print, se
     }
     return `${kills} kills of the leader, ${changes} of them with a change; ${others} other faults`
   })
-  await lab.check('no confirmed message is lost, and each repetition is flagged', async () => {
-    await load.audit(loops)
-    const { confirmedCount, deliveryCount, removalCount, repeatCount, sent } = load.ledger
-    return (
-      `${confirmedCount} of ${sent.length} messages confirmed, ${deliveryCount} deliveries, ` +
-      `${repeatCount} of them repeated, ${removalCount} messages moved by transactions`
-    )
-  })
+  await lab.check(load.promise, () => load.audit(loops))
 }
 
 async function allKilled({ group: { members } }: Scene): Promise<void> {

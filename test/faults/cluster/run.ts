@@ -18,7 +18,7 @@ import { Network } from './network.ts'
 import { scenarios } from './scenarios.ts'
 
 const help = `npm run test:faults -- cluster [options]
-  --changes N   changes of the leader in the scenarios faults and queues. Default: 200
+  --changes N   changes of the leader in the scenarios faults, queues and mqtt. Default: 200
   --short       most faults once, and no scenario with a *
   --only a,b    run only these scenarios
   --seed TEXT   determines the order of the faults

@@ -1,5 +1,7 @@
+import { AmqpLoad } from './amqp-load.ts'
 import { checkerCases } from './checker-cases.ts'
 import { rollingRestart, shortPauses, twoGroups } from './default-clients.ts'
+import { MqttLoad } from './mqtt-load.ts'
 import { queueKills } from './queue-kills.ts'
 import { registrations } from './registrations.ts'
 import type { Scenario } from './scenario.ts'
@@ -12,7 +14,17 @@ export const scenarios: readonly Scenario[] = [
   { name: 'nameservers', about: "mqadmin clusterList, also at RocketMQ's NameServer", run: registrations },
   { name: 'faults', about: 'faults of the leader under load, with an audit and Porcupine', run: underFaults },
   { name: 'sorting', about: 'kills and changes of the leader while segments are written', run: whileSorting },
-  { name: 'queues', about: 'kills and changes of the leader under the load of amqplib', run: queueKills },
+  {
+    name: 'queues',
+    about: 'kills and changes of the leader under the load of amqplib',
+    run: (lab, plan) => queueKills(lab, plan, AmqpLoad),
+  },
+  {
+    name: 'mqtt',
+    about: 'the same under the load of mqtt.js',
+    isLong: true,
+    run: (lab, plan) => queueKills(lab, plan, MqttLoad),
+  },
   { name: 'pauses', about: 'a SIGSTOP of 500 ms starts no election', isLong: true, run: shortPauses },
   { name: 'rolling', about: 'no send fails in a rolling restart', isLong: true, run: rollingRestart },
   { name: 'two-groups', about: 'no send fails while a leader is killed', isLong: true, run: twoGroups },

@@ -11,6 +11,15 @@ import type { Servers } from './servers.ts'
 /** These test the group itself, and the part `raft` has them. */
 const LEFT_OUT = { lostDeletion: 0, damagedLog: 0, damagedJournal: 0, addMember: 0, removeMember: 0 } as const
 
+const REPAIRS = { damagedLog: 12, decayedLogs: 12, lostDisk: 12 } as const
+
+interface Options {
+  readonly commands: Command[]
+  /** Makes repairs likely: of damaged log files, and of members without their disks. */
+  readonly isStressed?: boolean
+  readonly failed: (error: unknown) => void
+}
+
 /** A Raft group of three members. */
 export class GroupServers implements Servers {
   readonly shape = 'group'
@@ -18,16 +27,18 @@ export class GroupServers implements Servers {
   readonly #group: SimulatedGroup
   readonly #faults: RaftFaults
   readonly #isLazy: boolean
+  readonly #weights: Readonly<Record<keyof typeof raftFaults, number>>
 
   constructor(
     world: World,
     flags: Readonly<Record<string, string>>,
-    { commands, failed }: { commands: Command[]; failed: (error: unknown) => void },
+    { commands, failed, isStressed }: Options,
   ) {
     const isLazy = below(world.random, 3) === 0
     const group = new SimulatedGroup(world, 3, { ...flags, raftAckFrom: isLazy ? 'PAGE_CACHE' : 'DISK' })
     this.#world = world
     this.#isLazy = isLazy
+    this.#weights = { ...raftFaults, ...LEFT_OUT, blackout: 3, ...(isStressed && REPAIRS) }
     this.#group = group
     this.#faults = new RaftFaults({ world, group, commands, isLazy, mayLose: true, failed })
   }
@@ -61,7 +72,7 @@ export class GroupServers implements Servers {
   }
 
   strike(): string {
-    const fault = draw(this.#world.random, { ...raftFaults, ...LEFT_OUT, blackout: 3 })
+    const fault = draw(this.#world.random, this.#weights)
     return this.#faults.begin(fault, this.#group.drawTarget()) ? fault : 'none'
   }
 

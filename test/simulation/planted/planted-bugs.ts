@@ -2,7 +2,16 @@
 export interface PlantedBug {
   readonly name: string
   /** Part of the simulation that must find it. */
-  readonly part: 'store' | 'replication' | 'cluster' | 'raft' | 'kafka' | 'grpc' | 'queues' | 'matrix'
+  readonly part:
+    | 'store'
+    | 'replication'
+    | 'cluster'
+    | 'raft'
+    | 'kafka'
+    | 'grpc'
+    | 'queues'
+    | 'mqtt'
+    | 'matrix'
   /** For `matrix`: the cells that must find it. */
   readonly cell?: string
   /** Has found it before, and is tried first. After a change of the program, a search may have to find another. */
@@ -468,5 +477,29 @@ export const plantedBugs: readonly PlantedBug[] = [
     file: 'broker/queues/space/queue-census.js',
     find: 'this.#messages.add(from, end)',
     replace: 'this.#messages.add(from + 1, end)',
+  },
+  {
+    name: 'a session stores no packet ids',
+    part: 'mqtt',
+    seed: 0,
+    file: 'broker/sessions/state/session-table.js',
+    find: 'putPacketId(this.#ensure(id), packetId, order);',
+    replace: '',
+  },
+  {
+    name: 'a new leader publishes no stored will',
+    part: 'mqtt',
+    seed: 1,
+    file: 'broker/sessions/sessions.js',
+    find: 'yield* this.#wills.arming();',
+    replace: '',
+  },
+  {
+    name: 'sorting leaves a shared body in the deleted log file',
+    part: 'mqtt',
+    seed: 0,
+    file: 'store/retention/file-sorter.js',
+    find: 'keeper.completed(record)',
+    replace: 'record',
   },
 ]

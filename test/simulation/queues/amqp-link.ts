@@ -22,17 +22,11 @@ import {
 import { headWith } from '#ternmq/gateways/amqp/codec/properties.ts'
 // a server loads it on demand, which would take real time
 import '#ternmq/gateways/amqp/gateway-code.ts'
+import { Link, LinkLost, RESPONSE_MS_MAX, withConnection } from './link.ts'
 import { AMQP_PORT } from './topology.ts'
-
-/** Longer than the broker waits for a sync or a replica. */
-const RESPONSE_MS_MAX = 6000
-const CONNECT_MS_MAX = 1000
 
 /** CONNECTION_FORCED, RESOURCE_ERROR, NOT_ALLOWED of a slave, and INTERNAL_ERROR. No fault explains another code. */
 const FAULT_CODES = [320, 506, 530, 541]
-
-/** The connection has ended, as faults allow. */
-export class LinkLost extends Error {}
 
 export interface Arrival {
   /** The body without its padding. */
@@ -41,47 +35,37 @@ export interface Arrival {
   readonly redelivered: boolean
 }
 
-/** A client's connection with one channel. Its waits throw `LinkLost`. */
-export class AmqpLink {
+/** A client's connection with one channel. */
+export class AmqpLink extends Link {
   onArrival: ((arrival: Arrival) => void) | undefined
-  readonly #host: Host
   readonly #connection: Connection
   readonly #frames = new FrameReader(NEW_BUFFERS)
   readonly #methods: Method[] = []
   readonly #arrivals: Arrival[] = []
   #envelope = { deliveryTag: 0, redelivered: false }
   #bodyBytes = 0
-  #error: Error | undefined
-  #wake: (() => void) | undefined
 
   private constructor(host: Host, connection: Connection) {
-    this.#host = host
+    super(host.clock)
     this.#connection = connection
     connection.start({
       data: (chunk) => this.#read(chunk),
       drained: () => undefined,
-      closed: () => this.#end(new LinkLost('closed')),
+      closed: () => this.end(new LinkLost('closed')),
     })
   }
 
   /** Connects, does the work, and drops the connection. */
-  static async use<Result>(
+  static use<Result>(
     host: Host,
     address: string,
     work: (link: AmqpLink) => Promise<Result>,
   ): Promise<Result> {
-    const connection = await host.net
-      .connect({ host: address, port: AMQP_PORT }, CONNECT_MS_MAX)
-      .catch((cause) => {
-        throw new LinkLost('unreachable', { cause })
-      })
-    const link = new AmqpLink(host, connection)
-    try {
+    return withConnection(host, { host: address, port: AMQP_PORT }, async (connection) => {
+      const link = new AmqpLink(host, connection)
       await link.#open()
-      return await work(link)
-    } finally {
-      connection.destroy()
-    }
+      return work(link)
+    })
   }
 
   send<Name extends MethodName>(name: Name, fields?: Partial<Fields<Name>>): void {
@@ -100,7 +84,7 @@ export class AmqpLink {
 
   /** The next method that is no `basic.deliver`. */
   async response(): Promise<Method> {
-    await this.#untilAny(this.#methods, RESPONSE_MS_MAX)
+    await this.untilAny(this.#methods, RESPONSE_MS_MAX)
     const method = this.#methods.shift()
     if (!method) throw new LinkLost('timeout')
     return method
@@ -108,7 +92,7 @@ export class AmqpLink {
 
   /** The messages since the last call. It waits for the first one. */
   async arrivals(withinMs = RESPONSE_MS_MAX): Promise<Arrival[]> {
-    await this.#untilAny(this.#arrivals, withinMs)
+    await this.untilAny(this.#arrivals, withinMs)
     if (this.#arrivals.length === 0) this.#write(HEARTBEAT)
     return this.#arrivals.splice(0)
   }
@@ -136,21 +120,8 @@ export class AmqpLink {
     await this.call('channel.open')
   }
 
-  async #untilAny(items: readonly unknown[], withinMs: number): Promise<void> {
-    if (items.length === 0 && !this.#error)
-      await new Promise<void>((resolve) => {
-        const timer = this.#host.clock.after(withinMs, resolve)
-        this.#wake = () => {
-          if (items.length === 0 && !this.#error) return
-          timer.cancel()
-          resolve()
-        }
-      })
-    if (items.length === 0 && this.#error) throw this.#error
-  }
-
   #write(bytes: Buffer): void {
-    if (!this.#error) this.#connection.write(bytes)
+    if (!this.error) this.#connection.write(bytes)
   }
 
   #read(chunk: Buffer): void {
@@ -160,13 +131,13 @@ export class AmqpLink {
       else if (type === HEADER_FRAME) this.#bodyBytes = readBodySize(payload)
       else if (type === BODY_FRAME) this.#arrive(payload.buffer.toString('latin1', payload.at, payload.end))
     }
-    this.#wake?.()
+    this.wake?.()
   }
 
   #take(method: Method): void {
     if ('redelivered' in method) this.#envelope = method
     if ('replyCode' in method)
-      this.#end(new (FAULT_CODES.includes(method.replyCode) ? LinkLost : Error)(method.replyText))
+      this.end(new (FAULT_CODES.includes(method.replyCode) ? LinkLost : Error)(method.replyText))
     else if (method.name !== 'basic.deliver') this.#methods.push(method)
   }
 
@@ -175,10 +146,5 @@ export class AmqpLink {
     const arrival = { ...this.#envelope, text: body.trimEnd() }
     this.#arrivals.push(arrival)
     this.onArrival?.(arrival)
-  }
-
-  #end(error: Error): void {
-    this.#error ??= error
-    this.#wake?.()
   }
 }

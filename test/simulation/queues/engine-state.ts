@@ -1,5 +1,6 @@
 import { JOURNAL_QUEUE_ID } from '#ternmq/broker/queues/journal/queue-topic.ts'
 import type { QueueEngine } from '#ternmq/broker/queues/queue-engine.ts'
+import { KINDS } from '#ternmq/broker/sessions/state/parts.ts'
 import { QUEUES_TOPIC } from '#ternmq/protocol/model/names.ts'
 import type { TopicQueue } from '#ternmq/protocol/model/topic-queue.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
@@ -10,7 +11,7 @@ export function engineStateOf({ address, system }: ServerMachine): string[] {
   const { hosts, queues } = system.broker
   const { coveredEnd, doubtedEnd, nextQueueId, shiftMs } = queues.state
   const items: unknown[] = [{ coveredEnd, doubtedEnd, nextQueueId, shiftMs }]
-  for (const queue of queues.all()) {
+  for (const queue of queues.state.all()) {
     items.push([queue.id, queue.name, queue.shape])
     for (const list of queue.lists().filter(({ count }) => count > 0)) {
       const { bytes, level, mark, mayExpire, returns = [] } = list
@@ -29,13 +30,18 @@ export function engineStateOf({ address, system }: ServerMachine): string[] {
     for (const { name, type } of exchanges.all()) items.push([name, type])
     for (const { destination, key, source } of bindings.all()) items.push([source, key, destination])
   }
-  return items.map((item) => JSON.stringify(item))
+  return [...items.map((item) => JSON.stringify(item)), ...sessionStateOf(queues)]
+}
+
+function* sessionStateOf({ definitions }: QueueEngine): Generator<string> {
+  for (const [name, kind] of Object.entries(KINDS))
+    for (const text of definitions.get(kind)?.restate() ?? []) if (text) yield `${name} ${text}`
 }
 
 /** Whether a record belongs to the engine, and a replica may have dropped it. */
 export function isDeadFor(engine: QueueEngine, { queueId, topic }: TopicQueue, offset: number): boolean {
   if (topic !== QUEUES_TOPIC || !engine.exactBases) return false
   if (queueId === JOURNAL_QUEUE_ID) return offset < engine.exactBases.spareBase
-  const lists = [...engine.all()].flatMap((queue) => queue.lists())
+  const lists = [...engine.state.all()].flatMap((queue) => queue.lists())
   return lists.every((list) => list.runsFrom(offset, 1)[0] !== offset)
 }

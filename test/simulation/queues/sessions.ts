@@ -3,22 +3,15 @@ import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Method } from '#ternmq/gateways/amqp/codec/methods.ts'
 import type { ClientMachine } from '../cluster/client-machine.ts'
 import { draw } from '../draw.ts'
-import type { Notes } from '../schedule-kind.ts'
-import { AmqpLink, type Arrival, LinkLost } from './amqp-link.ts'
+import type { AmqpLink, Arrival } from './amqp-link.ts'
 import { type Declarations, STEP_COUNT } from './declarations.ts'
 import type { QueueLedger, Reading, Sent } from './queue-ledger.ts'
+import { type Stage, stays } from './stage.ts'
 import { BINDINGS, EXCHANGE, HALVES, QUEUES } from './topology.ts'
 
-/** State shared by all clients. */
-export interface QueueStage extends Notes {
+export interface QueueStage extends Stage {
   readonly ledger: QueueLedger
   readonly declarations: Declarations
-  readonly hosts: () => readonly string[]
-  isSending: boolean
-  /** Whether the brokers have recovered from all faults. Consumers then stay, so that no new one hides a stall. */
-  isCalm: boolean
-  /** The first error of a client. It ends the schedule. */
-  failure: unknown
 }
 
 /** The work of a client on one connection. */
@@ -33,28 +26,6 @@ export const SESSIONS: readonly Session[] = [
   moving,
   declaring,
 ]
-
-/** Repeats a session at any of the brokers. */
-export async function repeat(session: Session, machine: ClientMachine, stage: QueueStage): Promise<void> {
-  for (
-    const { host, process, random } = machine;
-    !process.isDead;
-    await machine.pause(100 + below(random, 400))
-  ) {
-    const hosts = stage.hosts()
-    const address = hosts[below(random, hosts.length)] as string
-    const mustLast = stage.isCalm
-    let isOpen = false
-    await AmqpLink.use(host, address, (link) => {
-      isOpen = true
-      return session(link, machine, stage)
-    }).catch((error: Error) => {
-      host.log.debug({ address, error: error.message }, `${session.name} has ended`)
-      // a slave refuses clients
-      if (!(error instanceof LinkLost) || (mustLast && isOpen)) stage.failure ??= error
-    })
-  }
-}
 
 export async function declareTopology(link: AmqpLink): Promise<void> {
   await link.call('exchange.declare', { exchange: EXCHANGE, type: 'direct', durable: true })
@@ -161,8 +132,4 @@ async function watch(
 async function subscribe(link: AmqpLink, queue: string, { random }: ClientMachine): Promise<void> {
   await link.call('basic.qos', { prefetchCount: Number(draw(random, { 0: 1, 3: 1, 20: 2 })) })
   await link.call('basic.consume', { queue })
-}
-
-function stays(machine: ClientMachine, { isCalm }: QueueStage): boolean {
-  return isCalm || !machine.happens(0.04)
 }
