@@ -42,7 +42,8 @@ export class MqttSchedule {
     )
     this.#site = new EngineSite(seed, notes, {
       name: 'mqtt',
-      settings: MQTT_FLAGS,
+      // a full disk would delete the topic's messages
+      settings: { ...MQTT_FLAGS, cleanFileForciblyEnable: 'false' },
       programs: [...programs, this.#produce],
     })
     this.#stage = Object.assign(this.#site.stage, {
@@ -121,6 +122,12 @@ export class MqttSchedule {
 
   async #audit(): Promise<void> {
     const [site, { ledger, tally }] = [this.#site, this.#stage]
+    const bodies: string[] = []
+    await site.steps.until(() => this.#readTopic(bodies), 'the topic is readable')
+    ledger.checkTopic(bodies)
+    // this must take no body from the sleeper or the retained messages
+    site.leader.deletions.deleteTopic(TOPIC)
+    await site.steps.advance(2000)
     const produced = await site.atLeader(this.#sleeper.use, (link) => this.#wakeSleeper(link))
     await this.#untilDelivered([SLEEPER])
     ledger.checkRetained(
@@ -129,9 +136,6 @@ export class MqttSchedule {
         retainedMessages,
       ),
     )
-    const bodies: string[] = []
-    await site.steps.until(() => this.#readTopic(bodies), 'the topic is readable')
-    ledger.checkTopic(bodies)
     const expected = bodies.filter((body) => body.startsWith(PRODUCED))
     assert(String(produced) === String(expected), `I48: a session got ${produced} instead of ${expected}`)
     tally.add('message of a producer', produced.length)
