@@ -63,11 +63,6 @@ const foreignSettings: Readonly<Record<string, ForeignSetting>> = {
     reason:
       'it stores the tags of messages in additional files. Without it, ternmq store rebuild writes the tags into the queues again',
   },
-  enableMultiDispatch: {
-    isHarmless: isOff,
-    reason:
-      'it keeps LMQs and their offsets in files that TernMQ does not read. On a new store, enableLmq alone is enough',
-  },
   messageStorePlugIn: {
     isHarmless: (value) => value === '',
     reason: 'it keeps older messages in another store',

@@ -281,6 +281,10 @@ describe('A settings file', () => {
     assert.equal((await read(`mappedFileSizeCommitLog=2097152\n${old}`)).mappedFileSizeCommitLog, 2_097_152)
   })
 
+  it('may have both settings that RocketMQ requires for LMQs', async () => {
+    assert.equal((await read('enableLmq=true\nenableMultiDispatch=true')).enableLmq, true)
+  })
+
   for (const line of [
     'storeType=defaultRocksDB',
     'configManagerVersion=v2',

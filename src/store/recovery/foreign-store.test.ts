@@ -43,6 +43,14 @@ describe('A store that RocketMQ has written in another format', () => {
     assert.deepEqual(disk.listSync('/store'), ['0'.repeat(20)])
   })
 
+  it('is rejected if enableLmq has moved the offsets of its groups', () => {
+    const path = '/store/config/lmqConsumerOffset.json'
+    const disk = diskWith({ [path]: Buffer.from('{}') })
+    assert.throws(() => open(disk), { kind: 'badSetting', message: /Rename it to consumerOffset.json/ })
+    disk.renameSync(path, '/store/config/consumerOffset.json')
+    open(disk)
+  })
+
   for (const dir of ['consumequeue', 'config/topics', 'config/rdb']) {
     it(`is rejected if ${dir} is a database, until it no longer is`, () => {
       const disk = diskWith({ [`/store/${dir}/CURRENT`]: Buffer.from('MANIFEST-000005\n') })

@@ -25,7 +25,7 @@ const databases = [
 ] as const
 
 /**
- * Rejects a store that RocketMQ has written with DLedger or RocksDB, and the folder of a log. The
+ * Rejects a store that RocketMQ has written with DLedger, RocksDB or LMQs, and the folder of a log. The
  * start would treat such a log as damaged, or find neither queues nor offsets.
  * @param isOurs whether TernMQ has used the store before
  * @throws MqError badSetting, except for a log that an operator has accepted as lost
@@ -54,6 +54,13 @@ export function refuseForeignStore(disk: Disk, settings: StoreSettings, isOurs: 
     if (disk.statSync(`${path}/CURRENT`) && !isElsewhere(disk, rootDir))
       throw foreign(`${path} is a RocksDB database`)
   }
+  const lmqOffsets = `${rootDir}/config/lmqConsumerOffset.json`
+  if (disk.statSync(lmqOffsets))
+    throw new MqError(
+      'badSetting',
+      `with enableLmq, RocketMQ keeps the offsets of all groups in ${lmqOffsets}, which TernMQ does not read. Nothing was changed. ` +
+        'Rename it to consumerOffset.json, or remove it if that file is newer. Groups will read lite topics and LMQs from the beginning',
+    )
 }
 
 function foreign(what: string, todo = 'Consume these messages with RocketMQ'): MqError {

@@ -43,8 +43,7 @@ export const grpcJavaSuites = [
     name: 'grpc-lite',
     names: () => grpcJavaNames('Lite', 'Lmq'),
     program: javaProgram(),
-    settings: { enableLmq: true },
-    rocketmqSettings: { enableMultiDispatch: true },
+    settings: { enableLmq: true, enableMultiDispatch: true },
     transports: ['plain'],
     // the proxy of RocketMQ 5.5.0 knows only the push consumer
     ternmqOnly: ['lite-simple'],

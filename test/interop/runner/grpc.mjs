@@ -39,7 +39,6 @@ const proxyCertificate = {
  * @param transports `plain`, `tls` or both
  * @param createsCertificate whether the server has to create its certificate
  * @param settings of the broker, in addition to `featureSettings`
- * @param rocketmqSettings settings that only RocketMQ's broker gets
  * @param gatewaySettings settings that TernMQ and the proxy both have
  * @param signer the super user, if the settings require signatures
  * @param ternmqOnly checks that are left out with the proxy
@@ -86,7 +85,6 @@ async function withServer({ dir, kind, hasProxy, signer, gatewaySettings, ...sui
   const settings = {
     ...{ ...featureSettings, transactionCheckMax: 100 },
     ...suite.settings,
-    ...(kind === 'rocketmq' && suite.rocketmqSettings),
     ...(!hasProxy && own),
     ...(hasProxy && signer && { superUsersReadSecrets: true }),
   }
