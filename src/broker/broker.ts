@@ -230,7 +230,11 @@ export class Broker extends Lifecycle {
     // an uncommitted message is not delayed yet: its delay begins at the commit
     this.sender.diverters = [
       this.retry.divert,
-      redriveDiversion({ ...core, hasPopped: (group, topic) => this.pops.hasPopped(group, topic) }),
+      redriveDiversion({
+        ...core,
+        hasPopped: (group, topic) => this.pops.hasPopped(group, topic),
+        isLite: (group, topic) => this.lite.isBound(group, topic),
+      }),
       transactionDiversion(settings, topics),
       delayDiversion(store, topics),
       timerDiversion(settings, store, topics),
@@ -258,7 +262,7 @@ export class Broker extends Lifecycle {
     const bridged = { ...requests, engine, hosts, sessions: this.sessions }
     this.bridge = new TopicBridge({ ...bridged, confirmations, deletions, quotas, starts })
     this.lite = new LiteTopics({ ...requests, engine })
-    this.sender.checkLight = (topic) => this.lite.index.checkSend(topic, this.sender.properties)
+    this.sender.lights = this.lite.index
     this.puller = new MessagePuller(requests)
     this.pulls = new Pulls({ ...requests, puller: this.puller })
     this.members = new GroupMembers(requests)

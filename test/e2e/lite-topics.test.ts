@@ -4,6 +4,7 @@ import { realHost } from '#ternmq/base/host/real/real-host.ts'
 import { Turn } from '#ternmq/base/turn.ts'
 import { type Client, connect } from '#ternmq/client/index.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
+import { decodeMessage } from '#ternmq/protocol/message/message-codec.ts'
 import { RemotingClient } from '#ternmq/remoting/remoting-client.ts'
 import { RequestDispatcher } from '#ternmq/remoting/request-dispatcher.ts'
 import { BrokerProcess } from '../harness/broker-process.ts'
@@ -86,6 +87,27 @@ describe('lite topics', () => {
     await pull()
     await show('acl grant User:ann Topic:chats Sub --decision Deny')
     await assert.rejects(pull, /not allowed to read topic chats/)
+  })
+
+  it('refuse batches and redrives that no consumer would get', async (t) => {
+    const system = await TestSystem.start(t)
+    const [cli, client] = [new TestCli(system), await system.client()]
+    const lite = new LiteClient(client, `127.0.0.1:${system.brokerAddress.port}`)
+    const send = (...names: string[]) =>
+      client
+        .producer()
+        .sendBatch(names.map((body) => ({ topic: 'chats', body, properties: { __LITE_TOPIC: body } })))
+    await declareLite(cli)
+    await lite.subscribe('a')
+    await assert.rejects(send('a', 'a/b'), /a lite topic must have/)
+    await send('a', 'b')
+    const { body } = await lite.ask('POP_LITE_MESSAGE', { maxMsgNum: 1, invisibleTime: 0, pollTime: 2000 })
+    const offset = decodeMessage(body).commitLogOffset
+    await lite.ask('CONSUMER_SEND_MSG_BACK', { group: 'agents', offset, delayLevel: -1 })
+    assert.deepEqual(await lite.consume(), ['a'])
+    assert.match(JSON.stringify(await cli.run('dlq', 'redrive', 'agents')), /Use --target origin/)
+    await cli.json('dlq', 'redrive', 'agents', '--target', 'origin')
+    assert.deepEqual(await lite.consume(), ['a'])
   })
 
   it('tell the proxy of a client that has lost an exclusive one', async (t) => {

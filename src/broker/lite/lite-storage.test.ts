@@ -94,7 +94,7 @@ describe('the index of lite topics', () => {
     assert.deepEqual([await f.drain(), f.lite.reports.broker().currentLmqNum], [['b2'], 1])
   })
 
-  it('refuses messages when it has used its memory', async () => {
+  it('refuses messages when it has used its memory, and still delivers confirmed ones', async () => {
     const f = new LiteFixture({}, { memoryBytes: 150_000 }).declare()
     const fill = async (): Promise<void> => {
       for (const name of numbered('n', 300)) {
@@ -102,7 +102,56 @@ describe('the index of lite topics', () => {
         await f.pass(100)
       }
     }
+    f.put('a0', { DELAY: '4' })
     await assert.rejects(fill, { kind: 'notWritable', message: /lite.topic.expiration/ })
+    await f.pass(30_000)
+    assert.deepEqual(await f.texts('a'), ['a0'])
+  })
+
+  it('accepts messages again after the topic that has filled an LMQ is deleted', async () => {
+    const f = new LiteFixture({ commitLogFileBytes: 1 << 20 }, { memoryBytes: 150_000 }, { enableLmq: true })
+    const put = (): void => f.put('x', { INNER_MULTI_DISPATCH: String(numbered('%LMQ%', 100)) })
+    f.declare({ 'message.type': 'NORMAL' })
+    for (let at = 0; at < 25; at++) {
+      put()
+      await f.pass(1000)
+    }
+    assert.throws(put, { kind: 'notWritable' })
+    f.test.broker.deletions.deleteTopic('chats')
+    await f.declare({ 'message.type': 'NORMAL' }).pass(121_000)
+    put()
+    await f.pass(1)
+    assert.deepEqual(await f.texts('%LMQ%0', 25), ['x'])
+  })
+
+  it('corrects the offset of a waiting pull before an expired lite topic begins again', async () => {
+    const f = new LiteFixture().declare({ 'lite.topic.expiration': '15' })
+    await f.send('a0')
+    await f.pass(16 * 60_000 - 5000)
+    f.test.clock.after(10_000, () => f.put('a1'))
+    assert.equal((await f.pull('a', { queueOffset: 1 }, 20_000)).next, 0)
+  })
+
+  it('delivers a message that is repaired during its read', async (t) => {
+    const f = new LiteFixture().declare()
+    await f.send('a0', 'a1')
+    t.mock.method(f.test.broker.store.search, 'recordAt', async () => undefined, { times: 1 })
+    assert.deepEqual(await f.texts('a'), ['a0', 'a1'])
+  })
+
+  it('starts with the file of offsets that RocketMQ writes with enableLmq', async () => {
+    const f = new LiteFixture().declare()
+    await f.send('a0')
+    await f.restart('stop', (disk) => {
+      const file = disk.openSync('/store/config/lmq', 'create')
+      const table = '{"chats@old":{0:1},"%LMQ%$chats$a@g":{0:7}}'
+      file.writeSync([Buffer.from(`{"lmqOffsetTable":{"%LMQ%a@%LMQ%g":3},"offsetTable":${table}}`)], 0)
+      file.closeSync()
+      disk.renameSync('/store/config/lmq', '/store/config/consumerOffset.json')
+    })
+    await f.subscribe('a')
+    assert.ok(f.test.broker.offsets.find('old', 'chats'))
+    assert.deepEqual(await f.drain(), ['a0'])
   })
 
   it('is complete after a restatement that other changes interrupt', () => {

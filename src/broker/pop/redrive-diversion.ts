@@ -1,3 +1,4 @@
+import { MqError } from '../../base/errors.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { groupOfTopic } from '../../protocol/model/names.ts'
 import type { ClientRegistry } from '../clients/client-registry.ts'
@@ -15,10 +16,19 @@ interface Parts {
   readonly retryOwners: RetryOwners
   /** See `PopService.hasPopped`. */
   readonly hasPopped: (group: string, topic: string) => boolean
+  /** See `LiteTopics.isBound`. */
+  readonly isLite: (group: string, topic: string) => boolean
 }
 
 /** Stores a redriven dead letter where its group reads it: pops do not read `%RETRY%<group>`. */
-export function redriveDiversion({ clients, hasPopped, offsets, retryOwners, topics }: Parts): Divert {
+export function redriveDiversion({
+  clients,
+  hasPopped,
+  isLite,
+  offsets,
+  retryOwners,
+  topics,
+}: Parts): Divert {
   return (message, properties) => {
     if (!isRedriven(message, properties)) return undefined
     const { scan } = properties
@@ -26,6 +36,11 @@ export function redriveDiversion({ clients, hasPopped, offsets, retryOwners, top
     const origin = scan.optionalText(PropertyName.RETRY_TOPIC)
     if (origin === undefined || !topics.get(origin) || clients.consumerGroup(group)?.hasPullers)
       return undefined
+    if (isLite(group, origin))
+      throw new MqError(
+        'messageIllegal',
+        `group ${group} consumes lite topics, so it reads no retry topic. Use --target origin`,
+      )
     // the sender needs only the right to the group, and the new name may be the retry topic of another one
     if (!offsets.find(group, origin)) return undefined
     if (!hasPopped(group, origin) && scan.find(PropertyName.FIRST_POP_TIME) < 0) return undefined

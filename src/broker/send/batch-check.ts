@@ -36,7 +36,7 @@ export class BatchCheck {
     this.#bytes = end - at
     this.#addedBytes = properties.end + properties.ownBytes + 2
     this.#addedCount = properties.shared.count + 1
-    this.#needsCheck = mayNeedCheck(message.body, at, end)
+    this.#needsCheck = sender.lights?.isFedBy(message.topic as Topic) || mayNeedCheck(message.body, at, end)
     walk.begin(message.body, at, end)
   }
 
@@ -73,7 +73,8 @@ export class BatchCheck {
         )
       }
       sender.checkProperties(body, walk.propertiesAt, walk.propertiesEnd, this.#addedCount)
-      if (this.#needsCheck) sender.checkBatchedProperties(body, walk.propertiesAt, walk.propertiesEnd)
+      if (this.#needsCheck)
+        sender.checkBatchedProperties(this.#message, walk.propertiesAt, walk.propertiesEnd)
     }
     return false
   }

@@ -50,6 +50,12 @@ const NO_LAYOUT = -1
 
 const LIGHT_PROPERTIES = [LITE_TOPIC_PROPERTY, PropertyName.INNER_MULTI_DISPATCH]
 
+/** See `LightIndex`. */
+interface LightChecks {
+  isFedBy(topic: Topic): boolean
+  checkSend(topic: Topic, scan: PropertyScan, bytes: number): void
+}
+
 /**
  * Stores messages from gateways and features. Checks them and determines properties, tag hash and
  * keys.
@@ -85,8 +91,7 @@ export class MessageSender {
   #isCopy = false
   /** Whether it names a lite topic or LMQs. */
   #isLight = false
-  /** See `LightIndex.checkSend`. */
-  checkLight: (topic: Topic) => void = () => undefined
+  lights: LightChecks | undefined
   /** Called with the offset id of the original, when a message that was sent again is stored. */
   onCopy: (original: string | undefined) => void = () => undefined
   /** Called when an import has stored messages that were sent again at its source. */
@@ -184,8 +189,9 @@ export class MessageSender {
   }
 
   #admitNew(message: IncomingMessage): void {
-    if (this.#isLight) this.checkLight(message.topic as Topic)
-    if (this.properties.scan.find(PRIORITY_PROPERTY) >= 0) applyPriority(message, this.properties, this.#type)
+    const { end, scan } = this.properties
+    if (this.#isLight) this.lights?.checkSend(message.topic as Topic, scan, end)
+    if (scan.find(PRIORITY_PROPERTY) >= 0) applyPriority(message, this.properties, this.#type)
   }
 
   #makeRoom(message: IncomingMessage): void {
@@ -202,6 +208,7 @@ export class MessageSender {
     const { shared: scan } = this.properties
     checkMarks(message, scan)
     checkBatched(scan)
+    this.lights?.checkSend(message.topic as Topic, scan, this.properties.end)
     if ((message.sysFlag & MessageSysFlag.TRANSACTION_MASK) !== 0) refuseBatched()
     if (this.dedup && scan.find(DEDUP_KEY) >= 0)
       throw new MqError(
@@ -212,11 +219,12 @@ export class MessageSender {
 
   /**
    * Checks that a message of a batch requests nothing that batches do not support.
-   * @throws MqError messageIllegal
+   * @throws MqError messageIllegal, and as `LightIndex.checkSend`
    */
-  checkBatchedProperties(source: Buffer, at: number, end: number): void {
-    this.#check.read(source, at, end)
+  checkBatchedProperties({ body, topic }: IncomingMessage, at: number, end: number): void {
+    this.#check.read(body, at, end)
     checkBatched(this.#check)
+    this.lights?.checkSend(topic as Topic, this.#check, end - at)
   }
 
   /**

@@ -108,7 +108,11 @@ export class LiteFixture extends QueuesFixture {
   }
 
   /** @param name of an LMQ, or a letter */
-  async pull(name: string, given: Partial<PullRequest> = {}): Promise<LightPulled & { texts: string[] }> {
+  async pull(
+    name: string,
+    given: Partial<PullRequest> = {},
+    waitMs = 0,
+  ): Promise<LightPulled & { texts: string[] }> {
     const request = {
       ...{
         ...PLAIN_PULL,
@@ -127,7 +131,7 @@ export class LiteFixture extends QueuesFixture {
     }
     const result = await this.settled(
       new Promise<LightPulled>((pulled, failed) =>
-        this.lite.pulls.pull(request, 0, { peer, permit: undefined, pulled, failed }),
+        this.lite.pulls.pull(request, waitMs, { peer, permit: undefined, pulled, failed }),
       ),
     )
     return { ...result, texts: result.records?.map((record) => decodeMessage(record).body.toString()) ?? [] }

@@ -90,13 +90,15 @@ export class LightReader {
   async recordAt(queue: LightQueue, offset: number): Promise<RecordScan | undefined> {
     const { log, store, views } = this.#parts
     const position = queue.positionAt(offset)
-    const bytes = position === UNKNOWN ? undefined : await store.search.recordAt(position)
-    if (!bytes) {
-      // the second lookup throws while a replica may still repair the record
-      if (position >= store.log.minOffset && !store.recordAt(position))
+    let bytes = position === UNKNOWN ? undefined : await store.search.recordAt(position)
+    if (!bytes && position >= store.log.minOffset) {
+      // this lookup throws while a replica may still repair the record
+      const repaired = store.recordAt(position)
+      if (repaired) bytes = Buffer.from(repaired)
+      else
         log.error({ queue: queue.name, offset, position }, 'skipped a damaged message of a lite topic or LMQ')
-      return undefined
     }
+    if (!bytes) return undefined
     const record = new RecordScan()
     record.readChecked(bytes, 0)
     const view = store.deletions.isDeleted(record) ? undefined : views.at(record)

@@ -29,7 +29,7 @@ export async function expire(
     if (indexer.isStopped) return
     const { end, lastMs, name } = queue
     const first = queue.offsetFrom(floor)
-    if (lastMs < idleMs || (first === end && lastMs < emptyMs)) family.change(['q', name])
+    if (lastMs < idleMs || (first === end && lastMs < emptyMs)) indexer.deleteQueue(name)
     else if (first > queue.first) family.change(['q', name, first, lastMs, end, []])
     if (slices.isDue()) await slices.pause()
   }
@@ -38,7 +38,7 @@ export async function expire(
 /** A log position before which all indexed messages have expired. It never passes one that is indexed later. */
 async function floorOf(store: LiteParts['store'], { family, sources }: Indexer): Promise<number> {
   const lastPositions = sources.map(({ key }) => family.marks.get(key)?.[1] ?? UNKNOWN)
-  let floor = lastPositions.reduce((highest, each) => Math.max(highest, each + 1), 0)
+  let floor = family.endPosition
   for (const [index, { topic, view }] of sources.entries()) {
     const lastPosition = lastPositions[index] as number
     if (lastPosition === UNKNOWN || topic.isDeleted || view.start === view.end) continue

@@ -9,6 +9,9 @@ export const LMQ_FAMILY = ''
 const MEMORY_PART = 1 / 3
 const BYTES_MAX = 1024 ** 3
 
+/** Confirmed messages have a reserve, so that they do not wait in their parent when sends are refused. */
+const ROOM = { new: 1, confirmed: 9 / 8 } as const
+
 /** The index of all light queues, which the journal of the queue engine keeps in each role of a broker. */
 export class Families {
   readonly #byId = new Map<string, Family>()
@@ -64,9 +67,10 @@ export class Families {
   }
 
   /** @throws MqError notWritable */
-  checkRoom(): void {
-    if (this.#bytes > this.#bytesMax) this.measure()
-    if (this.#bytes > this.#bytesMax)
+  checkRoom(messages: keyof typeof ROOM = 'new'): void {
+    const bytesMax = this.#bytesMax * ROOM[messages]
+    if (this.#bytes > bytesMax) this.measure()
+    if (this.#bytes > bytesMax)
       throw new MqError(
         'notWritable',
         `lite topics and LMQs have used their ${Math.ceil(this.#bytesMax / 1024 ** 2)} MiB of memory. Set lite.topic.expiration, or shorten the retention of their parents`,

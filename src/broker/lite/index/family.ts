@@ -32,6 +32,8 @@ export class Family {
   /** By group, and then by the name of the queue. */
   readonly offsets = new Map<string, SplitMap<GroupOffset>>()
   offsetCount = 0
+  /** A log position after all indexed messages, also those of deleted topics. */
+  endPosition = 0
   #queueBytes = 0
   readonly #store: (change: Change) => void
 
@@ -114,6 +116,7 @@ export class Family {
     for (const step of steps) {
       position += step
       queue.put(offset++, position)
+      this.endPosition = Math.max(this.endPosition, position + 1)
     }
     this.#queueBytes += bytesOf(queue)
   }

@@ -20,7 +20,8 @@ interface Parts extends LiteParts {
   readonly family: Family
   readonly watches: QueueWatches
   readonly namesOf: NamesOf
-  readonly arrived: (name: string) => void
+  /** Called when a queue has got a message, or is deleted. */
+  readonly changed: (name: string) => void
 }
 
 /**
@@ -61,6 +62,12 @@ export class Indexer {
   follow(topic: Topic): void {
     this.#unopened.add(topic)
     void this.#run()
+  }
+
+  /** A waiting pull must learn of this before a new queue of that name reaches its offset. */
+  deleteQueue(name: string): void {
+    this.family.change(['q', name])
+    this.#parts.changed(name)
   }
 
   stop(): void {
@@ -134,14 +141,14 @@ export class Indexer {
   }
 
   #index(): void {
-    const { arrived, families } = this.#parts
+    const { changed, families } = this.#parts
     const lastPositions = new Map<Source, number>()
-    families.checkRoom()
+    families.checkRoom('confirmed')
     let count = 0
     for (const { names, position, source, storedMs } of this.#dueHits()) {
       for (const name of names) {
         this.family.append(name, position, storedMs)
-        arrived(name)
+        changed(name)
       }
       source.hits.shift()
       lastPositions.set(source, position)

@@ -13,7 +13,7 @@ import {
   parseLightName,
 } from '../../../protocol/model/lite-names.ts'
 import { groupOfTopic, isSystemTopic } from '../../../protocol/model/names.ts'
-import { DIVERTED_PROPERTIES_BYTES_MAX, type StoredProperties } from '../../message/stored-properties.ts'
+import { DIVERTED_PROPERTIES_BYTES_MAX } from '../../message/stored-properties.ts'
 import { idOf } from '../../metadata/topic-ids.ts'
 import type { Topic } from '../../metadata/topic-table.ts'
 import { QueueWatches } from '../../pull/queue-watches.ts'
@@ -43,16 +43,16 @@ export interface Place {
 export class LightIndex {
   readonly families: Families
   readonly #parts: LiteParts
-  readonly #arrived: (topic: string) => void
+  readonly #changed: (topic: string) => void
   /** By the parent. That of the LMQs has none. */
   readonly #indexers = new Map<Topic | undefined, Indexer>()
   #watches: QueueWatches | undefined
 
-  /** @param arrived called with the whole name of a queue that has got a message */
-  constructor(parts: LiteParts, arrived: (topic: string) => void) {
+  /** @param changed called with the whole name of a queue that has got a message, or is deleted */
+  constructor(parts: LiteParts, changed: (topic: string) => void) {
     const { engine, topics } = parts
     this.#parts = parts
-    this.#arrived = arrived
+    this.#changed = changed
     this.families = new Families(parts)
     engine.listen({ serving: () => this.#start(), reset: () => this.stop() })
     topics.follow((configs) => {
@@ -82,20 +82,25 @@ export class LightIndex {
     return this.#indexerOf(parent).family
   }
 
+  isFedBy(topic: Topic): boolean {
+    return isLiteParent(topic.config) || this.#feedsLmqs(topic)
+  }
+
   /**
    * Refuses a message that its light queues would not get.
+   * @param bytes of its properties
    * @throws MqError messageIllegal, notWritable; notSupported below the feature level
    */
-  checkSend(topic: Topic, { end, scan }: StoredProperties): void {
+  checkSend(topic: Topic, scan: PropertyScan, bytes: number): void {
     const liteTopic = isLiteParent(topic.config) ? scan.optionalText(LITE_TOPIC_PROPERTY) : undefined
     const lmqs = this.#feedsLmqs(topic) ? scan.optionalText(PropertyName.INNER_MULTI_DISPATCH) : undefined
     if (!liteTopic && !lmqs) return
     if (liteTopic) checkLiteTopic(liteTopic)
     for (const name of lmqs?.split(',') ?? []) checkLmq(name)
-    if (end > DIVERTED_PROPERTIES_BYTES_MAX)
+    if (bytes > DIVERTED_PROPERTIES_BYTES_MAX)
       throw new MqError(
         'messageIllegal',
-        `the properties of a message for a lite topic or LMQ may have at most ${DIVERTED_PROPERTIES_BYTES_MAX} bytes, got ${end}`,
+        `the properties of a message for a lite topic or LMQ may have at most ${DIVERTED_PROPERTIES_BYTES_MAX} bytes, got ${bytes}`,
       )
     this.#parts.store.features.use(QUEUES)
     this.families.checkRoom()
@@ -155,7 +160,7 @@ export class LightIndex {
         ...{ ...this.#parts, families, watches: this.#watches },
         family: families.of(parent ? idOf(parent) : LMQ_FAMILY),
         namesOf: parent ? liteTopicsOf : lmqsOf,
-        arrived: (name) => this.#arrived(parent ? lightNameOf(parent.name, name) : name),
+        changed: (name) => this.#changed(parent ? lightNameOf(parent.name, name) : name),
       })
     this.#indexers.set(parent, indexer)
     return indexer
