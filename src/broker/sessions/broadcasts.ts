@@ -9,7 +9,6 @@ import { type DeliveryParts, RETRY_MS } from './delivery/delivery-parts.ts'
 import type { Router, Routing } from './delivery/router.ts'
 import { KINDS, SHELF_OWNER, SPACES, shapeOf } from './state/parts.ts'
 import { type Route, Session } from './state/session.ts'
-import type { Subscriptions } from './subscriptions.ts'
 
 /** A message for more subscriptions of persistent sessions is a broadcast. */
 const ROUTES_MAX = 8192
@@ -28,7 +27,6 @@ type Progress = [id: number, partEnd: number]
 
 interface Parts extends DeliveryParts {
   readonly router: Router
-  readonly subscriptions: Subscriptions
 }
 
 /** Routes a message with very many subscribers over several turns. It waits in a queue until all of them have it. */
@@ -144,7 +142,7 @@ export class Broadcasts implements Definitions, Receiver {
 
   /** Yields whether the store has refused the step. */
   *#spreading(message: QueueMessage): Generator<boolean> {
-    const { engine, subscriptions } = this.#parts
+    const { engine } = this.#parts
     const { id, moreKeys, note } = message
     const routing = {
       from: moreKeys[0],
@@ -153,7 +151,6 @@ export class Broadcasts implements Definitions, Receiver {
       isChecked: false,
     }
     message.moreKeys = NO_KEYS
-    subscriptions.beforeMessage(message.key, true, routing.isLiteral)
     const parts = yield* this.#dividing(message.key, routing.isLiteral)
     for (let partEnd = this.#progress?.[0] === id ? this.#progress[1] : 0; partEnd < parts.length; ) {
       let routes: Route[] = []

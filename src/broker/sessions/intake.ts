@@ -70,7 +70,7 @@ export class Intake {
     const isKept = hasRetain(note) && bodyBytes > 0
     const refusal = this.refusal(key, sender) ?? (isKept ? this.#retainedRefusal(key) : undefined)
     if (refusal) return this.refuse(refusal, sender)
-    subscriptions.beforeMessage(key, true)
+    subscriptions.beforeMessage(key)
     const crossed = this.#cross(message, qosOf(note), sender)
     if (crossed === 'denied') return this.refuse(crossed, sender)
     const shelf = isKept ? retained.shelf : undefined
@@ -90,7 +90,6 @@ export class Intake {
   /** See `Sessions.deliver`. */
   deliver(message: QueueMessage, qos: Qos, isLiteral: boolean): boolean {
     if (!isValidName(message.key)) return false
-    this.#parts.subscriptions.beforeMessage(message.key, false, isLiteral)
     return this.#route(message, qos, { from: undefined, shelf: undefined, isLiteral, isChecked: true })
   }
 

@@ -61,12 +61,11 @@ export class Lifetimes {
 
   /** Takes over the sessions of an earlier leader. Clients can connect meanwhile. */
   *adopting(): Steps {
-    const { backlogs, engine, subscriptions, table } = this.#parts
+    const { backlogs, engine, table } = this.#parts
     yield* forEachInSteps(engine.queuesOf(SPACES.shares), (queue) => {
       if (!table.filters.shares.has(queue.name)) backlogs.delete(queue)
     })
     yield* forEachInSteps(table.all(), (session) => {
-      subscriptions.restore(session)
       if (!session.outlet) this.#leave(session)
     })
   }

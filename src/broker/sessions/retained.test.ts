@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { MqError } from '../../base/errors.ts'
 import { CLEAN, SessionsFixture, topicMessage } from '../test-kit/test-sessions.ts'
+import { PERMIT_ALL, type SessionPermit } from './model/permit.ts'
 
 const RETAINED = { isRetained: true }
 
@@ -87,6 +89,41 @@ describe('retained messages', () => {
       await test.restart('stop')
       assert.deepEqual(await test.drain(await test.connect('c')), [])
     }
+  })
+
+  it('follow no newer message after a crash, unless the client has subscribed again', async () => {
+    for (const subscribesAgain of [false, true]) {
+      const test = new SessionsFixture()
+      retainMany(test, 700)
+      const first = await test.subscriber('c', '#', 1, { receiveMax: 1 })
+      test.send('a/699', 'live')
+      if (subscribesAgain) first.subscribe('#')
+      await test.stored()
+      await test.restart('kill')
+      const bodies = await test.drain(await test.connect('c'))
+      assert.deepEqual(
+        ['live', '698', '699'].map((body) => bodies.includes(body)),
+        [true, true, subscribesAgain],
+      )
+    }
+  })
+
+  it('are not left out for a newer message that the session does not get', async () => {
+    const test = new SessionsFixture()
+    const last = retainMany(test, 700).slice(-4)
+    const permit: SessionPermit = { ...PERMIT_ALL, mayReceive: (_, { exchange }) => exchange !== 'topic' }
+    const first = await test.connect('c', { permit, receiveMax: 1 })
+    first.subscribe('a/#', 1, { isNoLocal: true })
+    first.client.publish(topicMessage('a/696', 'own'), 1, false, 0)
+    test.sessions.deliver(Object.assign(topicMessage('a/697', 'hidden'), { exchange: 'topic' }), 1, true)
+    first.client.end('normal')
+    test.send('a/698', 'offline', 0)
+    const { crossing = assert.fail() } = test.sessions
+    crossing.published = () => {
+      throw new MqError('noPermission', 'no Pub')
+    }
+    assert.equal(test.send('a/699', 'refused'), 'denied')
+    assert.deepEqual((await test.drain(await test.connect('c', { permit }))).slice(-4), last)
   })
 
   it('stay in memory if they are values of the broker', async () => {

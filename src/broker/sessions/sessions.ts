@@ -52,7 +52,7 @@ export class Sessions implements BrokerFeature, SessionSetup {
     const subscriptions = new Subscriptions(parts, router.dealers)
     this.#parts = parts
     this.#subscriptions = subscriptions
-    this.#broadcasts = new Broadcasts({ ...parts, router, subscriptions })
+    this.#broadcasts = new Broadcasts({ ...parts, router })
     this.#intake = new Intake({ ...parts, broadcasts: this.#broadcasts, subscriptions })
     this.#wills = new Wills(parts, this.#intake)
     this.#lifetimes = new Lifetimes({ ...parts, intake: this.#intake, subscriptions }, this.#wills)
@@ -70,6 +70,11 @@ export class Sessions implements BrokerFeature, SessionSetup {
       retainedBytes: retained.bytes,
       memoryBytes: this.#memoryBytes,
     }
+  }
+
+  /** Of the last `publish`. See `SessionClient.outcome`. */
+  get outcome(): number {
+    return this.#intake.outcome
   }
 
   /**

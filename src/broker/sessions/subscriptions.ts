@@ -38,6 +38,7 @@ export class Subscriptions {
     subscription.grant = grantOf(options)
     if (isShared(filter)) this.#join(subscription)
     else if (options.retainHandling <= Number(isNew) && this.#mayHaveRetained(filter)) {
+      if (subscription.overtaken) table.endWalk(subscription)
       subscription.retainedEnd = retained.idEnd
       void this.#feed(subscription).run()
     }
@@ -48,8 +49,6 @@ export class Subscriptions {
   remove(subscription: Subscription): void {
     this.ending(subscription)
     this.#parts.table.unsubscribe(subscription)
-    // its feed or dealer may wait for a client that never reads
-    subscription.owner.outlet?.freed()
   }
 
   /** Called before a subscription leaves the table. */
@@ -64,7 +63,7 @@ export class Subscriptions {
   }
 
   /** Begins the feeds again that an earlier leader has not finished. */
-  restore(session: Session): void {
+  #restore(session: Session): void {
     if (this.#feeds.has(session)) return
     for (const subscription of session.subscriptions())
       if (subscription.retainedEnd >= 0) this.#feed(subscription)
@@ -75,7 +74,7 @@ export class Subscriptions {
       if (permit.maySubscribe(withoutShare(subscription.name))) this.#join(subscription)
       else this.remove(subscription)
     }
-    this.restore(session)
+    this.#restore(session)
     void this.#feeds.get(session)?.run()
   }
 
@@ -83,21 +82,13 @@ export class Subscriptions {
     if (this.#dealers.size > 0) for (const subscription of session.subscriptions()) this.#leave(subscription)
   }
 
-  /**
-   * Keeps the retained message of a topic from following a newer one.
-   * @param mayUseStore whether it may be sent now. Otherwise it is left out
-   */
-  beforeMessage(name: string, mayUseStore: boolean, isLiteral = false): void {
+  /** Lets new feeds send the retained message of a topic before a newer one overtakes it. It can use the store. */
+  beforeMessage(name: string): void {
     const { retained, table } = this.#parts
-    const entry = this.#feeds.size === 0 ? undefined : retained.tree.get(name)
-    if (!entry) return
-    for (const first of table.filters.match(name, isLiteral))
-      for (let route: Route | undefined = first; route; route = route.next) {
-        if (route.retainedEnd < 0) continue
-        const feed = this.#feeds.get(route.owner)
-        if (mayUseStore) feed?.hurry()
-        feed?.overtake(route, entry)
-      }
+    if (this.#feeds.size === 0 || !retained.tree.get(name)) return
+    for (const first of table.filters.match(name, false))
+      for (let route: Route | undefined = first; route; route = route.next)
+        if (route.retainedEnd >= 0) this.#feeds.get(route.owner)?.hurry()
   }
 
   clear(): void {
@@ -137,7 +128,7 @@ export class Subscriptions {
     if (!share) return
     const dealer = this.#dealers.get(share) ?? new Dealer(this.#parts, share)
     this.#dealers.set(share, dealer)
-    if (!dealer.connected.has(member)) dealer.join(member)
+    dealer.join(member)
   }
 
   #leave(member: Subscription): void {

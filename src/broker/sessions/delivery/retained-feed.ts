@@ -4,7 +4,7 @@ import type { MessageLookup } from '../../queues/journal/message-lookup.ts'
 import type { QueueMessage } from '../../queues/model/queue-message.ts'
 import { identifierOf, noteOf, qosOf } from '../model/options.ts'
 import type { Retained } from '../state/retained-table.ts'
-import type { Outlet, Route, Session, Subscription } from '../state/session.ts'
+import type { Outlet, Session, Subscription } from '../state/session.ts'
 import { type DeliveryParts, RETRY_MS } from './delivery-parts.ts'
 
 /** A step is about the delivery of a small message. */
@@ -26,8 +26,6 @@ interface Walk {
   readonly subscription: Subscription
   readonly entries: Iterator<Retained | undefined, undefined>
   next: Retained | undefined
-  /** Entries whose topic has had a newer message. */
-  overtaken: WeakSet<Retained> | undefined
 }
 
 /** What a feed must wait for. */
@@ -37,7 +35,7 @@ type Obstacle = 'client' | 'disk' | 'commit' | 'retry'
 export class RetainedFeed {
   readonly #parts: FeedParts
   readonly #session: Session
-  readonly #walks = new Map<Route, Walk>()
+  readonly #walks = new Map<Subscription, Walk>()
   #isRunning = false
   #mayHurry = false
   #stepsLeft = 0
@@ -50,7 +48,7 @@ export class RetainedFeed {
 
   add(subscription: Subscription): void {
     const entries = this.#parts.retained.tree.matching(subscription.name)
-    this.#walks.set(subscription, { subscription, entries, next: undefined, overtaken: undefined })
+    this.#walks.set(subscription, { subscription, entries, next: undefined })
     this.#mayHurry = true
   }
 
@@ -62,12 +60,6 @@ export class RetainedFeed {
   hurry(): void {
     if (this.#mayHurry && this.#session.outlet) this.#sendBatch(this.#session.outlet)
     this.#mayHurry = false
-  }
-
-  /** Called when the session gets a newer message of the entry's topic. */
-  overtake(route: Route, entry: Retained): void {
-    const walk = this.#walks.get(route)
-    if (walk) walk.overtaken = (walk.overtaken ?? new WeakSet()).add(entry)
   }
 
   /** Continues until the client leaves. */
@@ -122,8 +114,7 @@ export class RetainedFeed {
       const { done, value } = entries.next()
       walk.next = value
       if (!done) continue
-      subscription.retainedEnd = -1
-      this.#parts.table.saveSubscription(subscription)
+      this.#parts.table.endWalk(subscription)
       this.remove(subscription)
       break
     }
@@ -131,9 +122,9 @@ export class RetainedFeed {
   }
 
   /** The subscription has got newer entries as live messages. */
-  #isDue({ overtaken, subscription }: Walk, entry: Retained): boolean {
+  #isDue({ subscription }: Walk, entry: Retained): boolean {
     if (entry.expiry && entry.expiry.atMs <= this.#parts.engine.nowMs) return false
-    return entry.bytes > 0 && entry.id < subscription.retainedEnd && !overtaken?.has(entry)
+    return entry.bytes > 0 && subscription.awaitsRetained(entry.id)
   }
 
   #send(entry: Retained, { grant, owner }: Subscription, outlet: Outlet): Obstacle | undefined {

@@ -3,7 +3,7 @@ import type { Queue } from '../../queues/model/queue.ts'
 import type { QueueMessage } from '../../queues/model/queue-message.ts'
 import { granted, NO_LOCAL, qosOf } from '../model/options.ts'
 import type { DropReason } from '../model/reports.ts'
-import { type Route, type Session, Share, type Subscriber } from '../state/session.ts'
+import { type Route, type Session, Share, type Subscriber, type Subscription } from '../state/session.ts'
 import { Copies } from './copies.ts'
 import type { Dealer } from './dealer.ts'
 import type { DeliveryParts } from './delivery-parts.ts'
@@ -11,6 +11,9 @@ import type { DeliveryParts } from './delivery-parts.ts'
 /** A socket takes this much at once. Larger copies stay in memory, so only some bypass the queues, which pace the rest. */
 const SMALL_BYTES = 16 * 1024
 const DIRECT_BYTES_MAX = 1024 * 1024
+
+/** Replaces the note of a copy that its session does not take. */
+const DROPPED = -1
 
 export interface Routing {
   /** The client id of the publisher. */
@@ -38,16 +41,21 @@ export class Router {
   readonly #direct: number[] = []
   readonly #dropped: Subscriber[] = []
   readonly #reasons: DropReason[] = []
+  /** The subscriptions that still await retained messages. */
+  readonly #walking: [Subscription, copyIndex: number][] = []
 
   constructor(parts: DeliveryParts) {
     this.#parts = parts
   }
 
   /** Adds a subscriber of the next message. `finish` must follow. */
-  add({ grant, owner }: Route, note: number, from: string | undefined): void {
+  add({ grant, name, owner, retainedEnd }: Route, note: number, from: string | undefined): void {
     if (owner instanceof Share) this.#shares.push(owner)
-    else if ((grant & NO_LOCAL) === 0 || owner.name !== from)
+    else if ((grant & NO_LOCAL) === 0 || owner.name !== from) {
       this.#copies.merge(owner, granted(note, grant), this.#parts.setup.limits.mergesOverlaps)
+      const subscription = retainedEnd >= 0 && owner.subscription(name)
+      if (subscription) this.#walking.push([subscription, owner.slot])
+    }
   }
 
   /**
@@ -64,6 +72,7 @@ export class Router {
       if (shelf) this.#target(shelf, note)
       if (this.#further.length > 0 && !isChecked) engine.checkPublish(message.bodyBytes)
       this.#store(message)
+      if (this.#walking.length > 0 && !shelf) this.#overtake(message)
       for (const index of this.#direct) sessions[index]?.outlet?.send(message, notes[index] as number)
       for (let owner = this.#dropped.pop(); owner; owner = this.#dropped.pop())
         backlogs.drop(owner, this.#reasons.pop() as DropReason)
@@ -91,7 +100,7 @@ export class Router {
     const rank = this.#copies.ranks[index] as number
     const fits = bytes <= SMALL_BYTES || bytes * this.#direct.length < DIRECT_BYTES_MAX
     if (fits && session.outlet?.takesNow(note, rank)) this.#direct.push(index)
-    else if (!this.#admits(session, note, session.outlet !== undefined)) return
+    else if (!this.#admits(session, note, session.outlet !== undefined)) this.#copies.notes[index] = DROPPED
     else if (rank > 0) this.#further.push(index)
     else this.#target(this.#parts.backlogs.open(session), note)
   }
@@ -120,7 +129,20 @@ export class Router {
     message.id = id
   }
 
+  /** Keeps the retained message of the topic from following this one. The broker's own values are always the newest. */
+  #overtake(message: QueueMessage): void {
+    const { retained, setup, table } = this.#parts
+    const id = retained.tree.get(message.key)?.id ?? -1
+    if (id < 0) return
+    for (const [subscription, index] of this.#walking) {
+      if (this.#copies.notes[index] === DROPPED || !subscription.awaitsRetained(id)) continue
+      if (subscription.owner.permit(setup.permitOf).mayReceive(message.key, message))
+        table.overtake(subscription, id)
+    }
+  }
+
   #clear(): void {
+    empty(this.#walking)
     this.#copies.clear()
     empty(this.#shares)
     empty(this.#queues)

@@ -59,6 +59,7 @@ export class Filters {
     const share = this.shares.get(subscription.name)
     this.count--
     this.#nameBytes -= subscription.name.length
+    subscription.endWalk()
     subscription.owner.remove(subscription)
     if (!share) this.#unlink(subscription)
     else if (share.members.delete(subscription) && share.members.size === 0) {

@@ -11,9 +11,10 @@ const PACKET_ID_BYTES = 40
 type SessionRow =
   | [id: string]
   | [id: string, user: string, expirySeconds: number, sinceMs: number, isOnline: number]
+/** The overtaken ids of all rows add up, until `retainedEnd` is -1. */
 type SubscriptionRow =
   | [id: string, filter: string]
-  | [id: string, filter: string, grant: number, retainedEnd: number]
+  | [id: string, filter: string, grant: number, retainedEnd: number, overtakenId?: number]
 type PacketRow = [id: string, packetId: number, order?: number]
 
 /** The sessions, and their form in the journal. */
@@ -73,6 +74,17 @@ export class SessionTable {
     this.#define(subscription.owner, KINDS.subscription, subscriptionRow(subscription))
   }
 
+  /** Leaves a retained message out of the subscription's walk. */
+  overtake(subscription: Subscription, id: number): void {
+    subscription.overtake(id)
+    this.#define(subscription.owner, KINDS.subscription, subscriptionRow(subscription, id))
+  }
+
+  endWalk(subscription: Subscription): void {
+    subscription.endWalk()
+    this.saveSubscription(subscription)
+  }
+
   unsubscribe(subscription: Subscription): void {
     const { name, owner } = subscription
     this.filters.remove(subscription)
@@ -124,6 +136,8 @@ export class SessionTable {
     else {
       subscription.grant = row[2]
       subscription.retainedEnd = row[3]
+      if (row[3] < 0) subscription.endWalk()
+      else if (row[4] !== undefined) subscription.overtake(row[4])
     }
   }
 
@@ -167,12 +181,17 @@ function sessionRow({ expirySeconds, isOnline, name, sinceMs, user }: Session): 
   return [name, user, expirySeconds, sinceMs, Number(isOnline)]
 }
 
-function subscriptionRow({ grant, name, owner, retainedEnd }: Subscription): SubscriptionRow {
-  return [owner.name, name, grant, retainedEnd]
+function subscriptionRow({ grant, name, owner, retainedEnd }: Subscription, id?: number): SubscriptionRow {
+  return id === undefined
+    ? [owner.name, name, grant, retainedEnd]
+    : [owner.name, name, grant, retainedEnd, id]
 }
 
 function* subscriptionRows(session: Session): Generator<SubscriptionRow> {
-  for (const subscription of session.subscriptions()) yield subscriptionRow(subscription)
+  for (const subscription of session.subscriptions()) {
+    yield subscriptionRow(subscription)
+    for (const id of subscription.overtaken ?? []) yield subscriptionRow(subscription, id)
+  }
 }
 
 function* packetRows({ name, packetIds }: Session): Generator<PacketRow> {

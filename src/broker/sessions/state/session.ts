@@ -29,6 +29,8 @@ export class Subscription<Owner = Session> {
   grant = 0
   /** Retained messages below this id are still to be sent; -1 if none are. */
   retainedEnd = -1
+  /** The ids of those that are left out, because it has got a newer message of their topic. */
+  overtaken: Set<number> | undefined
   /** The subscriptions with the same filter are a list. */
   previous: Route | undefined
   next: Route | undefined
@@ -36,6 +38,21 @@ export class Subscription<Owner = Session> {
   constructor(name: string, owner: Owner) {
     this.name = name
     this.owner = owner
+  }
+
+  awaitsRetained(id: number): boolean {
+    return id < this.retainedEnd && !this.overtaken?.has(id)
+  }
+
+  overtake(id: number): void {
+    this.overtaken = (this.overtaken ?? new Set<number>()).add(id)
+  }
+
+  endWalk(): void {
+    this.retainedEnd = -1
+    // a restatement may be reading them
+    this.overtaken?.clear()
+    this.overtaken = undefined
   }
 }
 
