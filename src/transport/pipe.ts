@@ -14,14 +14,17 @@ export class Pipe {
   readonly #parts: PeerParts
   #timer: Timer | undefined
 
-  /** @param link of the client. Its `onClosed` is called when both sides are closed */
-  constructor(link: PeerLink, server: Connection) {
+  /**
+   * @param link of the client. Its `onClosed` is called when both sides are closed
+   * @param onHalfClosed must lead to a call of `end`
+   */
+  constructor(link: PeerLink, server: Connection, onHalfClosed: () => void) {
     this.#parts = link
     const onClosed = (): void => {
-      if (this.#ends.every(({ isClosed }) => isClosed)) {
+      if (this.#isClosed) {
         this.#timer?.cancel()
         link.onClosed()
-      } else this.end()
+      } else if (!this.#timer) onHalfClosed()
     }
     const client = new PipeEnd({ ...link, onClosed }, undefined)
     this.#ends = [client, new PipeEnd({ ...link, connection: server, onClosed }, client)]
@@ -29,11 +32,15 @@ export class Pipe {
 
   /** Sends what has been received, then closes. */
   end(): void {
-    if (this.#timer) return
+    if (this.#timer || this.#isClosed) return
     this.#timer = this.#parts.clock.after(REST_MS_MAX, () => {
       for (const end of this.#ends) end.destroy()
     })
     for (const end of this.#ends) end.end()
+  }
+
+  get #isClosed(): boolean {
+    return this.#ends.every(({ isClosed }) => isClosed)
   }
 }
 

@@ -8,6 +8,7 @@ import { Turn } from '../../base/turn.ts'
 import type { RemoteLeader } from '../../cluster/client-ports.ts'
 import { CONNECTION_CAPS, ConnectionBudget } from '../../transport/connection-budget.ts'
 import { PEER_LIMITS } from '../../transport/peer-link.ts'
+import { Pipe } from '../../transport/pipe.ts'
 import { ConnectionRouter } from './connection-router.ts'
 import type { Gateway, GatewayContext, GatewayFactory } from './gateway.ts'
 import { GatewaySlot } from './gateway-slot.ts'
@@ -40,7 +41,7 @@ class Side {
 /** A member, its own gateway, and another member that may lead. */
 class Fixture {
   readonly clock = new VirtualClock(0)
-  readonly budget = new ConnectionBudget(this.clock, { ...CONNECTION_CAPS, totalMax: 2 })
+  readonly budget: ConnectionBudget
   readonly member: ConnectionRouter
   readonly slot: GatewaySlot
   readonly errors: string[] = []
@@ -52,7 +53,8 @@ class Fixture {
   waitsForLeader = true
   readonly #network = new SimulatedNetwork(this.clock, new SeededRandom(1), { slowShare: 0 })
 
-  constructor() {
+  constructor(totalMax = 2) {
+    this.budget = new ConnectionBudget(this.clock, { ...CONNECTION_CAPS, totalMax })
     const { budget, clock } = this
     const nothing = (): void => undefined
     const log = {
@@ -179,6 +181,17 @@ describe('ConnectionRouter', () => {
     test.member.route(test.leader())
     await test.pass()
     assert.ok([second, ...test.passed].every(({ isClosed }) => isClosed))
+  })
+
+  it('closes many connections over several turns', async (t) => {
+    const test = new Fixture(100)
+    const { mock } = t.mock.method(Pipe.prototype, 'end')
+    test.member.route(test.leader())
+    for (let count = 0; count < 100; count++) await test.client()
+    test.member.route(test.leader())
+    assert.ok(mock.callCount() < 100)
+    await test.pass()
+    assert.deepEqual([test.passed.length, test.budget.count], [100, 0])
   })
 
   for (const drainsProxied of [true, false])

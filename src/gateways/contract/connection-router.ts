@@ -2,6 +2,7 @@ import type { Connection, Host, TlsFacts } from '../../base/host.ts'
 import { SparseLog } from '../../base/sparse-log.ts'
 import type { Turn } from '../../base/turn.ts'
 import { waitUntil } from '../../base/wait-until.ts'
+import { WorkSlices } from '../../base/work-slices.ts'
 import type { Leader, RemoteLeader } from '../../cluster/client-ports.ts'
 import type { ConnectionBudget } from '../../transport/connection-budget.ts'
 import { HeldConnection } from '../../transport/held-connection.ts'
@@ -16,6 +17,9 @@ const WAIT_MS_MAX = 4000
 
 /** A little more than a gateway waits for its last responses. */
 const DRAIN_MS_MAX = 3500
+
+/** Thousands of closes in one turn would delay the heartbeats of Raft. */
+const CLOSES_PER_TURN = 64
 
 interface Parts {
   readonly host: Pick<Host, 'clock' | 'log'>
@@ -46,12 +50,16 @@ export class ConnectionRouter implements Router {
   /** Like `#pipes`, they count in the budget. */
   readonly #held = new Set<Held>()
   readonly #pipes = new Map<Pipe, RemoteLeader>()
+  /** These wait for their turn to be closed. */
+  readonly #closing = new Set<Pipe | HeldConnection>()
+  readonly #slices: WorkSlices
   #leader: Leader
   #isClosed = false
 
   constructor(parts: Parts) {
     const { budget, group, host, turn } = parts
     this.#parts = parts
+    this.#slices = new WorkSlices(host.clock, CLOSES_PER_TURN)
     this.#leader = group ? undefined : 'self'
     const log = new SparseLog(host.log, host.clock)
     this.#peerParts = { clock: host.clock, turn, log, pool: budget.pool, limits: PEER_LIMITS, budget }
@@ -93,7 +101,26 @@ export class ConnectionRouter implements Router {
   /** A leader that hands over still responds to the calls under way, and then closes its connections itself. */
   #endFormerPipes(): void {
     const present = this.#leader
-    for (const [pipe, leader] of this.#pipes) if (present ? leader !== present : !leader.isHeard) pipe.end()
+    for (const [pipe, leader] of this.#pipes)
+      if (present ? leader !== present : !leader.isHeard) this.#closeSoon(pipe)
+  }
+
+  #closeSoon(item: Pipe | HeldConnection): void {
+    const isIdle = this.#closing.size === 0
+    this.#closing.add(item)
+    if (isIdle) void this.#closeInSlices()
+  }
+
+  async #closeInSlices(): Promise<void> {
+    for (const item of this.#closing) {
+      if (!this.#isClosed && this.#slices.isDue()) await this.#slices.pause()
+      if (item instanceof Pipe) item.end()
+      else {
+        this.#parts.budget.release(item.remote.host)
+        item.destroy()
+      }
+      this.#closing.delete(item)
+    }
   }
 
   #hold(given: Connection, isRelayed: boolean): void {
@@ -123,7 +150,8 @@ export class ConnectionRouter implements Router {
   #serve(held: Held): void {
     const { slot } = this.#parts
     if (slot.gateway) {
-      this.#forget(held)
+      this.#held.delete(held)
+      this.#parts.budget.release(held.connection.remote.host)
       slot.accept(held.connection)
     } else if (!held.isPending) void this.#load(held)
   }
@@ -173,17 +201,16 @@ export class ConnectionRouter implements Router {
       this.#pipes.delete(pipe)
       budget.release(connection.remote.host)
     }
-    const pipe = new Pipe({ id: budget.nextId(), connection, onClosed, ...this.#peerParts }, upstream)
+    const pipe: Pipe = new Pipe(
+      { id: budget.nextId(), connection, onClosed, ...this.#peerParts },
+      upstream,
+      () => this.#closeSoon(pipe),
+    )
     this.#pipes.set(pipe, leader)
   }
 
   #drop(held: Held): void {
-    this.#forget(held)
-    held.connection.destroy()
-  }
-
-  #forget(held: Held): void {
     this.#held.delete(held)
-    this.#parts.budget.release(held.connection.remote.host)
+    this.#closeSoon(held.connection)
   }
 }
