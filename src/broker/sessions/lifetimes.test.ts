@@ -143,6 +143,15 @@ describe('a will', () => {
     }
   })
 
+  it('stays denied at a broker that does not know the permissions', async () => {
+    const test = new SessionsFixture()
+    await test.subscriber('w', 'will')
+    await test.connect('c', { permit: { ...PERMIT_ALL, mayPublish: () => false }, will: willOf('denied') })
+    await test.restart('kill')
+    await test.pass(DEFAULT_LIMITS.willGraceMs + 1000)
+    assert.deepEqual((await test.connect('w')).bodies, [])
+  })
+
   it('waits for a later turn when many connections end at once', async () => {
     const test = new SessionsFixture()
     const watcher = await test.subscriber('w', 'will', 0, CLEAN)

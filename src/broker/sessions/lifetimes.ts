@@ -71,18 +71,13 @@ export class Lifetimes {
   }
 
   #check(request: ConnectRequest): void {
-    const { engine, hasMemory, intake, log, table } = this.#parts
+    const { engine, hasMemory, intake, table } = this.#parts
     const { clientId, expirySeconds, permit, will } = request
     const session = table.find(clientId)
     const refusal = will && intake.refusal(will.message.key, request)
     engine.checkServing(expirySeconds > 0 || will !== undefined)
-    // Mosquitto accepts such a client too
-    if (refusal === 'denied')
-      log.warn(
-        { clientId },
-        'a client may not publish its will; the will is dropped if that is still so when it is due',
-      )
-    else if (refusal) throw new MqError('messageIllegal', `the will of ${clientId} has an invalid topic name`)
+    if (refusal && refusal !== 'denied')
+      throw new MqError('messageIllegal', `the will of ${clientId} has an invalid topic name`)
     if ((will || (!session && expirySeconds > 0)) && !hasMemory(session ? RETURNING_FACTOR : 1))
       throw new MqError('notWritable', 'the sessions and retained messages have reached their memory limit')
     if (!session) this.#checkRoom(expirySeconds > 0)

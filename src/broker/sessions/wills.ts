@@ -64,6 +64,12 @@ export class Wills implements Definitions {
   add(request: ConnectRequest): void {
     const { clientId, expirySeconds, permit, will } = request
     if (!will) return
+    // Mosquitto accepts such a client too. A broker without the MQTT port could not check a stored will
+    if (!permit.mayPublish(will.message.key)) {
+      this.#intake.refuse('denied', request)
+      this.#parts.log.warn({ clientId }, 'a client may not publish its will; dropping the will')
+      return
+    }
     const delayMs = 1000 * Math.min(will.delaySeconds, expirySeconds)
     const stored = new StoredWill(clientId, willText(will, request), delayMs, this.#onDue)
     stored.permit = permit
