@@ -16,11 +16,10 @@ import { onCluster } from '../../../auth/requests/rights.ts'
 import { MqError } from '../../../base/errors.ts'
 import { wordOf } from '../../../base/written/values.ts'
 import type { DeviceTable } from '../../../broker/devices/device-tables.ts'
-import { encodeHostReport } from '../../../protocol/body/host-reports.ts'
-import type { HandlerFamily, Request, Response } from '../../../protocol/frame/request.ts'
-import { RequestCode } from '../../../protocol/frame/request-code.ts'
+import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
 import { roleCheck } from '../admin/role-requests.ts'
 import { hostPage } from '../hosts/host-page.ts'
+import { reportHandlers } from '../hosts/report-handlers.ts'
 import type { VisitParts } from '../hosts/visit.ts'
 
 const QUERY = asQuery(onCluster('Get'))
@@ -123,14 +122,10 @@ const operations: Readonly<Record<Name, (request: Request, parts: Parts) => obje
 /** The requests of `ternmq device` (docs/protocol/requests.md#devices). */
 export function deviceHandlers(parts: Parts): HandlerFamily {
   const checkSender = roleCheck(({ peer }) => parts.management.config.mayChange(peer), 'devices')
-  const respond = async (name: Name, request: Request): Promise<Response> => {
+  return reportHandlers(parts.broker, deviceRequests, (name, request) => {
     checkSender(request)
-    return { body: encodeHostReport(await operations[name](request, parts)) }
-  }
-  const names = Object.keys(deviceRequests) as Name[]
-  return Object.fromEntries(
-    names.map((name) => [RequestCode[name], (request: Request) => respond(name, request)]),
-  )
+    return operations[name](request, parts)
+  })
 }
 
 function* ruleRows(rules: DeviceTable): Iterable<{ clients: string; filter: string }> {
