@@ -21,7 +21,7 @@ const LOGIN_CHECKS_PER_TICK = 2000
 const LOGINS_PER_TURN = 128
 
 const ONLY_GUARDED =
-  'only MQTT has users or an ACL: all other ports accept any client. Set authenticationEnabled and authorizationEnabled'
+  'only MQTT has users or an ACL: all other ports accept any client, so no messages cross between them and MQTT, except by mqttTopicMappings. Set authenticationEnabled and authorizationEnabled'
 
 interface Options extends Pick<MqttParts, 'counters' | 'settings'> {
   readonly accounts: HostAccounts
