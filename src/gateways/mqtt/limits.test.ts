@@ -197,6 +197,18 @@ describe('backpressure for MQTT clients', () => {
       await mqtt.expect(watcher, ...topics.map((topic) => `publish ${topic}`))
       assert.equal(mqtt.gateway.connectionCount, 1)
     })
+
+  it('counts properties and names for a send quota', async (t) => {
+    const long = 'x'.repeat(8192)
+    for (const message of [{ topic: 'a', properties: { contentType: long } }, { topic: long }]) {
+      const mqtt = await TestMqtt.open(t)
+      mqtt.test.broker.setQuotas('send client:* 1KiB/s')
+      const client = await mqtt.connect()
+      client.publish(message, message)
+      await mqtt.pass(1)
+      assert.equal(mqtt.test.broker.sessions.totals.received, 1)
+    }
+  })
 })
 
 describe('a shared subscription', () => {

@@ -7,6 +7,7 @@ import type { QueueMessage } from '../../queues/model/queue-message.ts'
 import { quotaExceeded } from '../../quotas/quotas.ts'
 import { isSyncDue } from '../../retention/topic-policies.ts'
 import { RecordSender } from '../../send/record-sender.ts'
+import { SESSION_FORMAT } from '../../sessions/model/names.ts'
 import type { BridgeParts } from '../model/bridge-parts.ts'
 import { contentOf } from './record-form.ts'
 import { type RecordHeaders, recordHeadersOf } from './record-headers.ts'
@@ -78,12 +79,9 @@ export class RecordWriter {
     this.#sender.begin(topic, queueId, sender.storeHost)
     const position = this.#sender.sendAccepted(contentOf(message, shown), clock.nowMs(), engine.track())
     engine.shareBody(message, position)
+    const bytes = message.format === SESSION_FORMAT ? message.wholeBytes : message.bodyBytes
     if (quotas.has('send') && !topic.isSystem)
-      quotas.charge(
-        'send',
-        { topic: topic.name },
-        { messages: 1, bytes: message.bodyBytes, nowMs: clock.monoMs() },
-      )
+      quotas.charge('send', { topic: topic.name }, { messages: 1, bytes, nowMs: clock.monoMs() })
     return this.#demand(topic)
   }
 

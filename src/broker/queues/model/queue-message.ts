@@ -37,6 +37,11 @@ export class QueueMessage {
     return this.bodyEnd - this.bodyAt
   }
 
+  /** About the size of key, head and body. */
+  get wholeBytes(): number {
+    return this.key.length + this.headEnd - this.headAt + this.bodyBytes
+  }
+
   setHead(head: Buffer, at = 0, end = head.length): void {
     this.head = head
     this.headAt = at

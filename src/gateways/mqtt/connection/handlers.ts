@@ -94,7 +94,7 @@ function publish(
   if (alias !== undefined && aliases) message.key = aliases.resolve(alias, message.key)
   if (message.key === '') throw violation('a PUBLISH has neither a topic nor an alias')
   const result = client.publish(message, qos, isRetained, packetId)
-  if (caller.isLimited('send')) caller.chargeSend(CLIENT_ONLY[0], 1, message.bodyBytes)
+  if (caller.isLimited('send')) caller.chargeSend(CLIENT_ONLY[0], 1, message.wholeBytes)
   if (result === 'invalid') throw new MqttError('topicNameInvalid', 'the topic of a PUBLISH has a wildcard')
   if (isCounted && CODES[result] < FAILURE) device.unreleasedCount++
   if (qos > 0) confirm(device, qos === 1 ? PUBACK : PUBREC, packetId, result)

@@ -1,4 +1,5 @@
 import { MqError } from '../../../base/errors.ts'
+import { DEMAND_SHIFT } from '../../../broker/exchanges/model/outcome.ts'
 import { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import { ReportSlices } from '../../../broker/reports/report-page.ts'
 import { SESSION_FORMAT } from '../../../broker/sessions/model/names.ts'
@@ -73,7 +74,7 @@ export const messageOperations: SessionOperations<Name> = {
     return { messages, isComplete: true }
   },
 
-  TERN_PUBLISH_TO_SESSIONS(request, visit) {
+  async TERN_PUBLISH_TO_SESSIONS(request, visit) {
     const { broker, caller, sender } = visit
     visit.requirePort()
     const message = new QueueMessage()
@@ -81,10 +82,14 @@ export const messageOperations: SessionOperations<Name> = {
     message.key = topicNameOf(broker, request)
     message.setBody(request.body)
     const qos = qosOf(countOf(request, 'qos', 2) ?? 1)
-    caller.admitSend({}, 1, message.bodyBytes)
+    caller.admitSend({}, 1, message.wholeBytes)
     const result = broker.sessions.publish(message, qos, request.boolean('retain'), sender)
     if (result === 'denied') throw visit.deny(`publish to '${message.key}'`)
-    if (result === 'accepted' || result === 'noSubscribers') return { isRouted: result === 'accepted' }
+    if (result === 'accepted' || result === 'noSubscribers') {
+      const demands = broker.sessions.outcome >> DEMAND_SHIFT
+      if (demands !== 0) await broker.queues.stored(demands)
+      return { isRouted: result === 'accepted' }
+    }
     throw new MqError(
       'refused',
       result === 'invalid'
