@@ -28,10 +28,10 @@ export const nouns: Readonly<Record<string, string>> = {
   trace: 'show message traces of clients',
   check: 'check a cluster from a monitoring system (Nagios plugins)',
   'cold-read': 'limit pulls of old messages',
+  lite: 'show lite topics',
   controller: 'manage controllers, which choose masters',
   container: 'manage broker containers',
   rocksdb: 'maintain data in RocksDB',
-  lite: 'show lite topics',
 }
 
 /** Verbs without a noun with their descriptions. A test compares them with the verbs. */

@@ -132,7 +132,10 @@ describe('a system with users', () => {
       shown.push(body.toString())
     }
     assert.equal(shown[1], '{"userStatus":"enable","userType":"Normal","username":"writer"}')
-    assert.doesNotMatch(shown.join('\n').replace('superUsersReadSecrets=false', ''), /secret|password/i)
+    assert.deepEqual(shown.join('\n').match(/.*(secret|password).*/gi), [
+      'mqttPasswordFile=',
+      'superUsersReadSecrets=false',
+    ])
     const extFields = { subject: 'User:writer' }
     const policies = [{ policyType: 'Custom', entries: [{ ...pubOrders, decision: 'Deny' }] }]
     const change = {

@@ -184,9 +184,22 @@ describe('the commands for MQTT', () => {
       system.clients.push(visitor)
       const { tail } = await ask(visitor, 'TERN_TAIL_FILTER')
       await cli.does(guard, 'mqtt send secret m --retain')
-      for (const name of Object.keys(sessionRequests) as Name[])
-        if (name !== 'TERN_REPORT_SESSIONS')
-          await assert.rejects(ask(visitor, name, { tail }), /on the machine of the broker/, name)
+      const local: Name[] = [
+        'TERN_LIST_SESSIONS',
+        'TERN_GET_SESSION',
+        'TERN_LIST_SESSION_FILTERS',
+        'TERN_LIST_SHARED_FILTERS',
+        'TERN_DISCONNECT_SESSION',
+        'TERN_DELETE_SESSION',
+        'TERN_LIST_RETAINED_BRANCHES',
+        'TERN_LIST_RETAINED',
+        'TERN_DELETE_RETAINED',
+        'TERN_TAIL_FILTER',
+        'TERN_PUBLISH_TO_SESSIONS',
+      ]
+      assert.deepEqual(Object.keys(sessionRequests), ['TERN_REPORT_SESSIONS', ...local])
+      for (const name of local)
+        await assert.rejects(ask(visitor, name, { tail }), /on the machine of the broker/, name)
       assert.deepEqual(await cli.sees('retained list', 'body'), ['m'])
     })
 

@@ -12,8 +12,13 @@ async function answersOf(
   t: TestContext,
   status: ReplicationStatus | undefined,
   problem?: string,
+  isLoaded = true,
 ): Promise<string[]> {
-  const broker = { replication: status && { status: () => status } } as Broker
+  const broker = {
+    replication: status && { status: () => status },
+    role: { isSlave: !!status },
+    queues: { isLoaded },
+  } as Broker
   const serving = { ...sourceOf(undefined), broker, problem: async () => problem }
   const http = await startHttp(serving, { host: '127.0.0.1', port: 0 }, 8)
   t.after(() => http.close())
@@ -54,6 +59,10 @@ describe('/readyz/in-sync', () => {
         '200',
         '503 this member is behind its leader',
       ])
+    assert.deepEqual(await answersOf(t, follower, undefined, false), [
+      '200',
+      '503 this replica is still loading its queues',
+    ])
 
     const { raft: _, ...slave } = changed(follower, { isInSync: false, problem: 'no master is registered' })
     assert.deepEqual(await answersOf(t, slave), ['200', '503 no master is registered'])
