@@ -94,6 +94,33 @@ describe('the index of lite topics', () => {
     assert.deepEqual([await f.drain(), f.lite.reports.broker().currentLmqNum], [['b2'], 1])
   })
 
+  it('deletes only idle ones while it is behind', async (t) => {
+    const f = new LiteFixture().declare({ 'lite.topic.expiration': '15' })
+    await f.send('a0', 'b0')
+    const full = t.mock.method(f.lite.index.families, 'checkRoom', (of?: string) => assert.ok(!of))
+    await f.send(...numbered('b', 900, 1))
+    await f.pass(14 * 60_000)
+    await f.send('a1')
+    await f.pass(121_000)
+    assert.deepEqual(await f.texts('b'), [])
+    full.mock.restore()
+    await f.pass(2000)
+    assert.deepEqual(await f.texts('a'), ['a0', 'a1'])
+  })
+
+  it('forgets the offsets of a group that is deleted while the journal loads', async () => {
+    const f = new LiteFixture().declare()
+    await f.subscribe('a')
+    await f.send('a0')
+    await f.drain()
+    await f.reopen('kill')
+    assert.ok(!f.engine.isServing)
+    f.test.broker.deletions.deleteGroup('g', true)
+    await f.declare().pass(1000)
+    await f.subscribe('a')
+    assert.deepEqual(await f.drain(), ['a0'])
+  })
+
   it('refuses messages when it has used its memory, and still delivers confirmed ones', async () => {
     const f = new LiteFixture({}, { memoryBytes: 150_000 }).declare()
     const fill = async (): Promise<void> => {

@@ -21,6 +21,8 @@ export class LiteTopics implements BrokerFeature {
   readonly pulls: LightPulls
   readonly reports: LiteReports
   readonly #parts: ConsumeParts
+  /** Groups that were deleted while the journal loaded, and whether with their offsets. */
+  readonly #deleted = new Map<string, boolean>()
 
   constructor(given: LiteParts) {
     const polls = new Polls(given)
@@ -37,7 +39,7 @@ export class LiteTopics implements BrokerFeature {
     this.pops = new LightPops(this.#parts)
     this.pulls = new LightPulls(this.#parts)
     this.reports = new LiteReports(this.#parts)
-    given.engine.listen({ reset: () => this.flights.clear() })
+    given.engine.listen({ serving: () => this.#forgetDeleted(), reset: () => this.flights.clear() })
   }
 
   /** Whether a group consumes the lite topics of a topic, instead of its queues. */
@@ -47,13 +49,8 @@ export class LiteTopics implements BrokerFeature {
   }
 
   groupDeleted(group: string, isOffsetsToo: boolean): void {
-    const { engine, subscribers } = this.#parts
-    if (!engine.isServing) return
-    this.flights.clear(group)
-    for (const each of subscribers.all.values())
-      if (each.group === group) this.subscriptions.end(group, each.clientId)
-    for (const family of this.index.families.all.values())
-      if (isOffsetsToo && family.offsets.has(group)) family.change(['o', group])
+    if (!this.#deleted.get(group)) this.#deleted.set(group, isOffsetsToo)
+    if (this.#parts.engine.isServing) this.#forgetDeleted()
   }
 
   connectionClosed(connectionId: number): void {
@@ -67,5 +64,16 @@ export class LiteTopics implements BrokerFeature {
   stop(): void {
     this.index.stop()
     this.flights.clear()
+  }
+
+  #forgetDeleted(): void {
+    for (const [group, isOffsetsToo] of this.#deleted) {
+      this.#deleted.delete(group)
+      this.flights.clear(group)
+      for (const each of this.#parts.subscribers.all.values())
+        if (each.group === group) this.subscriptions.end(group, each.clientId)
+      for (const family of this.index.families.all.values())
+        if (isOffsetsToo && family.offsets.has(group)) family.change(['o', group])
+    }
   }
 }

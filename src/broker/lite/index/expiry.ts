@@ -1,6 +1,6 @@
 import { WorkSlices } from '../../../base/work-slices.ts'
 import type { Indexer } from './indexer.ts'
-import { UNKNOWN } from './light-queue.ts'
+import { type LightQueue, UNKNOWN } from './light-queue.ts'
 import type { LiteParts } from './lite-parts.ts'
 
 /** The default of RocketMQ's `minLiteTTl`. */
@@ -21,15 +21,23 @@ export async function expire(
   idleMinutes: number,
 ): Promise<void> {
   const { family } = indexer
-  const floor = indexer.isComplete ? await floorOf(store, indexer) : 0
+  if (!indexer.isComplete) return
+  const floor = await floorOf(store, indexer)
   const idleMs = idleMinutes > 0 ? store.expiryTime(Math.max(idleMinutes, IDLE_MINUTES_MIN) * 60_000) : 0
   const emptyMs = store.expiryTime(EMPTY_MINUTES * 60_000)
   const slices = new WorkSlices(clock, QUEUES_PER_SLICE)
+  const isIdle = (queue: LightQueue): boolean =>
+    queue.lastMs < idleMs || (queue.lastMs < emptyMs && queue.offsetFrom(floor) === queue.end)
+  const { endPosition } = family
+  let awaited: ReadonlySet<LightQueue> | undefined
   for (const queue of family.queues.values()) {
+    if (isIdle(queue)) awaited ??= await indexer.awaitedSince(idleMs)
     if (indexer.isStopped) return
     const { end, lastMs, name } = queue
     const first = queue.offsetFrom(floor)
-    if (lastMs < idleMs || (first === end && lastMs < emptyMs)) indexer.deleteQueue(name)
+    // `awaited` can lack a queue that was created meanwhile
+    const isNew = queue.positionAt(queue.first) >= endPosition
+    if (isIdle(queue) && !isNew && !awaited?.has(queue)) indexer.deleteQueue(name)
     else if (first > queue.first) family.change(['q', name, first, lastMs, end, []])
     if (slices.isDue()) await slices.pause()
   }

@@ -5,7 +5,7 @@ import type { Topic } from '../../metadata/topic-table.ts'
 import type { QueueFollower, QueueWatches } from '../../pull/queue-watches.ts'
 import type { Families } from './families.ts'
 import type { Family } from './family.ts'
-import { UNKNOWN } from './light-queue.ts'
+import { type LightQueue, UNKNOWN } from './light-queue.ts'
 import type { LiteParts } from './lite-parts.ts'
 import { type Hit, type NamesOf, Source } from './source.ts'
 
@@ -62,6 +62,24 @@ export class Indexer {
   follow(topic: Topic): void {
     this.#unopened.add(topic)
     void this.#run()
+  }
+
+  /** Finds the queues with a message since that time which is not indexed yet. It works while the index is full. */
+  async awaitedSince(sinceMs: number): Promise<Set<LightQueue>> {
+    const { namesOf, views } = this.#parts
+    const found = new Set<LightQueue>()
+    for (const { indexedEnd, key, topic, view } of [...this.#busy]) {
+      const ahead = new Source(key, topic, view, indexedEnd)
+      for (const { end } = view; !this.isStopped && ahead.hasUnread && ahead.indexedEnd < end; ) {
+        await (ahead.read(views.ranges, namesOf) ?? this.#slices.pause())
+        const recent = ahead.hits.splice(0).filter(({ storedMs }) => storedMs >= sinceMs)
+        for (const name of recent.flatMap(({ names }) => names)) {
+          const queue = this.family.queues.get(name)
+          if (queue) found.add(queue)
+        }
+      }
+    }
+    return found
   }
 
   /** A waiting pull must learn of this before a new queue of that name reaches its offset. */
