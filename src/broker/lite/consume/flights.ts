@@ -94,9 +94,14 @@ export class Flights {
   }
 
   ack(message: HeldMessage, done: AckDone): void {
+    this.release(message)
+    this.#parts.engine.whenStored(done)
+  }
+
+  /** Like `ack`, but the caller waits for the journal. */
+  release(message: HeldMessage): void {
     const flight = this.#holder(message)
     if (flight?.leases.delete(message.queueOffset)) this.#settle(flight)
-    this.#parts.engine.whenStored(done)
   }
 
   changeInvisible(message: HeldMessage, invisibleMs: number, done: (handle: ChangedHandle) => void): void {
@@ -144,7 +149,7 @@ export class Flights {
       )
       await retry.storeCopy(record, { ...changes, topic: retry.deadLetterTopic(message.group).queues })
     }
-    this.ack(message, () => undefined)
+    this.release(message)
     await engine.stored()
   }
 

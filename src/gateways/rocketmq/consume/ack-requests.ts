@@ -1,9 +1,10 @@
 import { batchAckAccesses } from '../../../auth/requests/body-rights.ts'
 import { asTraffic, type Declarations } from '../../../auth/requests/declaration.ts'
 import { onConsumed } from '../../../auth/requests/rights.ts'
+import { forEachInSteps, type Steps } from '../../../base/steps.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { AckDone, HeldMessage } from '../../../broker/pop/pop-acks.ts'
-import { readingBatchAcks } from '../../../protocol/body/batch-ack.ts'
+import { type BatchAck, readingBatchAcks } from '../../../protocol/body/batch-ack.ts'
 import type { HeaderScan } from '../../../protocol/frame/header-scan.ts'
 import type { HandlerFamily, Response } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
@@ -57,10 +58,27 @@ export function batchAckHandlers(broker: Broker): HandlerFamily {
       const response = new Promise<Response>((resolve) => {
         done = (isStored) => resolve(isStored ? {} : notStored(broker))
       })
-      yield* broker.pops.acks.ackingAll(batch, done)
+      const hasLight = yield* ackingLight(broker, batch)
+      yield* broker.pops.acks.ackingAll(batch, (isStored) =>
+        isStored && hasLight ? broker.queues.whenStored(done) : done(isStored),
+      )
       return response
     }),
   }
+}
+
+/** @returns whether the batch names a lite topic or an LMQ. `PopAcks` skips those */
+function* ackingLight({ lite }: Broker, batch: readonly BatchAck[]): Steps<boolean> {
+  let hasLight = false
+  for (const ack of batch) {
+    if (!lite.index.has(ack.topic)) continue
+    hasLight = true
+    yield* forEachInSteps(ack.offsetDiffs, (diff) =>
+      lite.flights.release({ ...ack, group: ack.consumerGroup, queueOffset: ack.startOffset + diff }),
+    )
+    yield
+  }
+  return hasLight
 }
 
 function notStored({ refusal }: Broker): Response {

@@ -75,6 +75,31 @@ describe('pops through the RocketMQ gateway', () => {
     assert.deepEqual(bodiesOf(response), ['m0', 'm1'])
   })
 
+  it('from an LMQ are acknowledged in a batch', async (t) => {
+    const gateway = await TestGateway.open({ settings: { enableLmq: true } })
+    t.after(() => gateway.close())
+    const [client, topic] = [await gateway.connect(), '%LMQ%a']
+    gateway.test.topic('orders', 1)
+    for (const body of ['m0', 'm1', 'm2'])
+      await gateway.test.send({ topic: 'orders', body, properties: { INNER_MULTI_DISPATCH: topic } })
+    const pop = () => client.ask(RequestCode.POP_MESSAGE, popFields(gateway, { topic, maxMsgNums: '2' }))
+    const { popTime, reviveQid } = (await pop()).response?.extFields ?? {}
+    const handle = { popTimeMs: Number(popTime), reviveQueueId: Number(reviveQid), invisibleMs: 10_000 }
+    const body = encodeBatchAcks('broker-a', [
+      {
+        ...handle,
+        consumerGroup: GROUP,
+        topic,
+        origin: '0',
+        queueId: 0,
+        startOffset: 0,
+        offsetDiffs: [0, 1],
+      },
+    ])
+    const acked = await client.ask(RequestCode.BATCH_ACK_MESSAGE, {}, { body })
+    assert.deepEqual([acked.response?.code, bodiesOf((await pop()).response)], [ResponseCode.SUCCESS, ['m2']])
+  })
+
   it('wait for messages in order, and no longer than their clients', async (t) => {
     const { gateway, client } = await setUp(t, 4)
     const waiting = await askThrice(client, popFields(gateway, { invisibleTime: '60000' }))
