@@ -7,7 +7,7 @@ export interface BackupSettings {
   /** As the operator has written it. Empty if the log is in the store. */
   readonly storePathCommitLog: string
   /** Paths of the files that settings name, by setting. Empty for an unused setting. */
-  readonly namedFiles: Readonly<Record<string, string>>
+  readonly namedFiles: Readonly<Record<string, string | readonly string[]>>
   readonly files: FileCatalogue
   /** The settings of the store in a `SavedStore.dir`. */
   storeAt(dir: string): StoreSettings

@@ -207,7 +207,10 @@ class BackupRun {
   async #saveSettingFiles(): Promise<SettingFile[]> {
     const { config, configFile = '' } = this.#order
     const saved: SettingFile[] = []
-    for (const [setting, path] of Object.entries({ configFile, ...config.namedFiles })) {
+    const named = Object.entries({ configFile, ...config.namedFiles }).flatMap(([setting, paths]) =>
+      [paths].flat().map((path) => ({ setting, path })),
+    )
+    for (const { path, setting } of named) {
       const file = path === '' ? undefined : this.#open(setting, path)
       if (!file) continue
       try {
