@@ -22,7 +22,10 @@ export const queueMetrics: readonly Metric<Source>[] = [
   total('redelivered', 'Deliveries from queues that may be repeats'),
   total('acked', 'Messages of queues that were acknowledged'),
   total('refused', 'Messages that a full queue has refused'),
-  total('unroutable', 'Dead letters and delayed messages that had no destination'),
+  total(
+    'unroutable',
+    'Dead letters and delayed messages that had no destination, and MQTT messages that could not cross',
+  ),
   total('lost', 'Messages of queues that could not be read'),
   counter(
     'ternmq_queues_dead_total',

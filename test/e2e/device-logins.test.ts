@@ -10,6 +10,7 @@ import { TestSystem } from '../harness/test-system.ts'
 import { Operator } from './operator.ts'
 
 const HASH = deviceHashOf('secret', new SeededRandom(1))
+const ACL = 'pattern read to/%u/#\nuser bob\ntopic write #'
 const NOT_AUTHORIZED = { code: 0x87 }
 const QOS = { qos: 1 } as const
 
@@ -19,7 +20,7 @@ async function start(t: TestContext) {
   t.after(() => rmSync(dir, { recursive: true }))
   const settings = { mqttListenPort: '0', mqttPasswordFile: `${dir}/passwd`, mqttAclFile: `${dir}/acl` }
   writeFileSync(settings.mqttPasswordFile, `ann:${HASH}\nbob:${HASH}`)
-  writeFileSync(settings.mqttAclFile, 'pattern read to/%u/#\nuser bob\ntopic write #')
+  writeFileSync(settings.mqttAclFile, ACL)
   const system = await TestSystem.start(t, { onDisk: true, settings })
   const received: string[] = []
   const logIn = (username: string, more = {}): Promise<MqttClient> => {
@@ -31,33 +32,53 @@ async function start(t: TestContext) {
     client.on('message', (topic) => received.push(topic))
     return new Promise((resolve, reject) => client.on('connect', () => resolve(client)).on('error', reject))
   }
-  return { cli: new Operator(system), logIn, received, settings, system }
+  const cli = new Operator(system)
+  const edit = (kind: 'password' | 'acl', text: string): Promise<void> => {
+    writeFileSync(kind === 'acl' ? settings.mqttAclFile : settings.mqttPasswordFile, text)
+    cli.files.set('copy', text)
+    return cli.does(`device import --${kind}-file copy`)
+  }
+  return { cli, edit, logIn, received, settings, system }
 }
 
 it('a device keeps its session from other users, and its backlog when its password changes', async (t) => {
-  const { cli, logIn, received } = await start(t)
+  const { edit, logIn, received } = await start(t)
   const [ann, bob] = [await logIn('ann'), await logIn('bob')]
   await bob.publishAsync('to/bob/retained', 'x', { ...QOS, retain: true })
   await ann.subscribeAsync('#', QOS)
   await assert.rejects(ann.publishAsync('to/ann/own', '', QOS), NOT_AUTHORIZED)
   for (const clean of [true, false])
     await assert.rejects(logIn('bob', { clientId: 'ann', clean }), NOT_AUTHORIZED)
-  await cli.does('device set-password ann --password new')
+  await edit('password', `ann:${deviceHashOf('new', new SeededRandom(2))}\nbob:${HASH}`)
   for (const topic of ['to/bob/1', 'to/ann/1', 'to/ann/2', 'to/ann/3']) await bob.publishAsync(topic, '', QOS)
   await eventually(() => !ann.connected)
   assert.equal(received.length, 0)
   await assert.rejects(logIn('ann'), NOT_AUTHORIZED)
   await assert.rejects(logIn('bob', { clientId: 'ann' }), NOT_AUTHORIZED)
-  await cli.does('device add-rule deny to/ann/2 --username ann')
+  await edit('acl', `${ACL}\nuser ann\ntopic deny to/ann/2`)
   await logIn('ann', { password: 'new' })
   await eventually(() => received.includes('to/ann/3'))
   assert.deepEqual(received, ['to/ann/1', 'to/ann/3'])
 })
 
-it("Mosquitto's files replace the device users at a start only if they have changed", async (t) => {
-  const { cli, logIn, settings, system } = await start(t)
+it("Mosquitto's files in the settings are the only source of users and rules", async (t) => {
+  const { cli, edit, logIn, settings, system } = await start(t)
   await (await logIn('ann')).endAsync()
-  await cli.does('device delete-user ann --yes')
+  cli.files.set('other', `bob:${HASH}`).set('rules', 'topic a')
+  for (const command of [
+    'delete-user ann --yes',
+    'set-password ann --password x',
+    'import --password-file other',
+  ])
+    await cli.fails(`device ${command}`, /mqttPasswordFile\. Edit that file/)
+  for (const command of [
+    'add-rule deny a --all',
+    'delete-rule write # --username bob',
+    'import --acl-file rules',
+  ])
+    await cli.fails(`device ${command}`, /mqttAclFile\. Edit that file/)
+  await edit('password', `bob:${HASH}`)
+  await assert.rejects(logIn('ann'), NOT_AUTHORIZED)
   await system.stopBroker()
   await system.startBroker()
   await assert.rejects(logIn('ann'), NOT_AUTHORIZED)

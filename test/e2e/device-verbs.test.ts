@@ -65,6 +65,19 @@ describe('the commands for devices', () => {
     }
   })
 
+  it('test the permissions for named and mapped topics too', async (t) => {
+    const settings = { ...GUARDED, mqttListenPort: '0', mqttTopicMappings: '+/up=dev' }
+    const cli = new Operator(await TestSystem.start(t, { settings }))
+    cli.credentials = ROOT
+    const decide = async (name: string) =>
+      (await cli.sees(`device test ${name} --username old`, 'isAllowed', 'reason')).join()
+    await cli.does('device set-password old --password secret')
+    assert.match(await decide('dev/old'), /^true.*,true/)
+    await cli.does('topic create dev')
+    assert.match(await decide('dev/old'), /^false needs Sub.*,false needs Pub for Topic:dev.*mqttTopicUser/)
+    assert.match(await decide('old/up'), /^true.*,false needs Pub for Topic:dev/)
+  })
+
   it('work only on the machine of a broker without authentication', async (t) => {
     const system = await TestSystem.start(t)
     // the address is only stated; nothing connects to it

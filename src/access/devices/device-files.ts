@@ -9,6 +9,7 @@ import type { Broker } from '../../broker/broker.ts'
 import type { DeviceSettings } from './device-settings.ts'
 
 const SETTING_OF = { passwords: 'mqttPasswordFile', rules: 'mqttAclFile' } as const
+const FLAG_OF = { passwords: '--password-file', rules: '--acl-file' } as const
 
 /** Imports the password and ACL files of the settings whenever a broker of this process begins to lead. */
 export class DeviceFiles {
@@ -22,7 +23,9 @@ export class DeviceFiles {
     this.#settings = settings
     this.#kinds = DEVICE_FILES.filter((kind) => settings[SETTING_OF[kind]] !== '')
     for (const kind of this.#kinds) {
-      const { entries, problems, warnings } = runToEnd(readingDeviceFile(kind, this.#read(kind)))
+      const { entries, problems, warnings } = runToEnd(
+        readingDeviceFile(kind, fileOf(this.#disk, this.#settings, kind)),
+      )
       if (entries.size === 0) log.warn({}, `${SETTING_OF[kind]} is empty, so it allows nothing`)
       for (const reason of problems) log.error({ reason }, 'a device user is left out')
       for (const reason of warnings) log.warn({ reason }, `check this line of ${SETTING_OF[kind]}`)
@@ -50,24 +53,54 @@ export class DeviceFiles {
 
   /** Reads the file again: a member that has run for long must not bring back the users of its start. */
   *#importing({ devices, host }: Broker, kind: DeviceFileKind): Steps {
-    const file = this.#read(kind)
-    const digest = createHash('sha256').update(file.content).digest('hex')
+    const file = fileOf(this.#disk, this.#settings, kind)
+    const digest = digestOf(file.content)
     if (devices[kind].fileDigest === digest) return
     const { entries } = yield* readingDeviceFile(kind, file)
     const counts = yield* devices[kind].importing(entries, true, digest)
     host.log.info({ file: file.path, ...counts }, `${SETTING_OF[kind]} imported`)
   }
+}
 
-  #read(kind: DeviceFileKind): WrittenFile {
-    const path = this.#settings[SETTING_OF[kind]]
-    const title = `${SETTING_OF[kind]} ${path}`
-    try {
-      const content = readFile(this.#disk, path)
-      if (content) return { path, content, kind: 'badSetting' }
-    } catch (cause) {
-      if (!errnoOf(cause)) throw cause
-      throw new MqError('badSetting', `${title} cannot be read: ${messageOf(cause)}`, { cause })
-    }
-    throw new MqError('badSetting', `${title} does not exist`)
+/** @throws MqError invalidParameter if a file has these entries: its next import would undo the edit */
+export function checkEditable(settings: DeviceSettings, kind: DeviceFileKind): void {
+  const path = settings[SETTING_OF[kind]]
+  if (path === '') return
+  throw new MqError(
+    'invalidParameter',
+    `the ${kind} of devices come from ${SETTING_OF[kind]}. Edit that file on each member, and run: ternmq device import ${FLAG_OF[kind]} ${path}. To use commands instead, remove the setting and restart: the ${kind} stay`,
+  )
+}
+
+/**
+ * @returns the digest of the file in the settings, if they name one
+ * @throws MqError invalidParameter if that file has another content; badSetting
+ */
+export function checkImport(
+  disk: Disk,
+  settings: DeviceSettings,
+  kind: DeviceFileKind,
+  content: Buffer,
+): string | undefined {
+  if (settings[SETTING_OF[kind]] !== '' && content.equals(fileOf(disk, settings, kind).content))
+    return digestOf(content)
+  checkEditable(settings, kind)
+  return undefined
+}
+
+function digestOf(content: Buffer): string {
+  return createHash('sha256').update(content).digest('hex')
+}
+
+function fileOf(disk: Disk, settings: DeviceSettings, kind: DeviceFileKind): WrittenFile {
+  const path = settings[SETTING_OF[kind]]
+  const title = `${SETTING_OF[kind]} ${path}`
+  try {
+    const content = readFile(disk, path)
+    if (content) return { path, content, kind: 'badSetting' }
+  } catch (cause) {
+    if (!errnoOf(cause)) throw cause
+    throw new MqError('badSetting', `${title} cannot be read: ${messageOf(cause)}`, { cause })
   }
+  throw new MqError('badSetting', `${title} does not exist`)
 }

@@ -99,12 +99,18 @@ export class DevicePermit implements ForeignPermit, DeviceNames {
   /** Logs a refusal. */
   mayUseTopic(topic: string, action: 'Pub' | 'Sub'): boolean {
     if (!this.isValid) return false
-    if (!this.#accounts.parts.access.authority) return true
+    const refusal = this.topicRefusal(topic, action)
+    if (refusal) this.caller.logRefusal(`${this.#title} ${refusal}`)
+    return !refusal
+  }
+
+  /** Returns what a valid client lacks for a topic of the other protocols. */
+  topicRefusal(topic: string, action: 'Pub' | 'Sub'): string | undefined {
+    if (!this.#accounts.parts.access.authority) return undefined
     const [user, access, { claimed, ip }] = [this.#foreignUser(), topicAccess(topic, [action]), this.#source]
-    if (user?.mayDo(access, ip) && (claimed === undefined || user.mayDo(access, claimed))) return true
+    if (user?.mayDo(access, ip) && (claimed === undefined || user.mayDo(access, claimed))) return undefined
     const advice = this.#principal ? '' : ': grant it to the user of the setting mqttTopicUser'
-    this.caller.logRefusal(`${this.#title} needs ${action} for Topic:${topic}${advice}`)
-    return false
+    return `needs ${action} for Topic:${topic}${advice}`
   }
 
   mayUseExchange(action: DeviceAction, key: string): boolean {

@@ -4,7 +4,7 @@ import { mqttTopicMappings } from './mapping-setting.ts'
 export const deviceSettings = {
   mqttAclFile: path(
     '',
-    "Mosquitto's ACL file. If it has changed, it replaces the rules of devices at the start",
+    "Mosquitto's ACL file. It replaces the rules of devices at the start, and commands cannot edit them",
   ),
   mqttAllowAnonymous: word(
     'auto',
@@ -18,7 +18,7 @@ export const deviceSettings = {
   ),
   mqttPasswordFile: path(
     '',
-    "Mosquitto's password file. If it has changed, it replaces the device users at the start",
+    "Mosquitto's password file. It replaces the device users at the start, and commands cannot edit them",
   ),
   mqttSessionsArePrivate: flag(
     true,

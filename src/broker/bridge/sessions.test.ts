@@ -118,9 +118,19 @@ describe('from sessions to topics and queues', () => {
       ['d7.up', 'd7.up', 'orders.up'],
     )
     assert.deepEqual(await test.fixture.bodies('orders'), ['orders/up', 'orders/down'])
-    assert.equal(test.broker.queues.totals.unroutable, 2)
+    assert.equal(test.broker.queues.totals.unroutable, 3)
     for (const text of ['a', '=a', 'a=', 'a#=b', 'a=b c', '$share/g/a=b'])
       assert.equal(readMappings(text), undefined, text)
+  })
+
+  it('counts the messages that stay away from an open topic or exchange', (t) => {
+    const test = withOrders(t)
+    test.subscribe('q', 'bound.#')
+    const { publish } = device(test, 'none', { hasOpenTopics: true, mayUseExchange: never })
+    for (const [count, name] of ['own/a', 'orders/a', 'bound/a'].entries()) {
+      publish(name, 'x')
+      assert.equal(test.broker.queues.totals.unroutable, count, name)
+    }
   })
 
   it('gives nobody a message that a topic or a stream refuses', async (t) => {

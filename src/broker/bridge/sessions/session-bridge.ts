@@ -19,6 +19,11 @@ import type { TopicMapping } from './topic-mappings.ts'
 /** A producer of another protocol can repeat a message. */
 const FOREIGN_QOS = 1
 
+const OPEN_TOPIC =
+  'a message does not reach its topic: MQTT has users or an ACL, but anyone can read topics. Add the topic to mqttTopicMappings, or enable authentication'
+const CLOSED_EXCHANGE =
+  'a message does not reach amq.topic: MQTT has users or an ACL. Give AMQP users too, and grant write to the client or to mqttTopicUser'
+
 const ALL_BINDINGS: BindingFilter = () => true
 
 /** Connects sessions with `amq.topic` and with topics (docs/mqtt/topics.md). */
@@ -35,20 +40,20 @@ export class SessionBridge implements Crossing, Audience {
   }
 
   published(message: QueueMessage, qos: Qos, { permit }: Sender): number {
-    const topic = this.#topicFor(message.key, permit)
+    const topic = this.topicFor(message.key, permit)
     if (topic) {
       if (!permit.mayUseTopic(topic.name, 'Pub'))
         throw new MqError('noPermission', `the client has no Pub permission for topic ${topic.name}`)
       this.#access.writer.check(topic, message)
-    }
+    } else this.#noteMissedTopic(message.key, permit)
     const route = this.#exchange.hasBindings ? this.#checkedRoute(message, qos, permit, topic) : undefined
     const outcome = topic ? ROUTED | (this.#access.writer.writeByName(topic, message) << DEMAND_SHIFT) : 0
     return route ? outcome | this.#store(route, message) : outcome
   }
 
   admitFilter(filter: string, permit: ForeignPermit): boolean {
-    const name = firstLevelOf(filter)
-    if (!this.#access.ordinary(name)) return true
+    const name = this.topicNamedBy(filter)?.name
+    if (name === undefined) return true
     if (!permit.mayUseTopic(name, 'Sub')) return false
     this.#feeds.prepare(name)
     return true
@@ -88,18 +93,29 @@ export class SessionBridge implements Crossing, Audience {
       sessions.deliver(forSessions(hosts.formats, message, name, origin), FOREIGN_QOS, isLiteral)
   }
 
-  #topicFor(name: string, permit: ForeignPermit): Topic | undefined {
-    const named = this.#access.ordinary(firstLevelOf(name))
+  topicNamedBy(nameOrFilter: string): Topic | undefined {
+    return this.#access.ordinary(firstLevelOf(nameOrFilter))
+  }
+
+  /** The topic that gets a publish. */
+  topicFor(name: string, permit: ForeignPermit): Topic | undefined {
+    const named = this.topicNamedBy(name)
     // otherwise anyone could create a topic to read the messages of devices
     if (named && !permit.hasOpenTopics) return named
-    for (const { filter, topic } of this.mappings) {
-      if (!matches(filter, name)) continue
-      const mapped = this.#access.ordinary(topic)
-      if (mapped) return mapped
-      this.#missed({ filter, topic }, 'a message does not reach its mapped topic: create the topic')
-      break
-    }
+    const mapping = this.#mappingFor(name)
+    return mapping && this.#access.ordinary(mapping.topic)
+  }
+
+  #mappingFor(name: string): TopicMapping | undefined {
+    for (const mapping of this.mappings) if (matches(mapping.filter, name)) return mapping
     return undefined
+  }
+
+  #noteMissedTopic(name: string, permit: ForeignPermit): void {
+    const mapping = this.#mappingFor(name)
+    if (mapping) this.#missed(mapping, 'a message does not reach its mapped topic: create the topic')
+    else if (permit.hasOpenTopics && this.topicNamedBy(name))
+      this.#missed({ topic: firstLevelOf(name) }, OPEN_TOPIC)
   }
 
   /** @returns undefined if the exchange has no destination for it */
@@ -115,7 +131,10 @@ export class SessionBridge implements Crossing, Audience {
     const key = keyOfName(message.key)
     const mayWrite = permit.mayUseExchange('write', key)
     // the feed leaves the record out, so its subscribers get it here
-    if (!mayWrite && topic?.name !== word) return undefined
+    if (!mayWrite && topic?.name !== word)
+      return permit.hasOpenTopics
+        ? this.#missed({ name: message.key.slice(0, 200) }, CLOSED_EXCHANGE)
+        : undefined
     if (!isShort(key))
       return this.#missed({}, 'a message does not reach amq.topic: its name is too long for a key')
     const accepts = mayWrite ? ALL_BINDINGS : this.#exchange.subscribersOf(word)

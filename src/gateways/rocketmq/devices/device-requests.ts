@@ -1,5 +1,6 @@
+import { checkEditable, checkImport } from '../../../access/devices/device-files.ts'
 import { DeviceGate } from '../../../access/devices/device-gate.ts'
-import { deviceSettingsIn } from '../../../access/devices/device-settings.ts'
+import { type DeviceSettings, deviceSettingsIn } from '../../../access/devices/device-settings.ts'
 import { deviceHashOf } from '../../../auth/devices/device-hash.ts'
 import {
   checkDeviceUser,
@@ -10,7 +11,11 @@ import {
   rulesIn,
   sectionOf,
 } from '../../../auth/devices/device-rules.ts'
-import { DEVICE_FILES, readingDeviceFile } from '../../../auth/devices/mosquitto-files.ts'
+import {
+  DEVICE_FILES,
+  type DeviceFileKind,
+  readingDeviceFile,
+} from '../../../auth/devices/mosquitto-files.ts'
 import { asChange, asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
 import { onCluster } from '../../../auth/requests/rights.ts'
 import { MqError } from '../../../base/errors.ts'
@@ -38,6 +43,13 @@ export const deviceRequests = {
 
 type Name = keyof typeof deviceRequests
 type Parts = Omit<VisitParts, 'senders'>
+
+const EDITED: Readonly<Partial<Record<Name, DeviceFileKind>>> = {
+  TERN_SET_DEVICE_PASSWORD: 'passwords',
+  TERN_DELETE_DEVICE_USER: 'passwords',
+  TERN_ADD_DEVICE_RULE: 'rules',
+  TERN_DELETE_DEVICE_RULE: 'rules',
+}
 
 const operations: Readonly<Record<Name, (request: Request, parts: Parts) => object | Promise<object>>> = {
   TERN_LIST_DEVICE_USERS: (request, { broker }) =>
@@ -93,29 +105,34 @@ const operations: Readonly<Record<Name, (request: Request, parts: Parts) => obje
   },
 
   TERN_TEST_DEVICE(request, { access, broker, management }) {
-    const settings = deviceSettingsIn(management.config.properties())
+    const settings = settingsOf(management)
     const gate = new DeviceGate({ access, accounts: management.hostAccounts, broker, settings })
     const permit = gate.permitOf(
       request.optionalText('username') ?? '',
       request.optionalText('clientId') ?? '',
     )
     const topic = request.text('topicName')
+    const { sessions } = broker.bridge
+    const [named, target] = [sessions.topicNamedBy(topic), sessions.topicFor(topic, permit)]
     return (['read', 'write'] as const).map((action) => {
       if (!permit.isValid) return { action, isAllowed: false, reason: 'this client cannot log in' }
       const rule = permit.ruleFor(action, topic)
-      return {
-        action,
-        isAllowed: permit.may(action, topic),
-        reason: rule ? ruleLine(rule) : 'no rule applies',
-      }
+      const reason = rule ? ruleLine(rule) : 'no rule applies'
+      if (!permit.may(action, topic)) return { action, isAllowed: false, reason }
+      const [used, right] = action === 'read' ? [named, 'Sub' as const] : [target, 'Pub' as const]
+      const refusal = used && permit.topicRefusal(used.name, right)
+      if (refusal) return { action, isAllowed: false, reason: refusal }
+      const note = named && !used ? `; does not reach topic ${named.name}: see mqttTopicMappings` : ''
+      return { action, isAllowed: true, reason: reason + note }
     })
   },
 
-  async TERN_IMPORT_DEVICES(request, { broker: { devices } }) {
+  async TERN_IMPORT_DEVICES(request, { broker: { devices, host }, management }) {
     const [kind, prunes] = [wordIn(request, 'kind', DEVICE_FILES), request.optionalText('prune') === 'true']
     const file = { path: kind, content: Buffer.from(request.body), kind: 'invalidParameter' } as const
+    const digest = checkImport(host.disk, settingsOf(management), kind, file.content)
     const { entries } = await devices.run(readingDeviceFile(kind, file))
-    return devices.run(devices[kind].importing(entries, prunes))
+    return devices.run(devices[kind].importing(entries, prunes || digest !== undefined, digest))
   },
 }
 
@@ -124,8 +141,14 @@ export function deviceHandlers(parts: Parts): HandlerFamily {
   const checkSender = roleCheck(({ peer }) => parts.management.config.mayChange(peer), 'devices')
   return reportHandlers(parts.broker, deviceRequests, (name, request) => {
     checkSender(request)
+    const edited = EDITED[name]
+    if (edited) checkEditable(settingsOf(parts.management), edited)
     return operations[name](request, parts)
   })
+}
+
+function settingsOf({ config }: Parts['management']): DeviceSettings {
+  return deviceSettingsIn(config.properties())
 }
 
 function* ruleRows(rules: DeviceTable): Iterable<{ clients: string; filter: string }> {
