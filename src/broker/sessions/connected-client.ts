@@ -45,10 +45,11 @@ export class ConnectedClient extends Outbox<ClientParts> implements SessionClien
   }
 
   publish(message: QueueMessage, qos: Qos, isRetained: boolean, packetId: number): PublishResult {
-    const { hasMemory, intake, table } = this.parts
+    const { hasMemory, intake, setup, table } = this.parts
     this.#requireOpen()
-    intake.outcome = 0
-    if (qos === 2 && this.session.packetIds?.has(packetId)) return 'accepted'
+    const isRepeated = qos === 2 && this.session.packetIds?.has(packetId)
+    intake.outcome = isRepeated ? (setup.crossing?.repeated(message.key, this) ?? 0) : 0
+    if (isRepeated) return 'accepted'
     if (qos === 2 && (this.session.packetIds?.size ?? 0) >= FEW_PACKET_IDS && !hasMemory())
       return intake.refuse('overLimit', this)
     if (intake.holdsBack(this.clientId))

@@ -165,6 +165,7 @@ describe('Sessions', () => {
     const test = new SessionsFixture()
     const levels: string[] = []
     test.sessions.crossing = {
+      repeated: () => 0,
       admitFilter: () => true,
       filtersChanged: (level, isUsed) => levels.push(`${level} ${isUsed}`),
       published: ({ key }) => {

@@ -85,6 +85,11 @@ export class RecordWriter {
     return this.#demand(topic)
   }
 
+  /** Demands at least what any earlier record of the topic has. */
+  demandAgain(topic: Topic): number {
+    return this.#parts.engine.demand(this.#copiesFor(topic), true)
+  }
+
   #demand(topic: Topic): number {
     const { confirmations, engine, policies, store } = this.#parts
     const copies = this.#copiesFor(topic)

@@ -1,7 +1,7 @@
 import { MqError } from '../../../base/errors.ts'
 import { DEFAULT_HOST, TOPIC_EXCHANGE } from '../../exchanges/model/definitions.ts'
 import { type Route, recordBytesMax } from '../../exchanges/model/host-extension.ts'
-import { DEMAND_SHIFT, REFUSED, ROUTED } from '../../exchanges/model/outcome.ts'
+import { DEMAND_SHIFT, NEEDS_SYNC, REFUSED, ROUTED } from '../../exchanges/model/outcome.ts'
 import type { BindingFilter, RouteFinder } from '../../exchanges/route-finder.ts'
 import type { Topic } from '../../metadata/topic-table.ts'
 import type { QueueMessage } from '../../queues/model/queue-message.ts'
@@ -49,6 +49,12 @@ export class SessionBridge implements Crossing, Audience {
     const route = this.#exchange.hasBindings ? this.#checkedRoute(message, qos, permit, topic) : undefined
     const outcome = topic ? ROUTED | (this.#access.writer.writeByName(topic, message) << DEMAND_SHIFT) : 0
     return route ? outcome | this.#store(route, message) : outcome
+  }
+
+  repeated(name: string, { permit }: Sender): number {
+    const topic = this.topicFor(name, permit)
+    if (topic) return this.#access.writer.demandAgain(topic) << DEMAND_SHIFT
+    return this.#exchange.hasBindings ? NEEDS_SYNC : 0
   }
 
   admitFilter(filter: string, permit: ForeignPermit): boolean {

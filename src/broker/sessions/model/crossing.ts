@@ -15,6 +15,8 @@ export interface Crossing {
    * @throws MqError if it has changed nothing. `noPermission` becomes the result `denied`
    */
   published(message: QueueMessage, qos: Qos, sender: Sender): number
+  /** Like `published`, for the repetition of a message whose records may not be durable yet. It stores nothing. */
+  repeated(name: string, sender: Sender): number
   /** Called right before a subscription is added. @returns false to deny it */
   admitFilter(filter: string, permit: SessionPermit): boolean
   /** Called in each role when a literal first level gets its first filter or loses its last one, but not at a reset. */
