@@ -9,7 +9,7 @@ import { mayReadOrigin } from '../sessions/model/foreign.ts'
 import { SESSION_FORMAT } from '../sessions/model/names.ts'
 import { type Qos, qosOf } from '../sessions/model/options.ts'
 import { PERMIT_ALL, type SessionPermit } from '../sessions/model/permit.ts'
-import { messageWith, textOf } from '../test-kit/test-queues.ts'
+import { textOf } from '../test-kit/test-queues.ts'
 import { sortEarly } from '../test-kit/test-reclaim.ts'
 import { readMappings } from './sessions/topic-mappings.ts'
 import { TestBridge } from './test-kit/test-bridge.ts'
@@ -157,14 +157,11 @@ describe('from sessions to topics and queues', () => {
       ['orders', 'safe', 'a'].map((name) => publish(name, 'x') && syncNeedOf(client.outcome)),
       [1, true, false],
     )
-    for (const [key, packetId, need] of [
-      ['orders', 7, 1],
-      ['safe', 8, true],
-    ] as const) {
-      for (let count = 0; count < 2; count++)
-        client.publish(messageWith('x', { key, format: 2 }), 2, false, packetId)
-      assert.equal(syncNeedOf(client.outcome), need, 'also for a repetition')
+    const needOfRepeated = (name: string) => {
+      client.release(1)
+      return publish(name, 'x', 2) && publish(name, 'x', 2) && syncNeedOf(client.outcome)
     }
+    assert.deepEqual(['orders', 'safe'].map(needOfRepeated), [1, true])
   })
 
   it('reaches only the subscribers of its topic without a permission for the exchange', async (t) => {
