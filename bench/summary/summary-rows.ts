@@ -43,6 +43,7 @@ function inColumns(page: string, peer: string): (figure: string) => Cells {
 }
 
 const besideKafka = inColumns('kafka', 'Kafka')
+const besideMosquitto = inColumns('mqtt', 'Mosquitto 2.0.20')
 const besideRabbitmq = inColumns('amqp', 'RabbitMQ 4.2.5')
 
 const BROKER_CPU = 'broker CPU us/msg'
@@ -100,6 +101,17 @@ export const summaryTables: readonly SummaryTable[] = [
         'memory for a backlog of 500,000, MiB',
         besideRabbitmq('RSS growth by a backlog of 500,000, MiB'),
       ),
+    ],
+  },
+  {
+    head: ['MQTT', 'TernMQ', 'Mosquitto 2.0.20'],
+    rows: [
+      detail('QoS 1 in bursts: CPU us/message', besideMosquitto('QoS 1: CPU us/delivery')),
+      detail(
+        'QoS 1, one at a time: CPU us/message',
+        besideMosquitto('QoS 1, single messages: CPU us/delivery'),
+      ),
+      detail('memory per connection, KiB', besideMosquitto('RSS per subscribed connection, KiB')),
     ],
   },
   {
