@@ -4,8 +4,11 @@ import { tmpdir } from 'node:os'
 import { it, type TestContext } from 'node:test'
 import { connect, type MqttClient } from 'mqtt'
 import { deviceHashOf } from '#ternmq/auth/devices/device-hash.ts'
+import { replaceFileSync } from '#ternmq/base/atomic-file.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { eventually } from '../harness/eventually.ts'
+import { RaftGroup } from '../harness/raft-group.ts'
+import type { RaftMember } from '../harness/raft-member.ts'
 import { TestSystem } from '../harness/test-system.ts'
 import { Operator } from './operator.ts'
 
@@ -91,4 +94,28 @@ it("Mosquitto's files in the settings are the only source of users and rules", a
   await system.stopBroker()
   writeFileSync(settings.mqttAclFile, 'topic denny a')
   await assert.rejects(system.startBroker(), /acl:1/)
+})
+
+it('a new leader imports its password file only if that is newer', async (t) => {
+  const group = await RaftGroup.createSteady(t, { mqttListenPort: '0', mqttPasswordFile: '/passwd' })
+  const write = async ({ disk }: RaftMember, user: string): Promise<void> => {
+    const beforeMs = Date.now()
+    await eventually(() => Date.now() > beforeMs + 1)
+    replaceFileSync(disk, '/passwd', Buffer.from(`${user}:${HASH}`))
+  }
+  for (const member of group.members) await write(member, 'ann')
+  await group.startAll()
+  const users = async (): Promise<string[]> => {
+    const { devices } = (await group.settled()).system?.broker ?? assert.fail()
+    await eventually(() => devices.startupImport !== undefined)
+    await devices.startupImport
+    return [...devices.passwords.names()]
+  }
+  assert.deepEqual(await users(), ['ann'])
+  await write(group.follower, 'bob')
+  for (const member of group.followers) {
+    await group.transfer(member)
+    assert.deepEqual(await users(), ['bob'])
+  }
+  assert.match(group.leader?.errors.splice(0).join() ?? '', /import of mqttPasswordFile/)
 })

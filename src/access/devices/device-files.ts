@@ -34,16 +34,19 @@ export class DeviceFiles {
 
   watch(broker: Broker): void {
     if (this.#kinds.length === 0) return
+    const isReplica = broker.role.isSlave
     const serving = (): void => {
-      broker.devices.startupImport = Promise.all(this.#kinds.map((kind) => this.#import(broker, kind)))
+      broker.devices.startupImport = Promise.all(
+        this.#kinds.map((kind) => this.#import(broker, kind, isReplica)),
+      )
     }
     broker.queues.listen({ serving })
     if (broker.queues.isServing) serving()
   }
 
-  async #import(broker: Broker, kind: DeviceFileKind): Promise<void> {
+  async #import(broker: Broker, kind: DeviceFileKind, isReplica: boolean): Promise<void> {
     try {
-      await broker.devices.run(this.#importing(broker, kind))
+      await broker.devices.run(this.#importing(broker, kind, isReplica))
     } catch (error) {
       if (broker.scope.isClosed) return
       const advice = `the import of ${SETTING_OF[kind]} has failed. Repeat it with ternmq device import`
@@ -52,12 +55,19 @@ export class DeviceFiles {
   }
 
   /** Reads the file again: a member that has run for long must not bring back the users of its start. */
-  *#importing({ devices, host }: Broker, kind: DeviceFileKind): Steps {
+  *#importing({ devices, host }: Broker, kind: DeviceFileKind, isReplica: boolean): Steps {
     const file = fileOf(this.#disk, this.#settings, kind)
-    const digest = digestOf(file.content)
-    if (devices[kind].fileDigest === digest) return
+    const stamp = stampOf(this.#disk, file)
+    const [digest, modifiedMs] = stamp.split(' ')
+    const [lastDigest, lastMs] = devices[kind].fileStamp?.split(' ') ?? []
+    if (digest === lastDigest) return
+    if (isReplica && Number(modifiedMs) < Number(lastMs))
+      throw new MqError(
+        'badSetting',
+        `${file.path} is older than the file that the group has imported. Update it`,
+      )
     const { entries } = yield* readingDeviceFile(kind, file)
-    const counts = yield* devices[kind].importing(entries, true, digest)
+    const counts = yield* devices[kind].importing(entries, true, stamp)
     host.log.info({ file: file.path, ...counts }, `${SETTING_OF[kind]} imported`)
   }
 }
@@ -73,7 +83,7 @@ export function checkEditable(settings: DeviceSettings, kind: DeviceFileKind): v
 }
 
 /**
- * @returns the digest of the file in the settings, if they name one
+ * @returns the stamp of the file in the settings, if they name one
  * @throws MqError invalidParameter if that file has another content; badSetting
  */
 export function checkImport(
@@ -82,14 +92,15 @@ export function checkImport(
   kind: DeviceFileKind,
   content: Buffer,
 ): string | undefined {
-  if (settings[SETTING_OF[kind]] !== '' && content.equals(fileOf(disk, settings, kind).content))
-    return digestOf(content)
+  const file = settings[SETTING_OF[kind]] === '' ? undefined : fileOf(disk, settings, kind)
+  if (file?.content.equals(content)) return stampOf(disk, file)
   checkEditable(settings, kind)
   return undefined
 }
 
-function digestOf(content: Buffer): string {
-  return createHash('sha256').update(content).digest('hex')
+/** The digest of a file, and the time of its last change. */
+function stampOf(disk: Disk, { content, path }: WrittenFile): string {
+  return `${createHash('sha256').update(content).digest('hex')} ${Math.floor(disk.statSync(path)?.modifiedMs ?? 0)}`
 }
 
 function fileOf(disk: Disk, settings: DeviceSettings, kind: DeviceFileKind): WrittenFile {

@@ -9,7 +9,7 @@ import { QUEUES } from '../queues/journal/queue-topic.ts'
 
 const ENTRIES_MAX = 250_000
 
-/** The key of the entry that puts a table in force. Its text is `fileDigest`. */
+/** The key of the entry that puts a table in force. Its text is `fileStamp`. */
 const IN_FORCE = ''
 
 const codec = jsonEntries<string>({ read: (fields) => fields.text('text'), write: (text) => ({ text }) })
@@ -28,11 +28,11 @@ export class DeviceTable extends KeyedTable<string> {
 
   /** Stays true when the last entry is deleted, so that a deletion never opens the broker. */
   get isInForce(): boolean {
-    return this.fileDigest !== undefined
+    return this.fileStamp !== undefined
   }
 
   /** Identifies the file of the settings that was imported last. */
-  get fileDigest(): string | undefined {
+  get fileStamp(): string | undefined {
     return this.get(IN_FORCE)
   }
 
@@ -43,7 +43,7 @@ export class DeviceTable extends KeyedTable<string> {
   /** @throws MqError invalidParameter if the table is full; notSupported */
   put(name: string, text: string): void {
     this.#change(name, text)
-    this.#change(IN_FORCE, this.fileDigest ?? '')
+    this.#change(IN_FORCE, this.fileStamp ?? '')
   }
 
   override delete(name: string): void {
@@ -52,7 +52,7 @@ export class DeviceTable extends KeyedTable<string> {
   }
 
   /** A first import takes effect at its end, so it refuses no client whose entry is yet to come. */
-  *importing(given: ReadonlyMap<string, string>, prunes: boolean, fileDigest?: string): Steps<ImportCounts> {
+  *importing(given: ReadonlyMap<string, string>, prunes: boolean, fileStamp?: string): Steps<ImportCounts> {
     const counts = { changed: 0, deleted: 0 }
     yield* forEachInSteps(prunes ? this.names() : [], (name) => {
       if (given.has(name)) return
@@ -62,7 +62,7 @@ export class DeviceTable extends KeyedTable<string> {
     yield* forEachInSteps(given, ([name, text]) => {
       if (this.#change(name, text)) counts.changed++
     })
-    this.#change(IN_FORCE, fileDigest ?? this.fileDigest ?? '')
+    this.#change(IN_FORCE, fileStamp ?? this.fileStamp ?? '')
     return counts
   }
 

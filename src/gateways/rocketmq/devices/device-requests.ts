@@ -130,9 +130,9 @@ const operations: Readonly<Record<Name, (request: Request, parts: Parts) => obje
   async TERN_IMPORT_DEVICES(request, { broker: { devices, host }, management }) {
     const [kind, prunes] = [wordIn(request, 'kind', DEVICE_FILES), request.optionalText('prune') === 'true']
     const file = { path: kind, content: Buffer.from(request.body), kind: 'invalidParameter' } as const
-    const digest = checkImport(host.disk, settingsOf(management), kind, file.content)
+    const stamp = checkImport(host.disk, settingsOf(management), kind, file.content)
     const { entries } = await devices.run(readingDeviceFile(kind, file))
-    return devices.run(devices[kind].importing(entries, prunes || digest !== undefined, digest))
+    return devices.run(devices[kind].importing(entries, prunes || stamp !== undefined, stamp))
   },
 }
 
