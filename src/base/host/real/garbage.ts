@@ -4,6 +4,11 @@ const DELAY_MS = 3000
 /** V8 begins to mark its heap, in small steps, when buffers have grown by 64 MiB. */
 const PRESSURE_BYTES = 80 * 1024 * 1024
 
+/** The buffer is never written, so it takes no memory. */
+function beginCollection(): void {
+  Buffer.allocUnsafeSlow(PRESSURE_BYTES)
+}
+
 let isPlanned = false
 
 /**
@@ -15,8 +20,7 @@ function collectGarbageSoon(): void {
   isPlanned = true
   setTimeout(() => {
     isPlanned = false
-    // the buffer is never written, so it takes no memory
-    Buffer.allocUnsafeSlow(PRESSURE_BYTES)
+    beginCollection()
   }, DELAY_MS).unref()
 }
 
@@ -48,4 +52,24 @@ export function trimMemorySoon(droppedBytes = 0): void {
   const hasGrown = bytes > settledBytes + GROWTH_BYTES
   if (hasGrown || bytes < settledBytes) settledBytes = bytes
   if (hasGrown) collectGarbageSoon()
+}
+
+const ACCEPTS_PER_CHECK = 1024
+const ACCEPTS_GROWTH = 1.2
+
+let acceptCount = 0
+let collectedBytes = Number.POSITIVE_INFINITY
+
+/**
+ * Called for each accepted connection. Thousands of them leave much garbage between their objects. By itself, V8
+ * would grow the heap to a multiple before it uses that space again.
+ */
+export function collectBetweenAccepts(): void {
+  if (++acceptCount % ACCEPTS_PER_CHECK !== 0) return
+  const { getHeapSpaceStatistics } = process.getBuiltinModule('node:v8')
+  const bytes =
+    getHeapSpaceStatistics().find((space) => space.space_name === 'old_space')?.space_used_size ?? 0
+  const hasGrown = bytes > ACCEPTS_GROWTH * collectedBytes
+  if (hasGrown || bytes < collectedBytes) collectedBytes = bytes
+  if (hasGrown) beginCollection()
 }

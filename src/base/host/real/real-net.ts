@@ -29,6 +29,7 @@ import type {
 import { SparseLog } from '../../sparse-log.ts'
 import { connectEnded } from '../connect-ended.ts'
 import { firstConnected } from './address-race.ts'
+import { collectBetweenAccepts } from './garbage.ts'
 import { LentReads } from './lent-reads.ts'
 import { checkPortIsFree, portTaken } from './port-probe.ts'
 import { ProxyAcceptor } from './proxy-acceptor.ts'
@@ -96,6 +97,7 @@ export class RealNet implements Net {
     )
     return new Promise((resolve, reject) => {
       const server = createServer({ allowHalfOpen: false, noDelay: true, pauseOnConnect: true }, (socket) => {
+        collectBetweenAccepts()
         socket.setKeepAlive(true, KEEP_ALIVE_MS)
         const isProxy = use === 'clients' ? this.#isProxy : undefined
         // a health check that has ended with a reset has no address any more
