@@ -51,11 +51,16 @@ export function splitParts(serverEntry) {
 function loaderOf({ name, entry }, ofServer) {
   const ofPart = reached(entry, (file) => !ofServer.has(file))
   const shared = [...new Set([...ofPart].flatMap(importsOf))].filter((file) => ofServer.has(file))
+  // by name, because the getters of whole modules would be created at each start
+  const used = [...ofPart].flatMap(namedImportsOf)
+  const listOf = (file, index, separator) =>
+    [...new Set(used.filter(({ from }) => from === file).flatMap(({ names }) => names))]
+      .map((each) => `${each}${separator}m${index}_${each}`)
+      .join(', ')
   const imports = shared.map(
-    (file, index) => `import * as m${index} from './${pathOf(dirname(entry), file)}'`,
+    (file, index) => `import { ${listOf(file, index, ' as ')} } from './${pathOf(dirname(entry), file)}'`,
   )
-  // copies, because the exports of a module are getters
-  const modules = shared.map((file, index) => `'${idOf(file)}': { ...m${index} }`)
+  const modules = shared.map((file, index) => `'${idOf(file)}': { ${listOf(file, index, ': ')} }`)
   return `${imports.join('\n')}
     import { load } from 'ternmq:bundles'
     let part
@@ -93,6 +98,14 @@ function importsOf(file) {
   return [...readFileSync(file, 'utf8').matchAll(imports)].map(([, named, dynamic]) =>
     join(dirname(file), named ?? dynamic),
   )
+}
+
+function namedImportsOf(file) {
+  const imports = /^(?:import|export) \{([^}]*)\} from ['"](\.[^'"]+)['"]/gm
+  return [...readFileSync(file, 'utf8').matchAll(imports)].map(([, list, path]) => ({
+    from: join(dirname(file), path),
+    names: list.split(',').flatMap((each) => /[\w$]+/.exec(each) ?? []),
+  }))
 }
 
 function idOf(file) {

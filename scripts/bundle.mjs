@@ -234,16 +234,22 @@ function shareErrors(build) {
   )
 }
 
-/** Replaces the broker's parts by a module that loads their bundle. */
+/**
+ * Replaces the broker's parts by a module that loads their bundle. V8 sets the limit for its first full collection by
+ * how much survives the first scavenges. Without `ballast`, that collection often falls into the start of the broker.
+ */
 function loadBroker(build) {
   build.onLoad({ filter: /testing[\\/]broker-parts\.js$/ }, ({ path }) => {
     const names = [...readFileSync(path, 'utf8').matchAll(/^export \{ (\w+) \}/gm)].map(([, name]) => name)
     const contents = `
       import * as errors from '../base/errors.js'
-      import { loadBundle } from '../server/bundled-program.js'
+      import { loadBundle, loadedWhenUsed, RARE_SERVER_MODULES } from '../server/bundled-program.js'
       const open = (name, shared) => loadBundle(new URL(name + '.cjs', import.meta.url), shared)
       const load = (name, shared) => open(name, shared).exports
-      const bundle = open('broker', { 'ternmq:errors': errors, 'ternmq:bundles': { load } })
+      const rare = loadedWhenUsed(RARE_SERVER_MODULES, import.meta.url)
+      const ballast = new Array(2 ** 16)
+      const bundle = open('broker', { ...rare, 'ternmq:errors': errors, 'ternmq:bundles': { load } })
+      ballast.length = 0
       export const { script } = bundle
       export const { ${names.join(', ')} } = bundle.exports`
     return { contents, resolveDir: join(path, '..') }

@@ -208,3 +208,8 @@ function hasMethods(value: unknown, methods: readonly string[]): boolean {
   const owner = typeof value === 'function' || isObject(value) ? Object(value) : {}
   return methods.every((name) => typeof owner[name] === 'function')
 }
+
+export const LOGGER_RULE: Rule = objectWith(
+  'a logger with the methods debug, info, warn and error',
+  ...['debug', 'info', 'warn', 'error'],
+)

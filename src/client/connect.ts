@@ -6,6 +6,7 @@ import {
   abortSignal,
   checkOptions,
   isRecord,
+  LOGGER_RULE,
   objectWith,
   type Rule,
   type RulesOf,
@@ -81,11 +82,6 @@ export interface TlsOptions {
 
 /** Address of a NameServer that was started with default settings. */
 const NAMESRV_DEFAULT = '127.0.0.1:9876'
-
-export const LOGGER_RULE = objectWith(
-  'a logger with the methods debug, info, warn and error',
-  ...['debug', 'info', 'warn', 'error'],
-)
 
 /** Node.js also accepts PEM texts as bytes, and several of them. */
 const pem: Rule = {

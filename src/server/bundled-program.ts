@@ -32,6 +32,7 @@ const CACHE_HEADER_BYTES = 8
 
 /** Node.js modules that few commands use, and that take milliseconds to load. */
 const RARE_MODULES = ['node:child_process', 'node:crypto', 'node:readline/promises', 'node:tls']
+export const RARE_SERVER_MODULES: readonly string[] = ['node:child_process', 'node:tls']
 
 /** Flags of V8 for a server (docs/decisions/0014-scavenges-on-one-thread.md, 0049-more-inlining.md). */
 const SERVER_FLAGS = [
@@ -54,29 +55,28 @@ export function loadBundledProgram(folder: URL): Program {
     return exports
   }
   const require = createRequire(folder)
-  const lazy = (ids: readonly string[]): object =>
-    Object.fromEntries(ids.map((id) => [id, loadedWhenUsed(() => require(id))]))
   const loadServer = (errors: unknown): unknown => {
     // before the cache is read, as a cache is only valid for the same flags
     const { setFlagsFromString } = require('node:v8') as typeof import('node:v8')
     setFlagsFromString(SERVER_FLAGS.join(' '))
     return load('server', {
-      ...lazy(['node:tls', 'node:child_process']),
+      ...loadedWhenUsed(RARE_SERVER_MODULES, folder),
       'ternmq:errors': errors,
       'ternmq:bundles': { load },
     })
   }
   const { runCli } = load<Cli>('cli', {
-    ...lazy(RARE_MODULES),
+    ...loadedWhenUsed(RARE_MODULES, folder),
     'ternmq:server': { loadServer },
     'ternmq:bundles': { load },
   })
   return { runCli, scripts }
 }
 
-/** Stands for a module, and loads it when the program first reads one of its exports. */
-function loadedWhenUsed(load: () => Readonly<Record<string | symbol, unknown>>): object {
-  return new Proxy({}, { get: (_, name) => load()[name] })
+/** Returns stand-ins for modules. Each loads its module when the program first reads one of its exports. */
+export function loadedWhenUsed(ids: readonly string[], from: URL | string): object {
+  const require = createRequire(from)
+  return Object.fromEntries(ids.map((id) => [id, new Proxy({}, { get: (_, name) => require(id)[name] })]))
 }
 
 /**

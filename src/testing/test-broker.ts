@@ -8,6 +8,7 @@ import {
   finiteCount,
   invalid,
   isRecord,
+  LOGGER_RULE,
   oneOf,
   type Rule,
   type RulesOf,
@@ -16,7 +17,7 @@ import {
   yesOrNo,
 } from '../client/checks.ts'
 import type { Client } from '../client/client.ts'
-import { type ConnectOptions, connect, LOGGER_RULE } from '../client/connect.ts'
+import type { ConnectOptions } from '../client/connect.ts'
 import { definedOptions } from '../client/defined-options.ts'
 import type { ReceivedMessage } from '../client/message/received-message.ts'
 import { topicConfig } from '../protocol/model/topic-config.ts'
@@ -241,6 +242,8 @@ export class TestBroker {
   async connect(options: Partial<ConnectOptions> = {}): Promise<Client> {
     if (!isRecord(options)) throw invalid('options', { expected: 'an object' }, options)
     const defaults = { namesrv: this.namesrv, host: this.#machine.host }
+    // tests with the clients of other protocols do not need it
+    const { connect } = await import('../client/connect.ts')
     const client = await connect({ ...defaults, ...definedOptions(options) })
     this.#clients.add(client)
     return client

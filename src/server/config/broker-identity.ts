@@ -69,7 +69,7 @@ export function brokerNameFor({ disk, config, source, machine }: NameGrounds): s
  * @throws MqError badSetting when a slave has no id
  */
 export function brokerIdOf(
-  { brokerId, brokerRole, inSyncReplicas }: Config,
+  { brokerId, brokerRole, inSyncReplicas }: Pick<Config, 'brokerId' | 'brokerRole' | 'inSyncReplicas'>,
   log: Logger,
 ): Pick<Config, 'brokerId'> {
   if (brokerRole === 'SLAVE') {

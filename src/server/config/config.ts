@@ -141,6 +141,14 @@ function withSuggestion(unknown: string): string {
   return meant === undefined ? unknown : `${unknown} (did you mean ${meant}?)`
 }
 
+/** The first one that has a setting wins. */
+const SOURCES = [
+  { source: 'flag', field: 'flags' },
+  { source: 'environment', field: 'environment' },
+  { source: 'run time', field: 'runTime' },
+  { source: 'file', field: 'file' },
+] as const
+
 /**
  * Reads one setting from the first source that has it.
  * @throws MqError badSetting
@@ -150,15 +158,10 @@ export function readSetting<Name extends SettingName>(
   given: GivenSettings,
   log?: Logger,
 ): { source: SettingSource; value: Config[Name] } {
-  const sources: readonly (readonly [SettingSource, Readonly<Record<string, string>>])[] = [
-    ['flag', given.flags],
-    ['environment', given.environment],
-    ['run time', given.runTime],
-    ['file', given.file],
-  ]
-  const [source, values] = sources.find(([, texts]) => texts[name] !== undefined) ?? ['default']
+  const found = SOURCES.find(({ field }) => given[field][name] !== undefined)
+  const source = found?.source ?? 'default'
   const setting = settingOf(name, given.table)
-  const text = values?.[name]
+  const text = found && given[found.field][name]
   if (text === undefined) return { source, value: setting.fallback as Config[Name] }
   try {
     const meantOf = setting.isSecret ? meantSecret : meantText

@@ -81,9 +81,9 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
   const { config, sources } = readConfig({ ...given, runTime, paths }, host.log)
   warnAboutNamesrv(line, config.namesrvAddr, file.namesrvAddr, host.log)
   const isSet = (name: string): boolean => isSettingName(name, table) && sources.get(name) !== 'default'
-  const ports = portDefaultsOf(protocols, config, isSet)
   checkBindAddress(config, line.isInsecureOpen)
-  checkPorts(protocols, { ...config, ...ports }, isSet)
+  // in place, because each copy of so many settings slows the start
+  checkPorts(protocols, Object.assign(config, portDefaultsOf(protocols, config, isSet)), isSet)
   checkMetricsTarget(config)
   warnOfOpenProxyRange(config, host.log)
   const isOpen = isOpenToOthers(config)
@@ -101,13 +101,15 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
   // on some systems localhost is ::1, which many clients do not try
   const bindAddress = config.bindAddress === 'localhost' ? '127.0.0.1' : config.bindAddress
   const sizes = isWindows ? windowsFileSizes(disk, config, sources) : {}
-  const { identity, role } = line.hasBroker === false ? NO_ROLE : roleOf(host, { ...config, brokerName })
+  Object.assign(config, { brokerName })
+  const { identity, role } = line.hasBroker === false ? NO_ROLE : roleOf(host, config)
   return new LiveConfig({
-    config: {
-      ...{ ...config, ...sizes, ...ports },
-      ...{ bindAddress, autoCreateTopicEnable: mayCreate, brokerName, acceptOddPaths },
-      ...identity,
-    },
+    config: Object.assign(
+      config,
+      sizes,
+      { bindAddress, autoCreateTopicEnable: mayCreate, acceptOddPaths },
+      identity,
+    ),
     protocols,
     sources,
     disk,
@@ -153,7 +155,13 @@ function roleOf({ disk, log }: Host, config: Config): GivenRole {
   warnOfRaftSettings(config, log)
   if (config.enableDLegerCommitLog) return { identity: raftIdentityOf(config), role: undefined }
   const role = new BrokerRole(disk, config.storePathRootDir, config, log)
-  return { identity: { ...role.present, ...brokerIdOf({ ...config, ...role.present }, log) }, role }
+  return {
+    identity: {
+      ...role.present,
+      ...brokerIdOf({ inSyncReplicas: config.inSyncReplicas, ...role.present }, log),
+    },
+    role,
+  }
 }
 
 /** NAMESRV_ADDR is often meant for clients, and may be left over from another cluster. */

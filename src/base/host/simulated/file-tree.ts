@@ -91,5 +91,5 @@ export class FileTree {
  * on a simulated disk.
  */
 export function namesOf(path: string): string[] {
-  return path.split('/').filter((name) => name !== '' && name !== '.')
+  return path.match(/(?!\.(?:\/|$))[^/]+/g) ?? []
 }
