@@ -208,13 +208,13 @@ export class MessageSender {
     const { shared: scan } = this.properties
     checkMarks(message, scan)
     checkBatched(scan)
-    this.lights?.checkSend(message.topic as Topic, scan, this.properties.end)
     if ((message.sysFlag & MessageSysFlag.TRANSACTION_MASK) !== 0) refuseBatched()
     if (this.dedup && scan.find(DEDUP_KEY) >= 0)
       throw new MqError(
         'messageIllegal',
         `${DEDUP_KEY} must be set on the messages of a batch, not on the batch`,
       )
+    this.lights?.checkSend(message.topic as Topic, scan, this.properties.end)
   }
 
   /**
