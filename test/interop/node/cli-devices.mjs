@@ -1,8 +1,7 @@
 // Checks of the commands for the users and rules of devices. They are a part of cli.mjs.
 import assert from 'node:assert/strict'
-import { fileURLToPath } from 'node:url'
 
-const ACL_FILE = fileURLToPath(new URL('devices.acl', import.meta.url))
+const ACL_FILE = 'devices.acl'
 
 /** The words after `device`, and what TernMQ's result has. */
 const STEPS = [
@@ -19,6 +18,7 @@ const STEPS = [
 export function deviceChecks({ cli, isTernmq }) {
   return {
     async devices() {
+      cli.files.set(ACL_FILE, 'pattern readwrite #')
       for (const [words, expected] of STEPS) {
         if (isTernmq) assert.match(JSON.stringify(await cli.value('device', ...words)), expected)
         else assert.match(await cli.fail('device', ...words), /Only TernMQ brokers/)
