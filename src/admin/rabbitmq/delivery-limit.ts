@@ -31,6 +31,6 @@ export function deliveryLimitRefusal(queue: LimitedQueue, version: string): stri
   if (policy && limit !== undefined && limit < 0) return undefined
   return (
     `${RISK} Lift the limit and repeat the command, or ${ACCEPT}. To lift it: rabbitmqctl set_operator_policy ` +
-    `-p '${queue.vhost}' --apply-to quorum_queues ${LIFTING_POLICY} '.*' '{"delivery-limit":-1}'`
+    `-p '${queue.vhost}' --priority 1000 --apply-to quorum_queues ${LIFTING_POLICY} '.*' '{"delivery-limit":-1}'`
   )
 }

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { connect } from 'amqplib'
+import { eventually } from '#ternmq/test/harness/eventually.ts'
 import { apiSteps, ManagementClient } from '#ternmq/test/harness/management-client.ts'
 import { installRabbitmq } from '#ternmq/test/harness/rabbitmq.ts'
 import { TestCli } from '#ternmq/test/harness/test-cli.ts'
@@ -73,8 +74,23 @@ async function take(tested, reference) {
   })
   const cli = Object.assign(new TestCli(), { sourceCredentials: { accessKey: 'admin', secretKey: 'admin' } })
   await reference.api.send('guest DELETE vhosts/w')
-  const { error, out } = await cli.run('import', reference.api.url, '--api', tested.api.url, '--take')
+  const move = () => cli.run('import', reference.api.url, '--api', tested.api.url, '--take')
+  assert.match((await move()).out, /Not taken: messages of queue 'orders'.* ternmq-take /)
+  const policy = {
+    pattern: '.*',
+    priority: 1000,
+    'apply-to': 'quorum_queues',
+    definition: { 'delivery-limit': -1 },
+  }
+  await reference.api.expect(201, 'admin PUT operator-policies/shop/ternmq-take', policy)
+  // RabbitMQ shows a policy with its next statistics
+  await eventually(
+    async () =>
+      (await reference.api.expect(200, 'admin GET queues/shop/orders')).operator_policy === 'ternmq-take',
+  )
+  const { error, out } = await move()
   assert.equal(error, '', out)
+  await reference.api.expect(204, 'admin DELETE operator-policies/shop/ternmq-take')
   await tested.killAndStart()
   await withChannel(tested, async (channel) => {
     assert.equal((await channel.checkQueue('orders')).messageCount, count)
