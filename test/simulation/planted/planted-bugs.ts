@@ -334,7 +334,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a member that may have lost entries votes',
     part: 'raft',
-    seed: 16,
+    seed: 124,
     file: 'replication/raft/elections.js',
     find: 'return !isInDoubt && !isBefore(last, positionMin);',
     replace: 'return true;',
@@ -449,7 +449,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'queues trust their marks after a loss',
     part: 'queues',
-    seed: 3,
+    seed: 63,
     file: 'broker/queues/term.js',
     find: 'state.doubtedEnd = state.coveredEnd',
     replace: 'state.doubtedEnd = 0',
@@ -483,7 +483,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     part: 'mqtt',
     seed: 0,
     file: 'broker/sessions/state/session-table.js',
-    find: 'putPacketId(this.#ensure(id), packetId, order);',
+    find: 'this.#putPacketId(this.#ensure(id), packetId, order);',
     replace: '',
   },
   {
