@@ -481,7 +481,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a session stores no packet ids',
     part: 'mqtt',
-    seed: 0,
+    seed: 1,
     file: 'broker/sessions/state/session-table.js',
     find: 'this.#putPacketId(this.#ensure(id), packetId, order);',
     replace: '',
