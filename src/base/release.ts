@@ -6,6 +6,8 @@ export interface Feature {
   readonly level: number
 }
 
+export const CATALOGUE: Feature = { name: 'catalogue', level: 7 }
+
 /** What a program supports. Replicas send it in their handshake. */
 export interface Release {
   readonly version: string
@@ -17,9 +19,10 @@ export interface Release {
 
 /** This program. A test compares the version with package.json. */
 export const RELEASE: Release = {
-  version: '0.7.0',
-  level: 6,
+  version: '0.8.0',
+  level: 7,
   features: [
+    'catalogue',
     'client-pull-quotas',
     'early-times',
     'hashed-users',
@@ -48,6 +51,7 @@ export const FIRST_VERSIONS: Readonly<Record<number, string>> = {
   4: '0.5.0',
   5: '0.6.0',
   6: '0.7.0',
+  7: '0.8.0',
 }
 
 /** Returns `TernMQ 0.2.0` or `RocketMQ`. */

@@ -14,6 +14,7 @@ import { TopicBridge } from './bridge/topic-bridge.ts'
 import { Carrier } from './carrying/carrier.ts'
 import { PartMigration } from './carrying/part-migration.ts'
 import { RetainedRecords } from './carrying/retained-records.ts'
+import { Catalogue } from './catalogue/catalogue.ts'
 import { ClientRegistry } from './clients/client-registry.ts'
 import { GroupClaims } from './clients/group-claims.ts'
 import { Compactor } from './compaction/compactor.ts'
@@ -105,6 +106,7 @@ interface BrokerParts extends LifecycleParts {
 
 /** Composes the core that all gateways share: topics, groups, messages and offsets, but no protocol. */
 export class Broker extends Lifecycle {
+  readonly catalogue = new Catalogue(this.settings.brokerName, this.scope)
   readonly topics = new TopicTable(this.settings, this.role, this.store, this.host)
   readonly mappings = new QueueMappings(this.host.clock)
   readonly policies = new TopicPolicies(() => this.store.features.state.level)
@@ -297,7 +299,7 @@ export class Broker extends Lifecycle {
     this.register(new ClientUpkeep({ ...core, pulls: this.pulls }), this.lateReaders, this.confirmations)
     this.register(this.lite)
     this.register(this.history, { tables: [this.alerts, this.ownAlerts] }, this.producers, this.queues)
-    this.register(this.sessions)
+    this.register(this.sessions, this.catalogue)
     for (const factory of parts.features) this.#added.set(factory, factory.create(this))
     // a new leader deletes topics, for which all other features must have started
     this.register(...this.#added.values(), this.deletions)

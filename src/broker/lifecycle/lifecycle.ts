@@ -4,6 +4,7 @@ import { LongRequests } from '../../base/long-requests.ts'
 import { Scope } from '../../base/scope.ts'
 import { runToEnd, type Steps } from '../../base/steps.ts'
 import type { Turn } from '../../base/turn.ts'
+import { waitUntil } from '../../base/wait-until.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { refuseForeignLog } from '../../store/recovery/foreign-log.ts'
@@ -149,6 +150,16 @@ export abstract class Lifecycle {
     this.#role.brokerId = MASTER_ID
     this.#roleBeganMs = this.host.clock.nowMs()
     this.#start({ isInDoubt, isElected: true })
+  }
+
+  /**
+   * Waits until the changes so far of the tables with `syncsAtOnce` are on the disk.
+   * @returns false after the time, or if the broker closes
+   */
+  async syncTables(withinMs: number): Promise<boolean> {
+    const isSynced = this.metadata.syncTest()
+    await waitUntil(this.host.clock, () => this.scope.isClosed || isSynced(), withinMs)
+    return !this.scope.isClosed && isSynced()
   }
 
   /** Drops the waiting requests of a connection, and removes its client from all groups. */

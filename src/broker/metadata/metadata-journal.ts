@@ -57,6 +57,8 @@ export class MetadataJournal {
   #syncsAtOnce = false
   /** Lines with urgent changes, including those of this turn, that no datasync has confirmed. */
   #unsynced: Buffer[] = []
+  /** Of all urgent lines since the start. */
+  #urgentCount = 0
   #file: File | undefined
   /** Whether the file's name is synced to disk. */
   #isNamed = false
@@ -106,6 +108,12 @@ export class MetadataJournal {
     const isFlushDue = this.#syncsAtOnce && (this.#linesEnd > 0 || this.#earlier.length > 0)
     if (!this.#isSyncing && !this.isHeld && !isFlushDue) void this.#syncSoon()
     return this.#unsynced.length === 0
+  }
+
+  /** Returns a function like `ensureSynced`, for which later changes do not count. */
+  syncTest(): () => boolean {
+    const count = this.#urgentCount
+    return () => this.#urgentCount - this.#unsynced.length >= count || this.ensureSynced()
   }
 
   /** Size of the current journal in bytes. */
@@ -233,6 +241,7 @@ export class MetadataJournal {
     this.#addedBytes += this.#linesEnd - at
     if (!syncsAtOnce) return
     this.#syncsAtOnce = true
+    this.#urgentCount++
     this.#unsynced.push(Buffer.from(lines.subarray(at, this.#linesEnd)))
   }
 
@@ -246,6 +255,7 @@ export class MetadataJournal {
     this.#addedBytes += line.length
     if (!syncsAtOnce) return
     this.#syncsAtOnce = true
+    this.#urgentCount++
     this.#unsynced.push(line)
   }
 

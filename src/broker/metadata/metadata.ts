@@ -387,6 +387,11 @@ export class Metadata {
     else done(result)
   }
 
+  /** See `MetadataJournal.syncTest`. */
+  syncTest(): () => boolean {
+    return this.#journal.syncTest()
+  }
+
   async #syncAll(): Promise<void> {
     if (!(await this.#journal.syncAll())) await this.#checkpointing
   }

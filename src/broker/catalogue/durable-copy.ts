@@ -1,0 +1,58 @@
+import { MqError } from '../../base/errors.ts'
+import type { Host } from '../../base/host.ts'
+import type { Scope } from '../../base/scope.ts'
+import type { Position } from '../../protocol/catalogue/entry.ts'
+import type { Catalogue } from './catalogue.ts'
+
+const SYNC_MS_MAX = 5000
+
+/** The parts of a leading broker that the catalogue uses. */
+export interface CatalogueHolder {
+  readonly catalogue: Catalogue
+  readonly host: Pick<Host, 'clock' | 'log' | 'random'>
+  readonly scope: Scope
+  readonly replication: { committed?(): Promise<void> } | undefined
+  syncTables(withinMs: number): Promise<boolean>
+}
+
+/** Nothing may act on an entry before it is durable: the next leader could give its revision to another one. */
+export class DurableCopy {
+  readonly #broker: CatalogueHolder
+  #last: { readonly position: Position; readonly done: Promise<void> } | undefined
+
+  constructor(broker: CatalogueHolder) {
+    this.#broker = broker
+  }
+
+  /**
+   * Resolves when the present copy is synced and committed. Costs nothing if it was before.
+   * @throws MqError timeout
+   */
+  reached(): Promise<void> {
+    const { position } = this.#broker.catalogue
+    if (this.#last?.position !== position) {
+      const done = this.#inTime(this.#broker.syncTables(SYNC_MS_MAX)).catch((error) => {
+        this.#last = undefined
+        throw error
+      })
+      this.#last = { position, done }
+    }
+    return this.#last.done
+  }
+
+  /** Like `reached`, and proves that this broker still led its group after the call. */
+  confirmed(): Promise<void> {
+    return this.#inTime(this.reached().then(() => true))
+  }
+
+  async #inTime(syncing: Promise<boolean>): Promise<void> {
+    const { catalogue, replication, scope } = this.#broker
+    let isDone = false
+    const all = Promise.all([syncing, replication?.committed?.()]).then(([isSynced]) => {
+      isDone = isSynced
+    })
+    await scope.sleep(SYNC_MS_MAX, all)
+    if (!isDone || scope.isClosed)
+      throw new MqError('timeout', `${catalogue.group} could not confirm that it has stored the catalogue`)
+  }
+}

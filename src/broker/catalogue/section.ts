@@ -1,0 +1,38 @@
+import type { Kind } from '../../protocol/catalogue/entry.ts'
+
+/** Connects one kind of entries with the tables from which a broker serves. */
+export interface Section<Value> {
+  readonly kind: Kind<Value>
+  /** The keys that have a `local` value. */
+  keys(): Iterable<string>
+  /** Describes what the tables have now. */
+  local(key: string): Value | undefined
+  /**
+   * Makes the tables match an entry. It can be repeated, and can miss earlier values. It must not refuse a value:
+   * the edit has checked it. After an error, it is called again.
+   * @param value undefined after a recorded deletion. There is no call for a key that the catalogue lacks
+   */
+  apply(key: string, value: Value | undefined): Promise<void> | void
+  /** Makes what `apply` has changed outside the metadata journal durable. Called after each run of `apply`. */
+  sync?(): Promise<void> | void
+}
+
+/** The catalogue during an edit. Reads see the earlier writes of that edit. */
+export interface Draft {
+  get<Value>(kind: Kind<Value>, key: string): Value | undefined
+  /** The revision of the entry or its tombstone before this edit. 0 if there is none, or no catalogue. */
+  revisionOf(kind: Kind<unknown>, key: string): number
+  set<Value>(kind: Kind<Value>, key: string, value: Value): void
+  delete(kind: Kind<unknown>, key: string): void
+}
+
+/** Decides a change. It has no other effect, because it runs again if what it has read is outdated. An error writes nothing. */
+export type Edit<Result> = (draft: Draft) => Result
+
+/**
+ * Who must have applied a change before it returns. The change stays recorded in any case.
+ * - `all`: each broker that may be running. Otherwise it fails, and names them
+ * - `live`: those that respond in time
+ * - `here`: this broker
+ */
+export type Reach = 'all' | 'live' | 'here'
