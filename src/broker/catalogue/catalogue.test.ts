@@ -82,6 +82,7 @@ describe('the catalogue', () => {
   it('refuses a copy that a restored keeper contradicts, also after it has passed that revision', async () => {
     const { change, copy, disk, of, test } = await setUp()
     const [image, early] = [imageOf(disk, 'kill'), copy('b').position]
+    await test.start('a', { disk: imageOf(disk, 'kill') })
     await change('a', raise('x'))
     const { position } = copy('b')
     await test.stop('b')
