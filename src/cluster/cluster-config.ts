@@ -32,6 +32,7 @@ export interface ClusterSettings extends Role {
   readonly dLegerSelfId: string
   readonly preferredLeaderId: string
   readonly raftAckFrom: 'DISK' | 'PAGE_CACHE'
+  readonly raftCopyBytesPerSecond: number
   readonly raftElectionTimeoutMs: number
   readonly raftLingerMs: number
 }

@@ -10,6 +10,7 @@ import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import { ReplicaCalls } from '../../replication/calls/replica-calls.ts'
 import { localLog, serveLog } from '../../replication/compare/compared-log.ts'
 import { serveExpiredEnds } from '../../replication/compare/expired-ends.ts'
+import { CopyLimit } from '../../replication/copy-limit.ts'
 import { DerivedFiles } from '../../replication/raft/derived-files.ts'
 import { Fitness, type Handicap } from '../../replication/raft/fitness.ts'
 import { FrameKind } from '../../replication/raft/links/frame-link.ts'
@@ -31,6 +32,7 @@ import type { Seal } from '../../replication/raft/log/seal.ts'
 import { NO_SNAPSHOT, type Snapshot } from '../../replication/raft/log/snapshot.ts'
 import { type NodeEvents, type NodeParts, RaftNode } from '../../replication/raft/raft-node.ts'
 import { restoreTables } from '../../replication/raft/raft-tables.ts'
+import { isSpare } from '../../replication/raft/spare-member.ts'
 import type { LogRepairer } from '../../replication/repair/log-repairer.ts'
 import { encodeTablesSync } from '../../replication/replica-tables.ts'
 import type { CopyRule } from '../../store/append/durability.ts'
@@ -88,6 +90,7 @@ export class MemberBroker {
   readonly #parts: MemberParts
   readonly #follower: LogFollower
   readonly #tables: MemberTables
+  readonly #copyLimit: CopyLimit
   readonly #repairer: LogRepairer
   readonly #derived: DerivedFiles
   /** The group whose log this store has. Empty if that is unknown. */
@@ -148,8 +151,12 @@ export class MemberBroker {
     broker.replication = parts.replication
     store.scrubber.add(fileScrub(host, store.settings.rootDir, setup.files))
     store.copyRule = this.#copyRule(parts)
+    this.#copyLimit = new CopyLimit(host.clock, () =>
+      isSpare(parts.peers.values()) ? config.values.raftCopyBytesPerSecond : 0,
+    )
     this.#repairer = repairerOfMember({
       ...{ host, store, config: config.values, calls: this.calls, fitness: this.fitness, peers: parts.peers },
+      copyLimit: this.#copyLimit,
       node: () => this.node,
       isCompacted: (topic) => broker.policies.of(topic).isCompacted,
       isDiverged: () => this.divergence !== undefined,
@@ -351,6 +358,7 @@ export class MemberBroker {
         timing,
         fitness: this.fitness,
         calls: this.calls,
+        copyLimit: this.#copyLimit,
       },
       log,
     )

@@ -1,5 +1,6 @@
 import type { Host } from '../../base/host.ts'
 import type { ReplicaCalls } from '../../replication/calls/replica-calls.ts'
+import type { CopyLimit } from '../../replication/copy-limit.ts'
 import type { Fitness } from '../../replication/raft/fitness.ts'
 import type { Peer } from '../../replication/raft/links/peer.ts'
 import type { RaftNode } from '../../replication/raft/raft-node.ts'
@@ -17,6 +18,7 @@ interface Parts {
   readonly config: ClusterSettings
   readonly store: MessageStore
   readonly calls: ReplicaCalls
+  readonly copyLimit: CopyLimit
   readonly fitness: Fitness
   readonly peers: ReadonlyMap<string, Peer>
   readonly node: () => RaftNode | undefined
@@ -50,7 +52,7 @@ export function repairerOfMember(parts: Parts): LogRepairer {
     return report?.standing === 'new' && report.logEnd === 0
   }
   const repairer = new LogRepairer({
-    ...{ host, store, calls, isCompacted: parts.isCompacted },
+    ...{ host, store, calls, copyLimit: parts.copyLimit, isCompacted: parts.isCompacted },
     othersThan: (answered) =>
       others()
         .filter((name) => !answered.includes(name) && !isEmpty(name))

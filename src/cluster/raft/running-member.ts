@@ -70,7 +70,7 @@ export class RunningMember {
   #features = FIRST_LEVEL
   #servesSinceMs = 0
   #timer: Timer | undefined
-  #isRemoved = false
+  #removedMs: number | undefined
   #isLeaving = false
   #needsDrain = false
 
@@ -217,7 +217,9 @@ export class RunningMember {
 
   async #linger(): Promise<void> {
     const { config, host, ports } = this.#parts
-    const leftMs = this.#ledMs + config.values.raftLingerMs - host.clock.monoMs()
+    // a member is in the routes of some clients until its removal
+    const listedMs = Math.max(this.#ledMs, this.#removedMs ?? Number.NEGATIVE_INFINITY)
+    const leftMs = listedMs + config.values.raftLingerMs - host.clock.monoMs()
     const isDone = (): boolean =>
       ports.leader === 'self' || ports.relayedCount === 0 || (!ports.leader && !ports.waitsForLeader)
     if (leftMs <= 0 || isDone()) return
@@ -294,9 +296,10 @@ export class RunningMember {
 
   #route(): void {
     const own = this.#report
-    if (own.problem === REMOVED && !this.#isRemoved)
+    if (own.problem === REMOVED && this.#removedMs === undefined) {
       this.#parts.host.log.warn({}, `this member has a problem: ${REMOVED}`)
-    this.#isRemoved ||= own.problem === REMOVED
+      this.#removedMs = this.#parts.host.clock.monoMs()
+    }
     this.#leaderRoute.update(own)
   }
 

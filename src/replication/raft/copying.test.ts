@@ -3,6 +3,7 @@ import { describe, it } from 'node:test'
 import type { Steps } from '../../base/steps.ts'
 import { SLICES_MS_PER_TURN } from '../../base/work-slices.ts'
 import { TestStore, testHost, testSettings } from '../../store/test-kit/test-store.ts'
+import { CopyLimit } from '../copy-limit.ts'
 import { decodeOffsets, encodeOffsets } from './links/envelope.ts'
 import type { Peer } from './links/peer.ts'
 import { encodeEntry, LINES, withRange } from './log/entry.ts'
@@ -86,7 +87,7 @@ describe('a member with many messages of its leader', () => {
     const never = (): never => assert.fail()
     const events = { complete: never, tooFarBehind: never, failed: never }
     const parts = { clock: slowClock, store, tables, isFirst: true, run: (step: () => void) => step() }
-    const copy = new SnapshotCopy({ ...parts, ...events }, offer)
+    const copy = new SnapshotCopy({ ...parts, ...events, copyLimit: new CopyLimit(clock, () => 0) }, offer)
     const response = Buffer.concat([encodeOffsets(0, 0), bytes])
     copy.take(response)
     // a link uses its buffer again
@@ -96,4 +97,39 @@ describe('a member with many messages of its leader', () => {
     await clock.settle()
     assert.deepEqual([asked, await test.bodies(topic)], [[bytes.length], bodies])
   })
+
+  for (const reason of ['time has passed', 'the limit is lifted', 'the log of the leader has grown'])
+    it(`waits at its rate limit until ${reason}`, async () => {
+      const bytes = await leaderLog()
+      const { clock, store, tables } = new Member()
+      let [asked, rate] = [0, bytes.length / 10]
+      const report = { logEnd: bytes.length + 1 }
+      const send: Peer['send'] = () => ++asked > 0
+      const peer = { send, report } as Peer
+      const offer = {
+        snapshot: { ...NO_SNAPSHOT, ...report },
+        peer,
+        node: 1,
+        term: 1,
+        message: Buffer.alloc(0),
+      }
+      const never = (): never => assert.fail()
+      const events = {
+        complete: never,
+        tooFarBehind: never,
+        failed: never,
+        run: (step: () => void) => step(),
+      }
+      const copyLimit = new CopyLimit(clock, () => rate)
+      const copy = new SnapshotCopy({ ...events, clock, store, tables, copyLimit, isFirst: true }, offer)
+      copy.take(Buffer.concat([encodeOffsets(0, 0), bytes]))
+      await clock.advance(9000)
+      copy.tick()
+      assert.equal(asked, 0)
+      if (reason === 'time has passed') await clock.advance(1100)
+      else if (reason === 'the limit is lifted') rate = 0
+      else report.logEnd += bytes.length
+      copy.tick()
+      assert.equal(asked, 1)
+    })
 })

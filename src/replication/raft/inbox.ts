@@ -2,6 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import type { Clock, Logger } from '../../base/host.ts'
 import type { LogFollower } from '../../store/copy/log-follower.ts'
 import type { MessageStore } from '../../store/message-store.ts'
+import type { CopyLimit } from '../copy-limit.ts'
 import type { Agreement } from './agreement.ts'
 import type { Elections } from './elections.ts'
 import type { Ending } from './ending.ts'
@@ -21,6 +22,7 @@ const UNDURABLE_BYTES_MAX = 256 * 1024 * 1024
 interface Parts {
   readonly clock: Clock
   readonly tables: RaftTables
+  readonly copyLimit: CopyLimit
   readonly engine: Engine
   readonly log: RaftLog
   readonly logger: Logger
@@ -86,7 +88,7 @@ export class Inbox {
 
   /** @returns false if the engine can handle the snapshot without its messages */
   #beginsCopy(peer: Peer, { beside, bytes, position, term }: Envelope): boolean {
-    const { agreement, clock, end, log, logger, run, store, tables } = this.#parts
+    const { agreement, clock, copyLimit, end, log, logger, run, store, tables } = this.#parts
     if (term < log.state.term) return true
     if (!this.copy && (position.index <= log.applied || log.endAt(position.index)?.term === position.term))
       return false
@@ -99,7 +101,17 @@ export class Inbox {
     const tooFarBehind = (): void => end({ kind: 'tooFarBehind' })
     const failed = (error: unknown): void => end({ kind: 'failed', error })
     this.copy ??= new SnapshotCopy(
-      { clock, store, tables, isFirst: log.snapshot.index === 0, run, complete, tooFarBehind, failed },
+      {
+        clock,
+        copyLimit,
+        store,
+        tables,
+        isFirst: log.snapshot.index === 0,
+        run,
+        complete,
+        tooFarBehind,
+        failed,
+      },
       offer,
     )
     logger.info(

@@ -5,6 +5,7 @@ import { waitUntil } from '../../base/wait-until.ts'
 import type { LogFollower } from '../../store/copy/log-follower.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { ReplicaCalls } from '../calls/replica-calls.ts'
+import type { CopyLimit } from '../copy-limit.ts'
 import { storeBytesOf } from '../segments/copy-start.ts'
 import { Agreement } from './agreement.ts'
 import { Elections } from './elections.ts'
@@ -54,6 +55,7 @@ export interface NodeParts {
   readonly events: NodeEvents
   readonly fitness: Fitness
   readonly calls: ReplicaCalls
+  readonly copyLimit: CopyLimit
   readonly syncTimes: SyncTimes
   readonly timing: Timing
 }
@@ -149,6 +151,7 @@ export class RaftNode {
     this.#agreement = new Agreement({ ...parts, ...shared, roster })
     this.#inbox = new Inbox({
       ...shared,
+      copyLimit: parts.copyLimit,
       agreement: this.#agreement,
       clock: host.clock,
       tables,

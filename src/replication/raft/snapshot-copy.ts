@@ -5,6 +5,7 @@ import { COPY_STEP_BYTES, CopySlices } from '../../store/copy/copy-slices.ts'
 import type { LogCopier } from '../../store/copy/log-copier.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { usesSegments } from '../../store/segments/segment-files.ts'
+import type { CopyLimit } from '../copy-limit.ts'
 import { beginCopyAt, storeBytesOf } from '../segments/copy-start.ts'
 import { decodeOffsets, encodeOffsets } from './links/envelope.ts'
 import { FrameKind } from './links/frame-link.ts'
@@ -36,6 +37,7 @@ interface Parts {
   readonly clock: Clock
   readonly store: MessageStore
   readonly tables: RaftTables
+  readonly copyLimit: CopyLimit
   /** Runs a step that follows a wait, unless the node has ended. */
   readonly run: (step: () => void) => void
   /** Whether the store was empty before. */
@@ -66,6 +68,7 @@ export class SnapshotCopy {
   #loading: StepRunner | undefined
   #isSyncing = false
   #hasExpired = false
+  #leaderEnd: number | undefined
 
   constructor(parts: Parts, offer: Offer) {
     this.#parts = parts
@@ -110,11 +113,21 @@ export class SnapshotCopy {
     else if (
       this.#copier.nextOffset < snapshot.logEnd &&
       log.undurableBytes < UNDURABLE_BYTES_MAX &&
-      (refusal === undefined || this.#gainsByStartingOver)
+      (refusal === undefined || this.#gainsByStartingOver) &&
+      !this.#isTooFast()
     ) {
       peer.send(FrameKind.FETCH, [encodeOffsets(this.#copier.nextOffset, snapshot.logEnd)])
       this.#pauseTicks = ASK_AGAIN_TICKS
     }
+  }
+
+  /** New messages of the leader raise the limit, so that the copy ends at any rate. */
+  #isTooFast(): boolean {
+    const { copyLimit } = this.#parts
+    const end = this.offer.peer.report?.logEnd
+    if (end !== undefined) copyLimit.count(Math.min((this.#leaderEnd ?? end) - end, 0))
+    this.#leaderEnd = end
+    return copyLimit.isExceeded()
   }
 
   /** A full member that is too far behind may be unable to free space. It gives up its store only for a smaller one. */
@@ -142,6 +155,7 @@ export class SnapshotCopy {
     // a newer snapshot follows, or the leader repairs its log first
     if (bytes.length === 0 && from !== this.offer.snapshot.logEnd) return
     if (from > asked) beginCopyAt(store, from)
+    this.#parts.copyLimit.count(bytes.length)
     this.#copy(bytes)
   }
 

@@ -1,6 +1,7 @@
 import type { Host } from '../../base/host.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { ReplicaCalls } from '../calls/replica-calls.ts'
+import type { CopyLimit } from '../copy-limit.ts'
 
 /** Time after which the replicas are asked again for what they did not have. */
 export const ASK_AGAIN_MS = 3_600_000
@@ -10,6 +11,8 @@ export interface RepairParts {
   readonly host: Pick<Host, 'clock' | 'disk' | 'fileRepairs' | 'log'>
   readonly store: MessageStore
   readonly calls: Pick<ReplicaCalls, 'call' | 'peers' | 'serve'>
+  /** For the first copy of segments. Repairs have no limit. */
+  readonly copyLimit?: CopyLimit
   readonly isMaster?: boolean
   readonly isCompacted: (topic: string) => boolean
   /** Names the replicas that may have a range, besides those that have answered. Undefined if there is none. */

@@ -1,6 +1,7 @@
 import { isDiskFull, MqError, messageOf } from '../../base/errors.ts'
 import type { Timer } from '../../base/host.ts'
 import { highestOf } from '../../base/lists.ts'
+import { waitUntil } from '../../base/wait-until.ts'
 import { LocalRecords, within } from '../../store/copy/local-records.ts'
 import { deleteReplaced } from '../../store/copy/replaced-files.ts'
 import { RangeSet } from '../../store/files/range-set.ts'
@@ -11,7 +12,7 @@ import { type CopyParts, RangeCopy } from './range-copy.ts'
 import { serveRecords } from './record-calls.ts'
 import { ASK_AGAIN_MS, awaiting, type RepairParts } from './repair-parts.ts'
 import { serveRoom } from './room-call.ts'
-import { Sources } from './sources.ts'
+import { type Calls, Sources } from './sources.ts'
 
 const ROUND_MS = 500
 
@@ -141,7 +142,8 @@ export class SegmentRepairer {
     if (this.#isOver) return undefined
     const wantedEnd = this.#wantedEnd
     const before = Math.max(log.files.isEmpty ? log.end : log.minOffset, wantedEnd)
-    const parts = await this.#copyParts(highestOf([before, ...segments.all.map(({ logEnd }) => logEnd)]))
+    const end = highestOf([before, ...segments.all.map(({ logEnd }) => logEnd)])
+    const parts = await this.#copyParts(end, this.#limitedCalls())
     // the start of an empty log can still change
     if (log.files.isEmpty ? parts.sources.best : before < log.minOffset) return undefined
     const isComplete = await backfill(parts, before)
@@ -225,8 +227,22 @@ export class SegmentRepairer {
     return waitsForAbsent() || isCutOff || isEarly ? othersThan(answered) : undefined
   }
 
-  async #copyParts(logEnd: number): Promise<CopyParts> {
-    const { calls, host, isCompacted, store } = this.#parts
+  #limitedCalls(): Calls {
+    const { calls, copyLimit, host } = this.#parts
+    if (!copyLimit) return calls
+    return {
+      peers: () => calls.peers(),
+      call: async (peer, name, request) => {
+        await waitUntil(host.clock, () => this.#isOver || !copyLimit.isExceeded(), Number.POSITIVE_INFINITY)
+        const response = await calls.call(peer, name, request)
+        copyLimit.count(response.length)
+        return response
+      },
+    }
+  }
+
+  async #copyParts(logEnd: number, calls: Calls = this.#parts.calls): Promise<CopyParts> {
+    const { host, isCompacted, store } = this.#parts
     const sources = await Sources.find({ store, calls, log: host.log, failing: this.#failing }, logEnd)
     return { store, sources, logEnd, isCompacted, own: this.#own, beforeWrite: this.#beforeWrite }
   }

@@ -12,9 +12,11 @@ export interface Source extends SourceState {
   readonly records: RecordSource
 }
 
+export type Calls = Pick<ReplicaCalls, 'call' | 'peers'>
+
 interface Parts {
   readonly store: MessageStore
-  readonly calls: Pick<ReplicaCalls, 'call' | 'peers'>
+  readonly calls: Calls
   readonly log: Logger
   /** The replicas whose last read has failed. They are asked last. */
   readonly failing: Set<string>

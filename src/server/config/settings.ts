@@ -183,6 +183,11 @@ export const settings = {
     ['DISK', 'PAGE_CACHE'],
     'where a majority must have a message before its send is confirmed. With PAGE_CACHE, a power loss of a majority can lose confirmed messages',
   ),
+  raftCopyBytesPerSecond: integer(
+    0,
+    { min: 0, max: 1024 * GIB, unit: 'bytes' },
+    'rate at which a member that is new or far behind copies old messages, unless the majority needs it. 0: no limit',
+  ),
   raftElectionTimeoutMs: integer(
     800,
     { min: 500, max: 30_000, unit: 'ms' },
