@@ -23,6 +23,7 @@ export class Catalogue implements BrokerFeature {
   readonly #scope: Scope
   readonly #listeners = new Set<() => void>()
   readonly #watchers = new Map<string, ((key: string) => void)[]>()
+  #hold: Promise<unknown> | undefined
 
   constructor(group: string, scope: Scope) {
     this.group = group
@@ -97,11 +98,22 @@ export class Catalogue implements BrokerFeature {
     return isMet()
   }
 
+  /** Lets changes at this broker, and other holds, wait until the work has ended. */
+  async hold<Result>(work: () => Promise<Result>): Promise<Result> {
+    while (this.#hold) await this.#hold
+    const working = work().finally(() => {
+      this.#hold = undefined
+    })
+    this.#hold = Promise.allSettled([working])
+    return working
+  }
+
   /**
    * Changes the catalogue, or only this broker's tables if it is in none. The latter needs no promise, unless a section does.
    * @throws the error of the edit; MqError busy if the keeper is down; see `Reach`
    */
   change<Result>(edit: Edit<Result>, { reach = 'all' }: { reach?: Reach } = {}): Result | Promise<Result> {
+    if (this.#hold) return this.#hold.then(() => this.change(edit, { reach }))
     if (!this.isJoined) {
       const draft = new LocalDraft(this.sections)
       const result = edit(draft)

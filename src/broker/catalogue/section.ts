@@ -1,7 +1,7 @@
 import type { Kind } from '../../protocol/catalogue/entry.ts'
 
 /** Connects one kind of entries with the tables from which a broker serves. */
-export interface Section<Value> {
+export interface Section<Value> extends AdoptionRules<Value> {
   readonly kind: Kind<Value>
   /** The keys that have a `local` value. */
   keys(): Iterable<string>
@@ -15,6 +15,26 @@ export interface Section<Value> {
   apply(key: string, value: Value | undefined): Promise<void> | void
   /** Makes what `apply` has changed outside the metadata journal durable. Called after each run of `apply`. */
   sync?(): Promise<void> | void
+}
+
+/** How the values of a group that joins with content are compared with the entries. */
+interface AdoptionRules<Value> {
+  /** The fields that must be equal at all groups. Default: all. */
+  compared?(value: Value): object
+  /** For kinds that need not exist at every group. Otherwise absence is a difference. */
+  readonly placement?: {
+    /** Whether an entry says that this group has it. */
+    isHere(value: Value): boolean
+    /**
+     * Adds this group's part to an entry, or makes the first entry.
+     * @param prevails whether the compared fields of `local` replace the recorded ones
+     */
+    merge(recorded: Value | undefined, local: Value, prevails: boolean): Value
+  }
+  /** Why this group cannot give up its version of a disputed key. */
+  obstacle?(key: string): string | undefined
+  /** Called before the group leaves its catalogue. The tables must work without the copy afterwards. */
+  forget?(): Promise<void> | void
 }
 
 /** The catalogue during an edit. Reads see the earlier writes of that edit. */
