@@ -5,7 +5,7 @@ import { readFile, replaceFileSync } from '../base/atomic-file.ts'
 import { MqError } from '../base/errors.ts'
 import { MemoryDisk } from '../base/host/simulated/memory-disk.ts'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
-import { RELEASE, RELEASE_0_2, ROCKETMQ } from '../base/release.ts'
+import { CATALOGUE, RELEASE, RELEASE_0_2, type Release, ROCKETMQ } from '../base/release.ts'
 import { FIRST_LEVEL } from '../protocol/model/group-features.ts'
 import { FeatureLevel } from './feature-level.ts'
 import { checkStoreFormat } from './store-format.ts'
@@ -21,8 +21,8 @@ function emptyDisk() {
   return disk
 }
 
-function open(disk: MemoryDisk, logEnd = 0) {
-  const host = { disk, log: silentLog, release }
+function open(disk: MemoryDisk, logEnd = 0, program: Release = release) {
+  const host = { disk, log: silentLog, release: program }
   const features = new FeatureLevel(host, '/store')
   features.open(checkStoreFormat(host, '/store'), logEnd)
   return features
@@ -88,6 +88,27 @@ describe('FeatureLevel', () => {
     assert.throws(() => used.admit(RELEASE), /does not support batches/)
   })
 
+  for (const isSlaveFirst of [true, false])
+    it(`keeps a RocketMQ slave that connects ${isSlaveFirst ? 'before' : 'after'} the use of a table feature`, () => {
+      const disk = emptyDisk()
+      const restarted = () => open(disk, 0, RELEASE)
+      if (isSlaveFirst) restarted().admit(ROCKETMQ)
+      restarted().use(CATALOGUE)
+      restarted().admit(ROCKETMQ)
+      assert.deepEqual([restarted().allows(CATALOGUE), restarted().allows(BATCHES)], [true, false])
+      assert.throws(() => restarted().admit(RELEASE_0_2), /TernMQ 0\.2\.0 does not support catalogue/)
+      assert.throws(() => open(disk, 0, RELEASE_0_2), /has format 7, which needs TernMQ 0\.8\.0/)
+    })
+
+  it('allows a table feature beside an older TernMQ replica only after an upgrade', () => {
+    const features = open(emptyDisk(), 0, RELEASE)
+    for (const replica of [ROCKETMQ, RELEASE_0_2, ROCKETMQ]) features.admit(replica)
+    assert.throws(() => features.use(CATALOGUE), { kind: 'notSupported' })
+    features.upgradeTables(CATALOGUE.level)
+    features.use(CATALOGUE)
+    assert.equal(features.refusalOf(ROCKETMQ), undefined)
+  })
+
   it('follows an older master down, unless the group was upgraded', () => {
     const features = open(emptyDisk())
     features.follow(FIRST_LEVEL)
@@ -112,6 +133,7 @@ describe('FeatureLevel', () => {
       ],
       5: ['segments', 'whole-batches'],
       6: ['host-users', 'queues'],
+      7: ['catalogue'],
     }
     assert.equal(Object.keys(featuresByLevel).length, RELEASE.level)
     assert.deepEqual(RELEASE.features, Object.values(featuresByLevel).flat().sort())

@@ -1,7 +1,13 @@
 import { MqError } from '../base/errors.ts'
 import type { Host } from '../base/host.ts'
 import { type Feature, programOf, RELEASE, type Release } from '../base/release.ts'
-import { FIRST_LEVEL, type GroupFeatures, unsupportedBy } from '../protocol/model/group-features.ts'
+import {
+  FIRST_LEVEL,
+  type GroupFeatures,
+  isRocketmq,
+  isTableFeature,
+  unsupportedBy,
+} from '../protocol/model/group-features.ts'
 import { JOURNAL_FOLDER } from './files/store-layout.ts'
 import { writeStoreFormat } from './store-format.ts'
 
@@ -47,8 +53,10 @@ export class FeatureLevel {
   }
 
   /** Whether a default may choose the feature. If not, it keeps the old form. */
-  allows(feature: Feature): boolean {
-    return feature.level <= this.#state.level
+  allows({ level, name }: Feature): boolean {
+    const state = this.#state
+    if (level <= state.level) return true
+    return isTableFeature(name) && (level <= tableLevelOf(state) || state.used.includes(name))
   }
 
   /**
@@ -63,12 +71,17 @@ export class FeatureLevel {
         'notSupported',
         `${name} needs feature level ${level}, but this broker has level ${this.#state.level}. Run: ternmq cluster upgrade`,
       )
-    this.adopt({ ...this.#state, format: level, used: [name] })
+    this.adopt({ ...this.#state, format: isTableFeature(name) ? 1 : level, used: [name] })
   }
 
   /** Raises the level for good. The caller has checked all replicas. */
   upgrade(level: number): void {
     this.merge({ ...FIRST_LEVEL, levelMin: level })
+  }
+
+  /** Allows the table features of a level. The caller has checked all replicas that run TernMQ. */
+  upgradeTables(tableLevel: number): void {
+    this.adopt({ ...this.#state, tableLevel })
   }
 
   /** Why a program cannot be a replica; undefined if it can. */
@@ -83,8 +96,10 @@ export class FeatureLevel {
   admit(replica: Release): void {
     const refusal = this.refusalOf(replica)
     if (refusal !== undefined) throw new MqError('refused', refusal)
-    if (replica.level >= this.#state.level) return
-    this.adopt({ ...this.#state, level: replica.level })
+    const own = this.#state
+    const tableLevel = isRocketmq(replica) ? tableLevelOf(own) : Math.min(tableLevelOf(own), replica.level)
+    this.adopt({ ...own, level: Math.min(own.level, replica.level), tableLevel })
+    if (replica.level >= own.level) return
     this.#host.log.warn(
       {},
       `a replica runs ${programOf(replica)}, so the group uses feature level ${replica.level}. When that replica is upgraded or removed, run: ternmq cluster upgrade`,
@@ -96,7 +111,7 @@ export class FeatureLevel {
    * @throws as `adopt`
    */
   merge(other: GroupFeatures): void {
-    this.follow({ ...other, level: this.#state.level })
+    this.follow({ ...other, level: this.#state.level, tableLevel: tableLevelOf(this.#state) })
   }
 
   /** Like `merge`, and also takes the level of the master or leader. One that was rolled back undoes no upgrade. */
@@ -114,8 +129,11 @@ export class FeatureLevel {
     const levelMin = Math.max(given.levelMin, format)
     const level = Math.max(given.level, levelMin)
     const added = given.used.filter((name) => !own.used.includes(name))
-    if (level === own.level && levelMin === own.levelMin && added.length === 0) return
-    const state = { level, levelMin, format, used: [...own.used, ...added].sort() }
+    const tableLevel = Math.max(tableLevelOf(given), level)
+    const hasSameLevels = level === own.level && levelMin === own.levelMin && tableLevel === tableLevelOf(own)
+    if (hasSameLevels && added.length === 0) return
+    const used = [...own.used, ...added].sort()
+    const state = { level, levelMin, format, used, ...(tableLevel > level && { tableLevel }) }
     const reason = unsupportedBy(this.release, state)
     if (reason !== undefined) throw new MqError('storeTooNew', reason)
     writeStoreFormat(this.#host.disk, this.#rootDir, state)
@@ -126,4 +144,8 @@ export class FeatureLevel {
     )
     this.onChange()
   }
+}
+
+function tableLevelOf({ level, tableLevel = level }: GroupFeatures): number {
+  return tableLevel
 }

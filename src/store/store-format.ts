@@ -5,13 +5,20 @@ import { FIRST_VERSIONS, programsSince, RELEASE } from '../base/release.ts'
 import { jsonLine } from '../base/saved-state.ts'
 import { StateFile } from '../base/store-file.ts'
 import { JsonFields } from '../protocol/json/json-fields.ts'
-import { type GroupFeatures, readGroupFeatures, unsupportedBy } from '../protocol/model/group-features.ts'
+import {
+  type GroupFeatures,
+  readGroupFeatures,
+  TABLE_FEATURES,
+  unsupportedBy,
+} from '../protocol/model/group-features.ts'
 
 /**
  * The format of a store, and the feature level of its group. TernMQ 0.2.0 reads `format` and `neededVersion`, and
- * never rewrites the file. So the other fields survive a rollback.
+ * never rewrites the file. So the other fields survive a rollback. If a table feature raises `format` above that of the
+ * group, these fields are in the object `group`: older programs require levels of at least `format`.
  */
 interface Format {
+  readonly format: number
   readonly features: GroupFeatures
   readonly neededVersion: string | undefined
 }
@@ -36,11 +43,11 @@ export function checkStoreFormat(
 ): GroupFeatures | undefined {
   const noted = FORMAT_FILE.in(disk, rootDir).read()
   if (!noted) return undefined
-  const { features, neededVersion } = noted
-  if (features.format > release.level)
+  const { features, format, neededVersion } = noted
+  if (format > release.level)
     throw new MqError(
       'storeTooNew',
-      `the store in ${rootDir} has format ${features.format}, which needs ${programsSince(neededVersion)}`,
+      `the store in ${rootDir} has format ${format}, which needs ${programsSince(neededVersion)}`,
     )
   const reason = unsupportedBy(release, features)
   if (reason !== undefined) throw new MqError('storeTooNew', `cannot open the store in ${rootDir}: ${reason}`)
@@ -53,14 +60,18 @@ export function checkStoreFormat(
  */
 export function writeStoreFormat(disk: Disk, rootDir: string, features: GroupFeatures): void {
   const file = FORMAT_FILE.in(disk, rootDir)
-  const format = { features, neededVersion: FIRST_VERSIONS[features.format] }
-  file.replaceSync(format)
+  const format = TABLE_FEATURES.filter(({ name }) => features.used.includes(name)).reduce(
+    (highest, { level }) => Math.max(highest, level),
+    features.format,
+  )
+  const content = { format, features, neededVersion: FIRST_VERSIONS[format] }
+  file.replaceSync(content)
   // an older program would open the store with the old backup file if the new file were damaged
-  if (disk.statSync(backupOf(file.path))) file.replaceSync(format, true)
+  if (disk.statSync(backupOf(file.path))) file.replaceSync(content, true)
 }
 
-function encode({ features: { format, ...levels }, neededVersion }: Format): Buffer {
-  return jsonLine({ format, neededVersion, ...levels })
+function encode({ features, format, neededVersion }: Format): Buffer {
+  return jsonLine({ format, neededVersion, ...(format > features.format ? { group: features } : features) })
 }
 
 function decode(content: Buffer): Format {
@@ -69,8 +80,9 @@ function decode(content: Buffer): Format {
   const { format, neededVersion } = Object(JSON.parse(text)) as Readonly<Record<string, unknown>>
   if (typeof format !== 'number' || !Number.isSafeInteger(format) || format < 1)
     throw new Error('format must be a whole number of at least 1')
-  const features = readGroupFeatures(JsonFields.ofBody(Buffer.from(text), 'format of the store'))
-  return { features, neededVersion: isVersion(neededVersion) ? neededVersion : undefined }
+  const fields = JsonFields.ofBody(Buffer.from(text), 'format of the store')
+  const features = readGroupFeatures(fields.optionalObject('group') ?? fields)
+  return { format, features, neededVersion: isVersion(neededVersion) ? neededVersion : undefined }
 }
 
 function isVersion(value: unknown): value is string {

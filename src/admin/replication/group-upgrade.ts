@@ -1,10 +1,11 @@
 import { highestOf, pushAll } from '../../base/lists.ts'
-import { RELEASE, ROCKETMQ } from '../../base/release.ts'
+import { RELEASE } from '../../base/release.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { isInRoster, type ReplicationStatus } from '../../protocol/body/replication-status.ts'
 import { type Adoption, decodeAdoptions } from '../../protocol/body/topic-retention.ts'
 import { type Upgrade, upgradeObstacles } from '../../protocol/body/upgrade-obstacles.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { isRocketmq } from '../../protocol/model/group-features.ts'
 import { awaitChange } from '../cluster/awaited-change.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { statusAt } from '../cluster/refused-brokers.ts'
@@ -25,11 +26,17 @@ export interface UpgradePlan extends Upgrade {
   readonly adoptions: readonly Adoption[]
 }
 
+interface UpgradeOrder {
+  readonly ignoresAbsent: boolean
+  /** The groups that use the catalogue after the command. RocketMQ slaves keep their level, and do not block them. */
+  readonly withCatalogue: ReadonlySet<string>
+}
+
 /** Asks the brokers for their releases, and returns a plan for each broker name. */
 export async function planUpgrades(
   { clock, cluster }: VerbContext,
   brokers: readonly BrokerAddress[],
-  ignoresAbsent: boolean,
+  { ignoresAbsent, withCatalogue }: UpgradeOrder,
 ): Promise<UpgradePlan[]> {
   const reports = await Promise.all(brokers.map((broker) => reportOf(cluster, clock, broker)))
   const plans = [...new Set(reports.map(({ brokerName }) => brokerName))].map((brokerName) => ({
@@ -37,6 +44,7 @@ export async function planUpgrades(
     ...planOf(
       reports.filter((each) => each.brokerName === brokerName),
       ignoresAbsent,
+      withCatalogue.has(brokerName),
     ),
   }))
   return Promise.all(
@@ -46,8 +54,8 @@ export async function planUpgrades(
 
 /** Asks the master or leader whether it would accept the request of this user, and which topics would change. */
 async function checked(cluster: Cluster, plan: UpgradePlan): Promise<UpgradePlan> {
-  const { address, ignoresAbsent, level } = plan
-  const fields = { level, ignoresAbsent, isDryRun: true, adoptsRetention: true }
+  const { address, ignoresAbsent, isForTables, level } = plan
+  const fields = { level, isForTables, ignoresAbsent, isDryRun: true, adoptsRetention: true }
   const adoptions: Adoption[] = []
   try {
     for (;;) {
@@ -72,13 +80,16 @@ async function checked(cluster: Cluster, plan: UpgradePlan): Promise<UpgradePlan
  */
 export async function upgradeGroup(context: VerbContext, plan: UpgradePlan): Promise<void> {
   const { cluster } = context
-  const { address, brokerName, ignoresAbsent, level } = plan
+  const { address, brokerName, ignoresAbsent, isForTables, level } = plan
   await cluster.broker(address, RequestCode.TERN_RAISE_FEATURE_LEVEL, {
     level,
     ignoresAbsent,
+    isForTables,
     isDryRun: false,
     adoptsRetention: plan.adoptions.length > 0,
   })
+  // replicas get this level before the first data that needs it
+  if (isForTables) return
   const isSaved = async (): Promise<boolean> => {
     const status = await statusAt(cluster, address)
     if (!status) return false
@@ -98,6 +109,7 @@ export async function upgradeGroup(context: VerbContext, plan: UpgradePlan): Pro
 function planOf(
   group: readonly Registered[],
   ignoresAbsent: boolean,
+  keepsRocketmq: boolean,
 ): Omit<UpgradePlan, 'brokerName' | 'ignoresAbsent' | 'adoptions'> {
   const releases = group.flatMap(({ status }) => status?.self.release ?? [])
   const level = highestOf([RELEASE, ...releases].map((release) => release.level))
@@ -105,11 +117,18 @@ function planOf(
   const features = master?.status?.self.features
   const plan = { level, presentLevel: features?.level, address: master?.address ?? '', obstacles: [] }
   if (!master?.status) return { ...plan, state: 'blocked', obstacles: [withoutMaster(group)] }
-  if (releases.every((release) => release === ROCKETMQ)) return { ...plan, state: 'RocketMQ' }
+  if (releases.every(isRocketmq)) return { ...plan, state: 'RocketMQ' }
   if (group.every(({ status }) => !status || status.self.features?.levelMin === level))
     return { ...plan, state: 'current' }
-  const obstacles = upgradeObstacles(completed(master.status, group), { level, ignoresAbsent })
-  return { ...plan, state: obstacles.length > 0 ? 'blocked' : 'ready', obstacles }
+  const isForTables = keepsRocketmq && releases.some(isRocketmq)
+  if (isForTables && features?.tableLevel === level) return { ...plan, isForTables, state: 'current' }
+  const relevant = group.filter(({ status }) => !(isForTables && isRocketmq(status?.self.release)))
+  const obstacles = upgradeObstacles(completed(master.status, relevant), {
+    level,
+    ignoresAbsent,
+    isForTables,
+  })
+  return { ...plan, isForTables, state: obstacles.length > 0 ? 'blocked' : 'ready', obstacles }
 }
 
 /** Adds what only the registered brokers know: a master of 0.2.0 reports no releases, and none knows all slaves. */

@@ -69,7 +69,7 @@ async function plansOf(
 ): Promise<UpgradePlan[]> {
   const registered = await context.cluster.chosen(input)
   const brokers = [...registered, ...(await unregisteredMembers(context.cluster, registered))]
-  return planUpgrades(context, brokers, input.ignoreAbsent)
+  return planUpgrades(context, brokers, { ignoresAbsent: input.ignoreAbsent, withCatalogue: new Set() })
 }
 
 /** The topics that lose most messages come first. */

@@ -1,4 +1,5 @@
 import { FIRST_VERSIONS, programOf, programsSince } from '../../base/release.ts'
+import { isRocketmq } from '../model/group-features.ts'
 import type { ReplicaStatus, ReplicationStatus } from './replication-status.ts'
 
 /** Fields of TERN_RAISE_FEATURE_LEVEL. */
@@ -6,16 +7,21 @@ export interface Upgrade {
   readonly level: number
   /** Whether slaves that are not connected count as removed. Raft members always count. */
   readonly ignoresAbsent: boolean
+  /** Whether only table features are allowed, so that RocketMQ slaves can stay. */
+  readonly isForTables?: boolean
 }
 
 /**
  * Returns why a group cannot go to a feature level, with what to do for each replica.
  * @param status of its master or leader
  */
-export function upgradeObstacles(status: ReplicationStatus, { ignoresAbsent, level }: Upgrade): string[] {
+export function upgradeObstacles(
+  status: ReplicationStatus,
+  { ignoresAbsent, isForTables, level }: Upgrade,
+): string[] {
   const { formerReplicas = [], raft, self, slaves } = status
   const outdated = (who: string, { release }: ReplicaStatus): string[] =>
-    release && release.level < level
+    release && release.level < level && !(isForTables && isRocketmq(release))
       ? [`${who} runs ${programOf(release)}. Replace it with ${programsSince(FIRST_VERSIONS[level])}`]
       : []
   if (raft)

@@ -1,14 +1,24 @@
 import { MqError } from '../../base/errors.ts'
-import { FIRST_VERSIONS, programOf, programsSince, type Release } from '../../base/release.ts'
+import {
+  CATALOGUE,
+  type Feature,
+  FIRST_VERSIONS,
+  programOf,
+  programsSince,
+  type Release,
+  ROCKETMQ,
+} from '../../base/release.ts'
 import type { JsonFields } from '../json/json-fields.ts'
 
 /** What a broker and its replicas may store, and have stored. `format <= levelMin <= level`. */
 export interface GroupFeatures {
   /** The feature level: the group may use the features up to it. */
   readonly level: number
+  /** The level for `TABLE_FEATURES`, if only RocketMQ slaves keep `level` below it. */
+  readonly tableLevel?: number
   /** The level that each replica must support. `ternmq cluster upgrade` and the first use of a feature raise it. */
   readonly levelMin: number
-  /** The store format: the highest level of a used feature. */
+  /** The store format: the highest level of a used feature, without `TABLE_FEATURES`. */
   readonly format: number
   /** The names of the used features, sorted. */
   readonly used: readonly string[]
@@ -17,11 +27,27 @@ export interface GroupFeatures {
 /** A group of RocketMQ, or of TernMQ before 0.3.0. */
 export const FIRST_LEVEL: GroupFeatures = { level: 1, levelMin: 1, format: 1, used: [] }
 
+/**
+ * Features whose data is only in tables that RocketMQ slaves do not copy. Their use raises no level, so these slaves
+ * stay. An older TernMQ replica is refused, because it lacks the feature's name.
+ */
+export const TABLE_FEATURES: readonly Feature[] = [CATALOGUE]
+
+export function isTableFeature(name: string): boolean {
+  return TABLE_FEATURES.some((feature) => feature.name === name)
+}
+
+export function isRocketmq(release: Release | undefined): boolean {
+  return release?.version === ROCKETMQ.version
+}
+
 /** Why a program cannot be part of a group, and what to do; undefined if it can. */
 export function unsupportedBy(release: Release, { levelMin, used }: GroupFeatures): string | undefined {
   if (release.level < levelMin)
     return `${programOf(release)} does not support feature level ${levelMin} of this group. Replace it with ${programsSince(FIRST_VERSIONS[levelMin])}`
-  const missing = used.filter((name) => !release.features.includes(name))
+  const missing = used.filter(
+    (name) => !release.features.includes(name) && !(isRocketmq(release) && isTableFeature(name)),
+  )
   if (missing.length === 0) return undefined
   return `${programOf(release)} does not support ${missing.join(', ')}, which this group uses. Replace it with a newer TernMQ`
 }
@@ -45,7 +71,8 @@ export function readGroupFeatures(fields: JsonFields): GroupFeatures {
       'badBody',
       `1 <= format <= levelMin <= level must hold, got ${format}, ${levelMin} and ${level}`,
     )
-  return { level, levelMin, format, used: fields.texts('used') }
+  const tableLevel = fields.integer('tableLevel', level)
+  return { level, levelMin, format, used: fields.texts('used'), ...(tableLevel > level && { tableLevel }) }
 }
 
 /**

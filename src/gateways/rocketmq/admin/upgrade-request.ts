@@ -22,10 +22,14 @@ export function upgradeHandlers(broker: Broker, check: (request: Request) => voi
   return {
     [RequestCode.TERN_RAISE_FEATURE_LEVEL]: async (request) => {
       check(request)
-      const upgrade = { level: request.integer('level'), ignoresAbsent: request.boolean('ignoresAbsent') }
+      const upgrade = {
+        level: request.integer('level'),
+        ignoresAbsent: request.boolean('ignoresAbsent'),
+        isForTables: request.boolean('isForTables'),
+      }
       const [isDryRun, adopts] = [request.boolean('isDryRun'), request.boolean('adoptsRetention')]
       checkReplicas(broker, upgrade)
-      if (upgrade.level >= ADOPTION_LEVEL) {
+      if (upgrade.level >= ADOPTION_LEVEL && !upgrade.isForTables) {
         await broker.migration.requireRoom(broker.replication)
         const adoption = new RetentionAdoption(broker)
         if (!adopts) await adoption.requireNone()
@@ -34,7 +38,9 @@ export function upgradeHandlers(broker: Broker, check: (request: Request) => voi
         else await adoption.adoptAll()
         checkReplicas(broker, upgrade)
       }
-      if (!isDryRun) broker.store.features.upgrade(upgrade.level)
+      if (isDryRun) return {}
+      if (upgrade.isForTables) broker.store.features.upgradeTables(upgrade.level)
+      else broker.store.features.upgrade(upgrade.level)
       return {}
     },
   }
