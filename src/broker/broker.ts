@@ -28,6 +28,7 @@ import { FilterBudget } from './filter/filter-budget.ts'
 import { FilterSelection } from './filter/filter-selection.ts'
 import { ClientUpkeep } from './groups/client-upkeep.ts'
 import { GroupMembers } from './groups/group-members.ts'
+import { HostDirectory } from './host-directory/host-directory.ts'
 import { Leftovers } from './leftovers/leftovers.ts'
 import type { BrokerFeature } from './lifecycle/broker-feature.ts'
 import { Lifecycle, type LifecycleParts } from './lifecycle/lifecycle.ts'
@@ -167,6 +168,7 @@ export class Broker extends Lifecycle {
   readonly confirmations: Confirmations
   readonly queues: QueueEngine
   readonly hosts: VirtualHosts
+  readonly hostDirectory: HostDirectory
   readonly sessions: Sessions
   readonly bridge: TopicBridge
   readonly lite: LiteTopics
@@ -263,6 +265,11 @@ export class Broker extends Lifecycle {
     this.sessions = new Sessions({ ...requests, engine })
     const bridged = { ...requests, engine, hosts, sessions: this.sessions }
     this.bridge = new TopicBridge({ ...bridged, confirmations, deletions, quotas, starts })
+    this.hostDirectory = new HostDirectory({
+      ...bridged,
+      catalogue: this.catalogue,
+      random: random.fork('host ids'),
+    })
     this.lite = new LiteTopics({ ...requests, engine })
     this.sender.lights = this.lite.index
     this.puller = new MessagePuller(requests)

@@ -5,7 +5,7 @@ import type { Change } from './model/change.ts'
 import type { ExchangeDefinition, HostSettings } from './model/definitions.ts'
 import { HostError } from './model/host-error.ts'
 import type { HostExtension } from './model/host-extension.ts'
-import { NO_FIELDS } from './model/table.ts'
+import { isEqual, NO_FIELDS } from './model/table.ts'
 import type { QueueRates } from './queue-rates.ts'
 import { BindingGraph, bindingOf, rowOf } from './routing/binding-graph.ts'
 import { itemsOf } from './routing/few.ts'
@@ -57,6 +57,8 @@ export class HostState {
   readonly #exchanges = new Map(BUILT_IN.map((exchange) => [exchange.name, exchange]))
   readonly exchanges: ReadonlyMap<string, ExchangeDefinition> = this.#exchanges
   settings = DEFAULT_SETTINGS
+  /** Empty unless the catalogue has placed the host here. */
+  id = ''
   /** Set when the host is deleted, or when the engine loads its state again. */
   isVoid = false
 
@@ -67,6 +69,16 @@ export class HostState {
     this.graph = new BindingGraph((link, isAdded) =>
       parts.extension()?.bindingChanged(name, bindingOf(link), isAdded),
     )
+  }
+
+  /** Whether it has only what each new host has. */
+  get isPlain(): boolean {
+    const [item] = this.items()
+    return !item && this.id === '' && isEqual(this.settings, DEFAULT_SETTINGS)
+  }
+
+  forgetId(): void {
+    if (this.id !== '') this.record(['+id', ''])
   }
 
   /** Returns a limit of the settings, or infinity. */
@@ -89,6 +101,9 @@ export class HostState {
     switch (change[0]) {
       case '+host':
         this.settings = change[1]
+        break
+      case '+id':
+        this.id = change[1]
         break
       case '-host':
         graph.remove(graph.all())
@@ -122,6 +137,11 @@ export class HostState {
 
   *restate(): Iterable<Change> {
     yield ['+host', this.settings]
+    if (this.id !== '') yield ['+id', this.id]
+    yield* this.items()
+  }
+
+  *items(): Iterable<Change> {
     for (const kind of ['policy', 'operatorPolicy'] as const)
       for (const policy of this.rules.lists[kind].all()) yield ['+policy', kind, policy]
     for (const exchange of this.#exchanges.values())

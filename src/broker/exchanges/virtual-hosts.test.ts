@@ -43,9 +43,9 @@ describe('VirtualHosts', () => {
       '/',
       testConnection((reason) => events.push(reason)),
     )
-    test.hosts.onDeleted((name) => events.push(name))
+    test.fixture.broker.hostDirectory.onDeleted((name) => events.push(name))
     test.bind('amq.fanout', test.queue('q').name)
-    assert.ok(await test.hosts.delete('/'))
+    assert.ok(await test.fixture.broker.hostDirectory.delete('/'))
     assert.deepEqual(events, ["vhost '/' is deleted", '/'])
     assert.throws(() => old.publisher.publish(testMessage('', ['q']), OPERATOR), { reason: 'notFound' })
     for (let count = 0; (test.fixture.broker.queues.exactBases?.spareBase ?? 0) < 5; count++) {

@@ -3,6 +3,7 @@ import type { Clock, Logger, Random } from '../../base/host.ts'
 import type { Scope } from '../../base/scope.ts'
 import { SparseLog } from '../../base/sparse-log.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
+import type { HostEntry } from '../../protocol/catalogue/hosts.ts'
 import type { Queue } from '../queues/model/queue.ts'
 import type { QueueEngine } from '../queues/queue-engine.ts'
 import { routeDeadLetter } from './dead-letters.ts'
@@ -29,16 +30,19 @@ interface HostsParts {
   readonly scope: Scope
 }
 
-/** All virtual hosts of a broker, and their link to the queue engine. See docs/internals/exchanges.md. */
+/** The virtual hosts of this broker group, and their link to the queue engine. See docs/internals/exchanges.md. */
 export class VirtualHosts {
   readonly formats = new MessageFormats()
   readonly rates: QueueRates
   extension: HostExtension | undefined
+  /** Set by `HostDirectory`, for the hosts that belong to another group. */
+  isHidden: (name: string) => boolean = () => false
   readonly #parts: HostParts & HostsParts
   readonly #hosts = new Map<string, VirtualHost>()
+  /** Also those that clients do not see. */
+  readonly stored: ReadonlyMap<string, VirtualHost> = this.#hosts
   /** Hosts whose queues are being deleted. Clients do not see them. */
   readonly #closing = new WeakSet<VirtualHost>()
-  readonly #deletionListeners: ((name: string) => void)[] = []
 
   constructor(parts: HostsParts) {
     const { engine } = parts
@@ -82,12 +86,12 @@ export class VirtualHosts {
   }
 
   all(): VirtualHost[] {
-    return [...this.#hosts.values()].filter((host) => !this.#closing.has(host))
+    return [...this.#hosts.values()].filter(({ name }) => this.find(name))
   }
 
   find(name: string): VirtualHost | undefined {
     const host = this.#hosts.get(name)
-    return host && !this.#closing.has(host) ? host : undefined
+    return host && !this.#closing.has(host) && !this.isHidden(name) ? host : undefined
   }
 
   get(name: string): VirtualHost {
@@ -97,7 +101,7 @@ export class VirtualHosts {
   }
 
   /**
-   * Creates a host, or changes the given settings.
+   * Creates a host, or changes the given settings. Gateways use `HostDirectory` for this, and for `delete`.
    * @returns whether it is new
    */
   put(name: string, changes: Partial<HostSettings> = {}): boolean {
@@ -109,13 +113,23 @@ export class VirtualHosts {
     return !host
   }
 
+  /** Follows an entry of the catalogue that places a host here. */
+  take(name: string, { carried = '[]', id, settings }: HostEntry): void {
+    if (!settings) return
+    this.put(name, settings)
+    const { state } = this.#ensure(name)
+    if (state.id === id) return
+    const changes: Change[] = [...JSON.parse(carried), ['+id', id]]
+    for (const change of changes) state.record(change)
+  }
+
   /**
    * Closes its connections and deletes all that it has. If this fails, the host stays with its remaining queues.
    * @returns whether it existed
    */
   async delete(name: string): Promise<boolean> {
-    const host = this.find(name)
-    if (!host) return false
+    const host = this.#hosts.get(name)
+    if (!host || this.#closing.has(host)) return false
     this.#closing.add(host)
     try {
       for (const connection of host.connections) connection.force(`vhost '${name}' is deleted`)
@@ -127,13 +141,7 @@ export class VirtualHosts {
       this.#closing.delete(host)
     }
     for (const exchange of host.exchanges.all()) this.extension?.exchangeDeleted(name, exchange)
-    for (const listener of this.#deletionListeners) listener(name)
     return true
-  }
-
-  /** The listener is called at the leader. */
-  onDeleted(listener: (name: string) => void): void {
-    this.#deletionListeners.push(listener)
   }
 
   /** @throws HostError notAllowed */

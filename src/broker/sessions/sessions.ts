@@ -72,6 +72,12 @@ export class Sessions implements BrokerFeature, SessionSetup {
     }
   }
 
+  /** Whether there are sessions, retained messages or wills. */
+  get isUsed(): boolean {
+    const { retained, table } = this.#parts
+    return table.count + retained.count + this.#wills.memoryBytes > 0
+  }
+
   /** Of the last `publish`. See `SessionClient.outcome`. */
   get outcome(): number {
     return this.#intake.outcome

@@ -8,6 +8,8 @@ export type BindingRow = readonly [string, DestinationKind, string, string, stri
 /** A change of a virtual host. The journal has `[host, change]` as JSON, so the names are a stored format. */
 export type Change =
   | readonly ['+host', HostSettings]
+  /** The id of its entry in the catalogue. */
+  | readonly ['+id', string]
   | readonly ['-host']
   | readonly ['+exchange', ExchangeDefinition]
   /** Also removes the bindings from and to it. */

@@ -1,6 +1,7 @@
+import { DEFAULT_HOST, type HostSettings, QUEUE_TYPES } from '../../../protocol/catalogue/hosts.ts'
 import type { Table } from './table.ts'
 
-export const DEFAULT_HOST = '/'
+export { DEFAULT_HOST, type HostSettings, QUEUE_TYPES }
 
 /** The exchange of the default host at which messages cross to and from other protocols. */
 export const TOPIC_EXCHANGE = 'amq.topic'
@@ -8,17 +9,7 @@ export const TOPIC_EXCHANGE = 'amq.topic'
 /** An exchange of this type routes as its argument `x-delayed-type` says. The `HostExtension` adds the delay. */
 export const DELAYED_TYPE = 'x-delayed-message'
 
-export const QUEUE_TYPES = ['classic', 'quorum', 'stream'] as const
-
 export type QueueType = (typeof QUEUE_TYPES)[number]
-
-export interface HostSettings {
-  readonly description: string
-  readonly tags: readonly string[]
-  readonly defaultQueueType: QueueType
-  /** `max-connections` and `max-queues`. Negative or absent: no limit. */
-  readonly limits: Readonly<Record<string, number>>
-}
 
 export interface QueueDefinition {
   /** Empty in a declaration: the broker chooses it. */

@@ -24,7 +24,7 @@ export class ManagementService implements Service {
 
   opened(broker: Broker, cluster: Cluster): void {
     const accounts = this.#context.management.hostAccounts
-    broker.hosts.onDeleted((vhost) => accounts.forgetHost(vhost))
+    broker.hostDirectory.onDeleted((vhost) => accounts.forgetHost(vhost))
     this.#startup?.watch({ accounts, broker, cluster })
   }
 

@@ -37,7 +37,7 @@ export const vhostOperations: HostOperations<'TERN_LIST_VHOSTS' | 'TERN_CREATE_V
     async TERN_DELETE_VHOST(request, visit) {
       requireAdministrator(visit)
       visit.requirePort()
-      return { isMissing: !(await visit.broker.hosts.delete(nameOf(request, 'vhost'))) }
+      return { isMissing: !(await visit.broker.hostDirectory.delete(nameOf(request, 'vhost'))) }
     },
   }
 

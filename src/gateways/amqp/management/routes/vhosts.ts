@@ -22,7 +22,7 @@ export const vhostRoutes: readonly Route[] = [
     return created(isNew)
   }),
   route('DELETE vhosts/:vhost', 'administrator', async ({ broker, host }) => {
-    await broker.hosts.delete(host.name)
+    await broker.hostDirectory.delete(host.name)
     return NO_CONTENT
   }),
   route('GET vhost-limits/:vhost?', 'management', (call) => {
