@@ -4,6 +4,7 @@ import type { AclTable } from './acl-table.ts'
 import type { Authority } from './authority.ts'
 import type { UserChange } from './user.ts'
 import type { UserCopies } from './user-copies.ts'
+import type { UserDirectory } from './user-directory.ts'
 import type { UserTable } from './user-table.ts'
 
 /** Users are outside the broker's tables, so the caller must use this feature before it stores hashes. */
@@ -13,6 +14,7 @@ export const HASHED_USERS: Feature = { name: 'hashed-users', level: 4 }
 export interface AccountAdmin {
   readonly users: UserTable
   readonly acls: AclTable
+  readonly directory: UserDirectory
   /** Also has the ACL 1.0 accounts and the inner credentials. */
   readonly authority: Authority
   /** Whether policies apply. */
@@ -23,7 +25,7 @@ export interface AccountAdmin {
 
 /** @throws MqError noPermission if a normal user changes or creates a super user */
 export function checkMayChange(
-  { authority, users }: AccountAdmin,
+  { authority, users }: Pick<AccountAdmin, 'authority' | 'users'>,
   { by, username }: { readonly by: string; readonly username: string },
   change: UserChange = {},
 ): void {

@@ -11,7 +11,7 @@ import {
   policyText,
 } from './policy.ts'
 import type { PasswordHashes } from './scram-credentials.ts'
-import { isHostUser, type User } from './user.ts'
+import { isHostUser, UNREADABLE, type User } from './user.ts'
 import type { UserTable } from './user-table.ts'
 
 /** A decision with its explanation. */
@@ -176,6 +176,8 @@ class UserPrincipal implements Principal {
   }
 
   refusal(): string | undefined {
+    if (this.#user.origin === UNREADABLE)
+      return `this server cannot decrypt the password of User:${this.name}`
     return this.#user.userStatus === 'disable' ? `User:${this.name} is disabled` : undefined
   }
 }

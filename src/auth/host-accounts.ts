@@ -21,7 +21,7 @@ export const GUEST: Principal = {
   refusal: () => undefined,
 }
 
-interface Parts extends Pick<AccountAdmin, 'acls' | 'copies' | 'users'> {
+interface Parts extends Pick<AccountAdmin, 'acls' | 'copies' | 'directory' | 'users'> {
   /** Undefined if the clients of the other protocols need no user. */
   readonly authority: Authority | undefined
   readonly random: Random
@@ -32,7 +32,7 @@ interface Parts extends Pick<AccountAdmin, 'acls' | 'copies' | 'users'> {
 export class HostAccounts implements Authority {
   /** Set if users are to be imported. Then `GUEST` exists neither before that nor after a failure. */
   expectsUsers = false
-  readonly tables: Pick<Parts, 'acls' | 'copies' | 'users'>
+  readonly tables: Pick<Parts, 'acls' | 'copies' | 'directory' | 'users'>
   readonly #parts: Parts
   readonly #authority: Authority
   readonly #rights = new WeakMap<Principal, HostRights>()
@@ -82,28 +82,19 @@ export class HostAccounts implements Authority {
   }
 
   /** Removes the permissions for a deleted virtual host. */
-  forgetHost(vhost: string): void {
-    const { users } = this.tables
+  async forgetHost(vhost: string): Promise<void> {
     const isKept = (each: { readonly vhost: string }): boolean => each.vhost !== vhost
-    this.asOneChange(() => {
-      for (const { grants, username } of users.list()) {
-        if (!grants || [...grants.permissions, ...grants.topicPermissions].every(isKept)) continue
-        const permissions = grants.permissions.filter(isKept)
-        const topicPermissions = grants.topicPermissions.filter(isKept)
-        users.update(username, { grants: { ...grants, permissions, topicPermissions } })
-      }
+    const names = this.tables.users
+      .list()
+      .filter(({ grants }) => grants && ![...grants.permissions, ...grants.topicPermissions].every(isKept))
+      .map(({ username }) => username)
+    await this.tables.directory.change(names, ({ users }, username) => {
+      const grants = users.get(username)?.grants
+      if (!grants) return
+      const permissions = grants.permissions.filter(isKept)
+      const topicPermissions = grants.topicPermissions.filter(isKept)
+      users.update(username, { grants: { ...grants, permissions, topicPermissions } })
     })
-  }
-
-  /** Replicas get all users once, and not after each of these changes. */
-  asOneChange(changes: () => void): void {
-    const { copies } = this.tables
-    try {
-      if (copies) copies.hold(changes)
-      else changes()
-    } finally {
-      copies?.release()
-    }
   }
 
   /** What is open although there are users. */

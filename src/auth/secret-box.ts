@@ -29,9 +29,9 @@ const KEY_CODEC: Codec<Buffer> = {
  */
 export class SecretBox {
   readonly #key: Buffer
-  readonly #random: Random
+  readonly #random: Pick<Random, 'bytes'>
 
-  constructor(key: Buffer, random: Random) {
+  constructor(key: Buffer, random: Pick<Random, 'bytes'>) {
     this.#key = key
     this.#random = random
   }

@@ -7,13 +7,13 @@ import { readGrants } from './host-grants.ts'
 import { aclJson, decodeAcl } from './policy.ts'
 import { credentialsText, parseCredentials } from './scram-credentials.ts'
 import { SecretBox } from './secret-box.ts'
-import { isHostUser, USER_STATUSES, USER_TYPES, type UserChange } from './user.ts'
+import { isHostUser, USER_STATUSES, USER_TYPES, type User } from './user.ts'
 import type { UserTable } from './user-table.ts'
 
 /** Changes that follow each other, as of a script, are sent together. */
 const COLLECT_MS = 100
 
-type CopiedUser = UserChange & { readonly username: string }
+type CopiedUser = Omit<User, 'password'> & { readonly password?: string }
 
 interface Parts {
   readonly users: UserTable
@@ -36,6 +36,10 @@ export class UserCopies {
   isCopy = false
   /** Whether each change is passed on at once, because its response waits until the group has it. */
   isAtOnce = false
+  /** Whether replicas get the changes from the catalogue. They still need a whole copy for the disputed users. */
+  isShared = false
+  /** Called after `take`. */
+  onTaken: () => void = () => undefined
   readonly #parts: Parts
   #onContent: ((content: Buffer) => void) | undefined
   #timer: Timer | undefined
@@ -58,7 +62,7 @@ export class UserCopies {
 
   /** Must be called after each change. */
   changed(): void {
-    if (this.isUnused) return
+    if (this.isShared || this.isUnused) return
     this.#hasHeld = this.#isHolding
     if (this.#isHolding) return
     if (this.isAtOnce) {
@@ -74,11 +78,12 @@ export class UserCopies {
 
   /** Makes one of many changes, without encoding all users. `release` must follow before the response. */
   hold<Result>(change: () => Result): Result {
+    const wasHolding = this.#isHolding
     this.#isHolding = true
     try {
       return change()
     } finally {
-      this.#isHolding = false
+      this.#isHolding = wasHolding
     }
   }
 
@@ -123,6 +128,11 @@ export class UserCopies {
    * @throws MqError badBody
    */
   take(content: Buffer): void {
+    this.#take(content)
+    this.onTaken()
+  }
+
+  #take(content: Buffer): void {
     const fields = JsonFields.ofBody(Buffer.from(this.#box.open(content.toString())), 'users of the master')
     const users = fields.objects('users', readUser)
     if (this.#parts.isPartial || !fields.has('acls')) {
@@ -144,11 +154,8 @@ export class UserCopies {
       acls.deleteUser(username)
     }
     for (const user of given) {
-      // the master has deleted and recreated this user, and an update would keep the grants
-      if (!user.grants && users.get(user.username)?.grants) users.delete(user.username)
       const own = users.get(user.username)
-      if (!own) users.create(user.username, user)
-      else if (copyText(own) !== copyText(user)) users.update(user.username, user)
+      if (!own || copyText(own) !== copyText(user)) users.replace(user, user)
     }
   }
 

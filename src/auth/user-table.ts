@@ -11,6 +11,11 @@ import { checkUsername, isHostUser, USER_STATUSES, USER_TYPES, type User, type U
 /** Limits what requests can add (R20). */
 const USERS_MAX = 10_000
 
+/** @throws MqError busy if so many users leave no room for another one */
+export function checkUserCount(count: number): void {
+  if (count >= USERS_MAX) throw new MqError('busy', `there are already ${USERS_MAX} users`)
+}
+
 type Box = Pick<SecretBox, 'newSecret' | 'open' | 'seal'>
 
 type Secrets = Pick<User, 'password' | 'hashes'>
@@ -31,6 +36,10 @@ export class UserTable {
 
   constructor(box: Box) {
     this.#box = box
+  }
+
+  get size(): number {
+    return this.#users.size
   }
 
   get hasHostUsers(): boolean {
@@ -57,7 +66,7 @@ export class UserTable {
         'password can not be blank. To copy users from TernMQ, set superUsersReadSecrets=true on the source, and name them: copyUser -u',
       )
     if (this.#users.has(username)) throw new MqError('noPermission', 'the user is existed')
-    if (this.#users.size >= USERS_MAX) throw new MqError('busy', `there are already ${USERS_MAX} users`)
+    checkUserCount(this.size)
     const { grants, userType = 'Normal', userStatus = 'enable' } = given
     this.#put({ username, ...secrets, ...(grants && { grants }), userType, userStatus })
   }
@@ -74,6 +83,13 @@ export class UserTable {
       userType: given.userType ?? user.userType,
       userStatus: given.userStatus ?? user.userStatus,
     })
+  }
+
+  /** Stores a user that was checked elsewhere. */
+  replace(user: Omit<User, keyof Secrets>, secrets: UserChange): void {
+    const before = this.#users.get(user.username)
+    const { hashes, password } = this.#secretsOf(secrets, before) ?? before ?? this.#hashed({})
+    this.#put({ ...user, password, ...(hashes && { hashes }) })
   }
 
   /** @returns whether the user existed */
@@ -123,8 +139,14 @@ export class UserTable {
     this.onChange(`+${writeFastJson(this.#json(user))}`)
   }
 
-  #json({ grants, hashes, username, password, userType, userStatus }: User): FastJson {
-    const shown = { username, userType, userStatus, ...(grants && { grants }) }
+  #json({ grants, hashes, origin, username, password, userType, userStatus }: User): FastJson {
+    const shown = {
+      username,
+      userType,
+      userStatus,
+      ...(grants && { grants }),
+      ...(origin !== undefined && { origin }),
+    }
     if (hashes) return { ...shown, sealedHashes: this.#box.seal(credentialsText(hashes)) }
     return { ...shown, sealedPassword: this.#box.seal(password) }
   }
@@ -137,6 +159,7 @@ export class UserTable {
         ? { password: this.#box.open(fields.text('sealedPassword')) }
         : this.#hashed(parseCredentials(this.#box.open(hashes)))),
       ...readGrants(fields),
+      ...(fields.has('origin') && { origin: fields.text('origin') }),
       userType: fields.word('userType', USER_TYPES),
       userStatus: fields.word('userStatus', USER_STATUSES),
     }

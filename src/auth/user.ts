@@ -19,13 +19,20 @@ export interface User {
   /** Super users may do everything. */
   readonly userType: (typeof USER_TYPES)[number]
   readonly userStatus: (typeof USER_STATUSES)[number]
+  /** For a user of a catalogue: the sealed secret of its entry, or `UNREADABLE`. */
+  readonly origin?: string
 }
+
+/** The origin of a user whose secret this server cannot decrypt. It is refused. */
+export const UNREADABLE = ''
 
 /**
  * Changes of a user in a request (UserInfo). Omitted fields keep their value, or get the default
  * for a new user. A password replaces hashes, and hashes replace a password.
  */
-export type UserChange = { readonly [Name in Exclude<keyof User, 'username'>]?: User[Name] | undefined }
+export type UserChange = {
+  readonly [Name in Exclude<keyof User, 'origin' | 'username'>]?: User[Name] | undefined
+}
 
 /** Whether a user came from RabbitMQ's definitions or API. Only these exist without `authenticationEnabled`. */
 export function isHostUser({ grants, hashes }: Pick<UserChange, 'grants' | 'hashes'>): boolean {

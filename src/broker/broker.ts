@@ -164,7 +164,7 @@ export class Broker extends Lifecycle {
   readonly tableCopies: TableCopies
   readonly history: LogTakeover
   readonly lateReaders: LateReaders
-  readonly devices: DeviceTables = new DeviceTables(this.scope)
+  readonly devices: DeviceTables = new DeviceTables(this)
   readonly confirmations: Confirmations
   readonly queues: QueueEngine
   readonly hosts: VirtualHosts

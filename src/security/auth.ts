@@ -8,10 +8,12 @@ import {
 } from '../auth/authority.ts'
 import { HostAccounts } from '../auth/host-accounts.ts'
 import type { UserCopies } from '../auth/user-copies.ts'
-import type { UserTable } from '../auth/user-table.ts'
+import { UserDirectory } from '../auth/user-directory.ts'
+import type { UserView } from '../auth/user-view.ts'
 import { MqError, messageOf } from '../base/errors.ts'
 import type { Host, Random } from '../base/host.ts'
 import type { Turn } from '../base/turn.ts'
+import type { Broker } from '../broker/broker.ts'
 import { authAdminHandlers, withoutAuthHandlers } from '../gateways/rocketmq/admin/auth-admin.ts'
 import { SecretReads } from '../gateways/rocketmq/admin/secret-reads.ts'
 import { originKeyOf } from '../protocol/frame/origin.ts'
@@ -21,6 +23,7 @@ import { JsonFields } from '../protocol/json/json-fields.ts'
 import { warnOfForeignAccounts } from './foreign-accounts.ts'
 import { PlainAclFile } from './plain-acl-file.ts'
 import type { SecuritySettings } from './security-settings.ts'
+import { UserSection } from './user-section.ts'
 import { UserStore, type UserStoreSettings } from './user-store.ts'
 
 interface AuthSettings extends SecuritySettings, UserStoreSettings {
@@ -46,7 +49,11 @@ export class Auth {
   /** Users and policies for slaves. See `UserStore.copies`. */
   readonly copies: UserCopies | undefined
   readonly hostAccounts: HostAccounts
+  readonly directory: UserDirectory
+  /** Set while the users can come from a catalogue. */
+  view: UserView | undefined
   readonly #store: UserStore
+  #broker: Broker | undefined
 
   /**
    * Opens users, policies and accounts, as far as they are enabled.
@@ -75,7 +82,9 @@ export class Auth {
     const given = innerCredentials(config)
     this.#store = new UserStore({ host, turn, config, dir })
     const { acls, copies, users } = this.#store
+    const directory = new UserDirectory({ users, acls, copies, secret: given?.secretKey })
     this.copies = copies
+    this.directory = directory
     // other processes can require signatures even if this one does not
     this.signer = given && new RequestSigner(given)
     if (config.authenticationEnabled || plainAcl) {
@@ -89,20 +98,14 @@ export class Auth {
       this.authority = new Authorities([new InnerAuthority(inner), this.users])
     }
     const { authority } = this
-    this.hostAccounts = new HostAccounts({
-      users,
-      acls,
-      copies,
-      authority,
-      random: host.random,
-      settings: config,
-    })
+    const tables = { users, acls, copies, directory }
+    this.hostAccounts = new HostAccounts({ ...tables, authority, random: host.random, settings: config })
     for (const warning of this.hostAccounts.warnings()) host.log.warn({}, warning)
     if (!authority || !config.authenticationEnabled) {
       this.handlers = withoutAuthHandlers()
       return
     }
-    const initialUser = addSuperUser(users, config)
+    const initialUser = addSuperUser(directory, config)
     if (users.list('').length === 0 && !plainAcl)
       host.log.warn(
         {},
@@ -111,13 +114,25 @@ export class Auth {
     if (config.superUsersReadSecrets)
       host.log.warn({}, 'superUsersReadSecrets is on: super users can read the secrets of all users')
     const isAuthorizing = config.authorizationEnabled
-    this.accounts = { users, acls, authority, copies, isAuthorizing }
+    this.accounts = { ...tables, authority, isAuthorizing }
     this.handlers = authAdminHandlers({
       secretReads: new SecretReads(host, config.superUsersReadSecrets),
       ...{ ...this.accounts, initialUser },
-      isCopy: () => copies?.isCopy === true,
+      isCopy: (username) => this.#isCopy(username),
+      clusterIds: () => this.view?.clusterIds ?? [],
       digest: () => copies?.digest(),
     })
+  }
+
+  /** Changes of users go through the catalogue of this broker from now on. */
+  opened(broker: Broker): void {
+    this.#broker = broker
+    this.view = new UserSection(broker, this.directory, this.copies).view
+  }
+
+  #isCopy(username = ''): boolean {
+    if (!this.#broker) return this.view?.decides(username) === true
+    return this.directory.isShared ? this.#broker.role.isSlave : this.copies?.isCopy === true
   }
 
   /** Stops after everything is on disk. */
@@ -171,13 +186,15 @@ function innerCredentials({
  * Creates the super user of the settings. An existing user keeps its password.
  * @returns its name
  */
-function addSuperUser(users: UserTable, config: AuthSettings): string | undefined {
+function addSuperUser(directory: UserDirectory, config: AuthSettings): string | undefined {
   const { initAuthenticationUser } = config
   if (initAuthenticationUser === '') return undefined
   const fields = fieldsOf('initAuthenticationUser', initAuthenticationUser)
   const username = required('initAuthenticationUser', fields, 'username')
   const password = required('initAuthenticationUser', fields, 'password')
-  if (!users.get(username)) users.create(username, { password, userType: 'Super' })
+  void directory.seed([username], ({ users }) => {
+    if (!users.get(username)) users.create(username, { password, userType: 'Super' })
+  })
   return username
 }
 

@@ -3,7 +3,7 @@ import { DEVICE_FILES, type DeviceFileKind, readingDeviceFile } from '../../auth
 import { readFile } from '../../base/atomic-file.ts'
 import { errnoOf, MqError, messageOf } from '../../base/errors.ts'
 import type { Disk, Host } from '../../base/host.ts'
-import { runToEnd, type Steps } from '../../base/steps.ts'
+import { runToEnd, type StepRunner } from '../../base/steps.ts'
 import type { WrittenFile } from '../../base/written/text.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { DeviceSettings } from './device-settings.ts'
@@ -46,7 +46,7 @@ export class DeviceFiles {
 
   async #import(broker: Broker, kind: DeviceFileKind, isReplica: boolean): Promise<void> {
     try {
-      await broker.devices.run(this.#importing(broker, kind, isReplica))
+      await broker.devices.run((runner) => this.#importing(broker, runner, kind, isReplica))
     } catch (error) {
       if (broker.scope.isClosed) return
       const advice = `the import of ${SETTING_OF[kind]} has failed. Repeat it with ternmq device import`
@@ -55,19 +55,24 @@ export class DeviceFiles {
   }
 
   /** Reads the file again: a member that has run for long must not bring back the users of its start. */
-  *#importing({ devices, host }: Broker, kind: DeviceFileKind, isReplica: boolean): Steps {
+  async #importing(
+    { catalogue, devices, host }: Broker,
+    runner: StepRunner,
+    kind: DeviceFileKind,
+    isReplica: boolean,
+  ): Promise<void> {
     const file = fileOf(this.#disk, this.#settings, kind)
     const stamp = stampOf(this.#disk, file)
     const [digest, modifiedMs] = stamp.split(' ')
     const [lastDigest, lastMs] = devices[kind].fileStamp?.split(' ') ?? []
     if (digest === lastDigest) return
-    if (isReplica && Number(modifiedMs) < Number(lastMs))
+    if ((isReplica || catalogue.isJoined) && Number(modifiedMs) < Number(lastMs))
       throw new MqError(
         'badSetting',
         `${file.path} is older than the file that the group has imported. Update it`,
       )
-    const { entries } = yield* readingDeviceFile(kind, file)
-    const counts = yield* devices[kind].importing(entries, true, stamp)
+    const { entries } = await runner.run(readingDeviceFile(kind, file))
+    const counts = await devices[kind].import(entries, { prunes: true, fileStamp: stamp, reach: 'here' })
     host.log.info({ file: file.path, ...counts }, `${SETTING_OF[kind]} imported`)
   }
 }

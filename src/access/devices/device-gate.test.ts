@@ -3,6 +3,7 @@ import { describe, it } from 'node:test'
 import { deviceHashOf } from '../../auth/devices/device-hash.ts'
 import { NO_GRANTS } from '../../auth/host-grants.ts'
 import { Scope } from '../../base/scope.ts'
+import { Catalogue } from '../../broker/catalogue/catalogue.ts'
 import { DeviceTables } from '../../broker/devices/device-tables.ts'
 import { testHost } from '../../broker/test-kit/broker-fixture.ts'
 import { messageWith } from '../../broker/test-kit/test-queues.ts'
@@ -16,7 +17,8 @@ import { deviceSettingsIn } from './device-settings.ts'
 /** A password is the name of its user. */
 function setUp(texts: Record<string, string> = {}, users?: ReturnType<typeof testUsers>) {
   const host = testHost()
-  const devices = new DeviceTables(new Scope(host.clock))
+  const scope = new Scope(host.clock)
+  const devices = new DeviceTables({ scope, catalogue: new Catalogue('a', scope) })
   const access = testAccess({ host, quotas: undefined }, { authority: users?.authority })
   const gate = new DeviceGate({
     access,
@@ -27,7 +29,8 @@ function setUp(texts: Record<string, string> = {}, users?: ReturnType<typeof tes
   return {
     gate,
     devices,
-    add: (user: string, password = user) => devices.passwords.put(user, deviceHashOf(password, host.random)),
+    add: (user: string, password = user) =>
+      devices.passwords.change(user, () => deviceHashOf(password, host.random)),
     logIn: (user: string, more: Partial<DeviceClaim> = {}) =>
       gate.logIn(
         { address: '', ip: '127.0.0.1' },
@@ -62,7 +65,7 @@ describe('DeviceGate', () => {
       !device.hasOpenTopics,
     ]
     assert.deepEqual(shared(), [3, true, true])
-    devices.rules.put('anonymous', 'readwrite #')
+    devices.rules.change('anonymous', () => 'readwrite #')
     assert.deepEqual(shared(), [0, false, false])
   })
 
@@ -82,7 +85,7 @@ describe('DeviceGate', () => {
     assert.equal(rightsOf(early, 'a'), '-')
     for (const password of [undefined, Buffer.from('x')])
       await assert.rejects(logIn('ann', { password }), AccessDenied)
-    devices.passwords.delete('ann')
+    devices.passwords.change('ann', () => undefined)
     for (const user of ['', 'ann', 'guest']) await assert.rejects(logIn(user), AccessDenied)
   })
 
@@ -101,9 +104,9 @@ describe('DeviceGate', () => {
     const { add, devices, gate, logIn } = setUp({ mqttAllowAnonymous: 'true' })
     add('ann')
     const [ann, nobody] = [await logIn('ann'), await logIn('')]
-    devices.rules.put('all', 'write %u/%c\ndeny a/#')
-    devices.rules.put('user ann', 'read a/#\ndeny a/b')
-    devices.rules.put('anonymous', 'readwrite b')
+    devices.rules.change('all', () => 'write %u/%c\ndeny a/#')
+    devices.rules.change('user ann', () => 'read a/#\ndeny a/b')
+    devices.rules.change('anonymous', () => 'readwrite b')
     assert.equal(rightsOf(ann, 'ann/c', 'a/a', 'a/b', 'b'), 'w r - -')
     assert.equal(rightsOf(nobody, '/c', 'a/a', 'b'), '- - rw')
     assert.deepEqual(
@@ -111,11 +114,11 @@ describe('DeviceGate', () => {
       [true, true, false],
     )
     assert.equal(rightsOf(ann, '$SYS/broker/connection/c/state', '$SYS/broker/connection/d/state'), 'w -')
-    devices.rules.delete('user ann')
+    devices.rules.change('user ann', () => undefined)
     assert.equal(rightsOf(ann, 'a/a'), '-')
     add('ann', 'new')
     assert.deepEqual([ann.isValid, gate.permitOf('ann', 'c').isValid], [false, true])
-    devices.passwords.delete('ann')
+    devices.passwords.change('ann', () => undefined)
     assert.equal(gate.permitOf('ann', 'c').isValid, false)
   })
 
@@ -140,7 +143,7 @@ describe('DeviceGate', () => {
     const permissions = [{ vhost: '/', configure: '', write: '', read: '.*' }]
     known.users.update('app', { grants: { ...NO_GRANTS, permissions } })
     assert.equal(rightsOf(app, 'a'), 'r')
-    devices.rules.put('all', 'write %u')
+    devices.rules.change('all', () => 'write %u')
     assert.deepEqual([rightsOf(app, 'a', 'app'), rightsOf(root, 'a')], ['- w', 'rw'])
     known.users.update('app', { userStatus: 'disable' })
     known.users.delete('root')

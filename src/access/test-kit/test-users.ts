@@ -3,6 +3,7 @@ import { type Authority, UserAuthority } from '../../auth/authority.ts'
 import { HostAccounts } from '../../auth/host-accounts.ts'
 import { decodeAcl } from '../../auth/policy.ts'
 import { SecretBox } from '../../auth/secret-box.ts'
+import { UserDirectory } from '../../auth/user-directory.ts'
 import { UserTable } from '../../auth/user-table.ts'
 import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
 
@@ -19,7 +20,8 @@ export function testHostAccounts({
   users = testUsers().users,
 }: Partial<TestUsers> = {}): HostAccounts {
   const rest = { acls: new AclTable(), copies: undefined, random: new SeededRandom(2) }
-  return new HostAccounts({ ...rest, authority, users, settings: { amqpRemoteGuest: false } })
+  const directory = new UserDirectory({ ...rest, users })
+  return new HostAccounts({ ...rest, authority, directory, users, settings: { amqpRemoteGuest: false } })
 }
 
 /** Returns users without policies. Their password is their name. */

@@ -1,13 +1,17 @@
 import { MqError } from '../../base/errors.ts'
 import { copiedString } from '../../base/own-memory.ts'
 import type { Scope } from '../../base/scope.ts'
-import { forEachInSteps, type StepRunner, type Steps } from '../../base/steps.ts'
+import type { StepRunner } from '../../base/steps.ts'
+import { DEVICE_RULES, DEVICE_USERS, type TextKind } from '../../protocol/catalogue/access-kinds.ts'
+import type { Catalogue } from '../catalogue/catalogue.ts'
+import type { Draft, Reach, Section } from '../catalogue/section.ts'
 import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
 import { KeyedTable, type TableSpec } from '../metadata/keyed-table.ts'
 import { jsonEntries } from '../metadata/table-codec.ts'
 import { QUEUES } from '../queues/journal/queue-topic.ts'
 
 const ENTRIES_MAX = 250_000
+const ENTRIES_PER_COMMIT = 500
 
 /** The key of the entry that puts a table in force. Its text is `fileStamp`. */
 const IN_FORCE = ''
@@ -16,14 +20,36 @@ const codec = jsonEntries<string>({ read: (fields) => fields.text('text'), write
 
 export type ImportCounts = Record<'changed' | 'deleted', number>
 
+type Text = { readonly text: string }
+
+interface Import {
+  readonly prunes: boolean
+  readonly fileStamp: string | undefined
+  readonly reach: Reach
+}
+
+interface Parts {
+  readonly catalogue: Catalogue
+  readonly scope: Scope
+}
+
 /** Texts by name. The layer `auth` defines their meaning. */
-export class DeviceTable extends KeyedTable<string> {
+export class DeviceTable extends KeyedTable<string> implements Section<Text> {
   /** Grows with each change. */
   revision = 0
+  readonly kind: TextKind
+  readonly #parts: Parts
 
-  constructor(spec: Pick<TableSpec<string>, 'about' | 'fileName' | 'journalKind'>) {
+  constructor(
+    parts: Parts,
+    kind: TextKind,
+    spec: Pick<TableSpec<string>, 'about' | 'fileName' | 'journalKind'>,
+  ) {
     super({ ...spec, codec, syncsAtOnce: true, requires: QUEUES })
     this.onLoaded = () => this.revision++
+    this.kind = kind
+    this.#parts = parts
+    parts.catalogue.add(this)
   }
 
   /** Stays true when the last entry is deleted, so that a deletion never opens the broker. */
@@ -40,40 +66,80 @@ export class DeviceTable extends KeyedTable<string> {
     for (const name of this.all.keys()) if (name !== IN_FORCE) yield name
   }
 
-  /** @throws MqError invalidParameter if the table is full; notSupported */
-  put(name: string, text: string): void {
-    this.#change(name, text)
-    this.#change(IN_FORCE, this.fileStamp ?? '')
+  keys(): Iterable<string> {
+    return this.all.keys()
   }
 
-  override delete(name: string): void {
-    super.delete(name)
-    this.revision++
+  local(name: string): Text | undefined {
+    const text = this.get(name)
+    return text === undefined ? undefined : { text }
+  }
+
+  /** Unlike `set`, it does not ask for the feature level: a group with a Java slave must apply entries too. */
+  apply(name: string, value: Text | undefined): void {
+    if (this.get(name) === value?.text) return
+    const line = codec.encodeLine(name, value?.text ?? '', !value)
+    this.replay(copiedString(line))
+    this.onChange(line)
+  }
+
+  /**
+   * @param edit returns undefined to delete the entry
+   * @returns whether the entry has changed
+   * @throws MqError invalidParameter if the table is full; notSupported; as `Catalogue.change`
+   */
+  change(name: string, edit: (before: string | undefined) => string | undefined): boolean | Promise<boolean> {
+    return this.#parts.catalogue.change((draft) => {
+      const text = edit(draft.get(this.kind, name)?.text)
+      if (text !== undefined && !draft.get(this.kind, IN_FORCE)) this.#write(draft, IN_FORCE, '')
+      return this.#write(draft, name, text)
+    })
   }
 
   /** A first import takes effect at its end, so it refuses no client whose entry is yet to come. */
-  *importing(given: ReadonlyMap<string, string>, prunes: boolean, fileStamp?: string): Steps<ImportCounts> {
-    const counts = { changed: 0, deleted: 0 }
-    yield* forEachInSteps(prunes ? this.names() : [], (name) => {
-      if (given.has(name)) return
-      this.delete(name)
-      counts.deleted++
-    })
-    yield* forEachInSteps(given, ([name, text]) => {
-      if (this.#change(name, text)) counts.changed++
-    })
-    this.#change(IN_FORCE, fileStamp ?? this.fileStamp ?? '')
-    return counts
+  async import(
+    given: ReadonlyMap<string, string>,
+    { fileStamp, prunes, reach }: Import,
+  ): Promise<ImportCounts> {
+    const deleted = prunes ? await this.#writeAll([...this.names()], given, false) : 0
+    const changed = await this.#writeAll([...given.keys()], given, true)
+    await this.#parts.catalogue.change(
+      (draft) => this.#write(draft, IN_FORCE, fileStamp ?? draft.get(this.kind, IN_FORCE)?.text ?? ''),
+      { reach },
+    )
+    return { changed, deleted }
   }
 
-  #change(name: string, text: string): boolean {
-    const before = this.get(name)
-    if (before === text) return false
-    if (before === undefined && this.all.size > ENTRIES_MAX)
-      throw new MqError('invalidParameter', `${this.fileName} already has ${ENTRIES_MAX} entries`)
-    this.set(copiedString(name), copiedString(text))
-    this.revision++
-    return true
+  /** Writes those of the names that `given` has, or deletes the others. @returns how many have changed */
+  async #writeAll(
+    names: readonly string[],
+    given: ReadonlyMap<string, string>,
+    isGiven: boolean,
+  ): Promise<number> {
+    const { catalogue, scope } = this.#parts
+    let count = 0
+    for (let at = 0; at < names.length; at += ENTRIES_PER_COMMIT) {
+      if (at > 0) await scope.sleep(0)
+      if (scope.isClosed) throw new MqError('shuttingDown', 'the broker has stopped during the import')
+      const part = names.slice(at, at + ENTRIES_PER_COMMIT).filter((name) => given.has(name) === isGiven)
+      count += await catalogue.change(
+        (draft) => part.filter((name) => this.#write(draft, name, given.get(name))).length,
+        { reach: 'here' },
+      )
+    }
+    return count
+  }
+
+  #write(draft: Draft, name: string, text: string | undefined): boolean {
+    const before = draft.get(this.kind, name)?.text
+    if (text === undefined) draft.delete(this.kind, name)
+    else {
+      if (before === undefined && name !== IN_FORCE && this.all.size > ENTRIES_MAX)
+        throw new MqError('invalidParameter', `${this.fileName} already has ${ENTRIES_MAX} entries`)
+      this.beforeSet()
+      draft.set(this.kind, name, { text })
+    }
+    return before !== text
   }
 }
 
@@ -82,29 +148,32 @@ export class DeviceTable extends KeyedTable<string> {
  * change: that does not scale to one user per device.
  */
 export class DeviceTables implements BrokerFeature {
-  readonly passwords: DeviceTable = new DeviceTable({
-    fileName: 'deviceUsers.json',
-    about: 'password hashes of devices',
-    journalKind: 'D',
-  })
-  readonly rules: DeviceTable = new DeviceTable({
-    fileName: 'deviceRules.json',
-    about: 'topics that devices may read and write',
-    journalKind: 'R',
-  })
-  readonly tables: readonly DeviceTable[] = [this.passwords, this.rules]
+  readonly passwords: DeviceTable
+  readonly rules: DeviceTable
+  readonly tables: readonly DeviceTable[]
   /** Logins wait for the import of the files in the settings. It never rejects. */
   startupImport: Promise<unknown> | undefined
   readonly #runner: StepRunner
   #last: Promise<unknown> = Promise.resolve()
 
-  constructor(scope: Scope) {
-    this.#runner = scope.runner()
+  constructor(parts: Parts) {
+    this.passwords = new DeviceTable(parts, DEVICE_USERS, {
+      fileName: 'deviceUsers.json',
+      about: 'password hashes of devices',
+      journalKind: 'D',
+    })
+    this.rules = new DeviceTable(parts, DEVICE_RULES, {
+      fileName: 'deviceRules.json',
+      about: 'topics that devices may read and write',
+      journalKind: 'R',
+    })
+    this.tables = [this.passwords, this.rules]
+    this.#runner = parts.scope.runner()
   }
 
-  /** Runs an import in slices, after the earlier ones. */
-  run<Result>(steps: Steps<Result>): Promise<Result> {
-    const result = this.#last.then(() => this.#runner.run(steps))
+  /** Runs an import after the earlier ones. */
+  run<Result>(work: (runner: StepRunner) => Promise<Result>): Promise<Result> {
+    const result = this.#last.then(() => work(this.#runner))
     this.#last = Promise.allSettled([result])
     return result
   }

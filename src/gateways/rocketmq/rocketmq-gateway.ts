@@ -196,7 +196,7 @@ export class RocketmqGateway implements Gateway {
       reportHandlers(broker, senders),
       brokerInfoHandlers(broker, registration.claim, () => registration.groupBefore, extendedFacts),
       registration.claim.handlers(),
-      brokerConfigHandlers(config),
+      brokerConfigHandlers(config, broker),
       coldReadHandlers(broker, config),
       messageHandlers(broker, senders),
       importHandlers(broker, senders),

@@ -7,6 +7,7 @@ import { LOG_FOLDER } from '../../store/files/store-layout.ts'
 import type { LogPlace, StoreSettings } from '../../store/store-settings.ts'
 import type { LiveConfig } from './live-config.ts'
 import { fileSharesOf } from './open-files.ts'
+import { addQuotaSection } from './quota-section.ts'
 import type { Config } from './settings.ts'
 
 /**
@@ -135,6 +136,7 @@ export function followConfig(config: LiveConfig, broker: Broker): void {
     if (name === 'quotas') broker.setQuotas(config.values.quotas)
   }
   config.onChange('quotas')
+  addQuotaSection(config, broker)
 }
 
 /** The settings of the store. Changes at run time are visible in them. */

@@ -175,6 +175,25 @@ export class LiveConfig {
     return [...unknown.keys()]
   }
 
+  /**
+   * Stores a change that was checked elsewhere.
+   * @param text undefined takes the changes of this setting back
+   * @returns whether the former value came from a file, a flag or the default
+   * @throws as `take`
+   */
+  impose(name: SettingName, text: string | undefined): boolean {
+    const setting = settingOf(name, this.table)
+    const { [name]: former, ...changed } = this.#changed
+    const wasGiven = former !== setting.print(this.values[name])
+    const value = text === undefined ? this.#unchanged(name) : setting.parse(name, text)
+    this.#store(
+      { ...changed, ...(text !== undefined && { [name]: text }) },
+      this.#unused,
+      new Map([[name, value]]),
+    )
+    return wasGiven
+  }
+
   /** All changes at run time, as in their file. */
   get stored(): object {
     return storedSettings(this.#changed, this.#unused)

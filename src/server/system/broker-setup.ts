@@ -2,6 +2,7 @@ import type { Host } from '../../base/host.ts'
 import { endpointText } from '../../base/written/address.ts'
 import type { Alerting } from '../../broker/alerts/alerting.ts'
 import type { BrokerSetup } from '../../cluster/process-parts.ts'
+import type { Auth } from '../../security/auth.ts'
 import { advertisedOf, haAddressOf } from '../config/addresses.ts'
 import { brokerSettingsOf, followConfig, storeSettingsOf } from '../config/broker-config.ts'
 import { noteBrokerName } from '../config/broker-identity.ts'
@@ -12,6 +13,7 @@ import { catalogueOf } from './catalogue.ts'
 interface Parts {
   readonly host: Host
   readonly config: LiveConfig
+  readonly auth: Auth
   readonly processId: number
   /** See `ListedBroker`. */
   readonly startId: string
@@ -23,6 +25,7 @@ interface Parts {
 /** Called once per process: its brokers share the history of their registrations. */
 export function brokerSetupOf({
   alerting,
+  auth,
   config,
   host,
   namesrvAddrs,
@@ -49,6 +52,7 @@ export function brokerSetupOf({
       broker.alerting = alerting
       noteBrokerName(host, values.storePathRootDir, values.brokerName)
       followConfig(config, broker)
+      auth.opened(broker)
     },
     listenFor,
   }

@@ -371,7 +371,7 @@ export class System {
     return {
       ...{ host, turn, processId, budget, config, namesrvAddrs },
       groupClock: new GroupClock(host.clock),
-      setup: brokerSetupOf({ host, config, processId, startId, namesrvAddrs, alerting: this.#alerts }),
+      setup: brokerSetupOf({ host, auth, config, processId, startId, namesrvAddrs, alerting: this.#alerts }),
       ports,
       signer: auth.signer,
       direct: new DirectAddresses({}),

@@ -117,7 +117,7 @@ class AclCall {
     limitItems(creations, CREATIONS_MAX)
     const groups = [...groupedBy(creations, ({ principal }) => principal)]
     const edits = new Map<string, (before: Policies) => Policies>()
-    const results = await changeAccounts(this.#parts, groups, ([principal, acls]) => {
+    const results = await changeAccounts(this.#parts, groups, async ([principal, acls]) => {
       const username = this.#requireUser(principal)
       const denial = acls.find(
         ({ operation, permission }) => operation === Op.Create && permission === Permission.Deny,
@@ -125,7 +125,7 @@ class AclCall {
       if (denial && this.#parts.broker.settings.autoCreateTopicEnable)
         throw refusalOf(denial, 'Write also creates topics. Set autoCreateTopicEnable=false first')
       const edit = (before: Policies): Policies => withBindings(before, acls)
-      this.#apply(username, edit)
+      await this.#apply(username, edit)
       edits.set(username, edit)
       return username
     })
@@ -147,14 +147,15 @@ class AclCall {
     const matches = filters.map((): Binding[] => [])
     const indexOf = (acl: Binding): number => filters.findIndex((filter) => matchesFilter(filter, acl))
     const edits = new Map<string, (before: Policies) => Policies>()
-    const errors = await changeAccounts(this.#parts, usernames, (username): undefined => {
+    const errors = await changeAccounts(this.#parts, usernames, async (username): Promise<undefined> => {
       const owner = this.#ownerOf(username)
       const found = this.#bindingsOf(username).filter((acl) => indexOf(acl) >= 0)
       for (const acl of found) matches[indexOf(acl)]?.push(acl)
       const edit = (before: Policies): Policies => withoutBindings(before, owner, (acl) => indexOf(acl) >= 0)
-      if (found.length > 0) this.#apply(username, edit)
       // a repeated call finds nothing here, but must reach the server that the first one has missed
-      if (found.length > 0 || named.has(owner.principal)) edits.set(username, edit)
+      if (found.length === 0 && !named.has(owner.principal)) return
+      await this.#apply(username, edit)
+      edits.set(username, edit)
     })
     const missed = await this.#spread(edits)
     const outcomes = new Map(
@@ -166,15 +167,16 @@ class AclCall {
     }))
   }
 
-  #apply(username: string, edit: (before: Policies) => Policies): void {
-    const { acls } = this.#accounts
-    const before = acls.get(username) ?? NO_POLICIES
-    const policies = edit(before)
-    // tools repeat all their ACLs, and each change sends all users to the replicas
-    if (!isDeepStrictEqual(policies, before)) acls.replace(username, policies)
+  #apply(username: string, edit: (before: Policies) => Policies): Promise<void> | undefined {
+    return this.#accounts.directory.change([username], ({ acls }) => {
+      const before = acls.get(username) ?? NO_POLICIES
+      const policies = edit(before)
+      // tools repeat all their ACLs, and each change sends all users to the replicas
+      if (!isDeepStrictEqual(policies, before)) acls.replace(username, policies)
+    })
   }
 
-  /** Users with only hashes exist in one broker name. @returns the errors by user name */
+  /** No request copies a user with only hashes. @returns the errors by user name */
   async #spread(edits: PolicyEdits): Promise<Map<string, ErrorFields | undefined>> {
     const { copies, users } = this.#accounts
     const shared = new Map([...edits].filter(([username]) => !users.get(username)?.hashes))

@@ -45,10 +45,10 @@ export function limitItems({ length }: readonly unknown[], countMax: number): vo
 export function changeAccounts<Item, Result>(
   parts: GatewayParts,
   items: readonly Item[],
-  change: (item: Item) => Result,
+  change: (item: Item) => Result | Promise<Result>,
 ): Promise<(Result | ErrorFields)[]> {
   const copies = parts.server.accounts?.copies
-  const work = copies ? (item: Item): Result => copies.hold(() => change(item)) : change
+  const work = copies ? (item: Item): Result | Promise<Result> => copies.hold(() => change(item)) : change
   return resultsOf<Item, Result>(parts, items, work).finally(() => copies?.release())
 }
 

@@ -5,6 +5,7 @@ import { UserAuthority } from '../../../auth/authority.ts'
 import { saltedHashOf } from '../../../auth/salted-hash.ts'
 import { SecretBox } from '../../../auth/secret-box.ts'
 import { UserCopies } from '../../../auth/user-copies.ts'
+import { UserDirectory } from '../../../auth/user-directory.ts'
 import { UserTable } from '../../../auth/user-table.ts'
 import { SeededRandom } from '../../../base/host/simulated/seeded-random.ts'
 import { RELEASE_0_2 } from '../../../base/release.ts'
@@ -79,7 +80,8 @@ async function secured(t: TestContext) {
   const authority = new UserAuthority(users, acls, true)
   const kafka = await TestKafka.open(t, { authority })
   const copies = new UserCopies({ users, acls, secret: 'ha', clock: kafka.test.clock, random })
-  kafka.server.accounts = { users, acls, authority, copies, isAuthorizing: true }
+  const directory = new UserDirectory({ users, acls, copies })
+  kafka.server.accounts = { users, acls, authority, copies, directory, isAuthorizing: true }
   kafka.test.topic('a')
   const logIn = async (name: string, client = kafka.client) => {
     await kafka.settled(client.ask(SaslHandshake, { mechanism: 'PLAIN' }))

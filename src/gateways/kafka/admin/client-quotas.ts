@@ -1,6 +1,7 @@
 import { groupedBy } from '../../../base/lists.ts'
 import { type ClientRate, withClientRate } from '../../../broker/quotas/client-rates.ts'
 import { featureOfQuotas, parseQuotaRules, type QuotaDirection } from '../../../broker/quotas/quota-rules.ts'
+import { changeQuotas, QUOTAS_SETTING } from '../../contract/quota-change.ts'
 import { configText } from '../audit/audit-items.ts'
 import { type AnyHandler, defineHandler } from '../call.ts'
 import { defineApi, type RequestOf, type ResponseOf } from '../codec/api.ts'
@@ -22,7 +23,6 @@ import {
   requireCluster,
 } from './admin-call.ts'
 
-const SETTING = 'quotas'
 const KEYS: Readonly<Record<QuotaDirection, string>> = {
   send: 'producer_byte_rate',
   pull: 'consumer_byte_rate',
@@ -110,7 +110,7 @@ export function quotaHandlers(parts: GatewayParts): AnyHandler[] {
 }
 
 function settingOf({ server }: GatewayParts): string {
-  return server.config.properties()[SETTING] ?? ''
+  return server.config.properties()[QUOTAS_SETTING] ?? ''
 }
 
 function describe(
@@ -142,9 +142,10 @@ async function alter(
   { entries, validateOnly }: Alteration,
 ): Promise<(ErrorFields | undefined)[]> {
   const { config, others } = parts.server
+  const { catalogue } = parts.broker
   limitItems(entries, ENTRIES_MAX)
   const applied: ClientRate[] = []
-  const errors = await resultsOf(parts, entries, (entry): undefined => {
+  const errors = await resultsOf(parts, entries, async (entry): Promise<undefined> => {
     const rates = ratesOf(entry)
     const setting = rates.reduce(withClientRate, settingOf(parts))
     refusingWith(ErrorCode.INVALID_REQUEST, () => parseQuotaRules(setting))
@@ -155,11 +156,13 @@ async function alter(
         `${KEYS.pull} needs feature level ${feature.level}. Run: ternmq cluster upgrade`,
       )
     if (validateOnly) return
-    config.change(new Map([[SETTING, setting]]))
+    await changeQuotas(catalogue, config, (before) => rates.reduce(withClientRate, before))
     for (const rate of rates) applied.push(rate)
   })
-  if (applied.length === 0) return errors
-  const missed = await others.changeSetting(SETTING, (before) => applied.reduce(withClientRate, before))
+  if (applied.length === 0 || catalogue.isJoined) return errors
+  const missed = await others.changeSetting(QUOTAS_SETTING, (before) =>
+    applied.reduce(withClientRate, before),
+  )
   return errors.map((error) => error ?? missOf(missed))
 }
 

@@ -9,6 +9,7 @@ import {
 } from '../../../auth/scram-credentials.ts'
 import { keyOfSalted, SCRAM_ITERATIONS } from '../../../auth/scram-keys.ts'
 import { checkUsername, type User } from '../../../auth/user.ts'
+import { checkUserCount } from '../../../auth/user-table.ts'
 import { groupedBy } from '../../../base/lists.ts'
 import { type AnyHandler, defineHandler } from '../call.ts'
 import { defineApi, type RequestOf, type ResponseOf } from '../codec/api.ts'
@@ -165,24 +166,31 @@ function alter(
   { broker, cluster, server: { accounts } }: GatewayParts,
   names: { readonly by: string; readonly username: string },
   changes: readonly Change[],
-): undefined {
+): Promise<undefined> | undefined {
   const { username } = names
   if (!accounts)
     throw new Refusal(ErrorCode.SECURITY_DISABLED, 'this broker has no users: set authenticationEnabled')
   refusingWith(ErrorCode.UNACCEPTABLE_CREDENTIAL, () => checkUsername(username))
-  refusingWith(ErrorCode.CLUSTER_AUTHORIZATION_FAILED, () => checkMayChange(accounts, names))
-  const known = accounts.authority.principal(username)
-  // a replaced password would lock out the user's other clients, and a kept one would defeat the rotation
-  if (known && !known.hashes)
-    throw unacceptable(
-      `${username} has a password, which other protocols need. Use ternmq acl update-user or delete-user`,
+  const { authority, copies, directory } = accounts
+  return directory.change([username], ({ users }) => {
+    refusingWith(ErrorCode.CLUSTER_AUTHORIZATION_FAILED, () => checkMayChange({ authority, users }, names))
+    const known = users.get(username)
+    // a replaced password would lock out the user's other clients, and a kept one would defeat the rotation
+    if ([known, authority.principal(username)].some((each) => each && !each.hashes))
+      throw unacceptable(
+        `${username} has a password, which other protocols need. Use ternmq acl update-user or delete-user`,
+      )
+    const hashes = changed(known?.hashes ?? {}, changes)
+    if (
+      !(copies || directory.isShared) &&
+      cluster.nodes.length > 1 &&
+      changes.some(({ upsertion }) => upsertion)
     )
-  const hashes = changed(known?.hashes ?? {}, changes)
-  if (!accounts.copies && cluster.nodes.length > 1 && changes.some(({ upsertion }) => upsertion))
-    throw invalid('the replicas of this broker would not get the user: give them all the same haSecret')
-  refusingWith(ErrorCode.UNSUPPORTED_VERSION, () => broker.store.features.use(HASHED_USERS))
-  if (known) accounts.users.update(username, { hashes })
-  else refusingWith(ErrorCode.POLICY_VIOLATION, () => accounts.users.create(username, { hashes }))
+      throw invalid('the replicas of this broker would not get the user: give them all the same haSecret')
+    refusingWith(ErrorCode.UNSUPPORTED_VERSION, () => broker.store.features.use(HASHED_USERS))
+    if (!known) refusingWith(ErrorCode.POLICY_VIOLATION, () => checkUserCount(accounts.users.size))
+    users[known ? 'update' : 'create'](username, { hashes })
+  })
 }
 
 function changed(before: PasswordHashes, changes: readonly Change[]): ScramCredentials {

@@ -4,10 +4,18 @@ import { aclJson, decodeAcl, parsePolicyType } from '../../../auth/policy.ts'
 import { asLocalChange, asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
 import { onCluster } from '../../../auth/requests/rights.ts'
 import { parseResourcePattern } from '../../../auth/resource.ts'
-import { checkUsername, decodeUserChange, type UserChange, userInfoJson } from '../../../auth/user.ts'
+import {
+  checkUsername,
+  decodeUserChange,
+  type User,
+  type UserChange,
+  userInfoJson,
+} from '../../../auth/user.ts'
+import type { UserEdit } from '../../../auth/user-directory.ts'
+import { deleteUser, type UserTables } from '../../../auth/user-entries.ts'
 import { MqError } from '../../../base/errors.ts'
 import { ignoredChange } from '../../../protocol/frame/ignored-change.ts'
-import type { Handler, HandlerFamily, Request } from '../../../protocol/frame/request.ts'
+import type { HandlerFamily, Request, Response } from '../../../protocol/frame/request.ts'
 import { INITIAL_USER, RequestCode } from '../../../protocol/frame/request-code.ts'
 import { ACCESS_KEY } from '../../../protocol/frame/signature.ts'
 import { fastJsonBytes } from '../../../protocol/json/fastjson-writer.ts'
@@ -18,8 +26,10 @@ export interface AuthAdminPort extends AccountAdmin {
   readonly secretReads: SecretReads
   /** Name of the super user that the broker creates at each start. */
   readonly initialUser?: string | undefined
-  /** Whether they are copied from a master: changes here would be lost. */
-  readonly isCopy: () => boolean
+  /** Whether this user, or each one, comes from a master or a catalogue: changes here would be lost. */
+  readonly isCopy: (username?: string) => boolean
+  /** The catalogues from which this server gets users. */
+  readonly clusterIds: () => readonly string[]
   /** See `UserCopies.digest`. Undefined without `haSecret`. */
   readonly digest: () => string | undefined
 }
@@ -42,40 +52,37 @@ export const authAdminRequests = {
  * (docs/protocol/requests.md#administration). Only `SecretReads` puts a password into a response (R25).
  */
 export function authAdminHandlers(port: AuthAdminPort): HandlerFamily {
-  const handlers: HandlerFamily = { ...userHandlers(port), ...aclHandlers(port) }
-  const changes = CHANGES.map((code): [number, Handler] => {
-    const change = handlers[code] as Handler
-    return [code, (request) => (port.isCopy() ? ignoredChange('users and permissions') : change(request))]
-  })
-  return { ...handlers, ...Object.fromEntries(changes) }
+  return { ...userHandlers(port), ...aclHandlers(port) }
+}
+
+/** RocketMQ's tools send a change to each broker. So in a catalogue, the edit must accept its own repetition. */
+function changeUser(port: AuthAdminPort, username: string, edit: UserEdit): Response | Promise<Response> {
+  if (port.isCopy(username)) return ignoredChange('users and permissions')
+  return port.directory.change([username], edit)?.then(() => ({})) ?? {}
 }
 
 function userHandlers(port: AuthAdminPort): HandlerFamily {
-  const { users, acls, authority } = port
-  const checkMayTouch = (request: Request, username: string, change?: UserChange): void =>
-    checkMayChange(port, { by: request.optionalText(ACCESS_KEY) ?? '', username }, change)
+  const { users, authority, directory } = port
+  const changeFor = (request: Request, change: UserChange, edit: UserEdit): Response | Promise<Response> => {
+    const by = request.optionalText(ACCESS_KEY) ?? ''
+    return changeUser(port, usernameField(request), (tables, username) => {
+      checkMayChange({ authority, users: tables.users }, { by, username }, change)
+      edit(tables, username)
+    })
+  }
   return {
     [RequestCode.AUTH_CREATE_USER]: (request) => {
-      const username = usernameField(request)
       const change = decodeUserChange(request.body)
-      checkMayTouch(request, username, change)
-      users.create(username, change)
-      return {}
+      return changeFor(request, change, (tables, username) => {
+        if (!(directory.isShared && isResultOf(change, tables.users.get(username))))
+          tables.users.create(username, change)
+      })
     },
     [RequestCode.AUTH_UPDATE_USER]: (request) => {
-      const username = usernameField(request)
       const change = decodeUserChange(request.body)
-      checkMayTouch(request, username, change)
-      users.update(username, change)
-      return {}
+      return changeFor(request, change, (tables, username) => tables.users.update(username, change))
     },
-    [RequestCode.AUTH_DELETE_USER]: (request) => {
-      const username = usernameField(request)
-      checkMayTouch(request, username)
-      users.delete(username)
-      acls.deleteUser(username)
-      return {}
-    },
+    [RequestCode.AUTH_DELETE_USER]: (request) => changeFor(request, {}, deleteUser),
     [RequestCode.AUTH_GET_USER]: (request) => {
       const user = users.get(usernameField(request))
       if (!user) return {}
@@ -85,9 +92,10 @@ function userHandlers(port: AuthAdminPort): HandlerFamily {
     [RequestCode.AUTH_LIST_USER]: (request) => {
       const found = users.list(request.optionalText('filter'))
       const initial = found.find(({ username }) => username === port.initialUser)
-      const usersDigest = port.digest()
+      const [catalogues, usersDigest] = [port.clusterIds().join(), port.digest()]
       const extFields = {
         isCopy: String(port.isCopy()),
+        ...(catalogues && { catalogues }),
         ...(usersDigest && { usersDigest }),
         ...(initial && { [INITIAL_USER]: initial.username }),
       }
@@ -96,33 +104,41 @@ function userHandlers(port: AuthAdminPort): HandlerFamily {
   }
 }
 
+function isResultOf(
+  { password, userStatus = 'enable', userType = 'Normal' }: UserChange,
+  user?: User,
+): boolean {
+  return user?.userType === userType && user.userStatus === userStatus && user.password === password
+}
+
+function userOf({ users }: UserTables, subject: string): string {
+  const username = usernameOf(subject)
+  if (users.get(username)) return username
+  throw new MqError('noPermission', `the subject of ${subject.slice(0, 140)} is not exist`)
+}
+
 function aclHandlers(port: AuthAdminPort): HandlerFamily {
-  const { users, acls } = port
-  const userOf = (subject: string): string => {
-    const username = usernameOf(subject)
-    if (users.get(username)) return username
-    throw new MqError('noPermission', `the subject of ${subject.slice(0, 140)} is not exist`)
-  }
-  const put = (request: Request) => {
-    const acl = decodeAcl(request.body, request.optionalText('subject') ?? '')
-    acls.put({ subject: subjectOf(userOf(acl.subject)), policies: acl.policies })
-    return {}
+  const { acls, directory } = port
+  const put = (request: Request): Response | Promise<Response> => {
+    const { policies, subject } = decodeAcl(request.body, request.optionalText('subject') ?? '')
+    return changeUser(port, usernameOf(subject), (tables) =>
+      tables.acls.put({ subject: subjectOf(userOf(tables, subject)), policies }),
+    )
   }
   return {
     [RequestCode.AUTH_CREATE_ACL]: put,
     [RequestCode.AUTH_UPDATE_ACL]: put,
     [RequestCode.AUTH_DELETE_ACL]: (request) => {
-      const resource = request.optionalText('resource')
+      const [subject, resource] = [request.text('subject'), request.optionalText('resource')]
       const type = parsePolicyType(request.optionalText('policyType'))
-      acls.delete(
-        userOf(request.text('subject')),
-        type,
-        resource ? parseResourcePattern(resource) : undefined,
-      )
-      return {}
+      return changeUser(port, usernameOf(subject), (tables) => {
+        const username = userOf(tables, subject)
+        const pattern = resource ? parseResourcePattern(resource) : undefined
+        if (!directory.isShared || tables.acls.get(username)) tables.acls.delete(username, type, pattern)
+      })
     },
     [RequestCode.AUTH_GET_ACL]: (request) => {
-      const username = userOf(request.text('subject'))
+      const username = userOf(port, request.text('subject'))
       const policies = acls.get(username)
       return policies ? { body: fastJsonBytes(aclJson({ subject: subjectOf(username), policies })) } : {}
     },
@@ -144,16 +160,6 @@ export function withoutAuthHandlers(): HandlerFamily {
   const refuse = (): never => {
     throw new MqError('notSupported', 'users and permissions are disabled (authenticationEnabled is off)')
   }
-  return Object.fromEntries(AUTH_CODES.map((code) => [code, refuse]))
+  const names = Object.keys(authAdminRequests) as (keyof typeof authAdminRequests)[]
+  return Object.fromEntries(names.map((name) => [RequestCode[name], refuse]))
 }
-
-const CHANGES = [
-  ...[RequestCode.AUTH_CREATE_USER, RequestCode.AUTH_UPDATE_USER, RequestCode.AUTH_DELETE_USER],
-  ...[RequestCode.AUTH_CREATE_ACL, RequestCode.AUTH_UPDATE_ACL, RequestCode.AUTH_DELETE_ACL],
-]
-
-const AUTH_CODES = [
-  ...CHANGES,
-  ...[RequestCode.AUTH_GET_USER, RequestCode.AUTH_LIST_USER],
-  ...[RequestCode.AUTH_GET_ACL, RequestCode.AUTH_LIST_ACL],
-]

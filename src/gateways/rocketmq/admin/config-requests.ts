@@ -2,14 +2,17 @@ import { asLocalChange, asQuery, type Declarations } from '../../../auth/request
 import { onCluster } from '../../../auth/requests/rights.ts'
 import { MqError } from '../../../base/errors.ts'
 import { shownAddressOf } from '../../../base/peer.ts'
+import type { Broker } from '../../../broker/broker.ts'
 import { javaPropertiesText, parseJavaProperties } from '../../../protocol/bytes/java-properties.ts'
 import { ClientVersion } from '../../../protocol/frame/client-version.ts'
-import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
+import { ignoredChange } from '../../../protocol/frame/ignored-change.ts'
+import type { HandlerFamily, Request, Response } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { writeFastJson } from '../../../protocol/json/fastjson-writer.ts'
 import { dataVersionJson } from '../../../protocol/model/data-version.ts'
 import { changeResponse, DYNAMIC_SETTINGS } from '../../../protocol/model/unused-settings.ts'
 import type { BrokerConfigPort } from '../../contract/management.ts'
+import { changeQuotas, QUOTAS_SETTING } from '../../contract/quota-change.ts'
 
 /** Settings have only a few lines. Longer texts are rejected before they are parsed. */
 const TEXT_BYTES_MAX = 65_536
@@ -28,7 +31,7 @@ export const brokerConfigRequests = {
  * Requests that read and change the broker's configuration
  * (docs/protocol/requests.md#administration).
  */
-export function brokerConfigHandlers(config: BrokerConfigPort): HandlerFamily {
+export function brokerConfigHandlers(config: BrokerConfigPort, broker?: Broker): HandlerFamily {
   return {
     [RequestCode.GET_BROKER_CONFIG]: ({ version }) => {
       const own = config.properties()
@@ -44,13 +47,32 @@ export function brokerConfigHandlers(config: BrokerConfigPort): HandlerFamily {
     },
     [RequestCode.UPDATE_BROKER_CONFIG]: ({ body, peer }) => {
       checkChange(config, { body, peer })
-      const unused = config.change(parseJavaProperties(body.toString()))
+      const texts = parseJavaProperties(body.toString())
+      if (broker?.catalogue.isJoined && texts.has(QUOTAS_SETTING))
+        return setSharedQuotas(broker, config, texts)
+      const unused = config.change(texts)
       return changeResponse(
         unused,
         Object.keys(config.properties()).filter((name) => !unused.includes(name)),
       )
     },
   }
+}
+
+/** The catalogue and the settings of one broker cannot change together or not at all. */
+async function setSharedQuotas(
+  { catalogue, role }: Broker,
+  config: BrokerConfigPort,
+  texts: ReadonlyMap<string, string>,
+): Promise<Response> {
+  if (texts.size > 1)
+    throw new MqError(
+      'badSetting',
+      'quotas apply to the whole cluster: change them apart from other settings',
+    )
+  if (role.isSlave) return ignoredChange('quotas')
+  await changeQuotas(catalogue, config, () => texts.get(QUOTAS_SETTING) ?? '')
+  return {}
 }
 
 /** @throws MqError noPermission if this client may not change settings, badSetting if its request is too long */

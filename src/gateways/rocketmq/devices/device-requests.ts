@@ -63,18 +63,16 @@ const operations: Readonly<Record<Name, (request: Request, parts: Parts) => obje
       }),
     }),
 
-  TERN_SET_DEVICE_PASSWORD(request, { broker: { devices, host } }) {
+  async TERN_SET_DEVICE_PASSWORD(request, { broker: { devices, host } }) {
     const [user, password] = [userOf(request), request.text('password')]
     if (password === '') throw new MqError('invalidParameter', 'the password is empty')
-    devices.passwords.put(user, deviceHashOf(password, host.random))
+    const hash = deviceHashOf(password, host.random)
+    await devices.passwords.change(user, () => hash)
     return {}
   },
 
-  TERN_DELETE_DEVICE_USER(request, { broker: { devices } }) {
-    const user = userOf(request)
-    const isMissing = devices.passwords.get(user) === undefined
-    devices.passwords.delete(user)
-    return { isMissing }
+  async TERN_DELETE_DEVICE_USER(request, { broker: { devices } }) {
+    return { isMissing: !(await devices.passwords.change(userOf(request), () => undefined)) }
   },
 
   TERN_LIST_DEVICE_RULES: (request, { broker }) =>
@@ -85,23 +83,25 @@ const operations: Readonly<Record<Name, (request: Request, parts: Parts) => obje
       rowOf: (row) => row,
     }),
 
-  TERN_ADD_DEVICE_RULE(request, { broker: { devices } }) {
-    const { line, lines, section } = editOf(request, devices.rules)
+  async TERN_ADD_DEVICE_RULE(request, { broker: { devices } }) {
+    const { line, section } = ruleOf(request)
     if (!devices.rules.isInForce && request.optionalText('enforce') !== 'true')
       throw new MqError(
         'invalidParameter',
         'after the first rule, MQTT clients may do only what a rule allows. Confirm that with --enforce',
       )
-    devices.rules.put(section, [...lines.add(line)].join('\n'))
+    await devices.rules.change(section, (text) => [...new Set(text?.split('\n')).add(line)].join('\n'))
     return {}
   },
 
-  TERN_DELETE_DEVICE_RULE(request, { broker: { devices } }) {
-    const { line, lines, section } = editOf(request, devices.rules)
-    if (!lines.delete(line)) return { isMissing: true }
-    if (lines.size === 0) devices.rules.delete(section)
-    else devices.rules.put(section, [...lines].join('\n'))
-    return { isMissing: false }
+  async TERN_DELETE_DEVICE_RULE(request, { broker: { devices } }) {
+    const { line, section } = ruleOf(request)
+    const without = (text = ''): string | undefined =>
+      text
+        .split('\n')
+        .filter((each) => each !== line)
+        .join('\n') || undefined
+    return { isMissing: !(await devices.rules.change(section, without)) }
   },
 
   TERN_TEST_DEVICE(request, { access, broker, management }) {
@@ -127,12 +127,18 @@ const operations: Readonly<Record<Name, (request: Request, parts: Parts) => obje
     })
   },
 
-  async TERN_IMPORT_DEVICES(request, { broker: { devices, host }, management }) {
+  TERN_IMPORT_DEVICES(request, { broker: { devices, host }, management }) {
     const [kind, prunes] = [wordIn(request, 'kind', DEVICE_FILES), request.optionalText('prune') === 'true']
     const file = { path: kind, content: Buffer.from(request.body), kind: 'invalidParameter' } as const
     const stamp = checkImport(host.disk, settingsOf(management), kind, file.content)
-    const { entries } = await devices.run(readingDeviceFile(kind, file))
-    return devices.run(devices[kind].importing(entries, prunes || stamp !== undefined, stamp))
+    return devices.run(async (runner) => {
+      const { entries } = await runner.run(readingDeviceFile(kind, file))
+      return devices[kind].import(entries, {
+        prunes: prunes || stamp !== undefined,
+        fileStamp: stamp,
+        reach: 'all',
+      })
+    })
   },
 }
 
@@ -156,14 +162,13 @@ function* ruleRows(rules: DeviceTable): Iterable<{ clients: string; filter: stri
     for (const rule of rulesIn(rules.get(clients))) yield { clients, ...rule }
 }
 
-/** Returns the rule of a request, and the present lines of its section. */
-function editOf(request: Request, rules: DeviceTable): { section: string; line: string; lines: Set<string> } {
+function ruleOf(request: Request): { section: string; line: string } {
   const clients = wordIn(request, 'clients', [PATTERNS, 'anonymous', 'user'])
   const section = clients === 'user' ? sectionOf(userOf(request)) : clients
   const filter = request.text('filter')
   checkRuleFilter(filter)
   const line = ruleLine({ access: wordIn(request, 'access', RULE_ACCESSES), filter })
-  return { section, line, lines: new Set(rules.get(section)?.split('\n')) }
+  return { section, line }
 }
 
 function userOf(request: Request): string {

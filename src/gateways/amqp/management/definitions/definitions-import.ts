@@ -80,7 +80,8 @@ export class DefinitionsImport {
     const slices = new WorkSlices(broker.host.clock)
     let count = 0
     for (const section of SECTIONS) {
-      if (!section.isGlobal) this.#users.commit()
+      const committed = !section.isGlobal && this.#users.commit()
+      if (committed) await this.#after(committed)
       for (const fields of files.flatMap((file) => file.get(section.name) ?? [])) {
         const isDue = ++count > ATOMIC_ITEMS && !section.isGlobal && slices.isDue()
         const wait = this.#take(section, fields) ?? (isDue && slices.pause())

@@ -11,12 +11,24 @@ import {
 } from '../../../../auth/host-grants.ts'
 import { matchesHash, type SaltedHash, saltedHashOf } from '../../../../auth/salted-hash.ts'
 import type { PasswordHashes } from '../../../../auth/scram-credentials.ts'
-import { checkUsername, isHostUser, type UserChange } from '../../../../auth/user.ts'
+import { checkUsername, isHostUser } from '../../../../auth/user.ts'
+import { deleteUser, type UserTables } from '../../../../auth/user-entries.ts'
 import { MqError } from '../../../../base/errors.ts'
 import type { Target } from './target.ts'
 import type { Credential, ShownUser } from './user-json.ts'
 
 const TAGS_LENGTH_MAX = 1024
+
+type GrantEdit = (before: HostGrants) => Partial<HostGrants>
+
+interface Staged {
+  readonly isNew: boolean
+  /** The result of the edits at this broker. */
+  readonly grants: HostGrants
+  readonly hashes: PasswordHashes | undefined
+  /** They run again at the commit, so that they do not undo a simultaneous change. */
+  readonly edits: readonly GrantEdit[]
+}
 
 /**
  * Reads and changes users for an administrator, by the rules of docs/amqp/security.md. A user is stored and copied
@@ -25,7 +37,7 @@ const TAGS_LENGTH_MAX = 1024
 export class UserEditor {
   readonly #target: Target
   readonly #by: string | undefined
-  readonly #changes = new Map<string, UserChange & { readonly grants: HostGrants }>()
+  readonly #changes = new Map<string, Staged>()
 
   /** @param by the administrator. Undefined for the import at the start */
   constructor(target: Target, by: string | undefined) {
@@ -52,7 +64,7 @@ export class UserEditor {
       throw new MqError('invalidParameter', `tags may have ${TAGS_LENGTH_MAX} characters`)
     const before = this.#grantsOf(name)
     const hashes = this.#hashesFor(name, credential)
-    this.#stage(name, { ...(before ?? NO_GRANTS), tags }, hashes)
+    this.#stage(name, () => ({ tags }), hashes)
     return !before
   }
 
@@ -60,9 +72,9 @@ export class UserEditor {
   permit(name: string, permission: HostPermission): boolean {
     for (const action of HOST_ACTIONS) permissionPattern(permission[action])
     const before = this.#existing(name, permission.vhost)
-    const permissions = withItem(before.permissions, permission, ({ vhost }) => vhost === permission.vhost)
-    this.change(name, { permissions })
-    return permissions.length > before.permissions.length
+    const isReplaced = ({ vhost }: HostPermission): boolean => vhost === permission.vhost
+    this.change(name, ({ permissions }) => ({ permissions: withItem(permissions, permission, isReplaced) }))
+    return !before.permissions.some(isReplaced)
   }
 
   /** @returns whether the permission is new */
@@ -70,42 +82,43 @@ export class UserEditor {
     const { exchange, read, vhost, write } = permission
     for (const source of [read, write]) permissionPattern(source, { username: name, vhost })
     const before = this.#existing(name, vhost).topicPermissions
-    const topicPermissions = withItem(
-      before,
-      permission,
-      (each) => each.vhost === vhost && each.exchange === exchange,
-    )
-    this.change(name, { topicPermissions })
-    return topicPermissions.length > before.length
+    const isReplaced = (each: TopicPermission): boolean => each.vhost === vhost && each.exchange === exchange
+    this.change(name, (grants) => ({
+      topicPermissions: withItem(grants.topicPermissions, permission, isReplaced),
+    }))
+    return !before.some(isReplaced)
   }
 
-  change(name: string, changes: Partial<HostGrants>): void {
+  change(name: string, edit: GrantEdit): void {
+    const { isOpen, tables } = this.#target.accounts
     const before = this.#existing(name)
-    const grants = { ...before, ...changes }
-    if (!isDeepStrictEqual(grants, before)) this.#stage(name, grants)
+    // a repetition must wait for the brokers that the first request has missed
+    if ((tables.directory.isShared && !isOpen) || !isDeepStrictEqual(edited(before, edit), before))
+      this.#stage(name, edit)
   }
 
-  commit(): void {
+  /** @returns undefined if it is done already */
+  commit(): Promise<void> | undefined {
     const { accounts, broker } = this.#target
-    const { users } = accounts.tables
-    if (this.#changes.size === 0) return
+    const { directory, users } = accounts.tables
+    if (this.#changes.size === 0) return undefined
     // the built-in guest ends with the first user, but a script that runs as guest must go on
     if (accounts.isOpen && !users.get(GUEST.name)) {
       const hashes = this.#changes.get(GUEST.name)?.hashes ?? {
         salted: saltedHashOf(GUEST.secret, broker.host.random),
       }
-      this.#stage(GUEST.name, this.#existing(GUEST.name), hashes)
+      this.#stage(GUEST.name, () => ({}), hashes)
     }
-    accounts.asOneChange(() => {
-      for (const [name, change] of this.#changes) users[users.get(name) ? 'update' : 'create'](name, change)
-    })
+    const changes = new Map(this.#changes)
     this.#changes.clear()
+    return directory[this.#by === undefined ? 'seed' : 'change']([...changes.keys()], (tables, name) =>
+      store(tables, name, changes.get(name) as Staged),
+    )
   }
 
-  /** Deletes all at once, or none. */
-  delete(given: readonly string[]): void {
+  /** Deletes none if one is refused. */
+  delete(given: readonly string[]): Promise<void> | undefined {
     const { accounts } = this.#target
-    const { acls, users } = accounts.tables
     const names = new Set(given.filter((name) => this.#grantsOf(name)))
     for (const name of names) if (!this.#owns(name)) throw foreignUser(name)
     if ((accounts.isOpen || accounts.isEnforced) && this.all().every(({ name }) => names.has(name)))
@@ -113,9 +126,7 @@ export class UserEditor {
         'invalidParameter',
         'the last user cannot be deleted, because guest could then log in. Add another user first',
       )
-    accounts.asOneChange(() => {
-      for (const name of names) if (users.delete(name)) acls.deleteUser(name)
-    })
+    return accounts.tables.directory.change([...names], deleteUser)
   }
 
   #shownHashOf(name: string): SaltedHash | undefined {
@@ -171,17 +182,33 @@ export class UserEditor {
     }
   }
 
-  #stage(name: string, grants: HostGrants, hashes = this.#changes.get(name)?.hashes): void {
+  #stage(name: string, edit: GrantEdit, hashes = this.#changes.get(name)?.hashes): void {
     const { accounts, broker, cluster } = this.#target
-    if (accounts.isOpen && accounts.tables.users.get(name)) throw foreignUser(name)
-    if (!accounts.tables.copies && cluster.nodes().length > 1)
+    const { copies, directory, users } = accounts.tables
+    if (accounts.isOpen && users.get(name)) throw foreignUser(name)
+    if (!(copies || directory.isShared) && cluster.nodes().length > 1)
       throw new MqError(
         'invalidParameter',
         'the replicas of this broker would not get the user: give them all the same haSecret',
       )
     broker.store.features.use(HOST_USERS)
-    this.#changes.set(name, { grants, hashes })
+    const grants = edited(this.#grantsOf(name) ?? NO_GRANTS, edit)
+    const edits = [...(this.#changes.get(name)?.edits ?? []), edit]
+    this.#changes.set(name, { isNew: !users.get(name), grants, hashes, edits })
   }
+}
+
+function store({ users }: UserTables, name: string, { edits, grants, hashes, isNew }: Staged): void {
+  const user = users.get(name)
+  // the checks were about another user of this name
+  if (user ? isNew && !isHostUser(user) : !isNew)
+    throw new MqError('busy', `user '${name}' was changed meanwhile. Repeat the request`)
+  if (user) users.update(name, { grants: edits.reduce(edited, user.grants ?? NO_GRANTS), hashes })
+  else users.create(name, { grants, hashes })
+}
+
+function edited(grants: HostGrants, edit: GrantEdit): HostGrants {
+  return { ...grants, ...edit(grants) }
 }
 
 function withItem<Item>(items: readonly Item[], item: Item, isReplaced: (each: Item) => boolean): Item[] {

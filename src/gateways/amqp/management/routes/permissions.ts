@@ -21,17 +21,17 @@ export const permissionRoutes: readonly Route[] = [
     const rows = rowsOf(call, 'topicPermissions')
     return list(call, found(rows.length > 0 && rows))
   }),
-  route('PUT permissions/:vhost/:user', 'administrator', (call) => {
+  route('PUT permissions/:vhost/:user', 'administrator', async (call) => {
     const isNew = call.users.permit(call.name('user'), readPermission(call.name('vhost'), call.fields()))
-    call.users.commit()
+    await call.users.commit()
     return created(isNew)
   }),
-  route('PUT topic-permissions/:vhost/:user', 'administrator', (call) => {
+  route('PUT topic-permissions/:vhost/:user', 'administrator', async (call) => {
     const isNew = call.users.permitTopic(
       call.name('user'),
       readTopicPermission(call.name('vhost'), call.fields()),
     )
-    call.users.commit()
+    await call.users.commit()
     return created(isNew)
   }),
   route('DELETE permissions/:vhost/:user', 'administrator', (call) => revoke(call, 'permissions')),
@@ -47,13 +47,13 @@ function rowsOf(call: Call, kind: PermissionKind): Table[] {
   return rows.filter((row) => vhost === undefined || row.vhost === vhost)
 }
 
-function revoke(call: Call, kind: PermissionKind): HttpResponse {
+async function revoke(call: Call, kind: PermissionKind): Promise<HttpResponse> {
   const { host, names, users } = call
   const user = found(users.find(call.name('user')))
   const isKept = ({ exchange, vhost }: Table): boolean =>
     vhost !== host.name || exchange !== (names.get('exchange') ?? exchange)
   found(!user[kind].every(isKept))
-  users.change(user.name, { [kind]: user[kind].filter(isKept) })
-  users.commit()
+  users.change(user.name, (grants) => ({ [kind]: grants[kind].filter(isKept) }))
+  await users.commit()
   return NO_CONTENT
 }

@@ -15,21 +15,21 @@ export const userRoutes: readonly Route[] = [
   route('GET users/:user', 'administrator', (call) =>
     one(call, userJson(found(call.users.find(call.name('user'))))),
   ),
-  route('PUT users/:user', 'administrator', (call) => {
+  route('PUT users/:user', 'administrator', async (call) => {
     const [fields, { accounts }] = [call.fields(), call.parts]
     if (!('tags' in fields.whole)) throw new MqError('invalidParameter', 'tags_not_present')
     const wasOpen = accounts.isOpen
     const isNew = call.users.put(call.name('user'), readCredential(fields), tagsOf(fields))
-    call.users.commit()
+    await call.users.commit()
     if (wasOpen) for (const warning of accounts.warnings()) call.broker.host.log.warn({}, warning)
     return created(isNew)
   }),
-  route('DELETE users/:user', 'administrator', (call) => {
-    call.users.delete([found(call.users.find(call.name('user'))).name])
+  route('DELETE users/:user', 'administrator', async (call) => {
+    await call.users.delete([found(call.users.find(call.name('user'))).name])
     return NO_CONTENT
   }),
-  route('POST users/bulk-delete', 'administrator', (call) => {
-    call.users.delete(call.fields().texts('users'))
+  route('POST users/bulk-delete', 'administrator', async (call) => {
+    await call.users.delete(call.fields().texts('users'))
     return NO_CONTENT
   }),
 ]

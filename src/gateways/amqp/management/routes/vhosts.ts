@@ -13,12 +13,12 @@ export const vhostRoutes: readonly Route[] = [
     list(call, await Promise.all(call.monitoredHosts.map((host) => rowOf(call, host)))),
   ),
   route('GET vhosts/:vhost', 'administrator', async (call) => one(call, await rowOf(call, call.host))),
-  route('PUT vhosts/:vhost', 'administrator', (call) => {
+  route('PUT vhosts/:vhost', 'administrator', async (call) => {
     const { broker, login, users } = call
     const name = call.name('vhost')
     const isNew = broker.hosts.put(name, readHost(call.fields()))
     if (isNew && !login.mayEnter(name)) users.permit(login.name, fullPermission(name))
-    users.commit()
+    await users.commit()
     return created(isNew)
   }),
   route('DELETE vhosts/:vhost', 'administrator', async ({ broker, host }) => {
