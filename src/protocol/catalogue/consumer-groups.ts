@@ -1,0 +1,43 @@
+import { writeFastJson } from '../json/fastjson-writer.ts'
+import { JsonFields } from '../json/json-fields.ts'
+import {
+  readSubscriptionGroupConfig,
+  type SubscriptionGroupConfig,
+  subscriptionGroupConfigJson,
+} from '../model/subscription-group-config.ts'
+import type { Kind } from './entry.ts'
+import { recordOf } from './topics.ts'
+
+/** It also has the other fields of a group in subscriptionGroup.json. */
+export type ConsumerGroupEntry = {
+  readonly groupName: string
+  /** The topics that the group must not read, sorted. */
+  readonly unreadable: readonly string[]
+}
+
+/** The consumer groups that an admin has created or changed, by name. A tombstone leaves their offsets. */
+export const CONSUMER_GROUPS: Kind<ConsumerGroupEntry> = {
+  name: 'consumer-group',
+  read: (fields) => consumerGroupEntry(readSubscriptionGroupConfig(fields), fields.texts('unreadable')),
+}
+
+/** The offsets of a deleted consumer group at a group that was down. That group deletes them, and then the entry. */
+export const LEFT_OFFSETS: Kind<{ readonly consumerGroup: string; readonly group: string }> = {
+  name: 'left-offsets',
+  read: (fields) => ({ consumerGroup: fields.text('consumerGroup'), group: fields.text('group') }),
+}
+
+export function consumerGroupEntry(
+  config: SubscriptionGroupConfig,
+  unreadable: Iterable<string>,
+): ConsumerGroupEntry {
+  return {
+    ...JSON.parse(writeFastJson(subscriptionGroupConfigJson(config))),
+    attributes: recordOf(config.attributes),
+    unreadable: [...unreadable].sort(),
+  }
+}
+
+export function consumerConfigOf(entry: ConsumerGroupEntry): SubscriptionGroupConfig {
+  return readSubscriptionGroupConfig(new JsonFields(entry, `consumer group ${entry.groupName}`))
+}
