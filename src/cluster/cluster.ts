@@ -23,6 +23,8 @@ const SILENT_KEPT_MS = 30_000
 export interface MemberChanges {
   /** Begins to hand the leadership to a member. */
   transfer(name: string): void
+  /** The names in `preferredLeaderId`. `transfer` refuses to go against them. */
+  preferredLeaders(): readonly string[]
   remove(name: string): void
   /** Begins to continue with this member's store. The only one of these that needs no leader. */
   recover(order: RecoveryOrder): void

@@ -433,6 +433,7 @@ export class RunningMember {
     return {
       nodes: () => this.#view.nodes(),
       transfer: (name: string): void => this.#node && this.#handOver.request(name, this.#node),
+      preferredLeaders: () => preferredLeadersOf(this.#parts.config.values),
       recover: (order) => this.#recover(order),
       rebuild: (): string[] => {
         const member = this.#member

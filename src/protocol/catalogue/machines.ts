@@ -72,7 +72,8 @@ export function readAssignment(fields: JsonFields): Assignment {
   }
 }
 
-function readTraits(fields: JsonFields): GroupTraits {
+/** @throws MqError badBody */
+export function readTraits(fields: JsonFields): GroupTraits {
   return {
     brokerClusterName: fields.optionalText('brokerClusterName'),
     dLegerGroup: fields.optionalText('dLegerGroup'),

@@ -1,0 +1,135 @@
+import { MqError } from '../../base/errors.ts'
+import { BROKER_NAME_RULE } from '../../broker/broker-name.ts'
+import type { Draft } from '../../broker/catalogue/section.ts'
+import { GROUPS } from '../../protocol/catalogue/groups.ts'
+import { freeSlot, MACHINES, peerAddressOf, withMember } from '../../protocol/catalogue/machines.ts'
+import type { JsonFields } from '../../protocol/json/json-fields.ts'
+import { seatIn } from '../../protocol/peer/group-report.ts'
+import { activeMachine, type Place, reassign, startProblem } from './assignments.ts'
+import { type ClusterView, placedGroupsOf, targetsOf } from './cluster-view.ts'
+import { groupLock, machineLock, type OperationType, type Proposal, type Step } from './operation-type.ts'
+import { MemberPlanner } from './planner/member-planner.ts'
+
+const MEMBERS_MAX = 9
+
+interface Plan {
+  readonly group: string
+  /** One for each member. Several make a Raft group. */
+  readonly machines: readonly string[]
+}
+
+/** Starts a single broker or a Raft group, and waits until it has joined the catalogue. */
+export function addGroup(view: ClusterView): OperationType<Plan> {
+  return {
+    name: 'add-group',
+    readPlan: (fields) => ({ group: fields.text('group'), machines: fields.texts('machines') }),
+    propose: (options) => propose(view, options),
+    step: (plan, isCancelled) => (isCancelled ? undo(view, plan) : watch(view, plan)),
+  }
+}
+
+async function propose(view: ClusterView, options: JsonFields): Promise<Proposal<Plan>> {
+  const plan = { group: nameOf(view, options), machines: await machinesOf(view, options) }
+  const { group, machines } = plan
+  return {
+    title: `add group ${group}`,
+    plan,
+    steps: placesOf(plan).map(
+      ({ machine, name }) => `${group}: start ${name || 'a single broker'} on ${machine}`,
+    ),
+    notes: ['new topics will use the group. Existing topics keep their queues, so that no key moves'],
+    changes: [groupLock(group)],
+    needs: [...new Set(machines)].map(machineLock),
+    edit: (draft) => assign(view, draft, plan),
+  }
+}
+
+/** The default continues the names of shards: `broker-a-1` follows `broker-a` and `broker-a-0`. */
+function nameOf(view: ClusterView, options: JsonFields): string {
+  // the tool lists the registered brokers, because some may be outside of the catalogue
+  const taken = new Set([...options.texts('registered'), ...placedGroupsOf(view).map(({ name }) => name)])
+  const isTaken = (name: string): boolean => taken.has(name) || view.wasGroup(name)
+  const stem = view.catalogue.group.replace(/-\d+$/, '')
+  let number = 1
+  while (isTaken(`${stem}-${number}`)) number++
+  const name = options.text('name', `${stem}-${number}`)
+  if (!BROKER_NAME_RULE.pattern.test(name))
+    throw new MqError(
+      'invalidParameter',
+      `the name of a group must have ${BROKER_NAME_RULE.expected}, got "${name}"`,
+    )
+  if (isTaken(name))
+    throw new MqError('refused', `the cluster has or had a group ${name}. Choose another name`)
+  return name
+}
+
+async function machinesOf(view: ClusterView, options: JsonFields): Promise<string[]> {
+  const named = options.texts('machines')
+  const usual = view.catalogue.get(GROUPS, view.catalogue.group)?.isRaft ? 3 : 1
+  const count = options.integer('replicas', named.length || usual)
+  if (count < 1 || count > MEMBERS_MAX || count !== (named.length || count))
+    throw new MqError(
+      'invalidParameter',
+      `a group needs 1 to ${MEMBERS_MAX} replicas, and a machine for each, got ${count} and ${named.length}`,
+    )
+  const targets = targetsOf(view, await view.live(), count > 1)
+  const usable = `Machines that can take one: ${targets.map(({ name }) => name).join(', ') || 'none'}`
+  const unusable = named.find((machine) => !targets.some(({ name }) => name === machine))
+  if (unusable !== undefined)
+    throw new MqError('refused', `machine ${unusable} cannot take a broker. ${usable}`)
+  if (named.length > 0) return named
+  if (targets.length < count)
+    throw new MqError(
+      'refused',
+      `each broker needs its own running machine, and the group has ${count}. ${usable}`,
+    )
+  return new MemberPlanner(targets, placedGroupsOf(view)).place(count).map(({ name }) => name)
+}
+
+function assign({ traits }: ClusterView, draft: Draft, plan: Plan): void {
+  const places = placesOf(plan)
+  const peers = places.map(({ group, machine, name }) => {
+    const before = activeMachine(draft, machine)
+    draft.set(
+      MACHINES,
+      machine,
+      withMember(before, { group, name, peers: '', copyBytesPerSecond: 0, traits }),
+    )
+    return `${name}-${peerAddressOf(before, freeSlot(before))}`
+  })
+  if (places.length > 1) for (const place of places) reassign(draft, place, { peers: peers.join(';') })
+}
+
+async function watch(view: ClusterView, plan: Plan): Promise<Step<Plan>> {
+  const [places, live] = [placesOf(plan), await view.live()]
+  const recorded = live.groups.has(plan.group) ? view.catalogue.get(GROUPS, plan.group) : undefined
+  const report = recorded?.isRaft ? await view.reportOf(plan.group) : undefined
+  const isReady = ({ name }: Place): boolean | undefined =>
+    report
+      ? seatIn(report, name)?.isInSync && recorded?.members.some((each) => each.name === name)
+      : recorded !== undefined
+  const waitsFor = places
+    .filter((place) => !isReady(place))
+    .map(
+      (place) => startProblem(view, live, place) || `${place.name || place.group} starts on ${place.machine}`,
+    )
+  const progress = { doneCount: places.length - waitsFor.length, totalCount: places.length, waitsFor }
+  return { progress, end: waitsFor.length === 0 ? 'done' : undefined }
+}
+
+/** A group that has joined may have messages, so only a drain removes it. */
+function undo({ catalogue }: ClusterView, plan: Plan): Step<Plan> {
+  const progress = { doneCount: 0, totalCount: plan.machines.length, waitsFor: [] }
+  if (catalogue.get(GROUPS, plan.group)) return { progress, end: 'done' }
+  const edit = (draft: Draft): void => {
+    if (draft.get(GROUPS, plan.group)) throw new MqError('busy', `${plan.group} has just joined`)
+    // the tombstone keeps a broker that is still starting from joining
+    draft.delete(GROUPS, plan.group)
+    for (const place of placesOf(plan)) reassign(draft, place)
+  }
+  return { progress, edit, end: 'cancelled' }
+}
+
+function placesOf({ group, machines }: Plan): Place[] {
+  return machines.map((machine, index) => ({ machine, group, name: machines.length > 1 ? `n${index}` : '' }))
+}

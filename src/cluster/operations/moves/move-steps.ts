@@ -1,0 +1,154 @@
+import { MqError } from '../../../base/errors.ts'
+import type { Draft } from '../../../broker/catalogue/section.ts'
+import { GROUPS } from '../../../protocol/catalogue/groups.ts'
+import { freeSlot, MACHINES, peerAddressOf, withMember } from '../../../protocol/catalogue/machines.ts'
+import { type GroupReport, seatIn } from '../../../protocol/peer/group-report.ts'
+import { activeMachine, assignmentAt, reassign, startProblem } from '../assignments.ts'
+import { type ClusterView, type Live, reportsOf } from '../cluster-view.ts'
+import type { Step } from '../operation-type.ts'
+import type { Move, MovePlan } from './move-plan.ts'
+
+interface Situation {
+  readonly view: ClusterView
+  readonly live: Live
+  readonly plan: MovePlan
+  readonly isCancelled: boolean
+}
+
+interface Outcome {
+  readonly move: Move
+  readonly edit?: (draft: Draft) => void
+  readonly waitsFor?: string
+  /** Default: the planned bytes until the copy has ended. */
+  readonly bytesLeft?: number
+}
+
+/**
+ * The keeper's part of moves: it starts and stops members through the catalogue, and records how far the groups are.
+ * It sends no orders. The leader of each group reads the plan, and changes its own roster (`nextAction`).
+ */
+export async function stepMoves<Plan extends MovePlan>(
+  view: ClusterView,
+  plan: Plan,
+  isCancelled: boolean,
+): Promise<Step<Plan>> {
+  const situation = { view, plan, isCancelled, live: await view.live() }
+  const due = dueMoves(situation)
+  const { failures, reports } = await reportsOf(
+    view,
+    due.map(({ group }) => group),
+  )
+  const outcomes = plan.moves.map((move) =>
+    outcomeOf(situation, move, due.includes(move) ? reports.get(move.group) : undefined),
+  )
+  const moves = outcomes.map(({ move }) => move)
+  const waits = outcomes.flatMap(({ move, waitsFor }) => (waitsFor ? `${move.group}: ${waitsFor}` : []))
+  const progress = {
+    doneCount: moves.filter(isOver).length,
+    totalCount: moves.length,
+    bytesLeft: outcomes.reduce((sum, outcome) => sum + bytesLeftOf(outcome), 0),
+    waitsFor: [...failures, ...new Set(waits)],
+  }
+  const edit = (draft: Draft): void => {
+    for (const outcome of outcomes) outcome.edit?.(draft)
+  }
+  return {
+    progress,
+    ...(moves.some((move, index) => move !== plan.moves[index]) && { plan: { ...plan, moves }, edit }),
+    ...(moves.every(isOver) && { end: isCancelled ? 'cancelled' : 'done' }),
+  }
+}
+
+/** The moves under way, and those that can begin. A machine gets one member per step, so that its port is known. */
+function dueMoves(situation: Situation): Move[] {
+  const { isCancelled, plan } = situation
+  const open = plan.moves.filter((move) => !isOver(move))
+  const freeCount = isCancelled ? 0 : plan.runningMax - open.filter(({ phase }) => phase === 'running').length
+  const [groups, machines] = [new Set<string>(), new Set<string>()]
+  return open.filter((move) => {
+    if (groups.has(move.group)) return false
+    groups.add(move.group)
+    if (move.phase !== 'waiting') return true
+    if (machines.size >= freeCount || machines.has(move.to.machine) || obstacleOf(situation, move))
+      return false
+    machines.add(move.to.machine)
+    return true
+  })
+}
+
+function obstacleOf({ live, view }: Situation, { group, kind, to }: Move): string {
+  if (!live.groups.has(group)) return 'it has no leader that follows the catalogue'
+  return kind === 'leader' ? '' : startProblem(view, live, { group, ...to })
+}
+
+function outcomeOf(situation: Situation, move: Move, report: GroupReport | undefined): Outcome {
+  if (isOver(move)) return { move }
+  if (situation.isCancelled && (move.phase === 'waiting' || move.kind === 'leader'))
+    return { move: { ...move, phase: 'undone' } }
+  if (!report) return { move, waitsFor: move.phase === 'waiting' ? obstacleOf(situation, move) : '' }
+  if (move.kind === 'leader') return handOver(move, report)
+  if (move.phase === 'waiting') return begin(situation, move, report)
+  return move.phase === 'running' ? copy(situation, move, report) : stop(situation, move, report)
+}
+
+function handOver(move: Move, { leader, waitsFor }: GroupReport): Outcome {
+  if (leader === move.to.name) return { move: { ...move, phase: 'done' } }
+  return { move: move.phase === 'waiting' ? { ...move, phase: 'running' } : move, waitsFor }
+}
+
+function begin({ plan, view }: Situation, move: Move, report: GroupReport): Outcome {
+  const { from, group, to } = move
+  const planned = activeMachine(view.catalogue, to.machine)
+  const peerAddress = peerAddressOf(planned, freeSlot(planned))
+  const peers = [...report.members.filter(({ isSeated }) => isSeated), { name: to.name, peerAddress }]
+    .map((member) => `${member.name}-${member.peerAddress}`)
+    .join(';')
+  const edit = (draft: Draft): void => {
+    const machine = activeMachine(draft, to.machine)
+    if (peerAddressOf(machine, freeSlot(machine)) !== peerAddress)
+      throw new MqError('busy', `machine ${to.machine} has just changed`)
+    const { isFirst } = assignmentAt(draft, { group, ...from })?.traits ?? report.traits
+    const member = {
+      group,
+      name: to.name,
+      peers,
+      copyBytesPerSecond: plan.bytesPerSecond,
+      traits: { ...report.traits, isFirst },
+    }
+    draft.set(MACHINES, to.machine, withMember(machine, member))
+  }
+  return { move: { ...move, phase: 'running', peerAddress }, edit }
+}
+
+function copy(situation: Situation, move: Move, report: GroupReport): Outcome {
+  const { from, group, to } = move
+  const next = seatIn(report, to.name)
+  if (!next && situation.isCancelled && report.cancelled.includes(to.name))
+    return { move: { ...move, phase: 'undone' }, edit: (draft) => reassign(draft, { group, ...to }) }
+  if (!next || seatIn(report, from.name) || !(next.isInSync || situation.isCancelled)) {
+    const obstacle = next?.isUp || situation.isCancelled ? '' : obstacleOf(situation, move)
+    return { move, waitsFor: obstacle || report.waitsFor, bytesLeft: report.bytesLeft }
+  }
+  const edit = (draft: Draft): void => {
+    reassign(draft, { group, ...from })
+    reassign(draft, { group, ...to }, { copyBytesPerSecond: 0 })
+  }
+  return { move: { ...move, phase: 'stopping' }, edit }
+}
+
+function stop({ live, view }: Situation, move: Move, { members }: GroupReport): Outcome {
+  const { from, group, isSupervised } = move
+  if (isSupervised && live.machines.has(from.machine) && members.some(({ name }) => name === from.name))
+    return { move, waitsFor: `${from.name} passes requests on until its clients have new routes` }
+  if (view.catalogue.get(GROUPS, group)?.members.some(({ name }) => name === from.name))
+    return { move, waitsFor: 'its leader has not recorded the new members yet' }
+  return { move: { ...move, phase: 'done' } }
+}
+
+function bytesLeftOf({ bytesLeft, move }: Outcome): number {
+  return bytesLeft ?? (move.phase === 'waiting' || move.phase === 'running' ? move.bytes : 0)
+}
+
+function isOver({ phase }: Move): boolean {
+  return phase === 'done' || phase === 'undone'
+}

@@ -1,0 +1,155 @@
+import { highestOf, lowestOf } from '../../../base/lists.ts'
+
+/** Where a member runs. */
+export interface Seat {
+  readonly name: string
+  readonly machine: string
+  readonly zone: string
+  /** Whether it is in `preferredLeaderId`. Only a drain moves it. */
+  readonly isPreferred?: boolean
+}
+
+export interface PlacedGroup {
+  readonly name: string
+  /** Whether its members can move. Those of other groups only count as load. */
+  readonly isMovable: boolean
+  readonly members: readonly Seat[]
+}
+
+/** A machine that can take members. */
+export interface Target {
+  readonly name: string
+  readonly zone: string
+}
+
+export interface PlannedMove {
+  readonly group: string
+  readonly member: Seat
+  readonly target: Target
+}
+
+/**
+ * Chooses machines for members. A machine never gets two members of a group. Then the zone with the fewest members of
+ * that group wins, and then the machine with the fewest members. Each choice counts for the later ones.
+ */
+export class MemberPlanner {
+  readonly #targets: readonly Target[]
+  readonly #groups: readonly PlacedGroup[]
+  readonly #loads = new Map<string, number>()
+  readonly #moved = new Map<Seat, Target>()
+
+  constructor(targets: readonly Target[], groups: readonly PlacedGroup[]) {
+    this.#targets = targets
+    this.#groups = groups
+    for (const { members } of groups) for (const { machine } of members) add(this.#loads, machine, 1)
+  }
+
+  /** Returns the machines for a new group; fewer than `count` if there are not enough. */
+  place(count: number): Target[] {
+    const chosen: Target[] = []
+    while (chosen.length < count) {
+      const target = this.#best(
+        chosen.map(({ name }) => name),
+        chosen.map(({ zone }) => zone),
+      )
+      if (!target) break
+      add(this.#loads, target.name, 1)
+      chosen.push(target)
+    }
+    return chosen
+  }
+
+  /** Moves all movable members off a machine. `stuck` has the groups for which no machine is left. */
+  drain(machine: string): { readonly moves: PlannedMove[]; readonly stuck: string[] } {
+    const [moves, stuck]: [PlannedMove[], Set<string>] = [[], new Set()]
+    for (const { group, member } of this.#movable().filter((each) => each.member.machine === machine)) {
+      const target = this.#targetFor(group, member)
+      if (target) moves.push(this.#move(group, member, target))
+      else stuck.add(group.name)
+    }
+    return { moves, stuck: [...stuck] }
+  }
+
+  /** Moves members between the targets, each at most once, while that spreads a group or evens the load. */
+  balance(): PlannedMove[] {
+    const names = this.#targets.map(({ name }) => name)
+    const movable = this.#movable().filter(
+      ({ member }) => names.includes(member.machine) && !member.isPreferred,
+    )
+    const moves = movable.flatMap(({ group, member }) => this.#improve(group, member, false) ?? [])
+    // the fullest machines give first, so that no machine gives a member and then needs one
+    const loadMin = (): number => lowestOf(names.map((name) => this.#loadOf(name)))
+    for (let level = highestOf(this.#loads.values()); level > loadMin() + 1; level--)
+      for (const { group, member } of movable) {
+        const move = this.#loadOf(member.machine) >= level && this.#improve(group, member, true)
+        if (move) moves.push(move)
+      }
+    return moves
+  }
+
+  #sharesMachine({ members }: PlacedGroup, member: Seat): boolean {
+    return members.some(
+      (each) => each !== member && each.machine === member.machine && !this.#moved.has(each),
+    )
+  }
+
+  #movable(): { readonly group: PlacedGroup; readonly member: Seat }[] {
+    return this.#groups.flatMap((group) =>
+      group.isMovable ? group.members.map((member) => ({ group, member })) : [],
+    )
+  }
+
+  #improve(group: PlacedGroup, member: Seat, isForLoad: boolean): PlannedMove | undefined {
+    const zones = this.#zonesBeside(group, member)
+    const isDue = !this.#moved.has(member) && (isForLoad || zones.includes(member.zone))
+    const target = isDue && this.#targetFor(group, member)
+    if (!target) return undefined
+    const gain = this.#sharesMachine(group, member)
+      ? 1
+      : countOf(zones, member.zone) - countOf(zones, target.zone)
+    const evens = isForLoad && this.#loadOf(member.machine) > this.#loadOf(target.name) + 1
+    return gain > 0 || (gain === 0 && evens) ? this.#move(group, member, target) : undefined
+  }
+
+  /** A machine that the group leaves is no target either: its old member may still run. */
+  #targetFor(group: PlacedGroup, member: Seat): Target | undefined {
+    const used = group.members.flatMap((each) => [each.machine, this.#moved.get(each)?.name ?? ''])
+    return this.#best(used, this.#zonesBeside(group, member))
+  }
+
+  #zonesBeside({ members }: PlacedGroup, member: Seat): string[] {
+    return members.filter((each) => each !== member).map((each) => (this.#moved.get(each) ?? each).zone)
+  }
+
+  #best(usedMachines: readonly string[], usedZones: readonly string[]): Target | undefined {
+    let best: Target | undefined
+    let [zoneCountMin, loadMin] = [Number.POSITIVE_INFINITY, 0]
+    for (const target of this.#targets) {
+      const [zoneCount, load] = [countOf(usedZones, target.zone), this.#loadOf(target.name)]
+      if ((zoneCount - zoneCountMin || load - loadMin) >= 0 || usedMachines.includes(target.name)) continue
+      best = target
+      zoneCountMin = zoneCount
+      loadMin = load
+    }
+    return best
+  }
+
+  #move(group: PlacedGroup, member: Seat, target: Target): PlannedMove {
+    this.#moved.set(member, target)
+    add(this.#loads, target.name, 1)
+    add(this.#loads, member.machine, -1)
+    return { group: group.name, member, target }
+  }
+
+  #loadOf(machine: string): number {
+    return this.#loads.get(machine) ?? 0
+  }
+}
+
+function add(counts: Map<string, number>, name: string, count: number): void {
+  counts.set(name, (counts.get(name) ?? 0) + count)
+}
+
+function countOf(zones: readonly string[], zone: string): number {
+  return zones.reduce((count, each) => count + Number(each === zone), 0)
+}

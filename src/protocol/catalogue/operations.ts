@@ -1,0 +1,99 @@
+import { type JsonBody, JsonFields } from '../json/json-fields.ts'
+import type { Kind } from './entry.ts'
+
+const STATES = ['running', 'cancelling', 'done', 'cancelled'] as const
+
+/** A change of the cluster that takes several steps, such as the drain of a machine. */
+export interface Operation {
+  /** Name of its `OperationType`. */
+  readonly type: string
+  readonly title: string
+  readonly state: (typeof STATES)[number]
+  /** Such as `group broker-a` and `machine m1`. Until it ends, no other operation may change or need them. */
+  readonly changes: readonly string[]
+  /** What other operations may need too, but not change. */
+  readonly needs: readonly string[]
+  /** JSON with its steps and their states. Only its type reads it. */
+  readonly plan: string
+  readonly startedMs: number
+  /** 0 until it has ended. */
+  readonly endedMs: number
+}
+
+/** The keys count from 1. */
+export const OPERATIONS: Kind<Operation> = {
+  name: 'operation',
+  read: (fields) => ({ ...readSummary(fields), plan: fields.text('plan') }),
+}
+
+export function hasEnded({ state }: Pick<Operation, 'state'>): boolean {
+  return state === 'done' || state === 'cancelled'
+}
+
+/** How far an operation is. It is not stored. */
+export interface Progress {
+  readonly doneCount: number
+  readonly totalCount: number
+  /** Bytes that must still be copied, as far as they are known. */
+  readonly bytesLeft?: number | undefined
+  /** One sentence for each thing that it waits for. */
+  readonly waitsFor: readonly string[]
+}
+
+/** An operation as the tools show it. It has no `progress` before its first step at the present leader. */
+export interface OperationStatus extends Omit<Operation, 'plan'> {
+  readonly id: number
+  readonly progress?: Progress | undefined
+}
+
+/** Response to TERN_PLAN_OPERATION and TERN_START_OPERATION. */
+export interface PlannedOperation {
+  /** Undefined in a dry run, and if there is nothing to do. */
+  readonly id?: number | undefined
+  readonly title: string
+  readonly steps: readonly string[]
+  readonly notes: readonly string[]
+}
+
+/** @throws MqError badBody */
+export function decodePlannedOperation(body: JsonBody): PlannedOperation {
+  const fields = JsonFields.ofBody(body, 'planned operation')
+  return {
+    id: fields.optionalInteger('id'),
+    title: fields.text('title'),
+    steps: fields.texts('steps'),
+    notes: fields.texts('notes'),
+  }
+}
+
+/**
+ * Reads the response to TERN_GET_OPERATIONS.
+ * @throws MqError badBody
+ */
+export function decodeOperations(body: JsonBody): OperationStatus[] {
+  return JsonFields.ofBody(body, 'operations').objects('operations', (fields) => {
+    const progress = fields.optionalObject('progress')
+    return { id: fields.integer('id'), ...readSummary(fields), progress: progress && readProgress(progress) }
+  })
+}
+
+function readSummary(fields: JsonFields): Omit<Operation, 'plan'> {
+  return {
+    type: fields.text('type'),
+    title: fields.text('title'),
+    state: fields.word('state', STATES),
+    changes: fields.texts('changes'),
+    needs: fields.texts('needs'),
+    startedMs: fields.integer('startedMs'),
+    endedMs: fields.integer('endedMs'),
+  }
+}
+
+function readProgress(fields: JsonFields): Progress {
+  return {
+    doneCount: fields.integer('doneCount'),
+    totalCount: fields.integer('totalCount'),
+    bytesLeft: fields.optionalInteger('bytesLeft'),
+    waitsFor: fields.texts('waitsFor'),
+  }
+}

@@ -1,0 +1,76 @@
+import { MqError } from '../../base/errors.ts'
+import { type GroupTraits, readTraits } from '../catalogue/machines.ts'
+import { RequestCode } from '../frame/request-code.ts'
+import { JsonFields } from '../json/json-fields.ts'
+import type { PeerCall } from './peer-call.ts'
+
+/** A member that is in the roster, or is connected to the leader. */
+export interface ReportedMember {
+  readonly name: string
+  readonly peerAddress: string
+  readonly isSeated: boolean
+  readonly isUp: boolean
+  /** False while it is down. */
+  readonly isVoting: boolean
+  /** Whether it votes, and has the whole log and all segments. */
+  readonly isInSync: boolean
+  readonly problem: string
+}
+
+/** A Raft group, as its leader sees it. */
+export interface GroupState {
+  readonly leader: string
+  /** `preferredLeaderId` */
+  readonly preferred: readonly string[]
+  readonly members: readonly ReportedMember[]
+}
+
+/** What operations must know about a Raft group. */
+export interface GroupReport extends GroupState {
+  readonly traits: GroupTraits
+  /** Bytes that the new member must still copy. Without one, the size of the leader's messages. */
+  readonly bytesLeft: number
+  /** The new members of moves whose cancellation has reached this leader. */
+  readonly cancelled: readonly string[]
+  /** What the present move waits for. Empty if there is none. */
+  readonly waitsFor: string
+}
+
+export const GROUP_REPORT: PeerCall<undefined, GroupReport> = {
+  code: RequestCode.TERN_GET_GROUP_REPORT,
+  encode: () => ({}),
+  decode: () => undefined,
+  encodeResult: (report) => Buffer.from(JSON.stringify(report)),
+  decodeResult(body) {
+    const fields = JsonFields.ofBody(body, 'group report')
+    return {
+      leader: fields.text('leader'),
+      preferred: fields.texts('preferred'),
+      members: fields.objects('members', readMember),
+      traits: readTraits(fields.object('traits')),
+      bytesLeft: fields.integer('bytesLeft'),
+      cancelled: fields.texts('cancelled'),
+      waitsFor: fields.text('waitsFor'),
+    }
+  },
+  unserved() {
+    throw new MqError('busy', 'this broker does not lead a Raft group of a catalogue now')
+  },
+}
+
+/** Undefined unless the roster has this member. */
+export function seatIn({ members }: GroupState, name: string): ReportedMember | undefined {
+  return members.find((member) => member.name === name && member.isSeated)
+}
+
+function readMember(fields: JsonFields): ReportedMember {
+  return {
+    name: fields.text('name'),
+    peerAddress: fields.text('peerAddress'),
+    isSeated: fields.flag('isSeated'),
+    isUp: fields.flag('isUp'),
+    isVoting: fields.flag('isVoting'),
+    isInSync: fields.flag('isInSync'),
+    problem: fields.text('problem'),
+  }
+}
