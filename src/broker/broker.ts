@@ -3,6 +3,7 @@ import type { Metric } from '../base/metric.ts'
 import { SparseLog } from '../base/sparse-log.ts'
 import type { StoreFile } from '../base/store-file.ts'
 import { Arrivals } from '../store/consume-queue/arrivals.ts'
+import { Definitions } from './admin/definitions.ts'
 import { Deletions } from './admin/deletions.ts'
 import { MessageQuery } from './admin/message-query.ts'
 import type { RegistrationState } from './admin/registration-state.ts'
@@ -129,6 +130,7 @@ export class Broker extends Lifecycle {
   readonly ownAlerts = new AlertTable('own')
   readonly announcedDeletions = new AnnouncedDeletions()
   readonly deletions: Deletions = new Deletions(this)
+  readonly definitions: Definitions = new Definitions(this)
   readonly stats: BrokerStats
   readonly producers: Producers
   readonly retained: RetainedRecords
@@ -280,7 +282,10 @@ export class Broker extends Lifecycle {
     this.pops = new PopService({ ...reading, metadata, random: random.fork('pop') })
     this.popRequests = new PopRequests({ ...requests, pops: this.pops })
     this.popNotifications = new PopNotifications({ ...core, pops: this.pops })
-    this.requestModes = new MessageRequestModes(core)
+    this.requestModes = new MessageRequestModes({
+      ...core,
+      hasTopic: (name) => this.definitions.topic(name).config !== undefined,
+    })
     this.history = new LogTakeover({ ...reading, epochs, host: this.host, replication })
     this.tableCopies = new TableCopies({ ...reading, metadata, ownCommits: this.history.ownCommits })
     const keeping = { ...copying, sizes: this.sizes, random: random.fork('kept') }

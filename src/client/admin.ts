@@ -3,6 +3,7 @@ import type { TopicRouteData } from '../protocol/body/topic-route-data.ts'
 import type { CommandParts, RemotingCommand } from '../protocol/frame/remoting-command.ts'
 import { RequestCode } from '../protocol/frame/request-code.ts'
 import { ResponseCode } from '../protocol/frame/response-code.ts'
+import { CHANGED_GROUPS, JOINED_GROUPS, SCOPE, STATED } from '../protocol/model/change-scope.ts'
 import type { MessageQueue } from '../protocol/model/message-queue.ts'
 import { SystemTopic } from '../protocol/model/names.ts'
 import { PERMISSION_DEFAULT } from '../protocol/model/permission.ts'
@@ -70,7 +71,8 @@ export class Admin {
 
   /**
    * Creates or updates a topic on the selected masters. Waits up to 3 s until a NameServer has its route, so
-   * that the next send finds the queues.
+   * that the next send finds the queues. In a cluster with a catalogue, a new topic gets up to 8 broker groups, and an
+   * existing one gets another only with `brokerName`.
    * @throws ClientError notFound when no master matches
    */
   async createTopic(newTopic: NewTopic, options?: AbortOptions): Promise<void> {
@@ -100,12 +102,27 @@ export class Admin {
       topicFilterType: 'SINGLE_TAG',
       topicSysFlag: '0',
       order: 'false',
+      [SCOPE]: brokerName === undefined ? 'cluster' : 'broker',
+      [STATED]: 'read,write,perm',
     }
     const command = { code: RequestCode.UPDATE_AND_CREATE_TOPIC, extFields }
-    await Promise.all(masters.map(({ address }) => this.ask(address, command, options)))
+    // one request reaches all groups of a catalogue, which chooses some of them
+    const reached = new Set<string>()
+    const placed = new Set<string>()
+    const put = async ({ address, name }: (typeof masters)[number]): Promise<void> => {
+      if (reached.has(name)) return
+      const fields = (await this.ask(address, command, options)).extFields
+      for (const each of fields[JOINED_GROUPS]?.split(';') ?? [name]) reached.add(each)
+      for (const each of fields[CHANGED_GROUPS]?.split(';') ?? [name]) placed.add(each)
+    }
+    const first = masters.slice(0, 1).map(put)
+    await Promise.allSettled(first)
+    await Promise.all([...first, ...masters.slice(1).map(put)])
     const hasQueues = ({ queueDatas }: TopicRouteData): boolean =>
-      masters.every(({ name }) =>
-        queueDatas.some((queues) => queues.brokerName === name && queues.writeQueueNums === queueCount),
+      masters.every(
+        ({ name }) =>
+          !placed.has(name) ||
+          queueDatas.some((queues) => queues.brokerName === name && queues.writeQueueNums === queueCount),
       )
     await abortable(this.#instance.routes.awaitRoute(topic, hasQueues), options?.signal)
   }

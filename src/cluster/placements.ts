@@ -1,10 +1,11 @@
 import { MqError, messageOf } from '../base/errors.ts'
 import type { Host } from '../base/host.ts'
 import { decodeClusterInfo } from '../protocol/body/cluster-info.ts'
-import { decodeTopicRouteData } from '../protocol/body/topic-route-data.ts'
+import { type BrokerData, decodeTopicRouteData } from '../protocol/body/topic-route-data.ts'
 import type { RemotingCommand } from '../protocol/frame/remoting-command.ts'
 import { RequestCode } from '../protocol/frame/request-code.ts'
 import { ResponseCode } from '../protocol/frame/response-code.ts'
+import { MASTER_ID } from '../protocol/model/master-id.ts'
 import { RETRY_TOPIC_LENGTH_MAX } from '../protocol/model/names.ts'
 import type { RemotingClient } from '../remoting/remoting-client.ts'
 import { ServerList } from '../remoting/server-list.ts'
@@ -107,8 +108,19 @@ export class Placements {
    * @throws MqError as `load`
    */
   async brokerNames(): Promise<string[]> {
+    return (await this.#brokers()).map(({ brokerName }) => brokerName)
+  }
+
+  /** Like `brokerNames`, without those that have no master or leader now. */
+  async masterNames(): Promise<string[]> {
+    return (await this.#brokers()).flatMap(({ brokerAddrs, brokerName }) =>
+      brokerAddrs.has(MASTER_ID) ? brokerName : [],
+    )
+  }
+
+  async #brokers(): Promise<BrokerData[]> {
     const response = await this.#namesrvs?.invoke({ code: RequestCode.GET_BROKER_CLUSTER_INFO })
-    return response ? [...decodeClusterInfo(bodyOf(response)).brokerAddrTable.keys()] : []
+    return response ? [...decodeClusterInfo(bodyOf(response)).brokerAddrTable.values()] : []
   }
 
   async #load(topic: string): Promise<Placement | undefined> {

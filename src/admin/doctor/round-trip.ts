@@ -1,14 +1,12 @@
 import { ClientError } from '../../client/client-error.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { DOCTOR_TOPIC } from '../../protocol/model/change-scope.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import { isReadable, isWritable } from '../../protocol/model/permission.ts'
 import { type BrokerAddress, isForbidden, isSilence } from '../cluster/cluster.ts'
 import { QueueReader } from '../queues/queue-reader.ts'
 import { pause, type VerbContext } from '../verb.ts'
 import { type Report, SKIPPED } from './report.ts'
-
-/** The topic of test messages. It is kept if it existed before. */
-export const DOCTOR_TOPIC = 'TERNMQ_DOCTOR'
 
 /** Longest wait for the route of the new topic, and for a stored message. */
 const WAIT_MS_MAX = 3000

@@ -1,4 +1,5 @@
 import type { BrokerAddress, BrokerChoice } from '../cluster/cluster.ts'
+import { sharedQueuesAt } from '../cluster/scoped-cluster.ts'
 import type { VerbContext } from '../verb.ts'
 
 /** Where a topic is created or changed. */
@@ -9,11 +10,11 @@ interface Places {
 
 /**
  * The selected masters. But some clients cannot use a topic that is on several brokers. So one that they can use now
- * stays on its broker, unless the user names a cluster or a broker.
+ * stays on its broker, unless the user asks for more.
  */
 export async function mastersForTopic(
   { cluster, dialects }: VerbContext,
-  input: BrokerChoice & { readonly topic: string },
+  input: BrokerChoice & { readonly topic: string; readonly spread: boolean },
 ): Promise<Places> {
   const { topic } = input
   const masters = await cluster.masters(input)
@@ -25,11 +26,14 @@ export async function mastersForTopic(
   if (!only || second) return { masters, notes: [] }
   const dialect = (await dialects.servedAt(only.address)).find(({ needsOneBroker }) => needsOneBroker)
   if (!dialect) return { masters, notes: [] }
-  if (input.cluster !== undefined)
+  const shared = await sharedQueuesAt(cluster, only.address, topic)
+  if (shared && shared.length > 1) return { masters, notes: [] }
+  if (input.spread || (!shared && input.cluster !== undefined))
     return {
       masters,
       notes: [`${dialect.title} clients can no longer use it, because it is on several brokers.`],
     }
-  const note = `It stays on ${only.brokerName} alone, because ${dialect.title} clients could not use it otherwise. To put it on all brokers, add --cluster ${only.cluster}.`
+  const flag = shared ? '--spread' : `--cluster ${only.cluster}`
+  const note = `It stays on ${only.brokerName} alone, because ${dialect.title} clients could not use it otherwise. To put it on all brokers, add ${flag}.`
   return { masters: [only], notes: [note] }
 }

@@ -3,6 +3,7 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { TopicConfig } from '../../protocol/model/topic-config.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
+import { sharedQueuesAt } from '../cluster/scoped-cluster.ts'
 
 /** Namespace of the fixed queue lists at NameServers. */
 export const ORDER_NAMESPACE = 'ORDER_TOPIC_CONFIG'
@@ -11,20 +12,21 @@ export const ORDER_NAMESPACE = 'ORDER_TOPIC_CONFIG'
 export interface OrderedTopic {
   readonly topic: string
   readonly brokerName: string
+  readonly address: string
   readonly queues: number
   readonly wasOrdered: boolean
 }
 
 /** @param known the topics of the broker before the change */
 export function orderedTopics(
-  { brokerName }: BrokerAddress,
+  { address, brokerName }: BrokerAddress,
   configs: readonly TopicConfig[],
   known: ReadonlyMap<string, TopicConfig>,
 ): OrderedTopic[] {
   return configs
     .filter(({ order, writeQueueNums }) => order && writeQueueNums > 0)
     .map(({ topicName: topic, writeQueueNums: queues }) => {
-      return { topic, brokerName, queues, wasOrdered: known.get(topic)?.order === true }
+      return { topic, brokerName, address, queues, wasOrdered: known.get(topic)?.order === true }
     })
 }
 
@@ -82,11 +84,12 @@ export async function keepQueueLists(cluster: Cluster, all: readonly OrderedTopi
   return notes.flat()
 }
 
-/** `broker-a:4`, also for a broker that was chosen by its address. */
+/** `broker-a:4`, also for a broker that was chosen by its address. A catalogue knows where it has placed the topic. */
 async function listItems(cluster: Cluster, parts: readonly OrderedTopic[]): Promise<string[]> {
   const brokers = parts.some(({ brokerName }) => brokerName.includes(':')) ? await cluster.brokers() : []
-  return parts.map(
-    ({ brokerName, queues }) =>
-      `${brokers.find(({ address }) => address === brokerName)?.brokerName ?? brokerName}:${queues}`,
-  )
+  const items = await mapTogether(parts, async ({ address, brokerName, queues, topic }) => {
+    const name = brokers.find((each) => each.address === brokerName)?.brokerName ?? brokerName
+    return (await sharedQueuesAt(cluster, address, topic)) ?? [`${name}:${queues}`]
+  })
+  return [...new Set(items.flat())]
 }

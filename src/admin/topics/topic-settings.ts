@@ -144,7 +144,7 @@ export async function changeSettings(
 export function warnIfSpread(
   { spelling, warn }: VerbContext,
   { changes, topic }: { readonly topic: string; readonly changes: readonly SettingChange[] },
-  brokers: readonly BrokerAddress[],
+  brokers: readonly object[],
 ): void {
   const dialect = changes[0]?.dialect ?? spelling.dialectOf('topic', spelling.known(topic))
   if (dialect?.needsOneBroker && brokers.length > 1)

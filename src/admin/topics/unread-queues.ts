@@ -1,4 +1,5 @@
 import { highestOf } from '../../base/lists.ts'
+import { ClientError } from '../../client/client-error.ts'
 import { decodeTopicStats } from '../../protocol/body/topic-stats.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { encodeTopicConfigList, type TopicConfig } from '../../protocol/model/topic-config.ts'
@@ -23,9 +24,13 @@ async function storedFrom(
   address: string,
   { topic, queueId }: { readonly topic: string; readonly queueId: number },
 ): Promise<Stored> {
-  const { body } = await cluster.broker(address, RequestCode.GET_TOPIC_STATS_INFO, { topic })
+  const stats = await cluster.broker(address, RequestCode.GET_TOPIC_STATS_INFO, { topic }).catch((error) => {
+    // only other groups of its catalogue have the topic
+    if (error instanceof ClientError && error.code === 'topicNotExist') return undefined
+    throw error
+  })
   let [messages, end] = [0, queueId]
-  for (const [queue, { maxOffset, minOffset }] of decodeTopicStats(body).offsetTable) {
+  for (const [queue, { maxOffset, minOffset }] of stats ? decodeTopicStats(stats.body).offsetTable : []) {
     if (queue.queueId < queueId || maxOffset === minOffset) continue
     messages += maxOffset - minOffset
     end = Math.max(end, queue.queueId + 1)

@@ -1,6 +1,7 @@
 import { firstFew } from '../../base/written/first-few.ts'
 import { terminalLines } from '../../base/written/terminal-text.ts'
 import type { BrokerAddress } from '../cluster/cluster.ts'
+import { ScopedCluster } from '../cluster/scoped-cluster.ts'
 import type { BrokerPlan } from '../cluster-file/broker-plan.ts'
 import { differenceOf, exportedParts } from '../cluster-file/exported-parts.ts'
 import { type Change, jsonRowOf, shownRowsOf } from '../cluster-file/file-changes.ts'
@@ -36,7 +37,9 @@ const exporting = verb('', 'export', {
       's,specialTopic': '',
     },
   },
-  async run({ cluster, isJson, warn, writeFile }, input) {
+  async run(context, input) {
+    const { isJson, warn, writeFile } = context
+    const cluster = new ScopedCluster(context, input)
     const masters = await cluster.masters(input)
     const [{ address, brokerName }, ...others] = masters as [BrokerAddress, ...BrokerAddress[]]
     const parts = await exportedParts(cluster, address)

@@ -3,6 +3,7 @@ import { pushAll } from '../../base/lists.ts'
 import { firstFew } from '../../base/written/first-few.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { type BrokerAddress, isSilence } from '../cluster/cluster.ts'
+import { ScopedCluster } from '../cluster/scoped-cluster.ts'
 import { hashedUsersAt } from '../cluster-file/acl-file.ts'
 import { BrokerPlan } from '../cluster-file/broker-plan.ts'
 import { WantedCluster } from '../cluster-file/cluster-file.ts'
@@ -28,7 +29,8 @@ export class ClusterPlan {
     context: VerbContext,
     input: { readonly file: string } & ApplyRules & UserPlaces,
   ): Promise<ClusterPlan> {
-    const { cluster, dialects, readFile, spelling, user: caller } = context
+    const cluster = new ScopedCluster(context, input)
+    const { dialects, readFile, spelling, user: caller } = context
     const file = new WantedCluster(readFile(input.file), spelling, dialects.all)
     // a failed export leaves such a file
     if (input.prune && file.isEmpty)

@@ -17,6 +17,7 @@ import { listOfAll } from '../cluster/ask-all.ts'
 import { groupAt, groupsOfBroker } from '../cluster/broker-tables.ts'
 import { type BrokerAddress, type Cluster, isForbidden } from '../cluster/cluster.ts'
 import { checkInParts, mapTogether, putInParts } from '../cluster/many-requests.ts'
+import { ScopedCluster } from '../cluster/scoped-cluster.ts'
 import { deletion } from '../deletion.ts'
 import { groupExists, mustExist, progressOf } from '../groups/group-progress.ts'
 import { flag, integer, joined, oneOf, optionalBoolean, optionalInteger, required, text } from '../option.ts'
@@ -70,10 +71,13 @@ const create = verb('group', 'create', {
       attributes: 'attributes',
     },
   },
-  async run({ cluster }, input) {
+  async run(context, input) {
+    const cluster = new ScopedCluster(context, input)
     const masters = await cluster.masters(input)
     let isNew = false
-    for (const { address } of masters) {
+    for (const master of masters) {
+      if (cluster.hasReached(master)) continue
+      const { address } = master
       const known = await groupAt(cluster, address, input.group, { isHiddenAbsent: true })
       isNew ||= known === undefined
       const config: SubscriptionGroupConfig = {
@@ -93,9 +97,10 @@ const create = verb('group', 'create', {
       const body = withPolicy(encodeSubscriptionGroupConfig(config), input)
       await cluster.broker(address, RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, {}, body)
     }
-    return done(`${isNew ? 'Created' : 'Changed'} group ${input.group} on ${namesOf(masters)}.`, {
+    const places = cluster.changed(masters)
+    return done(`${isNew ? 'Created' : 'Changed'} group ${input.group} on ${namesOf(places)}.`, {
       group: input.group,
-      brokers: masters.length,
+      brokers: places.length,
     })
   },
 })
@@ -111,10 +116,11 @@ const createMany = verb('group', 'create-many', {
   },
   positional: ['file'],
   mqadmin: { name: 'updateSubGroupList', flags: { 'f,filename': 'file', ...brokerFlags } },
-  async run({ cluster, readFile }, input) {
+  async run(context, input) {
+    const cluster = new ScopedCluster(context, input)
     // loaded late, as the parser takes longer than most commands
     const { readGroupList } = await import('../cluster-file/config-lists.ts')
-    const configsFor = readGroupList(readFile(input.file))
+    const configsFor = readGroupList(context.readFile(input.file))
     const count = configsFor(new Map()).length
     const masters = await cluster.masters(input)
     const encode = encodeSubscriptionGroupList
@@ -128,7 +134,7 @@ const createMany = verb('group', 'create-many', {
     const code = RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST
     for (const { address, configs, isChecked } of plans)
       await putInParts(configs, encode, (part) => cluster.broker(address, code, {}, encode(part)), isChecked)
-    return done(`${counted(count, 'group')} created or changed on ${namesOf(masters)}.`, {
+    return done(`${counted(count, 'group')} created or changed on ${namesOf(cluster.changed(masters))}.`, {
       groups: count,
     })
   },
@@ -153,13 +159,14 @@ const remove = deletion('group', 'delete', {
     name: 'deleteSubGroup',
     flags: { 'g,groupName': 'group', ...brokerFlags, 'r,removeOffset': 'offsets' },
   },
-  async run({ cluster, warn }, input) {
+  async run(context, input) {
+    const { cluster, warn } = context
     const { group, offsets } = input
     const masters = await cluster.masters(input)
     const isKnown = await groupExists(cluster, group, input)
     const hasOffsets = offsets && !isKnown && (await progressOf(cluster, group, input)).rows.length > 0
     // without the group, brokers may still have its offsets and topics
-    const notes = await deleteGroup(cluster, group, masters, offsets)
+    const notes = await deleteGroup(new ScopedCluster(context, input), group, masters, offsets)
     if (!isKnown && !hasOffsets) {
       for (const note of notes) warn(note)
       const atSlaves = offsets
@@ -263,7 +270,8 @@ const readable = verb('group', 'readable', {
     ...choice,
   },
   positional: ['group', 'topic'],
-  async run({ cluster }, input) {
+  async run(context, input) {
+    const cluster = new ScopedCluster(context, input)
     const { group, topic, readable } = input
     const masters = await mastersWithTopic(cluster, input)
     await mustExist(cluster, group, input)

@@ -6,14 +6,14 @@ import { decodeTopicList } from '../../protocol/body/topic-list.ts'
 import { decodeTopicStats } from '../../protocol/body/topic-stats.ts'
 import { DELETED_COUNT, RequestCode, VISIBLE_ONLY } from '../../protocol/frame/request-code.ts'
 import { allocateAveragely } from '../../protocol/model/allocate-queues.ts'
-import { SystemTopic } from '../../protocol/model/names.ts'
 import { permissionText } from '../../protocol/model/permission.ts'
 import { encodeTopicConfigList } from '../../protocol/model/topic-config.ts'
 import { listOfAll } from '../cluster/ask-all.ts'
 import { topicAt, topicsOf, visibleNamesAt } from '../cluster/broker-tables.ts'
-import { type BrokerAddress, type Cluster, isForbidden } from '../cluster/cluster.ts'
+import { type Cluster, isForbidden } from '../cluster/cluster.ts'
 import { checkInParts, mapTogether } from '../cluster/many-requests.ts'
 import { deleteKey } from '../cluster/namesrv-keys.ts'
+import { ScopedCluster } from '../cluster/scoped-cluster.ts'
 import { deletion } from '../deletion.ts'
 import { groupsOfTopic } from '../groups/topic-groups.ts'
 import {
@@ -32,6 +32,7 @@ import { topicLosses } from '../reports/losses.ts'
 import { Survey } from '../reports/survey.ts'
 import { STORAGE_SHOWN, storageOfAll, storageRows } from '../reports/topic-storage.ts'
 import { mastersForTopic } from '../topics/kafka-topics.ts'
+import { putTopicAt } from '../topics/put-topic.ts'
 import {
   keepQueueLists,
   ORDER_NAMESPACE,
@@ -50,7 +51,7 @@ import {
   warnIfSpread,
   warnOfNotes,
 } from '../topics/topic-settings.ts'
-import { putTopics, reduceReadQueues } from '../topics/unread-queues.ts'
+import { putTopics } from '../topics/unread-queues.ts'
 import { done, NothingDeletedError, type Row, table, type Verb, verb } from '../verb.ts'
 import { checkRetriesDeleted } from './skipped-retries.ts'
 
@@ -68,6 +69,9 @@ const create = verb('topic', 'create', {
   options: {
     topic: required('topic', 'name of the topic'),
     ...choice,
+    spread: flag(
+      'put the topic on all broker groups that take topics. More queues move the keys of an existing topic',
+    ),
     queues: optionalInteger(QUEUES, 'queues per broker (default for a new topic: 8)'),
     readQueues: optionalInteger(QUEUES, 'queues that consumers read, if the number differs'),
     writeQueues: optionalInteger(
@@ -101,55 +105,34 @@ const create = verb('topic', 'create', {
     },
   },
   async run(context, input) {
-    const { cluster, dialects } = context
-    const { topic, queues, readQueues, writeQueues, perm, attributes } = input
+    const [{ dialects }, { topic }] = [context, input]
+    if (input.spread && input.broker !== undefined)
+      throw new ClientError('invalidParameter', 'Give --spread or --broker, not both.')
+    const cluster = new ScopedCluster(context, input)
     const changes = settingChanges(dialects.all, input.config)
     const limits = settingChanges(dialects.all, retentionConfig(input))
     const { masters, notes } = await mastersForTopic(context, input)
     await refuseStaticQueues(cluster, masters, input)
     const ordered: OrderedTopic[] = []
-    let isNew = false
-    for (const master of masters) {
-      const { address, brokerName } = master
-      const known = await cluster.topicConfig(address, topic)
-      isNew ||= known === undefined
-      const writeQueueNums = writeQueues ?? queues ?? known?.writeQueueNums ?? 8
-      const wasOrdered = known?.order === true
-      const isOrdered = input.order === undefined ? wasOrdered : input.order === 'true'
-      if (isOrdered) ordered.push({ topic, brokerName, queues: writeQueueNums, wasOrdered })
-      const put = (readQueueNums: number): Promise<unknown> =>
-        cluster.broker(address, RequestCode.UPDATE_AND_CREATE_TOPIC, {
-          topic,
-          defaultTopic: SystemTopic.AUTO_CREATE,
-          readQueueNums,
-          writeQueueNums,
-          perm: perm ?? known?.perm ?? 6,
-          topicFilterType: known?.topicFilterType ?? 'SINGLE_TAG',
-          topicSysFlag: known?.topicSysFlag ?? 0,
-          order: isOrdered,
-          attributes,
-        })
-      const readQueueNums = readQueues ?? queues ?? known?.readQueueNums ?? 8
-      if (known === undefined || readQueueNums >= known.readQueueNums) await put(readQueueNums)
-      else {
-        const change = {
-          topic,
-          before: known.readQueueNums,
-          after: readQueueNums,
-          isExplicit: readQueues !== undefined,
-        }
-        pushAll(notes, await reduceReadQueues(cluster, master, { ...change, put }))
-      }
+    const before = await mapTogether(masters, ({ address }) => cluster.topicConfig(address, topic))
+    const isNew = before.includes(undefined)
+    for (const [index, master] of masters.entries()) {
+      const isReached = cluster.hasReached(master)
+      const put = await putTopicAt(cluster, master, input, before[index])
+      pushAll(notes, put.notes)
+      if (isReached) continue
+      if (put.ordered) ordered.push(put.ordered)
       await changeSettings(cluster, master, topic, [...changes, ...limits])
     }
+    const places = cluster.changed(masters)
     warnOfNotes(context, changes)
-    warnIfSpread(context, { topic, changes }, masters)
+    warnIfSpread(context, { topic, changes }, places)
     if (input.order === 'true') await putQueueList(cluster, topic, ordered)
     else pushAll(notes, await keepQueueLists(cluster, ordered))
-    const text = [`${isNew ? 'Created' : 'Changed'} topic ${topic} on ${namesOf(masters)}.`, ...notes]
+    const text = [`${isNew ? 'Created' : 'Changed'} topic ${topic} on ${namesOf(places)}.`, ...notes]
     return done(text, {
       topic,
-      brokers: masters.length,
+      brokers: places.length,
       ...(notes.length > 0 && { notes: notes.join('; ') }),
     })
   },
@@ -169,10 +152,11 @@ const createMany = verb('topic', 'create-many', {
     name: 'updateTopicList',
     flags: { 'f,filename': 'file', 'b,brokerAddr': 'broker', 'c,clusterName': 'cluster' },
   },
-  async run({ cluster, readFile }, input) {
+  async run(context, input) {
+    const cluster = new ScopedCluster(context, input)
     // loaded late, as the parser takes longer than most commands
     const { readTopicList } = await import('../cluster-file/config-lists.ts')
-    const configsFor = readTopicList(readFile(input.file))
+    const configsFor = readTopicList(context.readFile(input.file))
     const count = configsFor(new Map()).length
     const ordered: OrderedTopic[] = []
     const masters = await cluster.masters(input)
@@ -197,7 +181,7 @@ const createMany = verb('topic', 'create-many', {
       ...(created.size > 0 || changed === 0 ? [`${counted(created.size, 'topic')} created`] : []),
       ...(changed > 0 ? [`${counted(changed, 'topic')} changed`] : []),
     ]
-    const text = [`${counts.join(', ')} on ${namesOf(masters)}.`, ...firstFew(notes)]
+    const text = [`${counts.join(', ')} on ${namesOf(cluster.changed(masters))}.`, ...firstFew(notes)]
     return done(text, { topics: count, ...(notes.length > 0 && { notes: notes.join('; ') }) })
   },
 })
@@ -224,12 +208,14 @@ const remove = deletion('topic', 'delete', {
     const { cluster } = context
     const masters = await cluster.masters({ cluster: name, broker })
     const part = broker === undefined ? undefined : await partOf(cluster, topic, broker)
-    const having: BrokerAddress[] = []
-    for (const master of masters) {
-      if (await cluster.topicConfig(master.address, topic)) having.push(master)
-      await cluster.broker(master.address, RequestCode.DELETE_TOPIC_IN_BROKER, { topic })
-    }
-    await checkRetriesDeleted(cluster, having, topic)
+    const before = await mapTogether(masters, ({ address }) => cluster.topicConfig(address, topic))
+    const scoped = new ScopedCluster(context, { broker })
+    // the first master of a catalogue records the deletion. The others can have a topic that it never knew
+    for (const { address } of masters)
+      await scoped.broker(address, RequestCode.DELETE_TOPIC_IN_BROKER, { topic })
+    const running = masters.filter((_, index) => before[index])
+    await checkRetriesDeleted(cluster, running, topic)
+    const having = scoped.changed(running)
     const hadOnlyRoute = having.length === 0 && !part && (await routeOf(cluster, topic)) !== undefined
     const notes = part
       ? await leftoversOf(context, part)
@@ -266,25 +252,24 @@ const setPerm = verb('topic', 'perm', {
     name: 'updateTopicPerm',
     flags: { 't,topic': 'topic', 'p,perm': 'perm', 'b,brokerAddr': 'broker', 'c,clusterName': 'cluster' },
   },
-  async run({ cluster }, input) {
+  async run(context, input) {
     const { topic, perm } = input
+    const cluster = new ScopedCluster(context, input)
+    const masters = await cluster.masters(input)
+    const before = await mapTogether(masters, ({ address }) => cluster.topicConfig(address, topic))
     const rows: Row[] = []
-    for (const { address, brokerName } of await cluster.masters(input)) {
-      const known = await cluster.topicConfig(address, topic)
+    for (const [index, master] of masters.entries()) {
+      const known = before[index]
       if (!known) continue
-      await cluster.broker(address, RequestCode.UPDATE_AND_CREATE_TOPIC, {
-        topic,
-        defaultTopic: SystemTopic.AUTO_CREATE,
-        perm,
-        order: known.order,
-        topicSysFlag: known.topicSysFlag,
-        readQueueNums: known.readQueueNums,
-        writeQueueNums: known.writeQueueNums,
-        topicFilterType: known.topicFilterType,
-      })
-      rows.push({ broker: brokerName, before: permissionText(known.perm), now: permissionText(perm) })
+      await putTopicAt(cluster, master, { topic, perm }, known)
+      if (!cluster.hasReached(master) || (await context.cluster.topicConfig(master.address, topic)))
+        rows.push({
+          broker: master.brokerName,
+          before: permissionText(known.perm),
+          now: permissionText(perm),
+        })
     }
-    if (rows.length === 0)
+    if (!before.some(Boolean))
       throw new ClientError('topicNotExist', `topic ${topic} does not exist on these brokers`)
     return table(rows)
   },

@@ -1,6 +1,6 @@
 import { MqError } from '../../base/errors.ts'
-import { forEachInSteps, type Steps } from '../../base/steps.ts'
-import { alterAttributes, groupAttributeRules } from '../../protocol/model/attributes.ts'
+import { forEachInSteps, mapInSteps, type Steps } from '../../base/steps.ts'
+import { alterAttributes, groupAttributeRules, withoutRepeated } from '../../protocol/model/attributes.ts'
 import { checkGroup } from '../../protocol/model/names.ts'
 import {
   type SubscriptionGroupConfig,
@@ -8,6 +8,7 @@ import {
   subscriptionGroupConfig,
 } from '../../protocol/model/subscription-group-config.ts'
 import type { Broker } from '../broker.ts'
+import type { Changing } from './definitions.ts'
 
 /** Maximum number of queues of a topic, which also applies to retry topics. */
 const RETRY_QUEUES_MAX = 65_536
@@ -25,10 +26,13 @@ export class GroupAdmin {
    * @param wanted its attributes are changes of the current ones, as `+name` and `-name`
    * @throws MqError invalidParameter
    */
-  *putting(wanted: readonly SubscriptionGroupConfig[]): Steps {
-    const checked = yield* this.checking(wanted)
-    // another admin may have changed their attributes since the check
-    yield* forEachInSteps(checked, (each) => this.#broker.groups.put(this.#configOf(each)))
+  *putting(wanted: readonly SubscriptionGroupConfig[]): Steps<Changing> {
+    // another admin may change their attributes after the check
+    const edits = yield* mapInSteps(yield* this.checking(wanted), (each) => ({
+      name: each.groupName,
+      next: (present: SubscriptionGroupConfig | undefined) => this.#configOf(each, present),
+    }))
+    return yield* this.#broker.definitions.puttingGroups(edits)
   }
 
   /**
@@ -38,7 +42,10 @@ export class GroupAdmin {
    */
   *checking(wanted: readonly SubscriptionGroupConfig[]): Steps<SubscriptionGroupConfig[]> {
     const byName = new Map<string, SubscriptionGroupConfig>()
-    yield* forEachInSteps(wanted, (each) => byName.set(this.#configOf(each).groupName, each))
+    yield* forEachInSteps(wanted, (each) => {
+      this.#configOf(each, this.#broker.groups.get(each.groupName))
+      byName.set(each.groupName, each)
+    })
     return [...byName.values()]
   }
 
@@ -68,21 +75,20 @@ export class GroupAdmin {
   /**
    * Allows or forbids a group to read a topic.
    * @param isReadable undefined: changes nothing
-   * @returns whether the group may read the topic
    * @throws MqError groupNotExist, topicNotExist
    */
-  readable(group: string, topic: string, isReadable: boolean | undefined): boolean {
-    const { groups, topics } = this.#broker
+  setReadable(group: string, topic: string, isReadable: boolean | undefined): Changing {
+    const { definitions, groups, topics } = this.#broker
     // first, so that a refused request creates no group
-    topics.require(topic)
-    groups.forUse(group)
-    if (isReadable !== undefined && isReadable !== groups.mayRead(group, topic)) {
-      groups.setReadable(group, topic, isReadable)
-    }
-    return groups.mayRead(group, topic)
+    if (!definitions.topic(topic).config) topics.require(topic)
+    const config = groups.forUse(group)
+    return isReadable === undefined ? undefined : definitions.setReadable(config, topic, isReadable)
   }
 
-  #configOf(wanted: SubscriptionGroupConfig): SubscriptionGroupConfig {
+  #configOf(
+    wanted: SubscriptionGroupConfig,
+    present: SubscriptionGroupConfig | undefined,
+  ): SubscriptionGroupConfig {
     const { groupName, retryMaxTimes, retryQueueNums } = wanted
     checkGroup(groupName)
     if (retryQueueNums < 0 || retryQueueNums > RETRY_QUEUES_MAX) {
@@ -93,7 +99,10 @@ export class GroupAdmin {
     }
     if (retryMaxTimes < -1)
       throw new MqError('invalidParameter', `retryMaxTimes must be -1 or more, got ${retryMaxTimes}`)
-    const current = this.#broker.groups.get(groupName)?.attributes
-    return { ...wanted, attributes: alterAttributes(groupAttributeRules, current, wanted.attributes) }
+    const current = present?.attributes
+    const changes = this.#broker.definitions.shared
+      ? withoutRepeated(groupAttributeRules, current, wanted.attributes)
+      : wanted.attributes
+    return { ...wanted, attributes: alterAttributes(groupAttributeRules, current, changes) }
   }
 }

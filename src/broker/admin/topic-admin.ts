@@ -1,19 +1,22 @@
 import { MqError } from '../../base/errors.ts'
-import { forEachInSteps, forPartsInSteps, type Steps } from '../../base/steps.ts'
+import { forEachInSteps, mapInSteps, type Steps } from '../../base/steps.ts'
 import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
 import type { TopicOffset, TopicStats } from '../../protocol/body/topic-stats.ts'
-import { alterAttributes, topicAttributeRules } from '../../protocol/model/attributes.ts'
+import { alterAttributes, topicAttributeRules, withoutRepeated } from '../../protocol/model/attributes.ts'
+import type { ChangeScope } from '../../protocol/model/change-scope.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import { isDlqTopic, isRetryTopic, SystemTopic } from '../../protocol/model/names.ts'
 import { isValidPermission } from '../../protocol/model/permission.ts'
 import { physicalQueueCount, type QueueMapping } from '../../protocol/model/queue-mapping.ts'
-import { RESERVE_TIME, RETENTION_MS } from '../../protocol/model/reserve-time.ts'
+import { RESERVE_TIME } from '../../protocol/model/reserve-time.ts'
 import { TOPIC_QUEUES_MAX, type TopicConfig } from '../../protocol/model/topic-config.ts'
 import type { Broker } from '../broker.ts'
 import { storedMsAt } from '../offsets/stored-time.ts'
-import type { NamedSettings, SettingsChange } from '../retention/topic-retention.ts'
+import type { SettingsChange, TopicState } from '../retention/topic-retention.ts'
 import { shuttingDown } from '../shutting-down.ts'
 import { nextMapping } from '../static-topics/mapping-rules.ts'
+import { type Changing, isSameTable } from './definitions.ts'
+import type { NextTopic } from './shared-definitions.ts'
 
 /** Few enough for a response in time, also if all their queues must be opened. */
 const ENDS_PER_PAGE = 2000
@@ -39,24 +42,14 @@ export class TopicAdmin {
    * @param wanted its attributes are changes of the current ones, as `+name` and `-name`
    * @throws MqError invalidParameter
    */
-  *putting(wanted: readonly TopicChange[]): Steps {
-    const { policies, topicRetention, topics } = this.#broker
-    yield* forPartsInSteps(yield* this.checking(wanted), (part) => {
-      // another admin may have changed them since the check
-      const changed = part.flatMap((each) => this.#changeOf(each) ?? [])
-      // the policies first: a compacted topic must never exist without its own
-      const timed: string[] = []
-      for (const each of part) {
-        const settings = this.#policyChangeOf(each)
-        if (!settings) continue
-        const before = policies.of(each.topicName).configs.get(RETENTION_MS)
-        policies.set(each.topicName, settings.configs, settings.named)
-        if (settings.named.includes(RETENTION_MS) || settings.configs.get(RETENTION_MS) !== before)
-          timed.push(each.topicName)
-      }
-      if (changed.length > 0) topics.putAll(changed)
-      for (const topic of timed) topicRetention.dropOutdatedAttribute(topic)
-    })
+  *putting(wanted: readonly TopicChange[], scope?: ChangeScope, stated?: readonly string[]): Steps<Changing> {
+    // another admin may change them after the check
+    const edits = yield* mapInSteps(yield* this.checking(wanted), (each) => ({
+      name: each.topicName,
+      stated,
+      next: (present: TopicState) => this.#nextOf(each, present),
+    }))
+    return yield* this.#broker.definitions.puttingTopics(edits, scope)
   }
 
   /**
@@ -65,10 +58,13 @@ export class TopicAdmin {
    * @throws as `putting`
    */
   *checking(wanted: readonly TopicChange[]): Steps<TopicChange[]> {
+    const { definitions, topics } = this.#broker
     const byName = new Map<string, TopicChange>()
     yield* forEachInSteps(wanted, (each) => {
-      const changes = [this.#changeOf(each), this.#policyChangeOf(each)]
-      if (changes.some(Boolean)) this.#broker.topics.checkName(each.topicName)
+      const present = definitions.topic(each.topicName)
+      const { config, configs, named } = this.#nextOf(each, present)
+      const isSame = definitions.hasTopic(config) && isSameTable(configs, present.configs) && !named?.length
+      if (!isSame) topics.checkName(each.topicName)
       byName.set(each.topicName, each)
     })
     return [...byName.values()]
@@ -80,7 +76,7 @@ export class TopicAdmin {
    * @throws MqError invalidParameter
    */
   putStatic(wanted: TopicConfig, mapping: QueueMapping, isForced: boolean): void {
-    const { mappings, pulls, queries, settings, topics } = this.#broker
+    const { definitions, mappings, pulls, queries, settings, topics } = this.#broker
     const { topicName } = wanted
     if (mapping.topic !== topicName || mapping.bname !== settings.brokerName)
       throw new MqError(
@@ -89,11 +85,18 @@ export class TopicAdmin {
       )
     if (isRetryTopic(topicName) || isDlqTopic(topicName))
       throw new MqError('invalidParameter', `topic ${topicName} belongs to a group, and cannot be static`)
+    if (definitions.shared?.view.sharesOf(topicName))
+      throw new MqError(
+        'invalidParameter',
+        `topic ${topicName} is in the catalogue, and cannot become static`,
+      )
     const before = mappings.get(topicName)
     const next = nextMapping(before?.mapping, mapping, isForced)
-    const [config, policy] = [this.#configOf(wanted, next), this.#policyChangeOf(wanted)]
+    const present = definitions.topic(topicName)
+    const { config, configs, named } = this.#nextOf(wanted, present, next)
     topics.checkName(topicName)
-    if (policy) this.#broker.policies.set(topicName, policy.configs, policy.named)
+    if (named?.length || !isSameTable(configs, present.configs))
+      this.#broker.policies.set(topicName, configs, named)
     // the registration that follows the change of the topic includes the mapping
     topics.put(config)
     mappings.put(next)
@@ -109,9 +112,9 @@ export class TopicAdmin {
    * @returns undefined if it is done already
    * @throws MqError invalidParameter
    */
-  delete(name: string): Promise<void> | undefined {
+  delete(name: string, scope?: ChangeScope): Changing {
     if (name.trim() === '') throw new MqError('invalidParameter', 'the topic name is empty')
-    return this.#broker.deletions.deleteTopicSafely(name)
+    return this.#broker.definitions.deleteTopic(name, scope)
   }
 
   /**
@@ -206,25 +209,18 @@ export class TopicAdmin {
     return [...new Set([...clients.groupsSubscribedTo(topic), ...offsets.groupsOf(topic)])]
   }
 
-  /** Returns the new configuration of a topic; undefined if it has it already. */
-  #changeOf(wanted: TopicConfig): TopicConfig | undefined {
-    const { mappings, topics } = this.#broker
-    const config = this.#configOf(wanted, mappings.get(wanted.topicName)?.mapping)
-    const known = topics.get(wanted.topicName)
-    return known && !known.isSystem && isSameTopic(config, known.config) ? undefined : config
-  }
-
-  /** Returns the new policy of a topic; undefined if it stays. */
-  #policyChangeOf(wanted: TopicChange): NamedSettings | undefined {
-    const { policies, topicRetention } = this.#broker
-    const next = topicRetention.settingsAfter(wanted)
-    return next.named.length === 0 && isSameTable(next.configs, policies.of(wanted.topicName).configs)
-      ? undefined
-      : next
+  #nextOf(
+    wanted: TopicChange,
+    present: TopicState,
+    mapping = this.#broker.mappings.get(wanted.topicName)?.mapping,
+  ): NextTopic {
+    const config = this.#configOf(wanted, present.config, mapping)
+    return { config, ...this.#broker.topicRetention.settingsAfter(wanted, present) }
   }
 
   #configOf(
     { named: _named, policy: _policy, ...wanted }: TopicChange,
+    known: TopicConfig | undefined,
     mapping: QueueMapping | undefined,
   ): TopicConfig {
     const { perm, readQueueNums, topicName, writeQueueNums } = wanted
@@ -244,25 +240,17 @@ export class TopicAdmin {
         'invalidParameter',
         'MIXED message type is not supported: enableMixedMessageType is off',
       )
-    const known = this.#broker.topics.get(topicName)?.config
     // a tool can remove the time that it was shown
     const isShown = known && wanted.attributes.has(`-${RESERVE_TIME}`)
     const current = (isShown ? this.#broker.topicRetention.withReserveTime(known) : known)?.attributes
-    return { ...wanted, attributes: alterAttributes(topicAttributeRules, current, wanted.attributes) }
+    const changes = this.#broker.definitions.shared
+      ? withoutRepeated(topicAttributeRules, current, wanted.attributes)
+      : wanted.attributes
+    return { ...wanted, attributes: alterAttributes(topicAttributeRules, current, changes) }
   }
 }
 
 function checkQueueNums(name: string, value: number, min: number): void {
   if (value >= min && value <= TOPIC_QUEUES_MAX) return
   throw new MqError('invalidParameter', `${name} must be from ${min} to ${TOPIC_QUEUES_MAX}, got ${value}`)
-}
-
-function isSameTopic(config: TopicConfig, known: TopicConfig): boolean {
-  const { attributes, ...rest } = config
-  const isSameRest = Object.entries(rest).every(([name, value]) => known[name as keyof TopicConfig] === value)
-  return isSameRest && isSameTable(attributes, known.attributes)
-}
-
-function isSameTable(one: ReadonlyMap<string, string>, other: ReadonlyMap<string, string>): boolean {
-  return one.size === other.size && [...one].every(([name, value]) => other.get(name) === value)
 }

@@ -36,6 +36,7 @@ import { QueueTraffic } from '../counts/queue-traffic.ts'
 import type { Role } from '../role.ts'
 import { type LargeMetadataTable, NEW_VERSION } from './metadata.ts'
 import { TopicIds } from './topic-ids.ts'
+import { TopicPending } from './topic-pending.ts'
 import { planReplacement, type TopicReplacement } from './topic-replacement.ts'
 import { readTopicRow, type TopicRow, topicRowJson } from './topic-row.ts'
 
@@ -73,6 +74,9 @@ export interface Topic {
   isDeleted: boolean
 }
 
+/** How a client uses a missing topic: it sends to this broker, asks for a route, or needs all queues here. */
+export type TopicUse = 'send' | 'route' | 'oneBroker'
+
 /** Functions of the store that the table needs. */
 export interface TopicStore {
   readonly features: FeatureLevel
@@ -101,6 +105,12 @@ export class TopicTable implements LargeMetadataTable {
   onDeleted: () => void = () => undefined
   /** Whether virtual hosts need a login although topics need none. */
   locksStreams: () => boolean = () => false
+  /**
+   * Creates a client's new topic in the catalogue.
+   * @returns `TopicPending.created`; undefined if the topic belongs to this broker alone
+   * @throws MqError topicNotExist if only other groups have it
+   */
+  share: (config: TopicConfig, use: TopicUse) => Promise<void> | undefined = () => undefined
   dataVersion: DataVersion = DATA_VERSION_ZERO
   readonly ids: TopicIds<Topic>
   readonly #role: Role
@@ -236,18 +246,21 @@ export class TopicTable implements LargeMetadataTable {
   }
 
   /**
-   * Creates or changes a topic for an admin.
+   * Creates or changes a topic of this broker. Requests use `Definitions`.
    * @throws MqError invalidParameter
    */
   put(config: TopicConfig): void {
     this.putAll([config])
   }
 
-  /** Like `put` for several topics. If one is refused, none is changed. */
-  putAll(configs: readonly TopicConfig[]): void {
+  /**
+   * Like `put` for several topics. If one is refused, none is changed.
+   * @param id for a single new topic
+   */
+  putAll(configs: readonly TopicConfig[], id?: string): void {
     for (const { topicName } of configs) this.checkName(topicName)
     for (const { topicName } of configs) this.useName(topicName)
-    this.#put(configs)
+    this.#put(configs, id)
   }
 
   /** @throws MqError invalidParameter unless an admin may create or change this topic */
@@ -295,11 +308,13 @@ export class TopicTable implements LargeMetadataTable {
    * Returns the topic that a client sends to. Creates it like `defaultTopic` if it does not exist
    * (docs/protocol/requests.md#new-topics-and-groups), and marks it if the client belongs to a
    * unit.
-   * @throws MqError topicNotExist if the topic must not be created; notMaster
+   * @throws MqError topicNotExist if the topic must not be created; notMaster; TopicPending
    */
   forSend(name: string, defaultTopic: string, clientQueueNums: number, isUnitMode = false): Topic {
     const topicSysFlag = isUnitMode ? TopicSysFlag.UNIT : 0
-    return this.#topics.get(name) ?? this.#create(name, defaultTopic, clientQueueNums, { topicSysFlag })
+    return (
+      this.#topics.get(name) ?? this.#create(name, defaultTopic, clientQueueNums, { topicSysFlag }, 'send')
+    )
   }
 
   /**
@@ -315,10 +330,24 @@ export class TopicTable implements LargeMetadataTable {
       throw new MqError('topicNotExist', `topic ${name} does not exist, and only the broker creates it`)
     const { defaultTopicQueueNums, enableMixedMessageType } = this.#settings
     const attributes = new Map(enableMixedMessageType === false ? [] : [['message.type', 'MIXED']])
-    return this.#create(name, SystemTopic.AUTO_CREATE, defaultTopicQueueNums, { attributes })
+    return this.#create(name, SystemTopic.AUTO_CREATE, defaultTopicQueueNums, { attributes }, 'route')
   }
 
-  #create(name: string, defaultTopic: string, clientQueueNums: number, given: Partial<TopicConfig>): Topic {
+  /** Like `forSend`, for a topic with exactly so many queues, all on this broker. */
+  forOneBroker(name: string, queueNums: number): Topic {
+    const queues = { readQueueNums: queueNums, writeQueueNums: queueNums }
+    return (
+      this.#topics.get(name) ?? this.#create(name, SystemTopic.AUTO_CREATE, queueNums, queues, 'oneBroker')
+    )
+  }
+
+  #create(
+    name: string,
+    defaultTopic: string,
+    clientQueueNums: number,
+    given: Partial<TopicConfig>,
+    use: TopicUse,
+  ): Topic {
     if (this.isCopy)
       throw new MqError('notMaster', `this broker is a slave: only its master can create topic ${name}`)
     const template = this.#topics.get(defaultTopic)?.config
@@ -332,7 +361,7 @@ export class TopicTable implements LargeMetadataTable {
         `topic ${name} does not exist, and cannot be created from ${defaultTopic}: create the topic first`,
       )
     }
-    if (this.#autoCreated.size >= this.#settings.autoCreatedTopicsMax) {
+    if (this.#autoCreated.size >= this.#settings.autoCreatedTopicsMax && !this.#autoCreated.has(name)) {
       throw new MqError(
         'topicNotExist',
         `cannot create topic ${name}: clients have already created ${this.#autoCreated.size} topics (autoCreatedTopicsMax)`,
@@ -346,9 +375,15 @@ export class TopicTable implements LargeMetadataTable {
       )
     }
     this.useName(name)
-    this.#autoCreated.add(name)
     const perm = template.perm & ~Permission.INHERIT
-    this.#put([topicConfig(name, { ...given, readQueueNums: queueNums, writeQueueNums: queueNums, perm })])
+    const config = topicConfig(name, { readQueueNums: queueNums, writeQueueNums: queueNums, perm, ...given })
+    const created = this.share(config, use)
+    this.#autoCreated.add(name)
+    if (created) {
+      created.catch(() => this.#autoCreated.delete(name))
+      throw new TopicPending(name, created)
+    }
+    this.#put([config])
     return this.require(name)
   }
 
@@ -468,9 +503,9 @@ export class TopicTable implements LargeMetadataTable {
     this.#set({ config: topicConfig(name, given), storedId: this.#topics.get(name)?.storedId })
   }
 
-  #put(configs: readonly TopicConfig[]): void {
+  #put(configs: readonly TopicConfig[], id?: string): void {
     const topics = configs.map((config) =>
-      this.#set({ config, storedId: this.#storedIdOf(config.topicName) }),
+      this.#set({ config, storedId: this.#storedIdOf(config.topicName, id) }),
     )
     this.dataVersion = nextDataVersion(this.dataVersion, this.#clock.nowMs())
     for (const topic of topics) this.onChange(`+${writeFastJson(topicRowJson(topic))}`)
@@ -478,10 +513,10 @@ export class TopicTable implements LargeMetadataTable {
   }
 
   /** Only a new topic gets an id, and none that clients cannot address by one. */
-  #storedIdOf(name: string): string | undefined {
+  #storedIdOf(name: string, id: string | undefined): string | undefined {
     const known = this.#topics.get(name)
     if (known || this.isCopy || this.isSystem(name) || isRetryTopic(name)) return known?.storedId
-    return this.ids.draw(name)
+    return id ?? this.ids.draw(name)
   }
 
   #set(row: TopicRow): Topic {

@@ -13,7 +13,6 @@ import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
 import { KeyedTable } from '../metadata/keyed-table.ts'
 import type { SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
 import type { TableCodec } from '../metadata/table-codec.ts'
-import type { TopicTable } from '../metadata/topic-table.ts'
 
 /** End of the line of a deleted setting. Earlier versions ignore this field, and keep the setting. */
 const DELETED = ',"isDeleted":true}'
@@ -56,12 +55,16 @@ export class MessageRequestModes implements BrokerFeature {
   })
   readonly tables = [this.table]
   readonly #settings: BrokerSettings
-  readonly #topics: TopicTable
+  readonly #hasTopic: (name: string) => boolean
   readonly #groups: SubscriptionGroupTable
 
-  constructor(parts: { settings: BrokerSettings; topics: TopicTable; groups: SubscriptionGroupTable }) {
+  constructor(parts: {
+    settings: BrokerSettings
+    hasTopic: (name: string) => boolean
+    groups: SubscriptionGroupTable
+  }) {
     this.#settings = parts.settings
-    this.#topics = parts.topics
+    this.#hasTopic = parts.hasTopic
     this.#groups = parts.groups
   }
 
@@ -84,7 +87,7 @@ export class MessageRequestModes implements BrokerFeature {
     const { consumerGroup, topic } = setting
     if (isRetryTopic(topic)) throw new MqError('noPermission', 'retry topic is not allowed to set mode')
     const isLmq = this.#settings.enableLmq && isLmqName(topic)
-    if (!isLmq && !this.#topics.get(parseLightName(topic)?.parent ?? topic))
+    if (!isLmq && !this.#hasTopic(parseLightName(topic)?.parent ?? topic))
       throw new MqError('topicNotExist', `topic[${topic}] not exist`)
     // the mode is usually set before the first consumer starts
     this.#groups.forUse(consumerGroup)

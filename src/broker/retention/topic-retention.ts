@@ -26,9 +26,17 @@ export interface SettingsChange {
 }
 
 /** The arguments of `TopicPolicies.set`. */
-export interface NamedSettings {
+interface NamedSettings {
   readonly configs: Settings
   readonly named: readonly string[]
+}
+
+/** A topic and its settings, from the tables or from the catalogue. */
+export interface TopicState {
+  /** Undefined if it does not exist. */
+  readonly config: TopicConfig | undefined
+  readonly configs: Settings
+  readonly isAdopted: boolean
 }
 
 interface Parts {
@@ -69,10 +77,15 @@ export class TopicRetention {
     this.#parts.policies.adopt(topic, DELETED_RECORDS)
   }
 
+  stateOf(topic: string): TopicState {
+    const { configs, isAdopted } = this.#parts.policies.of(topic)
+    return { config: this.#parts.topics.get(topic)?.config, configs, isAdopted }
+  }
+
   /** The settings without a time that the attribute gives. A cluster file then has that time once, as it was set. */
-  givenSettingsOf(topic: string): Settings {
-    const { configs } = this.#parts.policies.of(topic)
-    return this.#isTimeOfAttribute(topic) ? withValue(configs, RETENTION_MS, undefined) : configs
+  givenSettingsOf(topic: string, state: TopicState = this.stateOf(topic)): Settings {
+    const { configs } = state
+    return isTimeOfAttribute(state) ? withValue(configs, RETENTION_MS, undefined) : configs
   }
 
   /** A topic for RocketMQ's tools, which know only the attribute. */
@@ -83,9 +96,8 @@ export class TopicRetention {
   }
 
   /** The settings after a request. If it sets both times, the longer one applies. */
-  settingsAfter(change: SettingsChange): NamedSettings {
-    const { attributes, named = [], policy, topicName } = change
-    const before = this.#parts.policies.of(topicName)
+  settingsAfter(change: SettingsChange, before: TopicState): NamedSettings {
+    const { attributes, named = [], policy } = change
     const configs = policy ?? before.configs
     const [stated, present] = [policy?.get(RETENTION_MS), before.configs.get(RETENTION_MS)]
     const time = retentionOfHours(attributes.get(`+${RESERVE_TIME}`))
@@ -96,11 +108,11 @@ export class TopicRetention {
       }
     const isRemoved = attributes.has(`-${RESERVE_TIME}`)
     // a stored attribute without effect can go, and leave the time that has one
-    const isReset = this.#isTimeOfAttribute(topicName)
+    const isReset = isTimeOfAttribute(before)
       ? isRemoved || attributes.has(`+${RESERVE_TIME}`)
-      : isRemoved && this.#attributeOf(topicName) === undefined
+      : isRemoved && !before.config?.attributes.has(RESERVE_TIME)
     if (isReset) return { configs: withValue(configs, RETENTION_MS, stated), named }
-    const isKept = this.#isTimeOfAttribute(topicName) && !named.includes(RETENTION_MS)
+    const isKept = isTimeOfAttribute(before) && !named.includes(RETENTION_MS)
     return { configs: isKept ? withValue(configs, RETENTION_MS, stated ?? present) : configs, named }
   }
 
@@ -143,18 +155,14 @@ export class TopicRetention {
     return this.#parts.topics.get(topic)?.config.attributes.get(RESERVE_TIME)
   }
 
-  #isTimeOfAttribute(topic: string): boolean {
-    const { configs, isAdopted } = this.#parts.policies.of(topic)
-    return (
-      isAdopted &&
-      configs.has(RETENTION_MS) &&
-      configs.get(RETENTION_MS) === retentionOfHours(this.#attributeOf(topic))
-    )
-  }
-
   #hasOutdatedAttribute(topic: string): boolean {
-    return retentionOfHours(this.#attributeOf(topic)) !== undefined && !this.#isTimeOfAttribute(topic)
+    return retentionOfHours(this.#attributeOf(topic)) !== undefined && !isTimeOfAttribute(this.stateOf(topic))
   }
+}
+
+function isTimeOfAttribute({ config, configs, isAdopted }: TopicState): boolean {
+  const time = configs.get(RETENTION_MS)
+  return isAdopted && time !== undefined && time === retentionOfHours(config?.attributes.get(RESERVE_TIME))
 }
 
 function withValue(settings: Settings, name: string, value: string | undefined): Settings {

@@ -21,10 +21,17 @@ export const CONSUMER_GROUPS: Kind<ConsumerGroupEntry> = {
   read: (fields) => consumerGroupEntry(readSubscriptionGroupConfig(fields), fields.texts('unreadable')),
 }
 
+/** The time makes a second deletion differ from the first. */
+type LeftOffsets = { readonly consumerGroup: string; readonly group: string; readonly deletedMs: number }
+
 /** The offsets of a deleted consumer group at a group that was down. That group deletes them, and then the entry. */
-export const LEFT_OFFSETS: Kind<{ readonly consumerGroup: string; readonly group: string }> = {
+export const LEFT_OFFSETS: Kind<LeftOffsets> = {
   name: 'left-offsets',
-  read: (fields) => ({ consumerGroup: fields.text('consumerGroup'), group: fields.text('group') }),
+  read: (fields) => ({
+    consumerGroup: fields.text('consumerGroup'),
+    group: fields.text('group'),
+    deletedMs: fields.integer('deletedMs'),
+  }),
 }
 
 export function consumerGroupEntry(

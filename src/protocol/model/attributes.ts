@@ -85,6 +85,21 @@ export function alterAttributes(
   return altered
 }
 
+/** Leaves out the changes that are in effect. A tool repeats them at each broker of a catalogue. */
+export function withoutRepeated(
+  rules: AttributeRules,
+  current: ReadonlyMap<string, string> | undefined,
+  changes: ReadonlyMap<string, string>,
+): ReadonlyMap<string, string> {
+  const left = new Map(changes)
+  for (const name of current ? Object.keys(rules) : []) {
+    const value = current?.get(name)
+    if (value === undefined) left.delete(`-${name}`)
+    else if (value === changes.get(`+${name}`)) left.delete(`+${name}`)
+  }
+  return left
+}
+
 function checkChange(
   rules: AttributeRules,
   current: ReadonlyMap<string, string> | undefined,

@@ -90,7 +90,7 @@ export class ClusterRoutes implements GrpcCluster {
   }
 
   #routesOf(topic: string, { listed, others }: View): BrokerRoute[] {
-    const own = this.#own.routeOf(topic, false)
+    const own = this.#own.routeOf(topic)
     const all = new Map(others)
     if (!own.isSlave) all.set(this.#broker.settings.brokerName, own)
     if ([...all.values()].some((route) => route?.topic?.isStatic))
@@ -153,7 +153,7 @@ export class ClusterRoutes implements GrpcCluster {
     } catch (error) {
       if (before) return this.#keep(topic, before)
       const having = [...(await this.#askUnlisted([], topic, undefined))].filter(([, route]) => route?.topic)
-      if (having.length === 0 && !this.#own.routeOf(topic, false).topic) throw error
+      if (having.length === 0 && !this.#own.routeOf(topic).topic) throw error
       return this.#keep(topic, { listed, others: new Map(having) })
     }
     const brokers = listed?.groups ?? []
@@ -190,7 +190,7 @@ export class ClusterRoutes implements GrpcCluster {
   #needsCreation(topic: string, others: View['others']): boolean {
     const { topics } = this.#broker
     if (groupOfTopic(topic) !== undefined || topics.isSystem(topic)) return false
-    const routes = [this.#own.routeOf(topic, false), ...others.values()]
+    const routes = [this.#own.routeOf(topic), ...others.values()]
     if (routes.some((route) => route?.topic?.isNew)) return true
     return !topics.get(topic) && [...others.values()].every((route) => route?.ports && !route.topic)
   }
@@ -208,7 +208,7 @@ export class ClusterRoutes implements GrpcCluster {
       const route = others.get(brokerName)
       return route ? !route.topic : !others.has(brokerName)
     })
-    this.#own.routeOf(topic, true)
+    await this.#own.create(topic)
     for (const [name, route] of await this.#ask(lacking, topic, true))
       if (!route || route.topic) others.set(name, route)
     this.#placements.outdate(topic)

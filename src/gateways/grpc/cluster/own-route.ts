@@ -1,5 +1,6 @@
 import { MqError } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
+import { whenCreated } from '../../../broker/metadata/topic-pending.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
 import type { PeerCalls } from '../../../cluster/peer-calls.ts'
 import { GRPC_ROUTE } from '../../../protocol/peer/grpc-calls.ts'
@@ -17,36 +18,36 @@ export class OwnRoute {
 
   constructor(broker: Broker, calls: PeerCalls) {
     this.#broker = broker
-    calls.serve(GRPC_ROUTE, ({ creates, topic }) => this.routeOf(topic, creates))
+    calls.serve(GRPC_ROUTE, async ({ creates, topic }) => {
+      if (creates) await this.create(topic)
+      return this.routeOf(topic)
+    })
+  }
+
+  /** Returns the part of this broker in the route of a topic. */
+  routeOf(name: string): GrpcRoute {
+    const { role, topics } = this.#broker
+    if (role.isSlave) return { isSlave: true }
+    const topic = topics.get(name)
+    return { isSlave: false, ports: this.ports(), topic: topic && this.#routed(topic) }
   }
 
   /**
-   * Returns the part of this broker in the route of a topic.
-   * @param creates whether a missing topic is created, if this broker allows that and listens for gRPC
-   * @throws MqError invalidParameter
+   * Creates a missing topic, if this broker allows that and listens for gRPC.
+   * @throws MqError invalidParameter, busy
    */
-  routeOf(name: string, creates: boolean): GrpcRoute {
-    const { role, topics } = this.#broker
-    if (role.isSlave) return { isSlave: true }
-    const ports = this.ports()
-    const topic = topics.get(name) ?? (creates && ports ? this.#create(name) : undefined)
-    return { isSlave: false, ports, topic: topic && this.#routed(topic) }
-  }
-
-  #create(name: string): Topic | undefined {
-    const { host, topics } = this.#broker
+  async create(name: string): Promise<void> {
+    const { host, role, topics } = this.#broker
+    if (role.isSlave || !this.ports() || topics.get(name)) return
     try {
-      const topic = topics.forAllTypes(name)
-      this.#createdMs.set(topic, host.clock.monoMs())
-      return topic
+      await whenCreated(() => this.#createdMs.set(topics.forAllTypes(name), host.clock.monoMs()))
     } catch (error) {
-      if (error instanceof MqError && error.kind === 'topicNotExist') return undefined
-      throw error
+      if (!(error instanceof MqError && error.kind === 'topicNotExist')) throw error
     }
   }
 
   #routed(topic: Topic): RoutedTopic {
-    const { host, mappings, settings } = this.#broker
+    const { definitions, host, mappings, settings } = this.#broker
     const { attributes, perm, writeQueueNums } = topic.config
     return {
       readQueueNums: topic.readQueueNums,
@@ -54,7 +55,9 @@ export class OwnRoute {
       perm: perm & settings.brokerPermission,
       messageType: attributes.get('message.type') ?? 'NORMAL',
       isStatic: mappings.get(topic.name) !== undefined,
-      isNew: host.clock.monoMs() - (this.#createdMs.get(topic) ?? Number.NEGATIVE_INFINITY) < NEW_MS,
+      isNew:
+        definitions.shared?.view.isNew(topic.name, NEW_MS) ??
+        host.clock.monoMs() - (this.#createdMs.get(topic) ?? Number.NEGATIVE_INFINITY) < NEW_MS,
     }
   }
 }

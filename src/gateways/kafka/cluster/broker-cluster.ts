@@ -35,6 +35,7 @@ export class BrokerCluster implements KafkaCluster {
   readonly isLeader: boolean
   /** Called when the gateway ends. Other brokers get an empty node list until the next one begins. */
   readonly close: () => void
+  readonly #broker: Broker
   readonly #clock: Clock
   readonly #source: NodeSource
   readonly #topics: SpreadTopics
@@ -46,6 +47,7 @@ export class BrokerCluster implements KafkaCluster {
   constructor({ broker, cluster, history, own }: Parts) {
     const { host, settings, topics } = broker
     this.isLeader = cluster.role === 'leader'
+    this.#broker = broker
     this.#clock = host.clock
     this.#cluster = cluster
     this.#source = history.sourceOf(broker, cluster, own)
@@ -85,7 +87,11 @@ export class BrokerCluster implements KafkaCluster {
     return this.#present.leaderId
   }
 
+  /** The catalogue knows groups that are down, and the NameServers know brokers outside the catalogue. */
   isElsewhere(topic: string): boolean {
+    const { definitions, settings } = this.#broker
+    const shares = definitions.shared?.view.sharesOf(topic)
+    if (shares && (shares.length > 1 || shares[0]?.group !== settings.brokerName)) return true
     return this.#topics.isElsewhere(topic)
   }
 

@@ -181,6 +181,7 @@ export class RunningFetch {
     const topic = permittedTopic(this.#parts, this.#call, name, ['Sub'])
     if (typeof topic === 'number') return topic
     if (!this.#isReadable(topic)) return ErrorCode.TOPIC_AUTHORIZATION_FAILED
+    this.#parts.state.usedTopics.note(topic.name)
     return { topic, offsets: first && groups.find(this.#call, topic, first) }
   }
 

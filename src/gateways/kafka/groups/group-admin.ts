@@ -224,12 +224,12 @@ class GroupAdmin {
 
   /** @returns an error code */
   async delete(caller: KafkaCaller, groupId: string): Promise<number> {
-    const { deletions, groups, offsets } = this.#parts.broker
+    const { definitions, groups, offsets } = this.#parts.broker
     const name = findGroup(caller, groupId, ['Delete'])
     if (typeof name !== 'string') return name.errorCode
     if (!groups.get(name) && offsets.topicsOf(name).length === 0) return ErrorCode.GROUP_ID_NOT_FOUND
     if (this.#summaryOf(name).state !== 'Empty') return ErrorCode.NON_EMPTY_GROUP
-    await deletions.deleteGroup(name, true)
+    await definitions.deleteGroup(name, true, 'broker')
     return ErrorCode.NONE
   }
 

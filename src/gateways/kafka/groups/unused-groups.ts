@@ -100,11 +100,12 @@ export class UnusedGroups {
 
   /** A group that an admin has changed stays. */
   #isUnused(name: string, { members }: StoredKafkaGroup): boolean {
-    const { clients, groups } = this.#parts.broker
+    const { clients, definitions, groups } = this.#parts.broker
     const config = groups.get(name)
     if (!config || members !== '' || this.#isLive(name)) return false
     return (
       !clients.consumerGroup(name) &&
+      !definitions.shared?.groups.has(name) &&
       !this.#parts.state.producerTransactions.pendingOffsets.hasGroup(name) &&
       groups.forbiddenOf([config]).size === 0 &&
       isDeepStrictEqual(config, subscriptionGroupConfig(name))

@@ -25,6 +25,7 @@ export function admitted(parts: GatewayParts, sent: SentBatch): AdmittedBatch {
     throw new MqError('noPermission', `the user has no permission to send to topic ${topicName}`)
   const topic = findTopic(parts, topicName)
   if (!isTopic(topic)) throw new Refusal(topic.errorCode, topic.errorMessage)
+  parts.state.usedTopics.note(topic.name)
   if (!hasPartition(topic, index))
     throw new Refusal(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic ${topicName} has no partition ${index}`)
   if (!isWritable(topic.config.perm & settings.brokerPermission))

@@ -9,7 +9,8 @@ import { KafkaGroups } from './kafka-groups.ts'
 import { KafkaOffsets } from './kafka-offsets.ts'
 import { ProducerIds } from './producer-ids.ts'
 import { ProducerTransactions } from './producer-transactions.ts'
-import { TopicForms } from './topic-forms.ts'
+import { type FormSettings, TopicForms } from './topic-forms.ts'
+import { UsedTopics } from './used-topics.ts'
 
 /** Clusters that were created at this feature level or later get a random id. */
 const RANDOM_ID_LEVEL = 4
@@ -24,6 +25,7 @@ export class KafkaState implements BrokerFeature {
   readonly producerIds: ProducerIds
   readonly producerTransactions: ProducerTransactions
   readonly topicForms: TopicForms
+  readonly usedTopics: UsedTopics
   readonly tables: readonly StoredTable[]
   readonly #broker: Broker
 
@@ -46,12 +48,15 @@ export class KafkaState implements BrokerFeature {
     this.producerIds = ids
     this.producerTransactions = transactions
     this.topicForms = new TopicForms(broker)
+    this.usedTopics = new UsedTopics(broker, kafkaGroups, this.topicForms)
+    broker.definitions.pinnedTopics = () => this.usedTopics.list()
     this.tables = [
       kafkaGroups.table,
       kafkaOffsets.table,
       ids.table,
       ...transactions.tables,
       this.topicForms.table,
+      this.usedTopics.table,
     ]
     claims.add(kafkaGroups)
     offsets.metadata = kafkaOffsets
@@ -72,6 +77,12 @@ export class KafkaState implements BrokerFeature {
       this.producerIds.storeClusterId(idFrom(this.#broker.host.random.fork('cluster id').bytes(16)))
     this.kafkaGroups.start(takeover.mayHaveLost)
     this.producerTransactions.start(takeover)
+  }
+
+  /** Called when a Kafka client has created a topic. */
+  topicCreated(topic: string, settings: FormSettings): void {
+    this.topicForms.created(topic, settings)
+    this.usedTopics.note(topic)
   }
 
   clockSet(byMs: number): void {

@@ -113,8 +113,8 @@ async function alter<Config>(
   nextOf: (configs: readonly Config[], before: Configs) => Configs,
   nameOf?: (config: Config) => string,
 ): Promise<Response> {
-  const { policies } = parts.broker
-  const errors = await resultsOf(parts, resources, ({ configs, name, type }): undefined => {
+  const { definitions, policies } = parts.broker
+  const errors = await resultsOf(parts, resources, async ({ configs, name, type }): Promise<undefined> => {
     if (type !== ResourceType.TOPIC)
       throw new Refusal(
         ErrorCode.INVALID_REQUEST,
@@ -122,10 +122,15 @@ async function alter<Config>(
       )
     requireRight(caller, name, ['Update'])
     const topic = requireTopic(parts, name)
-    const before = policies.of(topic.name).configs
-    const next = nextOf(configs, before)
-    checkFulfilled(parts, next, before)
-    if (!validateOnly) policies.set(topic.name, next, nameOf && configs.map(nameOf))
+    const checked = (before: Configs): Configs => {
+      const next = nextOf(configs, before)
+      checkFulfilled(parts, next, before)
+      return next
+    }
+    const named = nameOf && configs.map(nameOf)
+    if (validateOnly) checked(policies.of(topic.name).configs)
+    else
+      await definitions.changeTopic(topic.name, (present) => ({ configs: checked(present.configs), named }))
   })
   return { resources: resources.map(({ name, type }, index) => ({ name, type, ...errors[index] })) }
 }

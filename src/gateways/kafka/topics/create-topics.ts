@@ -117,10 +117,15 @@ export function createTopicsHandler(parts: GatewayParts): AnyHandler {
     handle: async ({ topics: all, validateOnly }, call) => {
       const { repeated, topics } = distinct(all)
       await parts.cluster.lookUp?.(storedTopicsOf(topics.map(({ name }) => name)))
-      const results = await resultsOf(parts, topics, (wanted) => {
+      const results = await resultsOf(parts, topics, async (wanted) => {
         if (repeated.has(wanted.name))
           throw new Refusal(ErrorCode.INVALID_REQUEST, 'the request names this topic more than once')
-        return encode(CreateTopics, call.version, createdTopic, create(parts, wanted, validateOnly, call))
+        return encode(
+          CreateTopics,
+          call.version,
+          createdTopic,
+          await create(parts, wanted, validateOnly, call),
+        )
       })
       return { topics: topics.map(({ name }, index) => ({ name, ...results[index] })) }
     },
@@ -140,18 +145,16 @@ export function createPartitionsHandler(parts: GatewayParts): AnyHandler {
         details: [`partitions=${count}`],
       })),
     handle: async ({ topics, validateOnly }, call) => {
-      const errors = await resultsOf(parts, topics, ({ count, name }): undefined => {
+      const errors = await resultsOf(parts, topics, async ({ count, name }): Promise<undefined> => {
         requireRight(call, name, ['Update'])
         const topic = requireTopic(parts, name)
         checkPartitionCount(count)
-        const now = partitionCountOf(topic)
-        if (count <= now)
-          throw new Refusal(
-            ErrorCode.INVALID_PARTITIONS,
-            `topic ${name} has ${now} partitions already: ask for more`,
-          )
-        if (!validateOnly)
-          parts.broker.topics.put({ ...topic.config, readQueueNums: count, writeQueueNums: count })
+        checkGrowth(name, partitionCountOf(topic), count)
+        if (validateOnly) return
+        await parts.broker.definitions.changeTopic(topic.name, ({ config }) => {
+          checkGrowth(name, config.writeQueueNums, count)
+          return { config: { ...config, readQueueNums: count, writeQueueNums: count } }
+        })
       })
       return { topics: topics.map(({ name }, index) => ({ name, ...errors[index] })) }
     },
@@ -169,12 +172,17 @@ function distinct(all: readonly Wanted[]): { topics: Wanted[]; repeated: Set<str
   return { topics: [...byName.values()], repeated }
 }
 
-function create(parts: GatewayParts, wanted: Wanted, validateOnly: boolean, caller: KafkaCaller): Created {
+async function create(
+  parts: GatewayParts,
+  wanted: Wanted,
+  validateOnly: boolean,
+  caller: KafkaCaller,
+): Promise<Created> {
   const { broker, cluster } = parts
   const { name } = wanted
   requireRight(caller, name, ['Create'])
   const found = findTopic(parts, name)
-  if (isTopic(found)) throw new Refusal(ErrorCode.TOPIC_ALREADY_EXISTS, `topic ${name} already exists`)
+  if (isTopic(found)) throw alreadyExists(name)
   if (found.errorCode !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
     throw new Refusal(found.errorCode, found.errorMessage)
   const stored = storedTopicOf(name) as string
@@ -186,11 +194,25 @@ function create(parts: GatewayParts, wanted: Wanted, validateOnly: boolean, call
   checkFulfilled(parts, own)
   const created = { name, partitionCount, replicationFactor, configs: allConfigsOf(parts, own) }
   if (validateOnly) return created
-  // the policy first: a compacted topic must never exist without it
-  broker.policies.set(stored, own)
-  parts.state.topicForms.created(stored, parts.settings)
-  broker.topics.put(topicConfig(stored, { readQueueNums: partitionCount, writeQueueNums: partitionCount }))
+  const config = topicConfig(stored, { readQueueNums: partitionCount, writeQueueNums: partitionCount })
+  await broker.definitions.putTopic(stored, (present) => {
+    if (present.config) throw alreadyExists(name)
+    return { config, configs: own }
+  })
+  parts.state.topicCreated(stored, parts.settings)
   return { ...created, topicId: topicIdOf(parts, broker.topics.require(stored)) }
+}
+
+function alreadyExists(name: string): Refusal {
+  return new Refusal(ErrorCode.TOPIC_ALREADY_EXISTS, `topic ${name} already exists`)
+}
+
+function checkGrowth(name: string, now: number, count: number): void {
+  if (count <= now)
+    throw new Refusal(
+      ErrorCode.INVALID_PARTITIONS,
+      `topic ${name} has ${now} partitions already: ask for more`,
+    )
 }
 
 function wantedPartitionCount({ settings }: GatewayParts, { assignments, partitionCount }: Wanted): number {

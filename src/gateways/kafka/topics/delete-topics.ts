@@ -65,7 +65,7 @@ export function deleteTopicsHandler(parts: GatewayParts): AnyHandler {
       const results = await resultsOf(parts, references, async (reference): Promise<TopicReference> => {
         const name = deletableNameOf(parts, reference, call)
         const topic = requireTopic(parts, name)
-        await broker.deletions.deleteTopicSafely(topic.name)
+        await broker.definitions.deleteTopic(topic.name, 'broker')
         return { name, topicId: topicIdOf(parts, topic) }
       })
       return { topics: references.map((reference, index) => ({ ...reference, ...results[index] })) }

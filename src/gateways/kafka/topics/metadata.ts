@@ -1,9 +1,9 @@
 import type { Action } from '../../../auth/policy.ts'
-import { MqError } from '../../../base/errors.ts'
+import { MqError, messageOf } from '../../../base/errors.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
+import { TopicPending } from '../../../broker/metadata/topic-pending.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
 import type { KafkaNode } from '../../../protocol/model/kafka-nodes.ts'
-import { SystemTopic } from '../../../protocol/model/names.ts'
 import {
   AclOperation,
   authorizedOperations,
@@ -51,6 +51,9 @@ const OPERATIONS: OperationTable = [
 ]
 
 const MAY_CREATE_SINCE = 4
+
+/** How long a response waits for the catalogue. Later responses of its connection wait too, and clients ask again. */
+const CREATION_MS_MAX = 500
 
 const topicEntry = struct({
   errorCode: int16,
@@ -202,8 +205,23 @@ class TopicLists {
       if (entry.name) names.delete(entry.name)
       await add(entry)
     }
-    for (const name of names) await add(this.#named(name, mayCreate, caller))
+    for await (const entry of this.#allNamed(names, mayCreate, caller)) await add(entry)
     return entries
+  }
+
+  async *#allNamed(
+    names: Iterable<string>,
+    mayCreate: boolean,
+    caller: KafkaCaller,
+  ): AsyncGenerator<Entry | undefined> {
+    const pending = new Map<string, Promise<unknown>>()
+    for (const name of names) {
+      const entry = this.#named(name, caller)
+      const isMissing = mayCreate && entry.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+      yield isMissing ? this.#create(name, caller, pending) : entry
+    }
+    if (pending.size > 0) await this.#parts.broker.scope.sleep(CREATION_MS_MAX, Promise.all(pending.values()))
+    for (const name of pending.keys()) yield this.#named(name, caller)
   }
 
   /** Undefined if the client cannot use the topic. */
@@ -220,37 +238,40 @@ class TopicLists {
     const name = nameWithId(this.#parts, reference.topicId)
     // a replica can be behind
     const unknown = this.#parts.cluster.isLeader ? ErrorCode.UNKNOWN_TOPIC_ID : ErrorCode.LEADER_NOT_AVAILABLE
-    const entry: Entry = name === undefined ? { errorCode: unknown } : this.#named(name, false, caller)
+    const entry: Entry = name === undefined ? { errorCode: unknown } : this.#named(name, caller)
     return entry.errorCode ? { ...entry, ...reference } : entry
   }
 
-  #named(name: string, mayCreate: boolean, caller: KafkaCaller): Entry {
+  #named(name: string, caller: KafkaCaller): Entry {
     if (!caller.mayUseTopic(name, SEEING)) return { name, errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED }
     const found = findTopic(this.#parts, name)
-    if (isTopic(found)) return this.#described(name, found)
-    const isWanted = mayCreate && found.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-    const created = isWanted && caller.mayUseTopic(name, ['Pub', 'Create'], true) && this.#create(name)
-    return created ? this.#described(name, created) : { name, errorCode: found.errorCode }
+    return isTopic(found) ? this.#described(name, found) : { name, errorCode: found.errorCode }
   }
 
-  /** The rules are those for the first message of a RocketMQ producer. */
-  #create(name: string): Topic | undefined {
-    const { broker, log, settings } = this.#parts
+  /**
+   * The rules are those for the first message of a RocketMQ producer.
+   * @returns undefined if it has added the topic to `pending`
+   */
+  #create(name: string, caller: KafkaCaller, pending: Map<string, Promise<unknown>>): Entry | undefined {
+    const { broker, log, settings, state } = this.#parts
     const { topics } = broker
     const stored = storedTopicOf(name) as string
-    if (!broker.settings.autoCreateTopicEnable) return undefined
-    const count = settings.kafkaNumPartitions
+    const missing = { name, errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }
+    if (!caller.mayUseTopic(name, ['Pub', 'Create'], true) || !broker.settings.autoCreateTopicEnable)
+      return missing
+    const failed = (error: unknown): Entry => {
+      log.warn({ topic: stored, reason: messageOf(error) }, 'could not create a topic for a Kafka client')
+      return missing
+    }
     try {
       topics.checkName(stored)
-      const topic = topics.forSend(stored, SystemTopic.AUTO_CREATE, count)
-      this.#parts.state.topicForms.created(stored, settings)
-      // the template has a limit of its own
-      if (topic.readQueueNums < count)
-        topics.put({ ...topic.config, readQueueNums: count, writeQueueNums: count })
-      return topic
+      const topic = topics.forOneBroker(stored, settings.kafkaNumPartitions)
+      state.topicCreated(stored, settings)
+      return this.#described(name, topic)
     } catch (error) {
       if (!(error instanceof MqError)) throw error
-      log.warn({ topic: stored, reason: error.message }, 'could not create a topic for a Kafka client')
+      if (!(error instanceof TopicPending)) return failed(error)
+      pending.set(name, error.created.then(() => state.topicCreated(stored, settings)).catch(failed))
       return undefined
     }
   }

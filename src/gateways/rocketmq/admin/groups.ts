@@ -9,6 +9,7 @@ import { encodeGroupForbidden } from '../../../protocol/body/group-subscription.
 import type { HandlerFamily } from '../../../protocol/frame/request.ts'
 import { ONLY_GROUP, RequestCode } from '../../../protocol/frame/request-code.ts'
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
+import { scopeOf } from '../../../protocol/model/change-scope.ts'
 import {
   decodeSubscriptionGroupConfig,
   encodeSubscriptionGroupConfig,
@@ -20,6 +21,7 @@ import {
 import type { Senders } from '../guard/senders.ts'
 import { inSteps } from '../in-steps.ts'
 import { tableBody, WholeTable } from '../reply/whole-tables.ts'
+import { changeResponse } from './change-response.ts'
 import { pageRequestOf } from './page-request.ts'
 
 export const groupRequests = {
@@ -38,12 +40,10 @@ export function groupHandlers(broker: Broker, senders: Senders): HandlerFamily {
   return {
     [RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP]: inSteps(broker, function* ({ body }) {
       const fields = yield* JsonFields.readingBody(body, 'subscription group config')
-      yield* admin.putting([decodeSubscriptionGroupConfig(fields)])
-      return {}
+      return changeResponse(broker, yield* admin.putting([decodeSubscriptionGroupConfig(fields)]))
     }),
     [RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST]: inSteps(broker, function* ({ body }) {
-      yield* admin.putting(yield* readingSubscriptionGroupList(body))
-      return {}
+      return changeResponse(broker, yield* admin.putting(yield* readingSubscriptionGroupList(body)))
     }),
     [RequestCode.TERN_CHECK_GROUP_LIST]: inSteps(broker, function* ({ body }) {
       yield* admin.checking(yield* readingSubscriptionGroupList(body))
@@ -56,12 +56,19 @@ export function groupHandlers(broker: Broker, senders: Senders): HandlerFamily {
     [RequestCode.DELETE_SUBSCRIPTIONGROUP]: (request) => {
       // RocketMQ 4 has the second name
       const withOffsets = request.boolean('cleanOffset') || request.boolean('removeOffset')
-      return broker.deletions.deleteGroup(request.text('groupName'), withOffsets)?.then(() => ({})) ?? {}
+      const name = request.text('groupName')
+      return changeResponse(broker, broker.definitions.deleteGroup(name, withOffsets, scopeOf(request)))
     },
     [RequestCode.UPDATE_AND_GET_GROUP_FORBIDDEN]: (request) => {
       const [group, topic] = [request.text('group'), request.text('topic')]
       const wanted = request.optionalText('readable') === undefined ? undefined : request.boolean('readable')
-      return { body: encodeGroupForbidden({ group, topic, readable: admin.readable(group, topic, wanted) }) }
+      const changed = changeResponse(broker, admin.setReadable(group, topic, wanted))
+      const body = encodeGroupForbidden({
+        group,
+        topic,
+        readable: wanted ?? broker.groups.mayRead(group, topic),
+      })
+      return changed instanceof Promise ? changed.then((response) => ({ ...response, body })) : { body }
     },
   }
 }

@@ -11,11 +11,12 @@ import { TopicEndsWriter } from '../../../protocol/body/topic-ends.ts'
 import { encodeGroupList, encodeTopicList } from '../../../protocol/body/topic-list.ts'
 import { topicStatsJson } from '../../../protocol/body/topic-stats.ts'
 import { ignoredChange } from '../../../protocol/frame/ignored-change.ts'
-import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
+import type { HandlerFamily, Request, Response } from '../../../protocol/frame/request.ts'
 import { DELETED_COUNT, ONLY_STATIC, RequestCode, WITH_KAFKA } from '../../../protocol/frame/request-code.ts'
 import type { FastJsonObject } from '../../../protocol/json/fastjson.ts'
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
 import { parseAttributeChanges } from '../../../protocol/model/attributes.ts'
+import { isClusterWide, SHARED_QUEUES, STATED, scopeOf } from '../../../protocol/model/change-scope.ts'
 import type { DataVersion } from '../../../protocol/model/data-version.ts'
 import { checkedKafkaSetting } from '../../../protocol/model/kafka-settings.ts'
 import { decodeQueueMapping, encodeMappedTopic } from '../../../protocol/model/queue-mapping.ts'
@@ -28,6 +29,7 @@ import {
 import type { Senders } from '../guard/senders.ts'
 import { inSteps } from '../in-steps.ts'
 import { tableBody, WholeTable } from '../reply/whole-tables.ts'
+import { changeResponse } from './change-response.ts'
 import { pageRequestOf } from './page-request.ts'
 
 export const topicRequests = {
@@ -50,14 +52,12 @@ export function topicHandlers(broker: Broker, senders: Senders): HandlerFamily {
   const admin = new TopicAdmin(broker)
   return {
     [RequestCode.UPDATE_AND_CREATE_TOPIC]: inSteps(broker, function* (request) {
-      yield* admin.putting([topicOf(request)])
-      return {}
+      const stated = request.optionalText(STATED)?.split(',')
+      return changeResponse(broker, yield* admin.putting([topicOf(request)], scopeOf(request), stated))
     }),
     [RequestCode.UPDATE_AND_CREATE_TOPIC_LIST]: inSteps(broker, function* (request) {
-      yield* admin.putting(
-        yield* readingChanges(request.body, request.optionalText('namedSettings')?.split(',')),
-      )
-      return {}
+      const changes = yield* readingChanges(request.body, request.optionalText('namedSettings')?.split(','))
+      return changeResponse(broker, yield* admin.putting(changes, scopeOf(request)))
     }),
     [RequestCode.TERN_CHECK_TOPIC_LIST]: inSteps(broker, function* ({ body }) {
       yield* admin.checking(yield* readingChanges(body))
@@ -72,15 +72,10 @@ export function topicHandlers(broker: Broker, senders: Senders): HandlerFamily {
     }),
     [RequestCode.DELETE_TOPIC_IN_BROKER]: (request) => {
       if (broker.role.isSlave) return ignoredChange('topics')
-      return admin.delete(request.text('topic'))?.then(() => ({})) ?? {}
+      return changeResponse(broker, admin.delete(request.text('topic'), scopeOf(request)))
     },
     ...tableHandler(broker, senders),
-    [RequestCode.GET_TOPIC_CONFIG]: (request) => {
-      const { config, name } = broker.topics.require(request.text('topic'))
-      const mapping = request.boolean('lo') ? broker.mappings.get(name)?.mapping : undefined
-      const shown = shownTopic(broker, config, request.boolean(WITH_KAFKA))
-      return { body: encodeMappedTopic({ config: shown, mapping }) }
-    },
+    [RequestCode.GET_TOPIC_CONFIG]: (request) => configResponse(broker, request),
     [RequestCode.GET_TOPIC_STATS_INFO]: async (request) => {
       const stats = await admin.stats(request.text('topic'))
       const words = { entries: 'queues', advice: 'ask for the offsets of single queues' }
@@ -109,6 +104,20 @@ export function topicHandlers(broker: Broker, senders: Senders): HandlerFamily {
   }
 }
 
+/** With a scope beyond this broker, it also finds the topics of other groups. */
+function configResponse(broker: Broker, request: Request): Response {
+  const { definitions, mappings, topics } = broker
+  const name = request.text('topic')
+  const view = isClusterWide(scopeOf(request)) ? definitions.shared?.view : undefined
+  const config = topics.get(name)?.config ?? view?.stateOf(name)?.config ?? topics.require(name).config
+  const mapping = request.boolean('lo') ? mappings.get(name)?.mapping : undefined
+  const queues = view?.sharesOf(name)?.map(({ group, write }) => `${group}:${write}`)
+  return {
+    body: encodeMappedTopic({ config: shownTopic(broker, config, request.boolean(WITH_KAFKA)), mapping }),
+    ...(queues && { extFields: { [SHARED_QUEUES]: queues.join(';') } }),
+  }
+}
+
 /** Returns all topics, or a page of them. */
 function tableHandler(broker: Broker, senders: Senders): HandlerFamily {
   const { host, mappings, topics } = broker
@@ -129,23 +138,25 @@ function tableHandler(broker: Broker, senders: Senders): HandlerFamily {
   const wholeOf = (hasKafka: boolean): WholeTable =>
     new WholeTable(host.clock, words, () => jsonOf(shown(topics.configs(), hasKafka), topics.dataVersion))
   const [whole, wholeWithKafka] = [wholeOf(false), wholeOf(true)]
-  const pagesOf = (table: PagedTable<TopicConfig>): TablePages<TopicConfig> =>
-    new TablePages(table, ({ topicName }) => topicName, host.clock)
-  const allPages = pagesOf(topics)
+  const sorted = new WeakMap<object, TablePages<TopicConfig>>()
+  const pagesOf = (table: PagedTable<TopicConfig>): TablePages<TopicConfig> => {
+    const pages = sorted.get(table) ?? new TablePages(table, ({ topicName }) => topicName, host.clock)
+    sorted.set(table, pages)
+    return pages
+  }
   return {
     [RequestCode.GET_ALL_TOPIC_CONFIG]: async (request) => {
       const wanted = pageRequestOf(request, 'topicSeq', 'maxTopicNum')
       const hasKafka = request.boolean(WITH_KAFKA)
       const visible = senders.listed(request)
-      if (!wanted && !visible)
+      const view = isClusterWide(scopeOf(request)) ? broker.definitions.shared?.view : undefined
+      if (!wanted && !visible && !view)
         return { body: await (hasKafka ? wholeWithKafka : whole).body(), extFields: {} }
-      const all = request.boolean(ONLY_STATIC) ? staticTopicsOf(broker) : topics
+      const all = request.boolean(ONLY_STATIC) ? staticTopicsOf(broker) : ((await view?.table()) ?? topics)
       const table = visible
         ? await visiblePart<TopicConfig>(all, ({ topicName }) => visible.hasTopic(topicName), host.clock)
         : all
-      const { count, dataVersion, entries } = await (table === topics ? allPages : pagesOf(table)).page(
-        wanted,
-      )
+      const { count, dataVersion, entries } = await pagesOf(table).page(wanted)
       const json = jsonOf(
         shown(entries, hasKafka),
         dataVersion,
@@ -156,10 +167,15 @@ function tableHandler(broker: Broker, senders: Senders): HandlerFamily {
   }
 }
 
-function shownTopic({ topicRetention }: Broker, config: TopicConfig, hasKafka: boolean): TopicConfig {
-  return hasKafka
-    ? { ...config, kafka: topicRetention.givenSettingsOf(config.topicName) }
-    : topicRetention.withReserveTime(config)
+function shownTopic(
+  { definitions, topicRetention, topics }: Broker,
+  config: TopicConfig,
+  hasKafka: boolean,
+): TopicConfig {
+  if (!hasKafka) return topicRetention.withReserveTime(config)
+  const name = config.topicName
+  const elsewhere = topics.get(name) ? undefined : definitions.topic(name)
+  return { ...config, kafka: topicRetention.givenSettingsOf(name, elsewhere) }
 }
 
 function staticTopicsOf({ mappings, topics }: Broker): PagedTable<TopicConfig> {

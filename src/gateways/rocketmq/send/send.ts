@@ -2,6 +2,7 @@ import { asTraffic, type Declarations } from '../../../auth/requests/declaration
 import { toSend } from '../../../auth/requests/rights.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { IncomingMessage } from '../../../broker/message/incoming-message.ts'
+import { TopicPending } from '../../../broker/metadata/topic-pending.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
 import type { AppendWaiter } from '../../../broker/send/message-sender.ts'
 import type { LedQueue } from '../../../broker/static-topics/static-topic.ts'
@@ -13,6 +14,7 @@ import type { FastHandler, RequestDispatcher } from '../../../remoting/request-d
 import { logicalBatchWaiter, logicalWaiter } from '../static-topics/logical-send.ts'
 import { BatchResponse } from './batch-response.ts'
 import { ConnectionState } from './connection-state.ts'
+import { HeldSends, type Send } from './held-sends.ts'
 import { isBatch, SendFields, sendFields } from './send-fields.ts'
 import { SendResponses, type SendResponseWriter } from './send-responses.ts'
 import { TimerResponse } from './timer-response.ts'
@@ -34,9 +36,14 @@ export function sendHandlers(
   dispatcher: RequestDispatcher,
 ): Readonly<Record<number, FastHandler>> {
   const sends = new SendHandler(broker, writer, dispatcher)
+  const held = new HeldSends(dispatcher, sends.send)
   const send: FastHandler = (connection, header, bodyAt, bodyEnd) => {
-    if (isBatch(header)) sends.batch(connection, header, bodyAt, bodyEnd)
-    else sends.one(connection, header, bodyAt, bodyEnd)
+    try {
+      void sends.send(connection, header, bodyAt, bodyEnd)
+    } catch (error) {
+      if (!(error instanceof TopicPending)) throw error
+      held.hold(error.created, connection, header, bodyEnd)
+    }
   }
   return {
     [RequestCode.SEND_MESSAGE]: send,
@@ -62,7 +69,8 @@ class SendHandler {
     this.#knownTopics = new TopicCache(broker.topics)
   }
 
-  readonly one: FastHandler = (connection, header, bodyAt, bodyEnd) => {
+  readonly send: Send = (connection, header, bodyAt, bodyEnd) => {
+    if (isBatch(header)) return this.#batch(connection, header, bodyAt, bodyEnd)
     const { sender } = this.#broker
     const peer = ConnectionState.of(connection, this.#writer)
     const message = this.#begin(peer, header)
@@ -74,9 +82,10 @@ class SendHandler {
     sender.prepare(message)
     if (header.isOneway) sender.send(message, undefined, 0)
     else this.#sendAnswered(connection, peer, header.opaque)
+    return undefined
   }
 
-  readonly batch: FastHandler = (connection, header, bodyAt, bodyEnd) => {
+  readonly #batch: Send = (connection, header, bodyAt, bodyEnd) => {
     const { batches, sender } = this.#broker
     const message = this.#begin(ConnectionState.of(connection, this.#writer), header)
     sender.properties.begin()
@@ -90,7 +99,7 @@ class SendHandler {
       response && logical ? logicalBatchWaiter(response, logical) : response,
     )
     if (response) connection.began()
-    if (appended) void this.#awaitBatch(connection, header, bodyEnd - bodyAt, appended)
+    return appended && this.#awaitBatch(connection, header, bodyEnd - bodyAt, appended)
   }
 
   async #awaitBatch(

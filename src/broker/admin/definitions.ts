@@ -1,0 +1,156 @@
+import { MqError } from '../../base/errors.ts'
+import { forEachInSteps, forPartsInSteps, runToEnd, type Steps } from '../../base/steps.ts'
+import type { ChangeScope } from '../../protocol/model/change-scope.ts'
+import { RETENTION_MS } from '../../protocol/model/reserve-time.ts'
+import type { SubscriptionGroupConfig } from '../../protocol/model/subscription-group-config.ts'
+import type { TopicConfig } from '../../protocol/model/topic-config.ts'
+import type { Catalogue } from '../catalogue/catalogue.ts'
+import type { GroupClaims } from '../clients/group-claims.ts'
+import type { SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
+import type { TopicTable } from '../metadata/topic-table.ts'
+import type { TopicPolicies } from '../retention/topic-policies.ts'
+import type { TopicRetention, TopicState } from '../retention/topic-retention.ts'
+import type { Deletions } from './deletions.ts'
+import type {
+  ChangedGroups,
+  GroupEdit,
+  NextTopic,
+  SharedDefinitions,
+  TopicEdit,
+} from './shared-definitions.ts'
+
+/** The parts of a broker that are used here. */
+interface Broker {
+  readonly catalogue: Catalogue
+  readonly claims: GroupClaims
+  readonly deletions: Deletions
+  readonly groups: SubscriptionGroupTable
+  readonly policies: TopicPolicies
+  readonly topicRetention: TopicRetention
+  readonly topics: TopicTable
+}
+
+/** Undefined if the change is done already. Only a change of the catalogue has a result. */
+export type Changing = Promise<ChangedGroups | undefined> | undefined
+
+/**
+ * Creates, changes and deletes topics and consumer groups for all protocols and tools. Those that a cluster shares go
+ * through its catalogue, and all others into the tables. A change throws as `Catalogue.change`.
+ */
+export class Definitions {
+  /** Lists the topics whose clients depend on the numbers of their queues at this group. */
+  pinnedTopics: () => Promise<string[]> = async () => []
+  readonly #broker: Broker
+  #shared: SharedDefinitions | undefined
+
+  constructor(broker: Broker) {
+    this.#broker = broker
+  }
+
+  /** Undefined outside a catalogue. */
+  get shared(): SharedDefinitions | undefined {
+    return this.#broker.catalogue.isJoined ? this.#shared : undefined
+  }
+
+  shareWith(shared: SharedDefinitions): void {
+    this.#shared = shared
+  }
+
+  /** Also finds a topic that only other groups have. */
+  topic(name: string): TopicState {
+    return this.shared?.view.stateOf(name) ?? this.#broker.topicRetention.stateOf(name)
+  }
+
+  *puttingTopics(edits: readonly TopicEdit[], scope?: ChangeScope): Steps<Changing> {
+    const { shared } = this
+    const [own, common] = yield* splitting(edits, shared?.view)
+    yield* forPartsInSteps(own, (part) =>
+      this.writeTopics(part.map(({ name, next }) => next(this.#broker.topicRetention.stateOf(name)))),
+    )
+    return common.length > 0 ? shared?.topics.put(common, scope) : undefined
+  }
+
+  /** Sets this group's queues of a topic, and its settings. */
+  putTopic(name: string, next: TopicEdit['next']): Changing {
+    return runToEnd(this.puttingTopics([{ name, next }], 'broker'))
+  }
+
+  /** Like `putTopic`. @throws MqError topicNotExist */
+  changeTopic(name: string, next: (present: NextTopic) => Partial<NextTopic>): Changing {
+    return this.putTopic(name, ({ config, configs }) => {
+      if (!config) throw new MqError('topicNotExist', `topic ${name} does not exist`)
+      return { config, configs, ...next({ config, configs }) }
+    })
+  }
+
+  /** See `Deletions.deleteTopicSafely`. */
+  deleteTopic(name: string, scope?: ChangeScope): Changing {
+    const { shared } = this
+    if (shared?.view.covers(name)) return shared.topics.delete(name, scope)
+    return this.#broker.deletions.deleteTopicSafely(name)?.then(() => undefined)
+  }
+
+  /**
+   * Changes only this broker's tables, and skips what they have already.
+   * @param id of a new topic. Default: a random one
+   */
+  writeTopics(list: readonly NextTopic[], id?: string): void {
+    const { policies, topicRetention, topics } = this.#broker
+    const changed = list.map(({ config }) => config).filter((config) => !this.hasTopic(config))
+    const timed: string[] = []
+    // the policies first: a compacted topic must never exist without its own
+    for (const { config, configs, named = [] } of list) {
+      const before = policies.of(config.topicName).configs
+      if (named.length === 0 && isSameTable(configs, before)) continue
+      policies.set(config.topicName, configs, named)
+      if (named.includes(RETENTION_MS) || configs.get(RETENTION_MS) !== before.get(RETENTION_MS))
+        timed.push(config.topicName)
+    }
+    if (changed.length > 0) topics.putAll(changed, id)
+    for (const topic of timed) topicRetention.dropOutdatedAttribute(topic)
+  }
+
+  /** Whether this broker has an ordinary topic with exactly these values. */
+  hasTopic({ attributes, ...rest }: TopicConfig): boolean {
+    const known = this.#broker.topics.get(rest.topicName)
+    if (!known || known.isSystem || !isSameTable(attributes, known.config.attributes)) return false
+    return Object.entries(rest).every(([name, value]) => known.config[name as keyof TopicConfig] === value)
+  }
+
+  *puttingGroups(edits: readonly GroupEdit[]): Steps<Changing> {
+    const [{ groups }, shared] = [this.#broker, this.shared?.groups]
+    const [own, common] = yield* splitting(edits, shared)
+    yield* forEachInSteps(own, ({ name, next }) => groups.put(next(groups.get(name))))
+    return common.length > 0 ? shared?.put(common) : undefined
+  }
+
+  setReadable(config: SubscriptionGroupConfig, topic: string, isReadable: boolean): Changing {
+    const [{ groups }, shared, name] = [this.#broker, this.shared?.groups, config.groupName]
+    if (shared?.covers(name)) return shared.setReadable(config, topic, isReadable)
+    if (isReadable !== groups.mayRead(name, topic)) groups.setReadable(name, topic, isReadable)
+    return undefined
+  }
+
+  /** See `Deletions.deleteGroup`. */
+  deleteGroup(name: string, isOffsetsToo: boolean, scope?: ChangeScope): Changing {
+    const [{ claims, deletions }, shared] = [this.#broker, this.shared?.groups]
+    if (!(scope === 'broker' ? shared?.has(name) : shared?.covers(name)))
+      return deletions.deleteGroup(name, isOffsetsToo)?.then(() => undefined)
+    claims.refuseChange(name, 'delete')
+    return shared?.delete(name, isOffsetsToo, scope)
+  }
+}
+
+function* splitting<Edit extends { readonly name: string }>(
+  edits: readonly Edit[],
+  shared: { covers(name: string): boolean } | undefined,
+): Steps<[own: readonly Edit[], common: readonly Edit[]]> {
+  if (!shared) return [edits, []]
+  const [own, common]: [Edit[], Edit[]] = [[], []]
+  yield* forEachInSteps(edits, (edit) => (shared.covers(edit.name) ? common : own).push(edit))
+  return [own, common]
+}
+
+export function isSameTable(one: ReadonlyMap<string, string>, other: ReadonlyMap<string, string>): boolean {
+  return one.size === other.size && [...one].every(([name, value]) => other.get(name) === value)
+}

@@ -1,0 +1,58 @@
+import type { Share } from '../../protocol/catalogue/topics.ts'
+import type { ChangeScope } from '../../protocol/model/change-scope.ts'
+import type { SubscriptionGroupConfig } from '../../protocol/model/subscription-group-config.ts'
+import type { TopicConfig } from '../../protocol/model/topic-config.ts'
+import type { PagedTable } from '../metadata/metadata-page.ts'
+import type { TopicState } from '../retention/topic-retention.ts'
+
+/** A topic after a change. See `TopicPolicies.set` for its settings. */
+export interface NextTopic {
+  readonly config: TopicConfig
+  readonly configs: ReadonlyMap<string, string>
+  readonly named?: readonly string[] | undefined
+}
+
+/** `next` has no effect, because it can run again. It throws to refuse the change. */
+export interface TopicEdit {
+  readonly name: string
+  /** See `STATED`. */
+  readonly stated?: readonly string[] | undefined
+  readonly next: (present: TopicState) => NextTopic
+}
+
+/** As `TopicEdit`, for a consumer group. */
+export interface GroupEdit {
+  readonly name: string
+  readonly next: (present: SubscriptionGroupConfig | undefined) => SubscriptionGroupConfig
+}
+
+/** The broker names to which a change applies, running or not. */
+export type ChangedGroups = readonly string[]
+
+/** The topics and consumer groups of a catalogue. Only brokers that join one load the code, from `cluster/topics`. */
+export interface SharedDefinitions {
+  readonly view: {
+    /** Whether a topic of this name belongs into the catalogue. */
+    covers(name: string): boolean
+    /** With this group's queues, or else those of the first one. Undefined without an entry that applies here. */
+    stateOf(name: string): TopicState | undefined
+    sharesOf(name: string): readonly Share[] | undefined
+    /** Whether a client has created the topic within this time, by using it. */
+    isNew(name: string, withinMs: number): boolean
+    /** This broker's topics, and those of the other groups. */
+    table(): Promise<PagedTable<TopicConfig>>
+    groupNames(): string[]
+  }
+  readonly topics: {
+    put(edits: readonly TopicEdit[], scope: ChangeScope | undefined): Promise<ChangedGroups>
+    delete(name: string, scope: ChangeScope | undefined): Promise<ChangedGroups>
+  }
+  readonly groups: {
+    covers(name: string): boolean
+    has(name: string): boolean
+    put(edits: readonly GroupEdit[]): Promise<ChangedGroups>
+    /** @param config for a group without an entry */
+    setReadable(config: SubscriptionGroupConfig, topic: string, isReadable: boolean): Promise<ChangedGroups>
+    delete(name: string, isOffsetsToo: boolean, scope: ChangeScope | undefined): Promise<ChangedGroups>
+  }
+}

@@ -1,0 +1,109 @@
+import { MqError, messageOf } from '../../base/errors.ts'
+import { SparseLog } from '../../base/sparse-log.ts'
+import type { Broker } from '../../broker/broker.ts'
+import type { Draft } from '../../broker/catalogue/section.ts'
+import type { TopicUse } from '../../broker/metadata/topic-table.ts'
+import { GROUPS } from '../../protocol/catalogue/groups.ts'
+import { shareOf, TOPICS, type TopicEntry } from '../../protocol/catalogue/topics.ts'
+import type { TopicConfig } from '../../protocol/model/topic-config.ts'
+import { PLACED_GROUPS_MAX, takesQueues } from './placement.ts'
+import type { TopicChanges } from './topic-changes.ts'
+import { topicAt } from './topic-entries.ts'
+import type { TopicView } from './topic-view.ts'
+
+/** A producer sends a new topic to any broker until it reads the route again, which takes 30 s by default. */
+const GROWING_MS = 60_000
+
+/** Below the 3 s after which RocketMQ's producers give up. */
+const WAIT_MS_MAX = 2500
+
+/** Records the topics that clients create by using them. */
+export class AutoCreation {
+  readonly #broker: Broker
+  readonly #view: TopicView
+  readonly #changes: TopicChanges
+  readonly #log: SparseLog
+  readonly #pending = new Map<string, Promise<void>>()
+  readonly #onApplied = new Map<string, () => void>()
+
+  constructor(broker: Broker, view: TopicView, changes: TopicChanges) {
+    this.#broker = broker
+    this.#view = view
+    this.#changes = changes
+    this.#log = new SparseLog(broker.host.log, broker.host.clock)
+    broker.topics.follow((configs) => {
+      for (const { topicName } of configs) this.#onApplied.get(topicName)?.()
+    })
+  }
+
+  /** See `TopicTable.share`. */
+  readonly create = (config: TopicConfig, use: TopicUse): Promise<void> | undefined => {
+    const { catalogue, definitions } = this.#broker
+    const name = config.topicName
+    if (!definitions.shared?.view.covers(name)) return undefined
+    const entry = catalogue.get(TOPICS, name)
+    if (entry && !shareOf(entry, catalogue.group) && !this.#mayGrow(name, use)) throw this.#elsewhere(name)
+    const pending = this.#pending.get(name) ?? this.#create(config, use)
+    this.#pending.set(name, pending)
+    return pending
+  }
+
+  async #create(config: TopicConfig, use: TopicUse): Promise<void> {
+    const { catalogue, scope, topics } = this.#broker
+    const name = config.topicName
+    let failure: unknown = new MqError(
+      'busy',
+      `cannot create topic ${name} now: the catalogue does not respond`,
+    )
+    const record = async (): Promise<void> => {
+      try {
+        await catalogue.change((draft) => this.#edit(draft, config, use), { reach: 'here' })
+        failure = this.#elsewhere(name)
+      } catch (error) {
+        this.#log.warn({ topic: name, error: messageOf(error) }, 'could not create a topic for a client')
+        failure = error
+      }
+    }
+    const applied = new Promise<void>((resolve) => this.#onApplied.set(name, resolve))
+    await scope.sleep(WAIT_MS_MAX, Promise.race([applied, record()]))
+    this.#onApplied.delete(name)
+    this.#pending.delete(name)
+    if (!topics.get(name)) throw failure
+  }
+
+  #edit(draft: Draft, config: TopicConfig, use: TopicUse): void {
+    const { group } = this.#broker.catalogue
+    const name = config.topicName
+    const entry = draft.get(TOPICS, name)
+    if (!entry) draft.set(TOPICS, name, this.#newEntry(draft, config, use))
+    else if (this.#mayGrow(name, use))
+      draft.set(TOPICS, name, this.#changes.grown(draft, entry, topicAt(group, name, entry), [group]))
+  }
+
+  #newEntry(draft: Draft, config: TopicConfig, use: TopicUse): TopicEntry {
+    const { catalogue, host } = this.#broker
+    const topic = { config, configs: new Map() }
+    if (use === 'oneBroker') return this.#changes.grown(draft, undefined, topic, [catalogue.group])
+    const ranked = this.#changes.ranked(config.topicName)
+    const first = use === 'send' && ranked.includes(catalogue.group) ? [catalogue.group] : []
+    const groups = [...new Set([...first, ...ranked])].slice(0, PLACED_GROUPS_MAX)
+    return { ...this.#changes.grown(draft, undefined, topic, groups), autoCreatedMs: host.clock.nowMs() }
+  }
+
+  #mayGrow(name: string, use: TopicUse): boolean {
+    const { catalogue } = this.#broker
+    return (
+      use === 'send' &&
+      this.#view.isNew(name, GROWING_MS) &&
+      takesQueues(catalogue.get(GROUPS, catalogue.group))
+    )
+  }
+
+  #elsewhere(name: string): MqError {
+    const { group } = this.#broker.catalogue
+    return new MqError(
+      'topicNotExist',
+      `topic ${name} has no queues on ${group}. Use the brokers of its route`,
+    )
+  }
+}

@@ -1,0 +1,42 @@
+import { messageOf } from '../../base/errors.ts'
+import { inTime } from '../../base/in-time.ts'
+import type { Broker } from '../../broker/broker.ts'
+import type { Draft } from '../../broker/catalogue/section.ts'
+import { GROUPS } from '../../protocol/catalogue/groups.ts'
+import type { Placements } from '../placements.ts'
+
+/** An edit runs in one turn. */
+const ITEMS_PER_CHANGE = 125
+const NAMESRV_MS_MAX = 1000
+
+export type Masters = Pick<Placements, 'masterNames'>
+
+/** Edits any number of items. Only the last change waits for the other groups. */
+export async function changeEach<Item, Result>(
+  { catalogue }: Broker,
+  items: readonly Item[],
+  edit: (draft: Draft, item: Item) => Result,
+): Promise<Result[]> {
+  const results: Result[] = []
+  for (let at = 0; at < items.length; at += ITEMS_PER_CHANGE) {
+    const part = items.slice(at, at + ITEMS_PER_CHANGE)
+    const reach = at + part.length < items.length ? 'here' : 'live'
+    results.push(...(await catalogue.change((draft) => part.map((item) => edit(draft, item)), { reach })))
+  }
+  return results
+}
+
+/** The groups that a tool misses if it calls each registered master. None if the NameServers cannot tell. */
+export async function unlistedGroups({ catalogue, host }: Broker, masters: Masters): Promise<string[]> {
+  try {
+    const listed = new Set(await inTime(host.clock, masters.masterNames(), NAMESRV_MS_MAX))
+    if (!listed.has(catalogue.group)) return []
+    return Array.from(catalogue.all(GROUPS), ([name]) => name).filter((name) => !listed.has(name))
+  } catch (error) {
+    host.log.warn(
+      { error: messageOf(error) },
+      'no NameServer responds, so a deletion leaves out groups that are down',
+    )
+    return []
+  }
+}

@@ -1,0 +1,145 @@
+import { MqError } from '../../base/errors.ts'
+import type { ChangedGroups, NextTopic, TopicEdit } from '../../broker/admin/shared-definitions.ts'
+import type { Broker } from '../../broker/broker.ts'
+import type { Draft } from '../../broker/catalogue/section.ts'
+import type { TopicState } from '../../broker/retention/topic-retention.ts'
+import { GROUPS } from '../../protocol/catalogue/groups.ts'
+import {
+  DELETED_SHARES,
+  type Share,
+  shareKey,
+  shareOf,
+  TOPICS,
+  type TopicEntry,
+} from '../../protocol/catalogue/topics.ts'
+import { type ChangeScope, isClusterWide } from '../../protocol/model/change-scope.ts'
+import { RESERVE_TIME, RETENTION_MS, retentionOfHours } from '../../protocol/model/reserve-time.ts'
+import { changeEach, type Masters, unlistedGroups } from './changes.ts'
+import { PLACED_GROUPS_MAX, rankedGroups, takesQueues } from './placement.ts'
+import { idAt, merged, newTopicId, removeShares, settingsOf, shareFor } from './topic-entries.ts'
+import type { TopicView } from './topic-view.ts'
+
+/** Records what admins do to topics. See `ChangeScope`. */
+export class TopicChanges {
+  readonly #broker: Broker
+  readonly #view: TopicView
+  readonly #masters: Masters
+
+  constructor(broker: Broker, view: TopicView, masters: Masters) {
+    this.#broker = broker
+    this.#view = view
+    this.#masters = masters
+  }
+
+  /** @throws MqError invalidParameter if no group can take the queues */
+  async put(edits: readonly TopicEdit[], scope: ChangeScope | undefined): Promise<ChangedGroups> {
+    const shares = await changeEach(this.#broker, edits, (draft, edit) => this.#put(draft, edit, scope))
+    const groups = new Set<string>()
+    for (const ofTopic of shares) for (const { group } of ofTopic) groups.add(group)
+    return [...groups]
+  }
+
+  /** Without a scope, the last running group that loses the topic also deletes it at those that are down. */
+  async delete(name: string, scope: ChangeScope | undefined): Promise<ChangedGroups> {
+    const { catalogue, deletions, topics } = this.#broker
+    const own = catalogue.group
+    const down = scope ? [] : await unlistedGroups(this.#broker, this.#masters)
+    const edit = (draft: Draft): string[] => {
+      const all = this.#entryIn(draft, name)?.shares.map(({ group }) => group) ?? []
+      const isWhole = isClusterWide(scope) || all.every((group) => group === own || down.includes(group))
+      const groups = all.filter((group) => isWhole || group === own)
+      const local = this.#view.local(name)
+      if (local) draft.delete(DELETED_SHARES, shareKey(name, local.id, own))
+      removeShares(draft, name, groups)
+      return groups
+    }
+    const groups = await catalogue.change(edit, { reach: 'live' })
+    // offsets and timers can exist without their topic
+    if (!topics.get(name)) await deletions.deleteTopicSafely(name, () => !topics.get(name))
+    return groups
+  }
+
+  /**
+   * The groups that can get queues of a topic, best first.
+   * @throws MqError invalidParameter if there is none
+   */
+  ranked(name: string): string[] {
+    const { catalogue } = this.#broker
+    const groups = rankedGroups(name, catalogue.all(GROUPS))
+    if (groups.length > 0) return groups
+    throw new MqError('invalidParameter', `cannot place topic ${name}: no active broker group takes topics`)
+  }
+
+  /**
+   * Returns an entry with the settings of `topic`, and with its queues at more groups.
+   * @throws MqError invalidParameter if one of them takes none
+   */
+  grown(
+    draft: Draft,
+    entry: TopicEntry | undefined,
+    topic: NextTopic,
+    groups: readonly string[],
+  ): TopicEntry {
+    const name = topic.config.topicName
+    if (!entry && draft.get(GROUPS, name))
+      throw new MqError('invalidParameter', `topic ${name} conflicts with the system topic of that broker`)
+    const id = newTopicId(this.#broker.host, name)
+    const shares = [...(entry?.shares ?? [])]
+    for (const group of groups.filter((each) => !shareOf(entry, each)).sort()) {
+      if (!takesQueues(draft.get(GROUPS, group)))
+        throw new MqError(
+          'invalidParameter',
+          `cannot put topic ${name} on ${group}, which is being drained or takes no topics. Choose another broker`,
+        )
+      shares.push({ ...shareFor(group, topic.config), id: entry && id })
+    }
+    return { id, ...entry, shares, ...settingsOf(topic) }
+  }
+
+  #put(
+    draft: Draft,
+    { name, next, stated = [] }: TopicEdit,
+    scope: ChangeScope | undefined,
+  ): readonly Share[] {
+    const own = this.#broker.catalogue.group
+    const entry = this.#entryIn(draft, name)
+    const present = this.#view.stateIn(name, entry)
+    const topic = withOneTime(next(present), present)
+    const grown = this.grown(draft, entry, topic, this.#targets(name, entry === undefined, scope))
+    // groups keep their different queues when a tool repeats what this broker has shown it
+    const [before, now] = [shareFor(own, present.config ?? topic.config), shareFor(own, topic.config)]
+    const keys = (['read', 'write', 'perm'] as const).filter(
+      (key) => before[key] !== now[key] || stated.includes(key),
+    )
+    const changes = Object.fromEntries(keys.map((key) => [key, now[key]]))
+    const shares = grown.shares.map((share) =>
+      isClusterWide(scope) || share.group === own ? { ...share, ...changes } : share,
+    )
+    if (shares.length > 0) draft.set(TOPICS, name, { ...grown, shares })
+    return shares
+  }
+
+  #targets(name: string, isNew: boolean, scope: ChangeScope | undefined): string[] {
+    const { catalogue } = this.#broker
+    if (scope === 'spread') return this.ranked(name)
+    if (scope === 'cluster') return isNew ? this.ranked(name).slice(0, PLACED_GROUPS_MAX) : []
+    // a refusal would stop mqadmin before it has called the other brokers
+    return scope === 'broker' || takesQueues(catalogue.get(GROUPS, catalogue.group)) ? [catalogue.group] : []
+  }
+
+  /** Includes a topic of this group that the catalogue does not know. */
+  #entryIn(draft: Draft, name: string): TopicEntry | undefined {
+    const [entry, local] = [draft.get(TOPICS, name), this.#view.local(name)]
+    return local && local.id !== idAt(this.#broker.catalogue.group, entry) ? merged(entry, local) : entry
+  }
+}
+
+/** Removes `reserve.time` if another time has replaced it. */
+function withOneTime(topic: NextTopic, present: TopicState): NextTopic {
+  const time = topic.configs.get(RETENTION_MS)
+  const attributes = new Map(topic.config.attributes)
+  const isSet = time !== present.configs.get(RETENTION_MS) || topic.named?.includes(RETENTION_MS)
+  if (isSet && (retentionOfHours(attributes.get(RESERVE_TIME)) ?? time) !== time)
+    attributes.delete(RESERVE_TIME)
+  return { ...topic, config: { ...topic.config, attributes } }
+}

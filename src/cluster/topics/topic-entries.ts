@@ -1,0 +1,82 @@
+import type { Host } from '../../base/host.ts'
+import type { NextTopic } from '../../broker/admin/shared-definitions.ts'
+import type { Draft } from '../../broker/catalogue/section.ts'
+import { idFrom } from '../../broker/metadata/topic-ids.ts'
+import {
+  DELETED_SHARES,
+  idOfShare,
+  recordOf,
+  type Share,
+  shareKey,
+  shareOf,
+  TOPICS,
+  type TopicEntry,
+  type TopicSettings,
+} from '../../protocol/catalogue/topics.ts'
+import { type TopicConfig, topicConfig } from '../../protocol/model/topic-config.ts'
+
+export function newTopicId({ clock, random }: Pick<Host, 'clock' | 'random'>, name: string): string {
+  return idFrom(`${name} ${clock.nowMs()} ${random.bytes(16).toString('hex')}`)
+}
+
+/** Has each key, so that it replaces all settings of an entry. */
+export function settingsOf({ config, configs }: NextTopic): TopicSettings {
+  return {
+    attributes: recordOf(config.attributes),
+    configs: recordOf(configs),
+    isOrdered: config.order || undefined,
+    isMultiTag: config.topicFilterType === 'MULTI_TAG' || undefined,
+    sysFlag: config.topicSysFlag || undefined,
+  }
+}
+
+export function shareFor(group: string, config: TopicConfig): Share {
+  return { group, read: config.readQueueNums, write: config.writeQueueNums, perm: config.perm }
+}
+
+/** A topic with the queues of a group. For a group without any, it has those of the first one. */
+export function topicAt(group: string, name: string, entry: TopicEntry): NextTopic {
+  const share = shareOf(entry, group) ?? (entry.shares[0] as Share)
+  const config = topicConfig(name, {
+    readQueueNums: share.read,
+    writeQueueNums: share.write,
+    perm: share.perm,
+    order: entry.isOrdered ?? false,
+    topicFilterType: entry.isMultiTag ? 'MULTI_TAG' : 'SINGLE_TAG',
+    topicSysFlag: entry.sysFlag ?? 0,
+    ...(entry.attributes && { attributes: new Map(Object.entries(entry.attributes)) }),
+  })
+  return { config, configs: new Map(Object.entries(entry.configs ?? {})) }
+}
+
+/** Undefined if the group has no queues. */
+export function idAt(group: string, entry: TopicEntry | undefined): string | undefined {
+  const share = shareOf(entry, group)
+  return entry && share && idOfShare(entry, share)
+}
+
+/** Replaces or adds a share. An added one needs a new id, because the group may have had the topic before. */
+export function withShare(entry: TopicEntry, given: Share): TopicEntry {
+  const share = given.id === entry.id ? { ...given, id: undefined } : given
+  const index = entry.shares.findIndex(({ group }) => group === share.group)
+  return { ...entry, shares: index < 0 ? [...entry.shares, share] : entry.shares.with(index, share) }
+}
+
+/** Adds a group's own topic to an entry, with its queues and its id. */
+export function merged(recorded: TopicEntry | undefined, local: TopicEntry): TopicEntry {
+  return recorded ? withShare(recorded, { ...(local.shares[0] as Share), id: local.id }) : local
+}
+
+/** Deletes a topic and its messages at some groups. The entry ends with its last share. */
+export function removeShares(draft: Draft, name: string, groups: readonly string[]): void {
+  const entry = draft.get(TOPICS, name)
+  if (!entry) return
+  const shares: Share[] = []
+  for (const share of entry.shares) {
+    if (groups.includes(share.group))
+      draft.delete(DELETED_SHARES, shareKey(name, idOfShare(entry, share), share.group))
+    else shares.push(share)
+  }
+  if (shares.length === 0) draft.delete(TOPICS, name)
+  else if (shares.length < entry.shares.length) draft.set(TOPICS, name, { ...entry, shares })
+}

@@ -1,0 +1,70 @@
+import type { Broker } from '../../broker/broker.ts'
+import type { Section } from '../../broker/catalogue/section.ts'
+import { idOf } from '../../broker/metadata/topic-ids.ts'
+import {
+  DELETED_SHARES,
+  shareKey,
+  shareOf,
+  TOPICS,
+  type TopicEntry,
+  type TopicSettings,
+} from '../../protocol/catalogue/topics.ts'
+import { idAt, merged, topicAt } from './topic-entries.ts'
+import type { TopicView } from './topic-view.ts'
+
+/** Writes this group's share of each topic into its tables. */
+export function topicSection(broker: Broker, view: TopicView): Section<TopicEntry> {
+  const { catalogue, definitions, deletions, host, topics } = broker
+  const { group } = catalogue
+  return {
+    kind: TOPICS,
+    *keys() {
+      for (const { name } of topics.all()) if (view.covers(name)) yield name
+    },
+    local: (name) => view.local(name),
+    compared: settingsIn,
+    placement: {
+      isHere: (entry) => shareOf(entry, group) !== undefined,
+      merge: (recorded, local, prevails) => ({
+        ...merged(recorded, local),
+        ...(prevails && settingsIn(local)),
+      }),
+    },
+    apply(name, entry) {
+      const [id, known] = [idAt(group, entry), topics.get(name)]
+      if (!entry || id === undefined || !view.covers(name)) return undefined
+      const skip = (reason: string): void =>
+        host.log.warn({ topic: name, reason }, 'left out a topic of the catalogue')
+      const write = (): void => definitions.writeTopics([topicAt(group, name, entry)], id)
+      const tooLong = topics.lengthProblemOf(name)
+      if (tooLong !== undefined) return skip(tooLong)
+      if (!known || idOf(known) === id) return write()
+      // even the settings of another topic could delete its messages
+      if (!view.isDeleted(name, idOf(known)))
+        return skip(
+          `${group} has its own topic of that name. To merge them: ternmq topic create ${name} --broker ${group}`,
+        )
+      return deletions.deleteTopicSafely(name)?.then(write) ?? write()
+    },
+  }
+}
+
+/** Deletes the topics whose id has a tombstone for this group. */
+export function deletionSection({ catalogue, deletions, topics }: Broker): Section<object> {
+  const { group } = catalogue
+  return {
+    kind: DELETED_SHARES,
+    keys: () => [],
+    local: () => undefined,
+    apply(key) {
+      const topic = topics.get(key.slice(0, key.indexOf(' ')))
+      if (!topic || key !== shareKey(topic.name, idOf(topic), group)) return undefined
+      const isAdoptedAgain = idAt(group, catalogue.get(TOPICS, topic.name)) === idOf(topic)
+      return isAdoptedAgain ? undefined : deletions.deleteTopicSafely(topic.name)
+    },
+  }
+}
+
+function settingsIn({ attributes, configs, isMultiTag, isOrdered, sysFlag }: TopicEntry): TopicSettings {
+  return { attributes, configs, isOrdered, isMultiTag, sysFlag }
+}

@@ -1,0 +1,61 @@
+import { CATALOGUE } from '../../../base/release.ts'
+import { STEPS_PER_READING, WorkSlices } from '../../../base/work-slices.ts'
+import type { Broker } from '../../../broker/broker.ts'
+import { KeyedTable } from '../../../broker/metadata/keyed-table.ts'
+import { jsonEntries } from '../../../broker/metadata/table-codec.ts'
+import { usedQueuesOf } from '../../../broker/retention/retained-queues.ts'
+import { shuttingDown } from '../../../broker/shutting-down.ts'
+import type { KafkaGroups } from './kafka-groups.ts'
+import type { TopicForms } from './topic-forms.ts'
+
+/** The topics that Kafka clients have used at this group. They are not in the catalogue, whose keeper may be down. */
+export class UsedTopics {
+  readonly table = new KeyedTable<true>({
+    fileName: 'kafkaUsedTopics.json',
+    about: 'topics that Kafka clients have used since the broker joined a catalogue',
+    journalKind: 'J',
+    syncsAtOnce: true,
+    topicOf: 'key',
+    requires: CATALOGUE,
+    codec: jsonEntries({ read: () => true, write: () => ({}) }),
+  })
+  readonly #broker: Broker
+  readonly #groups: KafkaGroups
+  readonly #forms: TopicForms
+
+  constructor(broker: Broker, groups: KafkaGroups, forms: TopicForms) {
+    this.#broker = broker
+    this.#groups = groups
+    this.#forms = forms
+  }
+
+  /** Called when a Kafka client creates a topic, produces to it, or fetches from it. */
+  note(topic: string): void {
+    const { catalogue, role } = this.#broker
+    if (catalogue.isJoined && !this.table.get(topic) && !role.isSlave) this.table.set(topic, true)
+  }
+
+  /** Includes earlier use that has left a trace: whole batches, committed offsets, or idempotent producers. */
+  async list(): Promise<string[]> {
+    const { host, producers, scope, topics } = this.#broker
+    const slices = new WorkSlices(host.clock)
+    const used: string[] = []
+    await producers.whenKnown()
+    for (const { isSystem, name } of topics.all()) {
+      if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+      if (scope.isClosed) throw shuttingDown()
+      if (!isSystem && this.#isUsed(name)) used.push(name)
+    }
+    return used
+  }
+
+  #isUsed(topic: string): boolean {
+    const { offsets, producers } = this.#broker
+    if (this.table.get(topic) || this.#forms.table.get(topic)) return true
+    if (offsets.groupsOf(topic).some((group) => this.#groups.knows(group))) return true
+    if (producers.isUnused) return false
+    for (const queue of usedQueuesOf(this.#broker, topic))
+      if (producers.producersOf(queue).length > 0) return true
+    return false
+  }
+}
