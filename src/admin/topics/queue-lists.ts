@@ -12,7 +12,8 @@ export const ORDER_NAMESPACE = 'ORDER_TOPIC_CONFIG'
 export interface OrderedTopic {
   readonly topic: string
   readonly brokerName: string
-  readonly address: string
+  /** Set if a catalogue may have chosen other brokers. */
+  readonly address?: string
   readonly queues: number
   readonly wasOrdered: boolean
 }
@@ -89,7 +90,7 @@ async function listItems(cluster: Cluster, parts: readonly OrderedTopic[]): Prom
   const brokers = parts.some(({ brokerName }) => brokerName.includes(':')) ? await cluster.brokers() : []
   const items = await mapTogether(parts, async ({ address, brokerName, queues, topic }) => {
     const name = brokers.find((each) => each.address === brokerName)?.brokerName ?? brokerName
-    return (await sharedQueuesAt(cluster, address, topic)) ?? [`${name}:${queues}`]
+    return (address && (await sharedQueuesAt(cluster, address, topic))) || [`${name}:${queues}`]
   })
   return [...new Set(items.flat())]
 }

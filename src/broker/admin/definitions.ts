@@ -62,6 +62,8 @@ export class Definitions {
   }
 
   *puttingTopics(edits: readonly TopicEdit[], scope?: ChangeScope): Steps<Changing> {
+    const { held } = this.#broker.catalogue
+    if (held) return held.then(() => runToEnd(this.puttingTopics(edits, scope)))
     const { shared } = this
     const [own, common] = yield* splitting(edits, shared?.view)
     yield* forPartsInSteps(own, (part) =>
@@ -85,6 +87,8 @@ export class Definitions {
 
   /** See `Deletions.deleteTopicSafely`. */
   deleteTopic(name: string, scope?: ChangeScope): Changing {
+    const { held } = this.#broker.catalogue
+    if (held) return held.then(() => this.deleteTopic(name, scope))
     const { shared } = this
     if (shared?.view.covers(name)) return shared.topics.delete(name, scope)
     return this.#broker.deletions.deleteTopicSafely(name)?.then(() => undefined)
@@ -118,6 +122,8 @@ export class Definitions {
   }
 
   *puttingGroups(edits: readonly GroupEdit[]): Steps<Changing> {
+    const { held } = this.#broker.catalogue
+    if (held) return held.then(() => runToEnd(this.puttingGroups(edits)))
     const [{ groups }, shared] = [this.#broker, this.shared?.groups]
     const [own, common] = yield* splitting(edits, shared)
     yield* forEachInSteps(own, ({ name, next }) => groups.put(next(groups.get(name))))
@@ -125,6 +131,8 @@ export class Definitions {
   }
 
   setReadable(config: SubscriptionGroupConfig, topic: string, isReadable: boolean): Changing {
+    const { held } = this.#broker.catalogue
+    if (held) return held.then(() => this.setReadable(config, topic, isReadable))
     const [{ groups }, shared, name] = [this.#broker, this.shared?.groups, config.groupName]
     if (shared?.covers(name)) return shared.setReadable(config, topic, isReadable)
     if (isReadable !== groups.mayRead(name, topic)) groups.setReadable(name, topic, isReadable)
@@ -133,6 +141,8 @@ export class Definitions {
 
   /** See `Deletions.deleteGroup`. */
   deleteGroup(name: string, isOffsetsToo: boolean, scope?: ChangeScope): Changing {
+    const { held } = this.#broker.catalogue
+    if (held) return held.then(() => this.deleteGroup(name, isOffsetsToo, scope))
     const [{ claims, deletions }, shared] = [this.#broker, this.shared?.groups]
     if (!(scope === 'broker' ? shared?.has(name) : shared?.covers(name)))
       return deletions.deleteGroup(name, isOffsetsToo)?.then(() => undefined)

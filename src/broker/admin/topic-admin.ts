@@ -212,7 +212,7 @@ export class TopicAdmin {
   #nextOf(
     wanted: TopicChange,
     present: TopicState,
-    mapping = this.#broker.mappings.get(wanted.topicName)?.mapping,
+    mapping: QueueMapping | undefined = this.#broker.mappings.get(wanted.topicName)?.mapping,
   ): NextTopic {
     const config = this.#configOf(wanted, present.config, mapping)
     return { config, ...this.#broker.topicRetention.settingsAfter(wanted, present) }

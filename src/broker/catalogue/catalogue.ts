@@ -98,6 +98,11 @@ export class Catalogue implements BrokerFeature {
     return isMet()
   }
 
+  /** Resolves at the end of the present `hold`. Undefined without one. */
+  get held(): Promise<unknown> | undefined {
+    return this.#hold
+  }
+
   /** Lets changes at this broker, and other holds, wait until the work has ended. */
   async hold<Result>(work: () => Promise<Result>): Promise<Result> {
     while (this.#hold) await this.#hold

@@ -65,7 +65,7 @@ describe('priority messages', () => {
   it('are popped like others by a group with priority.factor 0', async (t) => {
     const test = await setUp(t)
     const put = (factor: string): void =>
-      runToEnd(
+      void runToEnd(
         new GroupAdmin(test.broker).putting([
           subscriptionGroupConfig('billing', { attributes: new Map([['+priority.factor', factor]]) }),
         ]),

@@ -38,9 +38,17 @@ describe('MessageRequestModes', () => {
     test.broker.requestModes.table.onChange = (line) => lines.push(line)
     test.broker.requestModes.set(setting)
     const { groups, settings, topics } = test.broker
-    const replayed = new MessageRequestModes({ settings, topics, groups })
+    const replayed = new MessageRequestModes({
+      settings,
+      hasTopic: (name) => topics.get(name) !== undefined,
+      groups,
+    })
     for (const line of lines) replayed.table.replay(line)
-    const read = new MessageRequestModes({ settings, topics, groups })
+    const read = new MessageRequestModes({
+      settings,
+      hasTopic: (name) => topics.get(name) !== undefined,
+      groups,
+    })
     runToEnd(read.table.prepare(prettyFastJsonBytes(test.broker.requestModes.table.content())))()
     for (const each of [replayed, read]) assert.deepEqual(each.of('orders', 'billing'), setting)
     await test.close()

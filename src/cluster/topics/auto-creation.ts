@@ -38,9 +38,9 @@ export class AutoCreation {
 
   /** See `TopicTable.share`. */
   readonly create = (config: TopicConfig, use: TopicUse): Promise<void> | undefined => {
-    const { catalogue, definitions } = this.#broker
+    const { catalogue } = this.#broker
     const name = config.topicName
-    if (!definitions.shared?.view.covers(name)) return undefined
+    if (!(catalogue.isJoined || catalogue.held) || !this.#view.covers(name)) return undefined
     const entry = catalogue.get(TOPICS, name)
     if (entry && !shareOf(entry, catalogue.group) && !this.#mayGrow(name, use)) throw this.#elsewhere(name)
     const pending = this.#pending.get(name) ?? this.#create(config, use)
@@ -57,7 +57,10 @@ export class AutoCreation {
     )
     const record = async (): Promise<void> => {
       try {
-        await catalogue.change((draft) => this.#edit(draft, config, use), { reach: 'here' })
+        await catalogue.held
+        if (catalogue.isJoined)
+          await catalogue.change((draft) => this.#edit(draft, config, use), { reach: 'here' })
+        else topics.ensure(name, config)
         failure = this.#elsewhere(name)
       } catch (error) {
         this.#log.warn({ topic: name, error: messageOf(error) }, 'could not create a topic for a client')

@@ -1,5 +1,6 @@
 import { messageOf } from '../../base/errors.ts'
 import { inTime } from '../../base/in-time.ts'
+import { pushAll } from '../../base/lists.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { Draft } from '../../broker/catalogue/section.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
@@ -21,7 +22,7 @@ export async function changeEach<Item, Result>(
   for (let at = 0; at < items.length; at += ITEMS_PER_CHANGE) {
     const part = items.slice(at, at + ITEMS_PER_CHANGE)
     const reach = at + part.length < items.length ? 'here' : 'live'
-    results.push(...(await catalogue.change((draft) => part.map((item) => edit(draft, item)), { reach })))
+    pushAll(results, await catalogue.change((draft) => part.map((item) => edit(draft, item)), { reach }))
   }
   return results
 }

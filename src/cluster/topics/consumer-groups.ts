@@ -129,9 +129,9 @@ export class ConsumerGroups {
     for (const topic of unreadable) if (groups.mayRead(name, topic)) groups.setReadable(name, topic, false)
   }
 
-  #remove(name: string): Promise<unknown> | undefined {
+  #remove(name: string): Promise<void> | undefined {
     const { claims, deletions } = this.#broker
-    if (!claims.holderOf(name)) return deletions.deleteGroup(name, false)
+    if (!claims.holderOf(name)) return deletions.deleteGroup(name, false)?.then(() => undefined)
     // the broker that recorded the deletion did not know of the members here
     this.#write(consumerGroupEntry(subscriptionGroupConfig(name), []))
     return undefined

@@ -178,7 +178,7 @@ describe('ClusterRoutes', () => {
 
   it('completes a topic whose creation has reached only some brokers', async (t) => {
     const { cluster, a, b } = start(t)
-    a.grpc.routeOf('new', true)
+    await a.grpc.create('new')
     assert.deepEqual(await cluster.hostsAt(b, 'new'), ['a', 'b', 'c'])
   })
 
