@@ -414,7 +414,9 @@ export interface Connection {
   whenTlsKnown?(callback: () => void): void
   /** Whether another member of a Raft group has opened it for the client `remote`. Default: false. */
   readonly isRelayed?: boolean
-  /** Has one callback, for the time when that member stops. It can be called repeatedly. */
+  /** Whether the leader of another broker group has done that instead. Default: false. */
+  readonly isFromGroup?: boolean
+  /** Has one callback, for the time when that broker stops. It can be called repeatedly. */
   onRelayStop?(callback: () => void): void
   /** Bytes accepted by `write` and not yet passed to the kernel. */
   readonly bufferedBytes: number

@@ -1,4 +1,4 @@
-import type { Endpoint } from './host.ts'
+import type { Connection, Endpoint } from './host.ts'
 
 /** The client of a connection, as seen by request handlers. */
 export interface Peer {
@@ -16,6 +16,8 @@ export interface Peer {
   readonly origin?: StatedOrigin | undefined
   /** For a request that takes several turns: later requests of the client wait until the work has ended. */
   exclusive?<T>(work: Promise<T>): Promise<T>
+  /** Returns the connection for another protocol, which gets all bytes after the present request. */
+  release?(): Connection
 }
 
 /** The origin that a tool has sent. It is not verified yet. */

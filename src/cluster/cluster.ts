@@ -6,6 +6,7 @@ import type { RequestSigner } from '../protocol/frame/signature.ts'
 import type { DirectAddresses } from '../remoting/direct-addresses.ts'
 import { RemotingClient } from '../remoting/remoting-client.ts'
 import { RequestDispatcher } from '../remoting/request-dispatcher.ts'
+import type { ClientRelay } from './client-relay.ts'
 import { type ClusterNode, replicaNodesOf } from './cluster-node.ts'
 import { PeerCalls } from './peer-calls.ts'
 import { Placements } from './placements.ts'
@@ -62,6 +63,8 @@ export class Cluster {
   readonly slavesAtStart: readonly string[]
   /** Set for a master or slave before its gateways are created. */
   roleChanges: RoleChanges | undefined
+  /** Set while this broker leads a group of a catalogue. */
+  relay: ClientRelay | undefined
   readonly #broker: Broker
   readonly #membership: Membership | undefined
 

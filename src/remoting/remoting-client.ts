@@ -3,7 +3,7 @@ import type { Clock, Connection, Logger, Net, Timer } from '../base/host.ts'
 import type { Turn } from '../base/turn.ts'
 import { endpointOf } from '../base/written/address.ts'
 import { HeaderScan } from '../protocol/frame/header-scan.ts'
-import type { CommandParts, RemotingCommand } from '../protocol/frame/remoting-command.ts'
+import { type CommandParts, encodeCommand, type RemotingCommand } from '../protocol/frame/remoting-command.ts'
 import type { RequestSigner } from '../protocol/frame/signature.ts'
 import { BufferPool } from '../transport/buffer-pool.ts'
 import type { DirectAddresses } from './direct-addresses.ts'
@@ -139,6 +139,17 @@ export class RemotingClient {
   }
 
   /**
+   * Opens a connection for another protocol, which a one-way request announces. The caller starts it.
+   * @throws MqError connectionLost, timeout
+   */
+  async openStream(address: string, code: number, fields: Record<string, string>): Promise<Connection> {
+    const connection = await this.#dialBest(address)
+    const extFields = this.#parts.signer?.signed(fields, undefined) ?? fields
+    connection.write(encodeCommand({ code, extFields, opaque: 0, flag: 2 }))
+    return connection
+  }
+
+  /**
    * Sends a request without a response.
    * @throws MqError connectionLost when connecting fails
    */
@@ -183,11 +194,11 @@ export class RemotingClient {
     return this.#net.connect(endpointOf(address), timeoutMs, this.#closing.signal)
   }
 
-  async #connect(address: string): Promise<RemotingConnection> {
+  async #dialBest(address: string): Promise<Connection> {
     const lookingUp = this.direct?.isUnknown(address) ? this.#lookUp?.(address) : undefined
     if (lookingUp) await lookingUp
     const [first, second] = this.direct?.waysTo(address) ?? [address]
-    const connection = await (second === undefined
+    return second === undefined
       ? this.#dial(first, CONNECT_TIMEOUT_MS)
       : this.#dial(first, CONNECT_TIMEOUT_MS / 2).catch((error: unknown) => {
           this.#parts.log.debug(
@@ -195,7 +206,11 @@ export class RemotingClient {
             'cannot reach the direct address of a broker',
           )
           return this.#dial(second, CONNECT_TIMEOUT_MS / 2)
-        }))
+        })
+  }
+
+  async #connect(address: string): Promise<RemotingConnection> {
+    const connection = await this.#dialBest(address)
     const onClosed = (): void => {
       this.#silent.get(remoting)?.cancel()
       if (this.#silent.delete(remoting)) this.#onSilentClosed(address)

@@ -1,4 +1,5 @@
 import { MqError } from '../base/errors.ts'
+import type { Connection } from '../base/host.ts'
 import type { StatedOrigin } from '../base/peer.ts'
 import { FRAME_LENGTH_MAX, FrameReader, HEADER_BYTES_MAX, SerializeType } from '../protocol/frame/frame.ts'
 import type { HeaderScan } from '../protocol/frame/header-scan.ts'
@@ -95,6 +96,11 @@ export class RemotingConnection extends PeerConnection {
   /** See `PendingRequests.onSilent`. */
   whenSilent(callback: () => void): void {
     this.#pending.onSilent = callback
+  }
+
+  /** See `Peer.release`. */
+  release(): Connection {
+    return this.handOver(this.#reader.unread())
   }
 
   /** Sends the response to a request. */

@@ -4,10 +4,12 @@ import type { Connection, ConnectionEvents, Endpoint } from '../base/host.ts'
 import type { WaitingPeer } from '../base/peer.ts'
 import { beginsWithProxyHeader, UNEXPECTED_PROXY_HEADER } from '../base/proxy-signature.ts'
 import { DeferredResponses, type Responder } from './deferred-responses.ts'
+import { HeldConnection } from './held-connection.ts'
 import { type AccountOwner, CountedBuffers, InputMemory, MemoryAccount } from './memory-account.ts'
 import { SMALL_ITEM_BYTES } from './memory-budget.ts'
 import { Output } from './output.ts'
 import type { PeerLink } from './peer-link.ts'
+import { ReleasedConnection } from './released-connection.ts'
 import type { TurnShare } from './turn-share.ts'
 
 /** The clock is read after this many steps. A request is a step, and so are 4 KiB of input or output. */
@@ -45,6 +47,8 @@ export abstract class PeerConnection implements WaitingPeer {
   readonly #parts: PeerLink
   readonly #connection: Connection
   readonly #hooks: ConnectionEvents & AccountOwner & Responder
+  /** Gets the events of the socket after `handOver`. */
+  #heir: ConnectionEvents | undefined
   #inFlight = 0
   #inFlightBytes = 0
   #isNew = true
@@ -141,6 +145,11 @@ export abstract class PeerConnection implements WaitingPeer {
 
   get isClosed(): boolean {
     return this.#isClosed
+  }
+
+  /** See `Connection.isFromGroup`. */
+  get isFromGroup(): boolean {
+    return this.#connection.isFromGroup ?? false
   }
 
   /** Number of sent bytes that the kernel has not accepted. */
@@ -280,9 +289,26 @@ export abstract class PeerConnection implements WaitingPeer {
 
   /** Closes at once. */
   destroy(): void {
+    if (this.#heir) return
     this.#isDestroyed = true
     this.#connection.destroy()
     if (this.#closeLater) this.#parts.turn.addWork(this.#closeLater)
+  }
+
+  /**
+   * Ends this object, but leaves the socket open for another owner. One with unsent output is closed.
+   * @param unread the first bytes that the owner gets
+   */
+  protected handOver(unread: Buffer): Connection {
+    const released = new ReleasedConnection(this.#connection)
+    const held = new HeldConnection(released, this.#parts.clock)
+    this.#flush()
+    if (this.unsentBytes > 0) this.destroy()
+    this.#heir = released.events
+    if (unread.length > 0) this.#heir?.data(unread)
+    this.#isDestroyed = true
+    this.#closed(undefined)
+    return held
   }
 
   #data(chunk: Buffer): void {
@@ -531,15 +557,18 @@ export abstract class PeerConnection implements WaitingPeer {
     }
 
     data(chunk: Buffer): void {
-      this.#peer.#data(chunk)
+      if (this.#peer.#heir) this.#peer.#heir.data(chunk)
+      else this.#peer.#data(chunk)
     }
 
     drained(): void {
-      this.#peer.#drained()
+      if (this.#peer.#heir) this.#peer.#heir.drained()
+      else this.#peer.#drained()
     }
 
     closed(error: Error | undefined): void {
-      this.#peer.#closed(error)
+      if (this.#peer.#heir) this.#peer.#heir.closed(error)
+      else this.#peer.#closed(error)
     }
 
     movedBytes(): number {

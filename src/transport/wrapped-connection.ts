@@ -14,6 +14,10 @@ export class WrappedConnection implements Connection {
     this.isRelayed = inner.isRelayed ?? false
   }
 
+  get isFromGroup(): boolean {
+    return this.inner.isFromGroup ?? false
+  }
+
   get tls(): TlsFacts | undefined {
     return this.inner.tls
   }

@@ -201,15 +201,17 @@ describe('the commands for queues', () => {
     const names = `TERN_BROWSE_QUEUE TERN_CREATE_BINDING TERN_CREATE_EXCHANGE TERN_CREATE_QUEUE
       TERN_CREATE_VHOST TERN_DELETE_BINDING TERN_DELETE_EXCHANGE TERN_DELETE_QUEUE
       TERN_DELETE_VHOST TERN_GET_EXCHANGE TERN_GET_QUEUE TERN_LIST_BINDINGS TERN_LIST_EXCHANGES
-      TERN_LIST_QUEUES TERN_LIST_QUEUE_CONSUMERS TERN_LIST_VHOSTS TERN_MOVE_QUEUE TERN_PUBLISH
-      TERN_PURGE_QUEUE TERN_REPORT_QUEUES`.split(/\s+/)
+      TERN_LIST_QUEUES TERN_LIST_QUEUE_CONSUMERS TERN_LIST_VHOSTS TERN_LOCATE_VHOST TERN_MOVE_QUEUE
+      TERN_PUBLISH TERN_PURGE_QUEUE TERN_REPORT_QUEUES`.split(/\s+/)
     assert.deepEqual(Object.keys(hostRequests).sort(), names)
     for (const name of names as RequestCodeName[]) {
       const response = admin.ask(`127.0.0.1:${system.brokerAddress.port}`, {
         code: RequestCode[name],
         extFields: { vhost: '/' },
       })
-      if (name === 'TERN_LIST_VHOSTS') assert.equal(String((await response).body), '{"items":[],"total":0}')
+      if (name === 'TERN_LOCATE_VHOST') assert.equal(String((await response).body), '{}')
+      else if (name === 'TERN_LIST_VHOSTS')
+        assert.equal(String((await response).body), '{"items":[],"total":0}')
       else await assert.rejects(response, { code: 'noPermission' }, name)
     }
   })

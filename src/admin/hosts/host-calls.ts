@@ -3,6 +3,11 @@ import { textOr } from '../option.ts'
 
 export const needs = 'Only TernMQ brokers from 0.7 on have virtual hosts.'
 
-export const { addressOf: hostsAddress, ask: askHosts, options: brokerOptions } = protocolCalls('amqp')
+export const {
+  entryOf: hostsEntry,
+  addressOf: hostsAddress,
+  ask: askHosts,
+  options: brokerOptions,
+} = protocolCalls('amqp')
 
 export const hostOptions = { vhost: textOr('/', 'vhost', 'the virtual host'), ...brokerOptions }

@@ -12,6 +12,7 @@ import {
   isForbidden,
   isSilence,
 } from '../cluster/cluster.ts'
+import { isLacking } from '../cluster/lacking-request.ts'
 import type { VerbContext } from '../verb.ts'
 
 /** How long a broker may take for its first response. */
@@ -181,11 +182,7 @@ export class Survey extends Cluster {
   }
 }
 
-/** Whether a broker does not have a request. Earlier TernMQ versions deny those that they do not know. */
-export function isLacking(error: unknown): boolean {
-  if (!(error instanceof ClientError)) return false
-  return error.code === 'notSupported' || /has no right to request \d+/.test(error.message)
-}
+export { isLacking }
 
 /** Returns the result of a request, or undefined if the broker refuses it. */
 export async function unlessRefused<Result>(request: Promise<Result>): Promise<Result | undefined> {

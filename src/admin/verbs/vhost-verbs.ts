@@ -1,8 +1,10 @@
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { deletion } from '../deletion.ts'
-import { askHosts, brokerOptions, needs } from '../hosts/host-calls.ts'
+import { brokerOptions, needs } from '../hosts/host-calls.ts'
 import { createItem, deleteItem } from '../hosts/host-changes.ts'
 import { listOptions, pageTable } from '../hosts/host-rows.ts'
+import { listHosts } from '../hosts/vhost-list.ts'
+import { placing } from '../hosts/vhost-placing.ts'
 import { optionalOneOf, required, text } from '../option.ts'
 import { type Verb, verb } from '../verb.ts'
 
@@ -12,11 +14,24 @@ const list = verb('vhost', 'list', {
   about: 'list the virtual hosts',
   empty: 'No virtual hosts were found.',
   needs,
-  options: { ...listOptions, ...brokerOptions },
+  options: {
+    ...listOptions,
+    ...brokerOptions,
+    broker: text('broker', 'only the hosts of this broker, by name or host:port'),
+  },
   run: async (context, input) =>
-    pageTable(await askHosts(context, RequestCode.TERN_LIST_VHOSTS, input), input, {
-      shown: ['vhost', 'queues', 'exchanges', 'bindings', 'connections', 'queueType', 'description'],
-      spare: ['description', 'queueType'],
+    pageTable(await listHosts(context, input), input, {
+      shown: [
+        'vhost',
+        'queues',
+        'exchanges',
+        'bindings',
+        'connections',
+        'queueType',
+        'broker',
+        'description',
+      ],
+      spare: ['description', 'queueType', 'bindings', 'exchanges'],
     }),
 })
 
@@ -32,9 +47,18 @@ const create = verb('vhost', 'create', {
       'type of the queues that are declared without one',
     ),
     ...brokerOptions,
+    broker: text(
+      'broker',
+      'its broker group (default: the first one that serves AMQP). A host without queues and sessions moves there',
+    ),
   },
-  run: (context, input) =>
-    createItem(context, RequestCode.TERN_CREATE_VHOST, input, `Virtual host ${input.vhost}`),
+  run: async (context, input) =>
+    createItem(
+      context,
+      RequestCode.TERN_CREATE_VHOST,
+      { ...input, ...(await placing(context, input, true)) },
+      `Virtual host ${input.vhost}`,
+    ),
 })
 
 const remove = deletion('vhost', 'delete', {
@@ -45,8 +69,13 @@ const remove = deletion('vhost', 'delete', {
   destroys: (input) => input.vhost,
   effect: (input) =>
     `This deletes virtual host ${input.vhost} with its queues, messages, exchanges, policies and permissions, and closes its connections.`,
-  run: (context, input) =>
-    deleteItem(context, RequestCode.TERN_DELETE_VHOST, input, `Virtual host ${input.vhost}`),
+  run: async (context, input) =>
+    deleteItem(
+      context,
+      RequestCode.TERN_DELETE_VHOST,
+      { ...input, ...(await placing(context, input, false)) },
+      `Virtual host ${input.vhost}`,
+    ),
 })
 
 export const vhostVerbs: readonly Verb[] = [list, create, remove]

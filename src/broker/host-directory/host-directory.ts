@@ -1,4 +1,4 @@
-import { DISPUTES, disputedBy } from '../../protocol/catalogue/disputes.ts'
+import { DISPUTES, disputedBy, disputeKey } from '../../protocol/catalogue/disputes.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import {
   DEFAULT_HOST,
@@ -47,6 +47,12 @@ export class HostDirectory {
     if (this.elsewhere(name) === undefined) return hosts.find(name)?.settings
     const entry = catalogue.get(HOSTS, name)
     return entry ? entry.settings : DEFAULT_SETTINGS
+  }
+
+  /** Returns the names of the hosts of all groups. */
+  names(): string[] {
+    const own = this.#parts.hosts.all().map(({ name }) => name)
+    return [...new Set([...own, ...[...this.others().values()].flatMap((names) => [...names])])]
   }
 
   has(name: string): boolean {
@@ -171,6 +177,8 @@ export class HostDirectory {
   ): boolean | Promise<boolean> {
     const edit = (draft: Draft): boolean => {
       const group = groupOfHost(draft, name)
+      if (!draft.get(HOSTS, name) && draft.get(DISPUTES, disputeKey(HOSTS.name, name)))
+        throw unmet(`vhost ${name} is local to several broker groups: choose one with --broker`)
       const implied = group && { id: this.#section.newId(), group, settings: DEFAULT_SETTINGS }
       const before = draft.get(HOSTS, name) ?? (implied || undefined)
       const after = next(before, draft)

@@ -39,6 +39,7 @@ export const hostShapes = {
   }),
   VirtualHost: objectOf({
     ...plain(text, 'vhost', 'description'),
+    broker: text('its broker group. While that is down, the figures are missing'),
     queueType: text('the default type of its queues'),
     ...plain(count, 'queues', 'exchanges', 'bindings', 'connections'),
     ...pairs('limits', 'limitMap', 'max-connections and max-queues'),

@@ -1,7 +1,8 @@
 import type { Connection } from '../../base/host.ts'
 import { SparseLog } from '../../base/sparse-log.ts'
 import { ConnectionServer } from '../../transport/connection-server.ts'
-import type { Gateway, GatewayContext } from '../contract/gateway.ts'
+import type { Gateway } from '../contract/gateway.ts'
+import { PassedClients, type RelayContext } from '../contract/passed-clients.ts'
 import { DirectReplies } from './channel/direct-replies.ts'
 import type { AmqpParts } from './channel/session.ts'
 import { AmqpError } from './codec/amqp-error.ts'
@@ -17,15 +18,14 @@ export class AmqpGateway implements Gateway {
   /** They end what the gateway has registered at the broker. */
   readonly #stops: (() => void)[]
 
-  constructor(
-    { access, broker, budget, turn }: Omit<GatewayContext, 'cluster'>,
-    { accounts, settings }: Pick<AmqpParts, 'accounts' | 'settings'>,
-  ) {
+  constructor(context: RelayContext, { accounts, settings }: Pick<AmqpParts, 'accounts' | 'settings'>) {
+    const { access, broker, budget, turn } = context
     const { host } = broker
     const random = host.random.fork('amqp')
     this.#parts = {
       ...{ access, accounts, broker, budget, random, settings, turn },
       log: new SparseLog(host.log, host.clock),
+      passed: new PassedClients(context),
       scan: new HeadScan(),
       replies: new DirectReplies(random),
       ticks: 0,
@@ -60,17 +60,19 @@ export class AmqpGateway implements Gateway {
 
   tick(): void {
     this.#parts.ticks++
+    this.#parts.passed.tick()
     this.#parts.largestBytes -= this.#parts.largestBytes >> 3
     for (const connection of this.#server.connections.values()) connection.tick()
   }
 
   async drain(): Promise<void> {
-    await this.#server.close()
+    await Promise.all([this.#server.close(), this.#parts.passed.drain()])
     for (const stop of this.#stops.splice(0)) stop()
   }
 
   abort(): void {
     for (const connection of this.#server.connections.values()) connection.abort()
+    this.#parts.passed.abort()
     void this.drain()
   }
 

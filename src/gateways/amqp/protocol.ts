@@ -19,6 +19,7 @@ export const amqp: Protocol<typeof amqpSettings> = {
   },
   dialect: amqpDialect,
   atFollower: 'proxy',
+  crossesGroups: true,
   awaitsCommits: true,
   features: [amqpState],
   start: (context) => new AmqpService(context),

@@ -1,30 +1,15 @@
-import type { Connection, Host, TlsFacts } from '../../base/host.ts'
-import { SparseLog } from '../../base/sparse-log.ts'
-import type { Turn } from '../../base/turn.ts'
-import { waitUntil } from '../../base/wait-until.ts'
-import { WorkSlices } from '../../base/work-slices.ts'
+import type { Connection, TlsFacts } from '../../base/host.ts'
 import type { Leader, RemoteLeader } from '../../cluster/client-ports.ts'
-import type { ConnectionBudget } from '../../transport/connection-budget.ts'
 import { HeldConnection } from '../../transport/held-connection.ts'
-import { PEER_LIMITS, type PeerParts } from '../../transport/peer-link.ts'
-import { Pipe } from '../../transport/pipe.ts'
 import type { GatewaySlot } from './gateway-slot.ts'
+import { type PipeParts, Pipes } from './pipes.ts'
 import type { Protocol } from './protocol.ts'
 import type { LeaderWait, Router } from './service.ts'
 
 /** After this time, a client is better off with another broker. */
 const WAIT_MS_MAX = 4000
 
-/** A little more than a gateway waits for its last responses. */
-const DRAIN_MS_MAX = 3500
-
-/** Thousands of closes in one turn would delay the heartbeats of Raft. */
-const CLOSES_PER_TURN = 64
-
-interface Parts {
-  readonly host: Pick<Host, 'clock' | 'log'>
-  readonly turn: Turn
-  readonly budget: ConnectionBudget
+interface Parts extends PipeParts {
   readonly protocol: Pick<Protocol, 'listener' | 'name' | 'title'>
   readonly slot: GatewaySlot
   /** Set if connections belong to the leader of a Raft group. */
@@ -34,7 +19,7 @@ interface Parts {
 interface Held {
   readonly connection: HeldConnection
   readonly sinceMs: number
-  /** Whether another member has passed it on. It is never passed on again. */
+  /** Whether another broker has passed it on. It is never passed on again. */
   readonly isRelayed: boolean
   /** Whether a gateway is being loaded for it, or a connection to the leader is being opened. */
   isPending: boolean
@@ -46,32 +31,24 @@ interface Held {
  */
 export class ConnectionRouter implements Router {
   readonly #parts: Parts
-  readonly #peerParts: PeerParts
   /** Like `#pipes`, they count in the budget. */
   readonly #held = new Set<Held>()
-  readonly #pipes = new Map<Pipe, RemoteLeader>()
-  /** These wait for their turn to be closed. */
-  readonly #closing = new Set<Pipe | HeldConnection>()
-  readonly #slices: WorkSlices
+  readonly #pipes: Pipes<RemoteLeader>
   #leader: Leader
-  #isClosed = false
 
   constructor(parts: Parts) {
-    const { budget, group, host, turn } = parts
     this.#parts = parts
-    this.#slices = new WorkSlices(host.clock, CLOSES_PER_TURN)
-    this.#leader = group ? undefined : 'self'
-    const log = new SparseLog(host.log, host.clock)
-    this.#peerParts = { clock: host.clock, turn, log, pool: budget.pool, limits: PEER_LIMITS, budget }
+    this.#pipes = new Pipes(parts)
+    this.#leader = parts.group ? undefined : 'self'
   }
 
   get connectionCount(): number {
-    return this.#held.size + this.#pipes.size
+    return this.#held.size + this.#pipes.open.size
   }
 
   accept(connection: Connection, isRelayed: boolean): void {
     const { host, slot } = this.#parts
-    if (this.#isClosed) connection.destroy()
+    if (this.#pipes.isClosed) connection.destroy()
     else if (this.#leader !== 'self' || !slot.gateway) this.#hold(connection, isRelayed)
     // a relayed connection would deliver its first bytes during `start`
     else slot.accept(isRelayed ? new HeldConnection(connection, host.clock) : connection)
@@ -91,46 +68,20 @@ export class ConnectionRouter implements Router {
 
   /** The leader closes the piped connections after their last responses, because this member has reported its stop. */
   async close(): Promise<void> {
-    this.#isClosed = true
+    const closed = this.#pipes.close((to) => to.drainsProxied === true && to.isHeard)
     for (const held of this.#held) this.#drop(held)
-    const isDrained = (): boolean => ![...this.#pipes.values()].some((to) => to.drainsProxied && to.isHeard)
-    if (!isDrained()) await waitUntil(this.#parts.host.clock, isDrained, DRAIN_MS_MAX)
-    for (const pipe of this.#pipes.keys()) pipe.end()
+    await closed
   }
 
   /** A leader that hands over still responds to the calls under way, and then closes its connections itself. */
   #endFormerPipes(): void {
     const present = this.#leader
-    for (const [pipe, leader] of this.#pipes)
-      if (present ? leader !== present : !leader.isHeard) this.#closeSoon(pipe)
-  }
-
-  #closeSoon(item: Pipe | HeldConnection): void {
-    const isIdle = this.#closing.size === 0
-    this.#closing.add(item)
-    if (isIdle) void this.#closeInSlices()
-  }
-
-  async #closeInSlices(): Promise<void> {
-    for (const item of this.#closing) {
-      if (!this.#isClosed && this.#slices.isDue()) await this.#slices.pause()
-      if (item instanceof Pipe) item.end()
-      else {
-        this.#parts.budget.release(item.remote.host)
-        item.destroy()
-      }
-      this.#closing.delete(item)
-    }
+    this.#pipes.endWhere((leader) => (present ? leader !== present : !leader.isHeard))
   }
 
   #hold(given: Connection, isRelayed: boolean): void {
-    const { clock, log } = this.#peerParts
-    const reason = this.#parts.budget.admit(given.remote.host)
-    if (reason !== undefined) {
-      log.warn({ peer: given.remote, reason }, 'too many connections; rejected new ones')
-      given.destroy()
-      return
-    }
+    const { clock } = this.#parts.host
+    if (!this.#pipes.admit(given)) return
     const connection = new HeldConnection(given, clock)
     const held = { connection, sinceMs: clock.monoMs(), isRelayed, isPending: false }
     this.#held.add(held)
@@ -170,7 +121,7 @@ export class ConnectionRouter implements Router {
   #proxy(held: Held, leader: RemoteLeader): void {
     const { listener, name, title } = this.#parts.protocol
     if (!leader.ports[name]?.servesRelayed) {
-      this.#peerParts.log.warn(
+      this.#pipes.log.warn(
         {},
         `closed the connection of a client: the leader has no ${title}. Update it, or set its ${listener.modeSetting ?? listener.portSetting}`,
       )
@@ -188,29 +139,16 @@ export class ConnectionRouter implements Router {
       { local, remote, protocol: this.#parts.protocol.name, ...(tls && { tls }) },
       (upstream) => {
         held.isPending = false
-        if (upstream && leader === this.#leader && this.#held.delete(held)) this.#pipe(held, upstream, leader)
+        if (upstream && leader === this.#leader && this.#held.delete(held))
+          this.#pipes.add(held.connection, upstream, leader)
         else upstream?.destroy()
       },
       () => this.#held.has(held),
     )
   }
 
-  #pipe({ connection }: Held, upstream: Connection, leader: RemoteLeader): void {
-    const { budget } = this.#parts
-    const onClosed = (): void => {
-      this.#pipes.delete(pipe)
-      budget.release(connection.remote.host)
-    }
-    const pipe: Pipe = new Pipe(
-      { id: budget.nextId(), connection, onClosed, ...this.#peerParts },
-      upstream,
-      () => this.#closeSoon(pipe),
-    )
-    this.#pipes.set(pipe, leader)
-  }
-
   #drop(held: Held): void {
     this.#held.delete(held)
-    this.#closeSoon(held.connection)
+    this.#pipes.closeSoon(held.connection)
   }
 }

@@ -48,9 +48,9 @@ export class GatewaySlot {
     this.gateway = this.#factory?.(context)
   }
 
-  /** Loads the code, and creates the gateway of the present role. A failure is logged. */
-  async demand(): Promise<void> {
-    if (this.gateway || !this.#context) return
+  /** See `PortState.demand`. A failure is logged. */
+  async demand(isAhead = false): Promise<void> {
+    if (this.gateway || (!this.#context && !isAhead)) return
     this.#loading ??= this.#create()
     await this.#loading
   }

@@ -1,6 +1,6 @@
 import type { AccountAdmin } from '../../auth/account-admin.ts'
 import type { HostAccounts } from '../../auth/host-accounts.ts'
-import type { Endpoint } from '../../base/host.ts'
+import type { Connection, Endpoint } from '../../base/host.ts'
 import type { Peer } from '../../base/peer.ts'
 import type { LeaderHistory } from '../../broker/audit/leader-history.ts'
 import type { Broker } from '../../broker/broker.ts'
@@ -24,6 +24,8 @@ export interface Management {
   protocols(): readonly string[]
   /** Returns the open ports, by the name of their protocol. */
   endpoints(): ReadonlyMap<string, Endpoint>
+  /** See `ClientPorts.acceptRelayed`. */
+  acceptRelayed(connection: Connection, protocol: string | undefined): void
   /** Returns the operator's certificate for clients, as PEM text. */
   certificate(): string | undefined
   /** Returns the handlers for requests that manage users, permissions and accounts. */

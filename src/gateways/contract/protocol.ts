@@ -31,6 +31,8 @@ export interface Protocol<Table extends SettingTable = SettingTable> {
    * Default: at a Raft leader, its connections hold all output. No effect with `relay`, whose router holds the output.
    */
   readonly awaitsCommits?: boolean
+  /** Whether other groups pass clients on to its gateway (`PassedClients`). A leader serves these also if the port is off. */
+  readonly crossesGroups?: boolean
   /** Its tables and rules in the broker. They are active also if the port is off. */
   readonly features?: readonly FeatureFactory[]
   /** Called once in each process with a broker, also if the port is off. */

@@ -12,7 +12,7 @@ import type { Management } from './management.ts'
 export interface Service {
   /** Called before the ports open, also if the protocol is off. A failure ends the start. */
   prepare?(): Promise<void>
-  /** Loads the code of the gateway. Not called if the protocol is off, and called again after a failure. */
+  /** Loads the code of the gateway. Called only on demand if the port is off, and again after a failure. */
   load(): Promise<GatewayFactory>
   /** Called for each broker before it gets a gateway, also if the protocol is off. */
   opened?(broker: Broker, cluster: Cluster): void
@@ -51,8 +51,11 @@ export interface PortState {
   readonly isServed: boolean
   /** The gateway of the present role, if it has been created. */
   readonly gateway: Gateway | undefined
-  /** Creates a lazy gateway without a client, if the present role has one. */
-  demand(): Promise<void>
+  /**
+   * Creates a lazy gateway without a client, if the present role has one.
+   * @param isAhead whether to load its code for the next role otherwise
+   */
+  demand(isAhead?: boolean): Promise<void>
 }
 
 export interface ListedPort {

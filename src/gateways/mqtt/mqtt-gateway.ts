@@ -2,10 +2,12 @@ import { DeviceGate } from '../../access/devices/device-gate.ts'
 import type { HostAccounts } from '../../auth/host-accounts.ts'
 import type { Connection } from '../../base/host.ts'
 import { SparseLog } from '../../base/sparse-log.ts'
+import { DEFAULT_HOST } from '../../protocol/catalogue/hosts.ts'
 import { ConnectionServer } from '../../transport/connection-server.ts'
 import { OptionalWebSocket } from '../../transport/websocket/optional-websocket.ts'
 import type { WebSocketRules } from '../../transport/websocket/upgrade.ts'
-import type { Gateway, GatewayContext } from '../contract/gateway.ts'
+import type { Gateway } from '../contract/gateway.ts'
+import { PassedClients, type RelayContext } from '../contract/passed-clients.ts'
 import { FieldReader } from './codec/fields.ts'
 import { PublishScan } from './codec/publish.ts'
 import { PublishWriter } from './codec/publish-writer.ts'
@@ -34,6 +36,7 @@ export class MqttGateway implements Gateway {
   readonly #accounts: HostAccounts
   readonly #parts: MqttParts
   readonly #server: ConnectionServer<MqttConnection>
+  readonly #passed: PassedClients
   readonly #webSocket: WebSocketRules
   readonly #system: SystemTopics
   readonly #stopListening: () => void
@@ -41,13 +44,12 @@ export class MqttGateway implements Gateway {
   #hasClosed = false
   #unchecked: Iterator<MqttConnection> | undefined
 
-  constructor(
-    { access, broker, budget, turn }: Omit<GatewayContext, 'cluster'>,
-    { accounts, counters, settings }: Options,
-  ) {
+  constructor(context: RelayContext, { accounts, counters, settings }: Options) {
+    const { access, broker, budget, turn } = context
     const { host, queues, sessions } = broker
     const gate = new DeviceGate({ access, accounts, broker, settings })
     this.#accounts = accounts
+    this.#passed = new PassedClients(context)
     this.#parts = {
       ...{ broker, budget, counters, gate, settings, turn },
       log: new SparseLog(host.log, host.clock),
@@ -88,7 +90,9 @@ export class MqttGateway implements Gateway {
   }
 
   accept(connection: Connection): void {
-    this.#server.accept(new OptionalWebSocket(connection, this.#webSocket))
+    const group = this.#parts.broker.hostDirectory.elsewhere(DEFAULT_HOST)
+    if (group === undefined) this.#server.accept(new OptionalWebSocket(connection, this.#webSocket))
+    else this.#passed.passUnread(group, connection)
   }
 
   tick(): void {
@@ -97,6 +101,7 @@ export class MqttGateway implements Gateway {
     this.#parts.largestBytes -= this.#parts.largestBytes >> 3
     this.#system.tick(settings.mqttSysIntervalSeconds)
     this.#wakeEarlyClients()
+    this.#passed.tick()
     this.#checkLogins()
     this.#checkGuards()
     if (this.#hasClosed) broker.host.trimMemory?.()
@@ -107,13 +112,14 @@ export class MqttGateway implements Gateway {
     this.#stopListening()
     const finished = this.#server.finishAll()
     this.#wakeEarlyClients()
-    await Promise.all([finished, this.#server.close()])
+    await Promise.all([finished, this.#server.close(), this.#passed.drain()])
     // the last acknowledgements of subscribers, and the ends of their connections
     await new Promise((resolve) => this.#parts.broker.queues.whenStored(resolve))
   }
 
   abort(): void {
     for (const connection of this.#server.connections.values()) connection.abort()
+    this.#passed.abort()
     void this.drain()
   }
 

@@ -23,6 +23,7 @@ export const mqtt: Protocol<typeof mqttSettings> = {
   },
   dialect: mqttDialect,
   atFollower: 'proxy',
+  crossesGroups: true,
   awaitsCommits: true,
   features: [mqttState],
   start: (context) => new MqttService(context),

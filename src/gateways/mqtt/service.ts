@@ -53,6 +53,12 @@ export class MqttService implements Service {
   opened(broker: Broker): void {
     broker.sessions.limits = limitsOf(this.#context.settings)
     broker.bridge.sessions.mappings = readMappings(this.#context.settings.mqttTopicMappings) ?? []
+    // offline sessions and wills get their permits from the gateway, also at a group without the port
+    const serving = (): void => {
+      if (broker.catalogue.isJoined && broker.sessions.isUsed) void this.#context.port.demand(true)
+    }
+    broker.queues.listen({ serving })
+    serving()
     this.#files?.watch(broker)
   }
 

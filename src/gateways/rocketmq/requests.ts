@@ -28,6 +28,7 @@ import { assignmentRequests } from './clients/assignments.ts'
 import { clientRequests } from './clients/clients.ts'
 import { connectionRequests } from './clients/connections.ts'
 import { peerRequests } from './clients/peer-requests.ts'
+import { relayRequests } from './clients/relay-requests.ts'
 import { ackRequests } from './consume/ack-requests.ts'
 import { lockRequests } from './consume/locks.ts'
 import { offsetRequests } from './consume/offsets.ts'
@@ -79,6 +80,7 @@ const families = [
   clientRequests,
   connectionRequests,
   peerRequests,
+  relayRequests,
   ackRequests,
   liteRequests,
   lockRequests,

@@ -8,6 +8,7 @@ import { protocolHandlers } from './admin/protocol-requests.ts'
 import { roleCheck, roleHandlers } from './admin/role-requests.ts'
 import { upgradeHandlers } from './admin/upgrade-request.ts'
 import { leaderHistoryHandlers } from './audit/history-requests.ts'
+import { relayHandlers } from './clients/relay-requests.ts'
 import { deviceHandlers } from './devices/device-requests.ts'
 import { Sources } from './guard/sources.ts'
 import { hostHandlers } from './hosts/host-requests.ts'
@@ -53,6 +54,7 @@ export class RocketmqService implements Service {
     gateway.add(protocolHandlers(management.protocols))
     for (const handlers of [hostHandlers, sessionHandlers])
       gateway.add(handlers({ access, broker, management, senders: gateway.senders }))
+    gateway.add(relayHandlers(cluster, management))
     gateway.add(leaderHistoryHandlers(leaders))
     gateway.add(deviceHandlers({ access, broker, management }))
     gateway.add(upgradeHandlers(broker, roleCheck(mayChange, 'the feature level')))

@@ -23,6 +23,13 @@ export interface HostPage<Item> {
   readonly total: number
 }
 
+export interface HostPlace {
+  /** The group of the responding broker, if it is in a catalogue. */
+  readonly ownGroup?: string | undefined
+  /** The group of the host, if it is another one. */
+  readonly elsewhere?: string | undefined
+}
+
 export type BrowsedMessage = MessageContent & {
   readonly exchange: string
   readonly routingKey: string

@@ -119,6 +119,11 @@ export abstract class FrameSplitter {
     }
   }
 
+  /** Returns a copy of the bytes after the present frame. */
+  unread(): Buffer {
+    return Buffer.concat([this.#rest.subarray(0, this.#restBytes), this.#chunk.subarray(this.#chunkAt)])
+  }
+
   /** Forgets all data, and returns its memory. */
   clear(): void {
     this.#dropChunk()

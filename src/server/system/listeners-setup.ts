@@ -25,6 +25,7 @@ export function listenersOf(parts: SharedParts, tls: ServerTls | undefined): Lis
       facts: () => ({ [START_ID_INFO]: startId, ...listeners.facts() }),
       protocols: () => listeners.served,
       endpoints: () => listeners.endpoints,
+      acceptRelayed: (connection, protocol) => listeners.acceptRelayed(connection, protocol),
       certificate: () => tls?.credentials.certificate,
     }),
   })
@@ -33,7 +34,7 @@ export function listenersOf(parts: SharedParts, tls: ServerTls | undefined): Lis
 
 function managementOf(
   parts: SharedParts,
-  ofListeners: Pick<Management, 'certificate' | 'endpoints' | 'facts' | 'protocols'>,
+  ofListeners: Pick<Management, 'acceptRelayed' | 'certificate' | 'endpoints' | 'facts' | 'protocols'>,
 ): Management {
   const { auth, config, histories, mayChangeSettings } = parts
   return {

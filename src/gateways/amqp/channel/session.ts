@@ -8,6 +8,7 @@ import type { Actor } from '../../../broker/exchanges/model/clients.ts'
 import type { VirtualHost } from '../../../broker/exchanges/virtual-host.ts'
 import type { ConnectionBudget } from '../../../transport/connection-budget.ts'
 import type { PeerConnection } from '../../../transport/peer-connection.ts'
+import type { PassedClients } from '../../contract/passed-clients.ts'
 import type { HeadScan } from '../format/head-scan.ts'
 import type { AmqpSettings } from '../settings.ts'
 import type { DirectReplies } from './direct-replies.ts'
@@ -22,6 +23,7 @@ export interface AmqpParts {
   readonly budget: ConnectionBudget
   readonly log: Logger
   readonly random: Random
+  readonly passed: PassedClients
   readonly scan: HeadScan
   readonly replies: DirectReplies
   /** One per second. Timeouts count them, so that a pause of the broker makes no client look late. */

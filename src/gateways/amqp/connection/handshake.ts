@@ -6,8 +6,8 @@ import { isTable, NO_FIELDS, type Table } from '../../../broker/exchanges/model/
 import type { PeerConnection } from '../../../transport/peer-connection.ts'
 import type { AmqpParts, ClientTerms } from '../channel/session.ts'
 import { AmqpError } from '../codec/amqp-error.ts'
-import { FRAME_BYTES_MAX, FRAME_BYTES_MIN } from '../codec/frames.ts'
-import type { Fields, MethodName } from '../codec/methods.ts'
+import { FRAME_BYTES_MAX, FRAME_BYTES_MIN, PROTOCOL_HEADER } from '../codec/frames.ts'
+import { type Fields, type MethodName, methodFrame } from '../codec/methods.ts'
 import { offeredMechanisms, proofOf } from './mechanisms.ts'
 
 const CAPABILITIES: Table = {
@@ -50,15 +50,18 @@ export class Handshake implements ClientTerms {
   readonly #peer: AmqpPeer
   readonly #certified: string
   #login: HostLogin | undefined
+  /** The client's frame until `connection.open`, in case that another group serves it. */
+  #startOk: Buffer | undefined
 
-  /** Sends `connection.start`. */
+  /** Sends `connection.start`, unless another group has negotiated with the client. */
   constructor(parts: AmqpParts, peer: AmqpPeer, tls: TlsFacts | undefined) {
     const { broker, settings } = parts
     this.#parts = parts
     this.#peer = peer
     this.#certified = tls?.[settings.amqpCertificateUser === 'CN' ? 'commonName' : 'subject'] ?? ''
     this.isTls = tls !== undefined
-    this.channelsMax = settings.amqpChannelsMax
+    this.channelsMax = peer.isFromGroup ? 0xffff : settings.amqpChannelsMax
+    if (peer.isFromGroup) return
     peer.send('connection.start', {
       versionMinor: 9,
       serverProperties: {
@@ -73,7 +76,9 @@ export class Handshake implements ClientTerms {
     })
   }
 
-  async start({ clientProperties, mechanism, response }: Fields<'connection.start-ok'>): Promise<void> {
+  async start(fields: Fields<'connection.start-ok'>): Promise<void> {
+    const { clientProperties, mechanism, response } = fields
+    this.#startOk = methodFrame(0, 'connection.start-ok', fields)
     const capabilities = isTable(clientProperties.capabilities) ? clientProperties.capabilities : NO_FIELDS
     this.mechanism = mechanism
     this.properties = JSON.stringify(clientProperties)
@@ -88,6 +93,7 @@ export class Handshake implements ClientTerms {
         `Login was refused using authentication mechanism ${mechanism}. For details see the broker logfile.`,
       )
     this.expected = 'connection.tune-ok'
+    if (this.#peer.isFromGroup) return
     const heartbeat = this.#parts.settings.amqpHeartbeatSeconds
     this.#peer.send('connection.tune', { channelMax: this.channelsMax, frameMax: FRAME_BYTES_MAX, heartbeat })
   }
@@ -101,7 +107,7 @@ export class Handshake implements ClientTerms {
 
   /** Waits until the queues are loaded. @returns the login, if it may use this virtual host */
   async enter(name: string): Promise<HostLogin> {
-    const { host, hosts, queues, role } = this.#parts.broker
+    const { host, hostDirectory, queues, role } = this.#parts.broker
     const login = this.#login as HostLogin
     this.expected = undefined
     if (role.isSlave) throw new AmqpError('NOT_ALLOWED', 'this broker is a slave; connect to its master')
@@ -109,13 +115,27 @@ export class Handshake implements ClientTerms {
       if (queues.problem && ms > PROBLEM_MS_MAX) throw new AmqpError('INTERNAL_ERROR', queues.problem)
       await new Promise<void>((resolve) => host.clock.after(LOADING_POLL_MS, resolve))
     }
-    if (!hosts.find(name)) throw new AmqpError('NOT_ALLOWED', `vhost ${name} not found`)
+    if (!hostDirectory.has(name)) throw new AmqpError('NOT_ALLOWED', `vhost ${name} not found`)
     if (login.mayEnter(name)) return login
     login.caller.audit(
       { request: 'connection.open', subject: `Vhost:${name}`, details: '', outcome: 'refused' },
       'changes',
     )
     throw new AmqpError('NOT_ALLOWED', `access to vhost '${name}' refused for user '${login.name}'`)
+  }
+
+  /** Returns the client's part of the handshake, once. Another group checks the login with it again. */
+  takeReplay(virtualHost: string): Buffer {
+    const { channelsMax: channelMax, frameBytesMax: frameMax, heartbeatSeconds: heartbeat } = this
+    const startOk = this.#startOk as Buffer
+    this.#startOk = undefined
+    const tuneOk = methodFrame(0, 'connection.tune-ok', { channelMax, frameMax, heartbeat })
+    return Buffer.concat([
+      PROTOCOL_HEADER,
+      startOk,
+      tuneOk,
+      methodFrame(0, 'connection.open', { virtualHost }),
+    ])
   }
 
   /** @returns undefined if the proof is refused */

@@ -6,6 +6,7 @@ import { waitUntil } from '../../../base/wait-until.ts'
 import type { HttpConnection } from '../../../transport/http-connection.ts'
 import { findRoute, type Match } from './router.ts'
 import { type ApiParts, Call } from './routes/call.ts'
+import { forward } from './routes/other-groups.ts'
 import { ApiError, failure } from './routes/responses.ts'
 
 const BODY_BYTES_MAX = 1024 * 1024
@@ -62,7 +63,7 @@ async function logIn(parts: ApiParts, request: HttpRequest, connection: HttpConn
 }
 
 async function run(call: Call, { isChange, route }: Match): Promise<HttpResponse> {
-  const { host, queues } = call.broker
+  const { host, hostDirectory, queues } = call.broker
   call.requireRole(route.role)
   if (isChange) await call.readBody(route.bodyBytesMax ?? BODY_BYTES_MAX)
   await waitUntil(host.clock, () => queues.isLoaded, LOADING_MS_MAX)
@@ -71,6 +72,8 @@ async function run(call: Call, { isChange, route }: Match): Promise<HttpResponse
     throw new MqError('notMaster', 'this broker is a slave; send changes to its master')
   // the user may have changed during the waits
   call.requireRole(route.role)
+  const group = !route.isShared && call.names.has('vhost') && hostDirectory.elsewhere(call.name('vhost'))
+  if (group && call.hostName) return forward(call, group)
   const response = await route.handle(call)
   if (isChange && !route.returnsMessages) await queues.stored(true)
   return response

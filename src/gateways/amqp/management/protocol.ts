@@ -28,6 +28,7 @@ export const amqpManagement: Protocol<typeof settings> = {
     isLazy: true,
   },
   atFollower: 'proxy',
+  crossesGroups: true,
   awaitsCommits: true,
   features: [importedDigest],
   start: (context) => new ManagementService(context),

@@ -1,4 +1,3 @@
-import { messageOf } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { Cluster } from '../../../cluster/cluster.ts'
 import type { GatewayFactory } from '../../contract/gateway.ts'
@@ -25,16 +24,7 @@ export class ManagementService implements Service {
 
   opened(broker: Broker, cluster: Cluster): void {
     const accounts = this.#context.management.hostAccounts
-    broker.hostDirectory.onDeleted((vhost) => {
-      accounts
-        .forgetHost(vhost)
-        .catch((error) =>
-          broker.host.log.error(
-            { vhost, error: messageOf(error) },
-            'users may still have permissions for a deleted virtual host',
-          ),
-        )
-    })
+    broker.hostDirectory.onDeleted((vhost) => accounts.forgetHost(vhost))
     this.#startup?.watch({ accounts, broker, cluster })
   }
 

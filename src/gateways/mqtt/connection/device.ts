@@ -1,5 +1,6 @@
 import type { Caller } from '../../../access/caller.ts'
 import type { DevicePermit } from '../../../access/devices/device-permit.ts'
+import { MqError } from '../../../base/errors.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import type {
   CloseReason,
@@ -8,6 +9,7 @@ import type {
   SessionLink,
 } from '../../../broker/sessions/model/client.ts'
 import { hasRetain, identifierOf, qosOf } from '../../../broker/sessions/model/options.ts'
+import { DEFAULT_HOST } from '../../../protocol/catalogue/hosts.ts'
 import { OptionalWebSocket } from '../../../transport/websocket/optional-websocket.ts'
 import { SendWindow, type WindowOwner } from '../../contract/send-window.ts'
 import { ackOf } from '../codec/acks.ts'
@@ -48,6 +50,8 @@ export class Device implements SessionLink, WindowOwner, Version {
   /** Opens the session. @throws MqError */
   constructor(peer: MqttPeer, connect: Connect, terms: Terms, permit: DevicePermit) {
     const { broker, settings } = peer.parts
+    if (broker.hosts.isHidden(DEFAULT_HOST))
+      throw new MqError('notMaster', 'the sessions have moved to another broker group')
     const { isCleanStart, level, properties, will } = connect
     const { clientId, expirySeconds } = terms
     const sentAliasesMax = Math.min(properties.topicAliasMaximum ?? 0, settings.mqttSentAliasesMax)

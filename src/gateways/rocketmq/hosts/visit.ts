@@ -6,6 +6,7 @@ import { MqError } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { type Actor, OPERATOR } from '../../../broker/exchanges/model/clients.ts'
 import type { VirtualHost } from '../../../broker/exchanges/virtual-host.ts'
+import { DEFAULT_HOST } from '../../../protocol/catalogue/hosts.ts'
 import type { Request } from '../../../protocol/frame/request.ts'
 import type { Management } from '../../contract/management.ts'
 import type { Senders } from '../guard/senders.ts'
@@ -66,8 +67,16 @@ export class Visit implements Actor {
     const name = this.#request.text('vhost')
     if (!login.mayEnter(name))
       throw login.caller.deny(`access to vhost '${name}' refused for user '${login.name}'`)
+    requireHere(this.broker, name)
     const host = this.broker.hosts.get(name)
     return { host, permit: new HostPermit(login, host) }
+  }
+
+  /** See `HostDirectory.elsewhere`. Any user learns the group of the sessions. */
+  elsewhere(vhost: string): string | undefined {
+    const isSeen =
+      vhost === DEFAULT_HOST || this.#login?.mayEnter(vhost) || this.#login?.hasTag('administrator')
+    return isSeen ? this.broker.hostDirectory.elsewhere(vhost) : undefined
   }
 
   sees(vhost: string, name: string): boolean {
@@ -86,11 +95,17 @@ export class Visit implements Actor {
 
 /** Called before something is added. No client could use it, and the store would get a newer format. */
 export function requirePort({ broker, management }: VisitParts, protocol: string, usualPort: number): void {
-  if (management.protocols().includes(protocol)) return
+  if (broker.catalogue.isJoined || management.protocols().includes(protocol)) return
   throw new MqError(
     'invalidParameter',
     `${broker.settings.brokerName} does not serve ${protocol.toUpperCase()}: start it with --${protocol}-listen-port ${usualPort}`,
   )
+}
+
+export function requireHere({ hostDirectory }: Broker, vhost: string = DEFAULT_HOST): void {
+  const group = hostDirectory.elsewhere(vhost)
+  if (group !== undefined)
+    throw new MqError('invalidParameter', `vhost ${vhost} is on broker group ${group}: use --broker ${group}`)
 }
 
 export function requireLoaded({ queues: { isLoaded, problem } }: Broker): void {

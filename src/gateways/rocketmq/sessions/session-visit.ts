@@ -6,7 +6,7 @@ import { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import type { Sender } from '../../../broker/sessions/model/crossing.ts'
 import { PERMIT_ALL } from '../../../broker/sessions/model/permit.ts'
 import type { Request } from '../../../protocol/frame/request.ts'
-import { requireLoaded, requirePort, type VisitParts } from '../hosts/visit.ts'
+import { requireHere, requireLoaded, requirePort, type VisitParts } from '../hosts/visit.ts'
 
 /** Each returns the body of its response. */
 export type SessionOperations<Name extends string> = Readonly<
@@ -35,6 +35,7 @@ export class SessionVisit {
         'MQTT has users or rules, but this port has none: run the command on the machine of the broker, or set authenticationEnabled',
       )
     requireLoaded(broker)
+    requireHere(broker)
     const { user = '' } = caller
     this.broker = broker
     this.caller = caller

@@ -29,17 +29,23 @@ export function hostDefinitions(host: VirtualHost): Lists {
   return Object.fromEntries(Object.entries(OF_HOST).map(([name, itemsOf]) => [name, itemsOf(host)]))
 }
 
-export function allDefinitions(hosts: readonly VirtualHost[], users: readonly ShownUser[]): Lists {
-  function* ofAll(itemsOf: (host: VirtualHost) => Iterable<Table>): Iterable<Table> {
+/** @param others the exports of the other groups */
+export function allDefinitions(
+  hosts: readonly VirtualHost[],
+  users: readonly ShownUser[],
+  others: readonly Lists[],
+): Lists {
+  function* ofAll(name: string, itemsOf: (host: VirtualHost) => Iterable<Table>): Iterable<Table> {
     for (const host of hosts) for (const item of itemsOf(host)) yield { vhost: host.name, ...item }
+    for (const lists of others) yield* lists[name] ?? []
   }
   return {
     users: users.map(userJson),
-    vhosts: hosts.map(hostJson),
+    vhosts: [...hosts.map(hostJson), ...others.flatMap(({ vhosts = [] }) => [...vhosts])],
     permissions: permissionsJson(users, 'permissions'),
     topic_permissions: permissionsJson(users, 'topicPermissions'),
     global_parameters: [],
-    ...Object.fromEntries(Object.entries(OF_HOST).map(([name, itemsOf]) => [name, ofAll(itemsOf)])),
+    ...Object.fromEntries(Object.entries(OF_HOST).map(([name, itemsOf]) => [name, ofAll(name, itemsOf)])),
   }
 }
 

@@ -1,8 +1,7 @@
-import { type ErrorKind, MqError } from '../../../../base/errors.ts'
+import { type ErrorKind, MqError, messageOf } from '../../../../base/errors.ts'
 import { WorkSlices } from '../../../../base/work-slices.ts'
 import type { WrittenFile } from '../../../../base/written/text.ts'
 import type { Actor } from '../../../../broker/exchanges/model/clients.ts'
-import type { VirtualHost } from '../../../../broker/exchanges/virtual-host.ts'
 import { JsonFields } from '../../../../protocol/json/json-fields.ts'
 import { type DefinitionsReport, itemTitle } from '../../../../protocol/model/definitions-report.ts'
 import { readJson } from '../items/json-input.ts'
@@ -25,12 +24,16 @@ const ITEM_FAULTS: readonly ErrorKind[] = [
 /** The entries of a file, by the name of their list. */
 export type Definitions = ReadonlyMap<string, readonly JsonFields[]>
 
+type Lists = Record<string, object[]>
+
 interface Importer {
   /** See `UserEditor`. */
   readonly by: string | undefined
   readonly actor: Actor
   /** The virtual host for all items, in place of their own. */
   readonly vhost?: string | undefined
+  /** Imports the items of another group there. Default: they are left out, with a warning. */
+  readonly forward?: (group: string, lists: Lists) => Promise<DefinitionsReport>
 }
 
 /** @throws MqError of the file's kind */
@@ -66,6 +69,8 @@ export class DefinitionsImport {
   readonly #importer: Importer
   readonly #users: UserEditor
   readonly #leftUsers = new Set<string>()
+  /** The items for the virtual hosts of other groups, by group. */
+  readonly #foreign = new Map<string, Lists>()
   readonly #report: DefinitionsReport = { taken: {}, problems: [] }
 
   constructor({ accounts, broker, cluster }: Target, importer: Importer) {
@@ -74,7 +79,7 @@ export class DefinitionsImport {
     this.#users = new UserEditor(this.#target, importer.by)
   }
 
-  /** Resolves when the changes are synced. Users are taken before the first pause. */
+  /** Resolves when the changes are synced. Outside a catalogue, users are taken before the first pause. */
   async run(files: readonly Definitions[]): Promise<DefinitionsReport> {
     const { broker } = this.#target
     const slices = new WorkSlices(broker.host.clock)
@@ -88,6 +93,7 @@ export class DefinitionsImport {
         if (wait) await this.#after(wait)
       }
     }
+    for (const [group, lists] of this.#foreign) await this.#forward(group, lists)
     this.#conclude(files)
     await broker.queues.stored(true)
     return this.#report
@@ -101,7 +107,38 @@ export class DefinitionsImport {
       throw new MqError('busy', 'the broker has loaded its queues again; repeat the import')
   }
 
+  /** @returns whether the item belongs to another group */
+  #setAside({ isGlobal, name }: Section, { whole }: JsonFields): boolean {
+    const vhost = this.#importer.vhost ?? whole.vhost
+    const group = !isGlobal && typeof vhost === 'string' && this.#target.broker.hostDirectory.elsewhere(vhost)
+    if (!group) return false
+    const lists = this.#foreign.get(group) ?? {}
+    lists[name] ??= []
+    lists[name].push(whole)
+    this.#foreign.set(group, lists)
+    return true
+  }
+
+  async #forward(group: string, lists: Lists): Promise<void> {
+    const { problems, taken } = this.#report
+    const item = `the content of the vhosts on ${group}`
+    try {
+      const report = await this.#importer.forward?.(group, lists)
+      const left = {
+        item,
+        reason: 'only the amqpDefinitionsFile of that broker group adds it',
+        isFailure: false,
+      }
+      for (const problem of report?.problems ?? [left]) problems.push(problem)
+      for (const [name, count] of Object.entries(report?.taken ?? {}))
+        taken[name] = (taken[name] ?? 0) + count
+    } catch (error) {
+      problems.push({ item, reason: messageOf(error), isFailure: true })
+    }
+  }
+
   #take(section: Section, fields: JsonFields): Promise<void> | undefined {
+    if (this.#setAside(section, fields)) return undefined
     const { actor, vhost } = this.#importer
     const { problems, taken } = this.#report
     const note = (reason: string, isFailure = false): void =>
@@ -116,12 +153,13 @@ export class DefinitionsImport {
     try {
       if (section.isGlobal && vhost !== undefined)
         throw new MqError('invalidParameter', 'it is no part of the definitions of one vhost')
-      const host = (): VirtualHost => this.#hostNamed(vhost ?? fields.optionalText('vhost'))
+      const hostName = (): string => this.#existing(vhost ?? fields.optionalText('vhost'))
       const result = section.take({
         ...this.#target,
         actor,
         fields,
-        host,
+        hostName,
+        host: () => this.#target.broker.hosts.get(hostName()),
         users: this.#users,
         leftUsers: this.#leftUsers,
         warn: note,
@@ -134,8 +172,9 @@ export class DefinitionsImport {
     return undefined
   }
 
-  #hostNamed(name: string | undefined): VirtualHost {
-    if (name !== undefined) return this.#target.broker.hosts.get(name)
+  #existing(name: string | undefined): string {
+    if (name !== undefined && this.#target.broker.hostDirectory.has(name)) return name
+    if (name !== undefined) throw new MqError('notFound', `vhost ${name} not found`)
     throw new MqError(
       'invalidParameter',
       'it has no vhost. Import the export of one vhost with ternmq definitions import --vhost',

@@ -19,6 +19,8 @@ export interface Item extends Target {
   readonly users: UserEditor
   /** Users of the file that were not taken. Another user with such a name must not get their permissions. */
   readonly leftUsers: Set<string>
+  /** The name of its virtual host, which can be on another group. */
+  hostName(): string
   host(): VirtualHost
   warn(reason: string): void
 }
@@ -54,7 +56,7 @@ export const SECTIONS: readonly Section[] = [
     name: 'permissions',
     kind: 'permission of',
     isGlobal: true,
-    take: (item) => item.users.permit(userOf(item), readPermission(item.host().name, item.fields)),
+    take: (item) => item.users.permit(userOf(item), readPermission(item.hostName(), item.fields)),
   },
   { name: 'topic_permissions', kind: 'topic permission of', isGlobal: true, take: takeTopicPermission },
   {
@@ -73,14 +75,15 @@ export const SECTIONS: readonly Section[] = [
   { name: 'bindings', kind: 'binding', take: takeBinding },
 ]
 
-function takeHost({ broker, fields, warn }: Item): void {
+function takeHost({ broker, fields, warn }: Item): unknown {
   const limits = limitsAt(fields, 'limits')
-  broker.hosts.put(fields.text('name'), {
+  const result = broker.hostDirectory.put(fields.text('name'), () => ({
     ...readHost(fields),
     ...(Object.keys(limits).length > 0 && { limits }),
-  })
+  }))
   for (const name of ['protected_from_deletion', 'tracing'])
     if ((fields.raw(name) ?? objectAt(fields, 'metadata').raw(name)) === true) warn(`no effect: ${name}`)
+  return result
 }
 
 function takeUser({ accounts, fields, leftUsers, users, warn }: Item): void {
@@ -104,19 +107,20 @@ function userOf({ fields, leftUsers, users }: Item): string {
 }
 
 function takeTopicPermission(item: Item): void {
-  const { fields, host, users } = item
-  const [user, vhost] = [userOf(item), host().name]
+  const { fields, hostName, users } = item
+  const [user, vhost] = [userOf(item), hostName()]
   // this stays if the patterns are refused. Without a topic permission, all keys would be allowed
   users.permitTopic(user, { vhost, exchange: fields.text('exchange'), write: '(?!)', read: '(?!)' })
   users.permitTopic(user, readTopicPermission(vhost, fields))
 }
 
-function takeParameter(item: Item): void {
+function takeParameter(item: Item): unknown {
   const { broker, fields, host } = item
   const component = fields.text('component')
-  if (component === 'operator_policy') takePolicy(item, 'operatorPolicies', objectAt(fields, 'value'))
-  else if (component === 'vhost-limits') broker.hosts.put(host().name, { limits: limitsAt(fields, 'value') })
-  else throw unsupported(`parameters of ${component}`)
+  if (component === 'operator_policy') return takePolicy(item, 'operatorPolicies', objectAt(fields, 'value'))
+  if (component === 'vhost-limits')
+    return broker.hostDirectory.put(host().name, () => ({ limits: limitsAt(fields, 'value') }))
+  throw unsupported(`parameters of ${component}`)
 }
 
 /** Takes the known keys, so that a policy for mirroring or federation keeps its limits. */

@@ -26,7 +26,10 @@ export function readHost(fields: JsonFields): Partial<HostSettings> {
   }
 }
 
-export function hostJson({ name, settings: { defaultQueueType, description, tags } }: VirtualHost): Table {
+export function hostJson({
+  name,
+  settings: { defaultQueueType, description, tags },
+}: Pick<VirtualHost, 'name' | 'settings'>): Table {
   const metadata = { description, tags, default_queue_type: defaultQueueType }
   return { name, ...metadata, metadata }
 }

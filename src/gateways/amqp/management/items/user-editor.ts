@@ -144,13 +144,13 @@ export class UserEditor {
     return {
       ...NO_GRANTS,
       tags: ['administrator'],
-      permissions: broker.hosts.all().map((host) => fullPermission(host.name)),
+      permissions: broker.hostDirectory.names().map(fullPermission),
     }
   }
 
   #existing(name: string, vhost?: string): HostGrants {
     const grants = this.#grantsOf(name)
-    if (grants && (vhost === undefined || this.#target.broker.hosts.find(vhost))) return grants
+    if (grants && (vhost === undefined || this.#target.broker.hostDirectory.has(vhost))) return grants
     throw new MqError('invalidParameter', 'vhost_or_user_not_found')
   }
 

@@ -52,6 +52,10 @@ interface Given {
   readonly query: URLSearchParams
 }
 
+export function nodeOf(group: string): string {
+  return `ternmq@${group}`
+}
+
 /** A request of a user who has logged in. */
 export class Call implements Actor {
   readonly parts: ApiParts
@@ -79,17 +83,23 @@ export class Call implements Actor {
 
   /** A Raft group appears as one node. */
   get node(): string {
-    return `ternmq@${this.broker.settings.brokerName}`
+    return nodeOf(this.broker.settings.brokerName)
+  }
+
+  /** The name in the path, if any group has such a virtual host. */
+  get hostName(): string {
+    const name = this.name('vhost')
+    found(this.broker.hostDirectory.has(name))
+    if (!this.sees({ name })) throw this.login.caller.deny('User not authorised to access virtual host')
+    return name
   }
 
   /** The virtual host of the path. */
   get host(): VirtualHost {
-    const host = found(this.broker.hosts.find(this.name('vhost')))
-    if (!this.sees(host)) throw this.login.caller.deny('User not authorised to access virtual host')
-    return host
+    return found(this.broker.hosts.find(this.hostName))
   }
 
-  /** The virtual host of the path, or else all that the user sees. */
+  /** The virtual host of the path, or else all of this group that the user sees. */
   get hosts(): VirtualHost[] {
     return this.names.has('vhost') ? [this.host] : this.broker.hosts.all().filter((host) => this.sees(host))
   }
@@ -116,7 +126,11 @@ export class Call implements Actor {
     return this.query.get(parameter) === 'true'
   }
 
-  sees({ name }: VirtualHost): boolean {
+  monitors(name: string): boolean {
+    return this.hasRole('monitor') || this.sees({ name })
+  }
+
+  sees({ name }: Pick<VirtualHost, 'name'>): boolean {
     return this.hasRole('administrator') || this.login.mayEnter(name)
   }
 

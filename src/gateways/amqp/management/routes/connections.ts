@@ -8,42 +8,44 @@ import type {
 import type { Table } from '../../../../broker/exchanges/model/table.ts'
 import { mapped } from '../../../../protocol/json/lazy-json.ts'
 import type { Call } from './call.ts'
-import { list, one } from './listing.ts'
+import { listOfGroups, one } from './listing.ts'
+import { replyOfAny } from './other-groups.ts'
 import { found, NO_CONTENT } from './responses.ts'
 import { type Route, route } from './route.ts'
 
 export const connectionRoutes: readonly Route[] = [
   ...['connections', 'vhosts/:vhost/connections', 'connections/username/:user'].map((path) =>
     route(`GET ${path}`, 'management', (call) =>
-      list(
+      listOfGroups(
         call,
         mapped(selected(call), (each) => connectionRow(call, each.facts())),
       ),
     ),
   ),
-  route('GET connections/:connection', 'management', (call) => {
+  route('GET connections/:connection', 'management', async (call) => {
     const [connection] = selected(call)
-    return one(call, connectionRow(call, found(connection).facts()))
+    return connection ? one(call, connectionRow(call, connection.facts())) : found(await replyOfAny(call))
   }),
   ...['connections/:connection', 'connections/username/:user'].map((path) =>
-    route(`DELETE ${path}`, 'management', (call) => {
+    route(`DELETE ${path}`, 'management', async (call) => {
       const connections = [...selected(call)]
-      found(connections.length > 0 || call.names.has('user'))
       if (connections.some((each) => each.facts().user !== call.login.name)) call.requireRole('administrator')
       for (const each of connections)
         each.force(call.request.header('x-reason') ?? 'Closed via management plugin')
-      return NO_CONTENT
+      if (call.names.has('user')) return (await replyOfAny(call)) ?? NO_CONTENT
+      return connections.length > 0 ? NO_CONTENT : found(await replyOfAny(call))
     }),
   ),
   ...['channels', 'vhosts/:vhost/channels', 'connections/:connection/channels'].map((path) =>
-    route(`GET ${path}`, 'management', (call) => list(call, channelRows(call, selected(call)))),
+    route(`GET ${path}`, 'management', (call) => listOfGroups(call, channelRows(call, selected(call)))),
   ),
-  route('GET channels/:channel', 'management', (call) => {
+  route('GET channels/:channel', 'management', async (call) => {
     const name = call.name('channel')
     const rows = [...channelRows(call, selected(call, name.replace(/ \(\d+\)$/, '')))]
-    return one(call, found(rows.find((row) => row.name === name)))
+    const row = rows.find((each) => each.name === name)
+    return row ? one(call, row) : found(await replyOfAny(call))
   }),
-  route('GET consumers/:vhost?', 'management', async (call) => list(call, await consumerRows(call))),
+  route('GET consumers/:vhost?', 'management', async (call) => listOfGroups(call, await consumerRows(call))),
 ]
 
 /** The connections that the path names and the user may see. */

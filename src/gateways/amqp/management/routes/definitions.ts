@@ -5,6 +5,7 @@ import { WRITTEN_BYTES_MAX } from '../../../../base/written/text.ts'
 import { allDefinitions, hostDefinitions } from '../definitions/definitions-export.ts'
 import { DefinitionsImport, readDefinitions } from '../definitions/definitions-import.ts'
 import type { Call } from './call.ts'
+import { otherParts, partOf } from './other-groups.ts'
 import { productJson } from './overview.ts'
 import { json, longJson, NO_CONTENT } from './responses.ts'
 import { type Route, route } from './route.ts'
@@ -14,10 +15,12 @@ export const definitionRoutes: readonly Route[] = [
   route('POST definitions/:vhost?', 'administrator', imported, { bodyBytesMax: WRITTEN_BYTES_MAX }),
 ]
 
-function exported(call: Call): HttpResponse {
+async function exported(call: Call): Promise<HttpResponse> {
   const product = productJson(call)
   const users = call.users.all().filter(({ name }) => call.parts.accounts.principal(name)?.grants)
-  const lists = call.names.has('vhost') ? hostDefinitions(call.host) : allDefinitions(call.hosts, users)
+  const lists = call.names.has('vhost')
+    ? hostDefinitions(call.host)
+    : allDefinitions(call.hosts, users, await otherParts(call))
   return longJson({ rabbit_version: product.rabbitmq_version, ...product, ...lists })
 }
 
@@ -28,9 +31,12 @@ async function imported(call: Call): Promise<HttpResponse> {
     content: await uploaded(call),
     kind: 'invalidParameter',
   })
-  const report = await new DefinitionsImport(call.parts, { by: call.login.name, actor: call, vhost }).run([
-    file,
-  ])
+  const report = await new DefinitionsImport(call.parts, {
+    by: call.login.name,
+    actor: call,
+    vhost,
+    forward: (group, lists) => partOf(call, group, '?report=true', lists),
+  }).run([file])
   const { problems, taken } = report
   const linesOf = (some: typeof problems): string[] =>
     firstFew(some.map(({ item, reason }) => `${item}: ${reason}`))

@@ -1,4 +1,5 @@
 // The query parameters of all lists: page, page_size, name, use_regex, sort, sort_reverse and columns.
+
 import { MqError } from '../../../../base/errors.ts'
 import type { HttpResponse } from '../../../../base/http-server.ts'
 import { NamePattern } from '../../../../base/name-pattern.ts'
@@ -9,6 +10,7 @@ import { fieldOf, isTable, type Table, type Value } from '../../../../broker/exc
 import type { VirtualHost } from '../../../../broker/exchanges/virtual-host.ts'
 import { mapped } from '../../../../protocol/json/lazy-json.ts'
 import type { Call } from './call.ts'
+import { otherParts } from './other-groups.ts'
 import { ApiError, json, longJson } from './responses.ts'
 
 const PAGE_SIZE_MAX = 500
@@ -26,10 +28,12 @@ export function one(call: Call, row: Table): HttpResponse {
 
 /** Lists rows that are few, or cheap. */
 export function list(call: Call, rows: Iterable<Table>): Promise<HttpResponse> {
-  return listed(
-    call,
-    mapped(rows, (row) => ({ vhost: String(row.vhost ?? ''), name: String(row.name ?? ''), row: () => row })),
-  )
+  return listed(call, mapped(rows, entryOf))
+}
+
+/** Adds the rows of the other groups, unless the path names a virtual host. */
+export function listOfGroups(call: Call, rows: Iterable<Table>): Promise<HttpResponse> {
+  return merged(call, mapped(rows, entryOf))
 }
 
 /** Lists the items of the virtual host of the path, or of all that the user sees. */
@@ -47,7 +51,24 @@ export function listInHosts<Item extends { readonly name: string } | Binding>(
           row: () => rowOf(host, item),
         }
   }
+  return merged(call, entries())
+}
+
+async function merged(call: Call, own: Iterable<Entry>): Promise<HttpResponse> {
+  const parts = await otherParts<Table[]>(call)
+  function* entries(): Iterable<Entry> {
+    yield* own
+    for (const rows of parts) yield* mapped(rows, entryOf)
+  }
   return listed(call, entries())
+}
+
+function entryOf(row: Table): Entry {
+  const name =
+    'source' in row
+      ? [row.source, row.routing_key, row.destination_type, row.destination].join('\0')
+      : row.name
+  return { vhost: String(row.vhost ?? ''), name: String(name ?? ''), row: () => row }
 }
 
 function nameOf(item: { readonly name: string } | Binding): string {

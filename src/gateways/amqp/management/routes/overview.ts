@@ -1,10 +1,11 @@
 import type { HttpResponse } from '../../../../base/http-server.ts'
 import { RELEASE } from '../../../../base/release.ts'
-import type { Table } from '../../../../broker/exchanges/model/table.ts'
+import { isTable, type Table } from '../../../../broker/exchanges/model/table.ts'
 import { EXCHANGE_TYPES } from '../../../../broker/exchanges/routing/exchange-types.ts'
 import type { Call } from './call.ts'
 import { selected } from './connections.ts'
 import { list, one } from './listing.ts'
+import { otherParts } from './other-groups.ts'
 import { found } from './responses.ts'
 import { type Route, route } from './route.ts'
 import { backlogJson, backlogOf, messageStats } from './statistics.ts'
@@ -45,7 +46,7 @@ async function overview(call: Call): Promise<HttpResponse> {
   const { broker, monitoredHosts: hosts, node } = call
   const backlog = await backlogOf(broker, hosts)
   const [connections, product] = [[...selected(call)], productJson(call)]
-  return one(call, {
+  const own: Table = {
     ...product,
     management_version: product.rabbitmq_version ?? '',
     cluster_name: broker.settings.brokerClusterName,
@@ -64,7 +65,18 @@ async function overview(call: Call): Promise<HttpResponse> {
       listeners: listenersOf(call),
       message_stats: messageStats(broker.queues.totals, broker.hosts.rates.total()),
     }),
+  }
+  return one(call, (await otherParts<Table>(call)).reduce(sumOf, own))
+}
+
+/** Adds the numbers of another group. All other fields describe this one. */
+function sumOf(own: Table, other: Table): Table {
+  const fields = Object.entries(own).map(([name, value]) => {
+    const added = other[name]
+    if (typeof value === 'number' && typeof added === 'number') return [name, value + added]
+    return [name, isTable(value) && isTable(added) ? sumOf(value, added) : value]
   })
+  return Object.fromEntries(fields)
 }
 
 function nodeRow({ broker, node }: Call): Table {

@@ -5,7 +5,7 @@ import { type PermissionKind, permissionsJson } from '../items/user-json.ts'
 import type { Call } from './call.ts'
 import { list, one } from './listing.ts'
 import { created, found, NO_CONTENT } from './responses.ts'
-import { type Route, route } from './route.ts'
+import { type Route, route, shared } from './route.ts'
 
 export const permissionRoutes: readonly Route[] = [
   ...['', 'vhosts/:vhost/', 'users/:user/'].flatMap((owner) => [
@@ -38,20 +38,20 @@ export const permissionRoutes: readonly Route[] = [
   route('DELETE topic-permissions/:vhost/:user/:exchange?', 'administrator', (call) =>
     revoke(call, 'topicPermissions'),
   ),
-]
+].map(shared)
 
 function rowsOf(call: Call, kind: PermissionKind): Table[] {
   const { names, users } = call
-  const vhost = names.has('vhost') ? call.host.name : undefined
+  const vhost = names.has('vhost') ? call.hostName : undefined
   const rows = permissionsJson(names.has('user') ? [found(users.find(call.name('user')))] : users.all(), kind)
   return rows.filter((row) => vhost === undefined || row.vhost === vhost)
 }
 
 async function revoke(call: Call, kind: PermissionKind): Promise<HttpResponse> {
-  const { host, names, users } = call
+  const { hostName, names, users } = call
   const user = found(users.find(call.name('user')))
   const isKept = ({ exchange, vhost }: Table): boolean =>
-    vhost !== host.name || exchange !== (names.get('exchange') ?? exchange)
+    vhost !== hostName || exchange !== (names.get('exchange') ?? exchange)
   found(!user[kind].every(isKept))
   users.change(user.name, (grants) => ({ [kind]: grants[kind].filter(isKept) }))
   await users.commit()

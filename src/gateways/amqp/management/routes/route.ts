@@ -6,6 +6,8 @@ interface RouteOptions {
   readonly audit?: 'changes' | 'messages'
   /** The response has the only copy of messages, so it must not depend on a later write. Default: false. */
   readonly returnsMessages?: boolean
+  /** Whether any group responds. Default: the request goes to the group of the virtual host in its path. */
+  readonly isShared?: boolean
   /** Default: 1 MiB. */
   readonly bodyBytesMax?: number
 }
@@ -17,6 +19,10 @@ export interface Route extends RouteOptions {
   readonly pattern: RegExp
   readonly role: Role
   handle(call: Call): HttpResponse | Promise<HttpResponse>
+}
+
+export function shared(route: Route): Route {
+  return { ...route, isShared: true }
 }
 
 /** @param line a method and a path below `/api`, where `:name` is a placeholder, and `:name?` an optional one */

@@ -1,50 +1,82 @@
 import { fullPermission } from '../../../../auth/host-grants.ts'
+import { MqError } from '../../../../base/errors.ts'
+import type { HttpResponse } from '../../../../base/http-server.ts'
+import type { HostSettings } from '../../../../broker/exchanges/model/definitions.ts'
 import type { Table } from '../../../../broker/exchanges/model/table.ts'
 import type { VirtualHost } from '../../../../broker/exchanges/virtual-host.ts'
 import { hostJson, readHost } from '../items/topology-json.ts'
-import type { Call } from './call.ts'
+import { type Call, nodeOf } from './call.ts'
 import { list, one } from './listing.ts'
+import { otherGroups, partOf } from './other-groups.ts'
 import { created, NO_CONTENT } from './responses.ts'
-import { type Route, route } from './route.ts'
+import { type Route, route, shared } from './route.ts'
 import { backlogJson, backlogOf } from './statistics.ts'
 
-export const vhostRoutes: readonly Route[] = [
-  route('GET vhosts', 'management', async (call) =>
-    list(call, await Promise.all(call.monitoredHosts.map((host) => rowOf(call, host)))),
-  ),
-  route('GET vhosts/:vhost', 'administrator', async (call) => one(call, await rowOf(call, call.host))),
+type Limits = HostSettings['limits']
+
+const sharedRoutes = [
   route('PUT vhosts/:vhost', 'administrator', async (call) => {
     const { broker, login, users } = call
-    const name = call.name('vhost')
-    const isNew = broker.hosts.put(name, readHost(call.fields()))
+    const [name, fields] = [call.name('vhost'), call.fields()]
+    const isNew = await broker.hostDirectory.put(name, () => readHost(fields), fields.optionalText('broker'))
     if (isNew && !login.mayEnter(name)) users.permit(login.name, fullPermission(name))
     await users.commit()
     return created(isNew)
   }),
-  route('DELETE vhosts/:vhost', 'administrator', async ({ broker, host }) => {
-    await broker.hostDirectory.delete(host.name)
+  route('DELETE vhosts/:vhost', 'administrator', async ({ broker, hostName }) => {
+    await broker.hostDirectory.delete(hostName)
     return NO_CONTENT
   }),
   route('GET vhost-limits/:vhost?', 'management', (call) => {
-    const rows = call.monitoredHosts.map(({ name, settings }) => ({ vhost: name, value: settings.limits }))
+    const { hostDirectory } = call.broker
+    const names = call.names.has('vhost') ? [call.hostName] : hostDirectory.names()
+    const rows = names.map((vhost) => ({ vhost, value: hostDirectory.settingsOf(vhost)?.limits ?? {} }))
     return list(
       call,
-      rows.filter(({ value }) => Object.keys(value).length > 0),
+      rows.filter(({ value, vhost }) => call.monitors(vhost) && Object.keys(value).length > 0),
     )
   }),
-  route('PUT vhost-limits/:vhost/:limit', 'administrator', (call) => {
-    const { name, settings } = call.host
-    call.broker.hosts.put(name, {
-      limits: { ...settings.limits, [call.name('limit')]: call.fields().integer('value') },
-    })
-    return NO_CONTENT
-  }),
-  route('DELETE vhost-limits/:vhost/:limit', 'administrator', (call) => {
-    const { [call.name('limit')]: _deleted, ...limits } = call.host.settings.limits
-    call.broker.hosts.put(call.host.name, { limits })
-    return NO_CONTENT
-  }),
+  route('PUT vhost-limits/:vhost/:limit', 'administrator', (call) =>
+    editLimits(call, (limits) => ({ ...limits, [call.name('limit')]: call.fields().integer('value') })),
+  ),
+  route('DELETE vhost-limits/:vhost/:limit', 'administrator', (call) =>
+    editLimits(call, ({ [call.name('limit')]: _deleted, ...limits }) => limits),
+  ),
 ]
+
+export const vhostRoutes: readonly Route[] = [
+  route('GET vhosts', 'management', async (call) => {
+    const own = await Promise.all(call.monitoredHosts.map((host) => rowOf(call, host)))
+    const others = await Promise.all(otherGroups(call).map((group) => rowsOfGroup(call, group)))
+    return list(call, [own, ...others].flat())
+  }),
+  route('GET vhosts/:vhost', 'administrator', async (call) => one(call, await rowOf(call, call.host))),
+  ...sharedRoutes.map(shared),
+]
+
+async function editLimits(
+  { broker, hostName }: Call,
+  edit: (before: Limits) => Limits,
+): Promise<HttpResponse> {
+  await broker.hostDirectory.put(hostName, ({ limits }) => ({ limits: edit(limits) }))
+  return NO_CONTENT
+}
+
+/** The hosts of a group that is down have the state `nodedown`, and no figures. */
+async function rowsOfGroup(call: Call, group: string): Promise<Table[]> {
+  try {
+    return await partOf(call, group)
+  } catch (error) {
+    if (!(error instanceof MqError)) throw error
+    const { hostDirectory } = call.broker
+    return [...(hostDirectory.others().get(group) ?? [])].flatMap((name) => {
+      const settings = call.monitors(name) && hostDirectory.settingsOf(name)
+      return settings
+        ? { ...hostJson({ name, settings }), cluster_state: { [nodeOf(group)]: 'nodedown' } }
+        : []
+    })
+  }
+}
 
 async function rowOf({ broker, node }: Call, host: VirtualHost): Promise<Table> {
   return {
