@@ -8,7 +8,7 @@ import type { ClientPorts, Leader } from '../../cluster/client-ports.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { Port, type PortParts } from './port.ts'
 import { PortReservation } from './port-reservation.ts'
-import { hasMainPort, type Protocol } from './protocol.ts'
+import { hasMainPort, type NamedPort, type Protocol } from './protocol.ts'
 import type { LeaderWait, PortState } from './service.ts'
 
 const TICK_MS = 1000
@@ -92,6 +92,11 @@ export class Listeners implements ClientPorts, LeaderWait {
       for (const port of this.#others)
         if (port.values.mode === mode && isWanted(port.protocol)) await port.open()
     if (this.#others.some(({ endpoint }) => endpoint)) this.#eachSecond()
+  }
+
+  /** Takes over the ports of a broker that has left this machine. The keys are values of `portSetting`. */
+  async listenAlso(ports: Readonly<Record<string, readonly NamedPort[]>>): Promise<void> {
+    for (const port of this.#others) await port.listenAlso(ports[port.protocol.listener.portSetting] ?? [])
   }
 
   /** Closes the ports of `open`. Their connections stay. */

@@ -51,6 +51,7 @@ export class Port implements PortState {
   readonly router: Router
   readonly #parts: PortParts
   readonly #listeners: Listener[] = []
+  readonly #morePorts = new Set<number>()
 
   /** @param group undefined unless the broker is a Raft member */
   constructor(protocol: Protocol, parts: PortParts, group: LeaderWait | undefined) {
@@ -127,6 +128,24 @@ export class Port implements PortState {
     this.advertised = given ?? { host: clientsHost, port: endpoint.port }
     this.offReason = undefined
     return endpoint
+  }
+
+  /** Accepts clients at further ports, which are not advertised. One that is taken stays off. */
+  async listenAlso(ports: readonly NamedPort[]): Promise<void> {
+    const { protocol } = this
+    const { host, sockets } = this.#parts
+    if (!this.isServed && !protocol.crossesGroups) return
+    for (const named of ports) {
+      if (this.#morePorts.has(named.port)) continue
+      this.#morePorts.add(named.port)
+      try {
+        this.#listeners.push(
+          await sockets.listen({ ...named, protocol, clientsHost: sockets.clientsHost() }, this.#accept),
+        )
+      } catch (error) {
+        host.log.warn({}, `${protocol.clients} cannot use port ${named.port}: ${messageOf(error)}`)
+      }
+    }
   }
 
   async stopListening(): Promise<void> {

@@ -48,6 +48,8 @@ export type Machine = {
 /** The machines of a cluster, by name. */
 export const MACHINES: Kind<Machine> = {
   name: 'machine',
+  // a removed machine that returns must not start its former members
+  keepsDeletions: true,
   read: (fields) => ({
     zone: fields.text('zone'),
     host: fields.text('host'),
