@@ -6,6 +6,7 @@ import { dirname, join, relative, resolve } from 'node:path'
 /** Entry points by the names of their bundles. The server imports them only with `import()`. */
 const PARTS = {
   alerts: 'dist/alerts/alert-code.js',
+  catalogue: 'dist/cluster/catalogue-code.js',
   exporter: 'dist/monitoring/exporter/exporter-code.js',
   otlp: 'dist/server/http/otlp-code.js',
   ...Object.fromEntries(

@@ -59,7 +59,7 @@ export class Scope {
       await new Promise<void>((resolve, reject) => {
         wake = () => resolve()
         until?.then(wake, reject)
-        this.#onClose(wake)
+        this.onClose(wake)
       })
     } finally {
       timer.cancel()
@@ -70,7 +70,7 @@ export class Scope {
   /** Returns a runner that stops with the scope. The scope keeps it until then. */
   runner(): StepRunner {
     const runner = new StepRunner(this.#clock)
-    this.#onClose(() => runner.stop())
+    this.onClose(() => runner.stop())
     return runner
   }
 
@@ -80,7 +80,8 @@ export class Scope {
     this.#cancels.clear()
   }
 
-  #onClose(cancel: () => void): void {
+  /** Calls back at once if the scope is closed. */
+  onClose(cancel: () => void): void {
     if (this.#isClosed) cancel()
     else this.#cancels.add(cancel)
   }

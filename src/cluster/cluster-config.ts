@@ -18,6 +18,12 @@ export interface ClusterSettings extends Role {
   readonly authenticationEnabled: boolean
   readonly haSecret: string
 
+  readonly catalogueGroup: string
+  readonly machineName: string
+  readonly machineZone: string
+  readonly startWithoutCatalogue: boolean
+  readonly takesTopics: boolean
+
   readonly haListenPort: number
   readonly haMasterAddress: string
   readonly haRocketmqPeers: string

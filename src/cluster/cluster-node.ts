@@ -7,6 +7,8 @@ export interface ClusterNode {
   readonly name: string
   /** `host:port` for the requests of other brokers. Empty if it is not known. */
   readonly address: string
+  /** `host:port` for the other members of a Raft group. */
+  readonly peerAddress?: string | undefined
   readonly isSelf: boolean
   /** Whether it is the master, or the leader of a Raft group. */
   readonly isLeader: boolean

@@ -2,10 +2,14 @@ import type { Turn } from '../base/turn.ts'
 import type { Broker } from '../broker/broker.ts'
 import type { RoleChanges } from '../broker/replication/role-changes.ts'
 import type { RecoveryOrder } from '../protocol/body/recovery-order.ts'
+import type { Handler } from '../protocol/frame/request.ts'
+import { ResponseCode } from '../protocol/frame/response-code.ts'
 import type { RequestSigner } from '../protocol/frame/signature.ts'
 import type { DirectAddresses } from '../remoting/direct-addresses.ts'
 import { RemotingClient } from '../remoting/remoting-client.ts'
 import { RequestDispatcher } from '../remoting/request-dispatcher.ts'
+import type { GroupCalls } from './catalogue/group-calls.ts'
+import { Clearance } from './clearance.ts'
 import type { ClientRelay } from './client-relay.ts'
 import { type ClusterNode, replicaNodesOf } from './cluster-node.ts'
 import { PeerCalls } from './peer-calls.ts'
@@ -48,6 +52,8 @@ interface Parts {
   readonly registration?: RegistrationSettings
   /** Default: the broker is in no Raft group. */
   readonly membership?: Membership
+  /** Default: the broker serves. */
+  readonly clearance?: Clearance
   readonly slavesAtStart?: readonly string[]
 }
 
@@ -65,12 +71,29 @@ export class Cluster {
   roleChanges: RoleChanges | undefined
   /** Set while this broker leads a group of a catalogue. */
   relay: ClientRelay | undefined
+  readonly clearance: Clearance
+  /** Undefined outside a catalogue. */
+  groups: GroupCalls | undefined
+  /** Handles the requests of the catalogue. */
+  catalogueHandler: Handler = () => ({ code: ResponseCode.REQUEST_CODE_NOT_SUPPORTED })
   readonly #broker: Broker
   readonly #membership: Membership | undefined
 
-  constructor(broker: Broker, { direct, membership, registration, signer, slavesAtStart = [], turn }: Parts) {
+  constructor(
+    broker: Broker,
+    {
+      clearance = new Clearance(),
+      direct,
+      membership,
+      registration,
+      signer,
+      slavesAtStart = [],
+      turn,
+    }: Parts,
+  ) {
     const { clock, log, net } = broker.host
     this.#broker = broker
+    this.clearance = clearance
     this.#membership = membership
     this.slavesAtStart = slavesAtStart
     const dispatcher = new RequestDispatcher(log)
@@ -81,7 +104,7 @@ export class Cluster {
       // a late registration on that connection may have been the last one that the NameServer got
       onSilentClosed: (address) => this.registration.checkSoon(address),
     })
-    this.registration = new Registration(broker, this.client, registration)
+    this.registration = new Registration(broker, this.client, registration, clearance)
     dispatcher.add(this.registration.claim.handlers())
     this.namesrvAddrs = registration?.namesrvAddrs ?? []
     this.placements = new Placements(broker.host, this.client, this.namesrvAddrs)

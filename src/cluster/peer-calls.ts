@@ -67,6 +67,7 @@ export class PeerCalls {
 
 /** The error response of another broker. */
 export class PeerRefusal extends MqError {
+  readonly code: number
   /** Whether the other broker does not know the call, as RocketMQ does not. */
   readonly isUnsupported: boolean
   /** Whether the other broker does not accept the credentials of this one. */
@@ -76,6 +77,7 @@ export class PeerRefusal extends MqError {
 
   constructor(code: number, remark: string | undefined) {
     super('refused', `${remark ?? ''} (code ${code})`)
+    this.code = code
     this.isUnsupported = code === ResponseCode.REQUEST_CODE_NOT_SUPPORTED
     this.isDenied = code === ResponseCode.NO_PERMISSION
     this.reason = remark ?? String(code)

@@ -10,6 +10,7 @@ import type { RequestSigner } from '../protocol/frame/signature.ts'
 import type { DirectAddresses } from '../remoting/direct-addresses.ts'
 import type { StoreSettings } from '../store/store-settings.ts'
 import type { ConnectionBudget } from '../transport/connection-budget.ts'
+import type { Clearance } from './clearance.ts'
 import type { ClientPorts } from './client-ports.ts'
 import type { ClusterConfig } from './cluster-config.ts'
 import type { RegistrationSettings } from './registration/broker-registration.ts'
@@ -32,6 +33,7 @@ export interface ProcessParts {
   readonly direct: DirectAddresses
   /** Undefined if the broker has no users, or if they are not copied. */
   readonly users: UserCopies | undefined
+  readonly clearance: Clearance
   readonly leaders: LeaderHistory
 }
 

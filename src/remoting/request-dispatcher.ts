@@ -77,6 +77,8 @@ export interface Watcher {
 export class RequestDispatcher implements RequestSink {
   /** Header fields for error responses by request code, as Java brokers send them. */
   errorFields: Readonly<Record<number, Readonly<Record<string, string>>>> = {}
+  /** Called before the guard. It throws while the server must not handle a request. */
+  gate: ((header: HeaderScan) => void) | undefined
   /** Permission checks. Without a guard, everything is allowed. */
   guard: Guard | undefined
   watcher: Watcher | undefined
@@ -129,6 +131,7 @@ export class RequestDispatcher implements RequestSink {
       if (this.isShuttingDown && header.version > ClientVersion.V5_3_1) {
         throw new MqError('shuttingDown', 'please go away')
       }
+      this.gate?.(header)
       const check = this.guard?.check(connection, header, bodyAt, bodyEnd)
       if (check && fast) runToEnd(check(header.buffer.subarray(bodyAt, bodyEnd)))
       if (this.role !== undefined) this.role.check(header.code)

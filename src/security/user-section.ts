@@ -42,6 +42,10 @@ export class UserSection implements Section<UserEntry> {
     return this.#directory.tables.users.list().map(({ username }) => username)
   }
 
+  isBlank(): boolean {
+    return this.keys().every((username) => this.#directory.seeds.has(username))
+  }
+
   local(username: string): UserEntry | undefined {
     return this.#directory.entries.get(username)
   }

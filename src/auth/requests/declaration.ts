@@ -48,6 +48,12 @@ export interface Declaration {
   readonly readsRecord?: (request: RightsRequest) => number
   /** The field that names the user whose rights the handler applies. Only a super user may name a super user. */
   readonly actsAs?: string
+  /** Whether only brokers and super users may send it. Default: false. */
+  readonly needsSuper?: boolean
+  /** Whether a broker handles it while it waits for the catalogue. Default: only queries about the cluster. */
+  readonly passesGate?: boolean
+  /** For a request of the catalogue: whether a broker without users accepts it only from its machine. Default: false. */
+  readonly isLocalOnly?: boolean
   readonly audit: AuditRule
   readonly atSlave: SlaveRule
   readonly atMember: MemberRule
@@ -75,6 +81,10 @@ export const asChange: Declare = kind('changes', 'change')
 
 /** Changes settings or files that each server has itself, or has a handler that knows what is copied. */
 export const asLocalChange: Declare = kind('changes', 'own')
+
+/** Changes the place of a broker in its group. An operator may need it to get the catalogue back. */
+export const asRecovery: Declare = (right, differences) =>
+  asLocalChange(right, { passesGate: true, ...differences })
 
 /** The regular work of applications and brokers. By default, it adds records to the log. */
 export const asTraffic: Declare = kind('ofTools', 'write')

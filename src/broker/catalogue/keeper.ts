@@ -108,6 +108,12 @@ export class Keeper {
     return `the copy has a revision ${head} that the catalogue at ${group} lacks, as after a restore of ${group}`
   }
 
+  /** Whether another copy has continued this one. A copy that a take-over has left behind does not count. */
+  isBehind({ epoch, head }: Position): boolean {
+    const { position, table } = this.#catalogue
+    return epoch === position.epoch ? head > position.head : !table.log.entry(EPOCHS, epoch)
+  }
+
   /**
    * Forgets old tombstones, if there are many. Most calls cost nothing.
    * @param applied the lowest revision of all groups, including those that are down

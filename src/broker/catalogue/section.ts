@@ -5,6 +5,8 @@ export interface Section<Value> extends AdoptionRules<Value> {
   readonly kind: Kind<Value>
   /** The keys that have a `local` value. */
   keys(): Iterable<string>
+  /** Whether the tables have only what a new store has. Asked only while the log is empty. Default: there are no keys. */
+  isBlank?(): boolean
   /** Describes what the tables have now. */
   local(key: string): Value | undefined
   /**

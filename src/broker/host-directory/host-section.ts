@@ -62,6 +62,11 @@ export class HostSection implements Section<HostEntry> {
     return [...new Set([DEFAULT_HOST, ...hosts.stored.keys()])].filter((name) => this.local(name))
   }
 
+  /** Virtual hosts are records of the log. */
+  isBlank(): boolean {
+    return true
+  }
+
   /** Each broker has `/`, which counts only if it is used. */
   local(name: string): HostEntry | undefined {
     const { catalogue, hosts } = this.#parts

@@ -10,6 +10,7 @@ import { LogTruncation } from '../../store/copy/log-truncation.ts'
 import { MessageStore } from '../../store/message-store.ts'
 import { mayFetchFiles } from '../../store/recovery/missing-log.ts'
 import { allLogDirs } from '../../store/store-settings.ts'
+import { CatalogueSeat } from '../catalogue-seat.ts'
 import { Cluster } from '../cluster.ts'
 import type { Competitor } from '../master-slave/competitor.ts'
 import { GroupNote } from '../master-slave/group-note.ts'
@@ -74,6 +75,7 @@ export class RunningBroker {
   readonly recovery: StepRunner
   readonly #parts: Parts
   #replication: BrokerReplication | undefined
+  #seat: CatalogueSeat | undefined
   #search: MasterSearch | undefined
 
   constructor(parts: Parts) {
@@ -204,6 +206,7 @@ export class RunningBroker {
    * @returns whether it has
    */
   async close(handTo?: string): Promise<boolean> {
+    this.#seat?.scope.close()
     await this.#search?.stop()
     const replication = this.#replication
     const master = replication instanceof MasterReplication ? replication : undefined
@@ -250,9 +253,9 @@ export class RunningBroker {
   /** Opens the main port, registers, and begins to serve clients. */
   async #serve(opened: Opened, slavesAtStart: readonly string[]): Promise<void> {
     const { broker, cut, replication } = opened
-    const { config, direct, host, namesrvAddrs, ports, restart, setup, signer, turn } = this.#parts
+    const { clearance, config, direct, host, namesrvAddrs, ports, restart, setup, signer, turn } = this.#parts
     const registration = setup.registration(broker)
-    const cluster = new Cluster(broker, { turn, signer, direct, registration, slavesAtStart })
+    const cluster = new Cluster(broker, { turn, signer, direct, registration, slavesAtStart, clearance })
     this.cluster = cluster
     const { client } = cluster
     const requests = new GroupRequests({ client, log: host.log, brokerName: config.values.brokerName })
@@ -262,6 +265,9 @@ export class RunningBroker {
       store: broker.store,
       ownAddress: endpointText(broker.settings.advertised),
     })
+    const seat = new CatalogueSeat(broker, cluster, config)
+    this.#seat = seat
+    await seat.prepare()
     ports.opened(broker, cluster)
     this.endpoint = await ports.listen()
     await cluster.registration.announce()
@@ -274,6 +280,8 @@ export class RunningBroker {
     if (replication instanceof StandbyReplication)
       replication.start(requests, () => restart({ searches: true }))
     ports.serve()
+    seat.open()
+    await seat.settled()
   }
 
   #contestName({ former, note, replication }: Opened, claim: NameClaim, requests: GroupRequests): void {

@@ -224,6 +224,7 @@ export class GroupView {
       return {
         name,
         address: (report ?? peer?.lastReport)?.address ?? '',
+        peerAddress: seats.findLast((member) => member.name === name)?.address,
         isSelf,
         isLeader: own.isServing ? isSelf : name === leader?.name,
         get isInSync() {

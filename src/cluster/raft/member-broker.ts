@@ -39,6 +39,7 @@ import type { CopyRule } from '../../store/append/durability.ts'
 import type { LogFollower } from '../../store/copy/log-follower.ts'
 import { LogTruncation } from '../../store/copy/log-truncation.ts'
 import { MessageStore } from '../../store/message-store.ts'
+import { CatalogueSeat } from '../catalogue-seat.ts'
 import { Cluster, type Membership } from '../cluster.ts'
 import type { Advertised, ProcessParts } from '../process-parts.ts'
 import type { GroupGate } from '../registration/broker-registration.ts'
@@ -76,6 +77,7 @@ export interface MemberParts extends ProcessParts, Pick<NodeParts, 'syncTimes' |
 export class MemberBroker {
   readonly broker: Broker
   readonly cluster: Cluster
+  readonly seat: CatalogueSeat
   readonly calls: ReplicaCalls
   readonly fitness = new Fitness()
   /** Undefined while the store belongs to no group, or is damaged. */
@@ -169,9 +171,10 @@ export class MemberBroker {
     // a leader that handed over would interrupt its topics again
     this.fitness.add(() => (broker.role.isSlave && !broker.queues.isLoaded ? LOADING : undefined))
     this.#tables = new MemberTables(broker, users, config)
-    const { direct, membership, signer } = parts
+    const { clearance, direct, membership, signer } = parts
     const registration = { ...setup.registration(broker), group: parts.group }
-    this.cluster = new Cluster(broker, { turn, signer, direct, registration, membership })
+    this.cluster = new Cluster(broker, { turn, signer, direct, registration, membership, clearance })
+    this.seat = new CatalogueSeat(broker, this.cluster, config)
   }
 
   #copyRule(parts: MemberParts): CopyRule {
@@ -242,11 +245,13 @@ export class MemberBroker {
     const { broker } = this
     this.#parts.config.changeRole({ brokerRole: 'SYNC_MASTER', brokerId: MASTER_ID })
     broker.lead(this.#isInDoubt)
+    this.seat.update()
   }
 
   /** Changes nothing from now on, and returns no result to a client. Long polls end. */
   abandon(): void {
     this.#isAbandoned = true
+    this.seat.scope.close()
     this.calls.stop()
     this.#repairer.stop()
     this.#derived.stop()

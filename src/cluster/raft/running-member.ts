@@ -144,6 +144,7 @@ export class RunningMember {
     const member = await this.#open()
     this.#member = member
     this.#guard.opened(member)
+    await member.seat.prepare()
     this.endpoint = await ports.listen()
     await listenForMembers(this.#mesh, this.#parts)
     this.#opened(member)
@@ -400,6 +401,7 @@ export class RunningMember {
       this.#parts.host.log.warn({}, `this member has a problem: ${problem}`)
     this.#ports.opened(broker, cluster)
     this.#ports.serve()
+    member.seat.open()
     this.#changed()
     this.#registration.opened(cluster)
     if (this.#guard.isAdmitted) node?.start()

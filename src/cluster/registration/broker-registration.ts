@@ -13,7 +13,7 @@ import type { TopicConfig, TopicConfigTable } from '../../protocol/model/topic-c
 import type { RemotingClient } from '../../remoting/remoting-client.ts'
 import { GroupName } from './group-name.ts'
 import type { NameClaim } from './name-claim.ts'
-import { emptyPart, TopicUpload } from './topic-upload.ts'
+import { emptyPart, namePart, TopicUpload } from './topic-upload.ts'
 
 const REQUEST_TIMEOUT_MS = 3000
 
@@ -44,6 +44,8 @@ export interface RegistrationSettings {
   readonly history: RegistrationHistory
   /** Set for a member of a Raft group. */
   readonly group?: GroupGate
+  /** Whether the broker waits for the catalogue, so that its topics may be outdated. Default: false. */
+  readonly isWaiting?: boolean
 }
 
 /** Keeps a Raft group out of the routes while another one has its name. */
@@ -128,7 +130,7 @@ export class BrokerRegistration {
         this.#register(address, topics, deleted)
       this.#uploads.set(address, new TopicUpload(broker, { register, dataVersion: () => this.#dataVersion }))
     }
-    if (broker.role.isSlave) return
+    if (broker.role.isSlave || parts.settings.isWaiting) return
     broker.topics.follow((configs) => this.#topicsChanged(configs))
     broker.topics.followRemovals(({ config }) => this.#topicsChanged([config]))
   }
@@ -330,6 +332,7 @@ export class BrokerRegistration {
 
   /** @returns false if another broker has the name */
   async #registerWhole(address: string, upload: TopicUpload): Promise<boolean> {
+    if (this.#settings.isWaiting) return this.#register(address, namePart(this.#broker, this.#dataVersion))
     const isUseless = this.#broker.role.isSlave && (await this.#hasMaster(address))
     if (this.#isStopped) return true
     if (!(await upload.sendAll(!isUseless))) return false
@@ -477,7 +480,9 @@ export class BrokerRegistration {
   get #dataVersion(): DataVersion {
     const { replication, topics } = this.#broker
     const stateVersion = replication?.term
-    return stateVersion === undefined ? topics.dataVersion : { ...topics.dataVersion, stateVersion }
+    // NameServers would skip the topics later if they had their version already
+    const version = this.#settings.isWaiting ? { ...topics.dataVersion, counter: -1 } : topics.dataVersion
+    return stateVersion === undefined ? version : { ...version, stateVersion }
   }
 
   #identity(): Readonly<Record<string, string>> {

@@ -1,5 +1,6 @@
 import type { Broker } from '../../broker/broker.ts'
 import type { RemotingClient } from '../../remoting/remoting-client.ts'
+import type { Clearance } from '../clearance.ts'
 import {
   BrokerRegistration,
   type RegisteredMaster,
@@ -15,6 +16,8 @@ export class Registration {
   readonly #broker: Broker
   readonly #client: Pick<RemotingClient, 'invoke'>
   readonly #settings: RegistrationSettings | undefined
+  readonly #clearance: Clearance
+  #isWaiting = false
   #present: BrokerRegistration | undefined
 
   /** @param settings undefined if the broker registers nowhere */
@@ -22,7 +25,9 @@ export class Registration {
     broker: Broker,
     client: Pick<RemotingClient, 'invoke'>,
     settings: RegistrationSettings | undefined,
+    clearance: Clearance,
   ) {
+    this.#clearance = clearance
     this.#broker = broker
     this.#client = client
     this.#settings = settings
@@ -31,7 +36,7 @@ export class Registration {
 
   /** Why clients cannot find the broker. Undefined if at least one NameServer has it, or none is set. */
   get problem(): string | undefined {
-    return this.claim.registrationProblem ?? this.#present?.problem
+    return this.claim.registrationProblem ?? this.#clearance.problem ?? this.#present?.problem
   }
 
   /** See `ReplicationStatus`. */
@@ -45,12 +50,18 @@ export class Registration {
     if (!settings) return
     this.onAnnounce()
     this.#present?.pause()
+    this.#isWaiting = !this.#clearance.isCleared
     this.#present = new BrokerRegistration(this.#broker, {
       client: this.#client,
       claim: this.claim,
-      settings,
+      settings: { ...settings, isWaiting: this.#isWaiting },
     })
     await this.#present.start()
+  }
+
+  /** Called when the broker no longer waits for the catalogue. Registers the topics that it has left out. */
+  cleared(): void {
+    if (this.#present && this.#isWaiting) void this.announce()
   }
 
   /** Stops registering. The entry stays until the connections close, or another broker replaces it. */

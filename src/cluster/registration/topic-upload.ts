@@ -185,6 +185,14 @@ export function emptyPart(broker: Broker, dataVersion: DataVersion): TopicConfig
   return new Part(broker).table(dataVersion, false)
 }
 
+/** A registration by which brokers and tools find a broker, but clients do not. NameServers require two topics. */
+export function namePart(broker: Broker, dataVersion: DataVersion): TopicConfigTable {
+  const part = new Part(broker)
+  part.add(broker.settings.brokerName)
+  part.add(SystemTopic.SELF_TEST)
+  return part.table(dataVersion, false)
+}
+
 /** The topics of one registration, with their mappings. */
 class Part {
   /** A tool removes the routes only at the NameServers that it knows, and none of a deleted group. */

@@ -40,6 +40,8 @@ export class Listeners implements ClientPorts, LeaderWait {
   readonly #main: Port
   readonly #others: readonly Port[]
   readonly #reservation = new PortReservation()
+  /** The other ports that have a role, with its barrier. They have no gateway while the broker waits for the catalogue. */
+  readonly #begun = new Map<Port, CommitBarrier | undefined>()
   #mainNumber: number | undefined
   #opened: Opened | undefined
   /** The role for which the present gateways were created. */
@@ -118,6 +120,8 @@ export class Listeners implements ClientPorts, LeaderWait {
 
   opened(broker: Broker, cluster: Cluster): void {
     this.#opened = { broker, cluster }
+    this.#begun.clear()
+    cluster.clearance.watch(this.#clearanceChanged)
     broker.gatewayMetrics = this.#all.flatMap(({ service }) => service.metrics ?? [])
     for (const { service } of this.#all) service.opened?.(broker, cluster)
     this.report = Object.fromEntries(this.#others.map((port) => [port.protocol.name, reportOf(port, broker)]))
@@ -146,6 +150,7 @@ export class Listeners implements ClientPorts, LeaderWait {
   }
 
   drain(): void {
+    this.#begun.clear()
     for (const { slot } of this.#others) void slot.drain()
   }
 
@@ -160,6 +165,7 @@ export class Listeners implements ClientPorts, LeaderWait {
   }
 
   disconnect(): void {
+    this.#begun.clear()
     this.#main.router.disconnect?.()
     for (const { slot } of this.#others) slot.abort()
   }
@@ -208,6 +214,10 @@ export class Listeners implements ClientPorts, LeaderWait {
   #begin(port: Port, barrier?: CommitBarrier): void {
     if (!this.#opened) return
     const { broker, cluster } = this.#opened
+    if (port !== this.#main) {
+      this.#begun.set(port, barrier)
+      if (!cluster.clearance.isCleared) return void port.slot.drain()
+    }
     const { auditLog, authority, budget, turn } = this.#parts
     const { host, quotas } = broker
     const access = new AccessControl({
@@ -220,6 +230,10 @@ export class Listeners implements ClientPorts, LeaderWait {
     })
     port.slot.serve({ broker, cluster, turn, budget, access })
     port.router.tick()
+  }
+
+  readonly #clearanceChanged = (): void => {
+    for (const [port, barrier] of this.#begun) this.#begin(port, barrier)
   }
 
   /** A master that waits for its name becomes the leader without a new start. */

@@ -9,6 +9,7 @@ import { RequestCode, type RequestCodeName } from '../../protocol/frame/request-
 import { alertRequests } from './admin/alert-requests.ts'
 import { authAdminRequests } from './admin/auth-admin.ts'
 import { brokerInfoRequests } from './admin/broker-info.ts'
+import { catalogueRequests } from './admin/catalogue-requests.ts'
 import { coldReadRequests } from './admin/cold-read-requests.ts'
 import { brokerConfigRequests } from './admin/config-requests.ts'
 import { groupRequests } from './admin/groups.ts'
@@ -58,6 +59,7 @@ const families = [
   alertRequests,
   authAdminRequests,
   brokerInfoRequests,
+  catalogueRequests,
   coldReadRequests,
   brokerConfigRequests,
   groupRequests,

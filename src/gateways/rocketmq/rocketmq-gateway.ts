@@ -10,6 +10,7 @@ import type { ConnectionBudget } from '../../transport/connection-budget.ts'
 import type { Gateway } from '../contract/gateway.ts'
 import type { BrokerConfigPort } from '../contract/management.ts'
 import { brokerInfoHandlers } from './admin/broker-info.ts'
+import { addCatalogueHandlers } from './admin/catalogue-requests.ts'
 import { coldReadHandlers } from './admin/cold-read-requests.ts'
 import { brokerConfigHandlers } from './admin/config-requests.ts'
 import { groupHandlers } from './admin/groups.ts'
@@ -35,6 +36,7 @@ import { popQueryHandlers } from './consume/pop-queries.ts'
 import { pullHandlers } from './consume/pull.ts'
 import { retryHandlers } from './consume/retry.ts'
 import { StartEnds } from './consume/start-ends.ts'
+import { catalogueGate } from './guard/catalogue-gate.ts'
 import type { Senders } from './guard/senders.ts'
 import { SlaveGuard } from './guard/slave-guard.ts'
 import { GuardedDispatcher, type GuardParts } from './guarded-dispatcher.ts'
@@ -95,6 +97,7 @@ export class RocketmqGateway implements Gateway {
     })
     if (broker.role.isSlave && !parts.memberPort)
       this.#dispatcher.role = new SlaveGuard(broker, declarationOf)
+    this.#dispatcher.gate = catalogueGate(cluster.clearance, parts.guard.access.authority, declarationOf)
     this.#dispatcher.longRequests = broker.longRequests
     this.#server = new RemotingServer({
       clock,
@@ -180,6 +183,7 @@ export class RocketmqGateway implements Gateway {
     const ends = new StartEnds(broker.host.clock)
     const starts = new GroupStarts(broker, ends)
     dispatcher.addFast(consumerOffsetHandlers(broker, starts, this.#statics))
+    addCatalogueHandlers(dispatcher, this.#cluster, ({ peer }) => config.mayChange(peer))
     for (const family of [
       queueOffsetHandlers(broker, ends, this.#statics),
       clientHandlers(broker, this.channels, starts, senders),

@@ -74,6 +74,8 @@ export interface Response {
   readonly remark?: string
   readonly extFields?: Readonly<Record<string, string>>
   readonly body?: Buffer
+  /** Whether a Raft group has committed all that it reports, so that it needs no further entry. Default: false. */
+  readonly isCommitted?: boolean
 }
 
 /**

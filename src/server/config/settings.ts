@@ -198,6 +198,18 @@ export const settings = {
     { min: 0, max: 600_000, unit: 'ms' },
     'longest time for which a stopping member that was the leader passes requests on. Official clients read their routes every 30 s',
   ),
+  // catalogue
+  catalogueGroup: text(
+    '',
+    'broker name of the group that founds the catalogue of a new cluster. Other new stores wait for it',
+  ),
+  takesTopics: flag(true, 'whether new topics of a cluster with a catalogue get queues on this group'),
+  machineName: text('', 'name of this machine in the catalogue. Empty: the host that clients get'),
+  machineZone: text('', 'rack or availability zone of this machine'),
+  startWithoutCatalogue: flag(
+    false,
+    'whether a starting broker serves clients although it cannot catch up with the catalogue. It can then accept revoked credentials',
+  ),
   // store
   storePathRootDir: path('./data', 'folder of the store'),
   storePathCommitLog: path(
@@ -635,6 +647,7 @@ export const mainSettings: ReadonlySet<SettingName> = new Set([
 export const settingHeadings: Readonly<Partial<Record<SettingName, string>>> = {
   brokerClusterName: 'Identity and addresses',
   enableDLegerCommitLog: 'Raft groups',
+  catalogueGroup: 'Catalogue',
   storePathRootDir: 'Store',
   fileReservedTime: 'Retention',
   autoCreateTopicEnable: 'Topics and groups',

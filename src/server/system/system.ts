@@ -13,6 +13,7 @@ import { runToEnd } from '../../base/steps.ts'
 import { Turn } from '../../base/turn.ts'
 import { addressesOf, endpointOf, endpointText, isLoopback } from '../../base/written/address.ts'
 import type { Broker } from '../../broker/broker.ts'
+import { Clearance } from '../../cluster/clearance.ts'
 import type { Competitor } from '../../cluster/master-slave/competitor.ts'
 import type { ProcessParts } from '../../cluster/process-parts.ts'
 import type { Restart } from '../../cluster/promotion/role-parts.ts'
@@ -72,6 +73,7 @@ export class System {
   listeners: Listeners | undefined
   /** Whether the log is recovered and the broker has tried to register. */
   isReady = false
+  readonly clearance = new Clearance()
   #options: SystemOptions
   readonly #tls: TlsFiles
   readonly #turn: Turn
@@ -167,7 +169,7 @@ export class System {
 
   /** Why messages are refused. Undefined if they are accepted, or if there is no broker. */
   get refusal(): string | undefined {
-    return this.#present?.refusal
+    return this.#present?.refusal ?? this.clearance.problem
   }
 
   /** Why clients cannot find the broker although it runs. Undefined if they can. */
@@ -376,6 +378,7 @@ export class System {
       signer: auth.signer,
       direct: new DirectAddresses({}),
       users: auth.copies,
+      clearance: this.clearance,
       leaders: histories.leaders,
     }
   }

@@ -1,4 +1,4 @@
-import { asLocalChange, type Declarations } from '../../../auth/requests/declaration.ts'
+import { asRecovery, type Declarations } from '../../../auth/requests/declaration.ts'
 import { onCluster } from '../../../auth/requests/rights.ts'
 import { MqError } from '../../../base/errors.ts'
 import { remoteOf, shownAddressOf } from '../../../base/peer.ts'
@@ -7,11 +7,11 @@ import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 
 export const roleRequests = {
-  TERN_PROMOTE_SLAVE: asLocalChange(onCluster('Update')),
-  TERN_HAND_OVER: asLocalChange(onCluster('Update')),
-  TERN_LEAVE_MASTER: asLocalChange(onCluster('Update')),
-  TERN_REBUILD_SLAVE: asLocalChange(onCluster('Update'), { atMember: 'own' }),
-  TERN_SET_REPLICAS: asLocalChange(onCluster('Update')),
+  TERN_PROMOTE_SLAVE: asRecovery(onCluster('Update')),
+  TERN_HAND_OVER: asRecovery(onCluster('Update')),
+  TERN_LEAVE_MASTER: asRecovery(onCluster('Update')),
+  TERN_REBUILD_SLAVE: asRecovery(onCluster('Update'), { atMember: 'own' }),
+  TERN_SET_REPLICAS: asRecovery(onCluster('Update')),
 } satisfies Declarations
 
 /**

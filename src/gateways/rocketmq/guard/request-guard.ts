@@ -78,8 +78,11 @@ export class RequestGuard implements Guard {
     const { caller, source } = this.#callerOf(connection)
     source.code = code
     // each request of a connection can have another user
-    caller.logIn(this.#signerOf(caller, header, bodyAt, bodyEnd))
+    const signer = this.#signerOf(caller, header, bodyAt, bodyEnd)
+    caller.logIn(signer)
     const declaration = this.#parts.declarationOf(code)
+    if (declaration?.needsSuper && !signer.isSuper)
+      throw caller.deny(`User:${caller.user} is not a super user, so it cannot send request ${code}`)
     const right = declaration?.right
     if (typeof right === 'object') {
       const check = this.#bodyCheck(caller, right)

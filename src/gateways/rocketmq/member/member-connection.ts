@@ -132,7 +132,7 @@ export class MemberConnection extends RemotingConnection {
   }
 
   override respond(opaque: number, response: Response): void {
-    if (!this.#isOwn) this.#output.isStrict = true
+    if (!this.#isOwn && !response.isCommitted) this.#output.isStrict = true
     super.respond(opaque, response)
   }
 

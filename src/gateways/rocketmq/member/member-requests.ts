@@ -1,4 +1,4 @@
-import { asLocalChange, type Declarations } from '../../../auth/requests/declaration.ts'
+import { asRecovery, type Declarations } from '../../../auth/requests/declaration.ts'
 import { onCluster } from '../../../auth/requests/rights.ts'
 import type { MemberChanges } from '../../../cluster/cluster.ts'
 import { decodeRecoveryOrder } from '../../../protocol/body/recovery-order.ts'
@@ -6,9 +6,9 @@ import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 
 export const memberRequests = {
-  TERN_TRANSFER_LEADER: asLocalChange(onCluster('Update')),
-  TERN_REMOVE_MEMBER: asLocalChange(onCluster('Update')),
-  TERN_RECOVER_GROUP: asLocalChange(onCluster('Update'), { atMember: 'own' }),
+  TERN_TRANSFER_LEADER: asRecovery(onCluster('Update')),
+  TERN_REMOVE_MEMBER: asRecovery(onCluster('Update')),
+  TERN_RECOVER_GROUP: asRecovery(onCluster('Update'), { atMember: 'own' }),
 } satisfies Declarations
 
 /** @param check throws if the sender of a request may not change the group */

@@ -1,0 +1,29 @@
+// The code that only the processes of a catalogue load. It is a bundle of its own.
+
+import { CLUSTER } from '../protocol/catalogue/cluster.ts'
+import { DISPUTES } from '../protocol/catalogue/disputes.ts'
+import { GROUPS } from '../protocol/catalogue/groups.ts'
+import { MACHINES } from '../protocol/catalogue/machines.ts'
+import { TOPICS } from '../protocol/catalogue/topics.ts'
+import { keepMembers } from './catalogue/members.ts'
+import { markNameServers } from './catalogue/namesrv-mark.ts'
+import type { Extensions, Seat } from './catalogue/participant.ts'
+import { Participation } from './catalogue/participation.ts'
+import { shareTopics } from './topics/share-topics.ts'
+
+export { Watcher } from './catalogue/watcher.ts'
+
+const whenJoined: Extensions['whenJoined'] = []
+
+const whileLeading: Extensions['whileLeading'] = [keepMembers]
+
+const whileKeeping: Extensions['whileKeeping'] = [markNameServers]
+
+const handlers: Extensions['handlers'] = []
+
+const openKinds: Extensions['openKinds'] = [CLUSTER, GROUPS, DISPUTES, MACHINES, TOPICS]
+
+export function participate(seat: Seat): Participation {
+  shareTopics(seat.broker, seat.cluster)
+  return new Participation(seat, { whenJoined, whileLeading, whileKeeping, handlers, openKinds })
+}

@@ -1,0 +1,145 @@
+import { MqError, messageOf } from '../base/errors.ts'
+import { CATALOGUE } from '../base/release.ts'
+import { Scope } from '../base/scope.ts'
+import { waitUntil } from '../base/wait-until.ts'
+import { endpointText } from '../base/written/address.ts'
+import type { Broker } from '../broker/broker.ts'
+import { CLUSTER } from '../protocol/catalogue/cluster.ts'
+import type { CatalogueStatus } from '../protocol/catalogue/status.ts'
+import type { Request, Response } from '../protocol/frame/request.ts'
+import { RequestCode } from '../protocol/frame/request-code.ts'
+import type { Seat } from './catalogue/participant.ts'
+import type { Participation } from './catalogue/participation.ts'
+import { type SurveyParts, survey } from './catalogue/survey.ts'
+import type { Cluster } from './cluster.ts'
+import type { ClusterConfig, ClusterSettings } from './cluster-config.ts'
+
+/** Brokers register within this time at a NameServer that has started again. */
+const SEARCH_AGAIN_MS = 2500
+
+/** After this time, a start ends although its broker still waits. */
+const START_MS_MAX = 2000
+
+/** Connects one opened broker with the catalogue. A broker outside a catalogue loads no further code. */
+export class CatalogueSeat implements Seat {
+  readonly broker: Broker
+  readonly cluster: Cluster
+  readonly scope: Scope
+  readonly peers: SurveyParts
+  isOpen = false
+  wasCleared = false
+  readonly #config: ClusterConfig
+  #participation: Participation | undefined
+
+  constructor(broker: Broker, cluster: Cluster, config: ClusterConfig) {
+    const { catalogue, host, settings } = broker
+    const { client, namesrvAddrs } = cluster
+    this.broker = broker
+    this.cluster = cluster
+    this.#config = config
+    this.scope = new Scope(host.clock)
+    this.peers = { host, scope: this.scope, client, namesrvAddrs, clusterName: settings.brokerClusterName }
+    cluster.catalogueHandler = (request) => this.#respond(request)
+    catalogue.listen(this.update)
+    this.scope.onClose(cluster.clearance.watch(this.update))
+  }
+
+  get settings(): ClusterSettings {
+    return this.#config.values
+  }
+
+  get isLeader(): boolean {
+    return this.isOpen && !this.scope.isClosed && this.cluster.role === 'leader'
+  }
+
+  get isBlank(): boolean {
+    const { catalogue, store, topics } = this.broker
+    return (
+      store.log.end === 0 &&
+      store.features.allows(CATALOGUE) &&
+      !catalogue.isJoined &&
+      topics.all().every(({ name }) => topics.isSystem(name)) &&
+      [...catalogue.sections.values()].every(
+        (section) => section.isBlank?.() ?? [...section.keys()].length === 0,
+      )
+    )
+  }
+
+  /**
+   * Decides whether the broker must wait. Called before each opening of the main port.
+   * @throws MqError closed
+   */
+  async prepare(): Promise<void> {
+    const { clearance } = this.cluster
+    const isFirst = !clearance.isChecked
+    this.wasCleared = !isFirst && clearance.isCleared
+    if (this.broker.catalogue.isJoined) clearance.hold('it has not asked the keeper yet')
+    else if (isFirst && (this.settings.namesrvAddr || this.settings.catalogueGroup)) await this.#search(true)
+    clearance.isChecked = true
+    if (!clearance.isCleared) await this.#load()
+    if (this.scope.isClosed) throw new MqError('closed', 'the broker was stopped during its start')
+  }
+
+  /** Called when the main port is open and the role is settled. */
+  open(): void {
+    this.isOpen = true
+    this.update()
+  }
+
+  /** Waits briefly until the broker serves, and has registered its topics. */
+  async settled(): Promise<void> {
+    const { clearance, registration } = this.cluster
+    const isDone = (): boolean => this.scope.isClosed || (clearance.isCleared && !registration.problem)
+    if (this.#participation) await waitUntil(this.broker.host.clock, isDone, START_MS_MAX)
+  }
+
+  /** Called when the role, the copy or the clearance has changed. */
+  readonly update = (): void => {
+    const { catalogue, host } = this.broker
+    if (this.#participation) this.#participation.update()
+    else if (this.isOpen && (catalogue.isJoined || !this.cluster.clearance.isCleared))
+      this.#load().catch((error) =>
+        host.log.error({ error: messageOf(error) }, 'could not load the code for the catalogue'),
+      )
+  }
+
+  status(): CatalogueStatus {
+    const { catalogue, settings } = this.broker
+    const { clearance, leaderAddress } = this.cluster
+    const { applied, group, isJoined, position } = catalogue
+    return {
+      clusterName: settings.brokerClusterName,
+      ...{ applied, group, isJoined, position },
+      address: endpointText(settings.advertised),
+      machine: this.settings.machineName || settings.advertised.host,
+      zone: this.settings.machineZone,
+      isLeader: this.isLeader,
+      leader: leaderAddress,
+      isCleared: clearance.isCleared,
+      keeper: isJoined ? (catalogue.get(CLUSTER, '')?.keeper ?? '') : this.settings.catalogueGroup,
+      problem: clearance.problem ?? this.#participation?.problem ?? '',
+    }
+  }
+
+  #respond(request: Request): Response | Promise<Response> {
+    if (request.code === RequestCode.TERN_GET_CATALOGUE_STATUS)
+      return { body: Buffer.from(JSON.stringify(this.status())) }
+    return this.#participation?.respond(request) ?? this.#load().then((loaded) => loaded.respond(request))
+  }
+
+  async #search(mayBeEarly: boolean): Promise<void> {
+    if (!this.isBlank) return
+    const found = this.settings.catalogueGroup ? undefined : await survey(this.peers)
+    if (this.scope.isClosed || !this.isBlank) return
+    if (!found || found.hasCatalogue) this.cluster.clearance.hold('its store is new')
+    else if (mayBeEarly || !found.isAnswered)
+      this.scope.after(SEARCH_AGAIN_MS, () => void this.#search(!found.isAnswered))
+  }
+
+  async #load(): Promise<Participation> {
+    const { participate } = await import('./catalogue-code.ts')
+    this.#participation ??= participate(this)
+    this.#participation.update()
+    return this.#participation
+  }
+}

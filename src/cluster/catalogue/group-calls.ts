@@ -1,0 +1,147 @@
+import { MqError } from '../../base/errors.ts'
+import type { EntryLog } from '../../protocol/catalogue/entry-log.ts'
+import { GROUPS } from '../../protocol/catalogue/groups.ts'
+import type { CatalogueStatus } from '../../protocol/catalogue/status.ts'
+import { ResponseCode } from '../../protocol/frame/response-code.ts'
+import type { PeerCall } from '../../protocol/peer/peer-call.ts'
+import { PeerRefusal } from '../peer-calls.ts'
+import { registeredGroup } from '../registration/registered-members.ts'
+import { ANSWER_MS, type Answer, askStatus, type Command, type SurveyParts, statusesIn } from './survey.ts'
+
+const NAMESRV_MS = 500
+
+const FAILURES = {
+  down: 'is down',
+  unreachable: 'does not respond',
+  foreign: 'refuses the request (check its release and innerClientAuthenticationCredentials)',
+}
+
+interface Wish {
+  /** Must return a status. Default: the request for the status. */
+  readonly command?: Command | undefined
+  /** Addresses besides the recorded and the registered ones. */
+  readonly more?: readonly string[]
+  /** Ends the wait for the other members. */
+  readonly isEnough?: (status: CatalogueStatus) => boolean
+  readonly withinMs?: number
+}
+
+/** Finds and calls the leader of any group, without the keeper. */
+export class GroupCalls {
+  readonly #parts: SurveyParts
+  readonly #copy: () => EntryLog
+  /** A leader is valid for one connection: after a restart, another broker can have its port. */
+  readonly #leaders = new Map<string, { readonly address: string; readonly connection: unknown }>()
+  readonly #searches = new Map<string, Promise<string>>()
+
+  constructor(parts: SurveyParts, copy: () => EntryLog) {
+    this.#parts = parts
+    this.#copy = copy
+  }
+
+  /** Like `invoke`. */
+  async call<Call, Result>(
+    group: string,
+    kind: PeerCall<Call, Result>,
+    call: Call,
+    timeoutMs: number,
+  ): Promise<Result> {
+    return kind.decodeResult(await this.invoke(group, { code: kind.code, ...kind.encode(call) }, timeoutMs))
+  }
+
+  /**
+   * Sends a request once, and returns the body of its response.
+   * @throws MqError busy if nothing was sent; PeerRefusal. After another error, the outcome is unknown
+   */
+  async invoke(group: string, command: Command, timeoutMs: number): Promise<Buffer> {
+    const address = await this.leaderOf(group)
+    try {
+      const { body, code, remark } = await this.#parts.client.invoke(address, command, timeoutMs)
+      if (code === ResponseCode.SUCCESS) return body
+      throw new PeerRefusal(code, remark)
+    } catch (error) {
+      if (this.#leaders.get(group)?.address === address) this.forget(group)
+      throw error
+    }
+  }
+
+  /**
+   * A former Raft leader can stay the result, because it passes requests on.
+   * @throws MqError busy
+   */
+  async leaderOf(group: string): Promise<string> {
+    const known = this.#leaders.get(group)
+    if (known?.connection && known.connection === this.#parts.client.connected(known.address))
+      return known.address
+    const search =
+      this.#searches.get(group) ?? this.#search(group).finally(() => this.#searches.delete(group))
+    this.#searches.set(group, search)
+    return search
+  }
+
+  forget(group: string): void {
+    this.#leaders.delete(group)
+  }
+
+  /** Asks all members that the copy or a NameServer has. @returns by address */
+  async statusesOf(
+    group: string,
+    { command, isEnough, more = [], withinMs = ANSWER_MS }: Wish = {},
+  ): Promise<Map<string, Answer>> {
+    const { client, clusterName, namesrvAddrs, scope } = this.#parts
+    const answers = new Map<string, Answer>()
+    const asked: Promise<void>[] = []
+    const done = new Promise<void>((resolve) => {
+      const ask = async (address: string): Promise<void> => {
+        if (address === '' || answers.has(address)) return
+        answers.set(address, 'unreachable')
+        const answer = await askStatus(this.#parts, address, command)
+        const isOther =
+          typeof answer === 'object' && (answer.group !== group || answer.clusterName !== clusterName)
+        answers.set(address, isOther ? 'down' : answer)
+        if (!isOther && typeof answer === 'object' && isEnough?.(answer)) resolve()
+      }
+      const members = this.#copy().get(GROUPS, group)?.members ?? []
+      for (const address of [...more, ...members.map((member) => member.address)]) asked.push(ask(address))
+      const lookups = namesrvAddrs.map(async (namesrv) => {
+        for (const address of (await registeredGroup(client, namesrv, group)).values())
+          asked.push(ask(address))
+      })
+      // the registration logs the errors of NameServers
+      void scope
+        .sleep(NAMESRV_MS, Promise.allSettled(lookups))
+        .then(() => Promise.all(asked))
+        .then(() => resolve())
+    })
+    await scope.sleep(withinMs, done)
+    return answers
+  }
+
+  /** Whether a broker has another catalogue than the copy. */
+  isStranger({ isJoined, position }: CatalogueStatus): boolean {
+    const { clusterId } = this.#copy().position
+    return isJoined && clusterId !== '' && position.clusterId !== clusterId
+  }
+
+  /** Says why none of these members can be called as the leader. */
+  explain(answers: ReadonlyMap<string, Answer>): string {
+    const textOf = (answer: Answer): string => {
+      if (typeof answer === 'string') return FAILURES[answer]
+      if (!this.isStranger(answer)) return 'is not the leader'
+      return `has the cluster id ${answer.position.clusterId} instead of ${this.#copy().position.clusterId}`
+    }
+    return (
+      [...answers].map(([address, answer]) => `${address} ${textOf(answer)}`).join(', ') ||
+      'no NameServer lists it'
+    )
+  }
+
+  async #search(group: string): Promise<string> {
+    const isEnough = (status: CatalogueStatus): boolean => status.isLeader && !this.isStranger(status)
+    const answers = await this.statusesOf(group, { isEnough })
+    const address = statusesIn(answers).find(isEnough)?.address
+    if (address === undefined) throw new MqError('busy', `${group} has no leader: ${this.explain(answers)}`)
+    this.#leaders.set(group, { address, connection: this.#parts.client.connected(address) })
+    return address
+  }
+}

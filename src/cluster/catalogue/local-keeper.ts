@@ -1,0 +1,138 @@
+import { MqError, messageOf } from '../../base/errors.ts'
+import { lowestOf } from '../../base/lists.ts'
+import type { Scope } from '../../base/scope.ts'
+import type { Head, HeadCall, ReachCall, Reached, ReadCall, Report } from '../../protocol/catalogue/calls.ts'
+import { CLUSTER } from '../../protocol/catalogue/cluster.ts'
+import { type Commit, type Committed, writeOf } from '../../protocol/catalogue/commit.ts'
+import type { Page } from '../../protocol/catalogue/entry.ts'
+import { valueIn } from '../../protocol/catalogue/entry-log.ts'
+import { GROUPS } from '../../protocol/catalogue/groups.ts'
+import type { Overview } from '../../protocol/catalogue/overview.ts'
+import { WATCHERS, type WatcherEntry } from '../../protocol/catalogue/watchers.ts'
+import { POLL_MS } from './feed.ts'
+import type { Followers } from './followers.ts'
+import type { Participant } from './participant.ts'
+import type { KeeperPort } from './remote-keeper.ts'
+
+const TIDY_MS = 30_000
+
+/** The machine of a watcher may be gone for good. Changes must not fail forever because of it. */
+const WATCHER_SILENT_MS_MAX = 600_000
+
+/** Handles the calls for the keeper at this broker. */
+export class LocalKeeper implements KeeperPort {
+  readonly #own: Participant
+  readonly #followers: Followers
+
+  constructor(own: Participant, followers: Followers) {
+    this.#own = own
+    this.#followers = followers
+  }
+
+  /** Called when this broker begins to keep the catalogue. */
+  start(scope: Scope): void {
+    const { log } = this.#own.broker.host
+    for (const group of this.#followers.groups()) void group.probe()
+    scope.every(TIDY_MS, () =>
+      this.#tidy().catch((error) => log.warn({ error: messageOf(error) }, 'could not prune the catalogue')),
+    )
+  }
+
+  async read({ from, kinds, report, waitMs }: ReadCall): Promise<Page> {
+    const { broker, keeper } = this.#own
+    this.#checkReader(report)
+    if (report && broker.catalogue.isKeeper && keeper.conflictWith(from) === undefined) {
+      this.#followers.take(report)
+      if (!report.isGroup && report.address !== '')
+        await this.#record(report.name, { address: report.address, kinds: kinds ?? [] })
+    }
+    const page = await keeper.page(from, { kinds, waitMs: Math.max(0, Math.min(waitMs, POLL_MS)) })
+    this.#checkReader(report)
+    return page
+  }
+
+  async head({ from, group }: HeadCall): Promise<Head> {
+    const { keeper } = this.#own
+    this.#checkKeeps()
+    const removal = this.#removalOf(group)
+    const conflict = removal ?? keeper.conflictWith(from) ?? ''
+    return { revision: await keeper.head(), conflict, isRemoved: removal !== undefined }
+  }
+
+  async commit(commit: Commit): Promise<Committed> {
+    this.#checkKeeps()
+    this.#checkKeeperStays(commit)
+    return this.#own.keeper.commit(commit)
+  }
+
+  async reach(call: ReachCall): Promise<Reached> {
+    this.#checkKeeps()
+    const reached = await this.#followers.reach(call)
+    // after a hand-over, the groups report to the next keeper
+    if (reached.missed.length > 0) this.#checkKeeps()
+    return reached
+  }
+
+  async overview(): Promise<Overview> {
+    this.#checkKeeps()
+    return this.#followers.overview()
+  }
+
+  #checkServes(): void {
+    const { broker, clearance, seat } = this.#own
+    if (!seat.isLeader) throw new MqError('notLeader', `this broker does not lead ${broker.catalogue.group}`)
+    if (clearance.problem) throw new MqError('busy', clearance.problem)
+  }
+
+  #checkKeeps(): void {
+    const { group, isKeeper } = this.#own.broker.catalogue
+    this.#checkServes()
+    if (!isKeeper) throw new MqError('notLeader', `${group} does not keep the catalogue`)
+  }
+
+  #checkReader(report: Report | undefined): void {
+    this.#checkServes()
+    const removal = report?.isGroup ? this.#removalOf(report.name) : undefined
+    if (removal) throw new MqError('refused', removal)
+  }
+
+  /** Without a group as its keeper, nobody could change the catalogue again. */
+  #checkKeeperStays({ writes }: Commit): void {
+    const { log } = this.#own.broker.catalogue.table
+    const after = (kind: string, key: string) =>
+      writes.findLast((each) => each.kind === kind && each.key === key) ?? log.entry(kind, key)
+    const keeper = valueIn(CLUSTER, after(CLUSTER.name, ''))?.keeper ?? ''
+    if (after(GROUPS.name, keeper)?.text === undefined)
+      throw new MqError('refused', `the keeper must be a group of the cluster, and "${keeper}" would be none`)
+  }
+
+  #removalOf(group: string): string | undefined {
+    const entry = this.#own.broker.catalogue.table.log.entry(GROUPS.name, group)
+    if (!entry || entry.text !== undefined) return undefined
+    return `the group ${group} was removed from the cluster. Stop its brokers, or start them with new stores`
+  }
+
+  async #record(name: string, watcher: WatcherEntry | undefined): Promise<void> {
+    const { log } = this.#own.broker.catalogue.table
+    const write = writeOf(WATCHERS, name, watcher)
+    if (write.text !== log.entry(WATCHERS.name, name)?.text)
+      await this.commit({ position: log.position, reads: [], writes: [write] })
+  }
+
+  async #tidy(): Promise<void> {
+    const { broker, keeper } = this.#own
+    const { watchers } = this.#followers
+    for (const [name] of broker.catalogue.all(WATCHERS)) this.#followers.watcher(name)
+    for (const [name, watcher] of watchers) {
+      if (watcher.isHeard) continue
+      const isDown = (await watcher.probe()).liveness === 'down'
+      if (watcher.isHeard || (!isDown && watcher.silentMs < WATCHER_SILENT_MS_MAX)) continue
+      if (!isDown)
+        broker.host.log.warn({ watcher: name }, 'changes of the catalogue no longer wait for a silent server')
+      watchers.delete(name)
+      await this.#record(name, undefined)
+    }
+    const others = this.#followers.groups().filter(({ state }) => state.name !== broker.catalogue.group)
+    await keeper.prune(lowestOf([broker.catalogue, ...others].map(({ applied }) => applied)))
+  }
+}

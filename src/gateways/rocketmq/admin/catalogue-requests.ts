@@ -1,0 +1,48 @@
+import { asQuery, asTraffic, type Declarations } from '../../../auth/requests/declaration.ts'
+import { onCluster } from '../../../auth/requests/rights.ts'
+import type { Cluster } from '../../../cluster/cluster.ts'
+import { commandOf } from '../../../protocol/frame/remoting-command.ts'
+import { type Handler, Request } from '../../../protocol/frame/request.ts'
+import { RequestCode, type RequestCodeName } from '../../../protocol/frame/request-code.ts'
+import type { FastHandler, RequestDispatcher } from '../../../remoting/request-dispatcher.ts'
+import { roleCheck } from './role-requests.ts'
+
+const ofBrokers = { needsSuper: true } as const
+
+/** Their handlers are in `cluster/catalogue-code.ts`. */
+export const catalogueRequests = {
+  TERN_GET_CATALOGUE_STATUS: asQuery(onCluster('Get'), { atMember: 'own' }),
+  TERN_READ_CATALOGUE: asQuery(onCluster('Get'), { ...ofBrokers, atMember: 'poll', isLongPoll: true }),
+  TERN_GET_CATALOGUE_HEAD: asQuery(onCluster('Get'), ofBrokers),
+  TERN_COMMIT_CATALOGUE: asTraffic(onCluster('Update'), { ...ofBrokers, hasLargeBody: true }),
+  TERN_AWAIT_CATALOGUE: asQuery(onCluster('Get'), ofBrokers),
+  TERN_PROBE_CATALOGUE: asQuery(onCluster('Get'), { ...ofBrokers, atMember: 'own' }),
+  TERN_GET_CATALOGUE_OVERVIEW: asQuery(onCluster('Get'), { atMember: 'own' }),
+  TERN_LIST_CATALOGUE: asQuery(onCluster('Get'), { atMember: 'own' }),
+} satisfies Declarations
+
+export function addCatalogueHandlers(
+  dispatcher: RequestDispatcher,
+  cluster: Cluster,
+  mayChange: (request: Request) => boolean,
+): void {
+  const checkLocal = roleCheck(mayChange, 'the cluster')
+  // a waiting poll must delay neither a stop nor a leader change, so its connection does not count it
+  const poll: FastHandler = (connection, header, bodyAt, bodyEnd) => {
+    const { buffer, code, isOneway, opaque } = header
+    const request = new Request(commandOf(header, Buffer.from(buffer.subarray(bodyAt, bodyEnd))), connection)
+    Promise.resolve(cluster.catalogueHandler(request)).then(
+      (response) => isOneway || connection.respond(opaque, { ...response, isCommitted: true }),
+      (error) => dispatcher.refuse(connection, code, { opaque, isOneway }, error),
+    )
+  }
+  for (const [name, { isLocalOnly, isLongPoll }] of Object.entries(catalogueRequests)) {
+    const code = RequestCode[name as RequestCodeName]
+    const handler: Handler = (request) => {
+      if (isLocalOnly) checkLocal(request)
+      return cluster.catalogueHandler(request)
+    }
+    if (isLongPoll) dispatcher.addFast({ [code]: poll })
+    else dispatcher.add({ [code]: handler })
+  }
+}

@@ -1,0 +1,56 @@
+import type { JsonFields } from '../json/json-fields.ts'
+import { GROUPS, type GroupEntry } from './groups.ts'
+
+const LIVENESS = ['live', 'waiting', 'down', 'unreachable'] as const
+
+/**
+ * - `live`: it responds, and may serve clients
+ * - `waiting`: it runs, and serves no clients before it has caught up
+ * - `down`: all its members refuse connections
+ * - `unreachable`: it does not respond, so it may be running
+ */
+export type Liveness = (typeof LIVENESS)[number]
+
+/** The last news of a group or watcher. None of it is stored. */
+export type FollowerState = {
+  readonly name: string
+  readonly liveness: Liveness
+  /** 0 if it is unknown. */
+  readonly applied: number
+  readonly problem: string
+}
+
+export type Overview = {
+  readonly clusterId: string
+  readonly keeper: string
+  readonly revision: number
+  /** Why another broker than the keeper has responded. Otherwise empty. */
+  readonly problem: string
+  /** `leader` is `host:port`, or empty. */
+  readonly groups: readonly (GroupEntry & FollowerState & { readonly leader: string })[]
+  readonly watchers: readonly (FollowerState & { readonly address: string })[]
+}
+
+export function readOverview(fields: JsonFields): Overview {
+  return {
+    clusterId: fields.text('clusterId'),
+    keeper: fields.text('keeper'),
+    revision: fields.integer('revision'),
+    problem: fields.text('problem'),
+    groups: fields.objects('groups', (each) => ({
+      ...GROUPS.read(each),
+      ...readState(each),
+      leader: each.text('leader'),
+    })),
+    watchers: fields.objects('watchers', (each) => ({ ...readState(each), address: each.text('address') })),
+  }
+}
+
+function readState(fields: JsonFields): FollowerState {
+  return {
+    name: fields.text('name'),
+    liveness: fields.word('liveness', LIVENESS),
+    applied: fields.integer('applied'),
+    problem: fields.text('problem'),
+  }
+}
