@@ -46,7 +46,9 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
     'TERN_TAIL_FILTER',
     'TERN_PUBLISH_TO_SESSIONS',
   ],
+  'test/e2e/cluster-hosts.test.ts': ['TERN_ORDER_RELAY', 'TERN_RELAY_CLIENT'],
   'test/e2e/queue-verbs.test.ts': [
+    'TERN_LOCATE_VHOST',
     'TERN_LIST_VHOSTS',
     'TERN_CREATE_VHOST',
     'TERN_DELETE_VHOST',

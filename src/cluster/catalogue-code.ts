@@ -9,13 +9,14 @@ import { keepMembers } from './catalogue/members.ts'
 import { markNameServers } from './catalogue/namesrv-mark.ts'
 import type { Extensions, Seat } from './catalogue/participant.ts'
 import { Participation } from './catalogue/participation.ts'
+import { relayClients } from './relay/relay-clients.ts'
 import { shareTopics } from './topics/share-topics.ts'
 
 export { Watcher } from './catalogue/watcher.ts'
 
 const whenJoined: Extensions['whenJoined'] = []
 
-const whileLeading: Extensions['whileLeading'] = [keepMembers]
+const whileLeading: Extensions['whileLeading'] = [relayClients, keepMembers]
 
 const whileKeeping: Extensions['whileKeeping'] = [markNameServers]
 

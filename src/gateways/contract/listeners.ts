@@ -129,7 +129,7 @@ export class Listeners implements ClientPorts, LeaderWait {
     if (this.#parts.isMember) return
     // `serve` follows the registration, which a silent NameServer delays
     for (const port of this.#others)
-      if (port.isServed && port.protocol.atFollower === 'proxy') this.#begin(port)
+      if (port.takesRoles && port.protocol.atFollower === 'proxy') this.#begin(port)
   }
 
   async listen(): Promise<Endpoint> {
@@ -146,7 +146,7 @@ export class Listeners implements ClientPorts, LeaderWait {
       this.#main.router.leads?.()
     }
     for (const port of this.#others)
-      if (port.isServed && (barrier || port.protocol.atFollower === 'serve')) this.#begin(port, barrier)
+      if (port.takesRoles && (barrier || port.protocol.atFollower === 'serve')) this.#begin(port, barrier)
   }
 
   drain(): void {
@@ -203,8 +203,9 @@ export class Listeners implements ClientPorts, LeaderWait {
 
   acceptRelayed(connection: Connection, name = this.#main.protocol.name): void {
     const port = this.#all.find(({ protocol }) => protocol.name === name)
-    if (port) port.router.accept(connection, true)
+    if (port && (port.protocol.crossesGroups || !connection.isFromGroup)) port.router.accept(connection, true)
     else connection.destroy()
+    if (connection.isFromGroup && !this.#timer) this.#eachSecond()
   }
 
   tick(): void {

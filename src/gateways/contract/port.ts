@@ -83,12 +83,17 @@ export class Port implements PortState {
     return this.isProxied ? this.values.mode !== 'disabled' : this.endpoint !== undefined
   }
 
+  /** Whether roles can get a gateway. Without the port, it is loaded on demand. */
+  get takesRoles(): boolean {
+    return this.isServed || this.protocol.crossesGroups === true
+  }
+
   get gateway(): Gateway | undefined {
     return this.slot.gateway
   }
 
-  demand(): Promise<void> {
-    return this.slot.demand()
+  demand(isAhead?: boolean): Promise<void> {
+    return this.slot.demand(isAhead)
   }
 
   /**

@@ -1,4 +1,6 @@
 import { MqError } from '../../base/errors.ts'
+import { remoteOf } from '../../base/peer.ts'
+import { isLoopback } from '../../base/written/address.ts'
 import { RequestCode } from '../frame/request-code.ts'
 import { JsonFields } from '../json/json-fields.ts'
 import type { PeerCall } from './peer-call.ts'
@@ -7,6 +9,10 @@ import type { PeerCall } from './peer-call.ts'
 export interface RelayOrder {
   /** A client for which the caller needs a ticket, as JSON. */
   readonly client?: string | undefined
+  /** Shows that the sender of `client` knows haSecret. */
+  readonly proof?: string
+  /** Set by the receiver: whether the sender is on its machine. */
+  readonly isLocal?: boolean
   /** The tickets of connections that must end. */
   readonly drained?: readonly string[]
 }
@@ -23,9 +29,14 @@ const bodyOf = (value: object): Buffer => Buffer.from(JSON.stringify(value))
 export const RELAY_CALL: PeerCall<RelayOrder, RelayGrant> = {
   code: RequestCode.TERN_ORDER_RELAY,
   encode: (order) => ({ body: bodyOf(order) }),
-  decode({ body }) {
+  decode({ body, peer }) {
     const fields = JsonFields.ofBody(body, 'relay order')
-    return { client: fields.optionalText('client'), drained: fields.texts('drained') }
+    return {
+      client: fields.optionalText('client'),
+      proof: fields.text('proof', ''),
+      isLocal: peer.isLocal === true || isLoopback(remoteOf(peer).ip),
+      drained: fields.texts('drained'),
+    }
   },
   encodeResult: bodyOf,
   decodeResult(body) {

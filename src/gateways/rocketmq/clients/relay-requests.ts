@@ -9,8 +9,8 @@ import type { Management } from '../../contract/management.ts'
 
 export const relayRequests = {
   // the sender states the address and the certificate of its client
-  TERN_ORDER_RELAY: asQuery(onCluster('Update')),
-  TERN_RELAY_CLIENT: asQuery(onCluster('Update'), { atMember: 'own' }),
+  TERN_ORDER_RELAY: asQuery(onCluster('Update'), { needsSuper: true }),
+  TERN_RELAY_CLIENT: asQuery(onCluster('Update'), { needsSuper: true, atMember: 'own' }),
 } satisfies Declarations
 
 /** Requests with which another broker group passes on a client of any protocol. */

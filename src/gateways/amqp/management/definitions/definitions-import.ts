@@ -101,10 +101,12 @@ export class DefinitionsImport {
 
   async #after(wait: Promise<void>): Promise<void> {
     const { queues } = this.#target.broker
-    const { epoch } = queues
-    await wait
-    if (queues.epoch !== epoch)
-      throw new MqError('busy', 'the broker has loaded its queues again; repeat the import')
+    let isReset = false
+    const reset = (): void => {
+      isReset = true
+    }
+    await wait.finally(queues.listen({ reset }))
+    if (isReset) throw new MqError('busy', 'the broker has loaded its queues again; repeat the import')
   }
 
   /** @returns whether the item belongs to another group */

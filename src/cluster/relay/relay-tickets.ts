@@ -1,0 +1,82 @@
+import { MqError } from '../../base/errors.ts'
+import type { Connection, ConnectionEvents, Random } from '../../base/host.ts'
+import type { Scope } from '../../base/scope.ts'
+import { RelayedConnection } from '../../replication/raft/links/relayed-connection.ts'
+import type { ClientEnds } from '../../replication/raft/links/reported-ports.ts'
+import type { ClientRelay } from '../client-relay.ts'
+
+const UNUSED_MS_MAX = 10_000
+const UNUSED_MAX = 20_000
+
+interface Ticket {
+  readonly client: ClientEnds
+  isDrained: boolean
+  drain?: () => void
+}
+
+/** The clients that other groups pass to this leader. */
+export class RelayTickets {
+  readonly #random: Random
+  readonly #scope: Scope
+  readonly #unused = new Map<string, Ticket>()
+  readonly #used = new Map<string, Ticket>()
+
+  constructor(random: Random, scope: Scope) {
+    this.#random = random
+    this.#scope = scope
+  }
+
+  issue(client: ClientEnds): string {
+    if (this.#unused.size >= UNUSED_MAX) throw new MqError('busy', 'too many clients connect at once')
+    const id = this.#random.bytes(16).toString('hex')
+    this.#unused.set(id, { client, isDrained: false })
+    this.#scope.after(UNUSED_MS_MAX, () => this.#unused.delete(id))
+    return id
+  }
+
+  readonly redeem: ClientRelay['redeem'] = (id, connection) => {
+    const ticket = this.#unused.get(id)
+    if (!ticket) return undefined
+    this.#unused.delete(id)
+    this.#used.set(id, ticket)
+    return [new GroupConnection(connection, ticket, () => this.#used.delete(id)), ticket.client.protocol]
+  }
+
+  drain(id: string): void {
+    this.#unused.delete(id)
+    const ticket = this.#used.get(id)
+    if (ticket) ticket.isDrained = true
+    ticket?.drain?.()
+  }
+}
+
+class GroupConnection extends RelayedConnection {
+  readonly #ticket: Ticket
+  readonly #onClosed: () => void
+
+  constructor(inner: Connection, ticket: Ticket, onClosed: () => void) {
+    super(inner, ticket.client)
+    this.#ticket = ticket
+    this.#onClosed = onClosed
+  }
+
+  override get isFromGroup(): boolean {
+    return true
+  }
+
+  override onRelayStop(callback: () => void): void {
+    this.#ticket.drain = callback
+    if (this.#ticket.isDrained) callback()
+  }
+
+  override start(events: ConnectionEvents): void {
+    super.start({
+      data: (chunk) => events.data(chunk),
+      drained: () => events.drained(),
+      closed: (error) => {
+        this.#onClosed()
+        events.closed(error)
+      },
+    })
+  }
+}
