@@ -10,7 +10,12 @@ export type BackupCommand = {
 } & (
   | { readonly kind: 'backup'; readonly keep: number }
   | { readonly kind: 'check' | 'list' }
-  | { readonly kind: 'restore'; readonly number: number | undefined; readonly acceptsDamage: boolean }
+  | {
+      readonly kind: 'restore'
+      readonly number: number | undefined
+      readonly acceptsDamage: boolean
+      readonly leavesCatalogue?: boolean
+    }
 )
 
 /** The result of a command, for people and for `--json`. */

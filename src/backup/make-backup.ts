@@ -124,12 +124,12 @@ class BackupRun {
     const isOverfull = folder.numbers.length > keep && this.#problems.length === 0
     const early = isOverfull ? folder.prune(keep, this.#unfinished) : { numbers: [], bytes: 0 }
     const stores: SavedStore[] = []
-    for (const [dir, backup] of backups) {
+    for (const [dir, backup] of await keeperLast(backups)) {
       const saved = previous?.stores.find((each) => each.dir === dir)
       const pieces = this.#unfinished[dir]?.filter((each) => 'from' in each) ?? saved?.log?.pieces
       const segments =
         this.#unfinished[`${dir}/segments`]?.filter((each) => 'path' in each) ?? saved?.segments?.files
-      stores.push(await backup.run(pieces ?? [], segments ?? []))
+      stores[[...backups.keys()].indexOf(dir)] = await backup.run(pieces ?? [], segments ?? [])
       pushAll(this.#problems, backup.problems)
     }
     const manifest: Manifest = {
@@ -234,6 +234,15 @@ class BackupRun {
       return undefined
     }
   }
+}
+
+/** A restored shard catches up with a newer catalogue, but refuses a keeper that is behind it. */
+async function keeperLast(backups: ReadonlyMap<string, StoreBackup>): Promise<[string, StoreBackup][]> {
+  const all = [...backups]
+  if (all.length === 1) return all
+  for (const each of all)
+    if (await each[1].keepsCatalogue()) return [...all.filter((other) => other !== each), each]
+  return all
 }
 
 /** All missing segments have the same content. */

@@ -37,6 +37,7 @@ import {
 } from './manifest.ts'
 import { RESTORED_SETTINGS_FOLDER } from './restore-mark.ts'
 import { RestoreTarget } from './restore-target.ts'
+import { dropCatalogue } from './saved-catalogue.ts'
 import { refuseNested } from './store-layout.ts'
 
 /** Steps of the rebuild between two looks at the signal. */
@@ -52,6 +53,8 @@ export interface RestoreOrder {
   readonly number: number | undefined
   /** Whether the restore continues if files of the backup are damaged or missing. */
   readonly acceptsDamage: boolean
+  /** Whether the restored brokers work without their cluster. Default: false. */
+  readonly leavesCatalogue?: boolean
 }
 
 export interface RestoreResult {
@@ -201,6 +204,7 @@ class RestoreRun {
     if (segments) await this.#writeSegments(disk, settings, segments)
     const records = log && log.files.length > 0 ? await this.#writeLog(disk, settings, log) : 0
     await writeFiles(false)
+    if (this.#order.leavesCatalogue) dropCatalogue(disk, settings.rootDir)
     if (log) {
       const sign = RESTORED_FILE.pathIn(settings.rootDir)
       this.#makeDir(disk, dirname(sign))

@@ -81,7 +81,7 @@ export function policyMarkOf(files: readonly OpenFile[]): string {
   return hash.digest('hex')
 }
 
-function contentOf({ bytes, file }: OpenFile): Buffer {
+export function contentOf({ bytes, file }: OpenFile): Buffer {
   const content = Buffer.alloc(bytes)
   file.readSync(content, 0)
   return content

@@ -26,6 +26,7 @@ import { LiveLog, StoreMoved, whileThere } from './live-log.ts'
 import type { LogMark, Piece, SavedFile, SavedLog, SavedStore, SegmentFile, Stored } from './manifest.ts'
 import { continues, PieceChain } from './piece-chain.ts'
 import { QueueFacts } from './queue-facts.ts'
+import { keeperIn } from './saved-catalogue.ts'
 import { SegmentCopies } from './segment-copies.ts'
 import { faultOf, type OpenFile, openStateFiles, policyMarkOf, saveFile } from './state-files.ts'
 import { raftPlaceOf, refuseIncomplete, type Source } from './store-layout.ts'
@@ -119,6 +120,10 @@ export class StoreBackup {
     )
   }
 
+  async keepsCatalogue(): Promise<boolean> {
+    return this.#repeat(async () => this.#withFiles(keeperIn) === this.brokerName)
+  }
+
   /** Whether this is the store of an earlier backup, or a copy of it. */
   async isSameAs({ brokerName, log: saved }: SavedStore): Promise<boolean> {
     if (brokerName !== '' && brokerName !== this.brokerName) return false
@@ -203,7 +208,7 @@ export class StoreBackup {
         if ([...deletions()].join() !== [...deletedTopics].join()) throw new StoreMoved('a topic was deleted')
         // deletions and timers that refer to expired files are forgotten
         if (log.firstOffset !== before.firstOffset) throw new StoreMoved('a file of the log has expired')
-        if (policyMarkOf(files) !== this.#policyMark())
+        if (policyMarkOf(files) !== this.#withFiles(policyMarkOf))
           throw new StoreMoved('topic settings or the format have changed')
         if (isHolding)
           this.#held.hold(
@@ -223,10 +228,10 @@ export class StoreBackup {
   }
 
   /** @throws StoreMoved */
-  #policyMark(): string {
+  #withFiles<Result>(read: (files: readonly OpenFile[]) => Result): Result {
     const files = this.#openFiles()
     try {
-      return policyMarkOf(files)
+      return read(files)
     } finally {
       for (const { file } of files) file.closeSync()
     }

@@ -32,6 +32,7 @@ interface Flags extends Partial<Readonly<Record<(typeof STORE_SETTINGS)[number],
   readonly list?: boolean
   readonly number?: string
   readonly acceptDamage?: boolean
+  readonly withoutCatalogue?: boolean
 }
 
 /** Adds `ternmq backup` and `ternmq restore`. Their code is loaded when one runs. */
@@ -69,11 +70,16 @@ export function addBackupCommands(program: Command, environment: CliEnvironment)
   add('restore', 'restore a backup into an empty store')
     .option('--number <n>', 'number of the backup (default: the newest)')
     .option('--accept-damage', 'restore all that is intact, if files of the backup are damaged or missing')
+    .option(
+      '--without-catalogue',
+      'for a copy that works apart from its cluster, with the same topics and users',
+    )
     .addHelpText('after', exitCodes('failed', 'complete, but without damaged parts of the backup'))
     .action((dir: string, flags: Flags) => {
       const number = amount('--number', flags.number, COUNT)
       const acceptsDamage = flags.acceptDamage === true
-      return run({ ...commonOf(dir, flags), kind: 'restore', number, acceptsDamage }, flags)
+      const leavesCatalogue = flags.withoutCatalogue === true
+      return run({ ...commonOf(dir, flags), kind: 'restore', number, acceptsDamage, leavesCatalogue }, flags)
     })
 }
 

@@ -1,0 +1,53 @@
+import { backupOf, readFile } from '../base/atomic-file.ts'
+import { MqError } from '../base/errors.ts'
+import type { Disk } from '../base/host.ts'
+import { replaceAloneSync } from '../base/lone-file.ts'
+import { runToEnd } from '../base/steps.ts'
+import { CatalogueTable } from '../broker/catalogue/catalogue-table.ts'
+import { CRC_DIGITS, journalsIn, textsOf } from '../broker/metadata/journal-lines.ts'
+import { isLineOf } from '../broker/metadata/metadata.ts'
+import { CLUSTER } from '../protocol/catalogue/cluster.ts'
+import { JOURNAL_FOLDER } from '../store/files/store-layout.ts'
+import { contentOf, type OpenFile } from './state-files.ts'
+
+const { fileName, journalKind } = new CatalogueTable(() => undefined)
+const TABLE_PATH = `config/${fileName}`
+
+/** The keeper that a store's copy of the catalogue names. Undefined without a readable copy. */
+export function keeperIn(files: readonly OpenFile[]): string | undefined {
+  const table = new CatalogueTable(() => undefined)
+  const load = (content: Buffer): void => runToEnd(table.prepare(content))()
+  const lines = files
+    .filter(({ path }) => path.startsWith(JOURNAL_FOLDER.pattern))
+    .sort((one, other) => (one.path < other.path ? -1 : 1))
+    .flatMap((file) => [...textsOf(contentOf(file))].filter((line) => isLineOf(journalKind, line)))
+  try {
+    for (const file of files) if (file.path === TABLE_PATH) load(contentOf(file))
+    for (const line of lines)
+      if (line.indexOf(journalKind) === 0) table.replay(line.toString('utf8', 1))
+      else load(line.subarray(2))
+    return table.log.get(CLUSTER, '')?.keeper
+  } catch (error) {
+    // the backup reports the damage when it copies the file
+    if (error instanceof MqError || error instanceof SyntaxError) return undefined
+    throw error
+  }
+}
+
+/** Takes the copy of the catalogue out of a restored store. The other tables keep what they have applied. */
+export function dropCatalogue(disk: Disk, rootDir: string): void {
+  for (const path of [TABLE_PATH, backupOf(TABLE_PATH)])
+    if (disk.statSync(`${rootDir}/${path}`)) disk.unlinkSync(`${rootDir}/${path}`)
+  const dir = JOURNAL_FOLDER.pathIn(rootDir)
+  for (const name of journalsIn(disk, dir)) {
+    const content = readFile(disk, `${dir}/${name}`) ?? Buffer.alloc(0)
+    const kept: Buffer[] = []
+    let at = 0
+    for (const text of textsOf(content)) {
+      const end = at + CRC_DIGITS + text.length + 2
+      if (!isLineOf(journalKind, text)) kept.push(content.subarray(at, end))
+      at = end
+    }
+    replaceAloneSync(disk, `${dir}/${name}`, Buffer.concat(kept))
+  }
+}
