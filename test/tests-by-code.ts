@@ -259,6 +259,13 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
   ],
   'test/e2e/feature-levels.test.ts': ['TERN_RAISE_FEATURE_LEVEL'],
   'test/simulation/raft/one-name.test.ts': ['TERN_RECOVER_GROUP'],
+  'test/e2e/cluster-upgrade.test.ts': [
+    'TERN_LIST_VERSIONS',
+    'TERN_CHECK_TRUST',
+    'TERN_ADOPT_GROUP',
+    'TERN_RESOLVE_DISPUTES',
+    'TERN_SET_KEEPER',
+  ],
   'test/e2e/raft-members.test.ts': ['TERN_REMOVE_MEMBER'],
   'test/vectors/admin-replay.test.ts': ['CONSUMER_SEND_MSG_BACK', 'RESET_CONSUMER_CLIENT_OFFSET'],
   'test/vectors/pop-replay.test.ts': [

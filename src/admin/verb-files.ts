@@ -119,6 +119,14 @@ const files: readonly VerbFile[] = [
     load: async () => (await import('./verbs/upgrade-verb.ts')).upgradeVerbs,
   },
   {
+    words: ['cluster'],
+    load: async () => (await import('./verbs/resolve-verb.ts')).resolveVerbs,
+  },
+  {
+    words: ['cluster'],
+    load: async () => (await import('./verbs/keeper-verbs.ts')).keeperVerbs,
+  },
+  {
     words: ['topic', 'group', 'client', 'broker', 'cluster'],
     load: async () => (await import('./verbs/report-verbs.ts')).reportVerbs,
   },

@@ -22,6 +22,7 @@ import { groupStateVerbs } from './verbs/group-state-verbs.ts'
 import { groupVerbs } from './verbs/group-verbs.ts'
 import { historyVerbs } from './verbs/history-verbs.ts'
 import { importVerbs } from './verbs/import-verb.ts'
+import { keeperVerbs } from './verbs/keeper-verbs.ts'
 import { liteVerbs } from './verbs/lite-verbs.ts'
 import { memberVerbs } from './verbs/member-verbs.ts'
 import { messageVerbs } from './verbs/message-verbs.ts'
@@ -33,6 +34,7 @@ import { queueVerbs } from './verbs/queue-verbs.ts'
 import { replicationVerbs } from './verbs/replication-verb.ts'
 import { reportVerbs } from './verbs/report-verbs.ts'
 import { rescueVerbs } from './verbs/rescue-verbs.ts'
+import { resolveVerbs } from './verbs/resolve-verb.ts'
 import { retainedVerbs } from './verbs/retained-verbs.ts'
 import { roleVerbs } from './verbs/role-verbs.ts'
 import { sessionVerbs } from './verbs/session-verbs.ts'
@@ -64,6 +66,8 @@ export const verbs: readonly Verb[] = [
   ...alertVerbs,
   ...clusterVerbs,
   ...upgradeVerbs,
+  ...resolveVerbs,
+  ...keeperVerbs,
   ...reportVerbs,
   ...namesrvVerbs,
   ...traceVerbs,

@@ -48,7 +48,9 @@ describe('a backup with a catalogue', () => {
       const test = machine.broker()
       await machine.clock.advanceUntilSettled(new Keeper(test.broker).found(), 10_000)
       test.topic('later', 1)
-      await (isStopped ? test.close() : machine.clock.advanceUntilSettled(test.broker.syncTables(), 10_000))
+      await (isStopped
+        ? test.close()
+        : machine.clock.advanceUntilSettled(test.broker.syncTables(1000), 10_000))
       await machine.backup()
       for (const leavesCatalogue of [false, true]) {
         await machine.restore(`/${leavesCatalogue}`, { leavesCatalogue })

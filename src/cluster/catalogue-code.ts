@@ -5,6 +5,7 @@ import { DISPUTES } from '../protocol/catalogue/disputes.ts'
 import { GROUPS } from '../protocol/catalogue/groups.ts'
 import { MACHINES } from '../protocol/catalogue/machines.ts'
 import { TOPICS } from '../protocol/catalogue/topics.ts'
+import { adoptionHandlers } from './adoption/handlers.ts'
 import { keepMembers } from './catalogue/members.ts'
 import { markNameServers } from './catalogue/namesrv-mark.ts'
 import type { Extensions, Seat } from './catalogue/participant.ts'
@@ -20,7 +21,7 @@ const whileLeading: Extensions['whileLeading'] = [relayClients, keepMembers]
 
 const whileKeeping: Extensions['whileKeeping'] = [markNameServers]
 
-const handlers: Extensions['handlers'] = []
+const handlers: Extensions['handlers'] = [adoptionHandlers]
 
 const openKinds: Extensions['openKinds'] = [CLUSTER, GROUPS, DISPUTES, MACHINES, TOPICS]
 

@@ -8,7 +8,12 @@ import { clientOf } from './kafka-state.ts'
 const TOPIC = 'events'
 
 /** The other features have level 4. */
-export const LEVELS: Readonly<Record<string, number>> = { 'whole-batches': 5, queues: 6, 'host-users': 6 }
+export const LEVELS: Readonly<Record<string, number>> = {
+  'whole-batches': 5,
+  queues: 6,
+  'host-users': 6,
+  catalogue: 7,
+}
 
 /** What first uses a feature. `hashed-users` and `separate-retries` have their own tests. */
 export const FIRST_USES: Record<string, (broker: BrokerProcess) => Promise<unknown>> = {
@@ -28,6 +33,7 @@ export const FIRST_USES: Record<string, (broker: BrokerProcess) => Promise<unkno
     })
     await broker.restart({ settings: { amqpManagementPort: undefined } })
   },
+  catalogue: (broker) => new TestCli(broker).json('cluster', 'upgrade', '--keeper', 'group', '--yes'),
   'long-names': (broker) => new TestCli(broker).json('topic', 'create', 'x'.repeat(249)),
   'client-pull-quotas': (broker) =>
     new TestCli(broker).json('broker', 'set', 'quotas', 'pull client:* 1MiB/s'),

@@ -4,6 +4,7 @@ import { adoptionTests } from './adoption.ts'
 import { ownerTests } from './owners.ts'
 import { buildPrevious } from './previous-release.ts'
 import { rollingTests } from './rolling.ts'
+import { shardTests } from './shards.ts'
 import { storeTests } from './stores.ts'
 
 buildPrevious()
@@ -12,6 +13,7 @@ buildPrevious()
 describe('upgrades from TernMQ 0.2.0', { concurrency: 3, timeout: 15 * 60_000 }, () => {
   rollingTests()
   storeTests()
+  shardTests()
   ownerTests()
   adoptionTests()
 })

@@ -523,6 +523,8 @@ export const chinese = {
   'Use dark colours': '切换为深色',
   'Use light colours': '切换为浅色',
   User: '用户',
+  'Broker {broker} does not share the catalogue of its cluster.': 'Broker {broker} 未加入所在集群的目录。',
+  'Broker {broker} has its own version of a catalogue entry.': 'Broker {broker} 的某个目录条目与集群不一致。',
   'User {user} is not the same on all brokers.': '用户 {user} 在各 Broker 上不一致。',
   Users: '用户',
   'Users and policies': '用户与权限',

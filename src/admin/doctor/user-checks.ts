@@ -1,23 +1,25 @@
 import type { BrokerAddress } from '../cluster/cluster.ts'
+import { differenceProblems } from '../reports/difference-problems.ts'
 import { Survey } from '../reports/survey.ts'
-import { userProblems } from '../reports/user-problems.ts'
 import { weakDenials } from '../users/weak-denials.ts'
 import type { VerbContext } from '../verb.ts'
 import type { Report } from './report.ts'
 
-/** Checks that all servers have the same users and policies, and names each Deny that leaves access open. */
+/** Checks that all servers have the same catalogue, users and policies, and names each Deny that leaves access open. */
 export async function checkUsers(
   context: VerbContext,
   masters: readonly BrokerAddress[],
   report: Report,
 ): Promise<void> {
   if (masters.length === 0) return
-  for (const { command, finding, user } of await userProblems(new Survey(context), {}))
-    report(
-      `user ${user}`,
-      finding,
-      `compare the servers: ${command}. For a NameServer, add --broker with its address`,
-    )
+  for (const { command, finding, kind, user } of await differenceProblems(new Survey(context), {}))
+    if (kind !== 'userDiffers') report('catalogue', finding, `see: ${command}`)
+    else
+      report(
+        `user ${user}`,
+        finding,
+        `compare the servers: ${command}. For a NameServer, add --broker with its address`,
+      )
   const weak = await Promise.all(masters.map(({ address }) => weakDenials(context.cluster, address)))
   // such policies can be intended, so they do not fail the command
   for (const [finding, todo] of new Map(weak.flat().map((each) => [each.finding, each.todo])))

@@ -5,6 +5,7 @@ import { mapTogether } from '../cluster/many-requests.ts'
 import { holdsOfGroup } from '../queues/held-queues.ts'
 import { brokerProblems, namesrvProblems, parkedProblems } from './broker-problems.ts'
 import { brokerSummaries } from './broker-summaries.ts'
+import { differenceProblems } from './difference-problems.ts'
 import { stateOf } from './group-health.ts'
 import { groupProblems } from './group-problems.ts'
 import { groupSummaries, queuesOf } from './group-summaries.ts'
@@ -12,7 +13,6 @@ import { type Problem, problemKinds } from './problem.ts'
 import { queueProblems, queueReportOf } from './queue-problems.ts'
 import { sessionProblems, sessionsReportOf } from './session-problems.ts'
 import type { Survey } from './survey.ts'
-import { userProblems } from './user-problems.ts'
 
 const OF_A_KIND_MAX = 20
 
@@ -41,7 +41,7 @@ export async function clusterProblems(
         ...sessionProblems(each.brokerName, await sessionsReportOf(survey, each)),
       ])
       .catch(orNone),
-    userProblems(survey, choice),
+    differenceProblems(survey, choice),
   ])
   const ofGroups = await mapTogether(groups, async (summary) => {
     if (isSystemGroup(summary.group)) return []

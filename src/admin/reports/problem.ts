@@ -19,6 +19,8 @@ export const problemKinds = [
   'recoveredMessages',
   'slowDisk',
   'wrongClock',
+  'outsideCatalogue',
+  'disputed',
   'userDiffers',
   'groupDisabled',
   'droppedMessages',

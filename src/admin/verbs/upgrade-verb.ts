@@ -1,12 +1,16 @@
 import { messageOf } from '../../base/errors.ts'
+import { ClientError } from '../../client/client-error.ts'
 import type { Adoption } from '../../protocol/body/topic-retention.ts'
-import type { BrokerChoice } from '../cluster/cluster.ts'
+import { type AdoptionPlan, adoptGroup, isNew, planAdoption, type Step } from '../adoption/adoption-plan.ts'
+import { censusOf } from '../adoption/census.ts'
+import type { BrokerAddress } from '../cluster/cluster.ts'
+import { expectOption, missingBrokers } from '../cluster/expected-brokers.ts'
 import { unregisteredMembers } from '../cluster/refused-brokers.ts'
-import { flag } from '../option.ts'
+import { flag, type InputOf, text } from '../option.ts'
 import { retentionText } from '../output/retention-text.ts'
 import { counted } from '../output/rows.ts'
 import { planUpgrades, type UpgradePlan, upgradeGroup } from '../replication/group-upgrade.ts'
-import { JsonOnly, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
+import { JsonOnly, type Output, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
 
 const NO_WAY_BACK =
@@ -14,62 +18,161 @@ const NO_WAY_BACK =
 
 const QUESTION_LINES = 6
 
+const options = {
+  ...choice,
+  dryRun: flag('only check the replicas, and show what differs and what would change'),
+  ignoreAbsent: flag('treat former slaves and masters that are not connected as removed'),
+  keeper: text(
+    'broker',
+    'the group that keeps a new catalogue (default: the largest Raft group, or the first group; none for a lone group)',
+  ),
+  levelsOnly: flag('neither found nor join a catalogue'),
+  expect: expectOption('change nothing'),
+}
+
+type Input = InputOf<typeof options>
+
+interface Plans {
+  readonly levels: readonly UpgradePlan[]
+  /** At most one per cluster. */
+  readonly catalogues: readonly AdoptionPlan[]
+  readonly obstacles: readonly string[]
+}
+
 const upgrade = verb('cluster', 'upgrade', {
   about:
-    'raise the feature level of brokers after all their replicas run the new version; this ends the way back',
-  options: {
-    ...choice,
-    dryRun: flag('only check the replicas, and show what would change'),
-    ignoreAbsent: flag('treat former slaves and masters that are not connected as removed'),
-  },
+    'raise the feature level of brokers after all their replicas run the new version, and join them in one catalogue; this ends the way back',
+  options,
   destroys: ({ dryRun }) => (dryRun ? undefined : 'upgrade'),
   isLossless: true,
   effect: () => NO_WAY_BACK,
   async question(context, input) {
-    const changes = adoptionLines(await plansOf(context, input))
-    const more = changes.length > QUESTION_LINES ? ['More topics change: --dry-run lists all.'] : []
-    return [...changes.slice(0, QUESTION_LINES), ...more, NO_WAY_BACK].join(' ')
+    const { catalogues, levels } = await plansOf(context, input)
+    const first = (lines: string[], more: string): string[] =>
+      lines.length > QUESTION_LINES
+        ? [...lines.slice(0, QUESTION_LINES), `${more}: --dry-run lists all.`]
+        : lines
+    return [
+      ...first(adoptionLines(levels), 'More topics change'),
+      ...first(catalogues.flatMap(catalogueLines), 'More differs'),
+      NO_WAY_BACK,
+    ].join(' ')
   },
   async run(context, input) {
     const plans = await plansOf(context, input)
-    const changes = adoptionLines(plans)
-    const ready = plans.filter(({ state }) => state === 'ready')
-    const obstacles = plans.flatMap((plan) => plan.obstacles.map((text) => `${plan.brokerName}: ${text}`))
-    const rows = plans.map(rowOf)
+    const { catalogues, levels, obstacles } = plans
+    const rows = new Map(levels.map((plan) => [plan.brokerName, rowOf(plan, catalogues)]))
+    const result = (note: readonly string[], failure?: string): Output => ({
+      ...table([...rows.values()], undefined, note),
+      failure,
+    })
     if (obstacles.length > 0)
-      return {
-        ...table(rows, undefined, obstacles),
-        failure: 'Nothing was changed, because not all groups are ready.',
-      }
-    if (ready.length === 0) return table(rows, undefined, 'There is nothing to upgrade.')
-    if (input.dryRun)
-      return table(rows, undefined, [
-        ...changes,
-        'To upgrade, repeat the command without --dry-run.',
-        NO_WAY_BACK,
-      ])
-    for (const plan of ready) {
-      try {
-        await upgradeGroup(context, plan)
-      } catch (error) {
-        rows[plans.indexOf(plan)] = { ...rowOf(plan), state: 'unfinished' }
-        return { ...table(rows, undefined, 'It is safe to repeat the command.'), failure: messageOf(error) }
-      }
-      rows[plans.indexOf(plan)] = { ...rowOf(plan), state: 'upgraded' }
-    }
-    return table(rows, undefined, [...changes, NO_WAY_BACK])
+      return result(obstacles, 'Nothing was changed, because not all groups are ready.')
+    const changes = [...adoptionLines(levels), ...catalogues.flatMap(catalogueLines)]
+    const hasWork = [...rows.values()].some(({ state }) => state === 'ready')
+    const failure = input.dryRun ? undefined : await execute(context, plans, rows)
+    if (failure !== undefined) return result(['It is safe to repeat the command.'], failure)
+    if (!hasWork) return result([...changes, 'There is nothing to upgrade.'])
+    return result([
+      ...changes,
+      ...(input.dryRun ? ['To upgrade, repeat the command without --dry-run.'] : []),
+      NO_WAY_BACK,
+    ])
   },
 })
 
 export const upgradeVerbs: readonly Verb[] = [upgrade]
 
-async function plansOf(
+async function plansOf(context: VerbContext, input: Input): Promise<Plans> {
+  const { cluster } = context
+  const registered = await cluster.chosen(input)
+  const brokers = [...registered, ...(await unregisteredMembers(cluster, registered))]
+  const catalogues = input.levelsOnly ? [] : await cataloguePlans(context, registered, input.keeper)
+  if (input.keeper !== undefined && catalogues.length === 0)
+    throw new ClientError(
+      'invalidParameter',
+      '--keeper must name a registered group, and excludes --levels-only and an address in --broker.',
+    )
+  const withCatalogue = new Set(
+    catalogues.flatMap(({ steps }) => steps.map(({ leader }) => leader.status.group)),
+  )
+  const levels = await planUpgrades(context, brokers, { ignoresAbsent: input.ignoreAbsent, withCatalogue })
+  const ofCatalogues = catalogues.flatMap(({ obstacles }) => obstacles)
+  const obstacles = [
+    ...missingBrokers(registered, input.expect ?? ''),
+    ...levels.flatMap((plan) => plan.obstacles.map((obstacle) => `${plan.brokerName}: ${obstacle}`)),
+    ...ofCatalogues,
+    ...(ofCatalogues.length > 0 ? ['To upgrade without the catalogue, add --levels-only.'] : []),
+  ]
+  return { levels, catalogues, obstacles }
+}
+
+async function cataloguePlans(
+  { cluster }: VerbContext,
+  chosen: readonly BrokerAddress[],
+  keeper: string | undefined,
+): Promise<AdoptionPlan[]> {
+  const groups = new Set(chosen.map(({ brokerName }) => brokerName))
+  const plans: AdoptionPlan[] = []
+  // a broker that is given by its address has no cluster
+  for (const name of new Set(chosen.flatMap((each) => each.cluster || []))) {
+    const census = await censusOf(cluster, name)
+    if (keeper !== undefined && !census.leaders.has(keeper)) continue
+    const plan = await planAdoption(cluster, census, { groups, keeper })
+    if (plan) plans.push(plan)
+  }
+  return plans
+}
+
+/**
+ * Raises all levels first, and notes each result in its row.
+ * @returns the first failure
+ */
+async function execute(
   context: VerbContext,
-  input: BrokerChoice & { readonly ignoreAbsent: boolean },
-): Promise<UpgradePlan[]> {
-  const registered = await context.cluster.chosen(input)
-  const brokers = [...registered, ...(await unregisteredMembers(context.cluster, registered))]
-  return planUpgrades(context, brokers, { ignoresAbsent: input.ignoreAbsent, withCatalogue: new Set() })
+  { catalogues, levels }: Plans,
+  rows: Map<string, Row>,
+): Promise<string | undefined> {
+  const tasks = [
+    ...levels
+      .filter(({ state }) => state === 'ready')
+      .map((plan) => ({
+        group: plan.brokerName,
+        run: () => upgradeGroup(context, plan),
+        cells: { state: 'upgraded' },
+      })),
+    ...catalogues.flatMap((plan) =>
+      plan.steps.map((step) => {
+        const { group } = step.leader.status
+        const cells = isNew(step) && {
+          state: 'upgraded',
+          catalogue: group === plan.keeper ? 'keeper' : 'joined',
+        }
+        return { group, run: () => adoptGroup(context, plan, step), cells }
+      }),
+    ),
+  ]
+  for (const [index, { cells, group, run }] of tasks.entries()) {
+    if (catalogues.length > 0) context.progress(index, tasks.length, group)
+    try {
+      await run()
+    } catch (error) {
+      rows.set(group, { ...rows.get(group), state: 'unfinished' })
+      return messageOf(error)
+    }
+    rows.set(group, { ...rows.get(group), ...cells })
+  }
+  return undefined
+}
+
+function catalogueLines({ differences, keeper, notes }: AdoptionPlan): string[] {
+  const heading = 'These differences stay until you choose a version with ternmq cluster resolve:'
+  const findings = differences.map(({ finding }) => finding)
+  return [
+    `The keeper of the catalogue is ${keeper}.`,
+    ...notes,
+    ...(findings.length > 0 ? [heading, ...findings] : []),
+  ]
 }
 
 /** The topics that lose most messages come first. */
@@ -88,13 +191,23 @@ function adoptionLines(plans: readonly UpgradePlan[]): string[] {
     : ['With the upgrade, these stored settings apply to all consumers:', ...lines]
 }
 
-function rowOf({ adoptions, brokerName, level, obstacles, presentLevel, state }: UpgradePlan): Row {
+function rowOf(plan: UpgradePlan, catalogues: readonly AdoptionPlan[]): Row {
+  const { adoptions, brokerName, isForTables, level, obstacles, presentLevel, state } = plan
+  const isOwn = ({ leader }: Step): boolean => leader.status.group === brokerName
+  const step = catalogues.flatMap(({ steps }) => steps).find(isOwn)
+  const differences = catalogues.flatMap((each) =>
+    each.differences.filter(({ groups }) => groups.includes(brokerName)),
+  )
   return {
     broker: brokerName,
     fromLevel: presentLevel,
-    toLevel: state === 'RocketMQ' ? undefined : level,
-    state,
+    toLevel: state === 'RocketMQ' ? undefined : isForTables ? presentLevel : level,
+    state: state === 'current' && step && isNew(step) ? 'ready' : state,
     obstacles: new JsonOnly(obstacles),
     ...(adoptions.length > 0 && { adoptions: new JsonOnly(adoptions) }),
+    ...(catalogues.length > 0 && {
+      catalogue: step?.action,
+      differences: new JsonOnly(differences.map(({ finding }) => finding)),
+    }),
   }
 }

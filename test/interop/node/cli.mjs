@@ -552,6 +552,9 @@ const checks = {
     assert.match(await cli.fail('broker', 'recover', broker, '--dry-run'), /Raft group/)
     const [upgrade] = await cli.value('cluster', 'upgrade', '--yes')
     assert.equal(upgrade.state, isTernmq ? 'upgraded' : 'RocketMQ')
+    assert.match(await cli.fail('cluster', 'resolve'), /in a catalogue/)
+    assert.match(await cli.fail('cluster', 'move-catalogue', 'broker-a'), /in a catalogue/)
+    assert.match(await cli.fail('cluster', 'recover-catalogue', '--dry-run'), /in a catalogue/)
     assert.deepEqual(
       (await cli.value('cluster', 'list')).map(({ masters }) => masters),
       [1],

@@ -6,6 +6,7 @@ import { mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { eventually } from '#ternmq/test/harness/eventually.ts'
+import { TestCli } from '#ternmq/test/harness/test-cli.ts'
 import { javaProgram } from './java-program.mjs'
 import { LineProgram } from './line-program.mjs'
 import { differenceOf, logFiles } from './log-files.mjs'
@@ -33,6 +34,7 @@ const pairs = {
       master: 'rocketmq',
       slave: 'rocketmq',
       lacks: [
+        'catalogue',
         'far-behind',
         'tables',
         'offsets-at-slave',
@@ -67,6 +69,30 @@ const story = {
       settings: roles.slave,
     })
     await pair.expectEqualLogs()
+  },
+  catalogue: async (pair) => {
+    const dir = join(pair.dir, 'keeper')
+    const keeper = await pair.namesrv.addBroker({
+      dir,
+      brokerName: 'keeper',
+      kind: 'ternmq',
+      settings: common,
+    })
+    const cli = new TestCli(pair.namesrv)
+    const isTernmq = pair.kinds.master === 'ternmq'
+    try {
+      const rows = await cli.json('cluster', 'upgrade', '--keeper', 'keeper', '--yes')
+      assert.deepEqual(
+        rows.map(({ catalogue }) => catalogue ?? 'outside'),
+        [isTernmq ? 'joined' : 'outside', 'keeper'],
+      )
+      await cli.json('topic', 'create', 'shared')
+      await eventually(async () => (await cli.json('topic', 'describe', 'shared')).length === 2)
+      // the later checks restart the master
+      if (isTernmq) await cli.json('cluster', 'move-catalogue', 'broker-a')
+    } finally {
+      await keeper.stop()
+    }
   },
   'one-by-one': async (pair) => {
     await pair.send('until', 'now', 'SEND_OK')

@@ -87,6 +87,16 @@ const adviceByKind: Readonly<Record<string, Advice>> = {
     ...toBrokers,
     hasCause: true,
   },
+  outsideCatalogue: {
+    sentence: 'Broker {broker} does not share the catalogue of its cluster.',
+    ...toBrokers,
+    hasCause: true,
+  },
+  disputed: {
+    sentence: 'Broker {broker} has its own version of a catalogue entry.',
+    ...toBrokers,
+    hasCause: true,
+  },
   userDiffers: {
     sentence: 'User {user} is not the same on all brokers.',
     button: 'Show the users',

@@ -1,4 +1,10 @@
-import { asQuery, asTraffic, type Declarations } from '../../../auth/requests/declaration.ts'
+import {
+  asChange,
+  asQuery,
+  asRecovery,
+  asTraffic,
+  type Declarations,
+} from '../../../auth/requests/declaration.ts'
 import { onCluster } from '../../../auth/requests/rights.ts'
 import type { Cluster } from '../../../cluster/cluster.ts'
 import { commandOf } from '../../../protocol/frame/remoting-command.ts'
@@ -19,6 +25,11 @@ export const catalogueRequests = {
   TERN_PROBE_CATALOGUE: asQuery(onCluster('Get'), { ...ofBrokers, atMember: 'own' }),
   TERN_GET_CATALOGUE_OVERVIEW: asQuery(onCluster('Get'), { atMember: 'own' }),
   TERN_LIST_CATALOGUE: asQuery(onCluster('Get'), { atMember: 'own' }),
+  TERN_LIST_VERSIONS: asQuery(onCluster('Get'), ofBrokers),
+  TERN_CHECK_TRUST: asQuery(onCluster('Get'), ofBrokers),
+  TERN_ADOPT_GROUP: asChange(onCluster('Update'), { ...ofBrokers, isLocalOnly: true, passesGate: true }),
+  TERN_RESOLVE_DISPUTES: asChange(onCluster('Update'), ofBrokers),
+  TERN_SET_KEEPER: asRecovery(onCluster('Update'), ofBrokers),
 } satisfies Declarations
 
 export function addCatalogueHandlers(

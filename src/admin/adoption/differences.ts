@@ -1,0 +1,66 @@
+import { groupedBy } from '../../base/lists.ts'
+import { DELETED, type Undecided, VERSIONS, type VersionPage } from '../../protocol/catalogue/adoption.ts'
+import { disputedBy } from '../../protocol/catalogue/disputes.ts'
+import type { CatalogueReader } from '../catalogue/catalogue-reader.ts'
+
+const MISSING = 'missing'
+
+const FIELD_WORDS: Readonly<Record<string, string>> = { secret: 'password', text: 'content', group: 'owner' }
+
+/** The digests of all that one group has. */
+export interface Inventory extends Pick<VersionPage, 'placedKinds' | 'sealId'> {
+  readonly group: string
+  readonly digests: ReadonlyMap<string, string>
+}
+
+export type Difference = Undecided & { readonly finding: string }
+
+export async function inventoryOf(leader: CatalogueReader): Promise<Inventory> {
+  const digests = new Map<string, string>()
+  for (let after = ''; ; ) {
+    const { last, versions, ...facts } = await leader.call(VERSIONS, { after })
+    for (const { digest, id } of versions) digests.set(id, digest)
+    if (last === undefined) return { ...facts, group: leader.status.group, digests }
+    after = last
+  }
+}
+
+/** Returns the keys that are not equal at all groups, sorted. */
+export function differencesOf(inventories: readonly Inventory[]): Difference[] {
+  const placed = new Set(inventories.flatMap(({ placedKinds }) => placedKinds))
+  const ids = new Set(inventories.flatMap(({ digests }) => [...digests.keys()]))
+  return [...ids].sort().flatMap((id) => {
+    const digestAt = ({ digests }: Inventory): string => digests.get(id) ?? MISSING
+    const byDigest = groupedBy(inventories, digestAt)
+    if (placed.has(disputedBy(id)[0])) byDigest.delete(MISSING)
+    const groups = inventories.filter((each) => isValue(digestAt(each))).map(({ group }) => group)
+    if (byDigest.size < 2 || groups.length === 0) return []
+    return { id, groups, finding: `${titleOf(id)} ${contrastOf(byDigest)}.` }
+  })
+}
+
+/** `user alice` for the key of a dispute. */
+export function titleOf(id: string): string {
+  return disputedBy(id).join(' ').trimEnd()
+}
+
+function isValue(digest: string): boolean {
+  return digest !== MISSING && digest !== DELETED
+}
+
+function contrastOf(byDigest: ReadonlyMap<string, readonly Inventory[]>): string {
+  const names = (digest: string): string => (byDigest.get(digest) ?? []).map(({ group }) => group).join(', ')
+  const values = [...byDigest.keys()].filter(isValue)
+  const places = values.map(names).join(' and ')
+  const present =
+    values.length > 1 ? `differs in ${unequalFields(values)} between ${places}` : `exists on ${places}`
+  if (byDigest.has(DELETED)) return `${present}, but the catalogue has deleted it`
+  return byDigest.has(MISSING) ? `${present}, but is missing on ${names(MISSING)}` : present
+}
+
+function unequalFields(digests: readonly string[]): string {
+  const lists = digests.map((digest) => digest.split(' ').filter(Boolean))
+  const unequal = lists.flat().filter((field) => !lists.every((list) => list.includes(field)))
+  const names = new Set(unequal.map((field) => field.slice(0, field.indexOf('='))))
+  return [...names].map((name) => FIELD_WORDS[name] ?? name).join(', ')
+}

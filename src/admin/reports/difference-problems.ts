@@ -1,0 +1,51 @@
+import { USERS } from '../../protocol/catalogue/access-kinds.ts'
+import { DISPUTES, disputedBy } from '../../protocol/catalogue/disputes.ts'
+import { censusOf, joinedIn } from '../adoption/census.ts'
+import { titleOf } from '../adoption/differences.ts'
+import type { BrokerChoice } from '../cluster/cluster.ts'
+import { ternmq } from '../output/shell-words.ts'
+import type { Problem } from './problem.ts'
+import type { Survey } from './survey.ts'
+import { userProblems } from './user-problems.ts'
+
+/** What `cluster upgrade` has left to do, and the other users that differ between servers. */
+export async function differenceProblems(survey: Survey, choice: BrokerChoice): Promise<Problem[]> {
+  if (choice.broker !== undefined) return []
+  const clusters = new Set((await survey.chosen(choice)).map(({ cluster }) => cluster))
+  const [ofUsers, ...ofClusters] = await Promise.all([
+    userProblems(survey, choice),
+    ...[...clusters].map((cluster) => problemsOf(survey, cluster)),
+  ])
+  const disputed = new Set(ofClusters.flat().map(({ user }) => user))
+  return [...ofClusters.flat(), ...ofUsers.filter(({ user }) => !disputed.has(user))]
+}
+
+async function problemsOf(survey: Survey, cluster: string): Promise<Problem[]> {
+  const census = await censusOf(survey, cluster)
+  const joined = joinedIn(census)
+  if (!joined[0]) return []
+  const outside = [...census.leaders.values()].filter(
+    (leader) => leader.status.isCleared && !joined.includes(leader),
+  )
+  return [
+    ...outside.map(
+      ({ status: { group, isJoined } }): Problem => ({
+        severity: 'warning',
+        kind: 'outsideCatalogue',
+        broker: group,
+        finding: `${group} ${isJoined ? 'has another catalogue than' : 'is outside the catalogue of'} its cluster, so it can miss changes.`,
+        command: ternmq('cluster', 'upgrade', '--dry-run'),
+      }),
+    ),
+    ...[...(await joined[0].all(DISPUTES))].map(
+      ([id, { groups }]): Problem => ({
+        severity: 'warning',
+        kind: 'disputed',
+        broker: groups[0],
+        user: disputedBy(id)[0] === USERS.name ? disputedBy(id)[1] : undefined,
+        finding: `The ${titleOf(id)} differs on ${groups.join(', ')}, and cannot be changed until you choose a version.`,
+        command: ternmq('cluster', 'resolve', ...disputedBy(id).filter(Boolean)),
+      }),
+    ),
+  ]
+}

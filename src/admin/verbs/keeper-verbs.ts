@@ -1,0 +1,82 @@
+import { SET_KEEPER } from '../../protocol/catalogue/adoption.ts'
+import { censusOf, requireJoined } from '../adoption/census.ts'
+import { planRecovery } from '../adoption/recovery-plan.ts'
+import { type CatalogueReader, catalogueStatus } from '../catalogue/catalogue-reader.ts'
+import { awaitChange } from '../cluster/awaited-change.ts'
+import { mapTogether } from '../cluster/many-requests.ts'
+import { flag, required, text } from '../option.ts'
+import { done, table, type Verb, type VerbContext, verb } from '../verb.ts'
+import { choice } from './topic-verbs.ts'
+
+const LOSS = 'Changes that the chosen copy lacks are undone, including revocations.'
+
+const move = verb('cluster', 'move-catalogue', {
+  about: 'make another broker group the keeper of the catalogue, while clients work',
+  options: { to: required('broker', 'name of the next keeper'), cluster: choice.cluster },
+  positional: ['to'],
+  async run(context, { cluster, to }) {
+    await setKeeper(context, requireJoined(await censusOf(context.cluster, cluster), to), {
+      keeper: to,
+      isForced: false,
+    })
+    return done(`${to} keeps the catalogue.`, { keeper: to })
+  },
+})
+
+const recover = verb('cluster', 'recover-catalogue', {
+  about:
+    'continue with the copy of another broker group after the keeper of the catalogue was lost or restored',
+  options: {
+    to: text(
+      'broker',
+      'the group whose copy counts, and which becomes the keeper (default: the newest copy)',
+    ),
+    cluster: choice.cluster,
+    dryRun: flag('only show the copies, and the next keeper'),
+    ignoreAbsent: flag('go on although groups are down, whose copies can be newer'),
+  },
+  destroys: ({ dryRun }) => (dryRun ? undefined : 'recover'),
+  effect: () => `${LOSS} Make sure that a keeper which does not respond has stopped.`,
+  async run(context, input) {
+    const { leaders, obstacle, source } = await planRecovery(
+      await censusOf(context.cluster, input.cluster),
+      input,
+    )
+    const rows = leaders.map(({ status: { group, keeper, position, problem } }) => ({
+      broker: group,
+      revision: position.revision,
+      follows: keeper,
+      problem,
+    }))
+    const keeper = source.status.group
+    const result = (note?: string[]) => ({ ...table(rows, undefined, note), isProse: true })
+    if (obstacle !== undefined) return { ...result(), failure: obstacle }
+    if (input.dryRun) return result([`${keeper} would keep the catalogue.`, LOSS])
+    const force = (leader: CatalogueReader): Promise<void> =>
+      setKeeper(context, leader, { keeper, isForced: true })
+    await force(source)
+    await mapTogether(
+      leaders.filter((leader) => leader !== source),
+      force,
+    )
+    return result([
+      `${keeper} keeps the catalogue now. If a group returns and waits, repeat the command with --to ${keeper}.`,
+    ])
+  },
+})
+
+export const keeperVerbs: readonly Verb[] = [move, recover]
+
+/** Returns when the group serves clients under that keeper. */
+async function setKeeper(
+  context: VerbContext,
+  leader: CatalogueReader,
+  call: { readonly keeper: string; readonly isForced: boolean },
+): Promise<void> {
+  await leader.call(SET_KEEPER, call)
+  const isDone = async (): Promise<boolean> => {
+    const status = await catalogueStatus(context.cluster, leader.address)
+    return status?.keeper === call.keeper && status.isCleared && status.applied >= status.position.head
+  }
+  await awaitChange(context, isDone, `${leader.status.group} has not applied the catalogue of ${call.keeper}`)
+}

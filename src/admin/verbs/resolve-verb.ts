@@ -1,0 +1,96 @@
+import { firstFew } from '../../base/written/first-few.ts'
+import { ClientError } from '../../client/client-error.ts'
+import { KEYS_PER_COMMIT, RESOLVE, type Resolution } from '../../protocol/catalogue/adoption.ts'
+import { DISPUTES, disputedBy } from '../../protocol/catalogue/disputes.ts'
+import { censusOf, joinedIn, requireJoined } from '../adoption/census.ts'
+import { titleOf } from '../adoption/differences.ts'
+import type { CatalogueReader } from '../catalogue/catalogue-reader.ts'
+import { flag, type InputOf, text } from '../option.ts'
+import { counted } from '../output/rows.ts'
+import { done, type Output, table, type Verb, verb } from '../verb.ts'
+import { choice } from './topic-verbs.ts'
+
+const options = {
+  kind: text('kind', 'such as user or topic'),
+  name: text('name', 'its name, as listed'),
+  all: flag('resolve all differences, or all of the kind'),
+  from: text('broker', 'take the version of this broker group. A user that it lacks is deleted everywhere'),
+  delete: flag('delete users, devices or quotas everywhere'),
+  cluster: choice.cluster,
+}
+
+type Input = InputOf<typeof options>
+
+const resolve = verb('cluster', 'resolve', {
+  about: 'list what differs between broker groups since cluster upgrade, or choose one version for all',
+  options,
+  positional: ['kind', 'name'],
+  empty: 'No differences are recorded.',
+  destroys: (input) => (isChange(input) ? 'resolve' : undefined),
+  effect: () =>
+    'The other versions are lost. Topics keep their queues, but a shorter retention deletes messages.',
+  async run(context, input) {
+    if (input.from !== undefined && input.delete)
+      throw new ClientError('invalidParameter', 'Give either --from or --delete.')
+    const census = await censusOf(context.cluster, input.cluster)
+    const source = requireJoined(census, input.from)
+    if (!isChange(input)) return listing(await disputesAt(source, { ...input, all: true }))
+    const ids = [...(await disputesAt(source, input)).keys()]
+    if (ids.length === 0 && !input.all)
+      throw new ClientError(
+        'notFound',
+        'Give the kind and the name of a difference that ternmq cluster resolve lists, or --all.',
+      )
+    const others = joinedIn(census, input.from).filter(
+      (leader) => leader !== source && leader.status.isCleared,
+    )
+    if (input.delete) await ask([source], ids, 'delete')
+    else {
+      await ask(others, ids, 'check')
+      await ask([source], ids, 'prevail')
+      await ask(others, [...(await disputesAt(source, input)).keys()], 'yield')
+    }
+    const left = [...(await disputesAt(source, input))].map(([id, groups]) => `${titleOf(id)} on ${groups}`)
+    const resolved = ids.length - left.length
+    const advice = `These groups must run, and ${input.from} must have a version.`
+    return {
+      ...done(`Resolved ${counted(resolved, 'difference')}.`, { resolved }),
+      failure: left.length > 0 ? `Not resolved: ${firstFew(left).join('; ')}. ${advice}` : undefined,
+    }
+  },
+})
+
+export const resolveVerbs: readonly Verb[] = [resolve]
+
+function isChange(input: Input): boolean {
+  return input.from !== undefined || input.delete
+}
+
+/** Returns the groups of the chosen disputes. */
+async function disputesAt(reader: CatalogueReader, { all, kind, name }: Input): Promise<Map<string, string>> {
+  const isChosen = (id: string): boolean =>
+    [kind, name].every((word, at) => (all && word === undefined) || disputedBy(id)[at] === (word ?? ''))
+  const disputes = [...(await reader.all(DISPUTES))].filter(([id]) => isChosen(id))
+  return new Map(disputes.map(([id, { groups }]) => [id, groups.join(', ')]))
+}
+
+function listing(disputes: ReadonlyMap<string, string>): Output {
+  const rows = [...disputes.keys()].sort().map((id) => {
+    const [kind, name] = disputedBy(id)
+    return { kind, name, brokers: disputes.get(id) }
+  })
+  const note =
+    'These broker groups keep their own version. ternmq cluster upgrade --dry-run shows what differs.'
+  return table(rows, undefined, rows.length > 0 ? note : undefined)
+}
+
+/** One after the other, because they edit the same entries. */
+async function ask(
+  leaders: readonly CatalogueReader[],
+  ids: readonly string[],
+  resolution: Resolution,
+): Promise<void> {
+  for (const leader of leaders)
+    for (let at = 0; at < ids.length; at += KEYS_PER_COMMIT)
+      await leader.call(RESOLVE, { ids: ids.slice(at, at + KEYS_PER_COMMIT), resolution })
+}

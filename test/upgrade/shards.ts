@@ -1,0 +1,62 @@
+import assert from 'node:assert/strict'
+import { it, type TestContext } from 'node:test'
+import { connect } from '#ternmq/client/index.ts'
+import { BrokerProcess } from '../harness/broker-process.ts'
+import { eventually } from '../harness/eventually.ts'
+import { freePorts } from '../harness/free-ports.ts'
+import { MAIN, ServerProcess } from '../harness/server-process.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { testFolder } from '../harness/test-end.ts'
+import { Load } from './load.ts'
+import { SETTINGS } from './old-cluster.ts'
+import { PREVIOUS } from './previous-release.ts'
+
+export function shardTests(): void {
+  it('shards: go back until they join a catalogue, which their backup keeps', joinShards)
+}
+
+async function joinShards(t: TestContext): Promise<void> {
+  const options = {
+    ports: await freePorts({ brokerCount: 2 }),
+    settings: { ...SETTINGS, shards: 2, httpPort: 0 },
+  }
+  const server = await BrokerProcess.create(t, options)
+  const cli = new TestCli(server)
+  const expectRoles = (...roles: string[]): Promise<void> =>
+    eventually(async () => {
+      const rows = await cli.json<{ catalogue: string }[]>('cluster', 'upgrade', '--dry-run')
+      assert.deepEqual(
+        rows.map(({ catalogue }) => catalogue),
+        roles,
+      )
+    })
+  for (const [at, main] of [PREVIOUS, MAIN, PREVIOUS].entries()) {
+    await server.start({ main })
+    await eventually(() => cli.json('doctor', '--read-only', '--expect', '2'))
+    await cli.json('topic', 'create', `run-${at}`)
+    await server.stop()
+  }
+  await server.start({ main: MAIN })
+  await expectRoles('founds', 'joins')
+  const load = await Load.start(await connect({ namesrv: server.namesrv }), t.signal)
+  await cli.json('cluster', 'upgrade', '--yes')
+  await load.progress()
+  t.diagnostic(await load.finish())
+  assert.deepEqual(await cli.json('cluster', 'resolve'), [])
+
+  const [backups, copy] = [testFolder(t), await BrokerProcess.create(t, options)]
+  for (const [command, { dir }] of Object.entries({ backup: server, restore: copy })) {
+    const { code, stderr } = await new ServerProcess(t, [command, backups, '--store-path-root-dir', dir])
+      .ended
+    assert.equal(code, 0, stderr)
+  }
+  await server.stop()
+  const refused = server.spawn({ main: PREVIOUS })
+  await refused.ended
+  assert.match(refused.tail, /has format 7, which needs TernMQ 0\.8\.0/)
+  await copy.start()
+  await expectRoles('keeper', 'joined')
+  await load.checkStored(copy.namesrv)
+  await cli.json('topic', 'delete', 'run-0', '--yes')
+  await copy.stop()
+}
