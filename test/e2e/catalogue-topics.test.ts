@@ -1,0 +1,130 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import kafkajs from 'kafkajs'
+import { RealNet } from '#ternmq/base/host/real/real-net.ts'
+import { TestGrpcClient } from '#ternmq/gateways/grpc/test-kit/test-client.ts'
+import { TOPICS } from '#ternmq/protocol/catalogue/topics.ts'
+import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
+import { storedMessages } from '#ternmq/testing/stored-messages.ts'
+import { JoinedCluster } from '../harness/joined-cluster.ts'
+import { FaultLog } from '../harness/test-system.ts'
+
+/** The write queues of a topic in the tables of some groups. */
+function queuesOf(cluster: JoinedCluster, topic: string, groups: string): number[] {
+  return [...groups].map((group) => cluster.broker(group).topics.get(topic)?.config.writeQueueNums ?? 0)
+}
+
+describe('topics in a catalogue', () => {
+  it('are changed by commands and files, also at groups that are down or new', async (t) => {
+    const cluster = await JoinedCluster.start(t, { a: 1, b: 1 })
+    const { cli } = cluster
+    const run = async (line: string): Promise<string> => {
+      const { error, exitCode, out } = await cli.run(...line.split(' '))
+      assert.equal(exitCode, 0, error)
+      return `${error}\n${out}`
+    }
+    await run('topic create gone --broker b')
+    await cluster.stop('b')
+    const { revision } = cluster.broker('a').catalogue.position
+    assert.match(await run('topic create T --queues 4 --order true'), /b is down.*Created topic T on a, b/s)
+    assert.equal(cluster.broker('a').catalogue.position.revision, revision + 1)
+    assert.match(await run('topic order T'), /a:4;b:4/)
+    assert.match(await run('topic delete gone --yes'), /b is down.*Deleted topic gone on b/s)
+    assert.match(await run('group create g --retry-max 3'), /b is down/)
+    await cluster.start('b')
+    await cluster.add('c')
+    assert.deepEqual(queuesOf(cluster, 'gone', 'abc'), [0, 0, 0])
+    assert.equal(cluster.broker('c').groups.get('g')?.retryMaxTimes, 3)
+
+    await run('topic create T --broker b --queues 6')
+    assert.match(await run('topic create T --config retention.ms=7200000'), /Changed topic T on a, b\./)
+    assert.doesNotMatch(await run('topic perm T 4'), /^c /m)
+    assert.deepEqual(queuesOf(cluster, 'T', 'abc'), [4, 6, 0])
+    await run('topic create T --queues 4')
+    assert.deepEqual(queuesOf(cluster, 'T', 'abc'), [4, 4, 0])
+
+    const file = {
+      topics: { T: { readQueues: 2, writeQueues: 2 }, U: { readQueues: 1, writeQueues: 1 } },
+      groups: { g: { unreadable: ['T'], modes: { T: { mode: 'POP' } } } },
+    }
+    cli.files.set('file.json', JSON.stringify(file))
+    await run('apply file.json')
+    assert.match(await run('diff file.json'), /No differences/)
+    assert.doesNotMatch(await run('export'), /differ/)
+    assert.deepEqual(
+      [queuesOf(cluster, 'T', 'abc'), queuesOf(cluster, 'U', 'abc')],
+      [
+        [2, 2, 0],
+        [1, 1, 1],
+      ],
+    )
+    await (await cluster.client()).admin.createTopic({ topic: 'T', queueCount: 3 })
+    assert.deepEqual(queuesOf(cluster, 'T', 'abc'), [3, 3, 0])
+    await run('topic create T --spread')
+    await run('topic delete T --broker a --yes')
+    assert.deepEqual(queuesOf(cluster, 'T', 'abc'), [0, 3, 3])
+    assert.equal(cluster.broker('c').policies.of('T').retentionMs, 7_200_000)
+    await run('group delete g --yes')
+    assert.equal(cluster.broker('c').groups.get('g'), undefined)
+  })
+
+  it('are created by the clients of each protocol, and work while the keeper is down', async (t) => {
+    const cluster = await JoinedCluster.start(
+      t,
+      { a: 1, b: 3 },
+      { grpcServerPort: '0', kafkaListenPort: '0' },
+    )
+    const [client, leader, broker] = [await cluster.client(), cluster.leader('b'), cluster.broker('b')]
+    const ports = leader.system?.listeners ?? assert.fail()
+    const send = (topic: string, text: string): Promise<unknown> =>
+      client.admin.ask(leader.address, {
+        code: RequestCode.SEND_MESSAGE_V2,
+        extFields: { a: 'p', b: topic, c: 'TBW102', d: '4', e: '0', f: '0', g: '1', h: '0' },
+        body: Buffer.from(text),
+      })
+    const [texts, sent]: [string[], Promise<unknown>[]] = [[], []]
+    // before, while and after the topic appears
+    for (let left = 20; left > 0 && texts.length < 5000; left -= broker.topics.get('sent') ? 1 : 0) {
+      sent.push(send('sent', `${texts.length}`))
+      texts.push(`${texts.length}`)
+      await new Promise(setImmediate)
+    }
+    await Promise.all(sent)
+    assert.deepEqual(
+      storedMessages(broker, 'sent').map(({ text }) => text),
+      texts,
+    )
+
+    const grpc = new TestGrpcClient(
+      await new RealNet(new FaultLog()).connect(ports.port('grpc').advertised ?? assert.fail(), 30_000),
+    )
+    const { messageQueues } = await grpc.ask('QueryRoute', { topic: { name: 'routed' } })
+    grpc.destroy()
+    assert.equal(messageQueues.filter(({ id }) => id === 0).length, 2)
+
+    const kafka = new kafkajs.Kafka({
+      brokers: [ports.port('kafka').address ?? ''],
+      logLevel: kafkajs.logLevel.NOTHING,
+    })
+    const [admin, producer] = [kafka.admin(), kafka.producer()]
+    t.after(() => Promise.all([admin.disconnect(), producer.disconnect()]))
+    await Promise.all([admin.connect(), producer.connect()])
+    const produce = (topic: string): Promise<unknown> => producer.send({ topic, messages: [{ value: 'x' }] })
+    await admin.createTopics({ topics: [{ topic: 'made' }, { topic: 'gone' }] })
+    await admin.createPartitions({ topicPartitions: [{ topic: 'made', count: 5 }] })
+    const configEntries = [{ name: 'cleanup.policy', value: 'compact' }]
+    await admin.alterConfigs({ validateOnly: false, resources: [{ type: 2, name: 'made', configEntries }] })
+    await produce('auto')
+    await admin.deleteTopics({ topics: ['gone'] })
+    const entries = new Map(cluster.broker('a').catalogue.all(TOPICS))
+    assert.deepEqual([...entries.keys()].sort(), ['auto', 'made', 'routed', 'sent'])
+    assert.deepEqual(entries.get('made')?.configs, { 'cleanup.policy': 'compact' })
+    assert.deepEqual(queuesOf(cluster, 'made', 'ab'), [0, 5])
+
+    await client.admin.createTopic({ topic: 'later', brokerName: 'b' })
+    await cluster.stop('a')
+    await Promise.all([assert.rejects(send('new', 'x'), /catalogue/), send('sent', 'x'), produce('later')])
+    await assert.rejects(produce('sent'), /invalid topic/)
+    assert.deepEqual((await broker.definitions.pinnedTopics()).sort(), ['auto', 'later', 'made'])
+  })
+})
