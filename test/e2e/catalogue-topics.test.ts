@@ -29,6 +29,8 @@ describe('topics in a catalogue', () => {
     assert.match(await run('topic create T --queues 4 --order true'), /b is down.*Created topic T on a, b/s)
     assert.equal(cluster.broker('a').catalogue.position.revision, revision + 1)
     assert.match(await run('topic order T'), /a:4;b:4/)
+    cli.isTerminal = true
+    assert.match((await cli.run('topic', 'delete', 'T')).error, /b is down. Its messages are not counted/)
     assert.match(await run('topic delete gone --yes'), /b is down.*Deleted topic gone on b/s)
     assert.match(await run('group create g --retry-max 3'), /b is down/)
     await cluster.start('b')

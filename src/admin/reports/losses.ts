@@ -1,6 +1,9 @@
 import { MqError } from '../../base/errors.ts'
 import { firstFew } from '../../base/written/first-few.ts'
 import { isDlqTopic } from '../../protocol/model/names.ts'
+import { isMaster, isSilence } from '../cluster/cluster.ts'
+import { mapTogether } from '../cluster/many-requests.ts'
+import { sharedQueuesAt } from '../cluster/scoped-cluster.ts'
 import { counted } from '../output/rows.ts'
 import { JsonOnly, type Preview, type VerbContext } from '../verb.ts'
 import { topicReportsAt } from './broker-reports.ts'
@@ -17,6 +20,7 @@ export function topicLosses(
 ): Promise<Preview> {
   const survey = new Survey(context)
   return previewOf(survey, scope, effect, async (pending) => {
+    await warnOfDownGroups(context, scope)
     const [row = {}] = await topicRows(survey, scope, true)
     const what = isDlqTopic(scope.topic) ? 'dead letter' : 'message'
     const lost = `Lost: ${amountOf(row.messages as number | undefined, what)}${await keptText(survey, scope)}.${pending && ` Pending: ${pending}.`}`
@@ -28,6 +32,27 @@ export function topicLosses(
     if (row.groups === 0) return `${lost} No group was found that consumes it.`
     return pending ? lost : `${lost} Its groups have read all.`
   })
+}
+
+/** A catalogue also deletes a topic where it cannot be counted now. */
+async function warnOfDownGroups(
+  { cluster, warn }: VerbContext,
+  scope: Scope & { readonly topic: string },
+): Promise<void> {
+  const listed = scope.broker === undefined ? await cluster.chosen(scope) : []
+  const lists = await mapTogether(listed.filter(isMaster), ({ address }) =>
+    sharedQueuesAt(cluster, address, scope.topic).catch((error) => {
+      // the survey warns of it
+      if (isSilence(error)) return undefined
+      throw error
+    }),
+  )
+  const groups = new Set(
+    lists.flatMap((items = []) => items.map((item) => item.slice(0, item.lastIndexOf(':')))),
+  )
+  for (const group of groups)
+    if (!listed.some(({ brokerName }) => brokerName === group))
+      warn(`${group} is down. Its messages are not counted, and are deleted when it returns.`)
 }
 
 /** The effect, and the numbers of messages that are lost with a group, and of those that it leaves unread. */
