@@ -6,6 +6,7 @@ import { RealClock } from '#ternmq/base/host/real/real-clock.ts'
 import { realHost } from '#ternmq/base/host/real/real-host.ts'
 import { MemoryDisk } from '#ternmq/base/host/simulated/memory-disk.ts'
 import { Turn } from '#ternmq/base/turn.ts'
+import { Keeper } from '#ternmq/broker/catalogue/keeper.ts'
 import type { Reach } from '#ternmq/broker/catalogue/section.ts'
 import { Watcher } from '#ternmq/cluster/catalogue-code.ts'
 import { CLUSTER } from '#ternmq/protocol/catalogue/cluster.ts'
@@ -147,6 +148,18 @@ describe('a cluster with a catalogue', { concurrency: 4 }, () => {
     await cluster.start('c')
     await serves(cluster.leader('c'))
     assert.equal(noteAt(cluster.leader('c')), 'one')
+  })
+
+  it('returns to its keeper after a probe from a replaced one', async (t) => {
+    const cluster = await JoinedCluster.start(t, { a: 1, b: 1, c: 1 })
+    const a = cluster.leader('a')
+    await a.stop()
+    await new Keeper(cluster.broker('b')).takeOver()
+    await write(cluster, 'b', 'one')
+    await a.start({ startWithoutCatalogue: 'true' })
+    await assert.rejects(write(cluster, 'a', 'lost'), /not confirmed by [bc] /)
+    await write(cluster, 'b', 'two', 'here')
+    await until(() => noteAt(cluster.leader('c')) === 'two')
   })
 
   it('keeps a removed group out', async (t) => {

@@ -1,7 +1,6 @@
 import { messageOf } from '../../base/errors.ts'
 import { highestOf } from '../../base/lists.ts'
 import type { Scope } from '../../base/scope.ts'
-import type { Head } from '../../protocol/catalogue/calls.ts'
 import type { CatalogueStatus } from '../../protocol/catalogue/status.ts'
 import { Newcomer, waiting } from './newcomer.ts'
 import type { Participant } from './participant.ts'
@@ -13,6 +12,9 @@ const RETRY_MS_MAX = 500
 /** A normal start is over by then. After it, the reason is logged, and a broker that need not wait serves. */
 const PATIENCE_MS = 1500
 
+/** A final one comes from the keeper, and replaces earlier ones: after a take-over, it can be lower. */
+type Floor = { readonly revision: number; readonly isFinal: boolean }
+
 /** Works towards the clearance of a waiting broker, until its scope closes. */
 export class Admission {
   readonly #own: Participant
@@ -21,7 +23,8 @@ export class Admission {
   readonly #epochAtStart: string
   /** Whether the broker serves even if it cannot catch up. */
   #isLenient: boolean
-  #hasFloor = false
+  /** The epoch of the copy when the floor was set. Undefined before. */
+  #floorEpoch: string | undefined
   #isUnregistered = false
   #logged: string | undefined
 
@@ -45,7 +48,7 @@ export class Admission {
       } catch (error) {
         if (this.#scope.isClosed) return
         clearance.hold(messageOf(error))
-        if (this.#isLenient && isJoined && !this.#hasFloor) this.#giveUp()
+        if (this.#isLenient && isJoined && this.#floorEpoch === undefined) this.#giveUp()
         await catalogue.until(() => catalogue.isJoined !== isJoined, pauseMs)
       }
     }
@@ -65,10 +68,17 @@ export class Admission {
   async #catchUp(): Promise<void> {
     const { broker, clearance, seat } = this.#own
     const { catalogue } = broker
-    if (!this.#hasFloor) {
-      const floor = await (seat.isLeader && catalogue.isKeeper ? this.#ownFloor() : this.#keepersFloor())
-      clearance.floor = Math.max(clearance.floor, floor)
-      this.#hasFloor = true
+    const { epoch } = catalogue.position
+    if (
+      this.#floorEpoch === undefined ||
+      (epoch !== this.#floorEpoch && catalogue.applied < clearance.floor)
+    ) {
+      const before = clearance.floor
+      const { isFinal, revision } = await (seat.isLeader && catalogue.isKeeper
+        ? this.#ownFloor()
+        : this.#keepersFloor())
+      clearance.floor = isFinal && clearance.floor === before ? revision : Math.max(clearance.floor, revision)
+      this.#floorEpoch = epoch
     }
     await catalogue.until(() => catalogue.applied >= clearance.floor, RETRY_MS_MAX)
     if (catalogue.applied < clearance.floor)
@@ -79,7 +89,7 @@ export class Admission {
   }
 
   /** The keeper's store can be an old backup, or another group can have taken over. */
-  async #ownFloor(): Promise<number> {
+  async #ownFloor(): Promise<Floor> {
     const { broker, keeper, remote } = this.#own
     const { catalogue } = broker
     const ahead = (await remote.others()).find(
@@ -90,26 +100,26 @@ export class Admission {
       throw waiting(
         `${ahead.group} has revision ${ahead.position.head}, which this keeper lacks. This store is an older backup, or another group has taken over`,
       )
-    return keeper.head()
+    return { revision: await keeper.head(), isFinal: true }
   }
 
-  async #keepersFloor(): Promise<number> {
+  async #keepersFloor(): Promise<Floor> {
     const { broker, cluster, remote, seat } = this.#own
     const { group, position } = broker.catalogue
-    const { conflict, isRemoved, revision } = await remote
-      .head({ from: position, group })
-      .catch((error) => this.#headOfGroup(error))
+    const head = await remote.head({ from: position, group }).catch(messageOf)
+    if (typeof head === 'string') return this.#groupsFloor(head)
+    const { conflict, isRemoved, revision } = head
     if (isRemoved && !seat.settings.startWithoutCatalogue) {
       this.#isLenient = false
       this.#isUnregistered = true
       await cluster.registration.unregister()
     }
     if (conflict !== '') throw waiting(conflict)
-    return revision
+    return { revision, isFinal: true }
   }
 
   /** A member that has run all the time has each change that was confirmed. */
-  async #headOfGroup(keeperError: unknown): Promise<Head> {
+  async #groupsFloor(keeperProblem: string): Promise<Floor> {
     const { broker, cluster, groups } = this.#own
     const vouches = (status: CatalogueStatus): boolean =>
       status.isCleared && status.isJoined && !groups.isStranger(status)
@@ -123,9 +133,9 @@ export class Admission {
         .filter(vouches)
         .map(({ applied }) => applied),
     ])
-    if (revision > 0 && !this.#isUnregistered) return { revision, conflict: '', isRemoved: false }
+    if (revision > 0 && !this.#isUnregistered) return { revision, isFinal: false }
     throw waiting(
-      `the keeper is unavailable (${messageOf(keeperError)}). Start it, or set startWithoutCatalogue to serve with outdated users and topics`,
+      `the keeper is unavailable (${keeperProblem}). Start it, or set startWithoutCatalogue to serve with outdated users and topics`,
     )
   }
 

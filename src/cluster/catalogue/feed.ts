@@ -90,7 +90,10 @@ export class Feed {
     this.problem = `cannot follow the catalogue: ${messageOf(error)}`
     if (++this.#failures === WARN_AT_FAILURES && remote.name !== '')
       host.log.warn({}, `${this.problem}; retrying`)
-    if (hasKind(error, 'refused')) return refused()
+    if (hasKind(error, 'refused')) {
+      // a keeper that was replaced during a partition can have redirected this feed
+      await Promise.resolve(refused()).finally(() => remote.use(undefined))
+    }
     if (host.clock.monoMs() < this.#searchAtMs) return
     this.#searchAtMs = host.clock.monoMs() + Math.min(this.#failures * 100, SEARCH_MS_MAX)
     await search()

@@ -14,6 +14,9 @@ import type { Followers } from './followers.ts'
 import type { Participant } from './participant.ts'
 import type { KeeperPort } from './remote-keeper.ts'
 
+/** Connections do not count waiting polls. */
+const POLLS_MAX = 10_000
+
 const TIDY_MS = 30_000
 
 /** The machine of a watcher may be gone for good. Changes must not fail forever because of it. */
@@ -23,6 +26,7 @@ const WATCHER_SILENT_MS_MAX = 600_000
 export class LocalKeeper implements KeeperPort {
   readonly #own: Participant
   readonly #followers: Followers
+  #pollCount = 0
 
   constructor(own: Participant, followers: Followers) {
     this.#own = own
@@ -46,7 +50,10 @@ export class LocalKeeper implements KeeperPort {
       if (!report.isGroup && report.address !== '')
         await this.#record(report.name, { address: report.address, kinds: kinds ?? [] })
     }
-    const page = await keeper.page(from, { kinds, waitMs: Math.max(0, Math.min(waitMs, POLL_MS)) })
+    if (this.#pollCount >= POLLS_MAX) throw new MqError('busy', `${POLLS_MAX} polls are waiting already`)
+    this.#pollCount++
+    const wish = { kinds, waitMs: Math.max(0, Math.min(waitMs, POLL_MS)) }
+    const page = await keeper.page(from, wish).finally(() => this.#pollCount--)
     this.#checkReader(report)
     return page
   }
