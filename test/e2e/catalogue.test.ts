@@ -10,6 +10,7 @@ import { Keeper } from '#ternmq/broker/catalogue/keeper.ts'
 import type { Reach } from '#ternmq/broker/catalogue/section.ts'
 import { Watcher } from '#ternmq/cluster/catalogue-code.ts'
 import { CLUSTER } from '#ternmq/protocol/catalogue/cluster.ts'
+import { writeOf } from '#ternmq/protocol/catalogue/commit.ts'
 import type { Kind } from '#ternmq/protocol/catalogue/entry.ts'
 import { GROUPS } from '#ternmq/protocol/catalogue/groups.ts'
 import { CATALOGUE_NAMESPACE } from '#ternmq/protocol/catalogue/status.ts'
@@ -232,7 +233,7 @@ describe('a cluster with a catalogue', { concurrency: 4 }, () => {
     assert.deepEqual(cluster.broker('a').catalogue.position, cluster.broker('b').catalogue.position)
   })
 
-  it('waits for a watcher, which can also start without the keeper', async (t) => {
+  it('waits for a watcher, which can start without the keeper and follows it to a new catalogue', async (t) => {
     const cluster = await JoinedCluster.start(t, { a: 1, b: 1 })
     const { log, namesrv } = cluster.test
     const host = realHost(log)
@@ -267,6 +268,15 @@ describe('a cluster with a catalogue', { concurrency: 4 }, () => {
     await cluster.stop('a')
     await watch()
     assert.equal(seen, 'two')
+
+    await cluster.stop('b')
+    await cluster.start('a')
+    cluster.broker('a').catalogue.table.clear()
+    await new Keeper(cluster.broker('a')).found([
+      writeOf(GROUPS, 'a', first.log.get(GROUPS, 'a')),
+      writeOf(NOTES, 'n', { text: 'new' }),
+    ])
+    await until(() => seen === 'new')
   })
 
   it('gives a user with all rights to the cluster no secrets and no commits', async (t) => {

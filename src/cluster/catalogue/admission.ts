@@ -98,7 +98,7 @@ export class Admission {
     // a take-over begins an epoch
     if (ahead && catalogue.position.epoch === this.#epochAtStart)
       throw waiting(
-        `${ahead.group} has revision ${ahead.position.head}, which this keeper lacks. This store is an older backup, or another group has taken over`,
+        `${ahead.group} has revision ${ahead.position.head}, which this keeper lacks. This store is an older backup, or another group has taken over. See: ternmq cluster recover-catalogue`,
       )
     return { revision: await keeper.head(), isFinal: true }
   }
@@ -114,7 +114,8 @@ export class Admission {
       this.#isUnregistered = true
       await cluster.registration.unregister()
     }
-    if (conflict !== '') throw waiting(conflict)
+    if (conflict !== '')
+      throw waiting(isRemoved ? conflict : `${conflict}. See: ternmq cluster recover-catalogue`)
     return { revision, isFinal: true }
   }
 

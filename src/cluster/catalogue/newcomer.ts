@@ -31,7 +31,7 @@ export class Newcomer {
       const isKeeperLost = (await remote.search(group))[0]?.keeper === group
       if (isKeeperLost)
         throw waiting(
-          `${group} is the keeper, but this store is empty. Restore it, or let another group take over`,
+          `${group} is the keeper, but this store is empty. Restore it, or run: ternmq cluster recover-catalogue`,
         )
       if (remote.name === '')
         throw waiting(

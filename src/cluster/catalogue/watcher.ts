@@ -12,7 +12,7 @@ import { Feed, POLL_MS } from './feed.ts'
 import type { GroupCalls } from './group-calls.ts'
 import { Link } from './link.ts'
 import { RemoteKeeper } from './remote-keeper.ts'
-import { REQUEST_TIMEOUT_MS, type SurveyParts } from './survey.ts'
+import { REQUEST_TIMEOUT_MS, type SurveyParts, statusesIn } from './survey.ts'
 
 const ATTEMPTS_MAX = 5
 
@@ -49,7 +49,7 @@ export class Watcher {
     const scope = new Scope(parts.host.clock)
     this.#parts = parts
     this.#scope = scope
-    this.#remote = new RemoteKeeper({ ...parts, scope }, () => this.log)
+    this.#remote = new RemoteKeeper({ ...parts, scope }, () => (this.#startsOver ? new EntryLog() : this.log))
     this.#link = new Link({ host: parts.host, scope, keeper: () => this.#remote, caller: () => this.#caller })
     this.groups = this.#remote.groups
     this.caughtUp = new Promise((resolve) => {
@@ -136,6 +136,9 @@ export class Watcher {
 
   async #search(): Promise<void> {
     const isFirst = this.#remote.name === ''
+    // two catalogues were merged, or the keeper has founded a new one
+    const members = isFirst ? [] : statusesIn(await this.groups.statusesOf(this.#remote.name))
+    this.#startsOver ||= members.some((status) => status.isCleared && this.groups.isStranger(status))
     const source = (await this.#remote.search()).find(({ isCleared, isLeader }) => isCleared && isLeader)
     // a keeper that was just found gets the first attempt
     if (isFirst || !source) return
