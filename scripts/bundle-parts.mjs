@@ -8,6 +8,7 @@ const PARTS = {
   alerts: 'dist/alerts/alert-code.js',
   catalogue: 'dist/cluster/catalogue-code.js',
   exporter: 'dist/monitoring/exporter/exporter-code.js',
+  machine: 'dist/server/machine/machine-code.js',
   otlp: 'dist/server/http/otlp-code.js',
   ...Object.fromEntries(
     readdirSync('src/gateways')

@@ -3,6 +3,8 @@ import type { StoreSettings } from '../store/store-settings.ts'
 
 /** What a backup or a restore needs of a broker's settings. */
 export interface BackupSettings {
+  /** Whether the catalogue has put the store in a `SavedStore.dir` on this machine, or has taken it away. */
+  fateOf?(dir: string): 'assigned' | 'removed' | undefined
   readonly storePathRootDir: string
   /** As the operator has written it. Empty if the log is in the store. */
   readonly storePathCommitLog: string

@@ -25,7 +25,7 @@ import {
 import { refuseUnfinishedRestore } from './restore-mark.ts'
 import { saveFile } from './state-files.ts'
 import { StoreBackup } from './store-backup.ts'
-import { refuseNested, sourcesOf } from './store-layout.ts'
+import { isIncomplete, refuseNested, type Source, sourcesOf } from './store-layout.ts'
 
 export interface BackupOrder {
   /** Settings of the broker. */
@@ -176,6 +176,7 @@ class BackupRun {
     const { config } = this.#order
     const backups = new Map<string, StoreBackup>()
     for (const source of sourcesOf(disk, config)) {
+      if (this.#isArriving(source, previous)) continue
       const onCopied = (stored: Stored, all?: readonly (Piece | SegmentFile)[]): void => {
         this.#copied.add(this.#folder.pathOf(stored))
         if (!all) return
@@ -189,7 +190,9 @@ class BackupRun {
       await backup.check()
       backups.set(source.dir, backup)
     }
-    for (const saved of previous?.stores.filter(({ log }) => log) ?? []) {
+    for (const saved of previous?.stores.filter(
+      ({ dir, log }) => log && config.fateOf?.(dir) !== 'removed',
+    ) ?? []) {
       if (await backups.get(saved.dir)?.isSameAs(saved)) continue
       const [was, is] = [previous?.storePathRootDir, config.storePathRootDir].map((root) =>
         saved.dir === '' ? root : `${root}/${saved.dir}`,
@@ -201,6 +204,15 @@ class BackupRun {
       )
     }
     return backups
+  }
+
+  /** A move to this machine can take hours, and must not prevent the backups of its other stores. */
+  #isArriving({ dir, settings: { rootDir } }: Source, previous: Manifest | undefined): boolean {
+    const isNew = !previous?.stores.some((saved) => saved.dir === dir && saved.raftTerm !== undefined)
+    const isArriving =
+      isNew && this.#order.config.fateOf?.(dir) === 'assigned' && isIncomplete(this.#host.disk, rootDir)
+    if (isArriving) this.#problems.push(`${rootDir} is not in the backup: its member still copies its group`)
+    return isArriving
   }
 
   /** Copies the settings file, and the files that settings name. */

@@ -92,11 +92,12 @@ export function restoreOutcome(clock: Clock, { config }: RestoreOrder, result: R
 
 function startAdvice({ stores }: Manifest, setFileBytes: number): string[] {
   const shards = stores.filter(({ dir }) => /^shard-\d+$/.test(dir)).length
+  const hasGaps = stores.some(({ dir }) => Number(/^shard-(\d+)/.exec(dir)?.[1]) >= shards)
   const hasReplicas = stores.some(({ dir }) => dir.includes('replica'))
   const fileBytes = stores.find(({ log }) => log?.fileBytes)?.log?.fileBytes ?? setFileBytes
   return [
     fileBytes === setFileBytes ? '' : `The broker needs mappedFileSizeCommitLog=${fileBytes}, as before.`,
-    shards > 0 ? `Start with --shards ${shards}.` : '',
+    shards > 0 ? `Start with --shards ${hasGaps ? 'auto' : shards}.` : '',
     hasReplicas
       ? 'Start with --replicas as before. The first member has the messages, and the others copy them.'
       : '',

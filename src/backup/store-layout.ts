@@ -29,11 +29,15 @@ export interface Source {
  * That one is restored as the first member, which begins the group again.
  */
 export function sourcesOf(disk: Disk, config: BackupSettings): Source[] {
-  const shards = disk.listSync(config.storePathRootDir).filter((name) => /^shard-\d{1,3}$/.test(name))
+  const shards = disk.listSync(config.storePathRootDir).filter((name) => /^shard-\d{1,6}$/.test(name))
   return ['', ...shards].flatMap((dir) => {
     const group = config.storeAt(dir)
     const memberDir = (index: number): string => `${dir && `${dir}/`}replica-${index}`
-    const own = { dir, settings: group, hasBroker: hasBroker(disk, group) }
+    const own = {
+      dir,
+      settings: group,
+      hasBroker: config.fateOf?.(dir) !== 'removed' && hasBroker(disk, group),
+    }
     const members = replicasIn(disk, group.rootDir)
       .map((index) => config.storeAt(memberDir(index)))
       .filter((member) => hasBroker(disk, member))
@@ -89,13 +93,18 @@ function compareRanks(one: readonly number[], other: readonly number[]): number 
   return orders.find((order) => order !== 0) ?? 0
 }
 
+/** Whether a slave or a member is known to lack messages. */
+export function isIncomplete(disk: Disk, rootDir: string): boolean {
+  if (TRUNCATION_FILE.existsIn(disk, rootDir) || lacksSorted(disk, rootDir)) return true
+  return isMemberStore(disk, rootDir) && rankOf(disk, rootDir).length === 0
+}
+
 /**
- * Refuses a slave or a member that is known to lack messages. Its backups would replace complete ones.
+ * Refuses an incomplete store. Its backups would replace complete ones.
  * @throws MqError storeUnreadable
  */
 export function refuseIncomplete(disk: Disk, rootDir: string): void {
-  const isCopying = TRUNCATION_FILE.existsIn(disk, rootDir) || lacksSorted(disk, rootDir)
-  if (!isCopying && (!isMemberStore(disk, rootDir) || rankOf(disk, rootDir).length > 0)) return
+  if (!isIncomplete(disk, rootDir)) return
   throw new MqError(
     'storeUnreadable',
     `${rootDir} is incomplete: its broker has to copy its master or its Raft group first. Wait until ternmq broker replication shows it in sync, or back up another broker of the group`,

@@ -5,7 +5,7 @@ export function shardFolder(dir: string, index: number): string {
 
 /** Whether the store of a broker is that of a shard, which shares its settings with the others. */
 export function isShardFolder(rootDir: string): boolean {
-  return /[\\/]shard-\d{1,3}$/.test(rootDir)
+  return /[\\/]shard-\d{1,6}$/.test(rootDir)
 }
 
 /** What to add to the advice to make a broker a slave by its settings. */

@@ -75,7 +75,12 @@ describe('the address of a user of the dashboard', { skip }, () => {
   it('reaches the processes of all shards [sweep]', async (t) => {
     const { addUser, call, creations, server } = await start(t, testFolder(t), ['--shards', '2'])
     await addUser('office', '127.0.0.2')
-    assert.equal((await call('office', '127.0.0.2', 'topic/create', { topic: 'orders' })).message, undefined)
+    // without a broker, one shard would pass the change to the catalogue
+    for (const broker of ['broker-a-0', 'broker-a-1'])
+      assert.equal(
+        (await call('office', '127.0.0.2', 'topic/create', { topic: broker.slice(7), broker })).message,
+        undefined,
+      )
     assert.deepEqual(await creations(), [
       'broker-a-0 office 127.0.0.2 dashboard ok',
       'broker-a-1 office 127.0.0.2 dashboard ok',

@@ -3,9 +3,10 @@ import { errnoOf } from '../../base/errors.ts'
 import type { Disk, Host } from '../../base/host.ts'
 import { storeSettingsOf } from '../config/broker-config.ts'
 import type { Config } from '../config/settings.ts'
+import { type MachineState, readMachineState } from '../machine/machine-state.ts'
 import { protocols } from '../protocols.ts'
-import { withStoreOf } from '../system/broker-plans.ts'
 import { catalogueOf } from '../system/catalogue.ts'
+import { configAt } from '../system/store-places.ts'
 
 const FILE_SETTING = /^(tls\w+Path|(amqp|mqtt)\w+File)$/
 
@@ -27,8 +28,17 @@ export function backupSettingsOf({ disk, memoryBytes }: Host, config: Config): B
         ),
       }
     },
+    fateOf: (dir) => fateOf(readMachineState(disk, storePathRootDir), dir),
     storeAt: (dir) => storeSettingsOf(configAt(config, dir), { memoryBytes, processId: 0 }),
   }
+}
+
+/** A backup has one folder for all members of a group. */
+function fateOf(machine: MachineState | undefined, dir: string): 'assigned' | 'removed' | undefined {
+  const isThere = (folder: string): boolean => folder.replace(/replica-\d+$/, 'replica-0') === dir
+  const member = machine?.members.find(({ folder }) => isThere(folder))
+  if (member) return member.serial > 0 ? 'assigned' : undefined
+  return machine?.formerFolders.some(isThere) ? 'removed' : undefined
 }
 
 /** Definitions can be a folder of JSON files. */
@@ -44,12 +54,4 @@ function filesAt(disk: Disk, path: string): string | string[] {
     // the backup reports a path that it cannot open
     return path
   }
-}
-
-/** The settings with the store in a `SavedStore.dir`. */
-function configAt(config: Config, dir: string): Config {
-  return [...dir.matchAll(/(shard|replica)-(\d+)/g)].reduce(
-    (outer, [, kind, index]) => withStoreOf(outer, kind === 'shard' ? 'shard' : 'replica', Number(index)),
-    config,
-  )
 }

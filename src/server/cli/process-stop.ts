@@ -16,15 +16,15 @@ const SAME_SIGNAL_MS = 500
 /** Stops the servers, then ends the process. */
 export class ProcessStop {
   readonly #stop: () => Promise<void>
-  readonly #limitMs: number
+  readonly #lingerMs: () => number
   readonly #streams: ServerStreams
   #sinceMs: number | undefined
 
-  /** @param lingerMs additional time in which a member of a Raft group passes requests on */
-  constructor(stop: () => Promise<void>, lingerMs: number, streams: ServerStreams) {
+  /** @param lingerMs returns the additional time in which a member of a Raft group passes requests on */
+  constructor(stop: () => Promise<void>, lingerMs: () => number, streams: ServerStreams) {
     this.#streams = streams
     this.#stop = stop
-    this.#limitMs = STOP_MS_MAX + lingerMs
+    this.#lingerMs = lingerMs
   }
 
   get hasBegun(): boolean {
@@ -46,10 +46,11 @@ export class ProcessStop {
   begin(reason: string): void {
     if (this.#sinceMs !== undefined) return
     this.#sinceMs = process.uptime() * 1000
+    const limitMs = STOP_MS_MAX + this.#lingerMs()
     setTimeout(() => {
-      this.#streams.printError(`still running ${this.#limitMs} ms after ${reason}: exiting`)
+      this.#streams.printError(`still running ${limitMs} ms after ${reason}: exiting`)
       process.exit(1)
-    }, this.#limitMs).unref()
+    }, limitMs).unref()
     this.#stop().then(
       () => process.exit(0),
       (error) => {

@@ -138,6 +138,12 @@ function addStart(program: Command, { name, alias, about, parts }: StartCommand)
         '--replicas <count>',
         'start a Raft group of this many brokers on this machine, for trials and tests. With --shards, one group per shard',
       )
+      .addOption(
+        new Option(
+          '--join',
+          'add this empty machine to the cluster of -n. It runs no broker until it gets members',
+        ).conflicts(['shards', 'replicas']),
+      )
   command.argument(
     name === 'start' ? '[setting...]' : '[verb...]',
     name === 'start'
@@ -162,6 +168,7 @@ function addStart(program: Command, { name, alias, about, parts }: StartCommand)
         notes,
         shards: typeof options.shards === 'string' ? options.shards : undefined,
         replicas: typeof options.replicas === 'string' ? options.replicas : undefined,
+        joins: options.join === true,
         printed: printedBy(options),
       },
     )

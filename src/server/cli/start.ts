@@ -9,39 +9,35 @@ import { realHost } from '../../base/host/real/real-host.ts'
 import { RealLockWorld } from '../../base/host/real/real-lock-world.ts'
 import { realUsage } from '../../base/host/real/real-usage.ts'
 import { TlsHandshakes } from '../../base/host/real/tls-handshakes.ts'
-import type { Host, Logger, Siblings } from '../../base/host.ts'
+import type { Host, Logger } from '../../base/host.ts'
 import { SparseLog } from '../../base/sparse-log.ts'
 import { endpointText } from '../../base/written/address.ts'
 import { terminalLines } from '../../base/written/terminal-text.ts'
+import { BROKER_NAME_FILE } from '../../broker/broker-name.ts'
 import { hasMainPort, listenerValues, type Protocol } from '../../gateways/contract/protocol.ts'
 import { pairsOf } from '../../monitoring/metrics-settings.ts'
 import { refuseLedgerStore } from '../../replication/dledger/ledger-store.ts'
+import { machineNameOf } from '../config/addresses.ts'
 import { homeDir } from '../config/home-dir.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import { type CommandLine, loadConfig } from '../config/load-config.ts'
 import { fileSharesOf } from '../config/open-files.ts'
+import { MACHINE_FILE } from '../config/server-files.ts'
 import { type Config, isSettingName, mainSettings } from '../config/settings.ts'
 import { clusterAccessOf } from '../dashboard/cluster-access.ts'
 import { lazyDashboard } from '../dashboard/lazy-dashboard.ts'
 import { type HttpServer, startHttp } from '../http/http.ts'
 import { type MetricsExport, startMetricsExport } from '../http/metrics-export.ts'
 import type { Serving } from '../http/routes.ts'
+import type { BrokerPlan } from '../machine/broker-plans.ts'
+import type { RunningMachine } from '../machine/running-machine.ts'
+import type { StartOptions } from '../machine/state-at-start.ts'
 import { checkServerRuntime } from '../runtime.ts'
-import type { BrokerPlan, Layout } from '../system/broker-plans.ts'
-import { brokerPlans } from '../system/broker-plans.ts'
-import { memberPorts } from '../system/member-ports.ts'
-import { siblingsOf, siblingVariables } from '../system/siblings.ts'
+import { ProcessServers } from '../system/process-servers.ts'
+import { siblingsOf } from '../system/siblings.ts'
 import { replicasToStart } from '../system/stored-replicas.ts'
 import { checkForLogAtHome, noteOtherStore, shardsToStart } from '../system/stored-shards.ts'
-import { Supervisor } from '../system/supervisor.ts'
-import {
-  BROKER_QUESTION,
-  type BrokerStarted,
-  type BrokerState,
-  RECOVERING,
-  STARTING,
-} from '../system/supervisor-messages.ts'
-import { System } from '../system/system.ts'
+import type { System } from '../system/system.ts'
 import { prepareGitIgnore } from './git-ignore.ts'
 import { stopsAtHangUp } from './hang-up.ts'
 import { LogOutput } from './log-output.ts'
@@ -51,20 +47,15 @@ import { ServerStreams } from './server-streams.ts'
 import { startFailureText } from './start-failure.ts'
 import { endpointsOf, reportStart } from './start-report.ts'
 import type { StartedPort } from './startup-banner.ts'
+import { answerSupervisor, problemOf, tellSupervisor } from './supervised.ts'
 
 /** After the store was lost, time to send responses that refuse messages. */
 const REFUSALS_MS = 100
 
 /** Servers that a process runs. */
-export interface Parts {
+export interface Parts extends StartOptions {
   readonly hasNamesrv: boolean
   readonly hasBroker: boolean
-  /**
-   * Value of `--shards`: brokers in their own processes. Undefined for one broker in this process.
-   */
-  readonly shards?: string | undefined
-  /** Value of `--replicas`: members of a Raft group in their own processes. */
-  readonly replicas?: string | undefined
 }
 
 /** The settings to print instead of a start. */
@@ -72,13 +63,11 @@ export type Printed = 'all' | 'main' | undefined
 
 /** Servers to stop with the process, as far as they have started. */
 interface Running {
-  system?: System
+  servers?: ProcessServers
   http?: HttpServer
   metrics?: MetricsExport | undefined
-  supervisor?: Supervisor
+  machine?: RunningMachine
   stop?: ProcessStop
-  /** The other processes of this start, once their ports are planned. */
-  siblings?: Siblings
 }
 
 /**
@@ -108,7 +97,9 @@ export async function start(
     process.umask(0o077)
     const host = realHost(log)
     const machine = { hostName: hostname(), isForNewStores: !parts.hasNamesrv }
-    const hasBroker = parts.hasBroker && parts.shards === undefined && parts.replicas === undefined
+    // a single broker that has become the first shard stays in this process
+    const hasBroker = (rootDir: string): boolean =>
+      parts.hasBroker && (!isSupervisor(parts) || BROKER_NAME_FILE.existsIn(host.disk, rootDir))
     const config = await loadConfig(host, {
       ...line,
       machine,
@@ -130,20 +121,22 @@ export async function start(
   } catch (error) {
     // a stop interrupts the start, and ends the process itself
     if (running.stop?.hasBegun) return
-    streams.printError(startFailureText(error))
-    await running.supervisor?.stop()
-    await running.system?.close()
+    const failure = startFailureText(error)
+    streams.printError(failure)
+    await tellSupervisor({ failure })
+    await running.machine?.stop()
+    await running.servers?.close()
     process.exit(1)
   }
 }
 
 /** Handles SIGHUP. */
-function hangUp({ stop, supervisor, system }: Running, { terminal }: ServerStreams): void {
-  const canReload = system?.canReload === true
+function hangUp({ machine, servers, stop }: Running, { terminal }: ServerStreams): void {
+  const canReload = servers?.system.canReload === true
   const isSupervised = process.send !== undefined
   if (!stopsAtHangUp({ platform: process.platform, isSupervised, terminal, canReload })) {
-    system?.reload()
-    supervisor?.reload()
+    servers?.system.reload()
+    machine?.supervisor.reload()
   } else if (stop) stop.begin('SIGHUP')
   // nothing is open yet
   else process.exit(0)
@@ -162,98 +155,113 @@ interface Starting {
 }
 
 async function startParts(all: Starting): Promise<void> {
-  const { config, host, log, parts, running, streams } = all
+  const { config, host, parts, running, streams } = all
   const { values, sources } = config
   checkServerRuntime()
   warnOfPorts(all)
   const writeGitIgnore = prepareGitIgnore(host, values.storePathRootDir)
-  const layout = planStores(all)
-  const { hasNamesrv } = parts
-  const hasBroker = parts.hasBroker && layout === undefined
-  const onFailed = (reason: string): void => endWithoutStore(reason, all)
-  const siblings = siblingsOf(host.random, all.line.environment)
-  const system = new System({
+  const machine = await planStores(all)
+  const hasBroker = machine ? machine.ownSettings !== undefined : parts.hasBroker
+  Object.assign(values, machine?.ownSettings)
+  let onJoined = (): void => undefined
+  const joined = new Promise<void>((resolve) => {
+    onJoined = resolve
+  })
+  const servers = new ProcessServers({
     host,
     config,
     processId: process.pid,
-    hasNamesrv,
+    hasNamesrv: parts.hasNamesrv,
     hasBroker,
     hasOwnBrokers: parts.hasBroker,
     hasDefaultPorts: true,
     hasAlerts: true,
-    siblings,
-    onFailed,
+    siblings: siblingsOf(host.random, all.line.environment),
+    onFailed: (reason) => endWithoutStore(reason, all),
+    onJoined,
   })
-  running.system = system
-  const stop = new ProcessStop(
-    async () => {
-      await running.http?.close()
-      await running.metrics?.close()
-      await running.supervisor?.stop()
-      await system.close()
-      log.info({}, 'stopped')
-    },
-    values.enableDLegerCommitLog ? values.raftLingerMs : 0,
-    streams,
-  )
-  running.stop = stop
-  stop.listen()
+  running.servers = servers
+  const lingerMs = (): number =>
+    values.enableDLegerCommitLog || running.machine?.lingers ? values.raftLingerMs : 0
+  running.stop = new ProcessStop(() => stopParts(all), lingerMs, streams)
+  running.stop.listen()
   // a supervisor stops its brokers itself
-  if (process.send) answerSupervisor(system)
+  if (process.send) answerSupervisor(servers)
   else recordServer(all)
   const hasHttp = (parts.hasNamesrv && parts.hasBroker) || sources.get('httpPort') !== 'default'
-  if (hasHttp)
-    running.http = await serveHttp(all, system, { siblings, hasOtherBrokers: layout !== undefined })
+  if (hasHttp) running.http = await serveHttp(all, servers)
   if (hasBroker)
     running.metrics = await startMetricsExport(
       host,
       values,
-      servingOf(all, system, false),
-      handshakesOf(host, system),
+      servingOf(all, servers),
+      handshakesOf(host, servers.system),
     )
-  await system.start()
-  const plans = layout ? await startBrokers(all, system, layout, siblings) : []
+  await servers.system.start()
+  await machine?.start()
   writeGitIgnore()
-  await announceStart(all, system, plans)
+  await announceStart(all, servers.system)
+  joined
+    .then(() => followCatalogue(all))
+    .catch((error) => all.log.error({}, `this machine cannot run further brokers: ${messageOf(error)}`))
 }
 
-function serveHttp(
-  all: Starting,
-  system: System,
-  { siblings, hasOtherBrokers }: { readonly siblings: Siblings; readonly hasOtherBrokers: boolean },
-): Promise<HttpServer> {
+async function stopParts({
+  config,
+  log,
+  running: { http, machine, metrics, servers },
+}: Starting): Promise<void> {
+  await http?.close()
+  await metrics?.close()
+  // the NameServer stops last, unless a member in this process must pass requests on at the same time as the others
+  const lingersToo = config.values.enableDLegerCommitLog && machine?.ownSettings !== undefined
+  await Promise.all([machine?.stop(), lingersToo && servers?.close()])
+  await servers?.close()
+  log.info({}, 'stopped')
+}
+
+/** Called when the broker of this process is in a catalogue. From then on, `ternmq start` is a supervisor too. */
+async function followCatalogue(all: Starting): Promise<void> {
+  const { parts, running } = all
+  if (!parts.hasNamesrv) return tellSupervisor({ isJoined: true })
+  if (running.stop?.hasBegun) return
+  if (!running.machine) await (await openMachine(all)).start()
+  running.machine?.follow()
+}
+
+function serveHttp(all: Starting, servers: ProcessServers): Promise<HttpServer> {
   const {
     config: { values },
     host,
-    running,
   } = all
   const dashboard = lazyDashboard({
     host,
     config: values,
     pageDir: new URL('dashboard/', import.meta.url),
-    users: () => system.users,
-    access: (caller) => clusterAccessOf(system, running.siblings ?? siblings, caller),
+    users: () => servers.system.users,
+    access: (caller) => clusterAccessOf(servers.system, servers.siblings, caller),
   })
-  const serving = servingOf(all, system, hasOtherBrokers, dashboard)
+  const serving = servingOf(all, servers, dashboard)
   const at = { host: values.bindAddress, port: values.httpPort }
-  return startHttp(serving, at, fileSharesOf(values).httpConnections, handshakesOf(host, system))
+  return startHttp(serving, at, fileSharesOf(values).httpConnections, handshakesOf(host, servers.system))
 }
 
 function servingOf(
   { config, host, running, streams }: Starting,
-  system: System,
-  hasOtherBrokers: boolean,
+  servers: ProcessServers,
   dashboard?: Serving['dashboard'],
 ): Serving {
   return {
-    problem: async () => problemOf(system) ?? (hasOtherBrokers ? problemOfBrokers(running) : undefined),
+    problem: async () => problemOf(servers.system) ?? running.machine?.problem(),
     get broker() {
-      return system.broker
+      return servers.system.broker
     },
     clock: host.clock,
     usage: realUsage,
     lostLogLines: () => streams.log.lostCount,
-    memory: system.connectionMemory,
+    get memory() {
+      return servers.system.connectionMemory
+    },
     labels: Object.fromEntries(pairsOf(config.values.metricsLabel)),
     dashboard,
   }
@@ -267,11 +275,11 @@ function handshakesOf({ clock, log }: Host, { tls }: System): TlsHandshakes | un
 async function announceStart(
   { config: { protocols, values }, host, log, output, running }: Starting,
   system: System,
-  plans: readonly BrokerPlan[],
 ): Promise<void> {
+  const { machine } = running
+  const plans = machine?.supervisor.plans ?? []
   const members = plans.filter(({ member }) => member !== undefined)
-  const registrationProblem =
-    members.length > 0 ? await running.supervisor?.untilLeaders() : system.registrationProblem
+  const registrationProblem = (await machine?.untilReady()) ?? system.registrationProblem
   const { brokerEndpoint: broker, namesrvEndpoint: namesrv } = system
   const http = running.http?.endpoint
   const startMs = Math.round(process.uptime() * 1000)
@@ -285,16 +293,18 @@ async function announceStart(
     log.info({ broker, ...endpointsOf(ports), http }, 'listening')
   else {
     const isReady = async (): Promise<boolean> =>
-      (members.length > 0 ? await problemOfBrokers(running) : problemOf(system)) === undefined
+      (problemOf(system) ?? (await machine?.problem())) === undefined
     reportStart(started, { clock: host.clock, log, output, isReady })
   }
   const addresses = Object.fromEntries(ports.map((port) => [port.protocol.name, port.addresses]))
-  if (process.connected) process.send?.({ addresses } satisfies BrokerStarted)
+  await tellSupervisor({ addresses })
 }
 
-function startedPort(protocol: Protocol, { listeners }: System, { supervisor }: Running): StartedPort {
+function startedPort(protocol: Protocol, { listeners }: System, { machine }: Running): StartedPort {
   const { address = '', endpoint, offReason } = listeners?.port(protocol.name) ?? {}
-  const addresses = supervisor?.addressesOf(protocol.name).join(protocol.listener.shown?.separator) ?? address
+  const addresses = [address, ...(machine?.supervisor.addressesOf(protocol.name) ?? [])]
+    .filter((each) => each !== '')
+    .join(protocol.listener.shown?.separator)
   return { protocol, endpoint, addresses, offReason }
 }
 
@@ -355,57 +365,29 @@ function warnOfPorts({ config: { protocols, sources, values }, log, parts }: Sta
  * Checks the existing stores before anything is opened.
  * @returns undefined for a single broker in this process
  */
-function planStores({ config, host, log, parts }: Starting): Layout | undefined {
+async function planStores(all: Starting): Promise<RunningMachine | undefined> {
+  const { config, host, log, parts } = all
   if (!parts.hasBroker) return undefined
   refuseLedgerStore(host.disk, config.values, config.properties().storePathDLedgerCommitLog)
-  noteOtherStore(host.disk, config, homeDir(), log)
+  if (!process.send) noteOtherStore(host.disk, config, homeDir(), log)
   checkForLogAtHome(host.disk, config.values, homeDir())
-  const shards = shardsToStart(host.disk, config.values, parts.shards)
-  const replicas = replicasToStart(host.disk, config.values, { replicas: parts.replicas, shards })
-  return shards === undefined && replicas === undefined ? undefined : { shards, replicas }
+  const isRecorded = parts.hasNamesrv && MACHINE_FILE.in(host.disk, config.values.storePathRootDir).read()
+  if (isRecorded || isSupervisor(parts)) return openMachine(all)
+  const shards = shardsToStart(host.disk, config.values, undefined)
+  replicasToStart(host.disk, config.values, { replicas: undefined, shards })
+  if (parts.hasNamesrv) Object.assign(config.values, { machineName: machineNameOf(host, config.values) })
+  return undefined
 }
 
-/**
- * Starts the brokers of `--shards` and `--replicas`. Each has its own process and registers with the
- * NameServer of this process.
- */
-async function startBrokers(
-  { config: { values }, host, line, log, running }: Starting,
-  system: System,
-  layout: Layout,
-  siblings: Siblings,
-): Promise<BrokerPlan[]> {
-  const plans = brokerPlans(values, layout, await memberPorts(host, values, layout))
-  const namesrvAddr = system.namesrvAddrs().join(';')
-  const variables = siblingVariables(siblings, plans, system.namesrvEndpoint?.port)
-  running.siblings = siblingsOf(host.random, variables)
-  running.supervisor = new Supervisor({ plans, line, log, clock: host.clock, namesrvAddr, variables })
-  await running.supervisor.start()
-  return plans
+function isSupervisor({ joins = false, replicas, shards }: StartOptions): boolean {
+  return joins || shards !== undefined || replicas !== undefined
 }
 
-/** Why clients cannot use the servers of this process. Undefined if they can. */
-function problemOf({ isReady, isRecovering, refusal, registrationProblem }: System): string | undefined {
-  if (isRecovering) return RECOVERING
-  return refusal ?? registrationProblem ?? (isReady ? undefined : STARTING)
-}
-
-/** Like `problemOf`, for the brokers in other processes. They start after this process's NameServer. */
-async function problemOfBrokers({ supervisor }: Running): Promise<string | undefined> {
-  return supervisor ? supervisor.problem() : STARTING
-}
-
-/** Tells the supervisor of this broker whether clients can use it. */
-function answerSupervisor(system: System): void {
-  process.on('message', (message) => {
-    if (message !== BROKER_QUESTION) return
-    const isLeader = system.broker?.role.isSlave === false
-    const cpu = process.cpuUsage()
-    const usage = { cpuUs: cpu.user + cpu.system, residentBytes: process.memoryUsage.rss() }
-    const state: BrokerState = { problem: problemOf(system) ?? '', isLeader, usage }
-    // an error means that the supervisor has ended: then `disconnect` stops this broker
-    process.send?.(state, undefined, undefined, () => undefined)
-  })
+async function openMachine({ config, host, line, parts, running }: Starting): Promise<RunningMachine> {
+  const code = await import('../machine/machine-code.ts')
+  const servers = (): ProcessServers => running.servers as ProcessServers
+  running.machine = new code.RunningMachine({ host, config, line, options: parts, servers })
+  return running.machine
 }
 
 /** Prints a properties file that `-c` can read. */

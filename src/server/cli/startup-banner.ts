@@ -6,7 +6,7 @@ import { raftPeersOf } from '../../cluster/raft/raft-peers.ts'
 import type { Protocol } from '../../gateways/contract/protocol.ts'
 import { dialText } from '../config/addresses.ts'
 import type { Config } from '../config/settings.ts'
-import type { BrokerPlan } from '../system/broker-plans.ts'
+import type { BrokerPlan } from '../machine/broker-plans.ts'
 
 /** The port of a protocol after the start. */
 export interface StartedPort {

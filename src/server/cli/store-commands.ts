@@ -24,6 +24,7 @@ import { logPlaceOf, storeSettingsOf } from '../config/broker-config.ts'
 import { readConfig } from '../config/config.ts'
 import { WINDOWS_SIZES } from '../config/file-sizes.ts'
 import { examineInstallation } from '../installation/installation.ts'
+import { innerStores } from '../system/store-contents.ts'
 import { moveMisplaced } from './misplaced-files.ts'
 import { segmentsAside, setAsideMessages } from './set-aside.ts'
 
@@ -45,6 +46,8 @@ export function storeTool(host: Host): StoreTool {
     take: async ({ dir, log: folders }, notify) => {
       log = folders === undefined ? undefined : logPlaceIn(dir, folders)
       inspectorOf(dir)
+      const inner = innerStoresText(disk, dir)
+      if (inner) notify(inner)
       const taken = await takeDir(host.disk, { dir, log }, notify)
       disk = taken
       return () => {
@@ -129,6 +132,11 @@ function unknownLevelsIn(delays: StoreInspection['delays']): number[] {
   return levels.sort((one, other) => one - other)
 }
 
+function innerStoresText(disk: Disk, dir: string): string | undefined {
+  const dirs = innerStores(disk, dir).map((each) => `${dir}/${each}`)
+  return dirs.length > 0 ? `Run the command for each of these stores: ${dirs.join(', ')}` : undefined
+}
+
 /** @param logDirs folders in which its log was expected */
 function notAStore(disk: Disk, dir: string, logDirs: readonly string[]): MqError {
   if (ledgerFolders(disk, dir).length > 0)
@@ -136,6 +144,8 @@ function notAStore(disk: Disk, dir: string, logDirs: readonly string[]): MqError
       'storeUnreadable',
       `${dir} has the DLedger format: copy it first with ternmq store convert ${dir} ${dir}-ternmq`,
     )
+  const inner = innerStoresText(disk, dir)
+  if (inner) return new MqError('storeUnreadable', `${dir} is not a store. ${inner}`)
   const noted = (LOG_FOLDERS_FILE.in(disk, dir).read() ?? []).map((folder) => folder.dir)
   const what =
     noted.length > 0

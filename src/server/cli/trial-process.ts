@@ -38,7 +38,7 @@ export class TrialProcess implements TrialServer {
     this.#child.on('close', (code, signal) =>
       this.#fail(new MqError('refused', `a trial ${command} has ended (${errors.trim() || signal || code})`)),
     )
-    this.started = this.#next((message) => !('problem' in message))
+    this.started = this.#next((message) => 'addresses' in message)
   }
 
   ask(): Promise<BrokerState> {

@@ -7,7 +7,7 @@ import type { Advertised } from '../../cluster/process-parts.ts'
 import { raftPeersOf } from '../../cluster/raft/raft-peers.ts'
 import { listenerValues } from '../../gateways/contract/protocol.ts'
 import { protocols } from '../protocols.ts'
-import type { Config } from './settings.ts'
+import { type Config, settingOf } from './settings.ts'
 
 /** Longest time for which a start waits for the address of its host name. */
 const LOOKUP_MS_MAX = 3000
@@ -103,6 +103,18 @@ export function advertisedHost(config: Config): string {
     'badSetting',
     `no address for clients was found for bindAddress ${bindAddress}: set brokerIP1 or advertisedAddress`,
   )
+}
+
+/**
+ * Returns the name of a `ternmq start` in the catalogue. Several on one host get different ones.
+ * @throws as `advertisedHost`
+ */
+export function machineNameOf({ random }: Pick<Host, 'random'>, config: Config): string {
+  const { listenPort: port, machineName } = config
+  if (machineName !== '') return machineName
+  const host = advertisedHost(config)
+  if (port === 0) return `${host}-${random.u32().toString(36)}`
+  return port === settingOf('listenPort').fallback ? host : endpointText({ host, port })
 }
 
 /**

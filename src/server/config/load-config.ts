@@ -32,7 +32,7 @@ export interface CommandLine {
   /** The host name for a broker without a name. Default: the default of `brokerName`. */
   readonly machine?: MachineName | undefined
   /** False for a process without a broker. It gets no warnings about settings of brokers. */
-  readonly hasBroker?: boolean
+  readonly hasBroker?: boolean | ((rootDir: string) => boolean)
   /** Whether the command starts no broker, not even in another process. */
   readonly isNamesrvOnly?: boolean
   /** The operating system, as in `process.platform`, which is the default. */
@@ -102,7 +102,7 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
   const bindAddress = config.bindAddress === 'localhost' ? '127.0.0.1' : config.bindAddress
   const sizes = isWindows ? windowsFileSizes(disk, config, sources) : {}
   Object.assign(config, { brokerName })
-  const { identity, role } = line.hasBroker === false ? NO_ROLE : roleOf(host, config)
+  const { identity, role } = roleOf(host, config, line)
   return new LiveConfig({
     config: Object.assign(
       config,
@@ -151,7 +151,8 @@ async function fileOf(line: CommandLine): Promise<SettingsFile> {
 }
 
 /** What a broker is in its group. The group decides that for a member of a Raft group. */
-function roleOf({ disk, log }: Host, config: Config): GivenRole {
+function roleOf({ disk, log }: Host, config: Config, { hasBroker = true }: CommandLine): GivenRole {
+  if (!(typeof hasBroker === 'function' ? hasBroker(config.storePathRootDir) : hasBroker)) return NO_ROLE
   warnOfRaftSettings(config, log)
   if (config.enableDLegerCommitLog) return { identity: raftIdentityOf(config), role: undefined }
   const role = new BrokerRole(disk, config.storePathRootDir, config, log)

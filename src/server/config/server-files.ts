@@ -10,6 +10,21 @@ export const SETTINGS_FILE = new StateFile<object>('config/dynamic.json', {
   codec: INDENTED_JSON,
 })
 
+export const MACHINE_FILE = new StateFile<object>('ternmq/machine.json', {
+  about:
+    'the [members of this machine](../operations/shards.md#machines), so that they start while the catalogue is down',
+  detectedBy: 'twin',
+  repairedFrom: 'twin',
+  codec: INDENTED_JSON,
+})
+
+export const REMOVED_FOLDER = new StoreFile('removed/', {
+  about: 'stores of [members that have left this machine](../operations/shards.md#removed-members)',
+  detectedBy: 'nothing',
+  repairedFrom: 'nowhere',
+  backup: 'leftOut',
+})
+
 export const NAMESRV_AUDIT_FOLDER = new StoreFile('namesrv/audit/', {
   about: '[audit log](../tools/audit-log.md#files) of the NameServer',
   detectedBy: 'nothing',
@@ -34,6 +49,8 @@ export const GIT_IGNORE_FILE = new StoreFile('.gitignore', {
 export const serverFiles: readonly StoreFile[] = [
   ROLE_FILE,
   SETTINGS_FILE,
+  MACHINE_FILE,
+  REMOVED_FOLDER,
   NAMESRV_AUDIT_FOLDER,
   ASIDE_FOLDER,
   GIT_IGNORE_FILE,

@@ -31,9 +31,10 @@ export async function examineInstallation(
     return
   }
   const isNamesrv = isOfNamesrv(file, written)
+  let hasMembers = false
   if (!isNamesrv) {
     reportIdentity(report, config)
-    await checkStore(examination, config, notify)
+    hasMembers = await checkStore(examination, config, notify)
     await checkUsers(examination, config)
   }
   checkReach(examination, config, isNamesrv)
@@ -42,7 +43,8 @@ export async function examineInstallation(
     reportTls(report, config.values)
   report('logs', 'go to standard output, not to ~/logs/rocketmqlogs')
   const namesrv = config.values.namesrvAddr === '' ? ' -n HOST:9876' : ''
-  report('command', isNamesrv ? `ternmq mqnamesrv -c ${file}` : `ternmq mqbroker -c ${file}${namesrv}`)
+  if (hasMembers) report('command', `ternmq start -c ${file}, with the options of its last start`)
+  else report('command', isNamesrv ? `ternmq mqnamesrv -c ${file}` : `ternmq mqbroker -c ${file}${namesrv}`)
 }
 
 function reportIdentity(report: Report, { sources, values }: LiveConfig): void {

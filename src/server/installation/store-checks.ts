@@ -14,33 +14,52 @@ import { logPlaceOf, storeSettingsOf } from '../config/broker-config.ts'
 import { homeDir } from '../config/home-dir.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import { type Config, settings } from '../config/settings.ts'
-import { holdsMessages } from '../system/store-contents.ts'
+import { holdsMessages, innerStores } from '../system/store-contents.ts'
+import { configAt } from '../system/store-places.ts'
 import { checkForLogAtHome } from '../system/stored-shards.ts'
 import type { Examination } from './examination.ts'
 
-/** Checks the store that RocketMQ uses with these settings: its place, its lock and its format. */
+/**
+ * Checks the store that RocketMQ uses with these settings: its place, its lock and its format.
+ * @returns whether it has shards or members
+ */
 export async function checkStore(
   examination: Examination,
   config: LiveConfig,
   notify: (text: string) => void,
+): Promise<boolean> {
+  const { values } = config
+  const found = await examination.attempt('store', ({ disk }) => [
+    ...(isUsed(disk, values) ? [''] : []),
+    ...innerStores(disk, values.storePathRootDir),
+  ])
+  if (!found) return false
+  reportPlace(examination, config, found.value.length > 0)
+  for (const dir of found.value) await checkFiles(examination, config, dir, notify)
+  return found.value.some((dir) => dir !== '')
+}
+
+/** @param dir that of a shard or a member; empty for the store itself */
+async function checkFiles(
+  examination: Examination,
+  config: LiveConfig,
+  dir: string,
+  notify: (text: string) => void,
 ): Promise<void> {
   const { report } = examination
-  const { values } = config
+  const values = configAt(config.values, dir)
   const { storePathRootDir: rootDir } = values
+  const [lock, format] = dir === '' ? ['lock', 'format'] : [`lock of ${dir}`, `format of ${dir}`]
   const waiting = examination.hostFor(notify)
-  const found = await examination.attempt('store', ({ disk }) => isUsed(disk, values))
-  if (!found) return
-  reportPlace(examination, config, found.value)
-  if (!found.value) return
   const [commitLogDir, ...moreLogDirs] = allLogDirs(logPlaceOf(values))
   const isFree = await examination.attempt(
-    'lock',
+    lock,
     () => LockedDisk.checkUnlocked(waiting.disk, { rootDir, commitLogDir, moreLogDirs }, waiting.log),
     'stop that broker before the start, and wait until its process has ended',
   )
-  if (isFree) report('lock', 'no process uses the store')
-  const opened = await examination.attempt('format', (host) => checkFormat(host, config))
-  if (opened) report('format', `${opened.value}. ternmq store check ${rootDir} reads all messages`)
+  if (isFree) report(lock, 'no process uses the store')
+  const opened = await examination.attempt(format, (host) => checkFormat(host, config, values))
+  if (opened) report(format, `${opened.value}. ternmq store check ${rootDir} reads all messages`)
 }
 
 function isUsed(disk: Disk, config: Config): boolean {
@@ -73,8 +92,7 @@ function reportPlace({ file, report }: Examination, { sources, values }: LiveCon
  * @returns a description of the log
  * @throws MqError badSetting, storeUnreadable
  */
-function checkFormat(machine: Host, config: LiveConfig): string {
-  const { values } = config
+function checkFormat(machine: Host, config: LiveConfig, values: Config): string {
   const { storePathRootDir: rootDir } = values
   const disk = LockedDisk.unlocked(machine.disk, rootDir)
   const host = { ...machine, disk }

@@ -20,6 +20,7 @@ interface Parts {
   readonly namesrvAddrs: readonly string[]
   /** Undefined if the process does not check for alerts. */
   readonly alerting: Alerting | undefined
+  readonly onJoined?: () => void
 }
 
 /** Called once per process: its brokers share the history of their registrations. */
@@ -29,6 +30,7 @@ export function brokerSetupOf({
   config,
   host,
   namesrvAddrs,
+  onJoined,
   processId,
   startId,
 }: Parts): BrokerSetup {
@@ -53,6 +55,8 @@ export function brokerSetupOf({
       noteBrokerName(host, values.storePathRootDir, values.brokerName)
       followConfig(config, broker)
       auth.opened(broker)
+      if (broker.catalogue.isJoined) onJoined?.()
+      else broker.catalogue.listen(() => broker.catalogue.isJoined && onJoined?.())
     },
     listenFor,
   }

@@ -1,9 +1,10 @@
 import type { Disk } from '../../base/host.ts'
 import { isMemberStore, replicasIn } from '../../replication/replica-folder.ts'
+import { JOURNAL_FOLDER } from '../../store/files/store-layout.ts'
 import { hasMessageFiles } from '../../store/message-files.ts'
 import { logPlaceOf } from '../config/broker-config.ts'
 import type { Config } from '../config/settings.ts'
-import { withStoreOf } from './broker-plans.ts'
+import { withStoreOf } from './store-places.ts'
 
 /** Whether a store has a log, queues or segments. */
 export function holdsMessages(disk: Disk, config: Config): boolean {
@@ -15,10 +16,26 @@ export function isUsed(disk: Disk, config: Config): boolean {
   return holdsOwnData(disk, config) || storedReplicas(disk, config).length > 0
 }
 
+/** Whether no broker has run in this store, or in its first shard. */
+export function isBlank(disk: Disk, config: Config): boolean {
+  const hasRun = (each: Config): boolean =>
+    isUsed(disk, each) || JOURNAL_FOLDER.existsIn(disk, each.storePathRootDir)
+  return ![config, withStoreOf(config, 'shard', 0)].some(hasRun) && storedShards(disk, config).length === 0
+}
+
+/** The folders of shards and of members below a store, such as `shard-1` or `shard-2/replica-0`. */
+export function innerStores(disk: Disk, rootDir: string): string[] {
+  const names = disk.listSync(rootDir).filter((name) => /^(shard|replica)-\d+$/.test(name))
+  return names.flatMap((name) => {
+    const inner = innerStores(disk, `${rootDir}/${name}`).map((each) => `${name}/${each}`)
+    return JOURNAL_FOLDER.existsIn(disk, `${rootDir}/${name}`) ? [name, ...inner] : inner
+  })
+}
+
 /** Numbers of the shards that are used. */
 export function storedShards(disk: Disk, config: Config): number[] {
   const numbers = disk.listSync(config.storePathRootDir).flatMap((name) => {
-    const [, digits] = /^shard-(\d{1,3})$/.exec(name) ?? []
+    const [, digits] = /^shard-(\d{1,6})$/.exec(name) ?? []
     return digits === undefined ? [] : [Number(digits)]
   })
   return numbers

@@ -3,8 +3,20 @@ import type { Disk } from '../../base/host.ts'
 import { isMemberStore, replicaFolder, replicasIn } from '../../replication/replica-folder.ts'
 import { checkRaftSecret } from '../config/raft-config.ts'
 import type { Config } from '../config/settings.ts'
-import { groupConfigs, replicaCount } from './broker-plans.ts'
 import { holdsMessages, storedReplicas } from './store-contents.ts'
+import { groupConfigs } from './store-places.ts'
+
+const REPLICAS_MAX = 9
+
+/**
+ * Number of members of each group for `--replicas`.
+ * @throws MqError badSetting
+ */
+export function replicaCount(text: string): number {
+  const count = /^\d{1,3}$/.test(text) ? Number(text) : 0
+  if (count >= 1 && count <= REPLICAS_MAX) return count
+  throw new MqError('badSetting', `--replicas must be a number from 1 to ${REPLICAS_MAX}, got "${text}"`)
+}
 
 /**
  * Number of members to start for each group. Undefined for brokers without `--replicas`.

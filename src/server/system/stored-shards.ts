@@ -1,3 +1,4 @@
+import { availableParallelism } from 'node:os'
 import { dirname } from 'node:path'
 import { errnoOf, MqError } from '../../base/errors.ts'
 import type { Disk, Logger } from '../../base/host.ts'
@@ -5,8 +6,20 @@ import { hasFiles } from '../../store/files/file-folders.ts'
 import { LOG_FOLDER, QUEUES_FOLDER } from '../../store/files/store-layout.ts'
 import type { SettingSource } from '../config/config.ts'
 import type { Config } from '../config/settings.ts'
-import { shardCount } from './broker-plans.ts'
 import { holdsMessages, isUsed, storedShards } from './store-contents.ts'
+
+const SHARDS_MAX = 256
+
+/**
+ * Number of shards for `--shards`: a number, or `auto` for one per core.
+ * @throws MqError badSetting
+ */
+export function shardCount(text: string): number {
+  if (text === 'auto') return availableParallelism()
+  const count = /^\d{1,3}$/.test(text) ? Number(text) : 0
+  if (count >= 1 && count <= SHARDS_MAX) return count
+  throw new MqError('badSetting', `--shards must be auto or a number from 1 to ${SHARDS_MAX}, got "${text}"`)
+}
 
 /** Whether the user can read the home folder. In a container it may belong to another user. */
 function isReadable(disk: Disk, homeDir: string): boolean {
@@ -49,8 +62,8 @@ export function shardsToStart(
     const owner = holdsMessages(disk, config) ? 'broker' : 'Raft group'
     throw new MqError(
       'badSetting',
-      `${storePathRootDir} has messages of a single ${owner}, which shards would leave out: start without --shards. If the messages are ` +
-        'no longer needed, add --accept-fewer-shards true',
+      `${storePathRootDir} has messages of a single ${owner}, which shards would leave out: start without --shards. ` +
+        'After ternmq cluster upgrade, it can be the first shard. If the messages are no longer needed, add --accept-fewer-shards true',
     )
   }
   return count || undefined

@@ -1,4 +1,23 @@
-/** First message from a broker to its supervisor, after its start. */
+import type { NamedPort } from '../../gateways/contract/protocol.ts'
+import type { Config } from '../config/settings.ts'
+
+/** What a broker sends to its supervisor. `failure` is the reason why it cannot start. */
+export type BrokerMessage =
+  | BrokerStarted
+  | BrokerState
+  | { readonly failure: string }
+  | { readonly isJoined: true }
+
+/** What changes at a running broker when members come and go. */
+export interface BrokerUpdate {
+  readonly settings: Pick<Config, 'dLegerPeers' | 'raftCopyBytesPerSecond'>
+  /** See `Siblings`. */
+  readonly siblingPorts: readonly number[]
+  /** See `Listeners.listenAlso`. */
+  readonly morePorts: Readonly<Record<string, readonly NamedPort[]>>
+}
+
+/** Sent after the start. */
 export interface BrokerStarted {
   /** `host:port` for clients, by protocol. Empty for one that is off. */
   readonly addresses: Readonly<Record<string, string>>
@@ -12,6 +31,8 @@ export interface BrokerState {
   readonly problem: string
   /** Whether it is a master, or the leader of its group. */
   readonly isLeader: boolean
+  /** Whether it waits for the catalogue. */
+  readonly isWaiting?: boolean
   /** What its process has used, for `ternmq bench --capacity`. Only in answers. */
   readonly usage?: { readonly cpuUs: number; readonly residentBytes: number }
 }

@@ -62,6 +62,8 @@ export interface SystemOptions {
    * the store while this one was suspended, or the broker could not start again in another role.
    */
   readonly onFailed?: (reason: string) => void
+  /** Called, perhaps repeatedly, when the broker is in a catalogue. */
+  readonly onJoined?: () => void
 }
 
 /** NameServer and broker of one process, with their gateways. */
@@ -160,6 +162,11 @@ export class System {
   /** See `Auth.originKey`. */
   get originKey(): string | undefined {
     return this.#auth?.originKey
+  }
+
+  /** What a further client of this process needs to call the cluster. */
+  get clientParts(): Pick<ProcessParts, 'host' | 'signer' | 'turn'> {
+    return { host: this.#options.host, signer: this.#auth?.signer, turn: this.#turn }
   }
 
   /** Undefined if TLS is off. */
@@ -373,7 +380,7 @@ export class System {
     return {
       ...{ host, turn, processId, budget, config, namesrvAddrs },
       groupClock: new GroupClock(host.clock),
-      setup: brokerSetupOf({ host, auth, config, processId, startId, namesrvAddrs, alerting: this.#alerts }),
+      setup: brokerSetupOf({ ...this.#options, auth, startId, namesrvAddrs, alerting: this.#alerts }),
       ports,
       signer: auth.signer,
       direct: new DirectAddresses({}),

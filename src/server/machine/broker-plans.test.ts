@@ -1,20 +1,27 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { readConfig } from '../config/config.ts'
+import { endpointText } from '../../base/written/address.ts'
 import type { Config } from '../config/settings.ts'
-import { brokerPlans, shardSettings } from './broker-plans.ts'
+import { type BrokerPlan, brokerPlans } from './broker-plans.ts'
+import { givenMembers, type Layout } from './given-members.ts'
+import { withLocalPeers } from './peer-lists.ts'
+import { configOf } from './test-kit/test-machine.ts'
 
-const log = { debug() {}, info() {}, warn() {}, error() {} }
+function plansOf(config: Config, layout: Layout, ports?: number[][]): BrokerPlan[] {
+  const members = givenMembers(config, layout)
+  const addressOf = (slot: number): string =>
+    endpointText({ host: config.bindAddress, port: ports?.flat()[slot] ?? 0 })
+  return brokerPlans(config, ports ? withLocalPeers(members, addressOf) : members)
+}
 
-function configOf(flags: Readonly<Record<string, string>>): Config {
-  const given = { flags, environment: {}, runTime: {}, file: {} }
-  return readConfig({ ...given, paths: { file: '', 'run time': '' } }, log).config
+function shardSettings(config: Config, shard: number): BrokerPlan['settings'] {
+  return plansOf(config, { shards: shard + 1, replicas: undefined })[shard]?.settings ?? assert.fail()
 }
 
 describe('the ports for Kafka clients', () => {
   it('are those of the members of the first shard', () => {
     const config = configOf({ kafkaListenPort: '9092', advertisedKafkaAddress: 'host:29092' })
-    const plans = brokerPlans(config, { shards: 2, replicas: 2 }, [
+    const plans = plansOf(config, { shards: 2, replicas: 2 }, [
       [1, 2],
       [3, 4],
     ])
@@ -35,7 +42,7 @@ describe('the ports for Kafka clients', () => {
 })
 
 it('gives the further ports of a protocol to the members of the first shard, also without its first port', () => {
-  const plans = brokerPlans(configOf({ mqttTlsListenPort: '8883' }), { shards: 2, replicas: 2 }, [
+  const plans = plansOf(configOf({ mqttTlsListenPort: '8883' }), { shards: 2, replicas: 2 }, [
     [1, 2],
     [3, 4],
   ])
@@ -82,7 +89,7 @@ describe('shardSettings', () => {
 
 describe('brokerPlans', () => {
   it('gives each member its own ports and folders, and each shard its own group', () => {
-    const plans = brokerPlans(configOf({ storePathCommitLog: '/a,/b' }), { shards: 2, replicas: 3 }, [
+    const plans = plansOf(configOf({ storePathCommitLog: '/a,/b' }), { shards: 2, replicas: 3 }, [
       [10_912, 10_922, 10_932],
       [10_942, 10_952, 10_962],
     ])
@@ -104,7 +111,7 @@ describe('brokerPlans', () => {
 
   it('gives each broker its own port for gRPC, and none that another one needs', () => {
     const ports = (flags: Readonly<Record<string, string>>): unknown[] =>
-      brokerPlans(configOf(flags), { shards: 3, replicas: undefined }).map(
+      plansOf(configOf(flags), { shards: 3, replicas: undefined }).map(
         ({ settings }) => settings.grpcServerPort,
       )
     assert.deepEqual(ports({}), ['8081', '10923', '10933'])
@@ -116,7 +123,7 @@ describe('brokerPlans', () => {
 
   it('has no shard in names and folders without --shards', () => {
     const config = configOf({ listenPort: '0', bindAddress: '::1' })
-    const [first] = brokerPlans(config, { shards: undefined, replicas: 2 }, [[20_001, 20_007]])
+    const [first] = plansOf(config, { shards: undefined, replicas: 2 }, [[20_001, 20_007]])
     const { brokerName, dLegerPeers, listenPort, storePathRootDir } = first?.settings ?? assert.fail()
     assert.deepEqual(
       [brokerName, listenPort, dLegerPeers, storePathRootDir],
@@ -125,8 +132,34 @@ describe('brokerPlans', () => {
   })
 
   it('makes each shard a member of its own group if the settings are those of a member', () => {
-    const config = configOf({ enableDLegerCommitLog: 'true', dLegerPeers: 'n0-a:40911;n1-b:40911' })
+    const config = configOf({
+      enableDLegerCommitLog: 'true',
+      dLegerSelfId: 'n0',
+      dLegerPeers: 'n0-a:40911;n1-b:40911',
+    })
     const { dLegerGroup, dLegerPeers } = shardSettings(config, 2)
     assert.deepEqual([dLegerGroup, dLegerPeers], ['broker-a-2', 'n0-a:40931;n1-b:40931'])
+  })
+})
+
+describe('the ports after moves', () => {
+  const config = configOf({ kafkaListenPort: '9092', amqpListenPort: '5672' })
+  const members = givenMembers(config, { shards: 3, replicas: undefined })
+
+  it('are with the first group for Kafka, and with slot 0 for AMQP', () => {
+    const plans = brokerPlans(
+      config,
+      members.map((member) => ({ ...member, slot: 2 - member.slot })),
+    )
+    const ports = plans.map(({ settings }) => `${settings.kafkaListenPort} ${settings.amqpListenPort}`)
+    assert.deepEqual(ports, ['9092 -1', '-1 -1', '-1 5672'])
+  })
+
+  it('go to the oldest member when slot 0 is free', () => {
+    const plans = brokerPlans(config, members.slice(1).toReversed())
+    const ports = plans.map(({ update }) =>
+      Object.values(update.morePorts).flatMap((named) => named.map(({ port }) => port)),
+    )
+    assert.deepEqual(ports, [[8081, 5672], []])
   })
 })

@@ -1,0 +1,2 @@
+// The entry point of the bundle for `--shards`, `--replicas`, and machines in a catalogue.
+export { RunningMachine } from './running-machine.ts'

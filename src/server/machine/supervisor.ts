@@ -1,0 +1,139 @@
+import { MqError } from '../../base/errors.ts'
+import type { BrokerState } from '../system/supervisor-messages.ts'
+import type { BrokerPlan } from './broker-plans.ts'
+import { BrokerProcess, type ProcessParts } from './broker-process.ts'
+
+/** How long a start waits for leaders and for the catalogue, and how often it asks for them. */
+const READY_MS_MAX = 30_000
+const READY_POLL_MS = 50
+
+/** Brokers on the same machine, each in its own process: shards, as a broker uses one event loop, and members of Raft groups. */
+export class Supervisor {
+  readonly #parts: ProcessParts
+  /** By `BrokerPlan.key`. */
+  readonly #brokers = new Map<string, BrokerProcess>()
+  readonly #leaving = new Set<BrokerProcess>()
+  #isStopping = false
+
+  constructor(parts: ProcessParts) {
+    this.#parts = parts
+  }
+
+  get plans(): BrokerPlan[] {
+    return [...this.#brokers.values()].map(({ plan }) => plan)
+  }
+
+  /** Returns `host:port` of each broker that serves a protocol. */
+  addressesOf(protocol: string): string[] {
+    return [...this.#brokers.values()].flatMap(({ addresses }) => addresses[protocol] || [])
+  }
+
+  /** See `BrokerProcess.failure`. */
+  failureOf(key: string): string {
+    return this.#brokers.get(key)?.failure ?? ''
+  }
+
+  /** Why clients cannot use some of the shards or groups. Undefined if they can use all. */
+  async problem(): Promise<string | undefined> {
+    const states = await this.#states()
+    // a Raft group does not need all of its members
+    const led = new Set(
+      states.filter(({ isLeader, problem }) => isLeader && problem === '').map(({ plan }) => plan.shard),
+    )
+    const problems = states.flatMap(({ plan, problem }) => {
+      const text = problem || (plan.member === undefined ? '' : 'not the leader')
+      return text === '' || led.has(plan.shard) ? [] : [`${nameOf(plan)}: ${text}`]
+    })
+    return problems.length === 0 ? undefined : problems.join('; ')
+  }
+
+  /**
+   * Starts the first brokers, and waits until their ports are open. One that an operation has assigned may fail,
+   * because the others must run to cancel that operation.
+   * @throws MqError badSetting when another one fails; all are stopped
+   */
+  async start(plans: readonly BrokerPlan[]): Promise<void> {
+    await this.run(plans)
+    const failed = plans.find(({ isAssigned, key }) => !isAssigned && this.failureOf(key) !== '')
+    if (!failed) return
+    await this.stop()
+    throw new MqError('badSetting', `${nameOf(failed)} did not start: see the error above`)
+  }
+
+  /** Updates the brokers that run, and starts the others. See `BrokerProcess.start`. */
+  async run(plans: readonly BrokerPlan[]): Promise<void> {
+    if (this.#isStopping) return
+    const run = async (plan: BrokerPlan): Promise<void> => {
+      const running = this.#brokers.get(plan.key)
+      if (running) return running.update(plan)
+      const broker = new BrokerProcess(this.#parts, plan)
+      this.#brokers.set(plan.key, broker)
+      await broker.start()
+    }
+    await Promise.all(plans.map(run))
+  }
+
+  /** Stops one broker cleanly. */
+  async remove(key: string): Promise<void> {
+    const broker = this.#brokers.get(key)
+    if (!broker) return
+    this.#brokers.delete(key)
+    this.#leaving.add(broker)
+    await broker.stop()
+    this.#leaving.delete(broker)
+  }
+
+  /**
+   * Waits until each Raft group has a leader that is registered.
+   * @returns the problem if that takes too long
+   */
+  async untilLeaders(): Promise<string | undefined> {
+    const problem = await this.#until(() => this.problem())
+    return problem && `there is no leader after ${READY_MS_MAX / 1000} s (${problem}). Run ternmq doctor`
+  }
+
+  /** Like `untilLeaders`, until no broker waits for the catalogue. It skips Raft members, which need other machines. */
+  untilCleared(): Promise<string | undefined> {
+    return this.#until(async () => {
+      const states = await this.#states()
+      const waiting = states.find(
+        ({ isWaiting, plan }) => isWaiting && plan.settings.dLegerSelfId === undefined,
+      )
+      return waiting && `${nameOf(waiting.plan)}: ${waiting.problem}`
+    })
+  }
+
+  reload(): void {
+    for (const broker of this.#brokers.values()) broker.reload()
+  }
+
+  /** Stops all cleanly. */
+  async stop(): Promise<void> {
+    this.#isStopping = true
+    await Promise.all([...this.#brokers.values(), ...this.#leaving].map((broker) => broker.stop()))
+  }
+
+  #states(): Promise<(BrokerState & { readonly plan: BrokerPlan })[]> {
+    return Promise.all(
+      [...this.#brokers.values()].map(async (broker) => ({ ...(await broker.ask()), plan: broker.plan })),
+    )
+  }
+
+  async #until(problemOf: () => Promise<string | undefined>): Promise<string | undefined> {
+    const { clock } = this.#parts
+    const untilMs = clock.monoMs() + READY_MS_MAX
+    // a broker registers right after it has begun to serve, so it must be seen twice
+    for (let wasReady = false; ; ) {
+      const problem = await problemOf()
+      if (problem === undefined ? wasReady : clock.monoMs() > untilMs) return problem
+      wasReady = problem === undefined
+      await new Promise<void>((resolve) => clock.after(READY_POLL_MS, resolve))
+    }
+  }
+}
+
+function nameOf({ isAssigned, member, settings, shard }: BrokerPlan): string {
+  const group = isAssigned ? `group ${settings.brokerName}` : `shard ${shard}`
+  if (member === undefined) return group
+  return shard === undefined ? `member ${member}` : `member ${member} of ${group}`
+}

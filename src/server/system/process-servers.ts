@@ -1,0 +1,46 @@
+import { messageOf } from '../../base/errors.ts'
+import type { Siblings } from '../../base/host.ts'
+import type { BrokerUpdate } from './supervisor-messages.ts'
+import { System, type SystemOptions } from './system.ts'
+
+/** The `System` of a process, with the changes that a supervisor makes while it runs. */
+export class ProcessServers {
+  system: System
+  readonly siblings: { readonly secret: string; ports: readonly number[] }
+  #options: SystemOptions
+  #isClosed = false
+
+  /** @throws as `System` */
+  constructor(options: SystemOptions & { readonly siblings: Siblings }) {
+    this.siblings = { ...options.siblings }
+    this.#options = { ...options, siblings: this.siblings }
+    this.system = new System(this.#options)
+  }
+
+  update({ morePorts = {}, settings, siblingPorts = this.siblings.ports }: Partial<BrokerUpdate>): void {
+    Object.assign(this.#options.config.values, settings)
+    this.siblings.ports = siblingPorts
+    void this.system.listeners?.listenAlso(morePorts)
+  }
+
+  /** Stops the broker. The NameServer starts again, because it has used the broker's users. */
+  async retireBroker(): Promise<void> {
+    const { config, hasBroker, onFailed } = this.#options
+    if (!hasBroker) return
+    this.#options = { ...this.#options, hasBroker: false }
+    Object.assign(config.values, { namesrvPort: this.system.namesrvEndpoint?.port })
+    try {
+      await this.system.close()
+      if (this.#isClosed) return
+      this.system = new System(this.#options)
+      await this.system.start()
+    } catch (error) {
+      if (!this.#isClosed) onFailed?.(`the NameServer could not start again: ${messageOf(error)}`)
+    }
+  }
+
+  close(): Promise<void> {
+    this.#isClosed = true
+    return this.system.close()
+  }
+}
