@@ -34,6 +34,8 @@ const SLOW_CODES: readonly number[] = [
   RequestCode.TERN_IMPORT_DEVICES,
   RequestCode.GET_CONSUME_STATS,
   RequestCode.TERN_TEST_ALERT,
+  RequestCode.TERN_PLAN_OPERATION,
+  RequestCode.TERN_START_OPERATION,
 ]
 
 /** An admin request: its code, header fields and body. */

@@ -37,7 +37,7 @@ async function propose(view: ClusterView, options: JsonFields): Promise<Proposal
     steps: placesOf(plan).map(
       ({ machine, name }) => `${group}: start ${name || 'a single broker'} on ${machine}`,
     ),
-    notes: ['new topics will use the group. Existing topics keep their queues, so that no key moves'],
+    notes: ['new topics will use the group. Existing topics keep their queues, so that no key moves', ...(new Set(machines).size < machines.length ? ['members share a machine, so they can fail together'] : [])],
     changes: [groupLock(group)],
     needs: [...new Set(machines)].map(machineLock),
     edit: (draft) => assign(view, draft, plan),
@@ -48,18 +48,17 @@ async function propose(view: ClusterView, options: JsonFields): Promise<Proposal
 function nameOf(view: ClusterView, options: JsonFields): string {
   // the tool lists the registered brokers, because some may be outside of the catalogue
   const taken = new Set([...options.texts('registered'), ...placedGroupsOf(view).map(({ name }) => name)])
-  const isTaken = (name: string): boolean => taken.has(name) || view.wasGroup(name)
   const stem = view.catalogue.group.replace(/-\d+$/, '')
   let number = 1
-  while (isTaken(`${stem}-${number}`)) number++
+  while (taken.has(`${stem}-${number}`) || view.wasGroup(`${stem}-${number}`)) number++
   const name = options.text('name', `${stem}-${number}`)
   if (!BROKER_NAME_RULE.pattern.test(name))
     throw new MqError(
       'invalidParameter',
       `the name of a group must have ${BROKER_NAME_RULE.expected}, got "${name}"`,
     )
-  if (isTaken(name))
-    throw new MqError('refused', `the cluster has or had a group ${name}. Choose another name`)
+  if (taken.has(name))
+    throw new MqError('refused', `the cluster has a group ${name} already. Choose another name`)
   return name
 }
 
@@ -72,12 +71,14 @@ async function machinesOf(view: ClusterView, options: JsonFields): Promise<strin
       'invalidParameter',
       `a group needs 1 to ${MEMBERS_MAX} replicas, and a machine for each, got ${count} and ${named.length}`,
     )
-  const targets = targetsOf(view, await view.live(), count > 1)
+  const isLone = [...view.catalogue.all(MACHINES)].length === 1
+  const targets = targetsOf(view, await view.live(), count > 1 && !isLone)
   const usable = `Machines that can take one: ${targets.map(({ name }) => name).join(', ') || 'none'}`
   const unusable = named.find((machine) => !targets.some(({ name }) => name === machine))
   if (unusable !== undefined)
     throw new MqError('refused', `machine ${unusable} cannot take a broker. ${usable}`)
   if (named.length > 0) return named
+  if (isLone && targets[0]) return Array<string>(count).fill(targets[0].name)
   if (targets.length < count)
     throw new MqError(
       'refused',

@@ -180,7 +180,7 @@ describe('Driver', () => {
     await assert.rejects(drain('m9'), /no machine m9. Its machines are: m0, m1, m2/)
     await assert.rejects(drain('m0'), /no machine can take a member of g0/)
     await assert.rejects(cluster.start('add-group', { replicas: 5 }), /its own running machine/)
-    await assert.rejects(cluster.start('add-group', { name: 'g0' }), /has or had a group g0/)
+    await assert.rejects(cluster.start('add-group', { name: 'g0' }), /has a group g0 already/)
     await assert.rejects(cluster.start('add-group', { name: '../g' }), /name of a group must have/)
     await assert.rejects(cluster.start('forget-machine', { machine: 'm0' }), /has brokers of g0/)
     cluster.addMachine()

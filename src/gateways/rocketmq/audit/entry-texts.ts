@@ -41,6 +41,8 @@ const SHOWN = [
   ...['clients', 'access', 'filter', 'prune'],
 ]
 
+const OF_OPERATIONS = ['name', 'machine', 'replicas', 'members', 'undo', 'allowReorder', 'acceptLoss']
+
 /** Only their presence is shown. */
 const SECRET = ['password', 'secretKey']
 
@@ -87,11 +89,11 @@ export function withoutKeys(entry: AuditEntry, isReadable: (topic: string) => bo
   return topics.every(isReadable) ? entry : { ...entry, details }
 }
 
-function fieldDetails(fields: Readonly<Record<string, unknown>>): string[] {
+function fieldDetails(fields: Readonly<Record<string, unknown>>, shown = SHOWN): string[] {
   const isPlain = (name: string): boolean =>
     fields[name] !== undefined && fields[name] !== '' && typeof fields[name] !== 'object'
   return [
-    ...SHOWN.filter(isPlain).map((name) => `${name}=${fields[name]}`),
+    ...shown.filter(isPlain).map((name) => `${name}=${fields[name]}`),
     ...SECRET.filter(isPlain).map((name) => `${name}=${HIDDEN}`),
   ]
 }
@@ -122,6 +124,10 @@ export function bodyDetails({ body, code }: SeenRequest, showsSetting: (name: st
     case RequestCode.SET_MESSAGE_REQUEST_MODE: {
       const json = JsonFields.ofLimitedBody(body, 'body', REQUEST_BODY)
       return fieldDetails(Object.fromEntries([...SHOWN, ...SECRET].map((name) => [name, json.raw(name)])))
+    }
+    case RequestCode.TERN_START_OPERATION: {
+      const json = JsonFields.ofLimitedBody(body, 'body', REQUEST_BODY)
+      return fieldDetails(Object.fromEntries(OF_OPERATIONS.map((name) => [name, json.raw(name)])), OF_OPERATIONS)
     }
     default:
       return []

@@ -1,0 +1,33 @@
+import { ClientError } from '../../client/client-error.ts'
+import { decodeOperations, type OperationStatus } from '../../protocol/catalogue/operations.ts'
+import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { CatalogueReader } from '../catalogue/catalogue-reader.ts'
+import type { Cluster, Fields } from '../cluster/cluster.ts'
+
+/** Sends requests to the leader of the keeper. After an error, the next request looks for it again. */
+export class OperationCalls {
+  readonly #cluster: Cluster
+  #address: string | undefined
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster
+  }
+
+  /** @throws ClientError refused if the cluster has no catalogue; busy while its keeper has no leader */
+  async ask(code: number, fields?: Fields, body?: Buffer): Promise<Buffer> {
+    const address = this.#address ?? (await CatalogueReader.find(this.#cluster))?.address
+    if (address === undefined)
+      throw new ClientError(
+        'refused',
+        'No running broker is in a catalogue. To create one, run: ternmq cluster upgrade',
+      )
+    this.#address = undefined
+    const response = await this.#cluster.broker(address, code, fields, body)
+    this.#address = address
+    return response.body
+  }
+
+  async list(): Promise<OperationStatus[]> {
+    return decodeOperations(await this.ask(RequestCode.TERN_GET_OPERATIONS))
+  }
+}
