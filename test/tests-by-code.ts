@@ -266,6 +266,14 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
     'TERN_RESOLVE_DISPUTES',
     'TERN_SET_KEEPER',
   ],
+  'test/e2e/operations.test.ts': [
+    'TERN_PLAN_OPERATION',
+    'TERN_START_OPERATION',
+    'TERN_CANCEL_OPERATION',
+    'TERN_GET_OPERATIONS',
+    'TERN_GET_GROUP_REPORT',
+    'TERN_GET_STORED_BYTES',
+  ],
   'test/e2e/raft-members.test.ts': ['TERN_REMOVE_MEMBER'],
   'test/vectors/admin-replay.test.ts': ['CONSUMER_SEND_MSG_BACK', 'RESET_CONSUMER_CLIENT_OFFSET'],
   'test/vectors/pop-replay.test.ts': [

@@ -29,6 +29,7 @@ import { messageVerbs } from './verbs/message-verbs.ts'
 import { mqttVerbs } from './verbs/mqtt-verbs.ts'
 import { namesrvVerbs } from './verbs/namesrv-verbs.ts'
 import { offsetVerbs } from './verbs/offset-verbs.ts'
+import { operationVerbs } from './verbs/operation-verbs.ts'
 import { pendingVerbs } from './verbs/pending-verbs.ts'
 import { queueVerbs } from './verbs/queue-verbs.ts'
 import { replicationVerbs } from './verbs/replication-verb.ts'
@@ -37,6 +38,7 @@ import { rescueVerbs } from './verbs/rescue-verbs.ts'
 import { resolveVerbs } from './verbs/resolve-verb.ts'
 import { retainedVerbs } from './verbs/retained-verbs.ts'
 import { roleVerbs } from './verbs/role-verbs.ts'
+import { scalingVerbs } from './verbs/scaling-verbs.ts'
 import { sessionVerbs } from './verbs/session-verbs.ts'
 import { staticTopicVerbs } from './verbs/static-topic-verbs.ts'
 import { storeVerbs } from './verbs/store-verbs.ts'
@@ -68,6 +70,8 @@ export const verbs: readonly Verb[] = [
   ...upgradeVerbs,
   ...resolveVerbs,
   ...keeperVerbs,
+  ...scalingVerbs,
+  ...operationVerbs,
   ...reportVerbs,
   ...namesrvVerbs,
   ...traceVerbs,

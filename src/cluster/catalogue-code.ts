@@ -4,26 +4,33 @@ import { CLUSTER } from '../protocol/catalogue/cluster.ts'
 import { DISPUTES } from '../protocol/catalogue/disputes.ts'
 import { GROUPS } from '../protocol/catalogue/groups.ts'
 import { MACHINES } from '../protocol/catalogue/machines.ts'
+import { OPERATIONS } from '../protocol/catalogue/operations.ts'
 import { TOPICS } from '../protocol/catalogue/topics.ts'
 import { adoptionHandlers } from './adoption/handlers.ts'
 import { keepMembers } from './catalogue/members.ts'
 import { markNameServers } from './catalogue/namesrv-mark.ts'
 import type { Extensions, Seat } from './catalogue/participant.ts'
 import { Participation } from './catalogue/participation.ts'
+import { keeperViewOf } from './operations/keeper-view.ts'
+import { machineOperations } from './operations/machine-operations.ts'
+import { moveMembers, moverHandlers } from './operations/moves/mover-service.ts'
+import { OperationService } from './operations/operation-service.ts'
 import { relayClients } from './relay/relay-clients.ts'
 import { shareTopics } from './topics/share-topics.ts'
 
 export { Watcher } from './catalogue/watcher.ts'
 
+const operations = new OperationService((own) => machineOperations(keeperViewOf(own)))
+
 const whenJoined: Extensions['whenJoined'] = []
 
-const whileLeading: Extensions['whileLeading'] = [relayClients, keepMembers]
+const whileLeading: Extensions['whileLeading'] = [relayClients, keepMembers, moveMembers]
 
-const whileKeeping: Extensions['whileKeeping'] = [markNameServers]
+const whileKeeping: Extensions['whileKeeping'] = [markNameServers, operations.drive]
 
-const handlers: Extensions['handlers'] = [adoptionHandlers]
+const handlers: Extensions['handlers'] = [adoptionHandlers, operations.handlers, moverHandlers]
 
-const openKinds: Extensions['openKinds'] = [CLUSTER, GROUPS, DISPUTES, MACHINES, TOPICS]
+const openKinds: Extensions['openKinds'] = [CLUSTER, GROUPS, DISPUTES, MACHINES, TOPICS, OPERATIONS]
 
 export function participate(seat: Seat): Participation {
   shareTopics(seat.broker, seat.cluster)

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { GROUPS } from '#ternmq/protocol/catalogue/groups.ts'
+import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { JoinedCluster } from '../harness/joined-cluster.ts'
 
 describe('operations', () => {
@@ -10,7 +10,11 @@ describe('operations', () => {
     const cluster = await JoinedCluster.start(t, { a: 3 })
     const { cli } = cluster
     const before = cluster.leader('a')
-    const { machine = '' } = cluster.broker('a').catalogue.get(GROUPS, 'a')?.members.find(({ address }) => address === before.status?.self.address) ?? {}
+    const { machine = '' } =
+      cluster
+        .broker('a')
+        .catalogue.get(GROUPS, 'a')
+        ?.members.find(({ address }) => address === before.status?.self.address) ?? {}
     await cluster.add('b', 1, { machineName: machine })
     const plan = await cli.run('cluster', 'balance', '--dry-run')
     assert.match(plan.out + plan.error, /a: hand the leadership from n\d.*without --dry-run/s)
@@ -22,11 +26,15 @@ describe('operations', () => {
     assert.match((await cli.run('cluster', 'operations')).out, /1 +balance leaders +done/)
     assert.match((await cli.run('cluster', 'cancel', '1')).error, /is done already/)
     assert.match((await cli.run('cluster', 'wait', '2')).error, /does not exist/)
-    assert.deepEqual(await cli.json('cluster', 'forget-machine', 'none', '--yes', '--if-exists'), { isMissing: true })
+    assert.deepEqual(await cli.json('cluster', 'forget-machine', 'none', '--yes', '--if-exists'), {
+      isMissing: true,
+    })
     assert.match(JSON.stringify(await cli.rows('broker', 'audit')), /type=drain-machine machine=/)
 
     const { admin } = await cluster.client()
-    const { extFields } = await admin.ask(before.status?.self.address ?? '', { code: RequestCode.TERN_GET_STORED_BYTES })
+    const { extFields } = await admin.ask(before.status?.self.address ?? '', {
+      code: RequestCode.TERN_GET_STORED_BYTES,
+    })
     assert.match(extFields.bytes ?? '', /^\d+$/)
   })
 })

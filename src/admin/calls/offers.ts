@@ -22,6 +22,9 @@ interface Terms {
 const READS: Terms = { changes: false }
 const CHANGES: Terms = { changes: true }
 
+/** An operation can take hours, so callers poll `cluster operations`. */
+const OPERATES: Terms = { changes: true, without: ['wait'] }
+
 /** The verbs that other programs may call. A verb that is not listed here is for the command line only. */
 export const offeredTerms: Readonly<Record<string, Terms>> = {
   'topic create': CHANGES,
@@ -82,6 +85,13 @@ export const offeredTerms: Readonly<Record<string, Terms>> = {
   'broker promote': { changes: true, does: 'make this broker the master or leader of its group' },
   'broker audit': READS,
   'cluster list': READS,
+  'cluster add-group': OPERATES,
+  'cluster drain-machine': OPERATES,
+  'cluster activate-machine': CHANGES,
+  'cluster forget-machine': CHANGES,
+  'cluster balance': OPERATES,
+  'cluster operations': READS,
+  'cluster cancel': OPERATES,
   'cluster problems': READS,
   'namesrv config': READS,
   'trace show': READS,

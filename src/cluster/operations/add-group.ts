@@ -37,7 +37,12 @@ async function propose(view: ClusterView, options: JsonFields): Promise<Proposal
     steps: placesOf(plan).map(
       ({ machine, name }) => `${group}: start ${name || 'a single broker'} on ${machine}`,
     ),
-    notes: ['new topics will use the group. Existing topics keep their queues, so that no key moves', ...(new Set(machines).size < machines.length ? ['members share a machine, so they can fail together'] : [])],
+    notes: [
+      'new topics will use the group. Existing topics keep their queues, so that no key moves',
+      ...(new Set(machines).size < machines.length
+        ? ['members share a machine, so they can fail together']
+        : []),
+    ],
     changes: [groupLock(group)],
     needs: [...new Set(machines)].map(machineLock),
     edit: (draft) => assign(view, draft, plan),

@@ -47,7 +47,10 @@ export class OperationService {
     const driver = this.#drivers.get(own)
     if (driver) return driver
     const keeper = own.keeperName || 'the keeper of a catalogue'
-    throw new MqError('busy', `operations need the leader of ${keeper}, which is not available. See ternmq doctor`)
+    throw new MqError(
+      'busy',
+      `operations need the leader of ${keeper}, which is not available. See ternmq doctor`,
+    )
   }
 }
 

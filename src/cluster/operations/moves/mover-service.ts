@@ -64,7 +64,11 @@ async function storedBytesAt({ broker, cluster }: Participant, member: string | 
   const address = cluster.nodes().find(({ isHeard, name }) => isHeard && name === member)?.address
   if (!address) return 0
   try {
-    const response = await cluster.client.invoke(address, { code: RequestCode.TERN_GET_STORED_BYTES }, ANSWER_MS)
+    const response = await cluster.client.invoke(
+      address,
+      { code: RequestCode.TERN_GET_STORED_BYTES },
+      ANSWER_MS,
+    )
     return Number(response.extFields.bytes ?? 0)
   } catch (error) {
     broker.host.log.debug({ member, error: messageOf(error) }, 'could not read the progress of a new member')

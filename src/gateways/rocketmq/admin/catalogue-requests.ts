@@ -30,6 +30,12 @@ export const catalogueRequests = {
   TERN_ADOPT_GROUP: asChange(onCluster('Update'), { ...ofBrokers, isLocalOnly: true, passesGate: true }),
   TERN_RESOLVE_DISPUTES: asChange(onCluster('Update'), ofBrokers),
   TERN_SET_KEEPER: asRecovery(onCluster('Update'), ofBrokers),
+  TERN_PLAN_OPERATION: asQuery(onCluster('Get')),
+  TERN_START_OPERATION: asChange(onCluster('Update'), { isLocalOnly: true }),
+  TERN_CANCEL_OPERATION: asChange(onCluster('Update'), { isLocalOnly: true }),
+  TERN_GET_OPERATIONS: asQuery(onCluster('Get')),
+  TERN_GET_GROUP_REPORT: asQuery(onCluster('Get')),
+  TERN_GET_STORED_BYTES: asQuery(onCluster('Get'), { atMember: 'own' }),
 } satisfies Declarations
 
 export function addCatalogueHandlers(

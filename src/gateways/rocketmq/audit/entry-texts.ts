@@ -127,7 +127,10 @@ export function bodyDetails({ body, code }: SeenRequest, showsSetting: (name: st
     }
     case RequestCode.TERN_START_OPERATION: {
       const json = JsonFields.ofLimitedBody(body, 'body', REQUEST_BODY)
-      return fieldDetails(Object.fromEntries(OF_OPERATIONS.map((name) => [name, json.raw(name)])), OF_OPERATIONS)
+      return fieldDetails(
+        Object.fromEntries(OF_OPERATIONS.map((name) => [name, json.raw(name)])),
+        OF_OPERATIONS,
+      )
     }
     default:
       return []
