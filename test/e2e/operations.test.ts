@@ -1,34 +1,33 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { GROUPS } from '#ternmq/protocol/catalogue/groups.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { JoinedCluster } from '../harness/joined-cluster.ts'
 
 describe('operations', () => {
   // TERN_PLAN_OPERATION, TERN_START_OPERATION, TERN_GET_OPERATIONS, TERN_CANCEL_OPERATION, TERN_GET_GROUP_REPORT
   it('balance the leaders of brokers without a supervisor, also that of the keeper', async (t) => {
-    const cluster = await JoinedCluster.start(t, { a: 3 })
+    const cluster = await JoinedCluster.start(t, {})
     const { cli } = cluster
+    await cluster.prepare('a', 3, { catalogueGroup: 'a' })
+    await Promise.all(cluster.members('a').map((member, index) => member.start({ machineName: `m${index}` })))
+    await cluster.settled()
     const before = cluster.leader('a')
-    const { machine = '' } =
-      cluster
-        .broker('a')
-        .catalogue.get(GROUPS, 'a')
-        ?.members.find(({ address }) => address === before.status?.self.address) ?? {}
+    const machine = `m${cluster.members('a').indexOf(before)}`
     await cluster.add('b', 1, { machineName: machine })
     const plan = await cli.run('cluster', 'balance', '--dry-run')
     assert.match(plan.out + plan.error, /a: hand the leadership from n\d.*without --dry-run/s)
     assert.deepEqual(await cli.rows('cluster', 'operations'), [])
     assert.match((await cli.run('cluster', 'drain-machine', machine)).error, /Add a machine first/)
 
-    assert.deepEqual(await cli.json('cluster', 'balance', '--wait'), { id: 1, state: 'done' })
+    assert.match((await cli.run('cluster', 'balance', '--wait')).out, /Operation 1 .* is done/)
     assert.notEqual(cluster.leader('a'), before)
     assert.match((await cli.run('cluster', 'operations')).out, /1 +balance leaders +done/)
     assert.match((await cli.run('cluster', 'cancel', '1')).error, /is done already/)
     assert.match((await cli.run('cluster', 'wait', '2')).error, /does not exist/)
-    assert.deepEqual(await cli.json('cluster', 'forget-machine', 'none', '--yes', '--if-exists'), {
-      isMissing: true,
-    })
+    assert.match(
+      (await cli.run('cluster', 'forget-machine', 'none', '--yes', '--if-exists')).out,
+      /Nothing to delete/,
+    )
     assert.match(JSON.stringify(await cli.rows('broker', 'audit')), /type=drain-machine machine=/)
 
     const { admin } = await cluster.client()

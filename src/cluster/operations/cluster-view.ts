@@ -1,9 +1,9 @@
 import { MqError, messageOf } from '../../base/errors.ts'
 import { isLoopback } from '../../base/written/address.ts'
 import type { Catalogue } from '../../broker/catalogue/catalogue.ts'
+import { type GroupReport, seatIn } from '../../protocol/catalogue/group-report.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import { type GroupTraits, MACHINES } from '../../protocol/catalogue/machines.ts'
-import { type GroupReport, seatIn } from '../../protocol/peer/group-report.ts'
 import type { PlacedGroup, Target } from './planner/member-planner.ts'
 
 /** The names of those that are in contact with the keeper. */

@@ -1,5 +1,5 @@
+import { GROUP_REPORT } from '../../protocol/catalogue/group-report.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
-import { GROUP_REPORT } from '../../protocol/peer/group-report.ts'
 import type { Participant } from '../catalogue/participant.ts'
 import { REQUEST_TIMEOUT_MS } from '../catalogue/survey.ts'
 import type { ClusterView } from './cluster-view.ts'

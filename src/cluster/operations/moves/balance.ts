@@ -1,7 +1,7 @@
+import { type GroupReport, seatIn } from '../../../protocol/catalogue/group-report.ts'
 import { GROUPS } from '../../../protocol/catalogue/groups.ts'
 import { MACHINES } from '../../../protocol/catalogue/machines.ts'
 import type { JsonFields } from '../../../protocol/json/json-fields.ts'
-import { type GroupReport, seatIn } from '../../../protocol/peer/group-report.ts'
 import { type ClusterView, placedGroupsOf, reportsOf, targetsOf } from '../cluster-view.ts'
 import type { OperationType, Proposal } from '../operation-type.ts'
 import { balancedLeaders, type LedGroup } from '../planner/leader-planner.ts'

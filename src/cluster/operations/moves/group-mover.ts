@@ -1,6 +1,6 @@
 import { messageOf } from '../../../base/errors.ts'
 import type { Catalogue } from '../../../broker/catalogue/catalogue.ts'
-import type { GroupReport, GroupState } from '../../../protocol/peer/group-report.ts'
+import type { GroupReport, GroupState } from '../../../protocol/catalogue/group-report.ts'
 import type { MemberChanges } from '../../cluster.ts'
 import { type RecordedMove, recordedMoves } from './move-plan.ts'
 import { cancelledMembers, nextAction } from './move-rules.ts'

@@ -1,5 +1,5 @@
+import { type GroupState, type ReportedMember, seatIn } from '../../../protocol/catalogue/group-report.ts'
 import { majorityOf } from '../../../protocol/model/majority.ts'
-import { type GroupState, type ReportedMember, seatIn } from '../../../protocol/peer/group-report.ts'
 import type { RecordedMove } from './move-plan.ts'
 
 /** What the leader of a group does next. */

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { fraction } from '../../../base/host/simulated/random-range.ts'
 import type { SeededRandom } from '../../../base/host/simulated/seeded-random.ts'
+import type { GroupState } from '../../../protocol/catalogue/group-report.ts'
 import { majorityOf } from '../../../protocol/model/majority.ts'
-import type { GroupState } from '../../../protocol/peer/group-report.ts'
 
 const STAGES = ['joining', 'learner', 'voter', 'complete'] as const
 

@@ -1,8 +1,8 @@
 import { MqError } from '../../base/errors.ts'
-import { type GroupTraits, readTraits } from '../catalogue/machines.ts'
 import { RequestCode } from '../frame/request-code.ts'
 import { JsonFields } from '../json/json-fields.ts'
-import type { PeerCall } from './peer-call.ts'
+import type { PeerCall } from '../peer/peer-call.ts'
+import { type GroupTraits, readTraits } from './machines.ts'
 
 /** A member that is in the roster, or is connected to the leader. */
 export interface ReportedMember {
