@@ -88,6 +88,7 @@ export const toolTable: Readonly<Record<string, ToolTerms>> = {
     'Transactional messages that the broker has stopped checking, after too many checks.',
   ),
   'client list': list('Connected producers and consumers with their group, address, language and version.'),
+  'cluster operations': list('Drains and other changes of the cluster: progress, and what they wait for.'),
   'broker summary': list('All brokers with role, version, rates and disk usage, also those that are down.'),
   'broker replication': list('How far each slave or member of a Raft group is behind its master or leader.'),
   'broker config': list('The settings of brokers. Give name for one setting.'),
@@ -173,6 +174,14 @@ export const toolTable: Readonly<Record<string, ToolTerms>> = {
   'retained delete': {
     about: 'Deletes the retained MQTT messages that match a filter. This cannot be undone.',
   },
+  'cluster add-group': {
+    about: 'Starts another broker group. A lone broker founds a catalogue first, which cannot be undone.',
+  },
+  'cluster drain-machine': { about: 'Begins to move all Raft members off a running or dead machine.' },
+  'cluster activate-machine': { about: 'Lets a drained machine take brokers again.' },
+  'cluster forget-machine': { about: 'Deletes a drained and stopped machine from the catalogue.' },
+  'cluster balance': { about: 'Begins to spread Raft leaders, or also members, evenly over the machines.' },
+  'cluster cancel': { about: 'Cancels an operation of cluster_operations. Finished steps stay.' },
   'broker set': { about: 'Changes a setting of running brokers. It stays after a restart.' },
   'broker promote': {
     about:

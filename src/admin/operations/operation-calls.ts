@@ -19,7 +19,7 @@ export class OperationCalls {
     if (address === undefined)
       throw new ClientError(
         'refused',
-        'No running broker is in a catalogue. To create one, run: ternmq cluster upgrade',
+        'No running broker is in a catalogue. To create one, run: ternmq cluster upgrade --keeper <broker>',
       )
     this.#address = undefined
     const response = await this.#cluster.broker(address, code, fields, body)

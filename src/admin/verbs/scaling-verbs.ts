@@ -1,7 +1,8 @@
 import { deletion } from '../deletion.ts'
 import { OPERATION_OPTIONS, startOperation } from '../operations/operation-start.ts'
-import { flag, integer, optionalInteger, partsOf, required, text } from '../option.ts'
+import { flag, integer, optionalInteger, required } from '../option.ts'
 import { type Verb, verb } from '../verb.ts'
+import { addGroup } from './add-group-verb.ts'
 
 const machine = required('machine', 'its machineName')
 
@@ -13,24 +14,6 @@ const moveOptions = {
   ),
   ...OPERATION_OPTIONS,
 }
-
-const addGroup = verb('cluster', 'add-group', {
-  about: 'start another broker group on the machines with the least load',
-  options: {
-    name: text('name', 'its brokerName (default: that of the keeper, with the next number)'),
-    replicas: optionalInteger(
-      { min: 1, max: 9 },
-      '1 for a single broker, more for a Raft group (default: 3 if the keeper is a Raft group, else 1)',
-    ),
-    machines: text('list', 'the machine of each member, joined by commas (default: chosen by zone and load)'),
-    ...OPERATION_OPTIONS,
-  },
-  positional: ['name'],
-  async run(context, { machines = '', ...input }) {
-    const registered = [...new Set((await context.cluster.brokers()).map(({ brokerName }) => brokerName))]
-    return startOperation(context, 'add-group', { ...input, machines: partsOf(machines), registered })
-  },
-})
 
 const drainMachine = verb('cluster', 'drain-machine', {
   about: 'move all Raft members of a running or dead machine to other machines',

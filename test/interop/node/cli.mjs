@@ -553,6 +553,18 @@ const checks = {
     const [upgrade] = await cli.value('cluster', 'upgrade', '--yes')
     assert.equal(upgrade.state, isTernmq ? 'upgraded' : 'RocketMQ')
     assert.match(await cli.fail('cluster', 'resolve'), /in a catalogue/)
+    for (const words of [
+      'drain-machine m',
+      'activate-machine m',
+      'forget-machine m --yes',
+      'balance',
+      'operations',
+      'wait 1',
+      'cancel 1',
+    ])
+      assert.match(await cli.fail('cluster', ...words.split(' ')), /in a catalogue/)
+    if (isTernmq) assert.match((await cli.value('cluster', 'add-group', '--dry-run')).title, /first shard/)
+    else assert.match(await cli.fail('cluster', 'add-group', '--dry-run'), /in a catalogue/)
     assert.match(await cli.fail('cluster', 'move-catalogue', 'broker-a'), /in a catalogue/)
     assert.match(await cli.fail('cluster', 'recover-catalogue', '--dry-run'), /in a catalogue/)
     assert.deepEqual(
