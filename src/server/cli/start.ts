@@ -195,7 +195,7 @@ async function startParts(all: Starting): Promise<void> {
       host,
       values,
       servingOf(all, servers),
-      handshakesOf(host, servers.system),
+      handshakesOf(host, servers),
     )
   await servers.system.start()
   await machine?.start()
@@ -243,7 +243,7 @@ function serveHttp(all: Starting, servers: ProcessServers): Promise<HttpServer> 
   })
   const serving = servingOf(all, servers, dashboard)
   const at = { host: values.bindAddress, port: values.httpPort }
-  return startHttp(serving, at, fileSharesOf(values).httpConnections, handshakesOf(host, servers.system))
+  return startHttp(serving, at, fileSharesOf(values).httpConnections, handshakesOf(host, servers))
 }
 
 function servingOf(
@@ -267,8 +267,17 @@ function servingOf(
   }
 }
 
-function handshakesOf({ clock, log }: Host, { tls }: System): TlsHandshakes | undefined {
-  return tls?.server && new TlsHandshakes(tls.server, new SparseLog(log, clock))
+function handshakesOf({ clock, log }: Host, servers: ProcessServers): TlsHandshakes | undefined {
+  const first = servers.system.tls?.server
+  if (!first) return undefined
+  const tls = {
+    ...first,
+    // only the present system reloads certificates
+    get credentials() {
+      return (servers.system.tls?.server ?? first).credentials
+    },
+  }
+  return new TlsHandshakes(tls, new SparseLog(log, clock))
 }
 
 /** Tells the user or the supervisor what has been started. */

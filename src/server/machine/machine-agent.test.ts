@@ -24,6 +24,14 @@ describe('a machine', () => {
     const { revision } = machine.log.position
     await machine.start({ shards: 'auto' }).settle()
     assert.equal(machine.log.position.revision, revision)
+  })
+
+  it('refuses a lower number that leaves out a group of the cluster, also one without messages', async () => {
+    const machine = await started({ shards: '4' })
+    const group = { state: 'active', isRaft: false, takesTopics: true, members: [] } as const
+    await machine.change((draft) => draft.set(GROUPS, 'broker-a-2', group))
+    await machine.start({ shards: '3' }).settle()
+    assert.equal(machine.entry.members.length, 3)
     assert.throws(() => machine.start({ shards: '2' }), /leave out broker-a-2: .*drain-group/)
   })
 
@@ -99,7 +107,7 @@ describe('a machine', () => {
     await machine.change((draft) => draft.set(GROUPS, 'broker-a-1', group))
     await machine.settle()
     machine.start({ shards: '2' }, RAFT)
-    assert.equal(peers(), 'n2-c:10912;n0-a:40921')
+    assert.equal(peers(), 'n0-a:40921;n2-c:10912')
     machine.start({ shards: '2' }, { ...RAFT, dLegerPeers: 'n0-a:40911;n2-d:40911' })
     assert.equal(peers(), 'n0-a:40921;n2-d:40921')
   })

@@ -8,7 +8,10 @@ type PeerEntry = readonly [name: string, address: string]
 
 /** Returns a value of `dLegerPeers`. The last address of a name counts. */
 export function peersText(entries: readonly PeerEntry[]): string {
-  return [...new Map(entries)].map((entry) => entry.join('-')).join(';')
+  return [...new Map(entries)]
+    .map((entry) => entry.join('-'))
+    .sort()
+    .join(';')
 }
 
 /** Puts the present addresses of a machine's members into their `peers`. */
@@ -20,15 +23,27 @@ export function withLocalPeers(members: readonly Member[], addressOf: (slot: num
 }
 
 /** Returns those members of its group that have a seat or an assignment. A group that has not begun keeps its list. */
-export function recordedPeers({ group, name, peers }: Member, log: EntryLog, machines: readonly Machine[]): string {
+export function recordedPeers(
+  { group, name, peers }: Member,
+  log: EntryLog,
+  machines: readonly Machine[],
+): string {
   const seated = (log.get(GROUPS, group)?.members ?? []).flatMap((each): PeerEntry[] =>
     each.peerAddress ? [[each.name, each.peerAddress]] : [],
   )
   if (name === '' || seated.length === 0) return peers
-  const assigned = machines.flatMap((machine) => entriesOf(group, machine.members, (slot) => peerAddressOf(machine, slot)))
+  const assigned = machines.flatMap((machine) =>
+    entriesOf(group, machine.members, (slot) => peerAddressOf(machine, slot)),
+  )
   return peersText([...seated, ...assigned])
 }
 
-function entriesOf(group: string, members: readonly Assignment[], addressOf: (slot: number) => string): PeerEntry[] {
-  return members.filter((each) => each.group === group && each.name !== '').map(({ name, slot }) => [name, addressOf(slot)])
+function entriesOf(
+  group: string,
+  members: readonly Assignment[],
+  addressOf: (slot: number) => string,
+): PeerEntry[] {
+  return members
+    .filter((each) => each.group === group && each.name !== '')
+    .map(({ name, slot }) => [name, addressOf(slot)])
 }

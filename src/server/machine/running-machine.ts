@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import type { Host } from '../../base/host.ts'
 import { waitUntil } from '../../base/wait-until.ts'
 import type { LiveConfig } from '../config/live-config.ts'
@@ -35,6 +36,7 @@ export class RunningMachine implements MemberRunner {
   readonly #config: Config
   readonly #folders: MemberFolders
   readonly #ports: MemberPorts
+  readonly #saved: MachineState | undefined
   #state: MachineState
   #agent: MachineAgent | undefined
   #link: MachineLink | undefined
@@ -58,6 +60,7 @@ export class RunningMachine implements MemberRunner {
     const config = { ...values, ...(keepsName && { brokerName: saved.brokerName }) }
     this.#parts = parts
     this.#config = config
+    this.#saved = saved
     this.#folders = new MemberFolders(host, config)
     this.#state = stateAtStart({ host, config, options, isEmpty: this.#folders.isEmpty }, saved)
     this.#ports = new MemberPorts(host, config, this.#state)
@@ -85,12 +88,13 @@ export class RunningMachine implements MemberRunner {
    * @throws MqError badSetting if one fails; the disk's error
    */
   async start(): Promise<void> {
-    const { givenAddress, isManaged, members, seen, wasBlank } = this.#state
+    const { givenAddress, isManaged, members, wasBlank } = this.#state
     this.#state = { ...this.#state, members: await this.#ports.addressed(members) }
-    if (isManaged || seen.clusterId !== '') {
+    // a full disk must not prevent a start that changes nothing
+    if ((isManaged || this.#saved) && !isDeepStrictEqual(this.#state, this.#saved))
       this.#folders.save(this.#state)
-      this.follow()
-    } else if (wasBlank && givenAddress !== '' && this.#config.namesrvAddr !== '') {
+    if (isManaged) this.follow()
+    else if (!this.#saved && wasBlank && givenAddress !== '' && this.#config.namesrvAddr !== '') {
       // after the loss of a disk, the command line can describe members that have moved away
       this.follow()
       await waitUntil(this.#parts.host.clock, () => this.#state.seen.clusterId !== '', LOOKUP_MS)
@@ -98,7 +102,8 @@ export class RunningMachine implements MemberRunner {
     const plans = await this.#plans()
     this.#hasStarted = true
     this.#agent?.changed()
-    await this.supervisor.start(plans)
+    // only an operation can remove a member that fails, and it needs the others
+    await (this.#state.isManaged ? this.supervisor.run(plans) : this.supervisor.start(plans))
   }
 
   /**
@@ -107,6 +112,7 @@ export class RunningMachine implements MemberRunner {
    */
   async untilReady(): Promise<string | undefined> {
     if (this.#state.replicas > 0) return this.supervisor.untilLeaders()
+    if (this.#state.members.some((member) => this.failureOf(member) !== '')) return this.problem()
     if (this.#state.members.length > 0) return this.supervisor.untilCleared()
     await waitUntil(this.#parts.host.clock, () => this.#absence === undefined, LOOKUP_MS)
     return this.#absence

@@ -88,9 +88,12 @@ function firstState({ config, host, options }: Start): MachineState {
 /** The cluster also needs a group that has no messages. */
 function refuseLeftOut({ config, isEmpty }: Start, state: MachineState, members: readonly Member[]): void {
   const leftOut = state.members.find(
-    ({ folder }) => !isEmpty(folder) && members.every((each) => each.folder !== folder),
+    ({ folder, group }) =>
+      state.knownGroups.includes(group) &&
+      !isEmpty(folder) &&
+      members.every((each) => each.folder !== folder && each.group !== group),
   )
-  if (leftOut && state.seen.clusterId !== '' && !config.acceptFewerShards)
+  if (leftOut && !config.acceptFewerShards)
     throw bad(
       `this start would leave out ${leftOut.group}: start as before, and run ternmq cluster drain-group ${leftOut.group}`,
     )

@@ -48,13 +48,12 @@ export class Supervisor {
   }
 
   /**
-   * Starts the first brokers, and waits until their ports are open. One that an operation has assigned may fail,
-   * because the others must run to cancel that operation.
-   * @throws MqError badSetting when another one fails; all are stopped
+   * Starts all brokers, and waits until their ports are open.
+   * @throws MqError badSetting when one fails; the others are stopped
    */
   async start(plans: readonly BrokerPlan[]): Promise<void> {
     await this.run(plans)
-    const failed = plans.find(({ isAssigned, key }) => !isAssigned && this.failureOf(key) !== '')
+    const failed = plans.find(({ key }) => this.failureOf(key) !== '')
     if (!failed) return
     await this.stop()
     throw new MqError('badSetting', `${nameOf(failed)} did not start: see the error above`)
