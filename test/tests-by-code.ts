@@ -266,6 +266,15 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
     'TERN_RESOLVE_DISPUTES',
     'TERN_SET_KEEPER',
   ],
+  'test/e2e/cross-groups.test.ts': ['TERN_POLL_FEEDS', 'TERN_STORE_COPIES'],
+  'test/e2e/drain-group.test.ts': [
+    'TERN_GET_DRAIN_OBSTACLES',
+    'TERN_GET_READERS',
+    'TERN_ADD_READERS',
+    'TERN_GET_COPIES',
+    'TERN_GET_REMAINS',
+    'TERN_VACATE_HOSTS',
+  ],
   'test/e2e/operations.test.ts': [
     'TERN_PLAN_OPERATION',
     'TERN_START_OPERATION',

@@ -17,6 +17,7 @@ import { definitionsVerbs } from './verbs/definitions-verbs.ts'
 import { deviceVerbs } from './verbs/device-verbs.ts'
 import { dlqVerbs } from './verbs/dlq-verbs.ts'
 import { doctorVerbs } from './verbs/doctor-verb.ts'
+import { drainVerbs } from './verbs/drain-verbs.ts'
 import { exchangeVerbs } from './verbs/exchange-verbs.ts'
 import { groupStateVerbs } from './verbs/group-state-verbs.ts'
 import { groupVerbs } from './verbs/group-verbs.ts'
@@ -71,6 +72,7 @@ export const verbs: readonly Verb[] = [
   ...resolveVerbs,
   ...keeperVerbs,
   ...scalingVerbs,
+  ...drainVerbs,
   ...operationVerbs,
   ...reportVerbs,
   ...namesrvVerbs,

@@ -11,6 +11,7 @@ import { keepMembers } from './catalogue/members.ts'
 import { markNameServers } from './catalogue/namesrv-mark.ts'
 import type { Extensions, Seat } from './catalogue/participant.ts'
 import { Participation } from './catalogue/participation.ts'
+import { groupHandlers, groupOperations } from './drain/group-operations.ts'
 import { keeperViewOf } from './operations/keeper-view.ts'
 import { machineOperations } from './operations/machine-operations.ts'
 import { moveMembers, moverHandlers } from './operations/moves/mover-service.ts'
@@ -20,7 +21,10 @@ import { shareTopics } from './topics/share-topics.ts'
 
 export { Watcher } from './catalogue/watcher.ts'
 
-const operations = new OperationService((own) => machineOperations(keeperViewOf(own)))
+const operations = new OperationService((own) => [
+  ...machineOperations(keeperViewOf(own)),
+  ...groupOperations(own),
+])
 
 const whenJoined: Extensions['whenJoined'] = []
 
@@ -28,7 +32,7 @@ const whileLeading: Extensions['whileLeading'] = [relayClients, keepMembers, mov
 
 const whileKeeping: Extensions['whileKeeping'] = [markNameServers, operations.drive]
 
-const handlers: Extensions['handlers'] = [adoptionHandlers, operations.handlers, moverHandlers]
+const handlers: Extensions['handlers'] = [adoptionHandlers, groupHandlers, operations.handlers, moverHandlers]
 
 const openKinds: Extensions['openKinds'] = [CLUSTER, GROUPS, DISPUTES, MACHINES, TOPICS, OPERATIONS]
 

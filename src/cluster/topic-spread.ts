@@ -7,13 +7,13 @@ import type { Placements } from './placements.ts'
 /** How long a client waits for the NameServers. After that, their last result holds. */
 const WAIT_MS_MAX = 1000
 
-export function topicSpreadOf({ host, settings }: Broker, placements: Placements): TopicSpread {
+export function topicSpreadOf({ host }: Broker, placements: Placements): TopicSpread {
   return {
     async lookUp(topic) {
       await inTime(host.clock, placements.load(topic), WAIT_MS_MAX).catch((error) =>
         host.log.debug({ topic, error: messageOf(error) }, 'no NameServer says which brokers have a topic'),
       )
     },
-    isElsewhere: (topic) => placements.find(topic)?.placement?.hasQueuesBeyond(settings.brokerName) ?? false,
+    groupsOf: (topic) => placements.find(topic)?.placement?.queues.map(({ brokerName }) => brokerName) ?? [],
   }
 }

@@ -89,6 +89,7 @@ export const offeredTerms: Readonly<Record<string, Terms>> = {
   'cluster drain-machine': OPERATES,
   'cluster activate-machine': CHANGES,
   'cluster forget-machine': CHANGES,
+  'cluster drain-group': OPERATES,
   'cluster balance': OPERATES,
   'cluster operations': READS,
   'cluster cancel': OPERATES,

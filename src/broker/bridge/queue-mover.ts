@@ -1,9 +1,9 @@
 import { MqError } from '../../base/errors.ts'
 import { titleOf, unmet } from '../exchanges/model/host-error.ts'
 import { declarationOf } from '../exchanges/rules/queue-arguments.ts'
-import type { Topic } from '../metadata/topic-table.ts'
 import type { Queue } from '../queues/model/queue.ts'
 import type { Taker } from '../queues/model/receiver.ts'
+import type { Destination } from './model/other-groups.ts'
 import type { TopicAccess } from './topics/topic-access.ts'
 
 /** Limits of one call, so that its request gets a response in time. */
@@ -40,9 +40,12 @@ export class QueueMover {
    */
   async move(queue: Queue, topicName: string, countMax = COUNT_MAX): Promise<MoveResult> {
     const { engine, scope, topics } = this.#access.parts
-    const [topic, title] = [topics.require(topicName), titleOf('queue', queue.name, queue.shape.space)]
-    if (!this.#access.ordinary(topicName))
-      throw unmet(`topic ${topicName} belongs to the broker, a group or a stream`)
+    const [topic, title] = [
+      this.#access.destination(topicName),
+      titleOf('queue', queue.name, queue.shape.space),
+    ]
+    if (!topic)
+      throw unmet(`topic ${topics.require(topicName).name} belongs to the broker, a group or a stream`)
     if (declarationOf(queue.shape).type === 'stream')
       throw unmet(`${title} is a stream, whose messages cannot be removed`)
     const count = Math.min(countMax, engine.statusOf(queue).ready, COUNT_MAX)
@@ -55,7 +58,7 @@ export class QueueMover {
     return { moved, ready, unacked }
   }
 
-  async #take(queue: Queue, topic: Topic, count: number): Promise<Taken> {
+  async #take(queue: Queue, topic: Destination, count: number): Promise<Taken> {
     const { parts, writer } = this.#access
     const result: Taken = { moved: 0, demands: new Map(), error: undefined }
     let [left, isLate] = [count, false]

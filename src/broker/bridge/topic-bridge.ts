@@ -6,7 +6,9 @@ import { DelayedExchanges, delayMsOf } from './feeds/delayed-exchanges.ts'
 import { Feeds } from './feeds/feeds.ts'
 import { isTopicExchange, TopicExchange } from './feeds/topic-exchange.ts'
 import { TopicFeeds } from './feeds/topic-feeds.ts'
-import type { BridgeParts } from './model/bridge-parts.ts'
+import { type BridgeParts, DefinitionKind } from './model/bridge-parts.ts'
+import { DefinedMap } from './model/defined-map.ts'
+import type { Receipt, RemotePosition } from './model/other-groups.ts'
 import { QueueMover } from './queue-mover.ts'
 import { SessionBridge } from './sessions/session-bridge.ts'
 import { TopicStreams } from './streams/topic-streams.ts'
@@ -14,6 +16,11 @@ import { TopicAccess } from './topics/topic-access.ts'
 
 /** Connects virtual hosts, sessions and topics (docs/internals/bridge.md). */
 export class TopicBridge implements HostExtension {
+  readonly access: TopicAccess
+  readonly topicFeeds: TopicFeeds
+  /** The state of `OtherGroups`, by topic and by outbox. The journal is loaded before that code. */
+  readonly remotePositions: DefinedMap<RemotePosition>
+  readonly receipts: DefinedMap<Receipt>
   readonly exchange: TopicExchange
   readonly sessions: SessionBridge
   readonly streams: TopicStreams
@@ -24,6 +31,10 @@ export class TopicBridge implements HostExtension {
     const access = new TopicAccess(parts)
     const feeds = new Feeds(access)
     const topicFeeds = new TopicFeeds(access, feeds)
+    this.access = access
+    this.topicFeeds = topicFeeds
+    this.remotePositions = new DefinedMap(parts.engine, DefinitionKind.REMOTE_POSITION)
+    this.receipts = new DefinedMap(parts.engine, DefinitionKind.RECEIPT)
     this.exchange = new TopicExchange(access, topicFeeds)
     this.sessions = new SessionBridge(access, topicFeeds, this.exchange)
     topicFeeds.audiences.push(this.exchange, this.sessions)

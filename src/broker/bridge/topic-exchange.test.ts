@@ -234,7 +234,7 @@ describe('from topics to amq.topic', () => {
 
   it('refuses to bind a topic that another broker has too', (t) => {
     const test = withOrders(t)
-    test.broker.bridge.exchange.spread = { lookUp: async () => undefined, isElsewhere: () => true }
+    test.broker.bridge.exchange.spread = { lookUp: async () => undefined, groupsOf: () => ['other'] }
     assert.throws(() => test.subscribe('q', 'orders.#'), /must be on broker-a alone/)
   })
 

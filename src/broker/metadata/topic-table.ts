@@ -77,6 +77,14 @@ export interface Topic {
 /** How a client uses a missing topic: it sends to this broker, asks for a route, or needs all queues here. */
 export type TopicUse = 'send' | 'route' | 'oneBroker'
 
+/** Keeps producers away from a group that is being drained. */
+export interface Closure {
+  /** Whether routes show the topic as not writable. */
+  closes(topic: Topic): boolean
+  /** Called for each send. @throws MqError noPermission */
+  admit(topic: Topic): void
+}
+
 /** Functions of the store that the table needs. */
 export interface TopicStore {
   readonly features: FeatureLevel
@@ -111,6 +119,7 @@ export class TopicTable implements LargeMetadataTable {
    * @throws MqError topicNotExist if only other groups have it
    */
   share: (config: TopicConfig, use: TopicUse) => Promise<void> | undefined = () => undefined
+  closure: Closure | undefined
   dataVersion: DataVersion = DATA_VERSION_ZERO
   readonly ids: TopicIds<Topic>
   readonly #role: Role
@@ -234,6 +243,12 @@ export class TopicTable implements LargeMetadataTable {
   /** What the clients of topics may do. */
   permOf({ config, name }: Topic): number {
     return this.isLocked(name) ? 0 : config.perm
+  }
+
+  /** The permission that routes show. */
+  routedPermOf(topic: Topic): number {
+    const perm = topic.config.perm & (this.#settings.brokerPermission | Permission.INHERIT)
+    return this.closure?.closes(topic) ? perm & ~Permission.WRITE : perm
   }
 
   /** @throws MqError noPermission if the topic `isLocked` */
@@ -415,7 +430,7 @@ export class TopicTable implements LargeMetadataTable {
     for (const callback of this.#followers) callback([config])
   }
 
-  /** Notifies the NameServers that `brokerPermission` has changed, which limits the permission of each topic. */
+  /** Notifies the NameServers that `brokerPermission` or `closure` has changed, which limits the permission of each topic. */
   notifyPermissionChanged(): void {
     this.renewDataVersion()
     for (const callback of this.#followers) callback([])

@@ -85,6 +85,11 @@ export class QueueEngine extends EngineLifecycle {
     this.requireTerm().journal.open(isUrgent).definition(kind, text)
   }
 
+  /** Ends the entry, so that it precedes later records in the log. No operation may be half done. */
+  seal(): void {
+    this.requireTerm().journal.seal()
+  }
+
   /**
    * @param queues each at most once
    * @param notes 32 bits for each queue, which its readers get with the message

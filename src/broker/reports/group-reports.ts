@@ -65,6 +65,10 @@ export class GroupReports {
     this.#parts = { broker, times: new StoredTimes(broker), letters: new DeadLetterCounts(broker) }
   }
 
+  get letters(): DeadLetterCounts {
+    return this.#parts.letters
+  }
+
   page(request: GroupsRequest): Promise<ReportPage> {
     const { broker } = this.#parts
     const parts = { ...this.#parts, request }

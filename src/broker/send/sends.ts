@@ -137,9 +137,11 @@ export class Sends {
    * Producers ignore the permissions in the routes of ordered and static topics.
    * @throws MqError noPermission if the broker is not writable for such a topic, or a static topic is not
    */
-  checkOpen({ config, name }: Topic): void {
+  checkOpen(topic: Topic): void {
+    const { config, name } = topic
     const { mappings, settings, topics } = this.#parts
     topics.checkUnlocked(name)
+    topics.closure?.admit(topic)
     const isBrokerOpen = isWritable(settings.brokerPermission)
     if (isBrokerOpen && isWritable(config.perm)) return
     const isStatic = mappings.get(name) !== undefined

@@ -1,4 +1,5 @@
 import { MqError } from '../../base/errors.ts'
+import type { Draft } from '../../broker/catalogue/section.ts'
 import { CLUSTER } from '../../protocol/catalogue/cluster.ts'
 import { NOWHERE } from '../../protocol/catalogue/entry.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
@@ -6,18 +7,17 @@ import type { Participant } from '../catalogue/participant.ts'
 
 /** Lets the present keeper name the next one. */
 export async function handOver({ broker }: Participant, keeper: string): Promise<void> {
-  await broker.catalogue.change(
-    (draft) => {
-      const cluster = draft.get(CLUSTER, '')
-      if (!cluster || draft.get(GROUPS, keeper)?.state !== 'active')
-        throw new MqError(
-          'refused',
-          `${keeper} is not an active group of the cluster, so it cannot keep the catalogue`,
-        )
-      draft.set(CLUSTER, '', { ...cluster, keeper })
-    },
-    { reach: 'live' },
-  )
+  await broker.catalogue.change((draft) => nameKeeper(draft, keeper), { reach: 'live' })
+}
+
+export function nameKeeper(draft: Draft, keeper: string): void {
+  const cluster = draft.get(CLUSTER, '')
+  if (!cluster || draft.get(GROUPS, keeper)?.state !== 'active')
+    throw new MqError(
+      'refused',
+      `${keeper} is not an active group of the cluster, so it cannot keep the catalogue`,
+    )
+  draft.set(CLUSTER, '', { ...cluster, keeper })
 }
 
 /** Takes the catalogue over, or follows the group that has done so. */

@@ -3,7 +3,6 @@ import type { Broker } from '../../broker/broker.ts'
 import type { FastJson } from '../../protocol/json/fastjson.ts'
 import { DATA_VERSION_ZERO, type DataVersion } from '../../protocol/model/data-version.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
-import { Permission } from '../../protocol/model/permission.ts'
 import { queueMappingInfoJson } from '../../protocol/model/queue-mapping.ts'
 import type { TopicConfig, TopicConfigTable } from '../../protocol/model/topic-config.ts'
 
@@ -61,8 +60,9 @@ export class TopicUpload {
   #sending: Promise<boolean> | undefined
   /** Whether the NameServer has all topics, except for `#changed`. */
   #hasAll = false
-  /** Setting brokerPermission when all topics were sent. */
+  /** Setting brokerPermission, and the closure, when all topics were sent. */
   #permission = 0
+  #closure: Broker['topics']['closure']
   #partCount = 0
 
   constructor(broker: Broker, port: UploadPort) {
@@ -77,7 +77,8 @@ export class TopicUpload {
 
   /** Whether all topics must be sent, whatever version the NameServer has. */
   get isOutdated(): boolean {
-    return !this.#hasAll || this.#permission !== this.#broker.settings.brokerPermission
+    const { settings, topics } = this.#broker
+    return !this.#hasAll || this.#permission !== settings.brokerPermission || this.#closure !== topics.closure
   }
 
   /** Whether topics are on their way, so that the NameServer has another version for now. */
@@ -114,6 +115,7 @@ export class TopicUpload {
       const { settings, topics } = this.#broker
       const rest = areNeeded ? topics.all().reverse() : []
       this.#whole = { rest, dataVersion: this.#port.dataVersion(), isBegun: !areNeeded }
+      this.#closure = topics.closure
       this.#permission = settings.brokerPermission
     }
     return this.sendChanged()
@@ -225,11 +227,11 @@ class Part {
    * queues that still have unread messages.
    */
   add(name: string): void {
-    const { mappings, settings, topics } = this.#broker
+    const { mappings, topics } = this.#broker
     const topic = topics.get(name)
     if (!topic) return
     const { config, readQueueNums } = topic
-    const perm = config.perm & (settings.brokerPermission | Permission.INHERIT)
+    const perm = topics.routedPermOf(topic)
     const isSame = perm === config.perm && readQueueNums === config.readQueueNums
     this.#configs.set(name, isSame ? config : { ...config, perm, readQueueNums })
     this.#bytes += TOPIC_BYTES + 2 * name.length

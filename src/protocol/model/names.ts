@@ -121,7 +121,7 @@ export function isSystemTopic(topic: string): boolean {
 
 /** Whether a topic belongs to a stream or an exchange. It is in the table of topics, without any permission. */
 export function isHostTopic(topic: string): boolean {
-  return topic.startsWith(HOST_TOPIC_PREFIX) && /_(due|stream)_[\w-]{22}$/.test(topic)
+  return topic.startsWith(HOST_TOPIC_PREFIX) && /_(due|out|stream)_[\w-]{22}$/.test(topic)
 }
 
 /** Whether no request may read or change a topic, because that would bypass the permissions of virtual hosts. */

@@ -62,12 +62,14 @@ export class Feeds {
 
   /**
    * Must precede the publishes of a record's message, which then share its body.
+   * @param record undefined if it is not in this log
    * @throws as `QueueEngine.publish`
    */
-  admit(message: QueueMessage, { physicalOffset, sysFlag }: RecordScan): void {
+  admit(message: QueueMessage, record: RecordScan | undefined): void {
     const { engine } = this.#access.parts
     engine.checkPublish(recordBytesMax(message))
-    if ((sysFlag & MessageSysFlag.COMPRESSED) === 0) engine.shareBody(message, physicalOffset)
+    if (record && (record.sysFlag & MessageSysFlag.COMPRESSED) === 0)
+      engine.shareBody(message, record.physicalOffset)
   }
 
   /** Also deletes the positions. */
@@ -123,6 +125,6 @@ function keyOf(topic: Topic, queueId: number): string {
   return `${idOf(topic)} ${queueId}`
 }
 
-function queueCountOf({ config, readQueueNums }: Topic): number {
+export function queueCountOf({ config, readQueueNums }: Topic): number {
   return Math.max(readQueueNums, config.writeQueueNums)
 }

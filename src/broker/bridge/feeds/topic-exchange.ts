@@ -6,10 +6,14 @@ import { type Route, recordBytesMax } from '../../exchanges/model/host-extension
 import { REFUSED } from '../../exchanges/model/outcome.ts'
 import { textOf } from '../../exchanges/model/table.ts'
 import type { BindingFilter } from '../../exchanges/route-finder.ts'
-import type { Topic } from '../../metadata/topic-table.ts'
 import type { QueueMessage } from '../../queues/model/queue-message.ts'
+import { keyOfName } from '../../sessions/model/foreign.ts'
+import { SESSION_FORMAT } from '../../sessions/model/names.ts'
 import { DefinitionKind, type TopicSpread } from '../model/bridge-parts.ts'
 import { DefinedMap } from '../model/defined-map.ts'
+import type { Destination } from '../model/other-groups.ts'
+import { forExchange } from '../records/conversions.ts'
+import { isShort } from '../records/host-head.ts'
 import type { TopicAccess } from '../topics/topic-access.ts'
 import type { Audience, TopicFeeds } from './topic-feeds.ts'
 
@@ -34,7 +38,7 @@ export class TopicExchange implements Audience {
   }
 
   /** The topic that gets a message which has reached the exchange. */
-  topicFor({ hasPublisher, message }: Route): Topic | undefined {
+  topicFor({ hasPublisher, message }: Route): Destination | undefined {
     const topic = this.#topicOf(message.key)
     if (!topic || hasPublisher) return topic
     // nobody has a permission for such a message, and nobody would get its refusal
@@ -55,7 +59,7 @@ export class TopicExchange implements Audience {
   /** @returns as `RecordWriter.write` */
   store(route: Route): number {
     const topic = this.topicFor(route)
-    return topic ? this.#access.writer.writeByKey(topic, route.message) : 0
+    return topic ? this.#access.writer.writeByKey(topic, route.message, this.#access.mark) : 0
   }
 
   get hasBindings(): boolean {
@@ -71,8 +75,11 @@ export class TopicExchange implements Audience {
     return this.#counts.has(topic)
   }
 
-  take(message: QueueMessage, topic: string): void {
+  take(given: QueueMessage, topic: string): void {
     const { hosts, log } = this.#access.parts
+    const isOfSession = given.format === SESSION_FORMAT
+    const message = isOfSession ? forExchange(hosts.formats, given, keyOfName(given.key), 1) : given
+    if (isOfSession && !isShort(message.key)) return
     const outcome =
       hosts.find(DEFAULT_HOST)?.publisher.forward(TOPIC_EXCHANGE, message, this.subscribersOf(topic)) ?? 0
     if (outcome & REFUSED) log.warn({ topic }, 'a full queue has refused a message of a topic')
@@ -86,7 +93,7 @@ export class TopicExchange implements Audience {
 
   prepareBinding({ key }: Binding): Promise<void> | undefined {
     const topic = this.#topicOf(key)
-    return topic && this.spread?.lookUp(topic.name)
+    return topic && this.spread?.lookUp(topic.name).then(() => this.#access.others?.beforeBinding(topic.name))
   }
 
   /** The binding must be added right after this. */
@@ -102,9 +109,10 @@ export class TopicExchange implements Audience {
       this.#barred.set(keyOf(binding), true)
     }
     if (!topic) return
-    if (mappings.get(name) || this.spread?.isElsewhere(name))
+    const reached = [settings.brokerName, ...(this.#access.others?.groupsOf(name) ?? [])]
+    if (mappings.get(name) || this.spread?.groupsOf(name).some((group) => !reached.includes(group)))
       throw unmet(
-        `topic ${name} is static or has queues on other brokers. To bind it, it must be on ${settings.brokerName} alone`,
+        `topic ${name} is static or has queues on other brokers. To bind it, it must be on ${settings.brokerName} alone, or on the groups of its catalogue`,
       )
     this.#feeds.prepare(name)
   }
@@ -132,8 +140,8 @@ export class TopicExchange implements Audience {
     this.#counts.clear()
   }
 
-  #topicOf(key: string): Topic | undefined {
-    return this.#access.ordinary(firstWordOf(key))
+  #topicOf(key: string): Destination | undefined {
+    return this.#access.destination(firstWordOf(key))
   }
 }
 

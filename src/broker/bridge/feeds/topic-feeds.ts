@@ -1,14 +1,15 @@
 import type { RecordScan } from '../../../protocol/message/record-scan.ts'
 import { TOPIC_EXCHANGE } from '../../exchanges/model/definitions.ts'
 import type { QueueMessage } from '../../queues/model/queue-message.ts'
+import { isRoutedFor } from '../records/message-origin.ts'
 import type { TopicAccess } from '../topics/topic-access.ts'
 import type { Feeds } from './feeds.ts'
 
 /** The bindings of the exchange, or the filters of sessions. */
 export interface Audience {
   wants(topic: string): boolean
-  /** @param message from `RecordReader.convert` */
-  take(message: QueueMessage, topic: string): void
+  /** @param isOriginal whether the message is as a client of another group has published it, and not from `RecordReader.convert` */
+  take(message: QueueMessage, topic: string, isOriginal: boolean): void
 }
 
 /** Keeps one feed for each topic that any audience wants. */
@@ -33,14 +34,18 @@ export class TopicFeeds {
    */
   prepare(name: string): void {
     const topic = this.#access.ordinary(name)
-    if (topic && !this.#isWanted(name)) this.#feeds.skipAll(topic)
+    if (this.isWanted(name)) return
+    if (topic) this.#feeds.skipAll(topic)
+    this.#access.others?.prepare(name)
   }
 
   /** Opens, extends or closes the feed. */
   update(name: string): void {
     const topic = this.#access.ordinary(name)
-    if (!topic || !this.#access.parts.engine.isServing) return
-    if (this.#isWanted(name)) this.#feeds.open(topic, (record) => this.#pass(record, name))
+    if (!this.#access.parts.engine.isServing) return
+    this.#access.others?.update(name)
+    if (!topic) return
+    if (this.isWanted(name)) this.#feeds.open(topic, (record) => this.pass(record, name, true))
     else this.#feeds.close(name)
   }
 
@@ -48,15 +53,18 @@ export class TopicFeeds {
     for (const { name } of this.#access.parts.topics.all()) this.update(name)
   }
 
-  #isWanted(name: string): boolean {
+  isWanted(name: string): boolean {
     return this.audiences.some((audience) => audience.wants(name))
   }
 
-  #pass(record: RecordScan, name: string): void {
-    const { reader } = this.#access
-    if (reader.isRouted(record)) return
-    const message = reader.convert(record, TOPIC_EXCHANGE, name)
-    this.#feeds.admit(message, record)
-    for (const audience of this.audiences) if (audience.wants(name)) audience.take(message, name)
+  /** @param isLocal whether the record is in the log of this broker */
+  pass(record: RecordScan, name: string, isLocal: boolean): void {
+    const { parts, reader } = this.#access
+    const mark = reader.markOf(record)
+    if (isRoutedFor(mark, parts.settings.brokerName)) return
+    const isOriginal = mark !== undefined
+    const message = isOriginal ? reader.originalOf(record) : reader.convert(record, TOPIC_EXCHANGE, name)
+    this.#feeds.admit(message, isLocal ? record : undefined)
+    for (const audience of this.audiences) if (audience.wants(name)) audience.take(message, name, isOriginal)
   }
 }

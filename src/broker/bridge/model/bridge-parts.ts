@@ -43,11 +43,11 @@ export interface BridgeParts {
 
 /** What the NameServers say about the other brokers. */
 export interface TopicSpread {
-  /** Renews the result of `isElsewhere`. It never rejects. */
+  /** Renews the result of `groupsOf`. It never rejects. */
   lookUp(topic: string): Promise<void>
-  /** Whether a broker of another name has queues of the topic. */
-  isElsewhere(topic: string): boolean
+  /** The names of the brokers with queues of the topic. */
+  groupsOf(topic: string): readonly string[]
 }
 
 /** The kinds of the bridge's `Definitions`. */
-export const DefinitionKind = { POSITION: 10, BARRED_BINDING: 11 } as const
+export const DefinitionKind = { POSITION: 10, BARRED_BINDING: 11, REMOTE_POSITION: 12, RECEIPT: 13 } as const

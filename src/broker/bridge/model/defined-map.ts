@@ -1,7 +1,7 @@
 import type { QueueEngine } from '../../queues/queue-engine.ts'
 
 /** A map that the journal of the queues keeps. A change is atomic with the other changes of its entry. */
-export class DefinedMap<Item extends number | boolean> {
+export class DefinedMap<Item extends number | boolean | object> {
   readonly #items = new Map<string, Item>()
   readonly all: ReadonlyMap<string, Item> = this.#items
   readonly #engine: QueueEngine

@@ -3,10 +3,8 @@ import { StoredForm } from '../../../protocol/batch/stored-form.ts'
 import { putVarint } from '../../../protocol/bytes/varint.ts'
 import type { QueueMessage } from '../../queues/model/queue-message.ts'
 import type { MessageContent } from '../../send/record-sender.ts'
-import { ORIGIN_HEADER, originOf, ROUTED_MARK } from './message-origin.ts'
+import { ORIGIN_HEADER, originOf, ROUTED_EVERYWHERE, ROUTED_MARK } from './message-origin.ts'
 import type { RecordHeaders } from './record-headers.ts'
-
-const MARK = `${ROUTED_MARK}\u00011\u0002`
 
 const VARINT_BYTES_MAX = 5
 
@@ -19,11 +17,16 @@ let form: StoredForm | undefined
 
 /** Returns the body and the properties of the record for a message. They are valid until the next call. */
 export function contentOf(message: QueueMessage, shown: RecordHeaders): MessageContent {
-  const fields: Field[] = shown.needsOrigin ? [ORIGIN_HEADER, originOf(message, shown.hasAllKeys)] : []
+  const { mark = ROUTED_EVERYWHERE, systemProperties = '' } = shown
+  const needsOrigin = shown.needsOrigin || mark !== ROUTED_EVERYWHERE
+  const fields: Field[] = needsOrigin ? [ORIGIN_HEADER, originOf(message, shown.hasAllKeys)] : []
   for (const [name, value] of shown.headers) fields.push(name, value)
   form ??= new StoredForm()
   form.set(withoutValue(shown.key, fields))
-  form.propertiesEnd += form.properties.write(MARK + (shown.systemProperties ?? ''), form.propertiesEnd)
+  form.propertiesEnd += form.properties.write(
+    `${ROUTED_MARK}\u0001${mark}\u0002${systemProperties}`,
+    form.propertiesEnd,
+  )
   const { body, bodyAt, bodyEnd } = message
   const hasExtrasInBody = form.bodyEnd > form.bodyAt
   form.body = hasExtrasInBody ? Buffer.concat([form.body, body.subarray(bodyAt, bodyEnd)]) : body

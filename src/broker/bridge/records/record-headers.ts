@@ -24,6 +24,8 @@ export interface RecordHeaders {
   readonly needsOrigin: boolean
   /** Whether that has the further routing keys. No consumer may see those of `BCC`. */
   readonly hasAllKeys?: boolean
+  /** The value of `ROUTED_MARK`. Default: `ROUTED_EVERYWHERE`. */
+  readonly mark?: string
   /** In the format of the log. */
   readonly systemProperties?: string
 }

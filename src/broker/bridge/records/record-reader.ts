@@ -30,15 +30,14 @@ export class RecordReader {
     this.#formats = formats
   }
 
-  /** Whether a record came from an exchange. A producer can copy the mark, but the broker then adds an id or its cluster. */
-  isRouted({ buffer, propertiesAt, propertiesEnd }: RecordScan): boolean {
+  /** Reads a mark of a record that came from an exchange. A producer can copy it, but the broker then adds an id or its cluster. */
+  markOf({ buffer, propertiesAt, propertiesEnd }: RecordScan, name = ROUTED_MARK): string | undefined {
     const { properties } = this.#content
     properties.read(buffer, propertiesAt, propertiesEnd)
-    return (
-      properties.find(ROUTED_MARK) >= 0 &&
-      properties.find(PropertyName.UNIQ_KEY) < 0 &&
-      properties.find(PropertyName.CLUSTER) < 0
-    )
+    const index = properties.find(name)
+    const isOwn =
+      index >= 0 && properties.find(PropertyName.UNIQ_KEY) < 0 && properties.find(PropertyName.CLUSTER) < 0
+    return isOwn ? properties.text(index) : undefined
   }
 
   /**

@@ -6,9 +6,11 @@ import type { Topic } from '../../metadata/topic-table.ts'
 import type { QueueMessage } from '../../queues/model/queue-message.ts'
 import { quotaExceeded } from '../../quotas/quotas.ts'
 import { isSyncDue } from '../../retention/topic-policies.ts'
-import { RecordSender } from '../../send/record-sender.ts'
+import { type MessageContent, RecordSender } from '../../send/record-sender.ts'
 import { SESSION_FORMAT } from '../../sessions/model/names.ts'
 import type { BridgeParts } from '../model/bridge-parts.ts'
+import type { Destination } from '../model/other-groups.ts'
+import { ROUTED_EVERYWHERE } from './message-origin.ts'
 import { contentOf } from './record-form.ts'
 import { type RecordHeaders, recordHeadersOf } from './record-headers.ts'
 
@@ -23,17 +25,19 @@ export class RecordWriter {
   }
 
   /** Why the settings of a topic refuse a message; undefined if they do not. */
-  refusalOf({ config, isSystem, name }: Topic, { bodyBytes }: QueueMessage): MqError | undefined {
+  refusalOf(topic: Destination, { bodyBytes }: QueueMessage): MqError | undefined {
     const { mappings, policies } = this.#parts
-    if (isSystem) return undefined
-    if (!isWritable(config.perm) || config.writeQueueNums === 0)
+    const { name } = topic
+    const isLocal = 'config' in topic
+    if (isLocal && topic.isSystem) return undefined
+    if (!(isLocal ? isWritable(topic.config.perm) && topic.config.writeQueueNums > 0 : topic.isWritable))
       return new MqError('noPermission', `topic ${name} is not writable: see its perm and its write queues`)
     if (mappings.get(name))
       return new MqError(
         'invalidParameter',
         `topic ${name} is static, so only RocketMQ clients can send to it`,
       )
-    const { batchBytesMax = bodyBytes } = policies.of(name)
+    const batchBytesMax = (isLocal ? policies.of(name).batchBytesMax : topic.bodyBytesMax) ?? bodyBytes
     if (bodyBytes <= batchBytesMax) return undefined
     return new MqError(
       'messageIllegal',
@@ -45,14 +49,15 @@ export class RecordWriter {
    * Must precede `write` in the same turn, so that a message gets to all of its destinations or to none.
    * @throws MqError busy, notWritable; that of `refusalOf`
    */
-  check(topic: Topic, message: QueueMessage): void {
+  check(topic: Destination, message: QueueMessage): void {
     const { clock, engine, quotas } = this.#parts
     const refusal = this.refusalOf(topic, message)
     if (refusal) throw refusal
     if (engine.refusal !== undefined) throw new MqError('notWritable', engine.refusal)
     if (quotas.has('send') && quotas.waitMs('send', { topic: topic.name }, clock.monoMs()) > 0)
       throw new MqError('busy', quotaExceeded({ topic: topic.name }))
-    this.#checkReplicas(topic)
+    if ('config' in topic) this.#checkReplicas(topic)
+    else topic.slotFor(hashOf(message))
     engine.checkPublish(recordBytesMax(message))
   }
 
@@ -61,33 +66,51 @@ export class RecordWriter {
   }
 
   /** Writes to the queue that the routing key chooses. */
-  writeByKey(topic: Topic, message: QueueMessage): number {
-    const { key } = message
-    return this.write(topic, message, this.headersOf(message, tagOf(topic, key)), queueIdOf(topic, key))
+  writeByKey(topic: Destination, message: QueueMessage, mark = ROUTED_EVERYWHERE): number {
+    const { headers, key, needsOrigin } = this.headersOf(message, tagOf(topic, message.key))
+    return this.#place(topic, message, { key, headers, needsOrigin, mark })
   }
 
   /** For the message of a session. Its name is the key of the record, and chooses the queue. */
-  writeByName(topic: Topic, message: QueueMessage): number {
+  writeByName(topic: Destination, message: QueueMessage, mark: string): number {
     const { key } = message
     const { headers } = this.headersOf(message, tagOf(topic, key.replaceAll('/', '.')))
-    return this.write(topic, message, { key, headers, needsOrigin: false }, queueIdOf(topic, key))
+    return this.#place(topic, message, { key, headers, needsOrigin: false, mark })
   }
 
   /** @returns the bit from `QueueEngine.demand`; 0 if the settings of the topic need none */
   write(topic: Topic, message: QueueMessage, shown: RecordHeaders, queueId = 0): number {
-    const { clock, engine, quotas, sender } = this.#parts
-    this.#sender.begin(topic, queueId, sender.storeHost)
-    const position = this.#sender.sendAccepted(contentOf(message, shown), clock.nowMs(), engine.track())
-    engine.shareBody(message, position)
-    const bytes = message.format === SESSION_FORMAT ? message.wholeBytes : message.bodyBytes
-    if (quotas.has('send') && !topic.isSystem)
-      quotas.charge('send', { topic: topic.name }, { messages: 1, bytes, nowMs: clock.monoMs() })
+    const { clock, engine } = this.#parts
+    engine.shareBody(message, this.append(topic, queueId, contentOf(message, shown), clock.nowMs()))
+    if (!topic.isSystem) this.#charge(topic, message)
     return this.#demand(topic)
   }
 
+  /** Must follow a `QueueEngine.checkPublish`. @returns the log position */
+  append(topic: Topic, queueId: number, content: MessageContent, bornMs: number): number {
+    const { engine, sender } = this.#parts
+    this.#sender.begin(topic, queueId, sender.storeHost)
+    return this.#sender.sendAccepted(content, bornMs, engine.track())
+  }
+
   /** Demands at least what any earlier record of the topic has. */
-  demandAgain(topic: Topic): number {
+  demandAgain(topic: Destination): number {
     return this.#parts.engine.demand(this.#copiesFor(topic), true)
+  }
+
+  #place(topic: Destination, message: QueueMessage, shown: RecordHeaders): number {
+    const hash = hashOf(message)
+    if ('config' in topic) return this.write(topic, message, shown, hash % topic.config.writeQueueNums)
+    const { outbox, systemProperties } = topic.slotFor(hash)
+    this.#charge(topic, message)
+    return this.write(outbox, message, { ...shown, systemProperties })
+  }
+
+  #charge({ name }: Destination, message: QueueMessage): void {
+    const { clock, quotas } = this.#parts
+    const bytes = message.format === SESSION_FORMAT ? message.wholeBytes : message.bodyBytes
+    if (quotas.has('send'))
+      quotas.charge('send', { topic: name }, { messages: 1, bytes, nowMs: clock.monoMs() })
   }
 
   #demand(topic: Topic): number {
@@ -109,17 +132,17 @@ export class RecordWriter {
     throw new MqError('busy', `topic ${topic.name} needs ${copies} connected replicas (min.insync.replicas)`)
   }
 
-  #copiesFor({ name }: Topic): number {
+  #copiesFor({ name }: Destination): number {
     const { confirmations, policies } = this.#parts
     return confirmations.copiesFor(policies.of(name).copiesMin ?? 1)
   }
 }
 
 /** The key without the topic's name. */
-function tagOf({ name }: Topic, key: string): string {
+function tagOf({ name }: Destination, key: string): string {
   return `${key}.`.startsWith(`${name}.`) ? key.slice(name.length + 1) : key
 }
 
-function queueIdOf({ config }: Topic, key: string): number {
-  return (murmur2(Buffer.from(key)) & 0x7fff_ffff) % config.writeQueueNums
+function hashOf({ key }: QueueMessage): number {
+  return murmur2(Buffer.from(key)) & 0x7fff_ffff
 }

@@ -3,17 +3,18 @@ import { DEFAULT_HOST, TOPIC_EXCHANGE } from '../../exchanges/model/definitions.
 import { type Route, recordBytesMax } from '../../exchanges/model/host-extension.ts'
 import { DEMAND_SHIFT, NEEDS_SYNC, REFUSED, ROUTED } from '../../exchanges/model/outcome.ts'
 import type { BindingFilter, RouteFinder } from '../../exchanges/route-finder.ts'
-import type { Topic } from '../../metadata/topic-table.ts'
 import type { QueueMessage } from '../../queues/model/queue-message.ts'
 import type { Crossing, Sender } from '../../sessions/model/crossing.ts'
 import { type ForeignPermit, keyOfName, nameOfKey, type Origin } from '../../sessions/model/foreign.ts'
-import { firstLevelOf, matches } from '../../sessions/model/names.ts'
+import { firstLevelOf, matches, SESSION_FORMAT } from '../../sessions/model/names.ts'
 import type { Qos } from '../../sessions/model/options.ts'
 import type { TopicExchange } from '../feeds/topic-exchange.ts'
 import type { Audience, TopicFeeds } from '../feeds/topic-feeds.ts'
+import type { Destination } from '../model/other-groups.ts'
+import { forExchange, forSessions } from '../records/conversions.ts'
 import { isShort } from '../records/host-head.ts'
+import { ROUTED_EVERYWHERE } from '../records/message-origin.ts'
 import type { TopicAccess } from '../topics/topic-access.ts'
-import { forExchange, forSessions } from './conversions.ts'
 import type { TopicMapping } from './topic-mappings.ts'
 
 /** A producer of another protocol can repeat a message. */
@@ -47,7 +48,7 @@ export class SessionBridge implements Crossing, Audience {
       this.#access.writer.check(topic, message)
     } else this.#noteMissedTopic(message.key, permit)
     const route = this.#exchange.hasBindings ? this.#checkedRoute(message, qos, permit, topic) : undefined
-    const outcome = topic ? ROUTED | (this.#access.writer.writeByName(topic, message) << DEMAND_SHIFT) : 0
+    const outcome = topic ? ROUTED | (this.#write(topic, message) << DEMAND_SHIFT) : 0
     return route ? outcome | this.#store(route, message) : outcome
   }
 
@@ -73,9 +74,11 @@ export class SessionBridge implements Crossing, Audience {
     return this.#access.parts.sessions.hasFilters(topic)
   }
 
-  take(message: QueueMessage): void {
+  take(message: QueueMessage, _topic: string, isOriginal: boolean): void {
+    if (message.format === SESSION_FORMAT) this.#access.parts.sessions.deliver(message, FOREIGN_QOS, true)
+    else if (isOriginal) this.#deliver(message, nameOfKey(message.key), 'both', true)
     // both dots and slashes separate the levels of a tag
-    this.#deliver(message, nameOfKey(message.key.replaceAll('/', '.')), 'topic')
+    else this.#deliver(message, nameOfKey(message.key.replaceAll('/', '.')), 'topic', true)
   }
 
   /** Whether a subscriber may read a message of the exchange. Others must not keep it from being returned. */
@@ -92,24 +95,33 @@ export class SessionBridge implements Crossing, Audience {
       this.#deliver(message, nameOfKey(message.key), this.#exchange.topicFor(route) ? 'both' : 'exchange')
   }
 
-  #deliver(message: QueueMessage, name: string, origin: Origin): void {
+  #deliver(message: QueueMessage, name: string, origin: Origin, isLiteral = false): void {
     const { hosts, sessions } = this.#access.parts
-    const isLiteral = origin === 'topic'
     if (sessions.hasMatch(name, isLiteral))
       sessions.deliver(forSessions(hosts.formats, message, name, origin), FOREIGN_QOS, isLiteral)
   }
 
-  topicNamedBy(nameOrFilter: string): Topic | undefined {
-    return this.#access.ordinary(firstLevelOf(nameOrFilter))
+  topicNamedBy(nameOrFilter: string): Destination | undefined {
+    return this.#access.destination(firstLevelOf(nameOrFilter))
   }
 
   /** The topic that gets a publish. */
-  topicFor(name: string, permit: ForeignPermit): Topic | undefined {
+  topicFor(name: string, permit: ForeignPermit): Destination | undefined {
     const named = this.topicNamedBy(name)
     // otherwise anyone could create a topic to read the messages of devices
     if (named && !permit.hasOpenTopics) return named
     const mapping = this.#mappingFor(name)
-    return mapping && this.#access.ordinary(mapping.topic)
+    return mapping && this.#access.destination(mapping.topic)
+  }
+
+  #write(topic: Destination, message: QueueMessage): number {
+    const { mark, writer } = this.#access
+    // a mapping works in one direction
+    return writer.writeByName(
+      topic,
+      message,
+      firstLevelOf(message.key) === topic.name ? mark : ROUTED_EVERYWHERE,
+    )
   }
 
   #mappingFor(name: string): TopicMapping | undefined {
@@ -129,7 +141,7 @@ export class SessionBridge implements Crossing, Audience {
     message: QueueMessage,
     qos: Qos,
     permit: ForeignPermit,
-    topic: Topic | undefined,
+    topic: Destination | undefined,
   ): RouteFinder | undefined {
     const { engine, hosts } = this.#access.parts
     const word = firstLevelOf(message.key).replaceAll('.', '/')

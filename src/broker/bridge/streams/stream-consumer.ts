@@ -48,9 +48,8 @@ export class StreamConsumer implements Subscription, TailReader, Delivery {
   take(record: RecordScan): void {
     const { parts, reader } = this.#access
     const { counts, queue } = this.#stream
-    const message = reader.isRouted(record)
-      ? reader.originalOf(record)
-      : reader.convert(record, '', queue.name)
+    const message =
+      reader.markOf(record) !== undefined ? reader.originalOf(record) : reader.convert(record, '', queue.name)
     const format = parts.hosts.formats.of(message.format)
     if (this.#filter && !this.#filter(format.headersOf(message))) return
     format.putHeaders(message, { [OFFSET_FIELD]: record.queueOffset })

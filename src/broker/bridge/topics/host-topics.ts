@@ -40,7 +40,7 @@ export function dueTopicOf(host: string, exchange: string): string {
   return DUE_PREFIX + idFrom(JSON.stringify([host, exchange]))
 }
 
-/** Creates and deletes the topics that belong to a stream or an exchange. Each has one queue. */
+/** Creates and deletes the topics of streams, exchanges and outboxes. Each has one queue. */
 export class HostTopics {
   readonly #parts: BridgeParts
   /** Topics whose deletion waits for the Raft group. */
@@ -54,7 +54,7 @@ export class HostTopics {
    * Creates a topic, or gives it these limits.
    * @throws MqError busy
    */
-  put(name: string, limits: Limits): Topic {
+  put(name: string, limits: Limits, attributes = new Map<string, string>()): Topic {
     const { policies, topics } = this.#parts
     if (this.#deleting.has(name)) throw new MqError('busy', `topic ${name} is being deleted. Try again`)
     const { configs } = policies.of(name)
@@ -63,7 +63,7 @@ export class HostTopics {
     if (configs.get(RETENTION_MS) !== ms || configs.get(RETENTION_BYTES) !== bytes)
       policies.set(name, new Map(configs).set(RETENTION_MS, ms).set(RETENTION_BYTES, bytes))
     const perm = isHostTopic(name) ? 0 : Permission.READ | Permission.WRITE
-    return topics.ensure(name, { readQueueNums: 1, writeQueueNums: 1, perm })
+    return topics.ensure(name, { readQueueNums: 1, writeQueueNums: 1, perm, attributes })
   }
 
   /** Also drops the timers that wait for the topic. It never rejects. */

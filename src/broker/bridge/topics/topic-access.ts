@@ -2,6 +2,8 @@ import { groupOfTopic, PUBLIC_STREAM_PREFIX } from '../../../protocol/model/name
 import type { Topic } from '../../metadata/topic-table.ts'
 import { QueueWatches } from '../../pull/queue-watches.ts'
 import type { BridgeParts } from '../model/bridge-parts.ts'
+import type { Destination, OtherGroups } from '../model/other-groups.ts'
+import { ROUTED_EVERYWHERE, routedAt } from '../records/message-origin.ts'
 import { RecordReader } from '../records/record-reader.ts'
 import { RecordWriter } from '../records/record-writer.ts'
 import { HostTopics } from './host-topics.ts'
@@ -10,6 +12,7 @@ import { HostTopics } from './host-topics.ts'
 export class TopicAccess {
   readonly parts: BridgeParts
   readonly hostTopics: HostTopics
+  others: OtherGroups | undefined
   #reader: RecordReader | undefined
   #writer: RecordWriter | undefined
   #watches: QueueWatches | undefined
@@ -24,6 +27,16 @@ export class TopicAccess {
     const topic = this.parts.topics.get(name)
     if (!topic || topic.isSystem || name.startsWith(PUBLIC_STREAM_PREFIX)) return undefined
     return groupOfTopic(name) === undefined ? topic : undefined
+  }
+
+  /** Like `ordinary`, for the topics of all groups. */
+  destination(name: string): Destination | undefined {
+    return this.others?.remote(name) ?? this.ordinary(name)
+  }
+
+  /** The value of `ROUTED_MARK` for a message that the audiences of this group get directly. */
+  get mark(): string {
+    return this.others?.haveAudiences ? routedAt(this.parts.settings.brokerName) : ROUTED_EVERYWHERE
   }
 
   get reader(): RecordReader {

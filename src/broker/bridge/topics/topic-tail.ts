@@ -5,6 +5,7 @@ import { isReadable } from '../../../protocol/model/permission.ts'
 import type { Topic } from '../../metadata/topic-table.ts'
 import type { QueueFollower } from '../../pull/queue-watches.ts'
 import type { QueueView } from '../../view/queue-view.ts'
+import type { BridgeParts } from '../model/bridge-parts.ts'
 import type { TopicAccess } from './topic-access.ts'
 
 const READ_COUNT_MAX = 1024
@@ -103,7 +104,7 @@ export class TopicTail implements QueueFollower {
       )
       return void this.#moveTo(start)
     }
-    const waitMs = this.#waitMs()
+    const waitMs = readWaitMs(this.#access.parts, this.#topic)
     if (waitMs > 0) return scope.sleep(waitMs)
     const { ranges } = views
     const countMax = Math.min(this.#reader.credit, READ_COUNT_MAX)
@@ -114,19 +115,11 @@ export class TopicTail implements QueueFollower {
     return loading
   }
 
-  #waitMs(): number {
-    const { clock, quotas, settings } = this.#access.parts
-    const { config, isSystem, name } = this.#topic
-    if (isSystem) return 0
-    if (!isReadable(config.perm & settings.brokerPermission)) return RETRY_MS.failed
-    return quotas.has('pull') ? quotas.waitMs('pull', { topic: name }, clock.monoMs()) : 0
-  }
-
   #pass(records: Buffer, from: number, end: number): void {
     let [next, count, bytes] = [from, 0, 0]
     try {
       for (const record of recordsIn(records, this.#record)) {
-        this.#take(record)
+        takeOrSkip(this.#access.parts, this.#reader, record)
         next = record.queueOffset + 1
         count++
         bytes += record.bytes
@@ -139,23 +132,33 @@ export class TopicTail implements QueueFollower {
     }
   }
 
-  /** A record that can never be taken must not block the others. */
-  #take(record: RecordScan): void {
-    try {
-      this.#reader.take(record)
-    } catch (error) {
-      if (!(error instanceof MqError) || (error.kind !== 'badRecord' && error.kind !== 'messageIllegal'))
-        throw error
-      const { queueId, queueOffset, topic } = record
-      this.#access.parts.log.error(
-        { topic, queueId, queueOffset, error: error.message },
-        'cannot pass on a message of a topic; skipping it',
-      )
-    }
-  }
-
   #moveTo(next: number): void {
     this.#next = next
     if (!this.#isStopped) this.#reader.moved?.(next)
+  }
+}
+
+/** How long permissions or a quota keep the records in their topic. */
+export function readWaitMs(
+  { clock, quotas, settings }: BridgeParts,
+  { config, isSystem, name }: Topic,
+): number {
+  if (isSystem) return 0
+  if (!isReadable(config.perm & settings.brokerPermission)) return RETRY_MS.failed
+  return quotas.has('pull') ? quotas.waitMs('pull', { topic: name }, clock.monoMs()) : 0
+}
+
+/** A record that can never be taken must not block the others. */
+export function takeOrSkip({ log }: BridgeParts, reader: Pick<TailReader, 'take'>, record: RecordScan): void {
+  try {
+    reader.take(record)
+  } catch (error) {
+    if (!(error instanceof MqError) || (error.kind !== 'badRecord' && error.kind !== 'messageIllegal'))
+      throw error
+    const { queueId, queueOffset, topic } = record
+    log.error(
+      { topic, queueId, queueOffset, error: error.message },
+      'cannot pass on a message of a topic; skipping it',
+    )
   }
 }

@@ -38,7 +38,7 @@ interface Made {
   readonly routes: readonly BrokerRoute[]
   readonly config: TopicConfig | undefined
   readonly readQueueNums: number | undefined
-  readonly brokerPermission: number
+  readonly perm: number | undefined
 }
 
 /**
@@ -65,14 +65,14 @@ export class ClusterRoutes implements GrpcCluster {
 
   async routeOf(topic: string): Promise<readonly BrokerRoute[]> {
     const view = this.#usable(topic) ?? (await this.#loaded(topic))
-    const { settings, topics } = this.#broker
-    const { brokerPermission } = settings
+    const { topics } = this.#broker
     const own = topics.get(topic)
+    const perm = own && topics.routedPermOf(own)
     const { made } = view
     const isSame = made?.config === own?.config && made?.readQueueNums === own?.readQueueNums
-    if (isSame && made?.brokerPermission === brokerPermission) return made.routes
+    if (made && isSame && made.perm === perm) return made.routes
     const routes = this.#routesOf(topic, view)
-    view.made = { routes, config: own?.config, readQueueNums: own?.readQueueNums, brokerPermission }
+    view.made = { routes, config: own?.config, readQueueNums: own?.readQueueNums, perm }
     return routes
   }
 

@@ -47,12 +47,12 @@ export class OwnRoute {
   }
 
   #routed(topic: Topic): RoutedTopic {
-    const { definitions, host, mappings, settings } = this.#broker
-    const { attributes, perm, writeQueueNums } = topic.config
+    const { definitions, host, mappings, topics } = this.#broker
+    const { attributes, writeQueueNums } = topic.config
     return {
       readQueueNums: topic.readQueueNums,
       writeQueueNums,
-      perm: perm & settings.brokerPermission,
+      perm: topics.routedPermOf(topic),
       messageType: attributes.get('message.type') ?? 'NORMAL',
       isStatic: mappings.get(topic.name) !== undefined,
       isNew:

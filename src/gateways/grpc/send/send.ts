@@ -79,12 +79,12 @@ export class SendCalls {
 
   /** Stores the messages here if that needs no route. */
   #place(send: Send): void | Promise<void> {
-    const { role, settings, topics } = this.#parts.broker
+    const { role, topics } = this.#parts.broker
     const { call, messages } = send
     if (call.forwardedQueueId !== undefined) return this.#store(send, call.forwardedQueueId)
     this.#admit(send)
     const topic = topics.get(send.topic)
-    const isOpen = topic && isWritable(topic.config.perm & settings.brokerPermission) && !role.isSlave
+    const isOpen = topic && isWritable(topics.routedPermOf(topic)) && !role.isSlave
     const group = messages[0]?.group
     if (!isOpen || group !== undefined || topic.config.writeQueueNums === 0) return this.#route(send, group)
     const turn = this.#turns.get(topic) ?? 0

@@ -36,6 +36,14 @@ export const catalogueRequests = {
   TERN_GET_OPERATIONS: asQuery(onCluster('Get')),
   TERN_GET_GROUP_REPORT: asQuery(onCluster('Get')),
   TERN_GET_STORED_BYTES: asQuery(onCluster('Get'), { atMember: 'own' }),
+  TERN_POLL_FEEDS: asQuery(onCluster('Get'), { ...ofBrokers, atMember: 'poll', isLongPoll: true }),
+  TERN_STORE_COPIES: asTraffic(onCluster('Update'), { ...ofBrokers, hasLargeBody: true }),
+  TERN_GET_DRAIN_OBSTACLES: asQuery(onCluster('Get'), ofBrokers),
+  TERN_GET_READERS: asQuery(onCluster('Get'), ofBrokers),
+  TERN_ADD_READERS: asTraffic(onCluster('Update'), ofBrokers),
+  TERN_GET_COPIES: asQuery(onCluster('Get'), ofBrokers),
+  TERN_GET_REMAINS: asQuery(onCluster('Get'), ofBrokers),
+  TERN_VACATE_HOSTS: asTraffic(onCluster('Update'), ofBrokers),
 } satisfies Declarations
 
 export function addCatalogueHandlers(

@@ -7,7 +7,7 @@ import { QueueMessage } from '../../queues/model/queue-message.ts'
 import { keyOfName, nameOfKey, type Origin } from '../../sessions/model/foreign.ts'
 import { SESSION_FORMAT } from '../../sessions/model/names.ts'
 import type { Qos } from '../../sessions/model/options.ts'
-import { FittingHeaders, isShort } from '../records/host-head.ts'
+import { FittingHeaders, isShort } from './host-head.ts'
 
 /** The message of a session as one of the exchange. */
 export function forExchange(

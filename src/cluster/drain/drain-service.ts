@@ -1,0 +1,153 @@
+import { MqError } from '../../base/errors.ts'
+import type { GroupBridge } from '../../broker/bridge/groups/group-bridge.ts'
+import type { Broker } from '../../broker/broker.ts'
+import type { Topic } from '../../broker/metadata/topic-table.ts'
+import { handlerOf } from '../../protocol/catalogue/calls.ts'
+import {
+  ADD_READERS,
+  type Copies,
+  type DrainOrder,
+  GET_COPIES,
+  GET_OBSTACLES,
+  GET_READERS,
+  GET_REMAINS,
+  type Obstacles,
+  type Readers,
+  type RemainsQuery,
+  VACATE_HOSTS,
+} from '../../protocol/catalogue/drain-orders.ts'
+import { CLOSED_GROUPS } from '../../protocol/catalogue/drains.ts'
+import { GROUPS } from '../../protocol/catalogue/groups.ts'
+import type { HandlerFamily } from '../../protocol/frame/request.ts'
+import { isLiteParent } from '../../protocol/model/lite-attributes.ts'
+import { GroupClosure } from './group-closure.ts'
+import { Remains, readersOf } from './remains.ts'
+import { listed } from './sentences.ts'
+
+const APPLY_MS = 5000
+
+/** What a group does for its own drain, and for that of another one. */
+export class DrainService {
+  readonly #broker: Broker
+  readonly #bridge: GroupBridge
+  #closure: GroupClosure | undefined
+
+  constructor(broker: Broker, bridge: GroupBridge) {
+    this.#broker = broker
+    this.#bridge = bridge
+    broker.catalogue.listen(() => this.#follow())
+    this.#follow()
+  }
+
+  handlers(): HandlerFamily {
+    const broker = this.#broker
+    return {
+      ...this.#on(GET_OBSTACLES, () => this.#obstacles()),
+      ...this.#on(GET_READERS, ({ topics }) => ({
+        readers: topics.map((topic) => ({ topic, groups: readersOf(broker, topic) })),
+      })),
+      ...this.#on(ADD_READERS, (readers) => this.#addReaders(readers)),
+      ...this.#on(GET_COPIES, ({ group }) => this.#copies(group)),
+      ...this.#on(GET_REMAINS, async (query) => ({ remains: await this.#remains(query) })),
+      ...this.#on(VACATE_HOSTS, async () => {
+        if (broker.catalogue.get(GROUPS, broker.catalogue.group)?.state === 'drained')
+          await broker.hostDirectory.vacate()
+        return {}
+      }),
+    }
+  }
+
+  #on<Call, Result>(
+    kind: DrainOrder<Call, Result>,
+    handle: (call: Call) => Result | Promise<Result>,
+  ): HandlerFamily {
+    const { catalogue, queues } = this.#broker
+    return handlerOf(kind, async (call) => {
+      if (!(await catalogue.until(() => catalogue.applied >= call.revision, APPLY_MS)))
+        throw new MqError(
+          'busy',
+          `${catalogue.group} has not applied revision ${call.revision} of the catalogue`,
+        )
+      queues.checkServing()
+      return handle(call)
+    })
+  }
+
+  #follow(): void {
+    const { catalogue, role, topics } = this.#broker
+    const isClosed = catalogue.get(CLOSED_GROUPS, catalogue.group) !== undefined
+    if (!catalogue.table.log.isWhole || isClosed === (this.#closure !== undefined)) return
+    this.#closure = isClosed ? new GroupClosure(this.#broker) : undefined
+    topics.closure = this.#closure
+    if (!role.isSlave) topics.notifyPermissionChanged()
+  }
+
+  async #obstacles(): Promise<Obstacles> {
+    const { bridge, definitions, hostDirectory, topics } = this.#broker
+    const ordered = topics
+      .all()
+      .filter((topic) => bridge.access.ordinary(topic.name) && this.#isOrdered(topic))
+    return {
+      hosts: hostDirectory.blocking(),
+      pinned: await definitions.pinnedTopics(),
+      ordered: ordered.map(({ name }) => name),
+    }
+  }
+
+  /** By its settings, or by what its clients do. */
+  #isOrdered({ config, name, typedPuts }: Topic): boolean {
+    const { host, locks, offsets, pops } = this.#broker
+    if (
+      config.order ||
+      config.attributes.get('message.type') === 'FIFO' ||
+      isLiteParent(config) ||
+      typedPuts?.has('fifo')
+    )
+      return true
+    return [...offsets.statesOf(name)].some(({ group, offsets: byQueue }) =>
+      byQueue.some((_, queueId) => {
+        const queue = { group, topic: name, queueId }
+        return locks.holder(group, queue, host.clock.nowMs()) || pops.order.takenMs(queue) !== undefined
+      }),
+    )
+  }
+
+  /** Without an offset, a consumer may begin at the end of a queue. */
+  #addReaders({ readers }: Readers): object {
+    const { groups: table, offsets, queries, topics } = this.#broker
+    for (const { groups, topic } of readers)
+      for (const group of groups) {
+        if (table.mayCreate(group)) table.forUse(group)
+        for (let queueId = 0; queueId < (topics.get(topic)?.readQueueNums ?? 0); queueId++) {
+          const state = offsets.of(group, topic)
+          if (state.get(queueId) === undefined) state.commit(queueId, queries.min({ topic, queueId }))
+        }
+      }
+    return {}
+  }
+
+  async #copies(group: string): Promise<Copies> {
+    const feeds = this.#bridge.feeds.wantedFrom(group)
+    const outboxed = this.#bridge.outboxes.all.reduce(
+      (sum, { count, target }) => sum + (target.group === group ? count : 0),
+      0,
+    )
+    await this.#broker.queues.stored(true)
+    return { feeds, outboxed }
+  }
+
+  async #remains({ feeds, quietMs }: RemainsQuery): Promise<string[]> {
+    const sent = quietMs > 0 ? this.#closure?.sentWithin(quietMs) : []
+    const time = `${quietMs / 1000} s`
+    return [
+      ...(sent
+        ? listed(
+            `sends in the last ${time}`,
+            sent,
+            'If they continue, change the producers that choose this broker group, or the order setting of the topic at the NameServers',
+          )
+        : [`producers get ${time} to renew their routes`]),
+      ...(await new Remains(this.#broker).find(this.#bridge, feeds)),
+    ]
+  }
+}

@@ -1,0 +1,143 @@
+import { MqError, messageOf } from '../../base/errors.ts'
+import { WorkSlices } from '../../base/work-slices.ts'
+import type { Broker } from '../../broker/broker.ts'
+import type { Draft } from '../../broker/catalogue/section.ts'
+import { DISPUTES, disputeKey } from '../../protocol/catalogue/disputes.ts'
+import { type DrainOrder, GET_COPIES, GET_REMAINS } from '../../protocol/catalogue/drain-orders.ts'
+import { GROUPS, type GroupEntry } from '../../protocol/catalogue/groups.ts'
+import { DEFAULT_HOST, groupOfHost } from '../../protocol/catalogue/hosts.ts'
+import { shareOf, TOPICS, type TopicEntry } from '../../protocol/catalogue/topics.ts'
+import { nameKeeper } from '../adoption/keeper-change.ts'
+import { DEFAULT_HOST_DISPUTE } from '../bridge/catalogue-directory.ts'
+import type { Participant } from '../catalogue/participant.ts'
+import { counted } from './sentences.ts'
+
+/** The topics of one commit. Each needs up to three writes. */
+export const BATCH_COUNT = 300
+
+const ORDER_MS = 20_000
+
+/** What the keeper knows and asks when it drains or removes a group. */
+export class DrainView {
+  readonly catalogue: Broker['catalogue']
+  readonly host: Broker['host']
+  readonly #participant: Participant
+
+  constructor(participant: Participant) {
+    this.#participant = participant
+    this.catalogue = participant.broker.catalogue
+    this.host = participant.broker.host
+  }
+
+  async ask<Call extends object, Result>(
+    group: string,
+    order: DrainOrder<Call, Result>,
+    call: Call,
+  ): Promise<Result> {
+    try {
+      return await this.#participant.groups.call(
+        group,
+        order,
+        { ...call, revision: this.catalogue.applied },
+        ORDER_MS,
+      )
+    } catch (cause) {
+      throw new MqError('busy', `a request to ${group} has failed: ${messageOf(cause)}`, { cause })
+    }
+  }
+
+  /** @throws MqError notFound */
+  entryOf(group: string): GroupEntry {
+    const entry = this.catalogue.get(GROUPS, group)
+    if (entry) return entry
+    const names = Array.from(this.catalogue.all(GROUPS), ([name]) => name).sort()
+    throw new MqError('notFound', `the catalogue has no broker group ${group}. It has: ${names.join(', ')}`)
+  }
+
+  /**
+   * The active groups that can replace one: those that run, if any of them takes topics.
+   * @throws MqError refused if none takes topics
+   */
+  async heirsOf(group: string): Promise<[string, GroupEntry][]> {
+    const active = (await this.#participant.overview()).groups.filter(
+      ({ name, state }) => name !== group && state === 'active',
+    )
+    const heirs = [active.filter(({ liveness }) => liveness === 'live'), active].find((list) =>
+      list.some(({ takesTopics }) => takesTopics),
+    )
+    if (heirs) return heirs.map((each) => [each.name, each])
+    throw new MqError(
+      'refused',
+      `no other broker group can take the topics of ${group}. Run ternmq cluster add-group first`,
+    )
+  }
+
+  /** Prefers a Raft group, and then one without topics. */
+  async nextKeeper(group: string): Promise<string> {
+    const rank = ([, { isRaft, takesTopics }]: [string, GroupEntry]): number =>
+      (isRaft ? 0 : 2) + Number(takesTopics)
+    return (await this.heirsOf(group)).reduce((best, each) => (rank(each) < rank(best) ? each : best))[0]
+  }
+
+  /** Returns the edit with which a group gives up the catalogue, if it keeps it. */
+  async handOver(group: string): Promise<((draft: Draft) => void) | undefined> {
+    if (group !== this.catalogue.group) return undefined
+    const keeper = await this.nextKeeper(group)
+    // it must run, and have the catalogue
+    await this.ask(keeper, GET_COPIES, { group })
+    return (draft) => nameKeeper(draft, keeper)
+  }
+
+  /** The undisputed topics with queues on a group. */
+  async topicsOn(
+    group: string,
+    isMeant: (entry: TopicEntry, topic: string) => boolean,
+    countMax = Number.POSITIVE_INFINITY,
+  ): Promise<string[]> {
+    const slices = new WorkSlices(this.host.clock, 4096)
+    const found: string[] = []
+    for (const [topic, entry] of this.catalogue.all(TOPICS)) {
+      const isFound =
+        shareOf(entry, group) &&
+        !this.catalogue.get(DISPUTES, disputeKey(TOPICS.name, topic)) &&
+        isMeant(entry, topic)
+      if (isFound && found.push(topic) >= countMax) break
+      if (slices.isDue()) await slices.pause()
+    }
+    return found
+  }
+
+  /** See `GET_REMAINS`. Messages leave outboxes for the group, so those are counted first. */
+  async remainsOf(group: string, quietMs: number): Promise<string[]> {
+    const { catalogue } = this
+    const homes = new Set([
+      groupOfHost(catalogue, DEFAULT_HOST) ?? group,
+      ...(catalogue.get(DISPUTES, DEFAULT_HOST_DISPUTE)?.groups ?? []),
+    ])
+    const copies = await Promise.all([...homes].map((home) => this.ask(home, GET_COPIES, { group })))
+    const { remains } = await this.ask(group, GET_REMAINS, {
+      feeds: copies.flatMap(({ feeds }) => feeds),
+      quietMs,
+    })
+    const outboxed = copies.reduce((sum, each) => sum + each.outboxed, 0)
+    return [
+      ...remains,
+      ...counted(`messages in outboxes for ${group}`, outboxed, 'Wait until they are copied'),
+    ]
+  }
+}
+
+export function setState(draft: Draft, group: string, state: GroupEntry['state']): void {
+  const entry = draft.get(GROUPS, group)
+  if (entry) draft.set(GROUPS, group, { ...entry, state })
+}
+
+/** Changes one batch. Undefined if nothing is left to do. */
+export type BatchEdit = ((draft: Draft) => void) | undefined
+
+export function batchOf<Item>(items: readonly Item[], edit: (draft: Draft, item: Item) => void): BatchEdit {
+  if (items.length === 0) return undefined
+  return (draft) => {
+    for (const item of items.slice(0, BATCH_COUNT)) edit(draft, item)
+  }
+}

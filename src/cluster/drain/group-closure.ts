@@ -1,0 +1,40 @@
+import { MqError } from '../../base/errors.ts'
+import type { Broker } from '../../broker/broker.ts'
+import type { Closure, Topic } from '../../broker/metadata/topic-table.ts'
+import { GROUPS } from '../../protocol/catalogue/groups.ts'
+import { groupOfTopic } from '../../protocol/model/names.ts'
+
+/** Takes a draining group out of the producers' routes. It accepts those with old routes until it is drained. */
+export class GroupClosure implements Closure {
+  readonly #broker: Broker
+  readonly #sinceMs: number
+  readonly #sentMs = new Map<string, number>()
+
+  constructor(broker: Broker) {
+    this.#broker = broker
+    this.#sinceMs = broker.host.clock.monoMs()
+  }
+
+  /** Consumers must still return messages, and operators redrive them. */
+  closes({ name }: Topic): boolean {
+    return groupOfTopic(name) === undefined
+  }
+
+  admit(topic: Topic): void {
+    const { catalogue, host } = this.#broker
+    if (!this.closes(topic)) return
+    if ((catalogue.get(GROUPS, catalogue.group)?.state ?? 'drained') === 'drained')
+      throw new MqError(
+        'noPermission',
+        `${catalogue.group} is drained: send to another broker of topic ${topic.name}`,
+      )
+    if (!topic.isSystem) this.#sentMs.set(topic.name, host.clock.monoMs())
+  }
+
+  /** @returns the topics with sends in that time; undefined if the group has not been closed for so long */
+  sentWithin(quietMs: number): string[] | undefined {
+    const fromMs = this.#broker.host.clock.monoMs() - quietMs
+    if (this.#sinceMs > fromMs) return undefined
+    return [...this.#sentMs].flatMap(([topic, sentMs]) => (sentMs > fromMs ? topic : []))
+  }
+}

@@ -1,0 +1,167 @@
+import { MqError, messageOf } from '../../base/errors.ts'
+import type { Draft } from '../../broker/catalogue/section.ts'
+import { DISPUTES } from '../../protocol/catalogue/disputes.ts'
+import { CLOSED_GROUPS } from '../../protocol/catalogue/drains.ts'
+import { GROUPS, type GroupEntry } from '../../protocol/catalogue/groups.ts'
+import { HOSTS } from '../../protocol/catalogue/hosts.ts'
+import { MACHINES } from '../../protocol/catalogue/machines.ts'
+import { shareOf, TOPICS } from '../../protocol/catalogue/topics.ts'
+import type { JsonFields } from '../../protocol/json/json-fields.ts'
+import { editMachine } from '../operations/assignments.ts'
+import { groupLock, type OperationType, type Proposal, type Step } from '../operations/operation-type.ts'
+import { rankedGroups } from '../topics/placement.ts'
+import { newTopicId } from '../topics/topic-entries.ts'
+import { BATCH_COUNT, batchOf, type DrainView } from './drain-view.ts'
+import { listed } from './sentences.ts'
+import { Substitutes } from './substitutes.ts'
+
+interface Plan {
+  readonly group: string
+}
+
+type Edit = (draft: Draft) => void
+
+/** Takes a group out of the catalogue. It records no deletion of messages, so the group's store stays complete. */
+export class RemoveGroup implements OperationType<Plan> {
+  readonly name = 'remove-group'
+  readonly #view: DrainView
+
+  constructor(view: DrainView) {
+    this.#view = view
+  }
+
+  readPlan(fields: JsonFields): Plan {
+    return { group: fields.text('group') }
+  }
+
+  async propose(options: JsonFields): Promise<Proposal<Plan>> {
+    const [view, group] = [this.#view, options.text('name')]
+    const { state } = view.entryOf(group)
+    const keeper = await view.nextKeeper(group)
+    const losses = await this.#lossesOf(group, state)
+    if (losses.length > 0 && !options.flag('acceptLoss', false))
+      throw new MqError(
+        'refused',
+        `the removal of ${group} needs --accept-loss:\n${losses.map((line) => `- ${line}`).join('\n')}`,
+      )
+    return {
+      title: `remove group ${group}`,
+      plan: { group },
+      changes: [groupLock(group)],
+      steps: [
+        ...(group === view.catalogue.group ? [`hand the catalogue to ${keeper}`] : []),
+        `${group}: leave the catalogue`,
+        ...this.#machinesOf(group).map((machine) => `${machine}: stop ${group}, and set its store aside`),
+      ],
+      notes: [
+        ...losses,
+        `the consumed messages of ${group} cannot be read again. Stop its brokers if no supervisor runs them`,
+      ],
+    }
+  }
+
+  async step({ group }: Plan, isCancelled: boolean): Promise<Step<Plan>> {
+    const isListed = this.#view.catalogue.get(GROUPS, group) !== undefined
+    const progress = { doneCount: Number(!isListed), totalCount: 2, waitsFor: [] }
+    if (isListed && isCancelled) return { progress, end: 'cancelled' }
+    if (isListed)
+      return { progress, edit: (await this.#view.handOver(group)) ?? ((draft) => this.#leave(draft, group)) }
+    const substitutes = new Substitutes(this.#view, group)
+    const edit =
+      (await substitutes.adding()) ??
+      substitutes.opening() ??
+      substitutes.forgetting() ??
+      (await this.#replacing(group))
+    return edit ? { progress, edit } : { progress, end: 'done' }
+  }
+
+  async #lossesOf(group: string, state: GroupEntry['state']): Promise<string[]> {
+    const view = this.#view
+    const remains = await view
+      .remainsOf(group, 0)
+      .catch((error) => [
+        `its unconsumed messages, timers and transactions are unknown, because ${messageOf(error)}`,
+      ])
+    if (state === 'drained') return remains
+    return [
+      `${group} is not drained: see ternmq cluster drain-group`,
+      ...listed(
+        'topics that lose all messages',
+        await view.topicsOn(group, ({ shares }) => shares.length === 1),
+        'They get empty queues on another group',
+      ),
+      ...listed(
+        'topics that lose the messages of some queues',
+        await view.topicsOn(group, ({ shares }) => shares.length > 1),
+        'Their other queues stay',
+      ),
+      ...listed(
+        'virtual hosts that lose their queues, exchanges and sessions',
+        this.#hostsOn(group),
+        'They begin empty on another group',
+      ),
+      ...remains,
+    ]
+  }
+
+  #leave(draft: Draft, group: string): void {
+    draft.delete(GROUPS, group)
+    draft.set(CLOSED_GROUPS, group, {})
+    for (const machine of this.#machinesOf(group))
+      editMachine(draft, machine, ({ members }) => ({
+        members: members.filter((each) => each.group !== group),
+      }))
+  }
+
+  /** Returns the edit for the next batch of entries that name the group. */
+  async #replacing(group: string): Promise<Edit | undefined> {
+    const view = this.#view
+    const heirs = await view.heirsOf(group)
+    const placeOf = (name: string): { group: string; id: string } => ({
+      group: rankedGroups(name, heirs)[0] ?? group,
+      id: newTopicId(view.host, name),
+    })
+    const disputes = [...view.catalogue.all(DISPUTES)].filter(([, { groups }]) => groups.includes(group))
+    const edits = [
+      ...disputes.map(
+        ([key]): Edit =>
+          (draft) => {
+            const dispute = draft.get(DISPUTES, key)
+            const groups = dispute?.groups.filter((each) => each !== group) ?? []
+            if (groups.length > 0) draft.set(DISPUTES, key, { ...dispute, groups })
+            else draft.delete(DISPUTES, key)
+          },
+      ),
+      ...this.#hostsOn(group).map(
+        (name): Edit =>
+          (draft) => {
+            const entry = draft.get(HOSTS, name)
+            if (entry?.group === group)
+              draft.set(HOSTS, name, { id: entry.id, group: placeOf(name).group, settings: entry.settings })
+          },
+      ),
+      ...(await view.topicsOn(group, () => true, BATCH_COUNT)).map(
+        (name): Edit =>
+          (draft) => {
+            const entry = draft.get(TOPICS, name)
+            const own = shareOf(entry, group)
+            if (!entry || !own) return
+            const others = entry.shares.filter((share) => share !== own)
+            const replaced = { shares: [{ ...own, ...placeOf(name) }], partitions: undefined }
+            draft.set(TOPICS, name, { ...entry, ...(others.length > 0 ? { shares: others } : replaced) })
+          },
+      ),
+    ]
+    return batchOf(edits, (draft, edit) => edit(draft))
+  }
+
+  #hostsOn(group: string): string[] {
+    return [...this.#view.catalogue.all(HOSTS)].flatMap(([name, host]) => (host.group === group ? name : []))
+  }
+
+  #machinesOf(group: string): string[] {
+    return [...this.#view.catalogue.all(MACHINES)].flatMap(([name, { members }]) =>
+      members.some((each) => each.group === group) ? name : [],
+    )
+  }
+}
