@@ -13,7 +13,7 @@ import { copyFolder } from '../harness/raft-member.ts'
 import { GUARDED, ROOT } from './guarded.ts'
 
 /** Groups with users, outside a catalogue. */
-async function separate(t: TestContext, sizes: Readonly<Record<string, number>>) {
+async function separate(t: TestContext, sizes: Readonly<Record<string, number>>, settings = {}) {
   const cluster = await JoinedCluster.start(t, {}, { ...GUARDED, haSecret: 'the secret of the members' })
   const { cli } = cluster
   cli.credentials = ROOT
@@ -26,7 +26,7 @@ async function separate(t: TestContext, sizes: Readonly<Record<string, number>>)
     await cluster.start(...groups)
     await eventually(() => run(`cluster upgrade --levels-only --dry-run --expect ${groups}`))
   }
-  for (const [group, size] of Object.entries(sizes)) await cluster.prepare(group, size)
+  for (const [group, size] of Object.entries(sizes)) await cluster.prepare(group, size, settings)
   await start(...Object.keys(sizes))
   return {
     ...{ cli, cluster, run, start },
@@ -102,6 +102,21 @@ describe('ternmq cluster upgrade', { concurrency: true }, () => {
     assert.doesNotMatch(await run('cluster upgrade --dry-run'), /differ/)
   })
 
+  it('resolves consumer groups, and lets no virtual host lose its queues [sweep]', async (t) => {
+    const { cluster, disputes, run } = await separate(t, { a: 1, b: 1 }, { amqpListenPort: '0' })
+    for (const [retries, group] of ['a', 'b'].entries()) {
+      await run(`group create billing --broker ${group} --retry-max ${retries}`)
+      await run(`vhost create shop --broker ${group}`)
+    }
+    await run('queue create work --vhost shop --broker b')
+    await run('cluster upgrade --yes')
+    assert.equal((await disputes()).length, 2)
+    assert.match(await run('cluster resolve --all --from a --yes', 1), /vhost shop has queues.* on b/)
+    await run('cluster resolve --all --from b --yes')
+    assert.equal(cluster.broker('a').groups.get('billing')?.retryMaxTimes, 1)
+    assert.match(await run('queue list --vhost shop'), /work/)
+  })
+
   it('gives a lone group a catalogue only on request', async (t) => {
     const { cluster, run } = await separate(t, { a: 1 })
     await run('cluster upgrade --yes')
@@ -166,7 +181,7 @@ describe('ternmq cluster upgrade', { concurrency: true }, () => {
       assert.equal(cluster.broker('b').topics.get('old'), undefined)
     })
 
-  it('adopts many topics while more are created', async (t) => {
+  it('adopts many topics while more are created [sweep]', async (t) => {
     const { cluster, disputes, run } = await separate(t, { a: 1, b: 1 })
     await run('topic create orders --queues 1')
     const config = cluster.broker('a').topics.get('orders')?.config ?? assert.fail()
@@ -213,7 +228,7 @@ describe('the keeper of the catalogue', { concurrency: true }, () => {
     assert.match(await run('cluster upgrade --dry-run'), /no leader responds: a\./)
   })
 
-  it('is replaced after a loss, and follows when it returns', async (t) => {
+  it('is replaced after a loss, and follows when it returns [sweep]', async (t) => {
     const { cluster, holders, run, start } = await joined(t, { a: 1, b: 1, c: 1 })
     await cluster.stop('b')
     await run('acl delete-user ann --yes')
@@ -234,7 +249,7 @@ describe('the keeper of the catalogue', { concurrency: true }, () => {
   })
 
   for (const isAlone of [false, true])
-    it(`brings no deleted user back after a restore${isAlone ? ' and further changes' : ''}`, async (t) => {
+    it(`brings no deleted user back after a restore${isAlone ? ' and further changes [sweep]' : ''}`, async (t) => {
       const { backUp, cluster, holders, run, start } = await joined(t, { a: 1, b: 1 })
       const restore = backUp('a')
       await run('acl delete-user ann --yes')

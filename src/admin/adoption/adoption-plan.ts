@@ -18,6 +18,8 @@ export interface Step {
 /** How `cluster upgrade` brings the groups of one cluster into one catalogue. */
 export interface AdoptionPlan {
   readonly keeper: string
+  /** All that respond, including those that stay outside. */
+  readonly groups: readonly string[]
   /** The keeper is first. Joined groups take part to complete an interrupted run. */
   readonly steps: readonly Step[]
   readonly differences: readonly Difference[]
@@ -66,6 +68,7 @@ export async function planAdoption(
   ]
   return {
     keeper,
+    groups: [...census.leaders.keys(), ...census.foreign],
     steps: steps.filter((step) => isNew(step) || (isKeeperReady && !failures.has(step.leader))),
     differences: differencesOf(inventories),
     obstacles: obstacles.flatMap((text) => text || []),
@@ -155,10 +158,11 @@ async function absenceNotes(
   reader: CatalogueReader | undefined,
 ): Promise<string[]> {
   const recorded = reader ? (await reader.all(GROUPS)).keys() : []
-  const down = [...new Set([...recorded, ...failures.keys()])].filter((group) => !leaders.has(group))
+  const down = [...recorded].filter((group) => !leaders.has(group) && !failures.has(group))
   return [
     !reader && 'A group that is down is not registered, and is not compared. --expect checks for that.',
     down.length > 0 && `Not compared, because no leader responds: ${down.join(', ')}.`,
+    ...[...failures].map(([group, failure]) => `${group} is not compared: ${failure}`),
     foreign.length > 0 && `Outside the catalogue: ${foreign.join(', ')}. Commands copy their changes there.`,
   ].flatMap((text) => text || [])
 }

@@ -17,11 +17,11 @@ export type Difference = Undecided & { readonly finding: string }
 
 export async function inventoryOf(leader: CatalogueReader): Promise<Inventory> {
   const digests = new Map<string, string>()
-  for (let after = ''; ; ) {
-    const { last, versions, ...facts } = await leader.call(VERSIONS, { after })
-    for (const { digest, id } of versions) digests.set(id, digest)
-    if (last === undefined) return { ...facts, group: leader.status.group, digests }
-    after = last
+  for (let cursor: number | undefined; ; ) {
+    const page: VersionPage = await leader.call(VERSIONS, { cursor })
+    for (const { digest, id } of page.versions) digests.set(id, digest)
+    cursor = page.cursor
+    if (cursor === undefined) return { ...page, group: leader.status.group, digests }
   }
 }
 

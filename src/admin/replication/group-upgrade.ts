@@ -28,7 +28,7 @@ export interface UpgradePlan extends Upgrade {
 
 interface UpgradeOrder {
   readonly ignoresAbsent: boolean
-  /** The groups that use the catalogue after the command. RocketMQ slaves keep their level, and do not block them. */
+  /** The groups whose cluster has a catalogue after the command. With a RocketMQ broker, they keep their level. */
   readonly withCatalogue: ReadonlySet<string>
 }
 
@@ -117,7 +117,8 @@ function planOf(
   const features = master?.status?.self.features
   const plan = { level, presentLevel: features?.level, address: master?.address ?? '', obstacles: [] }
   if (!master?.status) return { ...plan, state: 'blocked', obstacles: [withoutMaster(group)] }
-  if (releases.every(isRocketmq)) return { ...plan, state: 'RocketMQ' }
+  if (releases.every(isRocketmq) || (keepsRocketmq && isRocketmq(master.status.self.release)))
+    return { ...plan, state: 'RocketMQ' }
   if (group.every(({ status }) => !status || status.self.features?.levelMin === level))
     return { ...plan, state: 'current' }
   const isForTables = keepsRocketmq && releases.some(isRocketmq)

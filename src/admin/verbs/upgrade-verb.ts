@@ -93,9 +93,7 @@ async function plansOf(context: VerbContext, input: Input): Promise<Plans> {
       'invalidParameter',
       '--keeper must name a registered group, and excludes --levels-only and an address in --broker.',
     )
-  const withCatalogue = new Set(
-    catalogues.flatMap(({ steps }) => steps.map(({ leader }) => leader.status.group)),
-  )
+  const withCatalogue = new Set(catalogues.flatMap(({ groups }) => groups))
   const levels = await planUpgrades(context, brokers, { ignoresAbsent: input.ignoreAbsent, withCatalogue })
   const ofCatalogues = catalogues.flatMap(({ obstacles }) => obstacles)
   const obstacles = [

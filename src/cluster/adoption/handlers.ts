@@ -32,7 +32,7 @@ export function adoptionHandlers(own: Participant): HandlerFamily {
       return handle(call)
     })
   return {
-    ...atLeader(VERSIONS, ({ after }) => versions.page(after)),
+    ...atLeader(VERSIONS, ({ cursor }) => versions.page(cursor)),
     ...atLeader(CHECK_TRUST, ({ group }) => {
       // this broker's own copy can belong to another catalogue
       const groups = new GroupCalls(own.seat.peers, () => new EntryLog())

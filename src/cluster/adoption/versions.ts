@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { firstIndex } from '../../base/first-index.ts'
+import { MqError } from '../../base/errors.ts'
 import type { Catalogue } from '../../broker/catalogue/catalogue.ts'
 import type { Section } from '../../broker/catalogue/section.ts'
 import { USERS, type UserEntry } from '../../protocol/catalogue/access-kinds.ts'
@@ -7,6 +7,9 @@ import { DELETED, type Version, type VersionPage } from '../../protocol/catalogu
 import { disputedBy, disputeKey } from '../../protocol/catalogue/disputes.ts'
 
 const PAGE_KEYS = 500
+
+/** Interrupted commands leave their listings open. */
+const LISTINGS_MAX = 8
 
 /** Equal for two values that adoption treats as the same. See `Version.digest`. */
 export function digestOf(section: Section<unknown>, value: unknown): string {
@@ -29,21 +32,26 @@ function hashOf(field: unknown): string {
 /** Lists what a group has, so that a command can compare groups without seeing their passwords. */
 export class VersionList {
   readonly #catalogue: Catalogue
-  /** Sorted. Kept from the first page to the last. */
-  #ids: string[] | undefined
+  /** By cursor. */
+  readonly #listings = new Map<number, Iterator<string>>()
+  #lastCursor = 0
 
   constructor(catalogue: Catalogue) {
     this.#catalogue = catalogue
   }
 
-  page(after: string): VersionPage {
-    const ids = (after !== '' && this.#ids) || [...new Set(this.#allIds())].sort()
-    const from = firstIndex(0, ids.length, (index) => (ids[index] as string) > after)
-    const page = ids.slice(from, from + PAGE_KEYS)
-    this.#ids = from + PAGE_KEYS < ids.length ? ids : undefined
+  /** @throws MqError notFound */
+  page(cursor: number | undefined): VersionPage {
+    const ids = cursor === undefined ? this.#allIds() : this.#listings.get(cursor)
+    if (!ids) throw new MqError('notFound', 'the comparison was interrupted. Repeat the command')
+    this.#listings.delete(cursor ?? [...this.#listings.keys()].at(-LISTINGS_MAX) ?? 0)
+    const page: string[] = []
+    for (let next = ids.next(); !next.done; next = ids.next()) if (page.push(next.value) === PAGE_KEYS) break
+    const isFull = page.length === PAGE_KEYS
+    if (isFull) this.#listings.set(++this.#lastCursor, ids)
     return {
       versions: page.flatMap((id) => this.#versionOf(id) ?? []),
-      last: this.#ids && page.at(-1),
+      cursor: isFull ? this.#lastCursor : undefined,
       placedKinds: [...this.#catalogue.sections].flatMap(([kind, { placement }]) => (placement ? kind : [])),
       sealId: this.#sealId,
     }
@@ -55,7 +63,7 @@ export class VersionList {
     return users?.local(name)?.secret.split(':')[0]
   }
 
-  *#allIds(): Iterable<string> {
+  *#allIds(): Iterator<string> {
     const { isKeeper, sections, table } = this.#catalogue
     for (const [kind, section] of sections) {
       for (const key of section.keys()) yield disputeKey(kind, key)

@@ -17,8 +17,8 @@ export type Version = {
 
 export type VersionPage = {
   readonly versions: readonly Version[]
-  /** The field `after` of the next request. Undefined on the last page. */
-  readonly last: string | undefined
+  /** For the next request. Undefined on the last page. */
+  readonly cursor: number | undefined
   /** The kinds that need not exist at every group. */
   readonly placedKinds: readonly string[]
   /** Names the key that seals the passwords. Undefined without users. */
@@ -52,10 +52,10 @@ export type AdoptCall = {
 
 export const VERSIONS = jsonCall(
   RequestCode.TERN_LIST_VERSIONS,
-  (fields) => ({ after: fields.text('after') }),
+  (fields) => ({ cursor: fields.optionalInteger('cursor') }),
   (fields): VersionPage => ({
     versions: fields.objects('versions', (each) => ({ id: each.text('id'), digest: each.text('digest') })),
-    last: fields.optionalText('last'),
+    cursor: fields.optionalInteger('cursor'),
     placedKinds: fields.texts('placedKinds'),
     sealId: fields.optionalText('sealId'),
   }),

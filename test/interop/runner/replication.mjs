@@ -87,7 +87,7 @@ const story = {
         [isTernmq ? 'joined' : 'outside', 'keeper'],
       )
       await cli.json('topic', 'create', 'shared')
-      await eventually(async () => (await cli.json('topic', 'describe', 'shared')).length === 2)
+      await eventually(async () => (await cli.json('topic', 'route', 'shared')).length === 2)
       // the later checks restart the master
       if (isTernmq) await cli.json('cluster', 'move-catalogue', 'broker-a')
     } finally {
