@@ -1,3 +1,4 @@
+import type { UserDirectory } from '../auth/user-directory.ts'
 import { MqError, messageOf } from '../base/errors.ts'
 import { CATALOGUE } from '../base/release.ts'
 import { Scope } from '../base/scope.ts'
@@ -13,6 +14,7 @@ import type { Participation } from './catalogue/participation.ts'
 import { type SurveyParts, survey } from './catalogue/survey.ts'
 import type { Cluster } from './cluster.ts'
 import type { ClusterConfig, ClusterSettings } from './cluster-config.ts'
+import type { ProcessParts } from './process-parts.ts'
 
 /** Brokers register within this time at a NameServer that has started again. */
 const SEARCH_AGAIN_MS = 2500
@@ -24,6 +26,7 @@ const START_MS_MAX = 2000
 export class CatalogueSeat implements Seat {
   readonly broker: Broker
   readonly cluster: Cluster
+  readonly directory: UserDirectory
   readonly scope: Scope
   readonly peers: SurveyParts
   isOpen = false
@@ -31,11 +34,16 @@ export class CatalogueSeat implements Seat {
   readonly #config: ClusterConfig
   #participation: Participation | undefined
 
-  constructor(broker: Broker, cluster: Cluster, config: ClusterConfig) {
+  constructor(
+    broker: Broker,
+    cluster: Cluster,
+    { config, directory }: Pick<ProcessParts, 'config' | 'directory'>,
+  ) {
     const { catalogue, host, settings } = broker
     const { client, namesrvAddrs } = cluster
     this.broker = broker
     this.cluster = cluster
+    this.directory = directory
     this.#config = config
     this.scope = new Scope(host.clock)
     this.peers = { host, scope: this.scope, client, namesrvAddrs, clusterName: settings.brokerClusterName }

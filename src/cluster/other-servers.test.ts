@@ -33,7 +33,11 @@ async function removeWith(foreign: { code: number; remark?: string }) {
   }
   const settings = { brokerClusterName: 'Own', brokerName: 'self' }
   const others = new OtherServers(
-    { settings, host: { log: { ...SILENT_LOG, warn: () => result.warnings++ } } },
+    {
+      settings,
+      catalogue: { isJoined: false, get: () => undefined },
+      host: { log: { ...SILENT_LOG, warn: () => result.warnings++ } },
+    },
     { client: { invoke }, namesrvAddrs: ['namesrv'], memberChanges: undefined, nodes: () => [] },
   )
   assert.deepEqual(await others.changePolicies(new Map([['ann', () => new Map()]]), false), [])

@@ -6,6 +6,7 @@ import { firstFew } from '../base/written/first-few.ts'
 import type { Broker } from '../broker/broker.ts'
 import { type ClusterInfo, decodeClusterInfo, OWN_USERS_SETTING } from '../protocol/body/cluster-info.ts'
 import { javaPropertiesText, parseJavaProperties } from '../protocol/bytes/java-properties.ts'
+import { GROUPS } from '../protocol/catalogue/groups.ts'
 import { RequestCode } from '../protocol/frame/request-code.ts'
 import { ResponseCode } from '../protocol/frame/response-code.ts'
 import { fastJsonBytes } from '../protocol/json/fastjson-writer.ts'
@@ -21,6 +22,7 @@ const MASTER_ID = 0
 export type PolicyEdits = ReadonlyMap<string, (before: Policies) => Policies>
 
 interface Own {
+  readonly catalogue: Pick<Broker['catalogue'], 'get' | 'isJoined'>
   readonly settings: Pick<Broker['settings'], 'brokerClusterName' | 'brokerName'>
   readonly host: Pick<Broker['host'], 'log'>
 }
@@ -52,7 +54,7 @@ export class OtherServers {
   }
 
   /**
-   * Edits policies at the other masters of the cluster, and at NameServers with their own users. As with
+   * Edits policies at the masters of the cluster that are outside its catalogue, and at NameServers with their own users. As with
    * `ternmq acl --cluster`, NameServers keep the policies of a user that another cluster may need.
    * @param withSlaves whether slaves have their own users too
    */
@@ -115,9 +117,15 @@ export class OtherServers {
       servers.set(namesrv, 'the NameServer')
       for (const [name, address] of foreignBrokers(info, brokerClusterName)) foreign.set(name, address)
     })
+    const { catalogue } = this.#broker
+    // a NameServer that is down catches up at its start
+    if (catalogue.isJoined && missed.length < namesrvs.size) missed.length = 0
     const hasMaster = new Map([[brokerName, true]])
     for (const { address, isMaster, name } of brokers) {
-      hasMaster.set(name, hasMaster.get(name) || isMaster)
+      const group = catalogue.get(GROUPS, name)
+      // a slave can be RocketMQ's
+      if (group && (isMaster || group.isRaft)) continue
+      hasMaster.set(name, hasMaster.get(name) || isMaster || group !== undefined)
       if (isMaster ? name !== brokerName : withSlaves) servers.set(address, name)
     }
     for (const [name, has] of hasMaster) if (!has) missed.push(`${name} (it has no master)`)

@@ -1,4 +1,5 @@
 import type { UserCopies } from '../auth/user-copies.ts'
+import type { UserDirectory } from '../auth/user-directory.ts'
 import type { FileCatalogue } from '../base/file-catalogue.ts'
 import type { GroupClock } from '../base/group-clock.ts'
 import type { Endpoint, Host } from '../base/host.ts'
@@ -34,6 +35,7 @@ export interface ProcessParts {
   /** Undefined if the broker has no users, or if they are not copied. */
   readonly users: UserCopies | undefined
   readonly clearance: Clearance
+  readonly directory: UserDirectory
   readonly leaders: LeaderHistory
 }
 

@@ -47,6 +47,7 @@ export const KV_FILE = new StateFile<Namespaces>('namesrv/kvConfig.json', {
  * visible at once, and its promise resolves when it is on disk.
  */
 export class KvConfig {
+  onChange: (namespace: string) => void = () => undefined
   readonly #disk: Disk
   readonly #file: SavedState<Namespaces>
   readonly #limits: KvLimits
@@ -109,6 +110,7 @@ export class KvConfig {
     this.#open(namespace).set(copiedString(key), copiedString(value))
     this.#keyCount = keyCount
     this.#charCount = charCount
+    this.onChange(namespace)
     await this.#save()
   }
 
@@ -122,6 +124,7 @@ export class KvConfig {
     this.#namespaces.get(namespace)?.delete(key)
     this.#keyCount--
     this.#charCount -= key.length + value.length
+    this.onChange(namespace)
     await this.#save()
   }
 

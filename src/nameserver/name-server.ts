@@ -58,9 +58,9 @@ export const NAMESRV_SETTINGS_FILE = new StateFile<object>('namesrv/dynamic.json
  * connections. NameServers do not communicate with each other; brokers register with all of them.
  */
 export class NameServer {
+  readonly kv: KvConfig
   readonly #options: NameServerOptions
   readonly #config: NamesrvConfig
-  readonly #kv: KvConfig
   readonly #routes: RouteTable
   readonly #startedMs: number
   #scan: Timer | undefined
@@ -80,7 +80,7 @@ export class NameServer {
       file.readInto((content) => this.#config.restore(content))
     }
     KV_FILE.at(host.disk, kvConfigPath).mend(host)
-    this.#kv = new KvConfig(host.disk, kvConfigPath)
+    this.kv = new KvConfig(host.disk, kvConfigPath)
     this.#routes = new RouteTable(this.#config.values)
     this.#routes.onLeftovers = () => void this.#sweep()
     this.#startedMs = host.clock.monoMs()
@@ -97,7 +97,7 @@ export class NameServer {
     sendToPeer: SendToPeer = unreachable,
     listedFor: TopicPort['listedFor'] = () => undefined,
   ): HandlerFamily {
-    const [routes, kv, config] = [this.#routes, this.#kv, this.#config]
+    const [routes, kv, config] = [this.#routes, this.kv, this.#config]
     const { directPort = 0, host, mayChangeConfig } = this.#options
     const direct = new DirectRoutes({ membersOf: (name) => routes.membersOf(name), directPort })
     const { values: settings } = config
@@ -144,7 +144,7 @@ export class NameServer {
   async stop(): Promise<void> {
     this.#scan?.cancel()
     this.#scan = undefined
-    await this.#kv.settled()
+    await this.kv.settled()
   }
 
   #keep(content: object): void {

@@ -40,15 +40,20 @@ export class ServerList {
   }
 
   /**
-   * Returns the first response, with any code. Several servers may get the request.
+   * Returns the first response, with any code, but a busy one only if no other comes. Several servers may get the request.
    * @throws the last error when all servers have failed
    */
   invoke(command: Omit<CommandParts, 'opaque'>): Promise<RemotingCommand> {
+    let busy: RemotingCommand | undefined
     return this.first(async (address) => {
       const response = await this.#parts.client.invoke(address, command, REQUEST_TIMEOUT_MS)
+      if (response.code === ResponseCode.SYSTEM_BUSY) {
+        busy = response
+        throw new MqError('busy', `NameServer ${address} is busy: ${response.remark}`)
+      }
       if (response.code !== ResponseCode.GO_AWAY) return response
       throw new MqError('shuttingDown', `NameServer ${address} is shutting down`)
-    })
+    }).catch((error) => busy ?? Promise.reject(error))
   }
 
   /**

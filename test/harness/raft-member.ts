@@ -31,6 +31,8 @@ export class RaftMember {
   aheadMs = 0
   /** Replaces the machine's clock and `aheadMs`, from its next start on. */
   clock: Clock | undefined
+  /** What its process runs, from its next start on. */
+  runs = { hasNamesrv: false, hasBroker: true }
   #plug = new Plug()
 
   constructor(settings: Readonly<Record<string, string>>) {
@@ -86,7 +88,7 @@ export class RaftMember {
     const flags = { ...this.settings, ...changed }
     const line = { flags, file: undefined, isInsecureOpen: false, environment: {} }
     const config = await loadConfig(host, { ...line, moreProtocols: this.moreProtocols })
-    const system = new System({ host, config, processId: 1, hasNamesrv: false, hasBroker: true })
+    const system = new System({ host, config, processId: 1, ...this.runs })
     await system.start()
     this.system = system
   }

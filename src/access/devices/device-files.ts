@@ -8,6 +8,7 @@ import type { WrittenFile } from '../../base/written/text.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { DeviceSettings } from './device-settings.ts'
 
+const CLEARANCE_POLL_MS = 50
 const SETTING_OF = { passwords: 'mqttPasswordFile', rules: 'mqttAclFile' } as const
 const FLAG_OF = { passwords: '--password-file', rules: '--acl-file' } as const
 
@@ -32,13 +33,18 @@ export class DeviceFiles {
     }
   }
 
-  watch(broker: Broker): void {
+  /** @param isCleared whether the broker knows that it is in no catalogue, or has caught up with it */
+  watch(broker: Broker, isCleared: () => boolean): void {
     if (this.#kinds.length === 0) return
     const isReplica = broker.role.isSlave
+    const { catalogue, scope } = broker
+    const importAll = async (): Promise<void> => {
+      while (!scope.isClosed && !(isCleared() && (catalogue.changes || !catalogue.isJoined)))
+        await scope.sleep(CLEARANCE_POLL_MS)
+      await Promise.all(this.#kinds.map((kind) => this.#import(broker, kind, isReplica)))
+    }
     const serving = (): void => {
-      broker.devices.startupImport = Promise.all(
-        this.#kinds.map((kind) => this.#import(broker, kind, isReplica)),
-      )
+      broker.devices.startupImport = importAll()
     }
     broker.queues.listen({ serving })
     if (broker.queues.isServing) serving()

@@ -41,6 +41,8 @@ interface PlanParts {
   readonly caller: string | undefined
   /** Users that have only hashes. They stay within their broker name, so other servers need not have them. */
   readonly hashed: ReadonlySet<string>
+  /** Whether it gets users and permissions from the catalogue, through another broker. Default: false. */
+  readonly isRepresented?: boolean | undefined
   /** Only for a slave or a NameServer: selects the changes of users and permissions. It gets no others. */
   readonly accepts?: (change: Change, username: string) => boolean
 }
@@ -77,6 +79,7 @@ export class BrokerPlan {
     const applies = (change: Change): boolean => {
       const { what, name } = change
       if (what === 'topic' || what === 'group') return !this.isUsersOnly
+      if (parts.isRepresented) return false
       const username = what === 'user' ? name : usernameOf(partsOf(name)[0])
       return !foreign.includes(username) && (parts.accepts?.(change, username) ?? true)
     }
@@ -144,7 +147,7 @@ export class BrokerPlan {
 
   /** Like `of`, for only the users and permissions of a slave or a NameServer. */
   forUsersOf(broker: BrokerAddress, accepts: NonNullable<PlanParts['accepts']>): Promise<BrokerPlan> {
-    return BrokerPlan.of({ ...this.#parts, broker, accepts }, this.#held)
+    return BrokerPlan.of({ ...this.#parts, broker, accepts, isRepresented: false }, this.#held)
   }
 
   /** Users whose password in the file has no effect: brokers do not return theirs for a comparison. */

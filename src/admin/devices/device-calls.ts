@@ -2,6 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import { decodeHostReport } from '../../protocol/body/host-reports.ts'
 import type { BrokerAddress, BrokerChoice, Fields } from '../cluster/cluster.ts'
 import { text } from '../option.ts'
+import { JoinedServers, oncePerCatalogue } from '../users/joined-servers.ts'
 import type { VerbContext } from '../verb.ts'
 
 export const needs = 'Only TernMQ brokers from 0.7 on have device users.'
@@ -12,16 +13,18 @@ export const brokerOptions = {
 }
 
 /** Returns at least one broker. */
-export async function deviceBrokers(
-  context: VerbContext,
-  choice: BrokerChoice,
-): Promise<readonly BrokerAddress[]> {
+async function deviceBrokers(context: VerbContext, choice: BrokerChoice): Promise<readonly BrokerAddress[]> {
   const masters = await context.cluster.masters(choice)
   if (masters.length === 1) return masters
   const served = await Promise.all(masters.map(({ address }) => context.dialects.servedAt(address)))
   const serving = masters.filter((_, index) => served[index]?.some(({ name }) => name === 'mqtt'))
   if (serving.length > 0) return serving
   throw new MqError('invalidParameter', 'No running master has mqttListenPort. Choose one with --broker.')
+}
+
+/** The brokers that must get a change. */
+export async function changedBrokers(context: VerbContext, choice: BrokerChoice): Promise<BrokerAddress[]> {
+  return oncePerCatalogue(await deviceBrokers(context, choice), await JoinedServers.of(context, choice))
 }
 
 /** Asks the first broker. The other options of the verb are the header fields. */
@@ -41,7 +44,7 @@ export async function changeDevices(
   input: BrokerChoice & Fields,
 ): Promise<boolean> {
   const { broker, cluster, ...fields } = input
-  const brokers = await deviceBrokers(context, { broker, cluster })
+  const brokers = await changedBrokers(context, { broker, cluster })
   const responses = await Promise.all(
     brokers.map(({ address }) => context.cluster.broker(address, code, fields)),
   )

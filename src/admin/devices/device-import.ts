@@ -11,7 +11,7 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { flag, text } from '../option.ts'
 import { counted } from '../output/rows.ts'
 import { type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
-import { brokerOptions, deviceBrokers, needs } from './device-calls.ts'
+import { brokerOptions, changedBrokers, needs } from './device-calls.ts'
 
 /** A file is the body of one frame. */
 const FILE_MIB_MAX = 15
@@ -42,7 +42,7 @@ export const deviceImport: Verb = verb('device', 'import', {
     if (dryRun) return { ...table(files.flatMap(contentRows)), failure }
     if (failure && prune) throw new MqError('invalidParameter', `${failure} Nothing was changed.`)
     const rows: Row[] = []
-    for (const { address, brokerName: broker } of await deviceBrokers(context, choice))
+    for (const { address, brokerName: broker } of await changedBrokers(context, choice))
       for (const { content, entries, kind, path } of files) {
         const fields = { kind, prune: prune || kind === 'rules' }
         const { body } = await context.cluster.broker(

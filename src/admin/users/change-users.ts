@@ -52,9 +52,10 @@ export async function changeUsers(
     else if (!isRemoval && !(await hashedUsersAt(context.cluster, changed)).has(username))
       servers.miss(server.brokerName, 'it lacks the user, which ternmq acl create-user adds')
   await servers.awaitSlaves()
+  if (changed.length === 0) servers.missThoseBehind()
   const failure = servers.failure(changed)
   if (failure !== undefined) throw new MqError('refused', failure)
-  return { names: namesOf(changed), brokers: changed.filter((each) => servers.masters.includes(each)).length }
+  return { names: namesOf(changed), brokers: servers.groupsAmong(changed) }
 }
 
 async function tryEach(

@@ -2,9 +2,13 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { type Cluster, isForbidden } from '../cluster/cluster.ts'
 import { heldAcl } from '../cluster-file/acl-file.ts'
 
-/** Whether a slave states that it copies the users of its master. Releases before 0.5.0 state nothing. */
-export async function copiesUsers(cluster: Cluster, slave: string): Promise<boolean> {
-  return (await cluster.broker(slave, RequestCode.AUTH_LIST_USER)).extFields.isCopy === 'true'
+/** Whether a server copies the users of its master, and its catalogues. Releases before 0.5.0 state nothing. */
+export async function userSourcesOf(
+  cluster: Cluster,
+  address: string,
+): Promise<{ isCopy: boolean; clusterIds: string[] }> {
+  const { catalogues, isCopy } = (await cluster.broker(address, RequestCode.AUTH_LIST_USER)).extFields
+  return { isCopy: isCopy === 'true', clusterIds: catalogues?.split(',') ?? [] }
 }
 
 /**

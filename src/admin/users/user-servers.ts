@@ -6,8 +6,9 @@ import { namesOf } from '../output/rows.ts'
 import { reportOf } from '../replication/replication-report.ts'
 import { pause, type VerbContext } from '../verb.ts'
 import { foreignUsers } from './foreign-users.ts'
+import { JoinedServers, oncePerCatalogue } from './joined-servers.ts'
 import { namesrvsWithUsers } from './namesrv-users.ts'
-import { copiesUsers, hasCopiedUsers } from './slave-users.ts'
+import { hasCopiedUsers, userSourcesOf } from './slave-users.ts'
 
 /** How long slaves may take to copy a change. */
 const COPY_MS_MAX = 5000
@@ -35,7 +36,11 @@ export interface UserPlaces extends BrokerChoice {
 
 /** The servers that a change of users or policies must reach, and those that it has missed. */
 export class UserServers {
+  /** One of them stands for all brokers of its catalogue. */
   readonly masters: readonly BrokerAddress[]
+  /** All of them. The represented ones come first, because a change of users can lock the caller out of them. */
+  readonly chosenMasters: readonly BrokerAddress[]
+  readonly #joined: readonly JoinedServers[]
   readonly #context: VerbContext
   /** Each slave with the address of its master. */
   readonly #slaves = new Map<BrokerAddress, string>()
@@ -44,9 +49,17 @@ export class UserServers {
   /** Each NameServer with the users that must stay as they are. */
   readonly #namesrvs = new Map<BrokerAddress, ReadonlySet<string>>()
 
-  private constructor(context: VerbContext, masters: readonly BrokerAddress[]) {
+  private constructor(
+    context: VerbContext,
+    masters: readonly BrokerAddress[],
+    joined: readonly JoinedServers[],
+  ) {
     this.#context = context
-    this.masters = masters
+    this.#joined = joined
+    this.masters = oncePerCatalogue(masters, joined)
+    this.chosenMasters = masters.toSorted(
+      (one, other) => Number(this.isRepresented(other)) - Number(this.isRepresented(one)),
+    )
   }
 
   /**
@@ -56,14 +69,13 @@ export class UserServers {
   static async of(context: VerbContext, places: UserPlaces): Promise<UserServers> {
     const { cluster } = context
     const chosen = await cluster.chosen(places)
-    const servers = new UserServers(
-      context,
-      chosen.some(isMaster) ? chosen.filter(isMaster) : await cluster.masters(places),
-    )
-    for (const { brokerName } of slavesWithoutMaster(chosen))
-      servers.miss(brokerName, 'it has no running master')
+    const masters = chosen.some(isMaster) ? chosen.filter(isMaster) : await cluster.masters(places)
+    const joined = await JoinedServers.of(context, places)
+    const servers = new UserServers(context, masters, joined)
+    for (const slave of slavesWithoutMaster(chosen))
+      if (!joined.some((each) => each.has(slave))) servers.miss(slave.brokerName, 'it has no running master')
     for (const text of missingBrokers(chosen, places.expect ?? '')) servers.miss('an expected broker', text)
-    for (const master of servers.masters) await servers.#findSlaves(master, chosen)
+    for (const master of masters) await servers.#findSlaves(master, chosen)
     if (places.withNamesrv !== false && places.broker === undefined)
       await servers.#findNamesrvs(places.withNamesrv ? undefined : places.cluster)
     return servers
@@ -72,6 +84,25 @@ export class UserServers {
   /** The slaves and NameServers that have users of their own. */
   get others(): BrokerAddress[] {
     return [...this.#slaves.keys(), ...this.#namesrvs.keys()].filter((server) => !this.#copying.has(server))
+  }
+
+  /** Whether a master gets the change from another one. */
+  isRepresented({ address }: BrokerAddress): boolean {
+    return !this.masters.some((each) => each.address === address)
+  }
+
+  /** How many groups these servers stand for. */
+  groupsAmong(servers: readonly BrokerAddress[]): number {
+    const sizeOf = (server: BrokerAddress): number =>
+      this.#joined.find(({ master }) => master === server)?.running.length || 1
+    return servers.reduce((sum, each) => sum + (this.masters.includes(each) ? sizeOf(each) : 0), 0)
+  }
+
+  /** For a command that has found nothing to change: it may repeat one that has not reached all servers. */
+  missThoseBehind(): void {
+    if (this.hasMissed) return
+    for (const name of this.#joined.flatMap(({ behind }) => behind))
+      this.miss(name, 'it is unreachable, and lacks earlier changes')
   }
 
   isNamesrv(server: BrokerAddress): boolean {
@@ -135,7 +166,9 @@ export class UserServers {
     for (const replica of replicas) {
       const slave = { ...replica, brokerName: `${replica.brokerName} at ${replica.address}` }
       await this.#ask(slave, async () => {
-        if (await copiesUsers(cluster, slave.address)) this.#copying.add(slave)
+        const { clusterIds, isCopy } = await userSourcesOf(cluster, slave.address)
+        if (this.#isFollowing(clusterIds)) return
+        if (isCopy) this.#copying.add(slave)
         this.#slaves.set(slave, master.address)
       })
     }
@@ -148,14 +181,24 @@ export class UserServers {
     // otherwise each change would fail while one machine of a group is down, together with its NameServer
     const othersHaveNone = found.length === 0 && failures.size < cluster.client.admin.namesrvAddresses.length
     for (const [name, reason] of failures)
-      if (othersHaveNone) warn(`${name} was left out: ${reason}`)
+      if (othersHaveNone || this.#joined.some((each) => each.hasNamesrvs))
+        warn(`${name} was left out: ${reason}`)
       else this.miss(name, reason)
     for (const server of found)
       await this.#ask(server, async () => {
+        if (
+          this.#joined.length > 0 &&
+          this.#isFollowing((await userSourcesOf(cluster, server.address)).clusterIds)
+        )
+          return
         const foreign =
           onlyCluster === undefined ? [] : await foreignUsers(cluster, server.address, onlyCluster)
         this.#namesrvs.set(server, new Set(foreign))
       })
+  }
+
+  #isFollowing(clusterIds: readonly string[]): boolean {
+    return this.#joined.some(({ clusterId }) => clusterIds.includes(clusterId))
   }
 
   async #ask({ brokerName }: BrokerAddress, ask: () => Promise<void>): Promise<void> {

@@ -16,6 +16,7 @@ import { lagRow } from '../groups/group-progress.ts'
 import { flag, integer, moment, required, text, timeMs } from '../option.ts'
 import { counted, namesOf, timeCells } from '../output/rows.ts'
 import { settingChanged, settingRows, settingsTable } from '../output/setting-rows.ts'
+import { JoinedServers, oncePerCatalogue } from '../users/joined-servers.ts'
 import { done, JsonOnly, type Row, shownNames, table, type Value, type Verb, verb } from '../verb.ts'
 import { choice, groupsOf, systemTopics } from './topic-verbs.ts'
 
@@ -107,9 +108,11 @@ const set = verb('broker', 'set', {
     name: 'updateBrokerConfig',
     flags: { ...brokerFlags, 'k,key': 'name', 'v,value': 'value', 'a,updateAllBroker': '' },
   },
-  async run({ cluster }, input) {
+  async run(context, input) {
+    const { cluster } = context
     const body = Buffer.from(javaPropertiesText([[input.name, input.value]]))
-    const masters = await cluster.masters(input)
+    const joined = input.name === 'quotas' ? await JoinedServers.of(context, input) : []
+    const masters = oncePerCatalogue(await cluster.masters(input), joined)
     const responses: RemotingCommand[] = []
     for (const { address } of masters)
       responses.push(await cluster.broker(address, RequestCode.UPDATE_BROKER_CONFIG, {}, body))

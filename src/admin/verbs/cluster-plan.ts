@@ -43,9 +43,12 @@ export class ClusterPlan {
     const whole = new ClusterPlan(context, servers)
     const { plans } = whole
     const hashed = await hashedUsersAt(cluster, servers?.masters ?? [])
-    for (const broker of servers?.masters ?? (await cluster.masters(input)))
+    for (const broker of servers?.chosenMasters ?? (await cluster.masters(input)))
       try {
-        plans.push(await BrokerPlan.of({ cluster, broker, file, rules: input, caller, hashed }))
+        const isRepresented = servers?.isRepresented(broker)
+        plans.push(
+          await BrokerPlan.of({ cluster, broker, file, rules: input, caller, hashed, isRepresented }),
+        )
       } catch (error) {
         if (!isSilence(error)) throw error
         whole.#fail(broker, error)
@@ -113,6 +116,7 @@ export class ClusterPlan {
     // the steps above need the NameServers, and the file may replace the caller's secret there
     if (applied.length > 0) await applyAll(this.plans.filter(({ isUsersOnly }) => isUsersOnly))
     await this.#servers?.awaitSlaves()
+    if (this.plans.every(({ made }) => made.length === 0)) this.#servers?.missThoseBehind()
     return { notes, failure: this.#servers?.failure(applied.map(({ broker }) => broker)) }
   }
 

@@ -1,3 +1,4 @@
+import type { UserDirectory } from '../../auth/user-directory.ts'
 import type { Scope } from '../../base/scope.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { Keeper } from '../../broker/catalogue/keeper.ts'
@@ -17,6 +18,7 @@ import type { SurveyParts } from './survey.ts'
 export interface Seat {
   readonly broker: Broker
   readonly cluster: Cluster
+  readonly directory: UserDirectory
   readonly settings: ClusterSettings
   /** Closes when the broker begins to stop. */
   readonly scope: Scope

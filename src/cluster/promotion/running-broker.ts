@@ -265,7 +265,7 @@ export class RunningBroker {
       store: broker.store,
       ownAddress: endpointText(broker.settings.advertised),
     })
-    const seat = new CatalogueSeat(broker, cluster, config)
+    const seat = new CatalogueSeat(broker, cluster, this.#parts)
     this.#seat = seat
     await seat.prepare()
     ports.opened(broker, cluster)

@@ -174,7 +174,7 @@ export class MemberBroker {
     const { clearance, direct, membership, signer } = parts
     const registration = { ...setup.registration(broker), group: parts.group }
     this.cluster = new Cluster(broker, { turn, signer, direct, registration, membership, clearance })
-    this.seat = new CatalogueSeat(broker, this.cluster, config)
+    this.seat = new CatalogueSeat(broker, this.cluster, parts)
   }
 
   #copyRule(parts: MemberParts): CopyRule {

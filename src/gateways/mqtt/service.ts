@@ -3,6 +3,7 @@ import type { Connection } from '../../base/host.ts'
 import { counter, gauge, type Metric, one } from '../../base/metric.ts'
 import { readMappings } from '../../broker/bridge/sessions/topic-mappings.ts'
 import type { Broker } from '../../broker/broker.ts'
+import type { Cluster } from '../../cluster/cluster.ts'
 import { MQTT_ADDRESS_INFO, MQTT_MARKS_INFO, MQTT_WARNING_INFO } from '../../protocol/model/port-facts.ts'
 import type { GatewayFactory } from '../contract/gateway.ts'
 import { ProbeMarks, ProbeWatch } from '../contract/probe-marks.ts'
@@ -50,7 +51,7 @@ export class MqttService implements Service {
     this.#files = new DeviceFiles(this.#context.host, this.#context.settings)
   }
 
-  opened(broker: Broker): void {
+  opened(broker: Broker, { clearance }: Cluster): void {
     broker.sessions.limits = limitsOf(this.#context.settings)
     broker.bridge.sessions.mappings = readMappings(this.#context.settings.mqttTopicMappings) ?? []
     // offline sessions and wills get their permits from the gateway, also at a group without the port
@@ -59,7 +60,7 @@ export class MqttService implements Service {
     }
     broker.queues.listen({ serving })
     serving()
-    this.#files?.watch(broker)
+    this.#files?.watch(broker, () => clearance.isChecked && clearance.isCleared)
   }
 
   async load(): Promise<GatewayFactory> {

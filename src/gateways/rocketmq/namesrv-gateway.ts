@@ -3,30 +3,39 @@ import type { Endpoint, Host } from '../../base/host.ts'
 import type { Turn } from '../../base/turn.ts'
 import type { NameServer } from '../../nameserver/name-server.ts'
 import type { HandlerFamily } from '../../protocol/frame/request.ts'
+import { ACCESS_KEY } from '../../protocol/frame/signature.ts'
 import { RemotingServer } from '../../remoting/remoting-server.ts'
-import type { RequestDispatcher } from '../../remoting/request-dispatcher.ts'
+import type { Guard, RequestDispatcher } from '../../remoting/request-dispatcher.ts'
 import type { ConnectionBudget } from '../../transport/connection-budget.ts'
 import { GuardedDispatcher, type GuardParts } from './guarded-dispatcher.ts'
 
 /** A NameServer has no messages. */
 const topicOfRecord = (): undefined => undefined
 
+interface Parts {
+  readonly host: Host
+  readonly turn: Turn
+  /** Shared by all listeners of the process. */
+  readonly budget: ConnectionBudget
+  readonly clusterName: string
+  readonly guard: GuardParts
+  /** While it waits, only the inner user is served. */
+  readonly users?: { readonly isWaiting: boolean }
+}
+
 /** Serves a NameServer on a socket. */
 export class NamesrvGateway {
-  readonly #nameServer: NameServer
+  readonly nameServer: NameServer
   readonly #dispatcher: RequestDispatcher
   readonly #server: RemotingServer
 
-  /** @param parts its budget is shared by all listeners of the process */
-  constructor(
-    nameServer: NameServer,
-    parts: { host: Host; turn: Turn; budget: ConnectionBudget; clusterName: string; guard: GuardParts },
-  ) {
+  constructor(nameServer: NameServer, parts: Parts) {
     const { guard, host, turn, budget, clusterName } = parts
-    this.#nameServer = nameServer
+    this.nameServer = nameServer
     const { clock, net, log } = host
     const dispatcher = new GuardedDispatcher({ ...guard, clusterName, topicOfRecord })
     this.#dispatcher = dispatcher
+    dispatcher.guard &&= behindGate(dispatcher.guard, parts)
     dispatcher.add(
       nameServer.handlers(
         async (peerId, question, timeoutMs) => {
@@ -72,6 +81,24 @@ export class NamesrvGateway {
 
   async close(): Promise<void> {
     await this.#server.close()
-    await this.#nameServer.stop()
+    await this.nameServer.stop()
+  }
+}
+
+function behindGate(next: Guard, { guard, host, users }: Parts): Guard {
+  return {
+    check(connection, header, bodyAt, bodyEnd) {
+      if (
+        !users?.isWaiting ||
+        guard.access.authority?.principal(header.optionalText(ACCESS_KEY) ?? '')?.isInner
+      )
+        return next.check(connection, header, bodyAt, bodyEnd)
+      // RocketMQ's clients change their NameServer only when they lose the connection
+      host.clock.after(0, () => connection.end())
+      throw new MqError(
+        'busy',
+        'this NameServer waits for the users of the catalogue. Start the brokers, or restart it with startWithoutCatalogue',
+      )
+    },
   }
 }

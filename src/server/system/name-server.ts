@@ -8,6 +8,7 @@ import { namesrvValuesOf } from '../../nameserver/namesrv-config.ts'
 import { OWN_USERS_SETTING } from '../../protocol/body/cluster-info.ts'
 import { type Config, settingNames, settingOf } from '../config/settings.ts'
 import type { SharedParts } from './shared-parts.ts'
+import type { UserGate } from './user-gate.ts'
 
 /** Creates the NameServer of a process. */
 export function makeNamesrvGateway({
@@ -20,9 +21,11 @@ export function makeNamesrvGateway({
   host,
   mayChangeSettings,
   turn,
+  users,
 }: SharedParts & {
   readonly hasBroker: boolean
   readonly hasOwnBrokers: boolean
+  readonly users: UserGate
 }): NamesrvGateway {
   const { bindAddress, brokerClusterName: clusterName, namesrvDirectPort, namesrvPort } = config.values
   const nameServer = new NameServer({
@@ -52,7 +55,7 @@ export function makeNamesrvGateway({
     sources: new Sources(auth.originKey),
     showsSetting: (name: string): boolean => config.isShown(name),
   }
-  const namesrv = new NamesrvGateway(nameServer, { guard, host, turn, budget, clusterName })
+  const namesrv = new NamesrvGateway(nameServer, { guard, host, turn, budget, clusterName, users })
   if (auth.authority) namesrv.add(auth.handlers)
   return namesrv
 }

@@ -42,6 +42,7 @@ import { Histories } from './histories.ts'
 import { listenersOf } from './listeners-setup.ts'
 import { makeNamesrvGateway } from './name-server.ts'
 import type { SharedParts } from './shared-parts.ts'
+import { UserGate } from './user-gate.ts'
 
 export interface SystemOptions {
   readonly host: Host
@@ -82,6 +83,7 @@ export class System {
   readonly #budget: ConnectionBudget
   #storeDisk: LockedDisk | undefined
   #auth: Auth | undefined
+  #userGate: UserGate | undefined
   #histories: Histories | undefined
   #alerts: LazyAlerts | undefined
   #running: RunningBroker | undefined
@@ -121,7 +123,8 @@ export class System {
     try {
       if (this.#options.hasBroker) await this.#takeStore()
       const shared = this.#sharedParts(await this.#openAuth())
-      if (this.#options.hasNamesrv) await this.#startNamesrv(shared)
+      this.#userGate = new UserGate(shared, this.#options.hasBroker ? this.clearance : undefined)
+      if (this.#options.hasNamesrv) await this.#startNamesrv(shared, this.#userGate)
       if (this.#options.hasBroker) {
         const parts = this.#processParts(shared, await this.#openPorts(shared))
         await (shared.config.values.enableDLegerCommitLog
@@ -154,9 +157,9 @@ export class System {
     return this.#budget.memory
   }
 
-  /** The users who can log in. Undefined without authentication, and early in the start. */
+  /** The users who can log in. Undefined without authentication, and until they are current. */
   get users(): Authority | undefined {
-    return this.#auth?.users
+    return this.#userGate?.isWaiting ? undefined : this.#auth?.users
   }
 
   /** See `Auth.originKey`. */
@@ -216,6 +219,7 @@ export class System {
     await this.listeners?.close()
     this.#member = undefined
     await this.namesrv?.close()
+    await this.#userGate?.close()
     await this.#histories?.close()
     await this.#auth?.close()
     this.#storeDisk?.release()
@@ -334,15 +338,16 @@ export class System {
     return this.#auth?.authority !== undefined || isLocalPeer(peer)
   }
 
-  async #startNamesrv(parts: SharedParts): Promise<void> {
+  async #startNamesrv(parts: SharedParts, users: UserGate): Promise<void> {
     const { config, hasBroker, hasOwnBrokers = hasBroker } = this.#options
-    const namesrv = makeNamesrvGateway({ ...parts, hasBroker, hasOwnBrokers })
+    const namesrv = makeNamesrvGateway({ ...parts, hasBroker, hasOwnBrokers, users })
     this.namesrv = namesrv
     const listen = (setting: 'namesrvPort' | 'namesrvDirectPort'): Promise<Endpoint> => {
       const at = { host: config.values.bindAddress, port: config.values[setting] }
       return listenFor({ what: 'the NameServer', setting }, at, () => namesrv.listen(at))
     }
     this.namesrvEndpoint = await listen('namesrvPort')
+    users.follow(namesrv.nameServer.kv, this.namesrvEndpoint.port, this.namesrvAddrs())
     if (config.values.namesrvDirectPort > 0) await listen('namesrvDirectPort')
   }
 
@@ -385,6 +390,7 @@ export class System {
       signer: auth.signer,
       direct: new DirectAddresses({}),
       users: auth.copies,
+      directory: auth.directory,
       clearance: this.clearance,
       leaders: histories.leaders,
     }

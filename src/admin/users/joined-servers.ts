@@ -1,0 +1,82 @@
+import type { Overview } from '../../protocol/catalogue/overview.ts'
+import { CatalogueReader } from '../catalogue/catalogue-reader.ts'
+import { type BrokerAddress, type BrokerChoice, isMaster } from '../cluster/cluster.ts'
+import type { VerbContext } from '../verb.ts'
+
+/** The brokers that get a change of users, policies, quotas or devices from their catalogue. */
+export class JoinedServers {
+  /** The master that takes the change for all. It has the names of all running groups. */
+  readonly master: BrokerAddress
+  readonly running: readonly string[]
+  readonly #overview: Overview
+
+  private constructor(master: BrokerAddress, overview: Overview) {
+    this.running = overview.groups.flatMap(({ liveness, name }) => (liveness === 'live' ? name : []))
+    this.master = { ...master, brokerName: this.running.join(', ') || master.brokerName }
+    this.#overview = overview
+  }
+
+  /**
+   * Returns one for each catalogue of the chosen masters, and warns of the groups that are down.
+   * @throws ClientError
+   */
+  static async of({ cluster, warn }: VerbContext, choice: BrokerChoice): Promise<JoinedServers[]> {
+    const masters = (await cluster.chosen(choice)).filter(isMaster)
+    const found: JoinedServers[] = []
+    for (const name of new Set(masters.map((each) => each.cluster))) {
+      const reader = await CatalogueReader.find(cluster, {
+        broker: choice.broker,
+        cluster: name || undefined,
+      })
+      if (!reader) continue
+      const overview = await reader.overview()
+      const { address, status } = reader
+      const joined = masters.filter(
+        (each) => each.cluster === name && overview.groups.some((group) => group.name === each.brokerName),
+      )
+      const master = masters.find((each) => each.address === address) ?? joined[0]
+      if (!master) continue
+      found.push(new JoinedServers(master, overview))
+      if (choice.broker !== undefined && overview.groups.length > 1)
+        warn(`${choice.broker} is in a catalogue, so changes apply to all brokers of ${status.clusterName}`)
+      for (const each of [...overview.groups, ...overview.watchers])
+        if (overview.problem === '' && ['down', 'waiting'].includes(each.liveness))
+          warn(`${each.name} is ${each.liveness}, and gets changes before it serves clients again`)
+    }
+    return found
+  }
+
+  get clusterId(): string {
+    return this.#overview.clusterId
+  }
+
+  /** The servers that may be running without an earlier change. */
+  get behind(): string[] {
+    const { groups, revision, watchers } = this.#overview
+    return [...groups, ...watchers].flatMap(({ applied, liveness, name }) =>
+      liveness === 'unreachable' && applied < revision ? name : [],
+    )
+  }
+
+  get hasNamesrvs(): boolean {
+    return this.#overview.watchers.some(({ address }) => address !== '')
+  }
+
+  has({ address, brokerName, cluster }: BrokerAddress): boolean {
+    return (
+      address === this.master.address ||
+      (cluster === this.master.cluster && this.#overview.groups.some(({ name }) => name === brokerName))
+    )
+  }
+}
+
+/** Replaces the masters of each catalogue by one. */
+export function oncePerCatalogue(
+  masters: readonly BrokerAddress[],
+  joined: readonly JoinedServers[],
+): BrokerAddress[] {
+  return [
+    ...masters.filter((master) => !joined.some((each) => each.has(master))),
+    ...joined.map(({ master }) => master),
+  ]
+}

@@ -1,0 +1,66 @@
+import { messageOf } from '../../base/errors.ts'
+import { endpointText } from '../../base/written/address.ts'
+import type { Clearance } from '../../cluster/clearance.ts'
+import type { UserWatchers } from '../../cluster/users/user-watchers.ts'
+import type { KvConfig } from '../../nameserver/kv-config.ts'
+import { CATALOGUE_NAMESPACE } from '../../protocol/catalogue/status.ts'
+import { advertisedHost } from '../config/addresses.ts'
+import type { SharedParts } from './shared-parts.ts'
+
+/** Keeps the NameServer and the dashboard from accepting users who were revoked while their process was down. */
+export class UserGate {
+  readonly #parts: SharedParts
+  readonly #clearance: Clearance | undefined
+  #isExpecting: boolean
+  #watchers: UserWatchers | undefined
+  #isOpen = false
+  #isClosed = false
+
+  /** @param clearance undefined without a broker */
+  constructor(parts: SharedParts, clearance: Clearance | undefined) {
+    this.#parts = parts
+    this.#clearance = clearance
+    this.#isExpecting = parts.auth.directory.wasShared || parts.config.values.catalogueGroup !== ''
+  }
+
+  get isWaiting(): boolean {
+    const { auth, config } = this.#parts
+    if (this.#isOpen || !auth.accounts || config.values.startWithoutCatalogue) return false
+    const clearance = this.#clearance?.isChecked ? this.#clearance : undefined
+    this.#isOpen = (clearance?.isCleared ?? this.#watchers?.isCaughtUp) === true
+    return !this.#isOpen && (this.#isExpecting || clearance !== undefined)
+  }
+
+  /** Lets a NameServer without a broker follow the clusters whose keepers have marked it, now or later. */
+  follow(kv: KvConfig, port: number, namesrvAddrs: readonly string[]): void {
+    const { auth, config, host } = this.#parts
+    if (this.#clearance || !auth.accounts) return
+    const clusterNames = (): string[] => [...(kv.list(CATALOGUE_NAMESPACE)?.keys() ?? [])]
+    const update = async (): Promise<void> => {
+      const { UserWatchers } = await import('../../cluster/catalogue-code.ts')
+      if (this.#isClosed) return
+      const own = advertisedHost(config.values)
+      const address = endpointText({ host: own, port })
+      const name = `NameServer ${endpointText({ host: config.values.machineName || own, port })}`
+      const { directory, signer } = auth
+      this.#watchers ??= new UserWatchers({ ...this.#parts, address, directory, name, namesrvAddrs, signer })
+      this.#watchers.follow(clusterNames())
+      auth.view = this.#watchers.view
+      if (clusterNames().length === 0) this.#isExpecting = false
+    }
+    kv.onChange = (namespace) => {
+      if (namespace === CATALOGUE_NAMESPACE)
+        update().catch((error) =>
+          host.log.error({ error: messageOf(error) }, 'the NameServer cannot follow the catalogue'),
+        )
+    }
+    if (clusterNames().length === 0) return
+    this.#isExpecting = true
+    kv.onChange(CATALOGUE_NAMESPACE)
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    await this.#watchers?.close()
+  }
+}
