@@ -18,8 +18,10 @@ import { moveMembers, moverHandlers } from './operations/moves/mover-service.ts'
 import { OperationService } from './operations/operation-service.ts'
 import { relayClients } from './relay/relay-clients.ts'
 import { shareTopics } from './topics/share-topics.ts'
+import { recordSeeds, resealUsers } from './users/user-upkeep.ts'
 
 export { Watcher } from './catalogue/watcher.ts'
+export { UserWatchers } from './users/user-watchers.ts'
 
 const operations = new OperationService((own) => [
   ...machineOperations(keeperViewOf(own)),
@@ -28,9 +30,9 @@ const operations = new OperationService((own) => [
 
 const whenJoined: Extensions['whenJoined'] = []
 
-const whileLeading: Extensions['whileLeading'] = [relayClients, keepMembers, moveMembers]
+const whileLeading: Extensions['whileLeading'] = [relayClients, keepMembers, moveMembers, recordSeeds]
 
-const whileKeeping: Extensions['whileKeeping'] = [markNameServers, operations.drive]
+const whileKeeping: Extensions['whileKeeping'] = [markNameServers, operations.drive, resealUsers]
 
 const handlers: Extensions['handlers'] = [adoptionHandlers, groupHandlers, operations.handlers, moverHandlers]
 

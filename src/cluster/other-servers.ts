@@ -121,11 +121,13 @@ export class OtherServers {
     // a NameServer that is down catches up at its start
     if (catalogue.isJoined && missed.length < namesrvs.size) missed.length = 0
     const hasMaster = new Map([[brokerName, true]])
-    for (const { address, isMaster, name } of brokers) {
+    const outside = brokers.filter(({ isMaster, name }) => {
       const group = catalogue.get(GROUPS, name)
       // a slave can be RocketMQ's
-      if (group && (isMaster || group.isRaft)) continue
-      hasMaster.set(name, hasMaster.get(name) || isMaster || group !== undefined)
+      return !(group && (isMaster || group.isRaft))
+    })
+    for (const { address, isMaster, name } of outside) {
+      hasMaster.set(name, hasMaster.get(name) || isMaster || catalogue.get(GROUPS, name) !== undefined)
       if (isMaster ? name !== brokerName : withSlaves) servers.set(address, name)
     }
     for (const [name, has] of hasMaster) if (!has) missed.push(`${name} (it has no master)`)

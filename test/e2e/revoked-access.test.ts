@@ -23,7 +23,7 @@ async function start(t: TestContext) {
   await run('topic create orders --broker b --queues 1')
   await run('acl create-user admin --password admin --type Super')
   const api = new ManagementClient(
-    cluster.leader('a').system?.listeners?.port('management').endpoint?.port ?? 0,
+    cluster.leader('a').system?.listeners?.port('amqpManagement').endpoint?.port ?? 0,
   )
   for (const user of [...REVOKED, 'kept']) {
     await run(`acl create-user ${user} --password ${user}`)

@@ -30,7 +30,7 @@ describe('users, quotas and devices of a catalogue', () => {
   })
 
   it('reach a later group from Kafka and from commands, and replace the quotas of its settings', async (t) => {
-    const { cluster, run } = await guardedCluster(
+    const { cli, cluster, run } = await guardedCluster(
       t,
       { a: 1, b: 1 },
       { kafkaListenPort: '0', mqttListenPort: '0' },
@@ -39,7 +39,8 @@ describe('users, quotas and devices of a catalogue', () => {
     await root.ask(AlterUserScramCredentials, { upsertions: [upsertionOf('eve', 'of-eve', 512)] })
     const { results } = await root.ask(CreateAcls, { creations: [aclOf('Allow Write on Topic:t', 'eve')] })
     assert.equal(results[0]?.errorMessage, null)
-    await run('broker set quotas pull\ttopic:t\t5/s')
+    assert.doesNotMatch(await run('broker set quotas pull\ttopic:t\t5/s', 1), /recorded/)
+    await cli.json('broker', 'set', 'quotas', 'pull topic:t 5/s')
     const changes = [{ key: 'producer_byte_rate', value: 1000 }]
     await root.ask(AlterClientQuotas, { entries: [{ entity: [{ type: 'user', name: 'eve' }], changes }] })
     await run('device set-password meter --password p')
@@ -47,7 +48,7 @@ describe('users, quotas and devices of a catalogue', () => {
     const added = cluster.leader('c')
     await logIn(t, addressAt(added.system, 'kafka'), { accessKey: 'eve', secretKey: 'of-eve' })
     assert.match(await run('acl list --broker c'), /User:eve.*Topic:t/)
-    assert.match(await run('broker config quotas --broker c --json'), /topic:t.*5\/s; send client:eve 1000B/)
+    assert.match(await run('broker config --broker c --json'), /topic:t.*5\/s; send client:eve 1000B/)
     assert.match(added.log.join(), /quotas of the cluster replace/)
     assert.deepEqual([...cluster.broker('c').devices.passwords.names()], ['meter'])
     await run('device delete-user meter --yes')
@@ -100,11 +101,11 @@ describe('users, quotas and devices of a catalogue', () => {
 
   it('reach a slave without haSecret, which waits if it returns without its master [sweep]', async (t) => {
     const tls = { ...MUTUAL_TLS, tlsServerMode: 'permissive', tlsServerNeedClientAuth: 'optional' }
-    const { cluster, run } = await guardedCluster(t, { a: 1, b: 1 }, tls)
+    const { cli, cluster, run } = await guardedCluster(t, { a: 1, b: 1 }, tls)
     await cluster.add('b', 1, { brokerRole: 'SLAVE', brokerId: '1' })
     const [master = assert.fail(), slave = assert.fail()] = cluster.members('b')
     await run('acl create-user shop --password p')
-    await run('broker set quotas pull\ttopic:t\t5/s')
+    await cli.json('broker', 'set', 'quotas', 'pull topic:t 5/s')
     assert.ok(secretAt(slave, 'shop') && slave.broker?.quotas.has('pull'))
     await cluster.stop('b')
     await run('acl delete-user shop --yes')

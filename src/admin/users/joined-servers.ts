@@ -1,4 +1,4 @@
-import type { Overview } from '../../protocol/catalogue/overview.ts'
+import type { FollowerState, Overview } from '../../protocol/catalogue/overview.ts'
 import { CatalogueReader } from '../catalogue/catalogue-reader.ts'
 import { type BrokerAddress, type BrokerChoice, isMaster } from '../cluster/cluster.ts'
 import type { VerbContext } from '../verb.ts'
@@ -39,9 +39,8 @@ export class JoinedServers {
       found.push(new JoinedServers(master, overview))
       if (choice.broker !== undefined && overview.groups.length > 1)
         warn(`${choice.broker} is in a catalogue, so changes apply to all brokers of ${status.clusterName}`)
-      for (const each of [...overview.groups, ...overview.watchers])
-        if (overview.problem === '' && ['down', 'waiting'].includes(each.liveness))
-          warn(`${each.name} is ${each.liveness}, and gets changes before it serves clients again`)
+      for (const { liveness, name: server } of stoppedIn(overview))
+        warn(`${server} is ${liveness}, and gets changes before it serves clients again`)
     }
     return found
   }
@@ -52,8 +51,8 @@ export class JoinedServers {
 
   /** The servers that may be running without an earlier change. */
   get behind(): string[] {
-    const { groups, revision, watchers } = this.#overview
-    return [...groups, ...watchers].flatMap(({ applied, liveness, name }) =>
+    const { revision } = this.#overview
+    return serversIn(this.#overview).flatMap(({ applied, liveness, name }) =>
       liveness === 'unreachable' && applied < revision ? name : [],
     )
   }
@@ -68,6 +67,17 @@ export class JoinedServers {
       (cluster === this.master.cluster && this.#overview.groups.some(({ name }) => name === brokerName))
     )
   }
+}
+
+/** Watchers without an address have no users. */
+function serversIn({ groups, watchers }: Overview): FollowerState[] {
+  return [...groups, ...watchers.filter(({ address }) => address !== '')]
+}
+
+function stoppedIn(overview: Overview): FollowerState[] {
+  // without the keeper, the change fails
+  const all = overview.problem === '' ? serversIn(overview) : []
+  return all.filter(({ liveness }) => liveness === 'down' || liveness === 'waiting')
 }
 
 /** Replaces the masters of each catalogue by one. */

@@ -124,7 +124,9 @@ export class UserServers {
 
   /** Notes the error of a change. It is no miss if a slave has ignored the change because it copies its users. */
   fail(server: BrokerAddress, error: Error): void {
-    if (this.#slaves.has(server) && error instanceof ClientError && error.code === 'notMaster')
+    const isIgnored = error instanceof ClientError && error.code === 'notMaster'
+    // a NameServer can have begun to follow the catalogue during the command
+    if (isIgnored && (this.#slaves.has(server) || (this.isNamesrv(server) && this.#joined.length > 0)))
       this.#copying.add(server)
     else this.miss(server.brokerName, error.message)
   }

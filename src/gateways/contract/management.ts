@@ -49,6 +49,8 @@ export interface BrokerConfigPort {
    *   only be set at the start
    */
   change(texts: ReadonlyMap<string, string>): readonly string[]
+  /** @throws MqError badSetting if `change` would refuse this value of `quotas` */
+  checkQuotas(text: string): void
   /** Whether this client may change settings. */
   mayChange(peer: Peer): boolean
 }

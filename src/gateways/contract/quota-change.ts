@@ -1,5 +1,4 @@
 import type { Catalogue } from '../../broker/catalogue/catalogue.ts'
-import { parseQuotaRules } from '../../broker/quotas/quota-rules.ts'
 import { QUOTAS } from '../../protocol/catalogue/access-kinds.ts'
 import type { BrokerConfigPort } from './management.ts'
 
@@ -11,14 +10,14 @@ export const QUOTAS_SETTING = 'quotas'
  */
 export async function changeQuotas(
   catalogue: Catalogue,
-  config: Pick<BrokerConfigPort, 'change' | 'properties'>,
+  config: Pick<BrokerConfigPort, 'change' | 'checkQuotas' | 'properties'>,
   edit: (rules: string) => string,
 ): Promise<void> {
   const own = config.properties()[QUOTAS_SETTING] ?? ''
   if (!catalogue.isJoined) return void config.change(new Map([[QUOTAS_SETTING, edit(own)]]))
   await catalogue.change((draft) => {
     const text = edit(draft.get(QUOTAS, '')?.text ?? own).trim()
-    parseQuotaRules(text)
+    config.checkQuotas(text)
     draft.set(QUOTAS, '', { text })
   })
 }

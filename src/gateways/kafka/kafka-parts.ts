@@ -64,7 +64,7 @@ export interface CallWatcher {
 export interface ServerAdmin {
   /** Undefined without `authenticationEnabled`. */
   readonly accounts: AccountAdmin | undefined
-  readonly config: Pick<BrokerConfigPort, 'properties' | 'change' | 'mayChange'>
+  readonly config: Pick<BrokerConfigPort, 'properties' | 'change' | 'checkQuotas' | 'mayChange'>
   readonly others: Pick<OtherServers, 'changePolicies' | 'changeSetting'>
 }
 

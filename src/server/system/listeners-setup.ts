@@ -45,6 +45,7 @@ function managementOf(
       dynamicNames: namesOf(config.table).filter((name) => settingOf(name, config.table).isDynamic),
       properties: () => config.shown(),
       change: (texts) => changeSettings(parts, texts),
+      checkQuotas: (text) => void settingOf('quotas', config.table).parse('quotas', text),
       mayChange: mayChangeSettings,
     },
     accounts: auth.accounts,

@@ -9,6 +9,7 @@ export class TestServerAdmin implements ServerAdmin {
   readonly others: ServerAdmin['others'] = { changePolicies: async () => [], changeSetting: async () => [] }
   readonly config: ServerAdmin['config'] = {
     properties: () => this.settings,
+    checkQuotas: () => undefined,
     mayChange: () => this.isClientLocal,
     change: (texts) => {
       Object.assign(this.settings, Object.fromEntries(texts))

@@ -26,6 +26,8 @@ class FakeConfig implements BrokerConfigPort {
     return []
   }
 
+  checkQuotas(): void {}
+
   mayChange({ address }: { readonly address: string }): boolean {
     return address.startsWith('127.')
   }
