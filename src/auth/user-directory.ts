@@ -38,7 +38,7 @@ export class UserDirectory {
   catalogue: UserCatalogue | undefined
   /** The users of the settings that wait for the catalogue. Those of a start outside a catalogue have no edit. */
   readonly seeds: Map<string, UserEdit | undefined> = new Map()
-  onSeed: () => void = () => undefined
+  onSeed: (usernames: readonly string[]) => void = () => undefined
   readonly tables: UserTables
   /** Whether the stored users came from a catalogue. They may have been revoked since. */
   readonly wasShared: boolean
@@ -87,7 +87,7 @@ export class UserDirectory {
   seed(usernames: readonly string[], edit: UserEdit): Promise<undefined> | undefined {
     for (const name of usernames) this.seeds.set(name, this.wasShared || this.isShared ? edit : undefined)
     if (!this.isShared) return this.change(usernames, edit)
-    this.onSeed()
+    this.onSeed(usernames)
     return undefined
   }
 

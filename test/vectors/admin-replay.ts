@@ -242,6 +242,7 @@ export class AdminReplay {
         version: DATA_VERSION_ZERO,
         properties: () => ({ brokerName: broker.settings.brokerName }),
         change: () => [],
+        checkQuotas: () => undefined,
         mayChange: () => true,
       }),
     }

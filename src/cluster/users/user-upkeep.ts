@@ -12,31 +12,30 @@ const RETRY_MS = 1000
 export function recordSeeds(participant: Participant, scope: Scope): void {
   const { catalogue, host } = participant.broker
   const { directory } = participant.seat
-  const record = async (): Promise<void> => {
-    const seeds = new Map(directory.seeds)
-    const isKnown = (name: string): boolean => catalogue.table.log.entry(USERS.name, name) !== undefined
-    const known = [...seeds.keys()].filter(isKnown)
-    if (known.length > 0)
-      host.log.info(
-        { user: known[0], count: known.length },
-        'the settings have no effect on users that the cluster has or had. Use ternmq acl or ternmq definitions import',
-      )
-    await editEach(
-      participant,
-      scope,
-      [...seeds.keys()].filter((name) => !isKnown(name)),
-      (draft, name) => {
-        if (draft.revisionOf(USERS, name) > 0) return
-        const edit = seeds.get(name)
-        const entry = directory.entries.get(name) ?? (edit && directory.edited(name, undefined, edit))
-        if (entry) draft.set(USERS, name, entry)
-        // it was deleted before this group joined
-        else draft.delete(USERS, name)
-      },
-    )
+  const isKnown = (name: string): boolean => catalogue.table.log.entry(USERS.name, name) !== undefined
+  const record = (names: readonly string[]): void => {
+    const unknown = names.filter((name) => !isKnown(name))
+    void editEach(participant, scope, unknown, (draft, name) => recordSeed(directory, draft, name))
   }
-  directory.onSeed = () => void record()
-  void record()
+  directory.onSeed = (names) => {
+    const user = names.find(isKnown)
+    if (user !== undefined)
+      host.log.info(
+        { user },
+        'a start does not change users that the cluster has or had. Use ternmq definitions import for that',
+      )
+    record(names)
+  }
+  record([...directory.seeds.keys()])
+}
+
+function recordSeed(directory: UserDirectory, draft: Draft, name: string): void {
+  if (draft.revisionOf(USERS, name) > 0) return
+  const edit = directory.seeds.get(name)
+  const entry = directory.entries.get(name) ?? (edit && directory.edited(name, undefined, edit))
+  if (entry) draft.set(USERS, name, entry)
+  // it was deleted before this group joined
+  else draft.delete(USERS, name)
 }
 
 /** After a change of the inner credentials, the keeper seals the secrets of its users with the new key. */

@@ -159,7 +159,12 @@ export class System {
 
   /** The users who can log in. Undefined without authentication, and until they are current. */
   get users(): Authority | undefined {
-    return this.#userGate?.isWaiting ? undefined : this.#auth?.users
+    return this.userProblem ? undefined : this.#auth?.users
+  }
+
+  /** Why the NameServer and the dashboard refuse all users. */
+  get userProblem(): string | undefined {
+    return this.#userGate?.isWaiting ? 'the NameServer waits for the users of the catalogue' : undefined
   }
 
   /** See `Auth.originKey`. */

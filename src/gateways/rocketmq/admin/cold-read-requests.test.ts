@@ -27,6 +27,7 @@ async function setUp(t: TestContext) {
       Object.assign(cold, Object.fromEntries(texts))
       return []
     },
+    checkQuotas: () => undefined,
     mayChange: ({ address }) => address.startsWith('127.'),
   })
   const counts: (number | string)[] = []

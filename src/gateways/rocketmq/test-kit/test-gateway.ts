@@ -25,6 +25,7 @@ const NO_CONFIG = {
   version: { counter: 0, stateVersion: 0, timestamp: 0 },
   properties: () => ({}),
   change: () => [],
+  checkQuotas: () => undefined,
   mayChange: () => false,
 }
 
