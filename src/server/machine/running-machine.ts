@@ -19,6 +19,9 @@ import { Supervisor } from './supervisor.ts'
 /** Time for an empty machine to find an entry of its name. */
 const LOOKUP_MS = 1500
 
+/** The NameServer finds the keeper within this time after its start. */
+const USERS_MS = 12_000
+
 interface Parts {
   readonly host: Host
   readonly config: LiveConfig
@@ -111,6 +114,16 @@ export class RunningMachine implements MemberRunner {
    * @returns the problem if that takes too long
    */
   async untilReady(): Promise<string | undefined> {
+    const problem = await this.#untilBrokers()
+    if (problem === undefined) await waitUntil(this.#parts.host.clock, () => !this.#userProblem, USERS_MS)
+    return problem ?? this.#userProblem
+  }
+
+  get #userProblem(): string | undefined {
+    return this.#parts.servers().system.userProblem
+  }
+
+  async #untilBrokers(): Promise<string | undefined> {
     if (this.#state.replicas > 0) return this.supervisor.untilLeaders()
     if (this.#state.members.some((member) => this.failureOf(member) !== '')) return this.problem()
     if (this.#state.members.length > 0) return this.supervisor.untilCleared()
@@ -120,7 +133,9 @@ export class RunningMachine implements MemberRunner {
 
   /** Why clients cannot use some brokers in other processes. Undefined if they can use all. */
   async problem(): Promise<string | undefined> {
-    return this.#hasStarted ? (this.#absence ?? this.supervisor.problem()) : STARTING
+    return this.#hasStarted
+      ? (this.#absence ?? (await this.supervisor.problem()) ?? this.#userProblem)
+      : STARTING
   }
 
   /** Called when the machine is known to be in a catalogue. */
