@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { it } from 'node:test'
+import { it, type TestContext } from 'node:test'
 import { connect } from 'amqplib'
 import { connectAsync } from 'mqtt'
 import { callOf } from '#ternmq/admin/calls/call.ts'
@@ -10,9 +10,12 @@ import type { Client } from '#ternmq/client/index.ts'
 import type { Fields, Schema } from '#ternmq/dashboard/api/fields.ts'
 import { openApiDocument } from '#ternmq/dashboard/api/openapi.ts'
 import { results } from '#ternmq/dashboard/api/results.ts'
+import { MACHINES } from '#ternmq/protocol/catalogue/machines.ts'
+import { OPERATIONS } from '#ternmq/protocol/catalogue/operations.ts'
 import { DIALECTS } from '#ternmq/server/dialects.ts'
 import { type GroupBroker, groupOf } from '../harness/broker-group.ts'
 import { until } from '../harness/eventually.ts'
+import { JoinedCluster } from '../harness/joined-cluster.ts'
 import { TestSystem, untilTopic } from '../harness/test-system.ts'
 import { GUARDED, ROOT } from './guarded.ts'
 
@@ -86,6 +89,38 @@ function callerOf(client: Client): (words: string, options?: Json) => Promise<An
 async function leaveTransaction(client: Client): Promise<void> {
   const producer = client.transactionProducer({ group: 'shop', check: () => 'unknown' })
   await producer.send({ topic: 'payments', body: 'm' }, () => 'unknown')
+}
+
+async function callOperations(t: TestContext): Promise<void> {
+  const cluster = await JoinedCluster.start(t, { a: 1, b: 1 })
+  const call = callerOf(await cluster.client())
+  await call('cluster balance')
+  await call('cluster drain-group', { name: 'b', preview: true })
+  await cluster.broker('a').catalogue.change((draft) => {
+    const endless = {
+      type: 'unknown',
+      title: '',
+      changes: [],
+      needs: [],
+      plan: '{}',
+      startedMs: 1,
+      endedMs: 0,
+    }
+    draft.set(OPERATIONS, '1', { ...endless, state: 'running' })
+    draft.set(MACHINES, 'm', {
+      zone: '',
+      host: '127.0.0.1',
+      peerPort: 0,
+      state: 'draining',
+      lastSerial: 0,
+      members: [],
+    })
+  })
+  await call('cluster activate-machine', { machine: 'm' })
+  await call('cluster operations')
+  await call('cluster cancel', { id: 1 })
+  await call('cluster drain-machine', { machine: 'm', preview: true })
+  await call('cluster forget-machine', { machine: 'm', preview: true })
 }
 
 const SETTINGS = {
@@ -266,6 +301,9 @@ it('the OpenAPI document describes the result of each offered verb', async (t) =
     await call('broker promote', { slave: slave.address, force: true })
     await call('broker leaders')
   })
+
+  await call('cluster add-group', { preview: true })
+  await t.test('in a catalogue', callOperations)
 
   assert.deepEqual([...problems], [])
   assert.deepEqual(Object.keys(results).sort(), offers.map(({ words }) => words).sort())

@@ -9,7 +9,9 @@ export class OperationCalls {
   readonly #cluster: Cluster
   #address: string | undefined
 
-  constructor(cluster: Cluster) {
+  /** @param address of the leader, if it is known */
+  constructor(cluster: Cluster, address?: string) {
+    this.#address = address
     this.#cluster = cluster
   }
 

@@ -1,5 +1,6 @@
 import { sizeText } from '../../base/written/amounts.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { CatalogueReader } from '../catalogue/catalogue-reader.ts'
 import { OperationCalls } from '../operations/operation-calls.ts'
 import { OPERATION_OPTIONS } from '../operations/operation-start.ts'
 import { awaitOperation, operationIn } from '../operations/operation-wait.ts'
@@ -14,7 +15,9 @@ const list = verb('cluster', 'operations', {
   options: {},
   empty: 'There are no operations.',
   async run({ clock, cluster }) {
-    const operations = await new OperationCalls(cluster).list()
+    const reader = await CatalogueReader.find(cluster)
+    if (!reader) return { ...table([]), empty: 'No running broker reports a catalogue to this user.' }
+    const operations = await new OperationCalls(cluster, reader.address).list()
     const rows = operations.map(({ endedMs, id, progress, startedMs, state, title, type }) => ({
       id,
       operation: title,

@@ -18,6 +18,7 @@ import { writeOf } from '../../protocol/catalogue/commit.ts'
 import { NOWHERE, type Page, type Write } from '../../protocol/catalogue/entry.ts'
 import { EntryLog } from '../../protocol/catalogue/entry-log.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
+import { isCancelledGroup, OPERATIONS } from '../../protocol/catalogue/operations.ts'
 import type { Overview } from '../../protocol/catalogue/overview.ts'
 import type { CatalogueStatus } from '../../protocol/catalogue/status.ts'
 import type { HandlerFamily, Request, Response } from '../../protocol/frame/request.ts'
@@ -143,8 +144,16 @@ export class Participation implements Participant {
     this.remote.use(keeperGroup)
     // the entry comes first, so that each later change waits for this group
     const log = new EntryLog()
-    do log.take(await this.remote.read({ from: log.position, kinds: [GROUPS.name], waitMs: 0 }))
+    do
+      log.take(
+        await this.remote.read({ from: log.position, kinds: [GROUPS.name, OPERATIONS.name], waitMs: 0 }),
+      )
     while (!log.isWhole)
+    if (isCancelledGroup(log.all(OPERATIONS), catalogue.group))
+      throw new MqError(
+        'refused',
+        `adding ${catalogue.group} was cancelled. Run ternmq cluster add-group again, or choose another brokerName`,
+      )
     const draft = new SharedDraft(log)
     draft.set(GROUPS, catalogue.group, { state: 'active', ...draft.get(GROUPS, catalogue.group), ...facts })
     if ((await this.link.commit(draft.commit)).isConflict)

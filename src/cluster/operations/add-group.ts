@@ -4,10 +4,11 @@ import type { Draft } from '../../broker/catalogue/section.ts'
 import { seatIn } from '../../protocol/catalogue/group-report.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import { freeSlot, MACHINES, peerAddressOf, withMember } from '../../protocol/catalogue/machines.ts'
+import { groupLock, machineLock } from '../../protocol/catalogue/operations.ts'
 import type { JsonFields } from '../../protocol/json/json-fields.ts'
 import { activeMachine, type Place, reassign, startProblem } from './assignments.ts'
 import { type ClusterView, placedGroupsOf, targetsOf } from './cluster-view.ts'
-import { groupLock, machineLock, type OperationType, type Proposal, type Step } from './operation-type.ts'
+import type { OperationType, Proposal, Step } from './operation-type.ts'
 import { MemberPlanner } from './planner/member-planner.ts'
 
 const MEMBERS_MAX = 9
@@ -129,7 +130,7 @@ function undo({ catalogue }: ClusterView, plan: Plan): Step<Plan> {
   if (catalogue.get(GROUPS, plan.group)) return { progress, end: 'done' }
   const edit = (draft: Draft): void => {
     if (draft.get(GROUPS, plan.group)) throw new MqError('busy', `${plan.group} has just joined`)
-    // the tombstone keeps a broker that is still starting from joining
+    // the tombstone makes a join that is under way fail, and `isCancelledGroup` refuses later ones
     draft.delete(GROUPS, plan.group)
     for (const place of placesOf(plan)) reassign(draft, place)
   }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import { MACHINES } from '../../protocol/catalogue/machines.ts'
-import { hasEnded } from '../../protocol/catalogue/operations.ts'
+import { hasEnded, isCancelledGroup, OPERATIONS } from '../../protocol/catalogue/operations.ts'
 import { recordedMoves } from './moves/move-plan.ts'
 import { ModelCluster } from './test-kit/model-cluster.ts'
 
@@ -202,9 +202,10 @@ describe('Driver', () => {
     await cluster.start('add-group')
     await cluster.driver.cancel(1, false)
     await settle(cluster)
+    assert.ok(isCancelledGroup(cluster.log.all(OPERATIONS), 'g0-1'))
     await cluster.start('add-group', { registered: ['g0-2'] })
-    await run(cluster, 'add-group', { name: 'new' })
-    assert.deepEqual([...cluster.groups.keys()].sort(), ['g0', 'g0-3', 'new'])
+    await run(cluster, 'add-group', { name: 'g0-1' })
+    assert.deepEqual([...cluster.groups.keys()].sort(), ['g0', 'g0-1', 'g0-3'])
     for (const [name] of cluster.log.all(MACHINES)) assert.equal(loadOf(cluster, name), 1)
     assert.equal(cluster.log.get(MACHINES, 'm3')?.members[0]?.peers, 'n0-m3:10912;n1-m4:10912;n2-m5:10912')
   })

@@ -12,6 +12,7 @@ const LOOK_AGAIN_MS = 200
 /** The cluster as the leader of the keeper sees it. */
 export function keeperViewOf(own: Participant): ClusterView {
   const { catalogue, host, scope } = own.broker
+  const known = [...catalogue.all(MACHINES)]
   const settledMs = host.clock.monoMs() + SETTLE_MS
   const { brokerClusterName, mappedFileSizeCommitLog } = own.seat.settings
   return {
@@ -23,7 +24,7 @@ export function keeperViewOf(own: Participant): ClusterView {
       for (;;) {
         const live = await liveOf(own)
         const isSettled = scope.isClosed || host.clock.monoMs() >= settledMs
-        if (isSettled || [...catalogue.all(MACHINES)].every(([name]) => live.machines.has(name))) return live
+        if (isSettled || known.every(([name]) => live.machines.has(name))) return live
         await scope.sleep(LOOK_AGAIN_MS)
       }
     },

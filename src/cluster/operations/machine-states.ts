@@ -1,9 +1,10 @@
 import { MqError } from '../../base/errors.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import { MACHINES } from '../../protocol/catalogue/machines.ts'
+import { machineLock } from '../../protocol/catalogue/operations.ts'
 import { editMachine } from './assignments.ts'
 import { type ClusterView, groupsOn, unknownMachine } from './cluster-view.ts'
-import { machineLock, type OperationType } from './operation-type.ts'
+import type { OperationType } from './operation-type.ts'
 
 /** For operations whose start does all the work. */
 const AT_ONCE: Pick<OperationType, 'readPlan' | 'step'> = {

@@ -47,14 +47,6 @@ export interface Step<Plan> {
   readonly end?: 'done' | 'cancelled' | undefined
 }
 
-export function groupLock(name: string): string {
-  return `group ${name}`
-}
-
-export function machineLock(name: string): string {
-  return `machine ${name}`
-}
-
 /** The argument of `readPlan`. */
 export function planFieldsOf({ plan, title }: Operation): JsonFields {
   return JsonFields.ofBody(Buffer.from(plan), `plan to ${title}`)

@@ -1,6 +1,7 @@
 import { problemKinds } from '../../admin/reports/problem.ts'
 import { count, decimal, listOf, objectOf, plain, type Schema, text, texts, time, yesOrNo } from './fields.ts'
 import { hostShapes } from './host-shapes.ts'
+import { operationShapes } from './operation-shapes.ts'
 import { sessionShapes } from './session-shapes.ts'
 
 const id = text('the unique id of the message')
@@ -389,6 +390,7 @@ export type ShapeName = keyof (typeof messageShapes &
   typeof brokerShapes &
   typeof userShapes &
   typeof sessionShapes &
+  typeof operationShapes &
   typeof hostShapes)
 
 /** The fields of rows and records. Generated clients name their types after the keys. */
@@ -400,4 +402,5 @@ export const shapes: Readonly<Record<ShapeName, Schema>> = {
   ...userShapes,
   ...sessionShapes,
   ...hostShapes,
+  ...operationShapes,
 }

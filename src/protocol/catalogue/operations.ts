@@ -30,6 +30,21 @@ export function hasEnded({ state }: Pick<Operation, 'state'>): boolean {
   return state === 'done' || state === 'cancelled'
 }
 
+export function groupLock(name: string): string {
+  return `group ${name}`
+}
+
+export function machineLock(name: string): string {
+  return `machine ${name}`
+}
+
+/** Whether the last operation on a group was a cancelled attempt to add it. Its brokers are then about to be stopped. */
+export function isCancelledGroup(operations: Iterable<[string, Operation]>, group: string): boolean {
+  const own = [...operations].filter(([, { changes }]) => changes.includes(groupLock(group)))
+  const last = own.sort(([one], [other]) => Number(other) - Number(one))[0]?.[1]
+  return last?.type === 'add-group' && last.state === 'cancelled'
+}
+
 /** How far an operation is. It is not stored. */
 export interface Progress {
   readonly doneCount: number

@@ -558,11 +558,11 @@ const checks = {
       'activate-machine m',
       'forget-machine m --yes',
       'balance',
-      'operations',
       'wait 1',
       'cancel 1',
     ])
       assert.match(await cli.fail('cluster', ...words.split(' ')), /in a catalogue/)
+    assert.deepEqual(await cli.value('cluster', 'operations'), [])
     if (isTernmq) assert.match((await cli.value('cluster', 'add-group', '--dry-run')).title, /first shard/)
     else assert.match(await cli.fail('cluster', 'add-group', '--dry-run'), /in a catalogue/)
     assert.match(await cli.fail('cluster', 'move-catalogue', 'broker-a'), /in a catalogue/)

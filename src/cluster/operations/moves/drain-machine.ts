@@ -1,6 +1,7 @@
 import { MqError } from '../../../base/errors.ts'
 import type { Draft } from '../../../broker/catalogue/section.ts'
 import { MACHINES } from '../../../protocol/catalogue/machines.ts'
+import { groupLock, machineLock } from '../../../protocol/catalogue/operations.ts'
 import type { JsonFields } from '../../../protocol/json/json-fields.ts'
 import { editMachine } from '../assignments.ts'
 import {
@@ -11,7 +12,7 @@ import {
   targetsOf,
   unknownMachine,
 } from '../cluster-view.ts'
-import { groupLock, machineLock, type OperationType, type Proposal } from '../operation-type.ts'
+import type { OperationType, Proposal } from '../operation-type.ts'
 import { MemberPlanner, type PlannedMove } from '../planner/member-planner.ts'
 import { DRAIN_MACHINE, type MovePlan, readMovePlan } from './move-plan.ts'
 import { memberMoves, proposalOf } from './move-proposal.ts'

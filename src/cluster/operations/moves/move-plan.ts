@@ -1,7 +1,7 @@
 import type { Catalogue } from '../../../broker/catalogue/catalogue.ts'
-import { OPERATIONS, type Operation } from '../../../protocol/catalogue/operations.ts'
+import { groupLock, OPERATIONS, type Operation } from '../../../protocol/catalogue/operations.ts'
 import type { JsonFields } from '../../../protocol/json/json-fields.ts'
-import { groupLock, planFieldsOf } from '../operation-type.ts'
+import { planFieldsOf } from '../operation-type.ts'
 
 const KINDS = ['member', 'deadMember', 'leader'] as const
 const PHASES = ['waiting', 'running', 'stopping', 'done', 'undone'] as const

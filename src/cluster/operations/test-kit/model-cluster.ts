@@ -7,7 +7,11 @@ import type { Kind } from '../../../protocol/catalogue/entry.ts'
 import { EntryLog } from '../../../protocol/catalogue/entry-log.ts'
 import { GROUPS } from '../../../protocol/catalogue/groups.ts'
 import { MACHINES, type Machine, peerAddressOf, withMember } from '../../../protocol/catalogue/machines.ts'
-import { OPERATIONS, type PlannedOperation } from '../../../protocol/catalogue/operations.ts'
+import {
+  isCancelledGroup,
+  OPERATIONS,
+  type PlannedOperation,
+} from '../../../protocol/catalogue/operations.ts'
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
 import { editMachine } from '../assignments.ts'
 import { type ClusterView, placedGroupsOf, targetsOf } from '../cluster-view.ts'
@@ -141,7 +145,7 @@ export class ModelCluster {
 
   #record(group: string, { seated }: ModelGroup): void {
     const recorded = this.log.get(GROUPS, group)?.members
-    if (!recorded && this.log.entry(GROUPS.name, group)) return
+    if (!recorded && isCancelledGroup(this.log.all(OPERATIONS), group)) return
     if (recorded?.map(({ name }) => name).join() === seated.map(({ name }) => name).join()) return
     const members = seated.map(({ machine, name }) => ({
       name,
