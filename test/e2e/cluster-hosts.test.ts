@@ -56,6 +56,22 @@ describe('virtual hosts on other groups', () => {
     )
   })
 
+  it('close with 320 when a follower or a leader on the way stops', async (t) => {
+    const cluster = await JoinedCluster.start(t, { a: 3, b: 3 }, { amqpListenPort: '0' })
+    const follower = cluster.members('b').find((member) => member !== cluster.leader('b'))
+    const leader = cluster.leader('b')
+    for (const [entry, stopped] of [
+      [follower, follower],
+      [leader, cluster.leader('a')],
+      [leader, leader],
+    ]) {
+      const connection = await connect(`amqp://${addressAt(entry?.system, 'amqp')}`)
+      await (await connection.createChannel()).assertQueue('q')
+      const [[error]] = await Promise.all([once(connection, 'close'), stopped?.stop()])
+      assert.match(String(error), /320.*shutdown/)
+    }
+  })
+
   it('keep MQTT sessions with /', async (t) => {
     const { at, cli, cluster } = await start(t)
     await cli('vhost create / --broker b')

@@ -52,13 +52,11 @@ const create = verb('vhost', 'create', {
       'its broker group (default: the first one that serves AMQP). A host without queues and sessions moves there',
     ),
   },
-  run: async (context, input) =>
-    createItem(
-      context,
-      RequestCode.TERN_CREATE_VHOST,
-      { ...input, ...(await placing(context, input, true)) },
-      `Virtual host ${input.vhost}`,
-    ),
+  async run(context, input) {
+    const place = await placing(context, input, true)
+    const title = `Virtual host ${input.vhost}${place.group ? ` on ${place.group}` : ''}`
+    return createItem(context, RequestCode.TERN_CREATE_VHOST, { ...input, ...place }, title)
+  },
 })
 
 const remove = deletion('vhost', 'delete', {

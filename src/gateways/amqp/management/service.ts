@@ -16,10 +16,12 @@ export class ManagementService implements Service {
   }
 
   async prepare(): Promise<void> {
-    const { host, settings } = this.#context
+    const { host, management, settings } = this.#context
     if (settings.amqpDefinitionsFile === '') return
     const { StartupImport } = await import('./management-code.ts')
-    this.#startup = new StartupImport(host.disk, settings.amqpDefinitionsFile)
+    this.#startup = new StartupImport(host.disk, settings.amqpDefinitionsFile, () =>
+      management.protocols().includes('amqp'),
+    )
   }
 
   opened(broker: Broker, cluster: Cluster): void {

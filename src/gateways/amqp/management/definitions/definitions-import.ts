@@ -32,6 +32,8 @@ interface Importer {
   readonly actor: Actor
   /** The virtual host for all items, in place of their own. */
   readonly vhost?: string | undefined
+  /** The group of new virtual hosts. Default: as `HostDirectory.put`. */
+  readonly group?: string | undefined
   /** Imports the items of another group there. Default: they are left out, with a warning. */
   readonly forward?: (group: string, lists: Lists) => Promise<DefinitionsReport>
 }
@@ -141,7 +143,7 @@ export class DefinitionsImport {
 
   #take(section: Section, fields: JsonFields): Promise<void> | undefined {
     if (this.#setAside(section, fields)) return undefined
-    const { actor, vhost } = this.#importer
+    const { actor, group, vhost } = this.#importer
     const { problems, taken } = this.#report
     const note = (reason: string, isFailure = false): void =>
       void problems.push({ item: titleOf(section, fields, vhost), reason, isFailure })
@@ -160,6 +162,7 @@ export class DefinitionsImport {
         ...this.#target,
         actor,
         fields,
+        group,
         hostName,
         host: () => this.#target.broker.hosts.get(hostName()),
         users: this.#users,

@@ -16,6 +16,8 @@ import { readCredential } from '../items/user-json.ts'
 export interface Item extends Target {
   readonly fields: JsonFields
   readonly actor: Actor
+  /** See `Importer.group`. */
+  readonly group: string | undefined
   readonly users: UserEditor
   /** Users of the file that were not taken. Another user with such a name must not get their permissions. */
   readonly leftUsers: Set<string>
@@ -75,14 +77,20 @@ export const SECTIONS: readonly Section[] = [
   { name: 'bindings', kind: 'binding', take: takeBinding },
 ]
 
-function takeHost({ broker, fields, warn }: Item): unknown {
+function takeHost({ broker, fields, group, warn }: Item): unknown {
   const limits = limitsAt(fields, 'limits')
-  const result = broker.hostDirectory.put(fields.text('name'), () => ({
+  const name = fields.text('name')
+  const settings = {
     ...readHost(fields),
     ...(Object.keys(limits).length > 0 && { limits }),
-  }))
-  for (const name of ['protected_from_deletion', 'tracing'])
-    if ((fields.raw(name) ?? objectAt(fields, 'metadata').raw(name)) === true) warn(`no effect: ${name}`)
+  }
+  const result = broker.hostDirectory.put(
+    name,
+    () => settings,
+    broker.hostDirectory.has(name) ? undefined : group,
+  )
+  for (const key of ['protected_from_deletion', 'tracing'])
+    if ((fields.raw(key) ?? objectAt(fields, 'metadata').raw(key)) === true) warn(`no effect: ${key}`)
   return result
 }
 

@@ -4,6 +4,7 @@ import { errnoOf, MqError, messageOf } from '../../../../base/errors.ts'
 import type { Disk } from '../../../../base/host.ts'
 import type { WrittenFile } from '../../../../base/written/text.ts'
 import { OPERATOR } from '../../../../broker/exchanges/model/clients.ts'
+import { DEFAULT_HOST } from '../../../../protocol/catalogue/hosts.ts'
 import type { Target } from '../items/target.ts'
 import { importedDigest } from '../state/imported-digest.ts'
 import { type Definitions, DefinitionsImport, hasUsers, readDefinitions } from './definitions-import.ts'
@@ -11,12 +12,14 @@ import { type Definitions, DefinitionsImport, hasUsers, readDefinitions } from '
 /** Imports `amqpDefinitionsFile` when a broker of this process first serves queues. */
 export class StartupImport {
   readonly #path: string
+  readonly #hasPort: () => boolean
   readonly #digest: string
   /** Undefined after the import. */
   #files: readonly Definitions[] | undefined
 
   /** @throws MqError badSetting, so that the broker does not start with guest in place of the file's users */
-  constructor(disk: Disk, path: string) {
+  constructor(disk: Disk, path: string, hasPort: () => boolean) {
+    this.#hasPort = hasPort
     const files = filesAt(disk, path)
     this.#path = path
     this.#files = files.map(readDefinitions)
@@ -44,9 +47,13 @@ export class StartupImport {
     const last = target.broker.feature(importedDigest)
     if (isElected && last.get() === this.#digest) this.#files = undefined
     if (!this.#files) return
-    const { problems, taken } = await new DefinitionsImport(target, { by: undefined, actor: OPERATOR }).run(
-      this.#files,
-    )
+    // all shards read the same file, and the faster one must not get the hosts
+    const group = this.#hasPort() ? undefined : target.broker.hostDirectory.elsewhere(DEFAULT_HOST)
+    const { problems, taken } = await new DefinitionsImport(target, {
+      by: undefined,
+      actor: OPERATOR,
+      group,
+    }).run(this.#files)
     for (const { isFailure, item, reason } of problems)
       if (isFailure) log.error({ item, reason }, 'a definition was not imported')
       else log.warn({ item, reason }, 'definitions were imported with a warning')
