@@ -5,9 +5,12 @@ import { connect, credentials } from 'amqplib'
 import { connectAsync } from 'mqtt'
 import { testPem, testPemPath } from '#ternmq/base/host/test-kit/test-pem.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
+import { writeSparse } from '#ternmq/store/test-kit/test-archive.ts'
 import { addressAt } from '../gateways/sites.ts'
+import { eventually } from '../harness/eventually.ts'
 import { JoinedCluster } from '../harness/joined-cluster.ts'
 import { ManagementClient } from '../harness/management-client.ts'
+import { DEFINITIONS } from './amqp-site.ts'
 
 type Row = Record<string, unknown>
 
@@ -148,6 +151,22 @@ describe('virtual hosts on other groups', () => {
     )
     await api.expect(204, `guest DELETE connections/${encodeURIComponent(String(row?.name))}`)
     assert.match(String(await closed), /320/)
+  })
+
+  it('come from amqpDefinitionsFile once, after a new group has joined', async (t) => {
+    const cluster = await JoinedCluster.start(t, { a: 1 })
+    await cluster.prepare('b', 1, { amqpListenPort: '0', amqpDefinitionsFile: '/definitions.json' })
+    const member = cluster.members('b')[0] ?? assert.fail()
+    writeSparse(member.disk, '/definitions.json', DEFINITIONS)
+    await cluster.start('b')
+    await eventually(() => assert.ok(member.log.includes('definitions imported')))
+    const { hostDirectory } = cluster.broker('a')
+    assert.equal(hostDirectory.elsewhere('shop'), 'b')
+    await cluster.stop('b')
+    await hostDirectory.delete('shop')
+    await cluster.start('b')
+    await cluster.settled()
+    assert.equal(hostDirectory.has('shop'), false)
   })
 
   it('take clients only from a broker', async (t) => {

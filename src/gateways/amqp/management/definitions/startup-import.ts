@@ -9,6 +9,8 @@ import type { Target } from '../items/target.ts'
 import { importedDigest } from '../state/imported-digest.ts'
 import { type Definitions, DefinitionsImport, hasUsers, readDefinitions } from './definitions-import.ts'
 
+const CLEARANCE_POLL_MS = 20
+
 /** Imports `amqpDefinitionsFile` when a broker of this process first serves queues. */
 export class StartupImport {
   readonly #path: string
@@ -43,9 +45,18 @@ export class StartupImport {
   }
 
   async #run(target: Target, isElected: boolean): Promise<void> {
-    const { log } = target.broker.host
+    const {
+      catalogue,
+      host: { log },
+      scope,
+    } = target.broker
+    // a new store that imports first could not join any more
+    while (!mayChange(target) && !scope.isClosed) await scope.sleep(CLEARANCE_POLL_MS)
+    if (scope.isClosed) return
+    // the start of one broker must not bring back what was deleted for all
+    const isOnce = isElected || catalogue.isJoined
     const last = target.broker.feature(importedDigest)
-    if (isElected && last.get() === this.#digest) this.#files = undefined
+    if (isOnce && last.get() === this.#digest) this.#files = undefined
     if (!this.#files) return
     // all shards read the same file, and the faster one must not get the hosts
     const group = this.#hasPort() ? undefined : target.broker.hostDirectory.elsewhere(DEFAULT_HOST)
@@ -58,9 +69,13 @@ export class StartupImport {
       if (isFailure) log.error({ item, reason }, 'a definition was not imported')
       else log.warn({ item, reason }, 'definitions were imported with a warning')
     log.info({ file: this.#path, ...taken }, 'definitions imported')
-    if (isElected) last.set(this.#digest)
+    if (isOnce) last.set(this.#digest)
     this.#files = undefined
   }
+}
+
+function mayChange({ broker: { catalogue }, cluster: { clearance } }: Target): boolean {
+  return clearance.isCleared && (!catalogue.isJoined || catalogue.changes !== undefined)
 }
 
 function filesAt(disk: Disk, given: string): WrittenFile[] {
