@@ -34,7 +34,7 @@ async function start(t: TestContext, settings: Record<string, string> = {}, bSiz
   return { cluster, at, cli, open, api: new ManagementClient(Number(at('amqpManagement').split(':')[1])) }
 }
 
-describe('virtual hosts on other groups', () => {
+describe('virtual hosts on other groups', { concurrency: true }, () => {
   it('serve AMQP without the keeper, across a leader crash, and confirm all that they store at a stop', async (t) => {
     const { cluster, open } = await start(t, {}, 3)
     await cluster.stop('a')
@@ -73,6 +73,15 @@ describe('virtual hosts on other groups', () => {
       const [[error]] = await Promise.all([once(connection, 'close'), stopped?.stop()])
       assert.match(String(error), /320.*shutdown/)
     }
+  })
+
+  it('are reached through a follower whose leader has no port', async (t) => {
+    const cluster = await JoinedCluster.start(t, { a: 1, b: 3 })
+    const follower = cluster.members('b').find((member) => member !== cluster.leader('b'))
+    await follower?.stop()
+    await follower?.start({ amqpListenPort: '0' })
+    await cluster.settled()
+    await (await connect(`amqp://${addressAt(follower?.system, 'amqp')}`)).close()
   })
 
   it('keep MQTT sessions with /', async (t) => {

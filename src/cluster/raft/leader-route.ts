@@ -60,6 +60,7 @@ export class LeaderRoute {
   }
 
   #remoteOf(peer: Peer, term: number): Remote {
+    const first = peer.report
     return {
       peer,
       term,
@@ -67,7 +68,9 @@ export class LeaderRoute {
       get isHeard() {
         return peer.isHeard
       },
-      ports: peer.report?.ports ?? {},
+      get ports() {
+        return (peer.report ?? first)?.ports ?? {}
+      },
       drainsProxied: peer.report?.needsDrain !== undefined,
       connect: (client, done, isWanted) => this.#parts.mesh.connectFor(client, peer, done, isWanted),
     }

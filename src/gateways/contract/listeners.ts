@@ -99,6 +99,7 @@ export class Listeners implements ClientPorts, LeaderWait {
   /** Takes over the ports of a broker that has left this machine. The keys are values of `portSetting`. */
   async listenAlso(ports: Readonly<Record<string, readonly NamedPort[]>>): Promise<void> {
     for (const port of this.#others) await port.listenAlso(ports[port.protocol.listener.portSetting] ?? [])
+    if (!this.#timer) this.#eachSecond()
   }
 
   /** Closes the ports of `open`. Their connections stay. */
@@ -205,7 +206,7 @@ export class Listeners implements ClientPorts, LeaderWait {
     const port = this.#all.find(({ protocol }) => protocol.name === name)
     if (port && (port.protocol.crossesGroups || !connection.isFromGroup)) port.router.accept(connection, true)
     else connection.destroy()
-    if (connection.isFromGroup && !this.#timer) this.#eachSecond()
+    if (port?.protocol.crossesGroups && !this.#timer) this.#eachSecond()
   }
 
   tick(): void {
@@ -257,6 +258,9 @@ function reportOf(port: Port, broker: Broker): ClientPorts['report'][string] {
   return {
     address: address ? endpointText(address) : '',
     directAddress: direct ? endpointText(direct) : '',
-    servesRelayed: port.isProxied && port.isServed,
+    // in a catalogue, the port of a machine can belong to a follower whose leader has none
+    get servesRelayed() {
+      return port.isProxied && (broker.catalogue.isJoined ? port.takesRoles : port.isServed)
+    },
   }
 }
