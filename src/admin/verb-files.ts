@@ -127,6 +127,18 @@ const files: readonly VerbFile[] = [
     load: async () => (await import('./verbs/keeper-verbs.ts')).keeperVerbs,
   },
   {
+    words: ['cluster'],
+    load: async () => (await import('./verbs/scaling-verbs.ts')).scalingVerbs,
+  },
+  {
+    words: ['cluster'],
+    load: async () => (await import('./verbs/drain-verbs.ts')).drainVerbs,
+  },
+  {
+    words: ['cluster'],
+    load: async () => (await import('./verbs/operation-verbs.ts')).operationVerbs,
+  },
+  {
     words: ['topic', 'group', 'client', 'broker', 'cluster'],
     load: async () => (await import('./verbs/report-verbs.ts')).reportVerbs,
   },

@@ -555,6 +555,8 @@ const checks = {
     assert.match(await cli.fail('cluster', 'resolve'), /in a catalogue/)
     for (const words of [
       'drain-machine m',
+      'drain-group g',
+      'remove-group g --yes',
       'activate-machine m',
       'forget-machine m --yes',
       'balance',
