@@ -4,10 +4,12 @@ import { CreateAcls } from '#ternmq/gateways/kafka/admin/acl-api.ts'
 import { AlterClientQuotas } from '#ternmq/gateways/kafka/admin/client-quotas.ts'
 import { AlterUserScramCredentials } from '#ternmq/gateways/kafka/admin/scram-users.ts'
 import { aclOf, upsertionOf } from '#ternmq/gateways/kafka/test-kit/test-admin.ts'
+import { DISPUTES } from '#ternmq/protocol/catalogue/disputes.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { addressAt } from '../gateways/sites.ts'
 import { eventually } from '../harness/eventually.ts'
 import { logIn } from '../harness/kafka-login.ts'
+import { TestCli } from '../harness/test-cli.ts'
 import { ROOT } from './guarded.ts'
 import { guardedCluster, secretAt } from './guarded-cluster.ts'
 import { MUTUAL_TLS } from './mutual-tls.ts'
@@ -21,12 +23,14 @@ describe('users, quotas and devices of a catalogue', () => {
     }
     cli.files.set('users.yaml', 'users: { till: { password: p } }')
     await run('apply users.yaml')
-    assert.match(await run('acl create-user shop --password p'), /Created user shop on a, b\./)
+    assert.match(await run('acl create-user shop --password p'), /Created user shop on a, b, NameServer /)
     assert.equal(creations, 2)
     for (const user of ['till', 'shop'])
       for (const server of [cluster.leader('b'), namesrv]) assert.equal(secretAt(server, user), 'p')
     assert.match(await run('acl create-user shop --password p --broker b'), /apply to all brokers/)
     assert.match(await run('acl create-user shop --password q --broker b', 1), /already exists/)
+    await cluster.broker('a').catalogue.change((draft) => draft.set(DISPUTES, 'user:shop', { groups: ['b'] }))
+    assert.match(await run('acl revoke User:shop --yes --if-exists', 1), /missed b .*cluster resolve/)
   })
 
   it('reach a later group from Kafka and from commands, and replace the quotas of its settings', async (t) => {
@@ -97,6 +101,22 @@ describe('users, quotas and devices of a catalogue', () => {
     await namesrv.start()
     const routes = { code: RequestCode.GET_BROKER_CLUSTER_INFO }
     await assert.rejects(admin.ask(namesrvAddr, routes), /waits for the users/)
+  })
+
+  it("keep the NameServer in a waiting broker's process closed, and its clients ask another one [sweep]", async (t) => {
+    const { cluster, namesrvAddr } = await guardedCluster(t, { a: 1, b: 1 })
+    const b = cluster.leader('b')
+    await cluster.stop('a', 'b')
+    b.runs = { hasNamesrv: true, hasBroker: true }
+    await b.start({ namesrvPort: '0' })
+    const own = `127.0.0.1:${b.system?.namesrvEndpoint?.port}`
+    const listAt = (namesrv: string) =>
+      Object.assign(new TestCli({ namesrv }), { credentials: ROOT }).run('broker', 'list')
+    assert.match((await listAt(own)).error, /waits for the users/)
+    for (const both of [`${own};${namesrvAddr}`, `${namesrvAddr};${own}`])
+      assert.match((await listAt(both)).out, /\bb\b/)
+    await cluster.start('a')
+    await eventually(async () => (await listAt(own)).exitCode === 0)
   })
 
   it('reach a slave without haSecret, which waits if it returns without its master [sweep]', async (t) => {

@@ -39,6 +39,7 @@ export async function changeUsers(
     )
   const all = [...servers.masters, ...servers.others.filter((server) => !kept.includes(server))]
   const { changed, errors } = await tryEach(all, (server) => make(server, servers.masters.includes(server)))
+  if (changed.length === 0) await servers.missThoseDiffering(username)
   const refusal = errors.size === all.length ? commonRefusal([...errors.values()], servers) : undefined
   if (refusal && !(HAS_USER.test(refusal.message) && (await mayBeRepeated(context.cluster, places))))
     throw refusal
@@ -52,10 +53,9 @@ export async function changeUsers(
     else if (!isRemoval && !(await hashedUsersAt(context.cluster, changed)).has(username))
       servers.miss(server.brokerName, 'it lacks the user, which ternmq acl create-user adds')
   await servers.awaitSlaves()
-  if (changed.length === 0) servers.missThoseBehind()
   const failure = servers.failure(changed)
   if (failure !== undefined) throw new MqError('refused', failure)
-  return { names: namesOf(changed), brokers: servers.groupsAmong(changed) }
+  return { names: servers.namesWith(changed), brokers: servers.groupsAmong(changed) }
 }
 
 async function tryEach(

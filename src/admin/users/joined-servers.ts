@@ -1,3 +1,5 @@
+import { USERS } from '../../protocol/catalogue/access-kinds.ts'
+import { DISPUTES, disputeKey } from '../../protocol/catalogue/disputes.ts'
 import type { FollowerState, Overview } from '../../protocol/catalogue/overview.ts'
 import { CatalogueReader } from '../catalogue/catalogue-reader.ts'
 import { type BrokerAddress, type BrokerChoice, isMaster } from '../cluster/cluster.ts'
@@ -8,11 +10,13 @@ export class JoinedServers {
   /** The master that takes the change for all. It has the names of all running groups. */
   readonly master: BrokerAddress
   readonly running: readonly string[]
+  readonly #reader: CatalogueReader
   readonly #overview: Overview
 
-  private constructor(master: BrokerAddress, overview: Overview) {
+  private constructor(master: BrokerAddress, reader: CatalogueReader, overview: Overview) {
     this.running = overview.groups.flatMap(({ liveness, name }) => (liveness === 'live' ? name : []))
     this.master = { ...master, brokerName: this.running.join(', ') || master.brokerName }
+    this.#reader = reader
     this.#overview = overview
   }
 
@@ -36,7 +40,7 @@ export class JoinedServers {
       )
       const master = masters.find((each) => each.address === address) ?? joined[0]
       if (!master) continue
-      found.push(new JoinedServers(master, overview))
+      found.push(new JoinedServers(master, reader, overview))
       if (choice.broker !== undefined && overview.groups.length > 1)
         warn(`${choice.broker} is in a catalogue, so changes apply to all brokers of ${status.clusterName}`)
       for (const { liveness, name: server } of stoppedIn(overview))
@@ -59,6 +63,11 @@ export class JoinedServers {
 
   get hasNamesrvs(): boolean {
     return this.#overview.watchers.some(({ address }) => address !== '')
+  }
+
+  /** The groups that have kept their own version of a user. */
+  async disputing(username: string): Promise<readonly string[]> {
+    return (await this.#reader.all(DISPUTES)).get(disputeKey(USERS.name, username))?.groups ?? []
   }
 
   has({ address, brokerName, cluster }: BrokerAddress): boolean {

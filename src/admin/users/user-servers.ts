@@ -45,6 +45,8 @@ export class UserServers {
   /** Each slave with the address of its master. */
   readonly #slaves = new Map<BrokerAddress, string>()
   readonly #copying = new Set<BrokerAddress>()
+  /** The NameServers that get the change from a catalogue. */
+  readonly #following: BrokerAddress[] = []
   readonly #misses: string[] = []
   /** Each NameServer with the users that must stay as they are. */
   readonly #namesrvs = new Map<BrokerAddress, ReadonlySet<string>>()
@@ -91,6 +93,12 @@ export class UserServers {
     return !this.masters.some((each) => each.address === address)
   }
 
+  /** The names of these servers, and of the NameServers that follow them. */
+  namesWith(changed: readonly BrokerAddress[]): string {
+    const isShared = this.#joined.some(({ master }) => changed.includes(master))
+    return namesOf(isShared ? [...changed, ...this.#following] : changed)
+  }
+
   /** How many groups these servers stand for. */
   groupsAmong(servers: readonly BrokerAddress[]): number {
     const sizeOf = (server: BrokerAddress): number =>
@@ -103,6 +111,16 @@ export class UserServers {
     if (this.hasMissed) return
     for (const name of this.#joined.flatMap(({ behind }) => behind))
       this.miss(name, 'it is unreachable, and lacks earlier changes')
+  }
+
+  /** Like `missThoseBehind`. Also, a group with its own version of the user can have what the asked broker lacks. */
+  async missThoseDiffering(username: string): Promise<void> {
+    this.missThoseBehind()
+    for (const joined of this.#joined)
+      await this.#ask(joined.master, async () => {
+        for (const name of await joined.disputing(username))
+          this.miss(name, 'it has its own version of the user: run ternmq cluster resolve')
+      })
   }
 
   isNamesrv(server: BrokerAddress): boolean {
@@ -191,8 +209,10 @@ export class UserServers {
         if (
           this.#joined.length > 0 &&
           this.#isFollowing((await userSourcesOf(cluster, server.address)).clusterIds)
-        )
+        ) {
+          this.#following.push(server)
           return
+        }
         const foreign =
           onlyCluster === undefined ? [] : await foreignUsers(cluster, server.address, onlyCluster)
         this.#namesrvs.set(server, new Set(foreign))
