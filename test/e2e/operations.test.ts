@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { JoinedCluster } from '../harness/joined-cluster.ts'
+import { GUARDED, ROOT } from './guarded.ts'
 
 describe('operations', () => {
   // TERN_PLAN_OPERATION, TERN_START_OPERATION, TERN_GET_OPERATIONS, TERN_CANCEL_OPERATION, TERN_GET_GROUP_REPORT
@@ -35,5 +36,18 @@ describe('operations', () => {
       code: RequestCode.TERN_GET_STORED_BYTES,
     })
     assert.match(extFields.bytes ?? '', /^\d+$/)
+  })
+
+  it('need the right to update the cluster, except for a dry run', async (t) => {
+    const cluster = await JoinedCluster.start(t, { a: 1 }, GUARDED)
+    const [root, viewer] = [cluster.cli, cluster.cli]
+    root.credentials = ROOT
+    viewer.credentials = { accessKey: 'viewer', secretKey: 'viewer-secret' }
+    await root.json('acl', 'create-user', 'viewer', '--password', 'viewer-secret')
+    assert.match((await viewer.run('cluster', 'balance')).error, /permission/i)
+    await root.json('acl', 'grant', 'User:viewer', 'Cluster:*', 'Get')
+    await viewer.json('cluster', 'balance', '--dry-run')
+    assert.match((await viewer.run('cluster', 'balance')).error, /permission/i)
+    assert.match((await viewer.run('cluster', 'cancel', '1')).error, /permission/i)
   })
 })

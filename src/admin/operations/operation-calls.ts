@@ -1,7 +1,7 @@
 import { ClientError } from '../../client/client-error.ts'
 import { decodeOperations, type OperationStatus } from '../../protocol/catalogue/operations.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
-import { CatalogueReader } from '../catalogue/catalogue-reader.ts'
+import { CatalogueReader, catalogueStatus } from '../catalogue/catalogue-reader.ts'
 import type { Cluster, Fields } from '../cluster/cluster.ts'
 
 /** Sends requests to the leader of the keeper. After an error, the next request looks for it again. */
@@ -17,12 +17,7 @@ export class OperationCalls {
 
   /** @throws ClientError refused if the cluster has no catalogue; busy while its keeper has no leader */
   async ask(code: number, fields?: Fields, body?: Buffer): Promise<Buffer> {
-    const address = this.#address ?? (await CatalogueReader.find(this.#cluster))?.address
-    if (address === undefined)
-      throw new ClientError(
-        'refused',
-        'No running broker is in a catalogue. To create one, run: ternmq cluster upgrade --keeper <broker>',
-      )
+    const address = this.#address ?? (await this.#find())
     this.#address = undefined
     const response = await this.#cluster.broker(address, code, fields, body)
     this.#address = address
@@ -31,5 +26,16 @@ export class OperationCalls {
 
   async list(): Promise<OperationStatus[]> {
     return decodeOperations(await this.ask(RequestCode.TERN_GET_OPERATIONS))
+  }
+
+  async #find(): Promise<string> {
+    const reader = await CatalogueReader.find(this.#cluster)
+    if (reader) return reader.address
+    // the search skips brokers that are silent or refuse this user, and that is the better reason
+    await catalogueStatus(this.#cluster, (await this.#cluster.firstMaster()).address)
+    throw new ClientError(
+      'refused',
+      'No running broker is in a catalogue. To create one, run: ternmq cluster upgrade --keeper <broker>',
+    )
   }
 }
