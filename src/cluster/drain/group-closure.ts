@@ -2,6 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { Closure, Topic } from '../../broker/metadata/topic-table.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
+import { DOCTOR_TOPIC } from '../../protocol/model/change-scope.ts'
 import { groupOfTopic } from '../../protocol/model/names.ts'
 
 /** Takes a draining group out of the producers' routes. It accepts those with old routes until it is drained. */
@@ -15,9 +16,9 @@ export class GroupClosure implements Closure {
     this.#sinceMs = broker.host.clock.monoMs()
   }
 
-  /** Consumers must still return messages, and operators redrive them. */
+  /** Consumers must still return messages, and operators redrive them and test the broker. */
   closes({ name }: Topic): boolean {
-    return groupOfTopic(name) === undefined
+    return groupOfTopic(name) === undefined && name !== DOCTOR_TOPIC
   }
 
   admit(topic: Topic): void {

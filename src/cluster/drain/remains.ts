@@ -9,6 +9,7 @@ import { GroupReports } from '../../broker/reports/group-reports.ts'
 import { ParkedCount } from '../../broker/reports/parked-count.ts'
 import { TimerKind } from '../../broker/timer/index/timer-entry.ts'
 import { shareOf, TOPICS } from '../../protocol/catalogue/topics.ts'
+import { DOCTOR_TOPIC } from '../../protocol/model/change-scope.ts'
 import { isLiteParent, liteRulesOf } from '../../protocol/model/lite-attributes.ts'
 import { groupOfTopic, isDlqTopic, isSystemGroup } from '../../protocol/model/names.ts'
 import type { WantedTopic } from '../../protocol/peer/copy-calls.ts'
@@ -64,7 +65,8 @@ export class Remains {
     const fed = new Set(feeds.map(({ name }) => name))
     for (const topic of topics.all()) {
       if (this.#slices.isDue(8)) await this.#slices.pause()
-      if (!topic.isSystem && !topic.isDeleted) await this.#visit(topic, fed.has(topic.name))
+      if (!topic.isSystem && !topic.isDeleted && topic.name !== DOCTOR_TOPIC)
+        await this.#visit(topic, fed.has(topic.name))
     }
     for (const feed of feeds) this.#count('feeds', source.lagOf(feed), feed.name)
     for (const { count, target } of outboxes.all) this.#count('outboxes', count, target.topic)
@@ -116,6 +118,14 @@ export class Remains {
       .flatMap((each) => (liteRulesOf(each).parent === topic ? each.groupName : []))
     for (const group of bound)
       this.#count('lite', Number((await lite.reports.lags(group, 1)).totalLagCount), `${topic} for ${group}`)
+    const family = lite.index.familyOf(topic)
+    let unread = 0
+    // a lag leaves out the lite topics that nobody has subscribed to
+    for (const { end, first, name } of bound.length > 0 ? family.queues.values() : []) {
+      if (bound.every((group) => family.offsetOf(group, name) === undefined)) unread += end - first
+      if (this.#slices.isDue()) await this.#slices.pause()
+    }
+    this.#count('lite', unread, topic)
     return bound
   }
 
