@@ -174,6 +174,7 @@ async function startParts(all: Starting): Promise<void> {
     hasNamesrv: parts.hasNamesrv,
     hasBroker,
     hasOwnBrokers: parts.hasBroker,
+    isNamesrvNew: parts.joins,
     hasDefaultPorts: true,
     hasAlerts: true,
     siblings: siblingsOf(host.random, all.line.environment),

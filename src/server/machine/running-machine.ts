@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Host } from '../../base/host.ts'
 import { waitUntil } from '../../base/wait-until.ts'
+import { CATALOGUE_NAMESPACE } from '../../protocol/catalogue/status.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import type { CommandLine } from '../config/load-config.ts'
 import type { Config } from '../config/settings.ts'
@@ -156,6 +157,7 @@ export class RunningMachine implements MemberRunner {
   async run(state: MachineState): Promise<void> {
     this.#state = state
     if (this.#hasStarted) void this.supervisor.run(await this.#plans())
+    await this.#markNamesrv()
   }
 
   async remove(member: Member): Promise<void> {
@@ -178,6 +180,14 @@ export class RunningMachine implements MemberRunner {
     this.#isStopped = true
     this.#agent?.stop()
     await Promise.all([this.#link?.close(), this.supervisor.stop()])
+  }
+
+  /** The mark makes a NameServer take its users from the catalogue. The keeper may not know the one of this machine. */
+  async #markNamesrv(): Promise<void> {
+    const kv = this.#parts.servers().system.namesrv?.nameServer.kv
+    const [cluster, { clusterId }] = [this.#config.brokerClusterName, this.#state.seen]
+    if (clusterId !== '' && kv?.get(CATALOGUE_NAMESPACE, cluster) === undefined)
+      await kv?.put(CATALOGUE_NAMESPACE, cluster, clusterId)
   }
 
   /** Why an empty machine is not in the catalogue yet. */

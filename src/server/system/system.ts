@@ -52,6 +52,8 @@ export interface SystemOptions {
   readonly hasBroker: boolean
   /** Whether this process runs a broker or starts some. Default: `hasBroker`. */
   readonly hasOwnBrokers?: boolean
+  /** Whether the brokers of other machines may not know this NameServer, so that it is asked last. Default: false. */
+  readonly isNamesrvNew?: boolean | undefined
   /** Whether optional ports open although they are not set. Default: false, as in tests. */
   readonly hasDefaultPorts?: boolean
   /** Whether the broker checks for alerts. Default: false, as in tests. */
@@ -438,7 +440,8 @@ export class System {
     const given = addressesOf(namesrvAddr)
     const own = this.namesrvEndpoint
     if (!own) return given
-    return [...new Set([endpointText({ host: localHostOf(own.host), port: own.port }), ...given])]
+    const address = endpointText({ host: localHostOf(own.host), port: own.port })
+    return [...new Set(this.#options.isNamesrvNew ? [...given, address] : [address, ...given])]
   }
 }
 
