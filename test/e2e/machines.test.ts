@@ -23,7 +23,7 @@ describe('a single broker', () => {
     await machine.start()
     await machine.run('message send orders alone')
     assert.ok(!existsSync(`${machine.dir}/ternmq/machine.json`))
-    await machine.run('cluster upgrade --yes')
+    await machine.run('cluster upgrade --keeper broker-a --yes')
     await machine.operate('add-group extra --wait')
     assert.deepEqual(machine.startedGroups, ['extra'])
     await backUp()

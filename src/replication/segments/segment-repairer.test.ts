@@ -3,13 +3,16 @@ import { describe, it } from 'node:test'
 import { EXTRAS, ExtrasFlag } from '../../protocol/message/record-extras.ts'
 import { recordsIn } from '../../protocol/message/record-scan.ts'
 import { TestStore } from '../../store/test-kit/test-store.ts'
+import { CopyLimit } from '../copy-limit.ts'
 import { TestGroup } from '../test-kit/test-group.ts'
 import { SegmentRepairer } from './segment-repairer.ts'
 
 const QUEUE = { topic: 'state', queueId: 0 }
 
 /** A master and its slave. Only the master has compacted a key and its tombstone away. */
-async function pair(): Promise<{ group: TestGroup; source: TestStore; copy: TestStore; stop: () => void }> {
+async function pair(
+  bytesPerSecond = (): number => 0,
+): Promise<{ group: TestGroup; source: TestStore; copy: TestStore; stop: () => void }> {
   const group = new TestGroup()
   const { master, test: source } = await group.master()
   const { slave, test: copy } = group.slave()
@@ -27,7 +30,8 @@ async function pair(): Promise<{ group: TestGroup; source: TestStore; copy: Test
     calls: master.calls,
     isMaster: true,
   }).start()
-  new SegmentRepairer({ ...rules, host: copy.host, store: copy.store, calls: slave.calls }).start()
+  const copyLimit = new CopyLimit(group.clock, bytesPerSecond)
+  new SegmentRepairer({ ...rules, copyLimit, host: copy.host, store: copy.store, calls: slave.calls }).start()
   await group.clock.advanceUntilSettled(Promise.all([seal(source, [1, 3]), seal(copy, [0, 1, 2, 3])]), 5000)
   return { group, source, copy, stop: () => slave.stop() }
 }
@@ -72,6 +76,22 @@ describe('the segments of a replica', () => {
       assert.equal(copy.store.damage.problem, undefined)
       assert.deepEqual(await copy.bodies(QUEUE.topic, 0), expected)
     })
+
+  it('are repaired at once, but first copied within the rate limit', async () => {
+    let rate = 1
+    const { copy, group } = await pair(() => rate)
+    const { sorted } = copy.store.damage
+    damage(copy, 1)
+    await group.clock.advance(3000)
+    assert.equal(copy.store.damage.problem, undefined)
+    sorted.isIncomplete = true
+    copy.store.segments.damage.onWaiting()
+    await group.clock.advance(5000)
+    assert.equal(sorted.isIncomplete, true)
+    rate = 0
+    await group.clock.advance(1000)
+    assert.equal(sorted.isIncomplete, false)
+  })
 
   it('are repaired after a pause if the disk was full', async (t) => {
     const { copy, group } = await pair()

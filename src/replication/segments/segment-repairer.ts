@@ -228,8 +228,8 @@ export class SegmentRepairer {
   }
 
   #limitedCalls(): Calls {
-    const { calls, copyLimit, host } = this.#parts
-    if (!copyLimit) return calls
+    const { calls, copyLimit, host, store } = this.#parts
+    if (!copyLimit || !store.damage.sorted.isIncomplete) return calls
     return {
       peers: () => calls.peers(),
       call: async (peer, name, request) => {

@@ -58,6 +58,7 @@ async function checkFiles(
     'stop that broker before the start, and wait until its process has ended',
   )
   if (isFree) report(lock, 'no process uses the store')
+  if (dir !== '' && !holdsMessages(waiting.disk, values)) return report(format, 'it has no messages')
   const opened = await examination.attempt(format, (host) => checkFormat(host, config, values))
   if (opened) report(format, `${opened.value}. ternmq store check ${rootDir} reads all messages`)
 }

@@ -63,7 +63,7 @@ export function shardsToStart(
     throw new MqError(
       'badSetting',
       `${storePathRootDir} has messages of a single ${owner}, which shards would leave out: start without --shards. ` +
-        'After ternmq cluster upgrade, it can be the first shard. If the messages are no longer needed, add --accept-fewer-shards true',
+        'Then ternmq cluster add-group makes it the first shard. If the messages are no longer needed, add --accept-fewer-shards true',
     )
   }
   return count || undefined
