@@ -180,6 +180,7 @@ export const toolTable: Readonly<Record<string, ToolTerms>> = {
   'cluster drain-machine': { about: 'Begins to move all Raft members off a running or dead machine.' },
   'cluster activate-machine': { about: 'Lets a drained machine take brokers again.' },
   'cluster forget-machine': { about: 'Deletes a drained and stopped machine from the catalogue.' },
+  'cluster drain-group': { about: 'Begins to move the sends of a broker group to the others.' },
   'cluster balance': { about: 'Begins to spread Raft leaders, or also members, evenly over the machines.' },
   'cluster cancel': { about: 'Cancels an operation of cluster_operations. Finished steps stay.' },
   'broker set': { about: 'Changes a setting of running brokers. It stays after a restart.' },
