@@ -10,6 +10,7 @@ const PARTS = {
   exporter: 'dist/monitoring/exporter/exporter-code.js',
   machine: 'dist/server/machine/machine-code.js',
   otlp: 'dist/server/http/otlp-code.js',
+  raft: 'dist/cluster/raft/running-member.js',
   ...Object.fromEntries(
     readdirSync('src/gateways')
       .filter((name) => existsSync(`src/gateways/${name}/gateway-code.ts`))
@@ -22,9 +23,11 @@ const PARTS = {
 /**
  * Returns the parts that a server uses, and the plugins for esbuild that split the code.
  * @param serverEntry entry point of the bundle that loads the parts
+ * @param builtIn names of parts that stay in that bundle, where V8 folds the constants of their imports
  */
-export function splitParts(serverEntry) {
-  const all = Object.entries(PARTS).map(([name, path]) => ({ name, entry: resolve(path) }))
+export function splitParts(serverEntry, builtIn = []) {
+  const known = Object.entries(PARTS).map(([name, path]) => ({ name, entry: resolve(path) }))
+  const all = known.filter(({ name }) => !builtIn.includes(name))
   const ofServer = reached(resolve(serverEntry), (file) => !all.some(({ entry }) => entry === file))
   const imported = new Set([...ofServer].flatMap(importsOf))
   const parts = all.filter(({ entry }) => imported.has(entry))
@@ -39,7 +42,7 @@ export function splitParts(serverEntry) {
     build.onLoad({ filter: /\.js$/ }, ({ path }) => {
       const part = parts.find(({ entry }) => entry === path)
       if (part) return { contents: loaderOf(part, ofServer), resolveDir: dirname(path) }
-      return ofServer.has(path) ? withLoaders(path, parts) : undefined
+      return ofServer.has(path) ? withLoaders(path, known, builtIn) : undefined
     })
   }
   return {
@@ -73,14 +76,15 @@ function loaderOf({ name, entry }, ofServer) {
  * Returns a module that calls the loaders of parts instead of `import()`. esbuild makes all modules lazy that an
  * `import()` reaches. Their constants and classes become variables, which V8 cannot fold into optimized code.
  */
-function withLoaders(file, parts) {
+function withLoaders(file, parts, builtIn) {
   const imports = []
   const code = readFileSync(file, 'utf8').replace(/\bimport\(['"](\.[^'"]+)['"]\)/g, (text, path) => {
     const part = parts.find(({ entry }) => entry === join(dirname(file), path))
     if (!part) return text
     const name = `loadPart${imports.length}`
-    imports.push(`import { loadPart as ${name} } from '${path}'`)
-    return `${name}()`
+    const isBuiltIn = builtIn.includes(part.name)
+    imports.push(`import ${isBuiltIn ? `* as ${name}` : `{ loadPart as ${name} }`} from '${path}'`)
+    return isBuiltIn ? `Promise.resolve(${name})` : `${name}()`
   })
   return imports.length > 0
     ? { contents: [code, ...imports].join('\n'), resolveDir: dirname(file) }

@@ -67,7 +67,7 @@ await Promise.all([
 async function bundleProgram(folder) {
   const serverParts = 'dist/server/cli/server-parts.js'
   const external = Object.keys(dependencies).filter((name) => !packages.includes(name))
-  const split = splitParts(serverParts)
+  const split = splitParts(serverParts, ['raft'])
   const bundles = await Promise.all([
     build({
       ...cached,

@@ -18,7 +18,7 @@ import type { Competitor } from '../../cluster/master-slave/competitor.ts'
 import type { ProcessParts } from '../../cluster/process-parts.ts'
 import type { Restart } from '../../cluster/promotion/role-parts.ts'
 import { type KnownMasters, RunningBroker } from '../../cluster/promotion/running-broker.ts'
-import { RunningMember } from '../../cluster/raft/running-member.ts'
+import type { RunningMember } from '../../cluster/raft/running-member.ts'
 import type { Listeners } from '../../gateways/contract/listeners.ts'
 import type { NamesrvGateway } from '../../gateways/rocketmq/namesrv-gateway.ts'
 import { DirectAddresses, type HomeBroker } from '../../remoting/direct-addresses.ts'
@@ -381,6 +381,7 @@ export class System {
   }
 
   async #startMember(parts: ProcessParts): Promise<void> {
+    const { RunningMember } = await import('../../cluster/raft/running-member.ts')
     this.#member = new RunningMember(parts)
     await this.#member.start()
     this.brokerEndpoint = this.#member.endpoint

@@ -1,4 +1,6 @@
 import { messageOf } from '#ternmq/base/errors.ts'
+// a server loads it on demand, which would take real time
+import '#ternmq/cluster/raft/running-member.ts'
 import { loadConfig } from '#ternmq/server/config/load-config.ts'
 import { System } from '#ternmq/server/system/system.ts'
 import { type Crash, Machine, type World } from '../machine/machine.ts'
