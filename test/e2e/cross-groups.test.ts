@@ -1,10 +1,12 @@
 // The groups copy with TERN_POLL_FEEDS and TERN_STORE_COPIES.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { connect } from 'amqplib'
+import { type ConfirmChannel, connect } from 'amqplib'
 import { connectAsync } from 'mqtt'
 import { eventually, until } from '../harness/eventually.ts'
 import { JoinedCluster } from '../harness/joined-cluster.ts'
+import { ROOT } from './guarded.ts'
+import { guardedCluster } from './guarded-cluster.ts'
 
 describe('bindings and filters in a catalogue', () => {
   it('exchange messages with a topic of another group, without the keeper and across a leader change', async (t) => {
@@ -52,5 +54,44 @@ describe('bindings and filters in a catalogue', () => {
       [queued, packets].map((got) => got.filter((body) => body !== 'old')),
       [all, all],
     )
+  })
+
+  it('copy once with users, and across an election at the group of the host', async (t) => {
+    const { cluster, run } = await guardedCluster(
+      t,
+      { home: 3, far: 1 },
+      { amqpListenPort: '0', haSecret: 'a-secret-of-the-group' },
+    )
+    await run('topic create orders --broker far --queues 1')
+    const withChannel = async (work: (channel: ConfirmChannel) => Promise<unknown>): Promise<void> => {
+      const address = cluster.leader('home').system?.listeners?.port('amqp').address
+      const connection = await connect(`amqp://${ROOT.accessKey}:${ROOT.secretKey}@${address}`)
+      await work(await connection.createConfirmChannel()).finally(() => connection.close())
+    }
+    const sent: string[] = []
+    for (const round of [1, 2]) {
+      await run(`message send orders ${round === 1 ? 'old' : 'meanwhile'}`)
+      await eventually(() => cluster.leader('home'))
+      await withChannel(async (channel) => {
+        await channel.assertQueue('q')
+        await channel.bindQueue('q', 'amq.topic', 'orders.#')
+        await run(`message send orders far-${round}`)
+        const bodies = Array.from({ length: 50 }, (_, index) => `${round}-${index}`)
+        for (const body of bodies)
+          channel.publish('amq.topic', 'orders', Buffer.from(body), { persistent: true })
+        await channel.waitForConfirms()
+        sent.push(`far-${round}`, ...bodies)
+      })
+      if (round === 1) await cluster.leader('home').crash()
+    }
+    const queued: string[] = []
+    const check = (): void => {
+      for (const got of [queued, cluster.leader('far').texts()])
+        assert.deepEqual(got.filter((body) => body !== 'old').sort(), [...sent, 'meanwhile'].sort())
+    }
+    await withChannel(async (channel) => {
+      await channel.consume('q', (message) => queued.push(String(message?.content)), { noAck: true })
+      await eventually(check)
+    })
   })
 })

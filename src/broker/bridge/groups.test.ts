@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { MqError } from '../../base/errors.ts'
+import { RELEASE } from '../../base/release.ts'
 import { type FeedPoll, type OutboxBatch, POLL_FEEDS } from '../../protocol/peer/copy-calls.ts'
 import type { PeerCall } from '../../protocol/peer/peer-call.ts'
 import type { Outcome } from '../../store/test-kit/test-crash.ts'
@@ -184,19 +185,23 @@ describe('to the topics of other groups', () => {
       )
   }
 
-  it('stores each confirmed message once and in order, across kills and power losses', async (t) => {
-    const pair = new Pair(t)
-    const sent: string[] = []
-    await pair.pass()
-    for (const [index, { outcome, rounds, side }] of CRASHES.entries()) {
-      sent.push(...publish(pair, index))
-      await pair.home.fixture.clock.advanceUntilSettled(pair.home.broker.queues.stored(true), 1000)
-      await pair.pass(rounds, 0)
-      await pair.crash(side, outcome)
-      await pair.pass(1)
-    }
-    await assertStored(pair, sent)
-  })
+  for (const level of [RELEASE.level, 1])
+    it(`stores each confirmed message once and in order, across kills and power losses, at level ${level}`, async (t) => {
+      const pair = new Pair(t)
+      const { features } = pair.far.broker.store
+      features.adopt({ ...features.state, level })
+      const sent: string[] = []
+      await pair.pass()
+      for (const [index, { outcome, rounds, side }] of CRASHES.entries()) {
+        sent.push(...publish(pair, index))
+        await pair.home.fixture.clock.advanceUntilSettled(pair.home.broker.queues.stored(true), 1000)
+        await pair.pass(rounds, 0)
+        await pair.crash(side, outcome)
+        await pair.pass(1)
+      }
+      await assertStored(pair, sent)
+      assert.equal(pair.far.broker.store.features.state.level, level)
+    })
 
   it('gives out nothing that a power loss can take from the queues', async (t) => {
     const pair = new Pair(t)

@@ -34,8 +34,10 @@ export async function readFrom(
  * Waits until all readable records are synced or on a replica. After a loss, other records would get their offsets.
  * @throws MqError notWritable
  */
-export async function makeDurable({ clock, confirmations, store }: BridgeParts): Promise<void> {
-  const copies = confirmations.usualCopies
+export async function makeDurable(
+  { clock, confirmations, store }: BridgeParts,
+  copies = confirmations.usualCopies,
+): Promise<void> {
   const dueMs = clock.monoMs() + store.settings.syncFlushTimeoutMs
   const outcome = await new Promise((ended) =>
     confirmations.wait({

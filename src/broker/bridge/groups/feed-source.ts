@@ -8,6 +8,7 @@ import {
   type WantedTopic,
 } from '../../../protocol/peer/copy-calls.ts'
 import type { Topic } from '../../metadata/topic-table.ts'
+import { QUEUES } from '../../queues/journal/queue-topic.ts'
 import { shuttingDown } from '../../shutting-down.ts'
 import type { QueueView } from '../../view/queue-view.ts'
 import { queueCountOf } from '../feeds/feeds.ts'
@@ -119,12 +120,12 @@ export class FeedSource {
   }
 
   async #startOf({ offset, sinceMs, view }: Place): Promise<number> {
-    const { engine, log } = this.#parts
+    const { engine, log, store } = this.#parts
     const { nextOffset, queueId, topic } = view.queue
     if (offset < 0) return view.offsetAt(sinceMs)
     if (offset <= nextOffset) return offset
-    // a deposed leader lacks records too, but cannot commit an entry
-    engine.checkPublish(0)
+    // a deposed leader lacks records too, but cannot commit an entry. A master with a RocketMQ slave has no entries
+    if (store.features.allows(QUEUES)) engine.checkPublish(0)
     await engine.stored()
     log.warn(
       { topic, queueId },
