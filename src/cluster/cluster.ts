@@ -30,6 +30,8 @@ export interface MemberChanges {
   transfer(name: string): void
   /** The names in `preferredLeaderId`. `transfer` refuses to go against them. */
   preferredLeaders(): readonly string[]
+  /** Suspends this member's place in `preferredLeaderId`, because it is about to be removed. */
+  renounce(): void
   remove(name: string): void
   /** Begins to continue with this member's store. The only one of these that needs no leader. */
   recover(order: RecoveryOrder): void

@@ -23,6 +23,9 @@ const SUCCESSOR_MS_MAX = 1000
 /** A process has 10 s for its stop, so a long election timeout extends each of these times only so far. */
 const STEP_MS_MAX = 2500
 
+/** Time for the next leader to remove a member that has renounced. */
+const RENOUNCED_MS = 60_000
+
 interface Parts {
   readonly host: Host
   readonly timing: Timing
@@ -42,6 +45,7 @@ export class HandOver {
   /** Resolves when the node of the leader has ended. */
   #running: Promise<void> | undefined
   #requested: Peer | undefined
+  #renouncedUntilMs = Number.NEGATIVE_INFINITY
   readonly #pauses: HandOverPauses
 
   constructor(parts: Parts) {
@@ -51,6 +55,18 @@ export class HandOver {
 
   get isRunning(): boolean {
     return this.#running !== undefined
+  }
+
+  /** What this member follows and reports. A leader hands over only to a member that prefers itself. */
+  get preferred(): string[] {
+    const { config, host } = this.#parts
+    const hasRenounced = host.clock.monoMs() < this.#renouncedUntilMs
+    return preferredLeadersOf(config).filter((name) => !hasRenounced || name !== config.dLegerSelfId)
+  }
+
+  /** See `MemberChanges.renounce`. */
+  renounce(): void {
+    this.#renouncedUntilMs = this.#parts.host.clock.monoMs() + RENOUNCED_MS
   }
 
   /** @throws MqError badSetting if one of these new preferred leaders is unknown */
@@ -159,11 +175,11 @@ export class HandOver {
   #isPreferred({ name, report }: Peer): boolean {
     if (report?.needsSpace) return false
     const { config } = this.#parts
-    const lists = [preferredLeadersOf(config), report?.preferred ?? []]
+    const lists = [this.preferred, report?.preferred ?? []]
     return lists.every((list) => this.#rankOf(name, list) < this.#rankOf(config.dLegerSelfId, list))
   }
 
-  #rankOf(name: string, preferred = preferredLeadersOf(this.#parts.config)): number {
+  #rankOf(name: string, preferred: readonly string[] = this.preferred): number {
     return preferred.includes(name) ? preferred.indexOf(name) : preferred.length
   }
 

@@ -204,7 +204,7 @@ export class RunningMember {
         this.#bootstrap.problem ||
         memberProblem(member, isRemoved),
       peers: [...raftPeersOf(config.values).keys()].sort(),
-      preferred: preferredLeadersOf(config.values),
+      preferred: this.#handOver.preferred,
       features: member?.broker.store.features.state ?? this.#features,
       isDiverged: member?.divergence !== undefined,
       hasTables: member?.broker.topics.isFound ?? false,
@@ -436,6 +436,7 @@ export class RunningMember {
       nodes: () => this.#view.nodes(),
       transfer: (name: string): void => this.#node && this.#handOver.request(name, this.#node),
       preferredLeaders: () => preferredLeadersOf(this.#parts.config.values),
+      renounce: () => this.#handOver.renounce(),
       recover: (order) => this.#recover(order),
       rebuild: (): string[] => {
         const member = this.#member

@@ -86,6 +86,8 @@ async function propose(view: ClusterView, options: JsonFields): Promise<Proposal
 function preferenceNotes({ group, member }: PlannedMove): string[] {
   const command = `ternmq broker set preferredLeaderId <member> --broker ${group}`
   return member.isPreferred
-    ? [`${member.name} is a preferred leader of ${group}, and cannot leave while it leads. Run: ${command}`]
+    ? [
+        `${member.name} is a preferred leader of ${group}, and its successor will not be. To change that, run afterwards: ${command}`,
+      ]
     : []
 }

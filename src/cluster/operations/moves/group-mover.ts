@@ -7,7 +7,7 @@ import { cancelledMembers, nextAction } from './move-rules.ts'
 
 interface Parts {
   readonly catalogue: Pick<Catalogue, 'all' | 'group' | 'position'>
-  readonly changes: Pick<MemberChanges, 'remove' | 'transfer'>
+  readonly changes: Pick<MemberChanges, 'remove' | 'renounce' | 'transfer'>
   /** @throws MqError busy unless this member leads */
   readonly state: () => GroupState
 }
@@ -28,7 +28,9 @@ export class GroupMover {
     try {
       const action = this.#moves.length > 0 ? nextAction(this.#moves, state()) : undefined
       this.#waitsFor = action?.kind === 'wait' ? action.reason : ''
-      if (action && action.kind !== 'wait') changes[action.kind](action.name)
+      if (!action || action.kind === 'wait') return
+      if (action.isLeaving) changes.renounce()
+      changes[action.kind](action.name)
     } catch (error) {
       this.#waitsFor = messageOf(error)
     }

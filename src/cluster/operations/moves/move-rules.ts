@@ -4,7 +4,7 @@ import type { RecordedMove } from './move-plan.ts'
 
 /** What the leader of a group does next. */
 export type Action =
-  | { readonly kind: 'transfer' | 'remove'; readonly name: string }
+  | { readonly kind: 'transfer' | 'remove'; readonly name: string; readonly isLeaving?: true }
   | { readonly kind: 'wait'; readonly reason: string }
 
 /**
@@ -60,6 +60,7 @@ function removal({ leader, members, preferred }: GroupState, name: string, heir:
   if (leader !== name) return { kind: 'remove', name }
   return {
     kind: 'transfer',
+    isLeaving: true,
     name: [...preferred, heir, ...complete].find((each) => complete.includes(each)) ?? heir,
   }
 }

@@ -44,6 +44,10 @@ export class ModelGroup {
     return { leader, preferred, members: members.filter(({ isSeated, isUp }) => isSeated || isUp) }
   }
 
+  renounce(): void {
+    this.preferred = this.preferred.filter((name) => name !== this.leader)
+  }
+
   transfer(name: string): void {
     if (this.preferred[0] === this.leader) throw new Error('see preferredLeaderId')
     if (this.#complete.some((each) => each.name === name && each !== this.#removing)) this.leader = name
