@@ -13,6 +13,7 @@ import { DOCTOR_TOPIC } from '../../protocol/model/change-scope.ts'
 import { isLiteParent, liteRulesOf } from '../../protocol/model/lite-attributes.ts'
 import { groupOfTopic, isDlqTopic, isSystemGroup } from '../../protocol/model/names.ts'
 import type { WantedTopic } from '../../protocol/peer/copy-calls.ts'
+import { reservedMsOf } from '../../store/retention/retention-plan.ts'
 import { counted, listed } from './sentences.ts'
 
 /** The search for the last timer ends here. */
@@ -27,6 +28,10 @@ const KINDS = {
   unread: [
     'messages that no consumer group reads',
     'Consume them, wait until they expire, or use ternmq message export and ternmq topic delete --broker',
+  ],
+  kept: [
+    'messages that compaction or a long retention keeps after their consumption',
+    'Copy them with ternmq message export if you need them, and use ternmq topic delete --broker',
   ],
   feeds: ['messages that bindings or sessions have not copied', 'The topic must be readable'],
   outboxes: ['messages in outboxes', 'The groups of their topics must run'],
@@ -79,7 +84,7 @@ export class Remains {
   }
 
   async #visit({ config, name }: Topic, isFed: boolean): Promise<void> {
-    const { catalogue, mappings, store, views } = this.#broker
+    const { catalogue, mappings, store } = this.#broker
     const owner = groupOfTopic(name)
     const isShared =
       shareOf(catalogue.get(TOPICS, name), catalogue.group) && !catalogue.isDisputedHere(TOPICS.name, name)
@@ -88,14 +93,26 @@ export class Remains {
     const liteReaders = isLiteParent(config) ? await this.#visitLite(name) : []
     const readers = readersOf(this.#broker, name).filter((group) => !liteReaders.includes(group))
     for (const group of readers) this.#visitReader(name, group)
-    if (readers.length + liteReaders.length > 0 || isFed) return
+    if (owner === undefined && this.#keepsHistory(name)) this.#count('kept', this.#sizeOf(name), name)
+    else if (readers.length + liteReaders.length === 0 && !isFed) await this.#visitUnread(name, owner)
+  }
+
+  async #visitUnread(name: string, owner: string | undefined): Promise<void> {
     if (owner !== undefined && isDlqTopic(name)) {
       const { all, open = all } = await GroupReports.of(this.#broker).letters.of(owner)
       this.#count('letters', open, name)
-    } else {
-      const count = store.queues.allOf(name).reduce((sum, queue) => sum + views.of(queue, 'all').lag(), 0)
-      this.#count(owner === undefined ? 'unread' : 'retries', count, name)
-    }
+    } else this.#count(owner === undefined ? 'unread' : 'retries', this.#sizeOf(name), name)
+  }
+
+  #keepsHistory(topic: string): boolean {
+    const { policies, store } = this.#broker
+    const { isCompacted, retentionMs = 0 } = policies.of(topic)
+    return isCompacted || retentionMs > reservedMsOf(store.settings.retention)
+  }
+
+  #sizeOf(topic: string): number {
+    const { store, views } = this.#broker
+    return store.queues.allOf(topic).reduce((sum, queue) => sum + views.of(queue, 'all').lag(), 0)
   }
 
   #visitReader(topic: string, group: string): void {
