@@ -57,6 +57,7 @@ describe('the drain of a broker group', { concurrency: true }, () => {
     await eventually(() => refused('cluster drain-group b', /no other broker group/))
     await ok('cluster remove-group a --yes --wait')
     assert.deepEqual([shares('b'), cluster.broker('b').catalogue.get(GROUPS, 'a')], [['b 6'], undefined])
+    await refused('cluster add-group a', /Choose another name/)
   })
 
   it('is undone by a cancellation', async (t) => {
@@ -79,6 +80,33 @@ describe('the drain of a broker group', { concurrency: true }, () => {
     }
   })
 
+  it('waits for consumed messages that a topic keeps, and is undone after its end', async (t) => {
+    const cluster = await JoinedCluster.start(t, { a: 1, b: 1 })
+    const { ok, refused, shares, waitsFor } = toolsOf(cluster)
+    await ok('topic create orders --broker a --queues 1')
+    await ok('group create billing')
+    const kept = [
+      ['state', 'cleanup.policy', 'compact'],
+      ['events', 'retention.ms', '-1'],
+    ] as const
+    for (const [topic, name, value] of kept) {
+      await ok(`topic create ${topic} --broker a --queues 1`)
+      await ok(`message send ${topic} text`)
+      await cluster.broker('a').definitions.changeTopic(topic, () => ({ configs: new Map([[name, value]]) }))
+      cluster.broker('a').offsets.of('billing', topic).commit(0, 1)
+    }
+    await refused('cluster drain-group a', /older ones: state\./)
+    await ok('cluster drain-group a --grace 0 --allow-reorder')
+    await waitsFor(/after their consumption: 1 in state, 1 in events/)
+    for (const [topic] of kept) await ok(`topic delete ${topic} --broker a --yes`)
+    await ok('cluster wait 1')
+    await eventually(() => ok('cluster drain-group a --undo --wait'))
+    assert.deepEqual(shares('b'), ['a 6', 'b 4'])
+    await cluster.settled()
+    await ok('message send orders again')
+    assert.deepEqual(cluster.leader('a').texts(), ['again'])
+  })
+
   it('names what cannot move, and what the removal of a dead group loses', async (t) => {
     const cluster = await JoinedCluster.start(t, { a: 1, b: 1 }, { kafkaListenPort: '0' })
     const { ok, refused, shares } = toolsOf(cluster)
@@ -93,7 +121,10 @@ describe('the drain of a broker group', { concurrency: true }, () => {
     await close()
     await cluster.broker('b').hostDirectory.put('shop', () => ({}), 'b')
     await ok('queue create jobs --vhost shop')
-    await refused('cluster drain-group b --allow-reorder', /cannot move: shop.*cannot move: web%clicks/s)
+    await refused(
+      'cluster drain-group b --allow-reorder',
+      /cannot move: shop.*Kafka clients have used cannot move: web%clicks/s,
+    )
     await cluster.stop('b')
     await refused('cluster remove-group b --yes', /lose all messages: orders, web%clicks.*sessions: shop/s)
     await ok('cluster remove-group b --yes --accept-loss --wait')

@@ -3,6 +3,7 @@ import { existsSync, readdirSync } from 'node:fs'
 import { describe, it } from 'node:test'
 import { eventually, until } from '../harness/eventually.ts'
 import { accepts } from '../harness/free-ports.ts'
+import { kafkaUser } from '../harness/kafka-user.ts'
 import { TestMachine } from '../harness/test-machine.ts'
 
 describe('machines', () => {
@@ -57,6 +58,26 @@ describe('machines', () => {
       await start()
       assert.deepEqual([machine.startedGroups, await accepts(broker)], [['next'], false])
       await eventually(serves)
+    })
+
+  for (const replicas of [1, 2])
+    it(`pass the Kafka port to a running group of ${replicas} when the first one is removed`, async (t) => {
+      const machine = await TestMachine.create(t)
+      // the next port is free too
+      const port = machine.ports.broker + 30
+      const start = (): Promise<void> => machine.start('--shards', '1', `kafkaListenPort=${port}`)
+      await start()
+      await machine.operate(`add-group next --replicas ${replicas} --wait`)
+      assert.match(
+        await machine.operate('remove-group broker-a-0 --accept-loss --yes --wait'),
+        /next: serve the Kafka clients/,
+      )
+      await until(() => existsSync(`${machine.dir}/removed`))
+      for (const restarts of [false, true]) {
+        if (restarts) await start()
+        await until(() => accepts(port))
+        await (await kafkaUser(`127.0.0.1:${port}`)).close()
+      }
     })
 
   it('add a Raft group beside those of --replicas', async (t) => {

@@ -75,6 +75,7 @@ export class DrainGroup implements OperationType<Plan> {
       ],
       notes: [
         'producers that choose a queue by a key will choose other queues',
+        `${view.pinningClients} of ${group} can create no topics until it is removed`,
         ...(await view.remainsOf(group, 0)),
         `afterwards, run ternmq cluster remove-group ${group}`,
       ],
@@ -92,7 +93,11 @@ export class DrainGroup implements OperationType<Plan> {
     const { hosts, ordered, pinned } = await this.#view.ask(group, GET_OBSTACLES, {})
     const reasons = [
       ...listed('Virtual hosts with queues or sessions cannot move', hosts, 'Empty and delete those first'),
-      ...listed('Topics whose clients use partitions cannot move', pinned, 'Delete them first'),
+      ...listed(
+        `Topics that ${this.#view.pinningClients} have used cannot move`,
+        pinned,
+        'Delete them first',
+      ),
       ...listed(
         'New messages of these ordered topics could overtake older ones',
         allowsReorder ? [] : ordered,

@@ -89,16 +89,17 @@ export class DrainService {
       .filter((topic) => bridge.access.ordinary(topic.name) && this.#isOrdered(topic))
     return {
       hosts: hostDirectory.blocking(),
-      pinned: await definitions.pinnedTopics(),
+      pinned: await definitions.pinning.topics(),
       ordered: ordered.map(({ name }) => name),
     }
   }
 
   /** By its settings, or by what its clients do. */
   #isOrdered({ config, name, typedPuts }: Topic): boolean {
-    const { host, locks, offsets, pops } = this.#broker
+    const { host, locks, offsets, policies, pops } = this.#broker
     if (
       config.order ||
+      policies.of(name).isCompacted ||
       config.attributes.get('message.type') === 'FIFO' ||
       isLiteParent(config) ||
       typedPuts?.has('fifo')

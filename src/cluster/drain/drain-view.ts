@@ -29,6 +29,11 @@ export class DrainView {
     this.host = participant.broker.host
   }
 
+  /** See `Definitions.pinning`. */
+  get pinningClients(): string {
+    return this.#participant.broker.definitions.pinning.clients
+  }
+
   async ask<Call extends object, Result>(
     group: string,
     order: DrainOrder<Call, Result>,

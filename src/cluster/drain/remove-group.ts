@@ -13,6 +13,7 @@ import type { OperationType, Proposal, Step } from '../operations/operation-type
 import { rankedGroups } from '../topics/placement.ts'
 import { newTopicId } from '../topics/topic-entries.ts'
 import { BATCH_COUNT, batchOf, type DrainView } from './drain-view.ts'
+import { nextFirstGroup } from './first-group.ts'
 import { listed } from './sentences.ts'
 import { Substitutes } from './substitutes.ts'
 
@@ -39,6 +40,7 @@ export class RemoveGroup implements OperationType<Plan> {
     const [view, group] = [this.#view, options.text('name')]
     const { state } = view.entryOf(group)
     const keeper = await view.nextKeeper(group)
+    const first = nextFirstGroup(view.catalogue, group)
     const losses = await this.#lossesOf(group, state)
     if (losses.length > 0 && !options.flag('acceptLoss', false))
       throw new MqError(
@@ -53,6 +55,7 @@ export class RemoveGroup implements OperationType<Plan> {
         ...(group === view.catalogue.group ? [`hand the catalogue to ${keeper}`] : []),
         `${group}: leave the catalogue`,
         ...this.#machinesOf(group).map((machine) => `${machine}: stop ${group}, and set its store aside`),
+        ...(first ? [`${first}: serve the ${view.pinningClients} of ${group}, if their port is set`] : []),
       ],
       notes: [
         ...losses,
@@ -108,9 +111,14 @@ export class RemoveGroup implements OperationType<Plan> {
   #leave(draft: Draft, group: string): void {
     draft.delete(GROUPS, group)
     draft.set(CLOSED_GROUPS, group, {})
-    for (const machine of this.#machinesOf(group))
+    const first = nextFirstGroup(this.#view.catalogue, group)
+    for (const machine of this.#machinesOf(group, first))
       editMachine(draft, machine, ({ members }) => ({
-        members: members.filter((each) => each.group !== group),
+        members: members
+          .filter((each) => each.group !== group)
+          .map((each) =>
+            each.group === first ? { ...each, traits: { ...each.traits, isFirst: true } } : each,
+          ),
       }))
   }
 
@@ -160,9 +168,9 @@ export class RemoveGroup implements OperationType<Plan> {
     return [...this.#view.catalogue.all(HOSTS)].flatMap(([name, host]) => (host.group === group ? name : []))
   }
 
-  #machinesOf(group: string): string[] {
+  #machinesOf(...groups: (string | undefined)[]): string[] {
     return [...this.#view.catalogue.all(MACHINES)].flatMap(([name, { members }]) =>
-      members.some((each) => each.group === group) ? name : [],
+      members.some(({ group }) => groups.includes(group)) ? name : [],
     )
   }
 }

@@ -94,6 +94,11 @@ export class NameClaim {
     return this.#registeredAt.has(namesrv)
   }
 
+  /** Called when the broker no longer registers with a NameServer. */
+  forget(namesrv: string): void {
+    for (const table of [this.#holders, this.#listedAt, this.#registeredAt]) table.delete(namesrv)
+  }
+
   /** Whether the routes of a NameServer had this broker at the last call of `isFree`. */
   isListedAt(namesrv: string): boolean {
     return this.#listedAt.has(namesrv)

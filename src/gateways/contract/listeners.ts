@@ -40,7 +40,7 @@ export class Listeners implements ClientPorts, LeaderWait {
   readonly #main: Port
   readonly #others: readonly Port[]
   readonly #reservation = new PortReservation()
-  /** The other ports that have a role, with its barrier. They have no gateway while the broker waits for the catalogue. */
+  /** The other ports that have a role, with its barrier. They have no gateway while they are off, or the broker waits for the catalogue. */
   readonly #begun = new Map<Port, CommitBarrier | undefined>()
   #mainNumber: number | undefined
   #opened: Opened | undefined
@@ -98,7 +98,12 @@ export class Listeners implements ClientPorts, LeaderWait {
 
   /** Takes over the ports of a broker that has left this machine. The keys are values of `portSetting`. */
   async listenAlso(ports: Readonly<Record<string, readonly NamedPort[]>>): Promise<void> {
-    for (const port of this.#others) await port.listenAlso(ports[port.protocol.listener.portSetting] ?? [])
+    for (const port of this.#others) {
+      await port.listenAlso(ports[port.protocol.listener.portSetting] ?? [])
+      if (!(await port.openIfNew()) || !this.#opened) continue
+      this.report = { ...this.report, [port.protocol.name]: reportOf(port, this.#opened.broker) }
+      if (this.#begun.has(port)) this.#begin(port, this.#begun.get(port))
+    }
     if (!this.#timer) this.#eachSecond()
   }
 
@@ -129,8 +134,7 @@ export class Listeners implements ClientPorts, LeaderWait {
     this.#begin(this.#main)
     if (this.#parts.isMember) return
     // `serve` follows the registration, which a silent NameServer delays
-    for (const port of this.#others)
-      if (port.takesRoles && port.protocol.atFollower === 'proxy') this.#begin(port)
+    for (const port of this.#others) if (port.protocol.atFollower === 'proxy') this.#begin(port)
   }
 
   async listen(): Promise<Endpoint> {
@@ -147,7 +151,7 @@ export class Listeners implements ClientPorts, LeaderWait {
       this.#main.router.leads?.()
     }
     for (const port of this.#others)
-      if (port.takesRoles && (barrier || port.protocol.atFollower === 'serve')) this.#begin(port, barrier)
+      if (barrier || port.protocol.atFollower === 'serve') this.#begin(port, barrier)
   }
 
   drain(): void {
@@ -218,6 +222,7 @@ export class Listeners implements ClientPorts, LeaderWait {
     const { broker, cluster } = this.#opened
     if (port !== this.#main) {
       this.#begun.set(port, barrier)
+      if (!port.takesRoles) return
       if (!cluster.clearance.isCleared) return void port.slot.drain()
     }
     const { auditLog, authority, budget, turn } = this.#parts

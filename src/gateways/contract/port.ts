@@ -43,7 +43,7 @@ export class Port implements PortState {
   advertised: Endpoint | undefined
   offReason: string | undefined
   readonly protocol: Protocol
-  readonly values: ListenerValues
+  values: ListenerValues
   /** Whether connections belong to the leader of a Raft group. */
   readonly isProxied: boolean
   readonly slot: GatewaySlot
@@ -133,6 +133,15 @@ export class Port implements PortState {
     this.advertised = given ?? { host: clientsHost, port: endpoint.port }
     this.offReason = undefined
     return endpoint
+  }
+
+  /** Opens a port that the settings have got since the start. If it is taken, it stays off. @returns whether it has opened */
+  async openIfNew(): Promise<boolean> {
+    const values = listenerValues(this.protocol.listener, this.#parts.settings)
+    if (this.values.mode !== 'disabled' || values.mode === 'disabled') return false
+    this.values = { ...values, mode: 'optional' }
+    await this.open()
+    return this.isServed
   }
 
   /** Accepts clients at further ports, which are not advertised. One that is taken stays off. */

@@ -40,6 +40,8 @@ export type Machine = {
   readonly host: string
   /** The port of slot 0 for other members. 0: it uses free ports, so its groups cannot span machines. */
   readonly peerPort: number
+  /** Its NameServer, with which all joined brokers register. */
+  readonly namesrvAddr?: string | undefined
   readonly state: 'active' | 'draining'
   readonly lastSerial: number
   readonly members: readonly Assignment[]
@@ -54,6 +56,7 @@ export const MACHINES: Kind<Machine> = {
     zone: fields.text('zone'),
     host: fields.text('host'),
     peerPort: fields.int32('peerPort'),
+    namesrvAddr: fields.optionalText('namesrvAddr'),
     state: fields.word('state', ['active', 'draining']),
     lastSerial: fields.integer('lastSerial'),
     members: fields.objects('members', readAssignment),

@@ -7,7 +7,7 @@ import type { BrokerUpdate } from '../system/supervisor-messages.ts'
 import { addressInSlot } from './given-members.ts'
 import { keyOf, type Member } from './machine-state.ts'
 import { isReplica } from './member-places.ts'
-import { mainPortsOf, portOf, portsOf, type Texts, withoutClashes } from './slot-ports.ts'
+import { firstPortsOf, mainPortsOf, portOf, portsOf, type Texts, withoutClashes } from './slot-ports.ts'
 
 /** How a member runs. */
 export interface BrokerPlan {
@@ -52,7 +52,11 @@ export function brokerPlans(
       member: isReplica(member) ? member.name : undefined,
       settings: settings[index] ?? {},
       update: {
-        settings: { dLegerPeers: member.peers, raftCopyBytesPerSecond },
+        settings: {
+          dLegerPeers: member.peers,
+          raftCopyBytesPerSecond,
+          ...firstPortsOf(settings[index] ?? {}),
+        },
         siblingPorts,
         morePorts: member === heir ? mainPortsOf(config) : {},
       },

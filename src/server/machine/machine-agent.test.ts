@@ -49,6 +49,15 @@ describe('a machine', () => {
       assert.equal(machine.entry.members.length, 3)
     })
 
+  it('says that a lower number has no effect after an operation', async (t) => {
+    const machine = await started({ shards: '2' })
+    await machine.add('b').settle()
+    const { mock } = t.mock.method(machine.host.log, 'warn')
+    for (const shards of ['auto', '3', '1']) machine.start({ shards })
+    assert.equal(mock.callCount(), 1)
+    assert.match(String(mock.calls[0]?.arguments), /--shards 1 has no effect: .*broker-a-1, b to/)
+  })
+
   it('gives a member that returns between two reads a new store, and no folder with files', async () => {
     const machine = await started({ shards: '1' })
     await machine.add('b').settle()

@@ -8,7 +8,7 @@ import { type IsEmpty, withPlaced } from './member-places.ts'
 import { recordedPeers } from './peer-lists.ts'
 
 /** What a machine states about itself. */
-export type Site = Pick<Machine, 'host' | 'peerPort' | 'zone'>
+export type Site = Pick<Machine, 'host' | 'namesrvAddr' | 'peerPort' | 'zone'>
 
 /**
  * Applies the changes of a machine's entry since the version that it has seen. Changes by the command line stay.
@@ -35,7 +35,16 @@ export function reconciled(state: MachineState, site: Site, log: EntryLog, isEmp
   const removed = state.members.filter((each) => before.includes(keyOf(each)) && !listed.has(keyOf(each)))
   const added = [...listed.values()].filter((each) => ![...before, ...local].includes(keyOf(each)))
   const formerFolders = [...state.formerFolders, ...removed.map(({ folder }) => folder)]
-  const kept = state.members.filter((each) => !removed.includes(each))
+  const promoted = state.members.filter(
+    (each) => !each.traits.isFirst && listed.get(keyOf(each))?.traits.isFirst,
+  )
+  const kept = state.members
+    .filter((each) => !removed.includes(each))
+    .map((each) =>
+      promoted.includes(each)
+        ? { ...each, traits: { ...each.traits, isFirst: true }, rank: promoted.indexOf(each) }
+        : each,
+    )
   const machines = [...log.all(MACHINES)].map(([, machine]) => machine)
   const groups = [...log.entriesOf(GROUPS.name)].map(({ key }) => key)
   return {
@@ -47,7 +56,7 @@ export function reconciled(state: MachineState, site: Site, log: EntryLog, isEmp
     })),
     leaving: [...state.leaving, ...removed],
     formerFolders,
-    isManaged: state.isManaged || added.length + removed.length > 0,
+    isManaged: state.isManaged || added.length + removed.length + promoted.length > 0,
     keeper: log.get(CLUSTER, '')?.keeper ?? state.keeper,
     seen,
     knownGroups: [...new Set([...state.knownGroups, ...groups, ...removed.map(({ group }) => group)])],
@@ -83,6 +92,7 @@ export function entryOf(
     return { group, name, serial, slot, peers, copyBytesPerSecond, traits, problem: problemOf(member) }
   }
   return {
+    namesrvAddr: undefined,
     ...site,
     state: entry?.state ?? 'active',
     lastSerial: members.reduce((last, { serial }) => Math.max(last, serial), entry?.lastSerial ?? 0),

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Host } from '../../base/host.ts'
 import { waitUntil } from '../../base/wait-until.ts'
+import { endpointText } from '../../base/written/address.ts'
 import { CATALOGUE_NAMESPACE } from '../../protocol/catalogue/status.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import type { CommandLine } from '../config/load-config.ts'
@@ -147,8 +148,10 @@ export class RunningMachine implements MemberRunner {
       this.#agent?.changed(),
     )
     this.#link = catalogue
+    const port = servers().system.namesrvEndpoint?.port
+    const namesrvAddr = port ? endpointText({ host: this.#ports.site.host, port }) : undefined
     this.#agent = new MachineAgent(
-      { host, catalogue, site: this.#ports.site, folders: this.#folders, runner: this },
+      { host, catalogue, site: { ...this.#ports.site, namesrvAddr }, folders: this.#folders, runner: this },
       this.#state,
     )
     catalogue.open(servers().system)

@@ -28,6 +28,19 @@ export function mainPortsOf(config: Config): Record<string, NamedPort[]> {
   return Object.fromEntries(entries)
 }
 
+/** Returns the settings of the ports that only the first group has. A running member can get them. */
+export function firstPortsOf(settings: Texts): Record<string, number | string> {
+  const values: Record<string, number | string> = {}
+  for (const listener of otherListeners) {
+    const { addressSetting = '', brokerDistance, portSetting } = listener
+    const [address, port] = [settings[addressSetting], Number(settings[portSetting] ?? -1)]
+    if (brokerDistance !== undefined || crossesGroups(listener) || port < 0) continue
+    values[portSetting] = port
+    if (address) values[addressSetting] = address
+  }
+  return values
+}
+
 /** The brokers start at the same time, and an optional port must not be one that a later broker needs. */
 export function withoutClashes(config: Config, all: readonly Texts[]): Texts[] {
   return all.map((given) => {

@@ -20,7 +20,7 @@ export interface StartOptions {
 }
 
 interface Start {
-  readonly host: Pick<Host, 'disk' | 'random'>
+  readonly host: Pick<Host, 'disk' | 'log' | 'random'>
   readonly config: Config
   readonly options: StartOptions
   readonly isEmpty: IsEmpty
@@ -128,6 +128,7 @@ function continued(start: Start, state: MachineState): MachineState {
   const groups = givenMembers(config, { shards, replicas: replicas || undefined }).filter(isNew)
   const added = inFreeSlots([...groups, ...moreReplicas(state, replicas)], kept)
   const given = givenOf(config)
+  warnOfLowerNumbers(start, state)
   return {
     ...state,
     ...(given.givenAddress !== '' && (state.givenAddress !== '' || kept.some(isOwn)) && given),
@@ -135,6 +136,20 @@ function continued(start: Start, state: MachineState): MachineState {
     isManaged: true,
     replicas,
   }
+}
+
+function warnOfLowerNumbers({ host: { log }, options }: Start, { members, replicas }: MachineState): void {
+  const groups = [...new Set(members.map(({ group }) => group))]
+  if (Number(options.shards) < groups.length)
+    log.warn(
+      {},
+      `--shards ${options.shards} has no effect: the catalogue assigns ${groups.join(', ')} to this machine. To keep them, use --shards auto. To have fewer, run ternmq cluster drain-group`,
+    )
+  if (Number(options.replicas) < replicas)
+    log.warn(
+      {},
+      `--replicas ${options.replicas} has no effect: the catalogue assigns the members of this machine`,
+    )
 }
 
 /** The broker in the supervisor's process follows the settings. The shards take only corrected peers from them. */

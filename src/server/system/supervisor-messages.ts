@@ -10,7 +10,7 @@ export type BrokerMessage =
 
 /** What changes at a running broker when members come and go. */
 export interface BrokerUpdate {
-  readonly settings: Pick<Config, 'dLegerPeers' | 'raftCopyBytesPerSecond'>
+  readonly settings: Partial<Config>
   /** See `Siblings`. */
   readonly siblingPorts: readonly number[]
   /** See `Listeners.listenAlso`. */

@@ -49,7 +49,7 @@ export class KafkaState implements BrokerFeature {
     this.producerTransactions = transactions
     this.topicForms = new TopicForms(broker)
     this.usedTopics = new UsedTopics(broker, kafkaGroups, this.topicForms)
-    broker.definitions.pinnedTopics = () => this.usedTopics.list()
+    broker.definitions.pinning = { clients: 'Kafka clients', topics: () => this.usedTopics.list() }
     this.tables = [
       kafkaGroups.table,
       kafkaOffsets.table,
