@@ -57,7 +57,6 @@ describe('the drain of a broker group', { concurrency: true }, () => {
     await eventually(() => refused('cluster drain-group b', /no other broker group/))
     await ok('cluster remove-group a --yes --wait')
     assert.deepEqual([shares('b'), cluster.broker('b').catalogue.get(GROUPS, 'a')], [['b 6'], undefined])
-    await refused('cluster add-group a', /Choose another name/)
   })
 
   it('is undone by a cancellation', async (t) => {
@@ -129,5 +128,11 @@ describe('the drain of a broker group', { concurrency: true }, () => {
     await refused('cluster remove-group b --yes', /lose all messages: orders, web%clicks.*sessions: shop/s)
     await ok('cluster remove-group b --yes --accept-loss --wait')
     assert.deepEqual([shares('a'), cluster.broker('a').hosts.find('shop')?.name], [['a 6'], 'shop'])
+    // its name is free for a new store
+    cluster.members('b').length = 0
+    await cluster.add('b')
+    await ok('topic create next --broker b')
+    await eventually(() => ok('message send next text'))
+    assert.equal(cluster.broker('b').topics.closure, undefined)
   })
 })

@@ -76,7 +76,9 @@ export class RemoveGroup implements OperationType<Plan> {
       substitutes.opening() ??
       substitutes.forgetting() ??
       (await this.#replacing(group))
-    return edit ? { progress, edit } : { progress, end: 'done' }
+    if (edit) return { progress, edit }
+    // a new group can get the name
+    return { progress, end: 'done', edit: (draft) => draft.delete(CLOSED_GROUPS, group) }
   }
 
   async #lossesOf(group: string, state: GroupEntry['state']): Promise<string[]> {
