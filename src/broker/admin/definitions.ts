@@ -38,8 +38,10 @@ export type Changing = Promise<ChangedGroups | undefined> | undefined
  * through its catalogue, and all others into the tables. A change throws as `Catalogue.change`.
  */
 export class Definitions {
-  /** The clients that depend on the numbers of queues, and the topics that they use at this group. */
-  pinning = { clients: 'clients', topics: async (): Promise<string[]> => [] }
+  /** Lists the topics whose clients depend on the numbers of their queues at this group. */
+  pinnedTopics: () => Promise<string[]> = async () => []
+  /** What users call those clients. */
+  pinningClients = 'clients'
   readonly #broker: Broker
   #shared: SharedDefinitions | undefined
 

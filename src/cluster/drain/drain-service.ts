@@ -89,7 +89,7 @@ export class DrainService {
       .filter((topic) => bridge.access.ordinary(topic.name) && this.#isOrdered(topic))
     return {
       hosts: hostDirectory.blocking(),
-      pinned: await definitions.pinning.topics(),
+      pinned: await definitions.pinnedTopics(),
       ordered: ordered.map(({ name }) => name),
     }
   }

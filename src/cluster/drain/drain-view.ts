@@ -29,9 +29,9 @@ export class DrainView {
     this.host = participant.broker.host
   }
 
-  /** See `Definitions.pinning`. */
+  /** See `Definitions`. */
   get pinningClients(): string {
-    return this.#participant.broker.definitions.pinning.clients
+    return this.#participant.broker.definitions.pinningClients
   }
 
   async ask<Call extends object, Result>(

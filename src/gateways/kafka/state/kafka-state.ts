@@ -49,7 +49,8 @@ export class KafkaState implements BrokerFeature {
     this.producerTransactions = transactions
     this.topicForms = new TopicForms(broker)
     this.usedTopics = new UsedTopics(broker, kafkaGroups, this.topicForms)
-    broker.definitions.pinning = { clients: 'Kafka clients', topics: () => this.usedTopics.list() }
+    broker.definitions.pinnedTopics = () => this.usedTopics.list()
+    broker.definitions.pinningClients = 'Kafka clients'
     this.tables = [
       kafkaGroups.table,
       kafkaOffsets.table,
