@@ -69,15 +69,31 @@ export class DeviceFiles {
   ): Promise<void> {
     const file = fileOf(this.#disk, this.#settings, kind)
     const stamp = stampOf(this.#disk, file)
-    const [digest, modifiedMs] = stamp.split(' ')
-    const [lastDigest, lastMs] = devices[kind].fileStamp?.split(' ') ?? []
+    const [digest = '', modifiedMs] = stamp.split(' ')
+    const [lastDigest, lastMs, lastGroup, ...former] = devices[kind].fileStamp?.split(' ') ?? []
     if (digest === lastDigest) return
-    if ((isReplica || catalogue.isJoined) && Number(modifiedMs) < Number(lastMs))
+    if (catalogue.isJoined && lastDigest === '')
+      throw new MqError(
+        'badSetting',
+        `${file.path} would replace the ${kind} that commands have set for the cluster`,
+      )
+    // a copy of an old file has a new time. Only the group with the newest file can have undone an edit
+    const isOlder =
+      Number(modifiedMs) < Number(lastMs) || (former.includes(digest) && lastGroup !== catalogue.group)
+    if ((isReplica || catalogue.isJoined) && isOlder)
       throw new MqError(
         'badSetting',
         `${file.path} is older than the file that the group has imported. Update it`,
       )
     const { entries } = await runner.run(readingDeviceFile(kind, file))
+    const deleted =
+      kind === 'passwords' ? [...entries.keys()].filter((name) => devices[kind].wasDeleted(name)) : []
+    for (const name of deleted) entries.delete(name)
+    if (deleted.length > 0)
+      host.log.warn(
+        { user: deleted[0], count: deleted.length },
+        'a start does not add device users that the cluster has deleted. Use ternmq device import for that',
+      )
     const counts = await devices[kind].import(entries, { prunes: true, fileStamp: stamp, reach: 'here' })
     host.log.info({ file: file.path, ...counts }, `${SETTING_OF[kind]} imported`)
   }

@@ -16,6 +16,9 @@ const ENTRIES_PER_COMMIT = 500
 /** The key of the entry that puts a table in force. Its text is `fileStamp`. */
 const IN_FORCE = ''
 
+/** Three for each file: digest, time and group. */
+const FORMER_STAMP_WORDS_MAX = 150
+
 const codec = jsonEntries<string>({ read: (fields) => fields.text('text'), write: (text) => ({ text }) })
 
 export type ImportCounts = Record<'changed' | 'deleted', number>
@@ -57,9 +60,15 @@ export class DeviceTable extends KeyedTable<string> implements Section<Text> {
     return this.fileStamp !== undefined
   }
 
-  /** Identifies the file of the settings that was imported last. */
+  /** Identifies the file of the settings that was imported last. In a catalogue, its group and the earlier stamps follow. */
   get fileStamp(): string | undefined {
     return this.get(IN_FORCE)
+  }
+
+  /** Whether the catalogue has recorded the deletion of an entry. */
+  wasDeleted(name: string): boolean {
+    const entry = this.#parts.catalogue.table.log.entry(this.kind.name, name)
+    return entry !== undefined && entry.text === undefined
   }
 
   *names(): Iterable<string> {
@@ -73,6 +82,11 @@ export class DeviceTable extends KeyedTable<string> implements Section<Text> {
   local(name: string): Text | undefined {
     const text = this.get(name)
     return text === undefined ? undefined : { text }
+  }
+
+  /** The copies of one file have different times. */
+  compared({ text }: Text): Text {
+    return { text: /^[0-9a-f]{64}(?= )/.exec(text)?.[0] ?? text }
   }
 
   /** Unlike `set`, it does not ask for the feature level: a group with a Java slave must apply entries too. */
@@ -104,10 +118,17 @@ export class DeviceTable extends KeyedTable<string> implements Section<Text> {
     const deleted = prunes ? await this.#writeAll([...this.names()], given, false) : 0
     const changed = await this.#writeAll([...given.keys()], given, true)
     await this.#parts.catalogue.change(
-      (draft) => this.#write(draft, IN_FORCE, fileStamp ?? draft.get(this.kind, IN_FORCE)?.text ?? ''),
+      (draft) =>
+        this.#write(draft, IN_FORCE, this.#stampAfter(draft.get(this.kind, IN_FORCE)?.text ?? '', fileStamp)),
       { reach },
     )
     return { changed, deleted }
+  }
+
+  #stampAfter(before: string, stamp = ''): string {
+    if (before.startsWith(stamp)) return before
+    const { group, isJoined } = this.#parts.catalogue
+    return isJoined ? [stamp, group, ...before.split(' ', FORMER_STAMP_WORDS_MAX)].join(' ').trim() : stamp
   }
 
   /** Writes those of the names that `given` has, or deletes the others. @returns how many have changed */
