@@ -6,6 +6,7 @@ import { type Authority, HostUserAuthority, type Principal } from './authority.t
 import { HostRights } from './host-rights.ts'
 import { matchesHash } from './salted-hash.ts'
 import { ScramKeys } from './scram-keys.ts'
+import type { UserEdit } from './user-directory.ts'
 
 /** Users are outside the broker's tables, so the caller must use this feature before it stores grants. */
 export const HOST_USERS: Feature = { name: 'host-users', level: 6 }
@@ -88,13 +89,14 @@ export class HostAccounts implements Authority {
       .list()
       .filter(({ grants }) => grants && ![...grants.permissions, ...grants.topicPermissions].every(isKept))
       .map(({ username }) => username)
-    await this.tables.directory.change(names, ({ users }, username) => {
+    const forget: UserEdit = ({ users }, username) => {
       const grants = users.get(username)?.grants
       if (!grants) return
       const permissions = grants.permissions.filter(isKept)
       const topicPermissions = grants.topicPermissions.filter(isKept)
       users.update(username, { grants: { ...grants, permissions, topicPermissions } })
-    })
+    }
+    await this.tables.directory.change(names, forget, 'live')
   }
 
   /** What is open although there are users. */

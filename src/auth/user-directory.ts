@@ -12,6 +12,9 @@ export const USERS_PER_COMMIT = 100
 /** Changes one user or its policies, in tables that have no other user. It can run again, and an error changes nothing. */
 export type UserEdit = (tables: UserTables, username: string) => void
 
+/** `live` is for changes that revoke nothing. They succeed although a server is unreachable. */
+type Reach = 'all' | 'live'
+
 interface UserDraft {
   get(kind: typeof USERS, key: string): UserEntry | undefined
   set(kind: typeof USERS, key: string, value: UserEntry): void
@@ -20,7 +23,7 @@ interface UserDraft {
 
 interface UserCatalogue {
   readonly isJoined: boolean
-  change(edit: (draft: UserDraft) => undefined): undefined | Promise<undefined>
+  change(edit: (draft: UserDraft) => undefined, options: { reach: Reach }): undefined | Promise<undefined>
 }
 
 interface Parts extends UserTables {
@@ -71,13 +74,15 @@ export class UserDirectory {
    * @returns undefined if it is done already
    * @throws the error of the edit; as `Catalogue.change`
    */
-  change(usernames: readonly string[], edit: UserEdit): Promise<undefined> | undefined {
+  change(usernames: readonly string[], edit: UserEdit, reach: Reach = 'all'): Promise<undefined> | undefined {
     if (usernames.length === 0) return undefined
     const count = this.isShared ? USERS_PER_COMMIT : usernames.length
-    const commit = (): Promise<undefined> | undefined => this.#commit(usernames.slice(0, count), edit)
+    const commit = (): Promise<undefined> | undefined => this.#commit(usernames.slice(0, count), edit, reach)
     const { copies } = this.#parts
     try {
-      return (copies ? copies.hold(commit) : commit())?.then(() => this.change(usernames.slice(count), edit))
+      return (copies ? copies.hold(commit) : commit())?.then(() =>
+        this.change(usernames.slice(count), edit, reach),
+      )
     } finally {
       copies?.release()
     }
@@ -102,8 +107,9 @@ export class UserDirectory {
     return before && isUnread ? { ...after, secret: before.secret } : after
   }
 
-  #commit(usernames: readonly string[], edit: UserEdit): Promise<undefined> | undefined {
-    if (this.catalogue) return this.catalogue.change((draft) => this.#draft(draft, usernames, edit))
+  #commit(usernames: readonly string[], edit: UserEdit, reach: Reach): Promise<undefined> | undefined {
+    if (this.catalogue)
+      return this.catalogue.change((draft) => this.#draft(draft, usernames, edit), { reach })
     for (const name of usernames) edit(this.tables, name)
     return undefined
   }

@@ -98,7 +98,7 @@ export class UserEditor {
   }
 
   /** @returns undefined if it is done already */
-  commit(): Promise<void> | undefined {
+  commit(reach?: 'live'): Promise<void> | undefined {
     const { accounts, broker } = this.#target
     const { directory, users } = accounts.tables
     if (this.#changes.size === 0) return undefined
@@ -111,8 +111,10 @@ export class UserEditor {
     }
     const changes = new Map(this.#changes)
     this.#changes.clear()
-    return directory[this.#by === undefined ? 'seed' : 'change']([...changes.keys()], (tables, name) =>
-      store(tables, name, changes.get(name) as Staged),
+    return directory[this.#by === undefined ? 'seed' : 'change'](
+      [...changes.keys()],
+      (tables, name) => store(tables, name, changes.get(name) as Staged),
+      reach,
     )
   }
 

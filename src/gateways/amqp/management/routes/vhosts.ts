@@ -20,7 +20,7 @@ const sharedRoutes = [
     const [name, fields] = [call.name('vhost'), call.fields()]
     const isNew = await broker.hostDirectory.put(name, () => readHost(fields), fields.optionalText('broker'))
     if (isNew && !login.mayEnter(name)) users.permit(login.name, fullPermission(name))
-    await users.commit()
+    await users.commit('live')
     return created(isNew)
   }),
   route('DELETE vhosts/:vhost', 'administrator', async ({ broker, hostName }) => {
