@@ -11,6 +11,7 @@ import type { Request, Response } from '../protocol/frame/request.ts'
 import { RequestCode } from '../protocol/frame/request-code.ts'
 import type { Seat } from './catalogue/participant.ts'
 import type { Participation } from './catalogue/participation.ts'
+import { PeerTrust } from './catalogue/peer-trust.ts'
 import { type SurveyParts, survey } from './catalogue/survey.ts'
 import type { Cluster } from './cluster.ts'
 import type { ClusterConfig, ClusterSettings } from './cluster-config.ts'
@@ -37,7 +38,7 @@ export class CatalogueSeat implements Seat {
   constructor(
     broker: Broker,
     cluster: Cluster,
-    { config, directory }: Pick<ProcessParts, 'config' | 'directory'>,
+    { config, directory, signer }: Pick<ProcessParts, 'config' | 'directory' | 'signer'>,
   ) {
     const { catalogue, host, settings } = broker
     const { client, namesrvAddrs } = cluster
@@ -46,7 +47,15 @@ export class CatalogueSeat implements Seat {
     this.directory = directory
     this.#config = config
     this.scope = new Scope(host.clock)
-    this.peers = { host, scope: this.scope, client, namesrvAddrs, clusterName: settings.brokerClusterName }
+    const trust = PeerTrust.of(config.values, signer)
+    this.peers = {
+      host,
+      trust,
+      scope: this.scope,
+      client,
+      namesrvAddrs,
+      clusterName: settings.brokerClusterName,
+    }
     cluster.catalogueHandler = (request) => this.#respond(request)
     catalogue.listen(this.update)
     this.scope.onClose(cluster.clearance.watch(this.update))
@@ -115,10 +124,12 @@ export class CatalogueSeat implements Seat {
     const { catalogue, settings } = this.broker
     const { clearance, leaderAddress } = this.cluster
     const { applied, group, isJoined, position } = catalogue
+    const address = endpointText(settings.advertised)
     return {
       clusterName: settings.brokerClusterName,
       ...{ applied, group, isJoined, position },
-      address: endpointText(settings.advertised),
+      address,
+      proof: this.peers.trust?.proofFor({ address, group }),
       machine: this.settings.machineName || settings.advertised.host,
       zone: this.settings.machineZone,
       isLeader: this.isLeader,

@@ -1,3 +1,5 @@
+import { WAITS_FOR_CATALOGUE } from '../protocol/catalogue/status.ts'
+
 /** Whether the catalogue allows a process to serve clients. It outlasts the brokers, so an election needs no keeper. */
 export class Clearance {
   /** The revision that a waiting broker must apply at least. */
@@ -17,7 +19,7 @@ export class Clearance {
   }
 
   hold(reason: string): void {
-    this.#set(`this broker waits for the catalogue: ${reason}`)
+    this.#set(`${WAITS_FOR_CATALOGUE}: ${reason}`)
   }
 
   clear(): void {

@@ -33,6 +33,8 @@ export class RaftMember {
   clock: Clock | undefined
   /** What its process runs, from its next start on. */
   runs = { hasNamesrv: false, hasBroker: true }
+  /** The address that the other end of each connection seems to have, from its next start on. Default: loopback. */
+  peerHost: string | undefined
   #plug = new Plug()
 
   constructor(settings: Readonly<Record<string, string>>) {
@@ -68,6 +70,7 @@ export class RaftMember {
 
   async start(changed: Readonly<Record<string, string>> = {}): Promise<void> {
     const plug = new Plug()
+    plug.peerHost = this.peerHost
     this.#plug = plug
     const put = (_fields: object, text: string): void => void (plug.isPulled || this.log.push(text))
     const error = (fields: object, text: string): void => {
@@ -128,6 +131,7 @@ export function copyFolder(from: Disk, path: string, to: Disk, target = '/store'
 /** The network of one process. */
 class Plug {
   isPulled = false
+  peerHost: string | undefined
   #cutPorts: readonly number[] = []
   /** The open connections, and the port that listened for each. */
   readonly #connections = new Map<Connection, number>()
@@ -173,6 +177,7 @@ class Plug {
   #watched(inner: Connection, port: number): Connection {
     const isCut = (): boolean => this.isPulled || this.#cutPorts.includes(port)
     const connection = new WrappedConnection(inner)
+    if (this.peerHost) connection.remote = { ...inner.remote, host: this.peerHost }
     this.#connections.set(inner, port)
     Object.defineProperty(connection, 'isVerified', { get: () => inner.isVerified })
     connection.write = (bytes) => isCut() || inner.write(bytes)

@@ -18,7 +18,7 @@ interface UserChange {
   /** Whether a server without the user needs no change. */
   readonly isRemoval?: boolean
   /** @returns false if the server had nothing to change */
-  make(server: BrokerAddress, isMaster: boolean): Promise<boolean>
+  make(server: BrokerAddress, isMaster: boolean, servers: UserServers): Promise<boolean>
 }
 
 /**
@@ -38,7 +38,9 @@ export async function changeUsers(
       `user ${username} stays unchanged on ${namesOf(kept)}, as another cluster may need it. --with-namesrv changes it there too`,
     )
   const all = [...servers.masters, ...servers.others.filter((server) => !kept.includes(server))]
-  const { changed, errors } = await tryEach(all, (server) => make(server, servers.masters.includes(server)))
+  const { changed, errors } = await tryEach(all, (server) =>
+    make(server, servers.masters.includes(server), servers),
+  )
   if (changed.length === 0) await servers.missThoseDiffering(username)
   const refusal = errors.size === all.length ? commonRefusal([...errors.values()], servers) : undefined
   if (refusal && !(HAS_USER.test(refusal.message) && (await mayBeRepeated(context.cluster, places))))

@@ -1,4 +1,5 @@
 import { ClientError } from '../../client/client-error.ts'
+import { WAITS_FOR_CATALOGUE } from '../../protocol/catalogue/status.ts'
 import { type BrokerAddress, type BrokerChoice, isMaster, slavesWithoutMaster } from '../cluster/cluster.ts'
 import { expectOption, missingBrokers } from '../cluster/expected-brokers.ts'
 import { flag, optional } from '../option.ts'
@@ -123,6 +124,12 @@ export class UserServers {
       })
   }
 
+  /** Whether a group that this server stands for has its own version of a user. */
+  async isDisputedAt(server: BrokerAddress, username: string): Promise<boolean> {
+    const groups = await this.#joined.find(({ master }) => master === server)?.disputing(username)
+    return groups !== undefined && groups.length > 0
+  }
+
   isNamesrv(server: BrokerAddress): boolean {
     return this.#namesrvs.has(server)
   }
@@ -228,7 +235,9 @@ export class UserServers {
       await ask()
     } catch (error) {
       if (!(error instanceof ClientError)) throw error
-      this.miss(brokerName, error.message)
+      // such a broker gets the change before it serves
+      if (this.#joined.length === 0 || !error.message.includes(WAITS_FOR_CATALOGUE))
+        this.miss(brokerName, error.message)
     }
   }
 }

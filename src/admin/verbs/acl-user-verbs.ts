@@ -96,12 +96,13 @@ const deleteUser = deletion('acl', 'delete-user', {
     const { brokers, names } = await changeUsers(context, input, {
       ...fields,
       isRemoval: true,
-      async make(server) {
+      async make(server, _, servers) {
         const { body } = await cluster.broker(server.address, RequestCode.AUTH_GET_USER, fields)
+        const exists = body.length > 0 || (await servers.isDisputedAt(server, input.username))
         // without the user, a server may still have its permissions
         await cluster.broker(server.address, RequestCode.AUTH_DELETE_USER, fields)
-        if (body.length === 0) lacking.push(server)
-        return body.length > 0
+        if (!exists) lacking.push(server)
+        return exists
       },
     })
     if (names === '')

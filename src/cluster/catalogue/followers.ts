@@ -14,6 +14,9 @@ const PROBE_MS = 1500
 /** An overview waits so long for groups without news. */
 const OVERVIEW_MS = 700
 
+/** Time for a closed port to refuse a connection. A dead machine delays each overview by it. */
+const REFUSAL_MS = 100
+
 /** The groups and watchers of a catalogue, as one broker sees them. */
 export class Followers {
   /** By name. */
@@ -44,17 +47,12 @@ export class Followers {
   }
 
   async reach({ isForAll, revision }: ReachCall): Promise<Reached> {
-    const { group, table } = this.#own.broker.catalogue
-    const watchers = [...table.log.all(WATCHERS)].flatMap(([name, { kinds }]) => {
-      const watcher = this.watcher(name)
-      return table.log.pageAfter(watcher.applied, kinds).entries.length > 0 ? watcher : []
-    })
+    const { group } = this.#own.broker.catalogue
+    const others = isForAll ? [...this.#dueWatchers(), ...this.#presentReplicas()] : []
     // the keeper does not poll itself
     void this.#group(group).probe(revision)
     const missed = await Promise.all(
-      [...this.groups(), ...watchers, ...(isForAll ? this.#presentReplicas() : [])].map((each) =>
-        each.reach(revision, isForAll),
-      ),
+      [...this.groups(), ...others].map((each) => each.reach(revision, isForAll)),
     )
     return { missed: missed.flatMap((text) => text ?? []) }
   }
@@ -70,11 +68,11 @@ export class Followers {
       state.liveness === 'live' &&
       applied === catalogue.position.revision &&
       seat.peers.client.connected(address) !== undefined
-    const unknown = [
-      ...this.groups().filter((each) => !isCurrent(each)),
-      ...[...this.watchers.values()].filter(({ isHeard }) => !isHeard),
-    ]
-    await seat.scope.sleep(OVERVIEW_MS + 100, Promise.all(unknown.map((each) => each.probe())))
+    const probe = (unknown: Follower[], withinMs: number) =>
+      seat.scope.sleep(withinMs, Promise.all(unknown.map((each) => each.probe())))
+    const outdated = this.groups().filter((each) => !isCurrent(each))
+    const silent = [...this.watchers.values()].filter(({ isHeard }) => !isHeard)
+    await Promise.all([probe(outdated, OVERVIEW_MS + 100), probe(silent, REFUSAL_MS)])
     const groups = Array.from(catalogue.all(GROUPS), ([name, entry]) => {
       const { address, state } = this.#group(name)
       return { ...entry, ...state, leader: address }
@@ -115,6 +113,14 @@ export class Followers {
     return this.#newsOf(leader)
   }
 
+  *#dueWatchers(): Generator<Follower> {
+    const { log } = this.#own.broker.catalogue.table
+    for (const [name, { kinds }] of log.all(WATCHERS)) {
+      const watcher = this.watcher(name)
+      if (log.pageAfter(watcher.applied, kinds).entries.length > 0) yield watcher
+    }
+  }
+
   *#presentReplicas(): Generator<Follower> {
     const { catalogue, settings } = this.#own.broker
     for (const [group, { members }] of catalogue.all(GROUPS)) {
@@ -140,7 +146,11 @@ export class Followers {
     const { group: keeper, isKeeper, position } = broker.catalogue
     if (!(isKeeper && seat.isLeader && clearance.isCleared)) return undefined
     const address = endpointText(broker.settings.advertised)
-    return { code: PROBE.code, ...PROBE.encode({ clusterId: position.clusterId, revision, keeper, address }) }
+    const probe = {
+      code: PROBE.code,
+      ...PROBE.encode({ clusterId: position.clusterId, revision, keeper, address }),
+    }
+    return seat.peers.trust?.signed(probe) ?? probe
   }
 
   #newsOf(status: CatalogueStatus): News {

@@ -1,4 +1,5 @@
 import { MqError } from '../../base/errors.ts'
+import { endpointOf, isLoopback } from '../../base/written/address.ts'
 import type { EntryLog } from '../../protocol/catalogue/entry-log.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import type { CatalogueStatus } from '../../protocol/catalogue/status.ts'
@@ -13,7 +14,7 @@ const NAMESRV_MS = 500
 const FAILURES = {
   down: 'is down',
   unreachable: 'does not respond',
-  foreign: 'refuses the request (check its release and innerClientAuthenticationCredentials)',
+  foreign: 'refuses the request (check its release, haSecret and innerClientAuthenticationCredentials)',
 }
 
 interface Wish {
@@ -55,8 +56,13 @@ export class GroupCalls {
    */
   async invoke(group: string, command: Command, timeoutMs: number): Promise<Buffer> {
     const address = await this.leaderOf(group)
+    const { client, trust } = this.#parts
     try {
-      const { body, code, remark } = await this.#parts.client.invoke(address, command, timeoutMs)
+      const { body, code, remark } = await client.invoke(
+        address,
+        trust?.signed(command) ?? command,
+        timeoutMs,
+      )
       if (code === ResponseCode.SUCCESS) return body
       throw new PeerRefusal(code, remark)
     } catch (error) {
@@ -127,6 +133,7 @@ export class GroupCalls {
   explain(answers: ReadonlyMap<string, Answer>): string {
     const textOf = (answer: Answer): string => {
       if (typeof answer === 'string') return FAILURES[answer]
+      if (!this.#isTrusted(answer)) return 'is on another machine. Without users, both need the same haSecret'
       if (!this.isStranger(answer)) return 'is not the leader'
       return `has the cluster id ${answer.position.clusterId} instead of ${this.#copy().position.clusterId}`
     }
@@ -136,8 +143,16 @@ export class GroupCalls {
     )
   }
 
+  #isTrusted(status: CatalogueStatus): boolean {
+    const { client, trust } = this.#parts
+    if (!trust || trust.isProven(status)) return true
+    const connection = client.connected(status.address)
+    return connection?.isLocal === true || isLoopback((connection?.remote ?? endpointOf(status.address)).host)
+  }
+
   async #search(group: string): Promise<string> {
-    const isEnough = (status: CatalogueStatus): boolean => status.isLeader && !this.isStranger(status)
+    const isEnough = (status: CatalogueStatus): boolean =>
+      status.isLeader && !this.isStranger(status) && this.#isTrusted(status)
     const answers = await this.statusesOf(group, { isEnough })
     const address = statusesIn(answers).find(isEnough)?.address
     if (address === undefined) throw new MqError('busy', `${group} has no leader: ${this.explain(answers)}`)

@@ -7,7 +7,7 @@ import { markAt, REQUEST_TIMEOUT_MS } from './survey.ts'
 
 const CHECK_MS = 1000
 
-/** Stores the cluster id at the NameServers, so that a new broker waits even if all joined ones are down. */
+/** Stores the cluster id at the NameServers, so that they follow its users, and so that a new broker waits even if all joined ones are down. */
 export function markNameServers({ broker, seat: { peers } }: Participant, scope: Scope): void {
   const { client, clusterName, namesrvAddrs } = peers
   const extFields = {
@@ -20,7 +20,8 @@ export function markNameServers({ broker, seat: { peers } }: Participant, scope:
   const mark = async (namesrv: string): Promise<void> => {
     const connection = client.connected(namesrv)
     if (!connection || marked.has(connection)) return
-    if ((await markAt(peers, namesrv)) !== extFields.value) {
+    const stored = await markAt(peers, namesrv)
+    if (stored === undefined || (stored !== extFields.value && broker.catalogue.isKeeper)) {
       const { code, remark } = await client.invoke(
         namesrv,
         { code: RequestCode.PUT_KV_CONFIG, extFields },

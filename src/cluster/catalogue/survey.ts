@@ -8,6 +8,7 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import type { RemotingClient } from '../../remoting/remoting-client.ts'
+import type { PeerTrust } from './peer-trust.ts'
 
 /** A timeout replaces the connection, so callers stop waiting earlier instead. */
 export const REQUEST_TIMEOUT_MS = 3000
@@ -23,6 +24,8 @@ export interface SurveyParts {
   readonly client: Pick<RemotingClient, 'invoke' | 'connected'>
   readonly namesrvAddrs: readonly string[]
   readonly clusterName: string
+  /** Undefined with users. */
+  readonly trust?: PeerTrust | undefined
 }
 
 export type Command = Omit<CommandParts, 'opaque'>

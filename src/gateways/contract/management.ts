@@ -4,6 +4,7 @@ import type { Connection, Endpoint } from '../../base/host.ts'
 import type { Peer } from '../../base/peer.ts'
 import type { LeaderHistory } from '../../broker/audit/leader-history.ts'
 import type { Broker } from '../../broker/broker.ts'
+import type { PeerTrust } from '../../cluster/catalogue/peer-trust.ts'
 import type { HandlerFamily } from '../../protocol/frame/request.ts'
 import type { DataVersion } from '../../protocol/model/data-version.ts'
 
@@ -53,4 +54,6 @@ export interface BrokerConfigPort {
   checkQuotas(text: string): void
   /** Whether this client may change settings. */
   mayChange(peer: Peer): boolean
+  /** Undefined with users. */
+  readonly trust?: PeerTrust | undefined
 }

@@ -183,7 +183,7 @@ export class RocketmqGateway implements Gateway {
     const ends = new StartEnds(broker.host.clock)
     const starts = new GroupStarts(broker, ends)
     dispatcher.addFast(consumerOffsetHandlers(broker, starts, this.#statics))
-    addCatalogueHandlers(dispatcher, this.#cluster, ({ peer }) => config.mayChange(peer))
+    addCatalogueHandlers(dispatcher, this.#cluster, config)
     for (const family of [
       queueOffsetHandlers(broker, ends, this.#statics),
       clientHandlers(broker, this.channels, starts, senders),

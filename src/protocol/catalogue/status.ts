@@ -4,6 +4,9 @@ import { type Position, readPosition } from './entry.ts'
 /** NameServer namespace of the clusters that have a catalogue. Key: cluster name; value: cluster id. */
 export const CATALOGUE_NAMESPACE = 'TERNMQ_CATALOGUE'
 
+/** Begins each refusal of a broker that has not caught up. */
+export const WAITS_FOR_CATALOGUE = 'this broker waits for the catalogue'
+
 /** What one broker reports about itself, in or outside a catalogue. Unknown texts are empty. */
 export type CatalogueStatus = {
   readonly clusterName: string
@@ -23,6 +26,8 @@ export type CatalogueStatus = {
   readonly applied: number
   /** Why it waits, or does not follow. */
   readonly problem: string
+  /** See `PeerTrust.proofFor`. */
+  readonly proof?: string | undefined
 }
 
 export function readStatus(fields: JsonFields): CatalogueStatus {
@@ -40,5 +45,6 @@ export function readStatus(fields: JsonFields): CatalogueStatus {
     position: readPosition(fields.object('position')),
     applied: fields.integer('applied'),
     problem: fields.text('problem'),
+    proof: fields.optionalText('proof'),
   }
 }

@@ -132,7 +132,7 @@ export const NOT_AUTHENTICATED =
 /** Proves to the other side that this one has the cluster's secret. */
 export function proofOf(
   secret: string,
-  side: 'master' | 'slave' | 'successor' | 'caller' | 'callee' | 'lineage' | 'relay',
+  side: 'master' | 'slave' | 'successor' | 'caller' | 'callee' | 'lineage' | 'relay' | 'place',
   nonces: readonly string[],
 ): string {
   return createHmac('sha256', secret)

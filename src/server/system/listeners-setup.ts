@@ -1,5 +1,6 @@
 import type { ServerTls } from '../../base/host.ts'
 import type { Broker } from '../../broker/broker.ts'
+import { PeerTrust } from '../../cluster/catalogue/peer-trust.ts'
 import { Listeners } from '../../gateways/contract/listeners.ts'
 import type { Management } from '../../gateways/contract/management.ts'
 import { plainAclHandlers } from '../../gateways/rocketmq/admin/plain-acl-admin.ts'
@@ -47,6 +48,7 @@ function managementOf(
       change: (texts) => changeSettings(parts, texts),
       checkQuotas: (text) => void settingOf('quotas', config.table).parse('quotas', text),
       mayChange: mayChangeSettings,
+      trust: PeerTrust.of(config.values, auth.signer),
     },
     accounts: auth.accounts,
     hostAccounts: auth.hostAccounts,

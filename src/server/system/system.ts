@@ -13,6 +13,7 @@ import { runToEnd } from '../../base/steps.ts'
 import { Turn } from '../../base/turn.ts'
 import { addressesOf, endpointOf, endpointText, isLoopback } from '../../base/written/address.ts'
 import type { Broker } from '../../broker/broker.ts'
+import { PeerTrust } from '../../cluster/catalogue/peer-trust.ts'
 import { Clearance } from '../../cluster/clearance.ts'
 import type { Competitor } from '../../cluster/master-slave/competitor.ts'
 import type { ProcessParts } from '../../cluster/process-parts.ts'
@@ -175,8 +176,12 @@ export class System {
   }
 
   /** What a further client of this process needs to call the cluster. */
-  get clientParts(): Pick<ProcessParts, 'host' | 'signer' | 'turn'> {
-    return { host: this.#options.host, signer: this.#auth?.signer, turn: this.#turn }
+  get clientParts(): Pick<ProcessParts, 'host' | 'signer' | 'turn'> & {
+    readonly trust: PeerTrust | undefined
+  } {
+    const { config, host } = this.#options
+    const signer = this.#auth?.signer
+    return { host, signer, turn: this.#turn, trust: PeerTrust.of(config.values, signer) }
   }
 
   /** Undefined if TLS is off. */

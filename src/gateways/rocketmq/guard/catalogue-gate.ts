@@ -22,8 +22,13 @@ export function catalogueGate(
     const { problem } = clearance
     if (problem === undefined) return
     const declaration = declarationOf(header.code)
-    const isOperator = !authority || authority.principal(header.optionalText(ACCESS_KEY) ?? '')?.isSuper
-    if (!(isOperator && declaration && passes(declaration))) throw new MqError('busy', problem)
+    if (!(declaration && passes(declaration))) throw new MqError('busy', problem)
+    // any stored user may have been revoked
+    if (authority && !authority.principal(header.optionalText(ACCESS_KEY) ?? '')?.isInner)
+      throw new MqError(
+        'busy',
+        `${problem}. Until then, commands need the key of innerClientAuthenticationCredentials`,
+      )
   }
 }
 

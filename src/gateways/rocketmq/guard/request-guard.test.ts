@@ -363,11 +363,31 @@ describe('the rights to requests', () => {
       'RESET_CONSUMER_OFFSET_IN_CONSUMER',
       'TERN_STATE_ORIGIN',
     ])
+    // no policy gives the rights of a broker
     assert.deepEqual(
-      all.filter(
-        (name) => allowed.root?.includes(name) && !bench.mayDo('admin', aboutMine(RequestCode[name])),
-      ),
-      [],
+      allowed.root?.filter((name) => !bench.mayDo('admin', aboutMine(RequestCode[name]))).sort(),
+      [
+        'TERN_ADD_READERS',
+        'TERN_ADOPT_GROUP',
+        'TERN_AWAIT_CATALOGUE',
+        'TERN_CHECK_TRUST',
+        'TERN_COMMIT_CATALOGUE',
+        'TERN_GET_CATALOGUE_HEAD',
+        'TERN_GET_COPIES',
+        'TERN_GET_DRAIN_OBSTACLES',
+        'TERN_GET_READERS',
+        'TERN_GET_REMAINS',
+        'TERN_LIST_VERSIONS',
+        'TERN_ORDER_RELAY',
+        'TERN_POLL_FEEDS',
+        'TERN_PROBE_CATALOGUE',
+        'TERN_READ_CATALOGUE',
+        'TERN_RELAY_CLIENT',
+        'TERN_RESOLVE_DISPUTES',
+        'TERN_SET_KEEPER',
+        'TERN_STORE_COPIES',
+        'TERN_VACATE_HOSTS',
+      ],
     )
   })
 
