@@ -45,7 +45,7 @@ describe('access to a catalogue', { concurrency: 3 }, () => {
   })
 
   it('is left to the inner user at a waiting broker', async (t) => {
-    const { cli, cluster, run } = await guardedCluster(t, { a: 1, b: 1 })
+    const { cli, cluster, run } = await guardedCluster(t, { a: 1, b: 1, c: 1 })
     const { address } = cluster.leader('b')
     await cluster.stop('a', 'b')
     await cluster.start('b')
@@ -55,7 +55,7 @@ describe('access to a catalogue', { concurrency: 3 }, () => {
         await assert.rejects(admin.ask(address, { code }), /waits for the catalogue/, name)
     assert.match(await run('cluster recover-catalogue --yes', 1), /need the key of innerClient/)
     cli.credentials = { accessKey: 'inner', secretKey: INNER_SECRET }
-    assert.match(await run('cluster recover-catalogue --yes'), /b keeps the catalogue now/)
+    assert.match(await run('cluster recover-catalogue --yes'), /[bc] keeps the catalogue now/)
   })
 
   it('ends for a disputed user whom the asked broker lacks', async (t) => {

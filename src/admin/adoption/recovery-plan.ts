@@ -1,3 +1,4 @@
+import { WAITS_FOR_CATALOGUE } from '../../protocol/catalogue/status.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import type { CatalogueReader } from '../catalogue/catalogue-reader.ts'
 import { type Census, joinedIn, requireJoined } from './census.ts'
@@ -20,6 +21,8 @@ export async function planRecovery(
   const source = to === undefined ? (leaders[0] ?? named) : named
   const serving = leaders.filter(({ isKeeper }) => isKeeper).map(({ status }) => status.group)
   const planWith = (obstacle: string | undefined): CatalogueRecovery => ({ source, leaders, obstacle })
+  for (const [group, failure] of census.failures)
+    if (failure.includes(WAITS_FOR_CATALOGUE)) return planWith(`${group} cannot be asked: ${failure}`)
   if (to !== undefined && source.isKeeper) return planWith(undefined)
   if (serving.length === 1 && leaders.every(({ status }) => status.problem === ''))
     return planWith(
