@@ -73,6 +73,11 @@ describe('access to a catalogue', { concurrency: 3 }, () => {
     await namesrv.start()
     await eventually(() => secretAt(namesrv, 'admin') === 'p')
     assert.equal(secretAt(namesrv, 'root'), undefined)
+    await Promise.all([cluster.stop('b'), namesrv.stop()])
+    namesrv.disk = new RaftMember({}).disk
+    Object.assign(namesrv.runs, { isNamesrvNew: true })
+    await namesrv.start()
+    assert.equal(secretAt(namesrv, 'root'), undefined, 'with --join')
   })
 
   it('does not return with the old files of a new group', async (t) => {

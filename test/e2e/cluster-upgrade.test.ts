@@ -10,7 +10,7 @@ import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { eventually } from '../harness/eventually.ts'
 import { JoinedCluster } from '../harness/joined-cluster.ts'
 import { copyFolder } from '../harness/raft-member.ts'
-import { GUARDED, ROOT } from './guarded.ts'
+import { GUARDED, INNER_SECRET, ROOT } from './guarded.ts'
 
 /** Groups with users, outside a catalogue. */
 async function separate(t: TestContext, sizes: Readonly<Record<string, number>>, settings = {}) {
@@ -212,6 +212,8 @@ describe('the keeper of the catalogue', { concurrency: true }, () => {
     const test = await separate(t, sizes)
     await test.run('acl create-user ann --password secret')
     await test.run('cluster upgrade --yes')
+    // a waiting broker accepts no stored user
+    test.cli.credentials = { accessKey: 'inner', secretKey: INNER_SECRET }
     return test
   }
 

@@ -114,7 +114,7 @@ describe('users, quotas and devices of a catalogue', () => {
       Object.assign(new TestCli({ namesrv }), { credentials: ROOT }).run('broker', 'list')
     assert.match((await listAt(own)).error, /waits for the users/)
     for (const both of [`${own};${namesrvAddr}`, `${namesrvAddr};${own}`])
-      assert.match((await listAt(both)).out, /\bb\b/)
+      assert.match((await listAt(both)).error, new RegExp(`${b.address}: this broker waits`))
     await cluster.start('a')
     await eventually(async () => (await listAt(own)).exitCode === 0)
   })

@@ -1,5 +1,5 @@
-import { WAITS_FOR_CATALOGUE } from '../../protocol/catalogue/status.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
+import { WAITS_FOR_CATALOGUE } from '../../protocol/catalogue/status.ts'
 import type { CatalogueReader } from '../catalogue/catalogue-reader.ts'
 import { type Census, joinedIn, requireJoined } from './census.ts'
 

@@ -126,7 +126,11 @@ export class System {
     try {
       if (this.#options.hasBroker) await this.#takeStore()
       const shared = this.#sharedParts(await this.#openAuth())
-      this.#userGate = new UserGate(shared, this.#options.hasBroker ? this.clearance : undefined)
+      this.#userGate = new UserGate(
+        shared,
+        this.#options.hasBroker ? this.clearance : undefined,
+        this.#options.isNamesrvNew,
+      )
       if (this.#options.hasNamesrv) await this.#startNamesrv(shared, this.#userGate)
       if (this.#options.hasBroker) {
         const parts = this.#processParts(shared, await this.#openPorts(shared))

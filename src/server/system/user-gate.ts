@@ -16,11 +16,14 @@ export class UserGate {
   #isOpen = false
   #isClosed = false
 
-  /** @param clearance undefined without a broker */
-  constructor(parts: SharedParts, clearance: Clearance | undefined) {
+  /**
+   * @param clearance undefined without a broker
+   * @param joins whether the machine is added to a cluster with a catalogue
+   */
+  constructor(parts: SharedParts, clearance: Clearance | undefined, joins = false) {
     this.#parts = parts
     this.#clearance = clearance
-    this.#isExpecting = parts.auth.directory.wasShared || parts.config.values.catalogueGroup !== ''
+    this.#isExpecting = joins || parts.auth.directory.wasShared || parts.config.values.catalogueGroup !== ''
   }
 
   get isWaiting(): boolean {
