@@ -7,6 +7,7 @@ import { MACHINES } from '../protocol/catalogue/machines.ts'
 import { OPERATIONS } from '../protocol/catalogue/operations.ts'
 import { TOPICS } from '../protocol/catalogue/topics.ts'
 import { adoptionHandlers } from './adoption/handlers.ts'
+import { registerAtMachines } from './catalogue/machine-namesrvs.ts'
 import { keepMembers } from './catalogue/members.ts'
 import { markNameServers } from './catalogue/namesrv-mark.ts'
 import type { Extensions, Seat } from './catalogue/participant.ts'
@@ -28,7 +29,7 @@ const operations = new OperationService((own) => [
   ...groupOperations(own),
 ])
 
-const whenJoined: Extensions['whenJoined'] = []
+const whenJoined: Extensions['whenJoined'] = [registerAtMachines]
 
 const whileLeading: Extensions['whileLeading'] = [relayClients, keepMembers, moveMembers, recordSeeds]
 

@@ -4,6 +4,8 @@ import { describe, it, type TestContext } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
 import { connect } from '#ternmq/client/index.ts'
 import { eventually, until } from '../harness/eventually.ts'
+import { ServerProcess } from '../harness/server-process.ts'
+import { testFolder } from '../harness/test-end.ts'
 import { TestMachine } from '../harness/test-machine.ts'
 
 const SETTINGS = ['mappedFileSizeCommitLog=1048576', 'raftLingerMs=1000']
@@ -62,10 +64,28 @@ async function membersAt({ cli }: TestMachine): Promise<string[]> {
 }
 
 describe('a cluster of real machines', () => {
-  it('moves all members of the keeper while a client sends', async (t) => {
-    const [first] = await machinesOf(t, 2, '--shards', '1', '--replicas', '2')
+  it('moves all members of the keeper, also its preferred leader, while a client sends', async (t) => {
+    const [first] = await machinesOf(t, 2, '--shards', '1', '--replicas', '2', 'preferredLeaderId=n0')
     await underSends(first, () => first.operate('drain-machine m0 --wait'))
     assert.deepEqual(await membersAt(first), ['n2', 'n3'])
+  })
+
+  it('has all routes at each NameServer, also after the first machine is gone [sweep]', async (t) => {
+    const [first, ...others] = await machinesOf(t, 2, '--shards', '1')
+    const listed = async (groups: string): Promise<void> => {
+      for (const { cli } of others)
+        await eventually(async () => {
+          const route = JSON.stringify(await cli.json('topic', 'route', 'orders'))
+          assert.equal([...new Set(route.match(/broker-a-\d/g))].sort().join(' '), groups)
+        })
+    }
+    for (const name of ['m1', 'm2']) await first.operate(`add-group --machines ${name} --wait`)
+    await first.run('topic create orders')
+    await listed('broker-a-0 broker-a-1 broker-a-2')
+    await first.operate('remove-group broker-a-0 --accept-loss --yes --wait')
+    await Promise.all([first, ...others].map((machine) => machine.stop()))
+    await Promise.all(others.map((machine) => machine.start('--join', '-n', first.namesrv, ...SETTINGS)))
+    await listed('broker-a-1 broker-a-2')
   })
 
   it('makes a lone broker the first shard while a client sends [sweep]', async (t) => {
@@ -83,6 +103,10 @@ describe('a cluster of real machines', () => {
       await first.run(`message send large ${randomBytes(250_000).toString('base64url').replaceAll('-', '')}`)
     assert.match(await first.run('cluster drain-machine m1 --rate 10KiB'), /by n3 on m3/)
     await eventually(async () => assert.match(await first.run('cluster operations'), /MiB.*n3 copies/s))
+    const backUp = await new ServerProcess(t, ['backup', testFolder(t), `--store-path-root-dir=${m3?.dir}`])
+      .ended
+    assert.equal(backUp.code, 3)
+    assert.match(backUp.stdout + backUp.stderr, /still copies its group/)
     await m3?.stop()
     await eventually(async () => assert.match(await first.run('cluster operations'), /machine m3 is down/))
     await first.run('cluster cancel 2 --wait')

@@ -125,11 +125,7 @@ export class BrokerRegistration {
     this.#settings = parts.settings
     this.#groupName = new GroupName(broker)
     this.#stalls = new StallWatch(broker.host.clock, () => void this.#registerAll())
-    for (const address of parts.settings.namesrvAddrs) {
-      const register = (topics: TopicConfigTable, deleted: readonly string[]): Promise<boolean> =>
-        this.#register(address, topics, deleted)
-      this.#uploads.set(address, new TopicUpload(broker, { register, dataVersion: () => this.#dataVersion }))
-    }
+    for (const address of parts.settings.namesrvAddrs) this.#add(address)
     if (broker.role.isSlave || parts.settings.isWaiting) return
     broker.topics.follow((configs) => this.#topicsChanged(configs))
     broker.topics.followRemovals(({ config }) => this.#topicsChanged([config]))
@@ -144,6 +140,28 @@ export class BrokerRegistration {
     this.#stalls.start()
     this.#groupName.report()
     return this.#registerAll()
+  }
+
+  /** See `Registration.registerAlso`. */
+  registerAlso(namesrvs: readonly string[]): void {
+    const wanted = new Set([...this.#settings.namesrvAddrs, ...namesrvs])
+    for (const [address, upload] of this.#uploads) {
+      if (wanted.delete(address)) continue
+      upload.reset()
+      for (const table of [this.#uploads, this.#unreachable]) table.delete(address)
+      this.#claim.forget(address)
+    }
+    for (const address of wanted) this.#add(address)
+    if (wanted.size > 0) this.#registerAgain(0)
+  }
+
+  #add(address: string): void {
+    const register = (topics: TopicConfigTable, deleted: readonly string[]): Promise<boolean> =>
+      this.#register(address, topics, deleted)
+    this.#uploads.set(
+      address,
+      new TopicUpload(this.#broker, { register, dataVersion: () => this.#dataVersion }),
+    )
   }
 
   /** The group that this slave had before, if it has another name now and copies no master. */
@@ -195,7 +213,7 @@ export class BrokerRegistration {
   async findMaster(): Promise<RegisteredMaster | undefined> {
     this.#master = undefined
     // a broker with the name and id of another one must not replace it
-    const own = this.#settings.namesrvAddrs.filter((address) => !this.#claim.isNameTaken(address))
+    const own = [...this.#uploads.keys()].filter((address) => !this.#claim.isNameTaken(address))
     if (!this.#isStopped) await this.#searchMaster(own)
     if (!this.#master && this.#lacksMessages !== this.#isPoor) await this.#registerAll()
     return this.#master
@@ -246,7 +264,7 @@ export class BrokerRegistration {
     this.pause()
     const hasLeft = this.#claim.leave()
     // RocketMQ 4 NameServers only check name and id, and would remove another broker's entry
-    const own = this.#settings.namesrvAddrs.filter(
+    const own = [...this.#uploads.keys()].filter(
       (address) => !this.#claim.isNameTaken(address) && !this.#withdrawn.has(address),
     )
     await Promise.all(
@@ -263,7 +281,7 @@ export class BrokerRegistration {
 
   async #registerAll(): Promise<number> {
     this.#groupName.review()
-    const { namesrvAddrs, periodMs } = this.#settings
+    const { periodMs } = this.#settings
     const { clock } = this.#broker.host
     if (this.#lacksMessages !== this.#isPoor) for (const upload of this.#uploads.values()) upload.reset()
     // the other NameServers need heartbeats during the upload to a slow one
@@ -278,7 +296,7 @@ export class BrokerRegistration {
     // Two brokers of one name may register at the same time, and RocketMQ's NameServers then keep
     // the last one. Checking again soon lets the first one detect that.
     const isSettled =
-      registered === namesrvAddrs.length &&
+      registered === this.#uploads.size &&
       !this.#isNew &&
       [...this.#uploads.values()].every(({ hasAll }) => hasAll)
     const pauseMs = this.#isRefused

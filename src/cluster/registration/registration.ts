@@ -18,6 +18,7 @@ export class Registration {
   readonly #settings: RegistrationSettings | undefined
   readonly #clearance: Clearance
   #isWaiting = false
+  #moreNamesrvs: readonly string[] = []
   #present: BrokerRegistration | undefined
 
   /** @param settings undefined if the broker registers nowhere */
@@ -56,7 +57,14 @@ export class Registration {
       claim: this.claim,
       settings: { ...settings, isWaiting: this.#isWaiting },
     })
+    this.#present.registerAlso(this.#moreNamesrvs)
     await this.#present.start()
+  }
+
+  /** Sets the NameServers besides those of the settings. */
+  registerAlso(namesrvs: readonly string[]): void {
+    this.#moreNamesrvs = namesrvs
+    this.#present?.registerAlso(namesrvs)
   }
 
   /** Called when the broker no longer waits for the catalogue. Registers the topics that it has left out. */
