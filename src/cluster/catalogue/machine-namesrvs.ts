@@ -1,31 +1,50 @@
 import { messageOf } from '../../base/errors.ts'
 import { MACHINES } from '../../protocol/catalogue/machines.ts'
+import type { Overview } from '../../protocol/catalogue/overview.ts'
 import type { Participant } from './participant.ts'
 import { markAt } from './survey.ts'
 
 const CHECK_MS = 1000
 
-/**
- * Registers a broker with the NameServers of the other machines too, while they respond. Behind mapped ports, their
- * addresses can lead to another cluster, so each connection must show the id of this one.
- */
-export function registerAtMachines({ broker, cluster, seat }: Participant): void {
+/** Registers a broker with the NameServers of the other machines too, while they respond. */
+export function registerAtMachines(own: Participant): void {
+  const { broker, cluster, seat } = own
   const [{ catalogue, host }, { client, namesrvAddrs, registration }] = [broker, cluster]
+  /** Connections. */
   const checked = new WeakSet<object>()
   const checking = new Set<string>()
+  /** NameServers whose machines have followed the keeper. A restored cluster also lists those of its original. */
+  const followers = new Set<string>()
+  let overview: Promise<Overview> | undefined
   const isChecked = (namesrv: string): boolean => checked.has(client.connected(namesrv) ?? {})
-  const wanted = (): string[] =>
-    [...catalogue.all(MACHINES)].flatMap(([name, { namesrvAddr }]) =>
-      namesrvAddr && name !== seat.settings.machineName && !namesrvAddrs.includes(namesrvAddr)
-        ? namesrvAddr
-        : [],
+  const wanted = (): { machine: string; namesrv: string }[] =>
+    [...catalogue.all(MACHINES)]
+      .map(([machine, { namesrvAddr: namesrv = '' }]) => ({ machine, namesrv }))
+      .filter(
+        ({ machine, namesrv }) =>
+          machine !== seat.settings.machineName && namesrv !== '' && !namesrvAddrs.includes(namesrv),
+      )
+  const register = (): void =>
+    registration.registerAlso(
+      wanted()
+        .map(({ namesrv }) => namesrv)
+        .filter(isChecked),
     )
-  const register = (): void => registration.registerAlso(wanted().filter(isChecked))
-  const check = async (namesrv: string): Promise<void> => {
+  const follows = async (machine: string, namesrv: string): Promise<boolean> => {
+    if (followers.has(namesrv)) return true
+    overview ??= own.overview()
+    const { watchers } = await overview
+    if (watchers.some(({ liveness, name }) => name === `machine:${machine}` && liveness === 'live'))
+      followers.add(namesrv)
+    return followers.has(namesrv)
+  }
+  const check = async (machine: string, namesrv: string): Promise<void> => {
     checking.add(namesrv)
     try {
+      // behind mapped ports, the address can lead to another cluster
       if ((await markAt(seat.peers, namesrv)) !== catalogue.position.clusterId) return
-      checked.add(client.connected(namesrv) ?? {})
+      const connection = client.connected(namesrv)
+      if (connection && (await follows(machine, namesrv))) checked.add(connection)
       register()
     } catch (error) {
       host.log.debug({ namesrv, error: messageOf(error) }, 'cannot reach the NameServer of a machine')
@@ -36,8 +55,10 @@ export function registerAtMachines({ broker, cluster, seat }: Participant): void
   const update = (): void => {
     // a broker that waits for its name must not get it at a NameServer that does not know the holder yet
     if (seat.scope.isClosed || registration.claim.waitsFor !== undefined) return
+    overview = undefined
     register()
-    for (const namesrv of wanted()) if (!isChecked(namesrv) && !checking.has(namesrv)) void check(namesrv)
+    for (const { machine, namesrv } of wanted())
+      if (!isChecked(namesrv) && !checking.has(namesrv)) void check(machine, namesrv)
   }
   catalogue.watch(MACHINES, update)
   seat.scope.every(CHECK_MS, update)
