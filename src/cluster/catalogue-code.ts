@@ -31,9 +31,15 @@ const operations = new OperationService((own) => [
 
 const whenJoined: Extensions['whenJoined'] = [registerAtMachines]
 
-const whileLeading: Extensions['whileLeading'] = [relayClients, keepMembers, moveMembers, recordSeeds]
+const whileLeading: Extensions['whileLeading'] = [
+  relayClients,
+  keepMembers,
+  markNameServers,
+  moveMembers,
+  recordSeeds,
+]
 
-const whileKeeping: Extensions['whileKeeping'] = [markNameServers, operations.drive, resealUsers]
+const whileKeeping: Extensions['whileKeeping'] = [operations.drive, resealUsers]
 
 const handlers: Extensions['handlers'] = [adoptionHandlers, groupHandlers, operations.handlers, moverHandlers]
 
