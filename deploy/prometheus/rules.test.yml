@@ -351,6 +351,33 @@ tests:
           - exp_labels: { severity: warning, node_id: 'n', member: n0 }
             exp_annotations: { summary: 'The member n0 of n has a slow disk.' }
 
+  - name: a broker loses the keeper
+    interval: 1m
+    input_series:
+      - { series: 'ternmq_catalogue_keeper_reachable{cluster="c",node_id="b"}', values: '1x3 0x5' }
+      - { series: 'ternmq_catalogue_waiting{cluster="c",node_id="b"}', values: '0x3 1x5' }
+      - { series: 'ternmq_catalogue_revision{cluster="c",node_id="a"}', values: '2+1x9' }
+      - { series: 'ternmq_catalogue_applied_revision{cluster="c",node_id="b"}', values: '1+1x3 4x5' }
+    alert_rule_test:
+      - { alertname: TernMQKeeperUnreachable, eval_time: 4m, exp_alerts: [] }
+      - alertname: TernMQKeeperUnreachable
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: { severity: critical, cluster: c }
+            exp_annotations: { summary: 'Brokers of c cannot reach the keeper. See ternmq cluster groups.' }
+      - { alertname: TernMQWaitsForCatalogue, eval_time: 4m, exp_alerts: [] }
+      - alertname: TernMQWaitsForCatalogue
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: { severity: critical, cluster: c, node_id: b }
+            exp_annotations: { summary: 'A broker of b waits for the catalogue. Its /readyz has the reason.' }
+      - { alertname: TernMQCatalogueBehind, eval_time: 4m, exp_alerts: [] }
+      - alertname: TernMQCatalogueBehind
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: { severity: warning, cluster: c, node_id: b }
+            exp_annotations: { summary: 'A broker of b lacks changes of the catalogue. See ternmq cluster members.' }
+
   - name: a wrong clock
     interval: 1m
     input_series:

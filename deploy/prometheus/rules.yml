@@ -62,6 +62,27 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has skipped messages that it cannot deliver. Its log lists them.'
 
+  - name: ternmq-catalogue
+    rules:
+      - alert: TernMQKeeperUnreachable
+        expr: count by (cluster) (ternmq_catalogue_keeper_reachable == 0) > 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: 'Brokers of {{ $labels.cluster }} cannot reach the keeper. See ternmq cluster groups.'
+      - alert: TernMQWaitsForCatalogue
+        expr: ternmq_catalogue_waiting == 1
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: 'A broker of {{ $labels.node_id }} waits for the catalogue. Its /readyz has the reason.'
+      - alert: TernMQCatalogueBehind
+        expr: ternmq_catalogue_applied_revision < on (cluster) group_left () max by (cluster) (ternmq_catalogue_revision offset 1m)
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: 'A broker of {{ $labels.node_id }} lacks changes of the catalogue. See ternmq cluster members.'
+
   - name: ternmq-consumers
     rules:
       - alert: TernMQBacklog

@@ -139,6 +139,10 @@ const files: readonly VerbFile[] = [
     load: async () => (await import('./verbs/operation-verbs.ts')).operationVerbs,
   },
   {
+    words: ['cluster'],
+    load: async () => (await import('./verbs/topology-verbs.ts')).topologyVerbs,
+  },
+  {
     words: ['topic', 'group', 'client', 'broker', 'cluster'],
     load: async () => (await import('./verbs/report-verbs.ts')).reportVerbs,
   },

@@ -45,6 +45,7 @@ import { staticTopicVerbs } from './verbs/static-topic-verbs.ts'
 import { storeVerbs } from './verbs/store-verbs.ts'
 import { tlsVerbs } from './verbs/tls-verbs.ts'
 import { topicVerbs } from './verbs/topic-verbs.ts'
+import { topologyVerbs } from './verbs/topology-verbs.ts'
 import { traceVerbs } from './verbs/trace-verbs.ts'
 import { transactionVerbs } from './verbs/transaction-verbs.ts'
 import { upgradeVerbs } from './verbs/upgrade-verb.ts'
@@ -74,6 +75,7 @@ export const verbs: readonly Verb[] = [
   ...scalingVerbs,
   ...drainVerbs,
   ...operationVerbs,
+  ...topologyVerbs,
   ...reportVerbs,
   ...namesrvVerbs,
   ...traceVerbs,

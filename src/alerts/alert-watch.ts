@@ -16,6 +16,7 @@ import { AlertBook, type AlertRules, type Reading } from './alert-book.ts'
 import { logNotices } from './alert-log.ts'
 import type { AlertSettings } from './alert-settings.ts'
 import { ownReadings, replicaReadings } from './broker-readings.ts'
+import { catalogueReadings } from './catalogue-readings.ts'
 import { GROUP_KINDS, groupReadings } from './group-readings.ts'
 import { IgnoredAlerts } from './ignored-alerts.ts'
 import { endOf, type Notice, type Origin, startOf } from './notice.ts'
@@ -120,7 +121,7 @@ export class AlertWatch {
       // a leader without a majority knows nothing about the others, and is about to step down
       if (!self.isMaster) return
       for (const reading of replicaReadings(all, shared.table.open)) shared.take(reading, rules)
-      await this.#checkConsumers(broker, shared, rules)
+      await this.#checkShared(broker, shared, rules)
     } finally {
       logNotices(log, this.#notices.splice(0))
       if (!this.#isStopped) this.#deliver()
@@ -153,12 +154,12 @@ export class AlertWatch {
     return book
   }
 
-  async #checkConsumers(broker: Broker, book: AlertBook, rules: AlertRules): Promise<void> {
+  async #checkShared(broker: Broker, book: AlertBook, rules: AlertRules): Promise<void> {
     const { clock, config } = this.#parts
     const slices = new WorkSlices(clock)
     // a leader that steps down replaces its broker
     const isOver = (): boolean => this.#isStopped || this.#parts.broker() !== broker
-    for await (const readings of consumerReadings(broker, config, rules)) {
+    for await (const readings of sharedReadings(broker, config, rules)) {
       if (slices.isDue(STEPS_PER_READING)) await slices.pause()
       if (isOver()) return
       for (const reading of readings) book.take(reading, rules)
@@ -186,8 +187,8 @@ export class AlertWatch {
   }
 }
 
-/** The readings of one group or queue at a time. */
-async function* consumerReadings(
+/** The readings of one group or queue at a time, and then those of the cluster. */
+async function* sharedReadings(
   broker: Broker,
   config: AlertSettings,
   { ignored }: AlertRules,
@@ -197,6 +198,7 @@ async function* consumerReadings(
   for await (const report of GroupReports.of(broker).each(isWatched))
     yield groupReadings(address, report, config)
   yield* queueReadings(broker, await queueCensus(broker), config.alertBacklogMessages)
+  yield await catalogueReadings(broker.catalogue, broker.alerts.open)
 }
 
 function addressOf({ role, settings }: Broker): BrokerAddress {

@@ -88,6 +88,9 @@ export const toolTable: Readonly<Record<string, ToolTerms>> = {
     'Transactional messages that the broker has stopped checking, after too many checks.',
   ),
   'client list': list('Connected producers and consumers with their group, address, language and version.'),
+  'cluster groups': list('Broker groups with health, leader and keeper, also missing ones.'),
+  'cluster machines': list('Machines with health and brokers, also missing ones.'),
+  'cluster members': list('Members of broker groups with machine and applied revision.'),
   'cluster operations': list('Drains and other changes of the cluster: progress, and what they wait for.'),
   'broker summary': list('All brokers with role, version, rates and disk usage, also those that are down.'),
   'broker replication': list('How far each slave or member of a Raft group is behind its master or leader.'),
@@ -175,7 +178,7 @@ export const toolTable: Readonly<Record<string, ToolTerms>> = {
     about: 'Deletes the retained MQTT messages that match a filter. This cannot be undone.',
   },
   'cluster add-group': {
-    about: 'Starts another broker group. A lone broker founds a catalogue first, which cannot be undone.',
+    about: 'Starts another broker group.',
   },
   'cluster drain-machine': { about: 'Begins to move all Raft members off a running or dead machine.' },
   'cluster activate-machine': { about: 'Lets a drained machine take brokers again.' },

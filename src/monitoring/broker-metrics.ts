@@ -21,6 +21,7 @@ import {
 } from '../protocol/model/names.ts'
 import { reservedMsOf } from '../store/retention/retention-plan.ts'
 import { alertMetrics } from './alert-metrics.ts'
+import { catalogueMetrics } from './catalogue-metrics.ts'
 import { groupLabels, type Lag, lagsOf, retryLabels } from './consumer-lags.ts'
 import { queueMetrics } from './queue-metrics.ts'
 import { raftMetrics } from './raft-metrics.ts'
@@ -400,6 +401,7 @@ export const brokerMetrics: readonly Metric<Scrape>[] = [
   ...replicationMetrics,
   ...alertMetrics,
   ...raftMetrics,
+  ...catalogueMetrics,
 ]
 
 interface Amount {

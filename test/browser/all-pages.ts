@@ -23,6 +23,7 @@ const pages: Readonly<Record<string, readonly [route: string, hasDialogs?: true]
   transactions: ['pending?tab=transactions'],
   clients: ['clients'],
   brokers: ['brokers'],
+  cluster: ['cluster'],
   users: ['users', true],
   policies: ['users?tab=policies'],
   'permission-test': ['users?tab=test'],

@@ -9,6 +9,7 @@ import { allPages } from './all-pages.ts'
 import { amqpTasks } from './amqp-tasks.ts'
 import type { CheckParts, Checks } from './check.ts'
 import { launchChromium } from './chromium.ts'
+import { clusterTasks } from './cluster-tasks.ts'
 import { firstStart } from './first-start.ts'
 import { kafkaTasks } from './kafka-tasks.ts'
 import { mqttTasks } from './mqtt-tasks.ts'
@@ -26,6 +27,7 @@ const checksBySize: Readonly<Record<SceneOptions['size'], Checks>> = {
     ...kafkaTasks,
     ...amqpTasks,
     ...mqttTasks,
+    ...clusterTasks,
     ...allPages,
     ...pictures,
   },

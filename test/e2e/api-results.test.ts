@@ -118,6 +118,7 @@ async function callOperations(t: TestContext): Promise<void> {
   })
   await call('cluster activate-machine', { machine: 'm' })
   await call('cluster operations')
+  for (const list of ['groups', 'machines', 'members']) await call(`cluster ${list}`)
   await call('cluster cancel', { id: 1 })
   await call('cluster drain-machine', { machine: 'm', preview: true })
   await call('cluster forget-machine', { machine: 'm', preview: true })

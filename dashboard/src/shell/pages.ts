@@ -9,6 +9,7 @@ import {
   type LucideIcon,
   Mail,
   MailWarning,
+  Network,
   ScrollText,
   Server,
   Settings,
@@ -20,6 +21,7 @@ import type { ComponentType } from 'react'
 import { AuditPage } from '../pages/audit/audit-page.tsx'
 import { BrokersPage } from '../pages/brokers/brokers-page.tsx'
 import { ClientsPage } from '../pages/clients/clients-page.tsx'
+import { ClusterPage } from '../pages/cluster/cluster-page.tsx'
 import { DeadLettersPage } from '../pages/dead-letters/dead-letters-page.tsx'
 import { GroupLettersPage } from '../pages/dead-letters/group-letters-page.tsx'
 import { ExchangePage } from '../pages/exchanges/exchange-page.tsx'
@@ -107,6 +109,7 @@ export const sections: readonly Section[] = [
   { page: 'mqtt', title: 'MQTT messages', Icon: FolderTree, List: MqttMessagesPage },
   { page: 'clients', title: 'Clients', Icon: Cable, List: ClientsPage },
   { page: 'brokers', title: 'Brokers', Icon: Server, List: BrokersPage },
+  { page: 'cluster', title: 'Cluster', Icon: Network, List: ClusterPage },
   { page: 'users', title: 'Users and policies', Icon: ShieldCheck, List: UsersPage },
   { page: 'audit', title: 'Audit log', Icon: ScrollText, List: AuditPage },
   { page: 'settings', title: 'Settings', Icon: Settings, List: SettingsPage },

@@ -17,7 +17,7 @@ export function expectOption(effect: string): Option<string | undefined> {
 }
 
 /**
- * NameServers forget a broker that has stopped, so only the user knows that it is missing.
+ * NameServers forget a broker that has stopped, so without a catalogue only the user knows that it is missing.
  * @param expected numbers, names and addresses, joined by commas
  */
 export function missingBrokers(found: readonly BrokerAddress[], expected: string): string[] {

@@ -13,6 +13,7 @@ import { type Problem, problemKinds } from './problem.ts'
 import { queueProblems, queueReportOf } from './queue-problems.ts'
 import { sessionProblems, sessionsReportOf } from './session-problems.ts'
 import type { Survey } from './survey.ts'
+import { catalogueProblems } from './topologies.ts'
 
 const OF_A_KIND_MAX = 20
 
@@ -30,7 +31,7 @@ export async function clusterProblems(
     return []
   }
   await survey.chosen(choice)
-  const [namesrvs, brokers, groups, ofStores, users] = await Promise.all([
+  const [namesrvs, brokers, groups, ofStores, users, ofCatalogues] = await Promise.all([
     namesrvProblems(survey),
     brokerSummaries(survey, choice),
     groupSummaries(survey, choice, 'ages').catch(orNone),
@@ -42,6 +43,7 @@ export async function clusterProblems(
       ])
       .catch(orNone),
     differenceProblems(survey, choice),
+    catalogueProblems(survey, choice),
   ])
   const ofGroups = await mapTogether(groups, async (summary) => {
     if (isSystemGroup(summary.group)) return []
@@ -57,6 +59,7 @@ export async function clusterProblems(
     ...ofGroups.flat(),
     ...ofStores.flatMap(({ reports }) => reports),
     ...users,
+    ...ofCatalogues,
   ].sort(worstFirst)
   const counts = new Map<string, number>()
   const problems = all.filter(({ kind }) => {

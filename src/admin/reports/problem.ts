@@ -1,9 +1,14 @@
 /** Kinds of problems, the worst first. */
 export const problemKinds = [
+  'keeperDown',
+  'brokerGroupDown',
+  'awaitsCatalogue',
   'noMaster',
   'refusesMessages',
   'queuesDown',
   'blockedPublishers',
+  'machineDown',
+  'startFailed',
   'brokerDown',
   'brokerClosed',
   'namesrvDown',
@@ -19,6 +24,8 @@ export const problemKinds = [
   'recoveredMessages',
   'slowDisk',
   'wrongClock',
+  'catalogueBehind',
+  'operationStuck',
   'outsideCatalogue',
   'disputed',
   'userDiffers',
@@ -27,6 +34,7 @@ export const problemKinds = [
   'noConsumers',
   'deadLetters',
   'parkedTransactions',
+  'singleKeeper',
 ] as const
 
 /** Something that an operator should look at. */
@@ -36,6 +44,8 @@ export type Problem = {
   readonly group?: string | undefined
   readonly topic?: string | undefined
   readonly broker?: string | undefined
+  readonly machine?: string | undefined
+  readonly operation?: number | undefined
   readonly queue?: number | undefined
   readonly vhost?: string | undefined
   /** A queue of that virtual host. `queue` is one of a topic. */

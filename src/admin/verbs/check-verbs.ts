@@ -20,7 +20,9 @@ import { counted } from '../output/rows.ts'
 import { raftFindings } from '../replication/raft-findings.ts'
 import { missingCopies, type ReplicationGroup, replicationGroups } from '../replication/replication-groups.ts'
 import { type GroupSummary, groupSummaries } from '../reports/group-summaries.ts'
+import type { Problem } from '../reports/problem.ts'
 import { Survey } from '../reports/survey.ts'
+import { catalogueProblems } from '../reports/topologies.ts'
 import { type CheckState, checkStates, type Output, type Row, type Verb, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
 
@@ -90,12 +92,15 @@ const brokers = verb('check', 'brokers', {
     expect: expectOption('CRITICAL'),
     ...choice,
   },
-  async run({ cluster, clock }, input) {
+  async run(context, input) {
+    const { clock, cluster } = context
     const chosen = await registered(cluster, input)
     if (typeof chosen === 'string') return check('CRITICAL', chosen, {})
     const missing = missingBrokers(chosen, input.expect ?? '')
+    const problems = await catalogueProblems(new Survey(context), input)
+    const ofCatalogue = problems.map(({ finding }) => finding.slice(0, -1))
     const texts: string[] = []
-    let state: CheckState = 'OK'
+    let state = problems.map(stateOfProblem).reduce(worse, 'OK')
     const figures: Record<string, number> = {}
     const running: BrokerAddress[] = []
     for (const broker of chosen) {
@@ -130,7 +135,7 @@ const brokers = verb('check', 'brokers', {
     if (copies.length > 0) state = worse(state, 'WARNING')
     if (leaderless.length + masterless.length + missing.length > 0) state = 'CRITICAL'
     // a short display shows only the beginning
-    return check(state, [...missing, ...copies, ...masterless, ...texts].join(', '), figures)
+    return check(state, [...missing, ...ofCatalogue, ...copies, ...masterless, ...texts].join(', '), figures)
   },
 })
 
@@ -167,6 +172,12 @@ export const checkVerbs: readonly Verb[] = [lag, dlq, brokers]
 function stateOf(value: number, { warn, critical }: Bounds): CheckState {
   if (value >= critical) return 'CRITICAL'
   return value >= warn ? 'WARNING' : 'OK'
+}
+
+/** Two machines cannot have a better keeper than a single broker. */
+function stateOfProblem({ kind, severity }: Problem): CheckState {
+  if (kind === 'singleKeeper') return 'OK'
+  return severity === 'critical' ? 'CRITICAL' : 'WARNING'
 }
 
 function worse(one: CheckState, other: CheckState): CheckState {

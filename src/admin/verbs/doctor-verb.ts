@@ -7,6 +7,7 @@ import { expectOption, missingBrokers } from '../cluster/expected-brokers.ts'
 import { extendedInfo } from '../cluster/runtime-info.ts'
 import { adviceForSilent, checkAddress, IF_SLOW, reportNoBroker } from '../doctor/address-checks.ts'
 import { checkBroker } from '../doctor/broker-checks.ts'
+import { checkCatalogue } from '../doctor/catalogue-checks.ts'
 import { checkGroups } from '../doctor/group-checks.ts'
 import { checkKafkaTransactions } from '../doctor/kafka-checks.ts'
 import {
@@ -86,6 +87,7 @@ async function checkCluster(
       'no broker is registered',
       'start a broker with -n, or check its log for errors of the registration',
     )
+  else await checkCatalogue(context, report)
   if (expect !== undefined) {
     const missing = missingBrokers(all, expect)
     if (missing.length === 0) report('expected brokers', 'all are registered')

@@ -6,6 +6,7 @@ import type { Kind, Position } from '../../protocol/catalogue/entry.ts'
 import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
 import { CatalogueTable } from './catalogue-table.ts'
 import { LocalDraft } from './local-draft.ts'
+import type { CatalogueObserver } from './observer.ts'
 import type { Edit, Reach, Section } from './section.ts'
 
 /** What all groups of a cluster share (docs/internals/catalogue.md). Reads use this broker's copy. */
@@ -20,6 +21,8 @@ export class Catalogue implements BrokerFeature {
   readonly group: string
   /** Set while this broker leads a joined group. */
   changes: { run<Result>(edit: Edit<Result>, reach: Reach): Promise<Result> } | undefined
+  /** Set when this broker has joined, or tries to. */
+  observer: CatalogueObserver | undefined
   readonly #scope: Scope
   readonly #listeners = new Set<() => void>()
   readonly #watchers = new Map<string, ((key: string) => void)[]>()

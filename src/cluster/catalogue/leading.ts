@@ -24,6 +24,12 @@ export class Leading {
   constructor(own: Participant) {
     this.#own = own
     this.#durable = new DurableCopy(own.broker)
+    own.broker.catalogue.observer = {
+      isWaiting: () => !own.clearance.isCleared,
+      keeperProblem: () => this.feed?.problem,
+      overview: () => own.overview(),
+      operations: () => [],
+    }
   }
 
   get problem(): string | undefined {

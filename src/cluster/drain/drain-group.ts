@@ -34,6 +34,7 @@ type Outcome = Omit<Step<Plan>, 'progress'> & { readonly waitsFor?: readonly str
 /** Moves the sends of a group to the others, and waits until its messages are consumed (docs/operations/scaling.md). */
 export class DrainGroup implements OperationType<Plan> {
   readonly name = 'drain-group'
+  readonly waitsForClients = true
   readonly #view: DrainView
   #last: { readonly untilMs: number; readonly remains: readonly string[] } = { untilMs: 0, remains: [] }
 

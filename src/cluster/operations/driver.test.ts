@@ -120,6 +120,18 @@ describe('Driver', () => {
     }
   })
 
+  it('counts the time without progress', async () => {
+    const cluster = new ModelCluster(2, { machines: 5, groups: 1 })
+    await cluster.start('drain-machine', { machine: 'm0' })
+    cluster.cutOff.add('g0')
+    await rounds(cluster, 30)
+    await cluster.pass(600_000)
+    await rounds(cluster, 30)
+    assert.equal(cluster.driver.list()[0]?.idleMs, 600_000)
+    cluster.cutOff.clear()
+    await until(cluster, () => cluster.driver.list()[0]?.idleMs === 0)
+  })
+
   it('undoes a move only when its group knows, and removes a member that still joins', async () => {
     const cluster = new ModelCluster(1, { machines: 4, groups: 1 })
     cluster.cutOff.add('g0').add('m3')

@@ -28,6 +28,8 @@ interface Parts {
 export class Driver {
   readonly #parts: Parts
   readonly #progress = new Map<string, Progress>()
+  /** Monotonic time of the last progress. */
+  readonly #advancedMs = new Map<string, number>()
   readonly #stepping = new Set<string>()
 
   constructor(parts: Parts) {
@@ -36,10 +38,12 @@ export class Driver {
 
   /** Oldest first. */
   list(): OperationStatus[] {
+    const monoMs = this.#parts.host.clock.monoMs()
     return this.#all().map(([id, { plan: _, ...operation }]) => ({
       id: Number(id),
       ...operation,
       progress: hasEnded(operation) ? undefined : this.#progress.get(id),
+      idleMs: hasEnded(operation) ? undefined : Math.round(monoMs - (this.#advancedMs.get(id) ?? monoMs)),
     }))
   }
 
@@ -95,16 +99,21 @@ export class Driver {
   /** Takes a step of each operation whose previous step has returned. Never rejects. */
   async tick(): Promise<void> {
     const open = new Map(this.#all().filter(([, operation]) => !hasEnded(operation)))
-    for (const id of this.#progress.keys()) if (!open.has(id)) this.#progress.delete(id)
+    for (const byId of [this.#progress, this.#advancedMs])
+      for (const id of byId.keys()) if (!open.has(id)) byId.delete(id)
     await Promise.all([...open].map(([id, operation]) => this.#stepping.has(id) || this.#step(id, operation)))
   }
 
   async #step(id: string, operation: Operation): Promise<void> {
+    const { clock } = this.#parts.host
     this.#stepping.add(id)
+    if (!this.#advancedMs.has(id)) this.#advancedMs.set(id, clock.monoMs())
     try {
       const type = this.#typeOf(operation.type)
       const step = await type.step(type.readPlan(planFieldsOf(operation)), operation.state === 'cancelling')
       if (step.plan || step.edit || step.end) await this.#commit(id, operation, step)
+      const hasCopied = (step.progress.bytesLeft ?? 0) < (this.#progress.get(id)?.bytesLeft ?? 0)
+      if (step.plan || hasCopied || type.waitsForClients) this.#advancedMs.set(id, clock.monoMs())
       this.#progress.set(id, step.progress)
     } catch (error) {
       this.#progress.set(id, {

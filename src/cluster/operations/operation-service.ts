@@ -23,6 +23,7 @@ export class OperationService {
     const driver = new Driver({ host, catalogue, types: this.#typesOf(own) })
     this.#drivers.set(own, driver)
     scope.onClose(() => this.#drivers.delete(own))
+    if (catalogue.observer) catalogue.observer.operations = () => this.#drivers.get(own)?.list() ?? []
     // a slow step must not hold up the other operations
     scope.every(STEP_MS, () => void driver.tick())
   }

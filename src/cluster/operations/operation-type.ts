@@ -9,6 +9,8 @@ import { JsonFields } from '../../protocol/json/json-fields.ts'
 export interface OperationType<Plan extends object = object> {
   /** Also the name of its verb: `ternmq cluster <name>`. */
   readonly name: string
+  /** Such a wait can take days, so only steps that fail count as a lack of progress. */
+  readonly waitsForClients?: boolean
   readPlan(fields: JsonFields): Plan
   /**
    * Makes a plan from the options of the verb, and changes nothing.

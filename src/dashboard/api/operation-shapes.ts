@@ -1,5 +1,8 @@
 import { count, listOf, objectOf, text, time, yesOrNo } from './fields.ts'
 
+const listed = { cluster: text(), problem: text() }
+const memberCounts = { members: count(), up: count('members that serve clients') }
+const applied = count('the last revision of the catalogue that it has applied')
 const state = text('running, cancelling, done or cancelled')
 
 /** The shapes of the operations that grow and shrink a cluster. */
@@ -11,6 +14,34 @@ export const operationShapes = {
     notes: listOf(text('what else to know or do')),
     state,
     isMissing: yesOrNo('there was nothing to delete'),
+  }),
+  BrokerGroup: objectOf({
+    ...listed,
+    ...{ broker: text(), state: text('active, draining or drained'), ...memberCounts, applied },
+    health: text('up, degraded, behind, noLeader, waiting, down or unreachable'),
+    ...{
+      leader: text('its address'),
+      machine: text('of the leader'),
+      isKeeper: yesOrNo(),
+      takesTopics: yesOrNo(),
+    },
+  }),
+  BrokerGroupMember: objectOf({
+    ...listed,
+    ...{ broker: text(), member: text('none for a master'), machine: text(), address: text() },
+    ...{ health: text('up, waiting, down or unknown'), isLeader: yesOrNo(), applied },
+  }),
+  Machine: objectOf({
+    ...listed,
+    ...{
+      machine: text(),
+      zone: text(),
+      ...memberCounts,
+      leaders: count(),
+      brokers: text('names of its members'),
+    },
+    health: text('up, degraded, down or unknown'),
+    state: text('active, draining, drained or unsupervised'),
   }),
   Operation: objectOf({
     ...{ id: count(), operation: text('its title'), type: text('its command, such as balance'), state },

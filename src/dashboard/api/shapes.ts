@@ -354,6 +354,8 @@ const brokerShapes = {
     queue: count('for stuck: the queue that has made no progress for the longest time'),
     vhost: text(),
     queueName: text('a queue of that virtual host'),
+    machine: text(),
+    operation: count('its id'),
     severity: text('critical or warning'),
     kind: text(problemKinds.join(', ')),
     count: decimal('messages; for replicaBehind bytes, for disk percent, for blockedPublishers connections'),

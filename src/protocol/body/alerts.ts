@@ -2,6 +2,17 @@
 
 import { JsonFields } from '../json/json-fields.ts'
 
+export const CATALOGUE_ALERT_KINDS = [
+  'keeperDown',
+  'brokerGroupDown',
+  'awaitsCatalogue',
+  'machineDown',
+  'startFailed',
+  'catalogueBehind',
+  'operationStuck',
+  'singleKeeper',
+] as const
+
 /** Except for `backlog` and `queueBacklog`, these are kinds of `cluster problems`. */
 export const ALERT_KINDS = [
   'noMaster',
@@ -22,6 +33,7 @@ export const ALERT_KINDS = [
   'noConsumers',
   'queueBacklog',
   'droppedMessages',
+  ...CATALOGUE_ALERT_KINDS,
 ] as const
 
 export type AlertKind = (typeof ALERT_KINDS)[number]

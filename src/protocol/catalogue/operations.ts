@@ -59,6 +59,8 @@ export interface Progress {
 export interface OperationStatus extends Omit<Operation, 'plan'> {
   readonly id: number
   readonly progress?: Progress | undefined
+  /** Time since it has last advanced at the present leader. */
+  readonly idleMs?: number | undefined
 }
 
 /** Response to TERN_PLAN_OPERATION and TERN_START_OPERATION. */
@@ -88,7 +90,8 @@ export function decodePlannedOperation(body: JsonBody): PlannedOperation {
 export function decodeOperations(body: JsonBody): OperationStatus[] {
   return JsonFields.ofBody(body, 'operations').objects('operations', (fields) => {
     const progress = fields.optionalObject('progress')
-    return { id: fields.integer('id'), ...readSummary(fields), progress: progress && readProgress(progress) }
+    const [id, idleMs] = [fields.integer('id'), fields.optionalInteger('idleMs')]
+    return { id, idleMs, ...readSummary(fields), progress: progress && readProgress(progress) }
   })
 }
 

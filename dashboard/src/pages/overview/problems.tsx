@@ -16,6 +16,8 @@ interface Problem {
   readonly group?: Maybe<string>
   readonly topic?: Maybe<string>
   readonly broker?: Maybe<string>
+  readonly machine?: string
+  readonly operation?: number
   readonly address?: Maybe<string>
   /** Of a group that makes progress in other queues. */
   readonly queue?: Maybe<number>
@@ -43,6 +45,7 @@ const toGroup = { button: 'Open the group', page: 'group' } as const
 const toMembers = { button: 'Show the members', page: 'group', tab: 'members' } as const
 const toQueue = { button: 'Open the queue', page: 'queue' } as const
 const toBrokers = { button: 'Show the brokers', page: 'brokers' } as const
+const toCluster = { button: 'Show the cluster', page: 'cluster', hasCause: true } as const
 
 const adviceByKind: Readonly<Record<string, Advice>> = {
   noMembers: { sentence: 'Group {group} has no members. Unread messages: {count}.', ...toGroup },
@@ -87,6 +90,18 @@ const adviceByKind: Readonly<Record<string, Advice>> = {
     ...toBrokers,
     hasCause: true,
   },
+  keeperDown: { sentence: 'The keeper {broker} is unavailable.', ...toCluster, tab: 'groups' },
+  brokerGroupDown: { sentence: 'Broker group {broker} is missing.', ...toCluster, tab: 'groups' },
+  awaitsCatalogue: { sentence: 'Broker {broker} waits for the catalogue.', ...toCluster, tab: 'groups' },
+  catalogueBehind: {
+    sentence: 'Broker {broker} lacks changes of the catalogue.',
+    ...toCluster,
+    tab: 'groups',
+  },
+  singleKeeper: { sentence: 'The keeper {broker} has no replicas.', ...toCluster, tab: 'groups' },
+  machineDown: { sentence: 'Machine {machine} is missing.', ...toCluster },
+  startFailed: { sentence: 'Machine {machine} cannot start a broker.', ...toCluster },
+  operationStuck: { sentence: 'An operation makes no progress.', ...toCluster },
   outsideCatalogue: {
     sentence: 'Broker {broker} does not share the catalogue of its cluster.',
     ...toBrokers,
@@ -167,6 +182,8 @@ export function Problems(): ReactNode {
                   problem.user,
                   problem.broker,
                   problem.address,
+                  problem.machine,
+                  problem.operation,
                 ].join()}
                 problem={problem}
               />
@@ -205,6 +222,7 @@ function ProblemItem({ problem }: { readonly problem: Problem }): ReactNode {
     group: group ?? UNKNOWN,
     broker: broker ?? UNKNOWN,
     address: address ?? UNKNOWN,
+    machine: problem.machine ?? UNKNOWN,
     client: client ?? UNKNOWN,
     user: problem.user ?? UNKNOWN,
   }

@@ -5,6 +5,7 @@ import { Page } from '../../parts/page.tsx'
 import { PagedList } from '../../parts/paged-list.tsx'
 import { setParams, useRoute } from '../../shell/route.ts'
 import { t } from '../../text/language.ts'
+import { HostForm } from './host-form.tsx'
 import { HostSearch, useHosts } from './host-search.tsx'
 import { CreateForm, ItemLink } from './item.tsx'
 
@@ -32,9 +33,14 @@ export function QueuesPage(): ReactNode {
     ...figures.map(({ key, title }) => ({ value: key, label: title })),
   ]
   const create = (
-    <ChangeButton look="main" label={t('Create queue')}>
-      <CreateForm kind="queue" vhost={vhost} />
-    </ChangeButton>
+    <>
+      <ChangeButton label={t('Create virtual host')}>
+        <HostForm />
+      </ChangeButton>
+      <ChangeButton look="main" label={t('Create queue')}>
+        <CreateForm kind="queue" vhost={vhost} />
+      </ChangeButton>
+    </>
   )
   return (
     <Page title={t('AMQP queues')} actions={create}>

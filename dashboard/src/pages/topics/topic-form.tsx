@@ -6,11 +6,15 @@ import type { BrokerRow, TopicRow } from '../../api/rows.ts'
 import { ChangeForm } from '../../parts/change-form.tsx'
 import { useNames } from '../../parts/name-input.tsx'
 import { Notice } from '../../parts/notice.tsx'
+import { useBrokerGroups } from '../../parts/use-broker-groups.ts'
 import { useFields } from '../../parts/use-fields.ts'
 import { t } from '../../text/language.ts'
 import { SettingInputs } from './topic-settings.tsx'
 
 const TYPES = ['UNSPECIFIED', 'NORMAL', 'FIFO', 'DELAY', 'TRANSACTION']
+
+/** No broker has this name. */
+const SPREAD = '*'
 
 /** Creates a topic, or changes the given one. */
 export function TopicForm({ topic }: { readonly topic?: TopicRow }): ReactNode {
@@ -18,10 +22,13 @@ export function TopicForm({ topic }: { readonly topic?: TopicRow }): ReactNode {
   const { values, text } = useFields(first)
   const names = useNames('topic', values.topic)
   const changes = useFields<string>({})
-  const brokers = useVerb<BrokerRow>('broker summary', {}, { refreshMs: false }).data?.rows ?? []
+  const places = usePlaces(topic === undefined)
+  const isSpread = values.broker === SPREAD
+  const broker = isSpread ? '' : values.broker
   const input: Input = {
     topic: values.topic.trim(),
-    broker: values.broker,
+    broker,
+    spread: isSpread,
     // what the user has not touched may differ between brokers, and stays so
     queues: topic && values.queues === first.queues ? undefined : values.queues,
     perm: values.perm === first.perm ? undefined : values.perm,
@@ -55,19 +62,16 @@ export function TopicForm({ topic }: { readonly topic?: TopicRow }): ReactNode {
           data={perms.some(({ value }) => value === first.perm) ? perms : [...perms, first.perm]}
           {...text('perm')}
         />
-        <NativeSelect
-          label={t('Brokers')}
-          data={[{ value: '', label: t('All brokers') }, ...new Set(brokers.map(({ broker }) => broker))]}
-          {...text('broker')}
-        />
+        <NativeSelect label={t('Brokers')} data={places} {...text('broker')} />
         <TextInput label={t('Keep for')} placeholder="30d, forever, default" {...text('retention')} />
         <TextInput
           label={t('Size limit per queue')}
           placeholder="10GiB, unlimited"
           {...text('retentionSize')}
         />
-        {topic && <SettingInputs broker={values.broker} topic={topic.topic} changes={changes} />}
+        {topic && <SettingInputs broker={broker} topic={topic.topic} changes={changes} />}
       </SimpleGrid>
+      {topic && isSpread && <Notice tone="warning">{t('More queues move keys to other queues.')}</Notice>}
       {topic && values.queues !== '' && Number(values.queues) < Number(first.queues) && (
         <Notice tone="warning">
           {t('With fewer queues, producers stop using the others. Consumers still get what is in them.')}
@@ -75,6 +79,20 @@ export function TopicForm({ topic }: { readonly topic?: TopicRow }): ReactNode {
       )}
     </ChangeForm>
   )
+}
+
+function usePlaces(isNew: boolean): (string | { value: string; label: string })[] {
+  const brokers = useVerb<BrokerRow>('broker summary', {}, { refreshMs: false }).data?.rows ?? []
+  const groups = useBrokerGroups()
+  const names = new Set(brokers.map(({ broker }) => broker))
+  if (groups.length === 0) return [{ value: '', label: t('All brokers') }, ...names]
+  for (const { broker, state, takesTopics } of groups)
+    if (isNew && !(takesTopics && state === 'active')) names.delete(broker)
+  return [
+    { value: '', label: isNew ? t('Automatic') : t('Those that have the topic') },
+    { value: SPREAD, label: t('Spread over all broker groups') },
+    ...names,
+  ]
 }
 
 function fieldsOf(

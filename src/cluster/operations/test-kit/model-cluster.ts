@@ -174,6 +174,10 @@ export class ModelCluster {
     return group
   }
 
+  async pass(ms: number): Promise<void> {
+    await this.#host.clock.advance(ms)
+  }
+
   #newDriver(): Driver {
     const view = this.#view()
     const catalogue = { ...view.catalogue, change: <Result>(edit: Edit<Result>) => this.change(edit) }

@@ -1,0 +1,24 @@
+import { Survey } from '../reports/survey.ts'
+import { catalogueProblems } from '../reports/topologies.ts'
+import type { TopologyProblem } from '../reports/topology-problems.ts'
+import type { VerbContext } from '../verb.ts'
+import type { Report } from './report.ts'
+
+const REMEDIES: Partial<Record<TopologyProblem['kind'], string>> = {
+  keeperDown: 'start the keeper. If its store is lost, run ternmq cluster recover-catalogue',
+  brokerGroupDown: 'start or reconnect its brokers. If they are lost, run ternmq cluster remove-group',
+  machineDown: 'start or reconnect it. If it is lost, run ternmq cluster drain-machine, then forget-machine',
+  startFailed: 'remove the cause. The machine tries again by itself',
+  operationStuck: 'remove the cause, or run ternmq cluster cancel',
+}
+
+/** Compares the running machines and groups with those of the catalogue. */
+export async function checkCatalogue({ clock, cluster, notify }: VerbContext, report: Report): Promise<void> {
+  const warn = (text: string): void => report('cluster', text, 'run: ternmq cluster groups', 'skipped')
+  const survey = new Survey({ clock, cluster, notify, warn })
+  for (const { command, finding, kind } of await catalogueProblems(survey, {})) {
+    // two machines cannot have a better keeper
+    const result = kind === 'singleKeeper' ? 'skipped' : undefined
+    report('cluster', finding, REMEDIES[kind] ?? `run: ${command}`, result)
+  }
+}

@@ -1,0 +1,119 @@
+import type { CATALOGUE_ALERT_KINDS } from '../../protocol/body/alerts.ts'
+import type { OperationStatus } from '../../protocol/catalogue/operations.ts'
+import {
+  type GroupState,
+  groupStates,
+  type MachineState,
+  machineStates,
+  memberTitle,
+  type Topology,
+} from '../catalogue/topology.ts'
+import { ternmq } from '../output/shell-words.ts'
+import type { Problem } from './problem.ts'
+
+const STUCK_MS = 600_000
+
+export type TopologyProblem = Problem & { readonly kind: (typeof CATALOGUE_ALERT_KINDS)[number] }
+
+/** What only the catalogue shows. A group that runs reports its own missing members and leader. */
+export function topologyProblems(topology: Topology): TopologyProblem[] {
+  const { keeper, problem, revision } = topology.overview
+  // what is drained may be stopped before it is removed
+  const groups = groupStates(topology).filter(({ state }) => state !== 'drained')
+  const needed = new Set(groups.flatMap(({ members }) => members.map(({ machine }) => machine)))
+  const machines = machineStates(topology).filter(({ name, state }) => state === 'active' || needed.has(name))
+  const isAlone = groups.find(({ name }) => name === keeper)?.members.length === 1
+  return [
+    ...(problem === '' ? [] : [keeperDown(keeper, problem)]),
+    ...machines.filter(({ health }) => health === 'down').map(machineDown),
+    ...groups.flatMap((group) => groupProblem(group, revision) ?? []),
+    ...failedStarts(topology),
+    ...topology.operations.filter(({ idleMs = 0 }) => idleMs >= STUCK_MS).map(operationStuck),
+    ...(isAlone && needed.size > 1 ? [singleKeeper(keeper, groups)] : []),
+  ]
+}
+
+export function keeperDown(keeper: string, reason: string): TopologyProblem {
+  const finding = `Topics and users cannot change, and starting brokers wait for the keeper ${keeper}: ${reason}.`
+  return { severity: 'critical', kind: 'keeperDown', broker: keeper, finding, command: membersOf(keeper) }
+}
+
+function machineDown({ members, name }: MachineState): TopologyProblem {
+  const finding = `Machine ${name} is missing, with ${members.map(memberTitle).join(', ') || 'no brokers'}.`
+  return {
+    severity: 'warning',
+    kind: 'machineDown',
+    machine: name,
+    finding,
+    command: ternmq('cluster', 'machines'),
+  }
+}
+
+function groupProblem(
+  { applied, health, members, name, problem }: GroupState,
+  revision: number,
+): TopologyProblem | undefined {
+  const about = { broker: name, command: membersOf(name) }
+  if (health === 'down' || health === 'unreachable') {
+    const places = members.map(
+      (each) => `${each.name || 'its master'} at ${each.address} on machine ${each.machine}`,
+    )
+    const finding = `Broker group ${name} is ${health}: ${places.join(', ')}.`
+    return { severity: 'critical', kind: 'brokerGroupDown', ...about, finding }
+  }
+  if (health === 'waiting')
+    return {
+      severity: 'critical',
+      kind: 'awaitsCatalogue',
+      ...about,
+      finding: `${name} serves no clients: ${problem}.`,
+    }
+  if (health === 'behind') {
+    const finding = `${name} has applied revision ${applied} of ${revision} of the catalogue${problem && `: ${problem}`}.`
+    return { severity: 'warning', kind: 'catalogueBehind', ...about, count: revision - applied, finding }
+  }
+  const waiting = members.find((each) => each.health === 'waiting')
+  if (!waiting) return undefined
+  const finding = `${memberTitle(waiting)} serves no clients: ${waiting.problem}.`
+  return { severity: 'warning', kind: 'awaitsCatalogue', ...about, address: waiting.address, finding }
+}
+
+function failedStarts({ machines }: Topology): TopologyProblem[] {
+  return [...machines].flatMap(([machine, { members }]) => {
+    const failures = members.flatMap((each) => (each.problem ? `${memberTitle(each)} (${each.problem})` : []))
+    if (failures.length === 0) return []
+    const finding = `Machine ${machine} cannot start ${failures.join(', ')}.`
+    return {
+      severity: 'warning',
+      kind: 'startFailed',
+      machine,
+      finding,
+      command: ternmq('cluster', 'machines'),
+    }
+  })
+}
+
+function operationStuck({ id, idleMs = 0, progress, title }: OperationStatus): TopologyProblem {
+  const cause = progress?.waitsFor[0] ?? 'a step has not returned'
+  const finding = `Operation ${id} (${title}) has made no progress for ${Math.floor(idleMs / 60_000)} min: ${cause}.`
+  return {
+    severity: 'warning',
+    kind: 'operationStuck',
+    operation: id,
+    finding,
+    command: ternmq('cluster', 'operations'),
+  }
+}
+
+function singleKeeper(keeper: string, groups: readonly GroupState[]): TopologyProblem {
+  const better = groups.find(
+    ({ isRaft, members, state }) => isRaft && members.length >= 3 && state === 'active',
+  )
+  const finding = `The keeper ${keeper} is a single broker, and brokers on other machines need it for their start. Move the catalogue to a Raft group.`
+  const command = better ? ternmq('cluster', 'move-catalogue', better.name) : ternmq('cluster', 'groups')
+  return { severity: 'warning', kind: 'singleKeeper', broker: keeper, finding, command }
+}
+
+function membersOf(group: string): string {
+  return ternmq('cluster', 'members', '--broker', group)
+}

@@ -1,0 +1,90 @@
+import { groupStates, type MemberState, machineStates, memberTitle } from '../catalogue/topology.ts'
+import type { BrokerChoice } from '../cluster/cluster.ts'
+import { Survey } from '../reports/survey.ts'
+import { type ClusterTopology, topologiesOf } from '../reports/topologies.ts'
+import { keeperDown } from '../reports/topology-problems.ts'
+import { JsonOnly, type Output, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
+import { choice } from './topic-verbs.ts'
+
+const empty = 'No running broker reports a catalogue to this user. See: ternmq broker summary'
+
+const groups = verb('cluster', 'groups', {
+  about: 'list the broker groups of the catalogue with their leaders, also those that are down',
+  options: { cluster: choice.cluster },
+  empty,
+  run: (context, input) =>
+    listing(context, input, ['members', 'applied'], (topology) =>
+      groupStates(topology).map(({ applied, health, members, name, problem, state, takesTopics }) => {
+        const leader = members.find(({ isLeader }) => isLeader)
+        return {
+          ...{ broker: name, health, state, leader: leader?.address, machine: leader?.machine },
+          ...{ members: members.length, up: upCount(members), applied: applied || undefined },
+          isKeeper: new JsonOnly(name === topology.overview.keeper),
+          takesTopics: new JsonOnly(takesTopics),
+          problem: problem || undefined,
+        }
+      }),
+    ),
+})
+
+const machines = verb('cluster', 'machines', {
+  about: 'list the machines of the catalogue with their brokers, also those that are down',
+  options: { cluster: choice.cluster },
+  empty,
+  run: (context, input) =>
+    listing(context, input, ['brokers', 'zone'], (topology) =>
+      machineStates(topology).map(({ health, members, name, state, zone }) => ({
+        ...{
+          machine: name,
+          zone: zone || undefined,
+          health,
+          state,
+          members: members.length,
+          up: upCount(members),
+        },
+        leaders: members.filter(({ isLeader }) => isLeader).length,
+        brokers: members.map(memberTitle).join(', '),
+        problem: topology.machines.get(name)?.members.find(({ problem }) => problem !== '')?.problem,
+      })),
+    ),
+})
+
+const members = verb('cluster', 'members', {
+  about: 'list the members of the broker groups with their machines and applied revisions',
+  options: choice,
+  empty: ({ broker }) =>
+    broker ? `No catalogue has the group ${broker}. See: ternmq cluster groups` : empty,
+  run: (context, input) =>
+    listing(context, input, ['address', 'applied'], (topology) =>
+      groupStates(topology)
+        .flatMap((group) => group.members)
+        .map(({ address, applied, group, health, isLeader, machine, name, problem }) => ({
+          ...{ broker: group, member: name || undefined, health, isLeader, machine, address, applied },
+          problem: problem || undefined,
+        })),
+    ),
+})
+
+export const topologyVerbs: readonly Verb[] = [groups, machines, members]
+
+async function listing(
+  context: VerbContext,
+  where: BrokerChoice,
+  spare: readonly string[],
+  rowsOf: (topology: ClusterTopology) => Row[],
+): Promise<Output> {
+  const all = await topologiesOf(new Survey(context), where)
+  const notes: string[] = []
+  for (const { cluster, overview } of all)
+    if (overview.problem) context.warn(keeperDown(overview.keeper, overview.problem).finding)
+    else notes.push(`${overview.keeper} keeps the catalogue of ${cluster}, at revision ${overview.revision}.`)
+  const rows = all.flatMap((topology) => {
+    const cluster = all.length > 1 ? topology.cluster : new JsonOnly(topology.cluster)
+    return rowsOf(topology).map((row) => ({ cluster, ...row }))
+  })
+  return { ...table(rows, undefined, notes.length > 0 ? notes : undefined), spare }
+}
+
+function upCount(members: readonly MemberState[]): number {
+  return members.filter(({ health }) => health === 'up').length
+}
