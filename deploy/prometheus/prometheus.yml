@@ -1,5 +1,6 @@
 # An example for Prometheus. List the httpPort of every broker, also those of slaves and of all members of a
 # Raft group. With --shards and --replicas these are 8083, 8084 and so on.
+# Add the members that a machine gets from ternmq cluster add-group or from a drain.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
