@@ -91,7 +91,11 @@ describe('a cluster of real machines', () => {
   it('makes a lone broker the first shard while a client sends [sweep]', async (t) => {
     const [lone] = await machinesOf(t, 0)
     assert.match(await lone.run('cluster add-group --dry-run'), /make broker-a the first shard/)
-    await underSends(lone, () => lone.run('cluster add-group --wait'))
+    assert.match((await lone.cli.run('cluster', 'add-group')).error, /ternmq cluster upgrade --keeper/)
+    await underSends(lone, async () => {
+      await lone.run('cluster upgrade --keeper broker-a --yes')
+      return lone.operate('add-group --wait')
+    })
     assert.match(await lone.run('topic create next'), /broker-a, broker-a-1/)
   })
 
