@@ -22,17 +22,26 @@ export class UsedTopics {
   readonly #broker: Broker
   readonly #groups: KafkaGroups
   readonly #forms: TopicForms
+  /** Used outside a catalogue, where the store must stay readable for older releases. */
+  readonly #unsaved = new Set<string>()
 
   constructor(broker: Broker, groups: KafkaGroups, forms: TopicForms) {
     this.#broker = broker
     this.#groups = groups
     this.#forms = forms
+    broker.topics.followRemovals(({ name }) => this.#unsaved.delete(name))
+    broker.catalogue.listen(() => {
+      if (!broker.catalogue.isJoined) return
+      for (const topic of this.#unsaved) this.note(topic)
+      this.#unsaved.clear()
+    })
   }
 
   /** Called when a Kafka client creates a topic, produces to it, or fetches from it. */
   note(topic: string): void {
     const { catalogue, role } = this.#broker
-    if (catalogue.isJoined && !this.table.get(topic) && !role.isSlave) this.table.set(topic, true)
+    if (!catalogue.isJoined) this.#unsaved.add(topic)
+    else if (!this.table.get(topic) && !role.isSlave) this.table.set(topic, true)
   }
 
   /** Includes earlier use that has left a trace: whole batches, committed offsets, or idempotent producers. */
