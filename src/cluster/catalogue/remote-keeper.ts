@@ -11,7 +11,7 @@ import {
   type Reached,
   type ReadCall,
 } from '../../protocol/catalogue/calls.ts'
-import { CLUSTER } from '../../protocol/catalogue/cluster.ts'
+import { CLUSTER, checkLevel } from '../../protocol/catalogue/cluster.ts'
 import type { Commit, Committed } from '../../protocol/catalogue/commit.ts'
 import type { Page } from '../../protocol/catalogue/entry.ts'
 import type { EntryLog } from '../../protocol/catalogue/entry-log.ts'
@@ -92,8 +92,10 @@ export class RemoteKeeper implements KeeperPort {
   }
 
   /** @param group any group returns the entries that the caller lacks */
-  read(call: ReadCall, group = this.name): Promise<Page> {
-    return this.#call(READ, call, Math.max(call.waitMs + QUERY_MS, CHANGE_MS), group)
+  async read(call: ReadCall, group = this.name): Promise<Page> {
+    const page = await this.#call(READ, call, Math.max(call.waitMs + QUERY_MS, CHANGE_MS), group)
+    checkLevel(page)
+    return page
   }
 
   head(call: HeadCall): Promise<Head> {
