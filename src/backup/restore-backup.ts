@@ -37,7 +37,7 @@ import {
 } from './manifest.ts'
 import { RESTORED_SETTINGS_FOLDER } from './restore-mark.ts'
 import { RestoreTarget } from './restore-target.ts'
-import { dropCatalogue } from './saved-catalogue.ts'
+import { dropCatalogue, markRestored } from './saved-catalogue.ts'
 import { refuseNested } from './store-layout.ts'
 
 /** Steps of the rebuild between two looks at the signal. */
@@ -180,6 +180,7 @@ class RestoreRun {
       const path = `${RESTORED_SETTINGS_FOLDER.pathIn(config.storePathRootDir)}/${setting}/${basename(was.replaceAll('\\', '/'))}`
       if (await this.#writeFile(disk, saved, path)) settingFiles.push({ setting, was, path: resolve(path) })
     }
+    if (this.#order.leavesCatalogue) config.unmarkNamesrv?.(disk, settingFiles)
     for (const dir of this.#dirs) disk.syncDirSync(dir)
     return { records, settingFiles, problems: [...this.#problems] }
   }
@@ -205,6 +206,7 @@ class RestoreRun {
     const records = log && log.files.length > 0 ? await this.#writeLog(disk, settings, log) : 0
     await writeFiles(false)
     if (this.#order.leavesCatalogue) dropCatalogue(disk, settings.rootDir)
+    else markRestored(disk, settings.rootDir)
     if (log) {
       const sign = RESTORED_FILE.pathIn(settings.rootDir)
       this.#makeDir(disk, dirname(sign))

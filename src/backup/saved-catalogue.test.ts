@@ -56,6 +56,7 @@ describe('a backup with a catalogue', () => {
         await machine.restore(`/${leavesCatalogue}`, { leavesCatalogue })
         const { catalogue, topics } = machine.open(`/${leavesCatalogue}`).broker
         assert.equal(catalogue.isJoined, !leavesCatalogue)
+        assert.equal(catalogue.table.isRestored, !leavesCatalogue)
         assert.ok(topics.get('t') && topics.get('later'))
       }
     })

@@ -7,6 +7,7 @@ import { CatalogueTable } from '../broker/catalogue/catalogue-table.ts'
 import { CRC_DIGITS, journalsIn, textsOf } from '../broker/metadata/journal-lines.ts'
 import { isLineOf } from '../broker/metadata/metadata.ts'
 import { CLUSTER } from '../protocol/catalogue/cluster.ts'
+import { fastJsonBytes } from '../protocol/json/fastjson-writer.ts'
 import { JOURNAL_FOLDER } from '../store/files/store-layout.ts'
 import { contentOf, type OpenFile } from './state-files.ts'
 
@@ -15,18 +16,37 @@ const TABLE_PATH = `config/${fileName}`
 
 /** The keeper that a store's copy of the catalogue names. Undefined without a readable copy. */
 export function keeperIn(files: readonly OpenFile[]): string | undefined {
-  const table = new CatalogueTable(() => undefined)
-  const load = (content: Buffer): void => runToEnd(table.prepare(content))()
-  const lines = files
+  const own = files.filter(({ path }) => path === TABLE_PATH)
+  const journals = files
     .filter(({ path }) => path.startsWith(JOURNAL_FOLDER.pattern))
     .sort((one, other) => (one.path < other.path ? -1 : 1))
-    .flatMap((file) => [...textsOf(contentOf(file))].filter((line) => isLineOf(journalKind, line)))
+  return tableOf(own.map(contentOf)[0], journals.map(contentOf))?.log.get(CLUSTER, '')?.keeper
+}
+
+/** Makes the brokers of a restored store wait until they have found their cluster. Replicas copy the mark. */
+export function markRestored(disk: Disk, rootDir: string): void {
+  const [path, dir] = [`${rootDir}/${TABLE_PATH}`, JOURNAL_FOLDER.pathIn(rootDir)]
+  const journals = journalsIn(disk, dir).flatMap((name) => readFile(disk, `${dir}/${name}`) ?? [])
+  const table = tableOf(readFile(disk, path) ?? readFile(disk, backupOf(path)), journals)
+  if (!table || table.log.position.revision === 0) return
+  table.isRestored = true
+  dropCatalogue(disk, rootDir)
+  disk.mkdirSync(`${rootDir}/config`)
+  replaceAloneSync(disk, path, fastJsonBytes(table.content()))
+}
+
+function tableOf(saved: Buffer | undefined, journals: readonly Buffer[]): CatalogueTable | undefined {
+  const table = new CatalogueTable(() => undefined)
+  const load = (content: Buffer): void => runToEnd(table.prepare(content))()
+  const lines = journals.flatMap((journal) =>
+    [...textsOf(journal)].filter((line) => isLineOf(journalKind, line)),
+  )
   try {
-    for (const file of files) if (file.path === TABLE_PATH) load(contentOf(file))
+    if (saved) load(saved)
     for (const line of lines)
       if (line.indexOf(journalKind) === 0) table.replay(line.toString('utf8', 1))
       else load(line.subarray(2))
-    return table.log.get(CLUSTER, '')?.keeper
+    return table
   } catch (error) {
     // the backup reports the damage when it copies the file
     if (error instanceof MqError || error instanceof SyntaxError) return undefined

@@ -18,6 +18,8 @@ export class CatalogueTable implements LargeMetadataTable {
   log = new EntryLog()
   /** The other tables have all changes up to this revision. */
   applied = 0
+  /** Set by a restore, until the group's leader has found its cluster. */
+  isRestored = false
   onChange: (text: string) => void = () => undefined
   beforeSet: () => void = () => undefined
   readonly #onMoved: () => void
@@ -50,9 +52,16 @@ export class CatalogueTable implements LargeMetadataTable {
     this.#onMoved()
   }
 
+  endRestore(): void {
+    this.isRestored = false
+    this.onChange(JSON.stringify({ isRestored: false }))
+    this.#onMoved()
+  }
+
   replay(text: string): void {
     const fields = new JsonFields(JSON.parse(text), this.fileName)
     if (fields.has('applied')) this.applied = fields.integer('applied')
+    else if (fields.has('isRestored')) this.isRestored = fields.flag('isRestored')
     else this.#take(readPage(fields))
     this.#onMoved()
   }
@@ -62,7 +71,9 @@ export class CatalogueTable implements LargeMetadataTable {
     const [log, applied] = [new EntryLog(), fields.integer('applied')]
     yield* fields.readingObjects('entries', (entry) => log.add(readEntry(entry)))
     log.position = readPosition(fields.object('position'))
+    const isRestored = fields.flag('isRestored', false)
     return () => {
+      this.isRestored = isRestored
       this.isUnused = false
       this.log = log
       this.applied = applied
@@ -71,7 +82,12 @@ export class CatalogueTable implements LargeMetadataTable {
   }
 
   content(): FastJsonObject {
-    return { applied: this.applied, position: this.log.position, entries: new LazyList(this.log.entries()) }
+    return {
+      applied: this.applied,
+      isRestored: this.isRestored || undefined,
+      position: this.log.position,
+      entries: new LazyList(this.log.entries()),
+    }
   }
 
   clearedContent(): FastJsonObject | undefined {
@@ -83,6 +99,7 @@ export class CatalogueTable implements LargeMetadataTable {
     if (page.after === 0) {
       this.log = new EntryLog()
       this.applied = 0
+      this.isRestored = false
     }
     this.log.take(page)
   }

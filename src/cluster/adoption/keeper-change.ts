@@ -4,6 +4,7 @@ import { CLUSTER } from '../../protocol/catalogue/cluster.ts'
 import { NOWHERE } from '../../protocol/catalogue/entry.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import type { Participant } from '../catalogue/participant.ts'
+import { otherLeaders } from '../catalogue/restored-copy.ts'
 
 /** Lets the present keeper name the next one. */
 export async function handOver({ broker }: Participant, keeper: string): Promise<void> {
@@ -24,6 +25,10 @@ export function nameKeeper(draft: Draft, keeper: string): void {
 export async function forceKeeper(own: Participant, keeper: string): Promise<void> {
   const { broker, clearance, remote } = own
   const { catalogue, host } = broker
+  if (catalogue.table.isRestored) {
+    await otherLeaders(own)
+    catalogue.table.endRestore()
+  }
   const { group, position } = catalogue
   if (keeper === group) {
     if (catalogue.isKeeper && clearance.isCleared) return

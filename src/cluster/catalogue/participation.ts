@@ -14,6 +14,7 @@ import {
   REACH,
   READ,
 } from '../../protocol/catalogue/calls.ts'
+import { CLUSTER } from '../../protocol/catalogue/cluster.ts'
 import { writeOf } from '../../protocol/catalogue/commit.ts'
 import { NOWHERE, type Page, type Write } from '../../protocol/catalogue/entry.ts'
 import { EntryLog } from '../../protocol/catalogue/entry-log.ts'
@@ -33,6 +34,7 @@ import { LocalKeeper } from './local-keeper.ts'
 import { groupFacts } from './members.ts'
 import type { Extensions, Participant, Seat } from './participant.ts'
 import { RemoteKeeper } from './remote-keeper.ts'
+import { checkRestored } from './restored-copy.ts'
 
 /** A master that has waited for its name becomes the leader without an event. */
 const UPDATE_MS = 1000
@@ -89,7 +91,9 @@ export class Participation implements Participant {
   }
 
   update(): void {
-    const { applied, isJoined, isKeeper } = this.broker.catalogue
+    const { applied, isKeeper, table } = this.broker.catalogue
+    this.#runWhile('restored', table.isRestored, (scope) => void checkRestored(this, scope))
+    const isJoined = this.broker.catalogue.isJoined && !table.isRestored
     const { isCleared } = this.clearance
     const { whenJoined, whileKeeping, whileLeading } = this.#extensions
     if (isJoined && !this.#hasJoined) {
@@ -104,7 +108,7 @@ export class Participation implements Participant {
     this.#runWhile('following', leads && !isKeeper, (scope) => this.#leading.follow(scope))
     this.#runWhile(
       'waiting',
-      this.seat.isOpen && !isCleared,
+      this.seat.isOpen && !isCleared && !table.isRestored,
       (scope) => void new Admission(this, scope).run(),
     )
     this.#runWhile('serving', serves, (scope) => {
@@ -146,7 +150,11 @@ export class Participation implements Participant {
     const log = new EntryLog()
     do
       log.take(
-        await this.remote.read({ from: log.position, kinds: [GROUPS.name, OPERATIONS.name], waitMs: 0 }),
+        await this.remote.read({
+          from: log.position,
+          kinds: [CLUSTER.name, GROUPS.name, OPERATIONS.name],
+          waitMs: 0,
+        }),
       )
     while (!log.isWhole)
     if (isCancelledGroup(log.all(OPERATIONS), catalogue.group))

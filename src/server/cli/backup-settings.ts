@@ -1,6 +1,8 @@
 import type { BackupSettings } from '../../backup/backup-settings.ts'
 import { errnoOf } from '../../base/errors.ts'
 import type { Disk, Host } from '../../base/host.ts'
+import { KV_FILE } from '../../nameserver/kv-config.ts'
+import { CATALOGUE_NAMESPACE } from '../../protocol/catalogue/status.ts'
 import { storeSettingsOf } from '../config/broker-config.ts'
 import type { Config } from '../config/settings.ts'
 import { type MachineState, readMachineState } from '../machine/machine-state.ts'
@@ -27,6 +29,13 @@ export function backupSettingsOf({ disk, memoryBytes }: Host, config: Config): B
             .map(([name, path]) => [name, filesAt(disk, String(path))]),
         ),
       }
+    },
+    unmarkNamesrv(target, settingFiles) {
+      const outside = settingFiles.find(({ setting }) => setting === 'kvConfigPath')
+      const file = KV_FILE.at(target, outside?.path ?? KV_FILE.pathIn(storePathRootDir))
+      const namespaces = file.read()
+      if (namespaces?.has(CATALOGUE_NAMESPACE))
+        file.replaceSync(namespaces.set(CATALOGUE_NAMESPACE, new Map()))
     },
     fateOf: (dir) => fateOf(readMachineState(disk, storePathRootDir), dir),
     storeAt: (dir) => storeSettingsOf(configAt(config, dir), { memoryBytes, processId: 0 }),

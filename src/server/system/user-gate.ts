@@ -57,7 +57,8 @@ export class UserGate {
           host.log.error({ error: messageOf(error) }, 'the NameServer cannot follow the catalogue'),
         )
     }
-    if (clusterNames().length === 0) return
+    // an empty namespace shows that an operator or a restore has deleted the marks
+    if (!kv.list(CATALOGUE_NAMESPACE)) return
     this.#isExpecting = true
     kv.onChange(CATALOGUE_NAMESPACE)
   }
