@@ -3,9 +3,13 @@ import { describe, it } from 'node:test'
 import kafkajs from 'kafkajs'
 import { RealNet } from '#ternmq/base/host/real/real-net.ts'
 import { TestGrpcClient } from '#ternmq/gateways/grpc/test-kit/test-client.ts'
+import { CLUSTER } from '#ternmq/protocol/catalogue/cluster.ts'
 import { TOPICS } from '#ternmq/protocol/catalogue/topics.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
+import { RemotingClient } from '#ternmq/remoting/remoting-client.ts'
+import { RequestDispatcher } from '#ternmq/remoting/request-dispatcher.ts'
 import { storedMessages } from '#ternmq/testing/stored-messages.ts'
+import { eventually, until } from '../harness/eventually.ts'
 import { JoinedCluster } from '../harness/joined-cluster.ts'
 import { FaultLog } from '../harness/test-system.ts'
 
@@ -68,6 +72,89 @@ describe('topics in a catalogue', () => {
     assert.equal(cluster.broker('c').policies.of('T').retentionMs, 7_200_000)
     await run('group delete g --yes')
     assert.equal(cluster.broker('c').groups.get('g'), undefined)
+  })
+
+  it('are deleted at a group that is down only if the tool means the whole topic', async (t) => {
+    const cluster = await JoinedCluster.start(t, { a: 1, b: 1 })
+    const [{ admin }, { address, system }, { namesrv }] = [
+      await cluster.client(),
+      cluster.leader('a'),
+      cluster.test,
+    ]
+    const { host, turn } = system?.clientParts ?? assert.fail()
+    const java = new RemotingClient({ ...host, turn, dispatcher: new RequestDispatcher(host.log) })
+    t.after(() => java.close())
+    const atBroker = (topic: string) => ({ code: RequestCode.DELETE_TOPIC_IN_BROKER, extFields: { topic } })
+    const atNamesrv = (topic: string) => ({ ...atBroker(topic), code: RequestCode.DELETE_TOPIC_IN_NAMESRV })
+    const kept = ['one', 'older', 'unlisted']
+    for (const topic of [...kept, 'whole']) await admin.createTopic({ topic })
+    await admin.createTopic({ topic: 'away', brokerName: 'b' })
+    await cluster.stop('b')
+
+    await java.invoke(address, atBroker('one'), 30_000)
+    await admin.ask(address, atBroker('older'))
+    await admin.ask(namesrv, atNamesrv('older'))
+    for (const topic of ['whole', 'away']) {
+      await java.invoke(address, atBroker(topic), 30_000)
+      await java.invoke(namesrv, atNamesrv(topic), 30_000)
+      await until(() => !cluster.broker('a').catalogue.get(TOPICS, topic))
+    }
+    await java.invoke(address, atBroker('unlisted'), 30_000)
+    const extFields = { brokerName: 'a', brokerAddr: address, brokerId: '0', clusterName: 'DefaultCluster' }
+    await admin.ask(namesrv, { code: RequestCode.UNREGISTER_BROKER, extFields })
+    await cluster.start('b')
+    await cluster.settled()
+    assert.deepEqual(
+      [...kept, 'whole', 'away'].filter((topic) => cluster.broker('b').topics.get(topic)),
+      kept,
+    )
+  })
+
+  it('count as used by Kafka clients if that was before the adoption', async (t) => {
+    const cluster = await JoinedCluster.start(t, {}, { kafkaListenPort: '0' })
+    await cluster.prepare('a')
+    await cluster.start('a')
+    const { cli } = cluster
+    for (const topic of ['other', 'plain', 'idempotent', 'read']) await cli.json('topic', 'create', topic)
+    await cli.json('message', 'send', 'other', 'x')
+    const brokers = () => [cluster.leader('a').system?.listeners?.port('kafka').address ?? '']
+    const kafka = new kafkajs.Kafka({ brokers, logLevel: kafkajs.logLevel.NOTHING })
+    const produce = async (topic: string): Promise<void> => {
+      const producer = kafka.producer({ idempotent: topic === 'idempotent' })
+      await producer.connect()
+      await producer.send({ topic, messages: [{ value: 'x' }] })
+      await producer.disconnect()
+    }
+    await produce('idempotent')
+    const admin = kafka.admin()
+    await admin.connect()
+    await admin.createTopics({ topics: [{ topic: 'batch' }] })
+    await admin.setOffsets({ groupId: 'g', topic: 'read', partitions: [{ partition: 0, offset: '0' }] })
+    await admin.disconnect()
+    await cluster.stop('a')
+    await cluster.start('a')
+    await produce('plain')
+    await cli.json('cluster', 'upgrade', '--keeper', 'a', '--yes')
+    assert.deepEqual((await cluster.broker('a').definitions.pinnedTopics()).sort(), [
+      'batch',
+      'idempotent',
+      'plain',
+      'read',
+    ])
+  })
+
+  it('do not reach a program below the level of the catalogue', async (t) => {
+    const cluster = await JoinedCluster.start(t, { a: 1 })
+    await cluster
+      .broker('a')
+      .catalogue.change((draft) =>
+        draft.set(CLUSTER, '', { ...(draft.get(CLUSTER, '') ?? assert.fail()), level: 99 }),
+      )
+    await cluster.prepare('b')
+    await cluster.start('b')
+    await eventually(() =>
+      assert.match(cluster.leader('b').system?.registrationProblem ?? '', /feature level 99/),
+    )
   })
 
   it('are created by the clients of each protocol, and work while the keeper is down', async (t) => {

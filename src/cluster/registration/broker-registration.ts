@@ -187,6 +187,10 @@ export class BrokerRegistration {
     )
   }
 
+  uploadTo(namesrv: string): TopicUpload | undefined {
+    return this.#uploads.get(namesrv)
+  }
+
   #states(): RegistrationState[] {
     return Array.from(this.#uploads, ([namesrv, { hasAll }]) => ({
       namesrv,

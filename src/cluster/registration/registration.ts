@@ -7,6 +7,7 @@ import {
   type RegistrationSettings,
 } from './broker-registration.ts'
 import { NameClaim } from './name-claim.ts'
+import type { TopicUpload } from './topic-upload.ts'
 
 /** A broker's entry at the NameServers. The claim to its name stays, while each role has a `BrokerRegistration`. */
 export class Registration {
@@ -82,6 +83,10 @@ export class Registration {
     const present = this.#present
     this.#present = undefined
     await present?.stop()
+  }
+
+  uploadTo(namesrv: string): TopicUpload | undefined {
+    return this.#present?.uploadTo(namesrv)
   }
 
   /** Asks the NameServers for the master of this slave. Undefined when none is registered. */

@@ -53,6 +53,8 @@ interface Whole {
  * version. Each other one has a new version with a negative counter.
  */
 export class TopicUpload {
+  /** How many registrations of all topics have begun. */
+  wholeCount = 0
   readonly #broker: Broker
   readonly #port: UploadPort
   readonly #changed = new Set<string>()
@@ -115,6 +117,7 @@ export class TopicUpload {
       const { settings, topics } = this.#broker
       const rest = areNeeded ? topics.all().reverse() : []
       this.#whole = { rest, dataVersion: this.#port.dataVersion(), isBegun: !areNeeded }
+      this.wholeCount++
       this.#closure = topics.closure
       this.#permission = settings.brokerPermission
     }

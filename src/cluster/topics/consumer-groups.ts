@@ -11,7 +11,7 @@ import {
   LEFT_OFFSETS,
 } from '../../protocol/catalogue/consumer-groups.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
-import type { ChangeScope } from '../../protocol/model/change-scope.ts'
+import { type ChangeScope, isClusterWide } from '../../protocol/model/change-scope.ts'
 import { isSystemGroup } from '../../protocol/model/names.ts'
 import {
   type SubscriptionGroupConfig,
@@ -77,9 +77,9 @@ export class ConsumerGroups {
     })
   }
 
-  /** Tools call each running master, which then deletes its own offsets. */
+  /** Tools call each running master, which then deletes its own offsets. A request without a scope can mean one broker. */
   async delete(name: string, isOffsetsToo: boolean, scope: ChangeScope | undefined): Promise<ChangedGroups> {
-    const down = isOffsetsToo && scope !== 'broker' ? await unlistedGroups(this.#broker, this.#masters) : []
+    const down = isOffsetsToo && isClusterWide(scope) ? await unlistedGroups(this.#broker, this.#masters) : []
     const deletedMs = this.#broker.host.clock.nowMs()
     const changed = await this.#change([name], (draft) => {
       for (const group of down)

@@ -15,15 +15,22 @@ import type { ChangeScope } from '../../protocol/model/change-scope.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
 import { subscriptionGroupConfig } from '../../protocol/model/subscription-group-config.ts'
 import { topicConfig } from '../../protocol/model/topic-config.ts'
-import { shareTopics } from './share-topics.ts'
+import { shareDefinitions } from './share-topics.ts'
 import { idAt, removeShares } from './topic-entries.ts'
 
 /** Groups with one topic, `T`. `a` is the keeper. */
 class Stage extends TestCatalogue {
+  deleteRoute = async (): Promise<void> => undefined
+
   static async of(...groups: string[]): Promise<Stage> {
     const stage = new Stage()
     const placements = { masterNames: async () => [...stage.running.keys()] }
-    stage.prepare = ({ broker }) => shareTopics(broker, { placements })
+    stage.prepare = ({ broker }) =>
+      shareDefinitions(broker, placements, {
+        async start(_topic, _groups, onDeleted) {
+          stage.deleteRoute = onDeleted
+        },
+      })
     for (const group of groups) await stage.add(group)
     return stage
   }
@@ -79,7 +86,21 @@ describe('topics in a catalogue', () => {
     ['deleted at another group', (stage) => stage.delete('a', 'broker'), 1],
     ['deleted at one of two running groups', (stage) => stage.delete('a'), 1],
     ['deleted', (stage) => stage.delete('a', 'cluster'), undefined],
-    ['deleted at each running group', (stage) => stage.delete('a').then(() => stage.delete('c')), undefined],
+    ['deleted at each running group', (stage) => stage.delete('a').then(() => stage.delete('c')), 1],
+    [
+      'deleted at a NameServer too',
+      (stage) => stage.delete('a').then(() => stage.run(stage.deleteRoute())),
+      undefined,
+    ],
+    [
+      'changed before its route ended',
+      (stage) =>
+        stage
+          .delete('a')
+          .then(() => stage.put('a'))
+          .then(() => stage.run(stage.deleteRoute())),
+      1,
+    ],
     ['created again', (stage) => stage.delete('a', 'cluster').then(() => stage.put('a', 'cluster')), 0],
     [
       'created again elsewhere',
@@ -228,6 +249,8 @@ describe('consumer groups in a catalogue', () => {
     stage.at('b').offsets.of('g', 'T').commit(0, 0)
     await stage.stop('b')
     await stage.run(stage.at('a').definitions.deleteGroup('g', true))
+    assert.deepEqual([...catalogue.all(LEFT_OFFSETS)], [])
+    await stage.run(stage.at('a').definitions.deleteGroup('g', true, 'cluster'))
     assert.equal(groups.get('g'), undefined)
     await stage.run(runToEnd(admin.putting([config])))
     const { broker } = await stage.start('b')

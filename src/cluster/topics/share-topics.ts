@@ -1,16 +1,23 @@
 import type { Broker } from '../../broker/broker.ts'
+import type { Cluster } from '../cluster.ts'
 import { AutoCreation } from './auto-creation.ts'
 import type { Masters } from './changes.ts'
 import { ConsumerGroups } from './consumer-groups.ts'
+import { RouteWatch } from './route-watch.ts'
 import { TopicChanges } from './topic-changes.ts'
 import { deletionSection, topicSection } from './topic-sections.ts'
 import { TopicView } from './topic-view.ts'
 
 /** Connects a broker's topics and consumer groups with the catalogue. It has no effect until the broker joins one. */
-export function shareTopics(broker: Broker, { placements }: { readonly placements: Masters }): void {
+export function shareTopics(broker: Broker, cluster: Cluster): void {
+  shareDefinitions(broker, cluster.placements, new RouteWatch(broker, cluster))
+}
+
+/** Like `shareTopics`, with only the parts that use the NameServers. */
+export function shareDefinitions(broker: Broker, masters: Masters, routes: Pick<RouteWatch, 'start'>): void {
   const view = new TopicView(broker)
-  const topics = new TopicChanges(broker, view, placements)
-  const groups = new ConsumerGroups(broker, placements)
+  const topics = new TopicChanges(broker, view, routes)
+  const groups = new ConsumerGroups(broker, masters)
   broker.catalogue.add(topicSection(broker, view))
   broker.catalogue.add(deletionSection(broker))
   groups.addSections()

@@ -14,8 +14,9 @@ import {
 } from '../../protocol/catalogue/topics.ts'
 import { type ChangeScope, isClusterWide } from '../../protocol/model/change-scope.ts'
 import { RESERVE_TIME, RETENTION_MS, retentionOfHours } from '../../protocol/model/reserve-time.ts'
-import { changeEach, type Masters, unlistedGroups } from './changes.ts'
+import { changeEach } from './changes.ts'
 import { PLACED_GROUPS_MAX, rankedGroups, takesQueues } from './placement.ts'
+import type { RouteWatch } from './route-watch.ts'
 import { idAt, merged, newTopicId, removeShares, settingsOf, shareFor } from './topic-entries.ts'
 import type { TopicView } from './topic-view.ts'
 
@@ -23,12 +24,12 @@ import type { TopicView } from './topic-view.ts'
 export class TopicChanges {
   readonly #broker: Broker
   readonly #view: TopicView
-  readonly #masters: Masters
+  readonly #routes: Pick<RouteWatch, 'start'>
 
-  constructor(broker: Broker, view: TopicView, masters: Masters) {
+  constructor(broker: Broker, view: TopicView, routes: Pick<RouteWatch, 'start'>) {
     this.#broker = broker
     this.#view = view
-    this.#masters = masters
+    this.#routes = routes
   }
 
   /** @throws MqError invalidParameter if no group can take the queues */
@@ -39,15 +40,13 @@ export class TopicChanges {
     return [...groups]
   }
 
-  /** Without a scope, the last running group that loses the topic also deletes it at those that are down. */
+  /** Without a scope, groups that are down lose the topic only if the tool then deletes it at a NameServer. */
   async delete(name: string, scope: ChangeScope | undefined): Promise<ChangedGroups> {
     const { catalogue, deletions, topics } = this.#broker
     const own = catalogue.group
-    const down = scope ? [] : await unlistedGroups(this.#broker, this.#masters)
     const edit = (draft: Draft): string[] => {
       const all = this.#entryIn(draft, name)?.shares.map(({ group }) => group) ?? []
-      const isWhole = isClusterWide(scope) || all.every((group) => group === own || down.includes(group))
-      const groups = all.filter((group) => isWhole || group === own)
+      const groups = all.filter((group) => isClusterWide(scope) || group === own)
       const local = this.#view.local(name)
       if (local) draft.delete(DELETED_SHARES, shareKey(name, local.id, own))
       removeShares(draft, name, groups)
@@ -56,7 +55,33 @@ export class TopicChanges {
     const groups = await catalogue.change(edit, { reach: 'live' })
     // offsets and timers can exist without their topic
     if (!topics.get(name)) await deletions.deleteTopicSafely(name, () => !topics.get(name))
+    if (!isClusterWide(scope)) await this.#followRest(name, scope)
     return groups
+  }
+
+  async #followRest(name: string, scope: ChangeScope | undefined): Promise<void> {
+    const { catalogue, host } = this.#broker
+    const groups = catalogue.get(TOPICS, name)?.shares.map(({ group }) => group)
+    if (!groups) return
+    const revision = catalogue.table.log.entry(TOPICS.name, name)?.revision
+    const edit = (draft: Draft): boolean => {
+      const isUnchanged = draft.revisionOf(TOPICS, name) === revision
+      if (isUnchanged) removeShares(draft, name, groups)
+      return isUnchanged
+    }
+    const fields = { topic: name, groups: groups.join(', ') }
+    host.log.info(
+      fields,
+      `other groups still have the topic. To delete all of it: ternmq topic delete ${name}`,
+    )
+    if (scope) return
+    await this.#routes.start(name, groups, async () => {
+      if (await catalogue.change(edit, { reach: 'here' }))
+        host.log.warn(
+          fields,
+          'the topic was deleted at a NameServer, so the groups that are down lose it too',
+        )
+    })
   }
 
   /**

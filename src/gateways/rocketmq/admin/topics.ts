@@ -11,6 +11,7 @@ import { TopicEndsWriter } from '../../../protocol/body/topic-ends.ts'
 import { encodeGroupList, encodeTopicList } from '../../../protocol/body/topic-list.ts'
 import { topicStatsJson } from '../../../protocol/body/topic-stats.ts'
 import { ignoredChange } from '../../../protocol/frame/ignored-change.ts'
+import { CLIENT_LANGUAGE } from '../../../protocol/frame/language.ts'
 import type { HandlerFamily, Request, Response } from '../../../protocol/frame/request.ts'
 import { DELETED_COUNT, ONLY_STATIC, RequestCode, WITH_KAFKA } from '../../../protocol/frame/request-code.ts'
 import type { FastJsonObject } from '../../../protocol/json/fastjson.ts'
@@ -72,7 +73,9 @@ export function topicHandlers(broker: Broker, senders: Senders): HandlerFamily {
     }),
     [RequestCode.DELETE_TOPIC_IN_BROKER]: (request) => {
       if (broker.role.isSlave) return ignoredChange('topics')
-      return changeResponse(broker, admin.delete(request.text('topic'), scopeOf(request)))
+      // ternmq before 0.8.0 calls the NameServers also after a deletion at one broker, if it sees no other
+      const scope = scopeOf(request) ?? (request.language === CLIENT_LANGUAGE ? 'broker' : undefined)
+      return changeResponse(broker, admin.delete(request.text('topic'), scope))
     },
     ...tableHandler(broker, senders),
     [RequestCode.GET_TOPIC_CONFIG]: (request) => configResponse(broker, request),
