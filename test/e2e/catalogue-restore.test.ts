@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
 import { markRestored } from '#ternmq/backup/saved-catalogue.ts'
+import { TWINS_FOLDER } from '#ternmq/store/files/store-layout.ts'
 import { eventually } from '../harness/eventually.ts'
 import { JoinedCluster } from '../harness/joined-cluster.ts'
 import { copyFolder } from '../harness/raft-member.ts'
@@ -16,6 +17,8 @@ async function restore(from: JoinedCluster, group: string, to: JoinedCluster): P
   const { disk } = to.members(group)[0] ?? assert.fail()
   await from.broker(group).syncTables(30_000)
   copyFolder(from.leader(group).disk, '/store', disk)
+  // a backup has no twins, which would undo the mark
+  disk.renameSync(TWINS_FOLDER.pathIn('/store'), '/twins')
   markRestored(disk, '/store')
 }
 
