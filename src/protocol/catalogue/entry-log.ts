@@ -18,7 +18,8 @@ export class EntryLog {
   readonly #kinds = new Map<string, Map<string, Entry>>()
   /** By revision. Up to half of them are replaced or pruned. */
   #ordered: Entry[] = []
-  #deadCount = 0
+  /** The replaced and pruned ones. Finding them by their keys would block the loop. */
+  readonly #dead = new Set<Entry>()
   readonly #values = new WeakMap<Entry, unknown>()
 
   /** Whether the copy equals the catalogue at its revision. */
@@ -54,7 +55,7 @@ export class EntryLog {
 
   /** All entries and tombstones, by revision. */
   entries(): Entry[] {
-    if (this.#deadCount > 0) this.#compact()
+    if (this.#dead.size > 0) this.#compact()
     return [...this.#ordered]
   }
 
@@ -90,38 +91,39 @@ export class EntryLog {
     for (const entry of page.entries) if (entry.revision > this.position.revision) this.add(entry)
     if (page.position.pruned > this.position.pruned) this.#prune(page.position.pruned)
     this.position = page.position
-    if (this.#deadCount * 2 > this.#ordered.length) this.#compact()
+    if (this.#dead.size * 2 > this.#ordered.length) this.#compact()
   }
 
   /** Requires a higher revision than all before. */
   add(entry: Entry): void {
     const ofKind = this.#kinds.get(entry.kind) ?? new Map<string, Entry>()
-    if (ofKind.has(entry.key)) this.#deadCount++
+    const replaced = ofKind.get(entry.key)
+    if (replaced) this.#dead.add(replaced)
     this.#kinds.set(entry.kind, ofKind.set(entry.key, entry))
     this.#ordered.push(entry)
   }
 
   #isLive(entry: Entry): boolean {
-    return this.entry(entry.kind, entry.key) === entry
+    return !this.#dead.has(entry)
   }
 
   #prune(upTo: number): void {
     for (const entry of this.#ordered) {
       if (entry.revision > upTo || !isPrunable(entry) || !this.#isLive(entry)) continue
       this.#kinds.get(entry.kind)?.delete(entry.key)
-      this.#deadCount++
+      this.#dead.add(entry)
     }
   }
 
   #compact(): void {
     this.#ordered = this.#ordered.filter((entry) => this.#isLive(entry))
-    this.#deadCount = 0
+    this.#dead.clear()
   }
 
   #clear(): void {
     this.#kinds.clear()
     this.#ordered = []
-    this.#deadCount = 0
+    this.#dead.clear()
     this.position = NOWHERE
   }
 }
