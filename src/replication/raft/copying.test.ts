@@ -85,7 +85,7 @@ describe('a member with many messages of its leader', () => {
     const snapshot = { ...NO_SNAPSHOT, logEnd: bytes.length + 1 }
     const offer = { snapshot, peer: { send } as Peer, node: 1, term: 1, message: Buffer.alloc(0) }
     const never = (): never => assert.fail()
-    const events = { complete: never, tooFarBehind: never, failed: never }
+    const events = { log: { prepareSynced: never }, complete: never, tooFarBehind: never, failed: never }
     const parts = { clock: slowClock, store, tables, isFirst: true, run: (step: () => void) => step() }
     const copy = new SnapshotCopy({ ...parts, ...events, copyLimit: new CopyLimit(clock, () => 0) }, offer)
     const response = Buffer.concat([encodeOffsets(0, 0), bytes])
@@ -115,6 +115,7 @@ describe('a member with many messages of its leader', () => {
       }
       const never = (): never => assert.fail()
       const events = {
+        log: { prepareSynced: never },
         complete: never,
         tooFarBehind: never,
         failed: never,

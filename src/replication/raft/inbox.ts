@@ -104,6 +104,7 @@ export class Inbox {
       {
         clock,
         copyLimit,
+        log,
         store,
         tables,
         isFirst: log.snapshot.index === 0,

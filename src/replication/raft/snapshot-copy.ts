@@ -10,6 +10,7 @@ import { beginCopyAt, storeBytesOf } from '../segments/copy-start.ts'
 import { decodeOffsets, encodeOffsets } from './links/envelope.ts'
 import { FrameKind } from './links/frame-link.ts'
 import type { Peer } from './links/peer.ts'
+import type { RaftLog } from './log/raft-log.ts'
 import type { Snapshot } from './log/snapshot.ts'
 import { type RaftTables, takeTables } from './raft-tables.ts'
 import { syncForSnapshot } from './snapshots.ts'
@@ -35,6 +36,7 @@ export interface Offer {
 
 interface Parts {
   readonly clock: Clock
+  readonly log: Pick<RaftLog, 'prepareSynced'>
   readonly store: MessageStore
   readonly tables: RaftTables
   readonly copyLimit: CopyLimit
@@ -60,6 +62,7 @@ export class SnapshotCopy {
   readonly #parts: Parts
   readonly #copier: LogCopier
   readonly #slices: CopySlices
+  readonly #writing: StepRunner
   /** The part of a response that waits for a later turn. */
   #rest: Buffer | undefined
   /** Ticks until the next request. */
@@ -74,6 +77,7 @@ export class SnapshotCopy {
     this.#parts = parts
     this.#copier = parts.store.copyLog()
     this.#slices = new CopySlices(parts.clock)
+    this.#writing = new StepRunner(parts.clock)
     this.offer = offer
   }
 
@@ -98,6 +102,7 @@ export class SnapshotCopy {
   /** Called when the node ends. No table changes any more. */
   stop(): void {
     this.#loading?.stop()
+    this.#writing.stop()
   }
 
   tick(): void {
@@ -209,7 +214,7 @@ export class SnapshotCopy {
   }
 
   #complete(): void {
-    const { complete, failed, store } = this.#parts
+    const { complete, failed, log, store } = this.#parts
     const { offer } = this
     if (this.#isSyncing) return
     const hasLostStart = store.log.files.isEmpty ? store.log.end > 0 : store.log.minOffset > 0
@@ -223,6 +228,8 @@ export class SnapshotCopy {
       this.#isSyncing = false
       if (offer === this.offer) complete(offer)
     }
-    syncForSnapshot(store, store.log.end).then(synced).catch(failed)
+    Promise.all([log.prepareSynced(this.#writing, offer.snapshot), syncForSnapshot(store, store.log.end)])
+      .then(synced)
+      .catch(failed)
   }
 }

@@ -47,6 +47,8 @@ export class Journal {
   #unwritten: Buffer[] = []
   /** What the file of `prepare` has, and its size. */
   #prepared: { readonly snapshot: Snapshot; readonly entryCount: number; readonly end: number } | undefined
+  /** Number of the `prepare` that owns that file. */
+  #preparations = 0
 
   constructor(disk: Disk, folder: RaftFolder) {
     this.#disk = disk
@@ -54,7 +56,7 @@ export class Journal {
   }
 
   /**
-   * Writes a snapshot into a file of its own, with which `begin` can continue.
+   * Writes a snapshot into a file of its own, with which `begin` can continue. A later call ends this one.
    * @param entries the first of those that `begin` will get
    */
   *prepare(snapshot: Snapshot, entries: readonly EngineEntry[] = []): Steps {
@@ -63,6 +65,8 @@ export class Journal {
       pieces.push(Buffer.concat(entries.slice(at, at + ENTRIES_PER_STEP).map(entryRecord)))
       yield
     }
+    const number = ++this.#preparations
+    this.#prepared = undefined
     const file = this.#disk.openSync(this.#folder.preparedPath, 'create')
     try {
       file.truncateSync(0)
@@ -71,6 +75,7 @@ export class Journal {
         writeAll(file, piece, end)
         end += piece.length
         yield
+        if (number !== this.#preparations) return
       }
       this.#prepared = { snapshot, entryCount: entries.length, end }
     } finally {

@@ -99,3 +99,32 @@ describe('the seal of a Raft log', () => {
     assert.equal(runToEnd(folder.read()).kind, 'journal')
   })
 })
+
+describe('two snapshots that are written ahead at once', () => {
+  const snapshotOf = (index: number) => ({
+    ...NO_SNAPSHOT,
+    index,
+    term: 2,
+    tables: Buffer.alloc(300_000, index),
+  })
+  const [own, received] = [snapshotOf(3), snapshotOf(4)]
+
+  for (const chosen of [own, received])
+    it(`leave snapshot ${chosen.index} intact, at whichever step the second one begins`, () => {
+      const stepCount = [...sealed().journal.prepare(own)].length
+      for (let lead = 0; lead <= stepCount + 1; lead++) {
+        const { folder, journal } = sealed()
+        const first = journal.prepare(own)
+        for (let step = 0; step < lead; step++) first.next()
+        runToEnd(journal.prepare(received))
+        runToEnd(first)
+        journal.begin(state, chosen, [])
+        journal.syncNow()
+        const found = runToEnd(folder.read(undefined))
+        assert.ok(
+          found.kind === 'journal' && found.journaled.snapshot.tables.equals(chosen.tables),
+          `step ${lead}`,
+        )
+      }
+    })
+})

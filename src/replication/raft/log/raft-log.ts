@@ -77,8 +77,17 @@ export class RaftLog {
   }
 
   /** Writes the next journal ahead, so that `open` is quick however large it is. */
-  async prepareOpen(runner: StepRunner): Promise<void> {
-    await runner.run(this.#journal.prepare(this.snapshot, this.#entries))
+  prepareOpen(runner: StepRunner): Promise<void> {
+    return this.prepareSynced(runner, this.snapshot, this.#entries)
+  }
+
+  /** Like `prepare`, for `open` and `replaceBy`, which wait for the disk. */
+  async prepareSynced(
+    runner: StepRunner,
+    snapshot: Snapshot,
+    entries: readonly RaftEntry[] = [],
+  ): Promise<void> {
+    await runner.run(this.#journal.prepare(snapshot, entries))
     await this.#journal.syncPrepared()
   }
 
