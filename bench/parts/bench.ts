@@ -1,4 +1,5 @@
 import { execFileSync } from 'node:child_process'
+import { existsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
@@ -19,12 +20,14 @@ export interface Bench<Label extends string = string> {
   readonly labels: readonly Label[]
   readonly runs: number
   readonly storeParent: string
+  /** Folder of a built checkout, which is the peer `other`. */
+  readonly otherCheckout: string | undefined
   /** Reduces a count or a duration with `--quick`. */
   scaled(full: number): number
   note(label: Label, figure: string, value: number, goal?: string): void
 }
 
-/** A bench that consists of parts, with a Go program in the folder `NAME/load`. */
+/** A bench that consists of parts. It can have a Go program in the folder `NAME/load`. */
 interface Plan<Peer extends string> {
   readonly name: string
   /** Their titles by their labels. */
@@ -39,6 +42,7 @@ export async function runParts<Peer extends string>({ name, parts, peers }: Plan
     options: {
       only: { type: 'string', default: Object.keys(parts).join() },
       servers: { type: 'string', default: Object.keys(servers).join() },
+      other: { type: 'string' },
       runs: { type: 'string' },
       quick: { type: 'boolean', default: false },
       'store-dir': { type: 'string', default: tmpdir() },
@@ -48,16 +52,16 @@ export async function runParts<Peer extends string>({ name, parts, peers }: Plan
   const measure = async (): Promise<string> => {
     const only = chosen('only', options.only, parts)
     const labels = chosen<Peer | 'ternmq'>('servers', options.servers, servers)
-    execFileSync('go', ['build', '-buildvcs=false', '-o', loadProgram(name), '.'], {
-      cwd: join(benchDir, name, 'load'),
-      stdio: ['ignore', 2, 2],
-    })
+    if (options.other !== undefined && !('other' in peers))
+      throw new RangeError(`--other is not an option of the bench ${name}`)
+    buildLoad(name)
     const file = beginResults(name)
     for (const part of only)
       await parts[part]?.({
         labels,
         runs: Number(options.runs ?? (options.quick ? 1 : 3)),
         storeParent: options['store-dir'],
+        otherCheckout: options.other,
         scaled: (full) => (options.quick ? full / QUICK_DIVISOR : full),
         note(label, figure, value, goal = '') {
           const result: Figure = { record: name, label, figure, value, goal }
@@ -97,10 +101,20 @@ export function rssMiB(server: { pids(): number[] }): number {
   return memoryMiB(server.pids(), 'VmRSS')
 }
 
+function buildLoad(name: string): void {
+  const cwd = join(benchDir, name, 'load')
+  if (!existsSync(cwd)) return
+  execFileSync('go', ['build', '-buildvcs=false', '-o', loadProgram(name), '.'], {
+    cwd,
+    stdio: ['ignore', 2, 2],
+  })
+}
+
 function helpOf(name: string, parts: object, servers: object): string {
+  const other = 'other' in servers ? '\n  --other DIR        a built checkout to compare with' : ''
   return `npm run bench -- ${name} [options]
   --only a,b         default: ${Object.keys(parts)}
-  --servers a,b      for the parts that compare (default: ${Object.keys(servers)})
+  --servers a,b      for the parts that compare (default: ${Object.keys(servers)})${other}
   --runs 3           windows, fresh servers or restarts
   --quick            one run with a tenth of the sizes: a trial, not a measurement
   --store-dir DIR    folder on the disk to use (default: the folder for temporary files)

@@ -3,11 +3,17 @@ import { join } from 'node:path'
 import type { BrokerProcess } from '../../test/harness/broker-process.ts'
 import type { ProcessOptions } from '../../test/harness/server-process.ts'
 import { type TestEnd, testFolder } from '../../test/harness/test-end.ts'
+import { logProgress } from '../measure/report.ts'
 import { poll } from '../peer/interruption.ts'
-import { PROBE_SIGNAL, RECORD_FILE, type TurnRecord } from '../turns/turn-record.ts'
+import { IS_PROFILED, PROBE_SIGNAL, RECORD_FILE, type TurnRecord } from '../turns/turn-record.ts'
 import type { Bench } from './bench.ts'
 
-/** Measures one period in a broker that was started with `options`, with the probe of the bench `turns`. */
+const NAMED_MS_MIN = 20
+
+/**
+ * Measures one period in a broker that was started with `options`, with the probe of the bench `turns`.
+ * With `BENCH_TURNS_PROFILE=1`, it names the code of long turns.
+ */
 export class TurnProbe {
   readonly options: ProcessOptions
   readonly #file: string
@@ -15,7 +21,10 @@ export class TurnProbe {
   constructor(t: TestEnd) {
     this.#file = join(testFolder(t), 'turns.json')
     const probe = new URL('../turns/probe.js', import.meta.url).href
-    this.options = { nodeArgs: ['--import', probe], environment: { [RECORD_FILE]: this.#file } }
+    this.options = {
+      nodeArgs: ['--import', probe],
+      environment: { [RECORD_FILE]: this.#file, [IS_PROFILED]: process.env[IS_PROFILED] },
+    }
   }
 
   async during(
@@ -28,6 +37,9 @@ export class TurnProbe {
     broker.process.signal(PROBE_SIGNAL)
     await poll(() => existsSync(this.#file), { what: 'the record of the turns' })
     const { turns }: TurnRecord = JSON.parse(readFileSync(this.#file, 'utf8'))
+    for (const { code, cpuMs, wallMs } of turns)
+      if (code !== undefined && cpuMs >= NAMED_MS_MIN)
+        logProgress(`${name}: ${wallMs.toFixed(0)} ms, ${cpuMs.toFixed(0)} ms of CPU time in ${code}`)
     const longest = (field: 'wallMs' | 'cpuMs' | 'gcMs'): number =>
       turns.reduce((max, turn) => Math.max(max, turn[field]), 0)
     note('ternmq', `${name}: longest turn, ms`, longest('wallMs'), 'at most 40')

@@ -12,11 +12,11 @@ import { type ServerCommand, ServerProcesses } from './server-processes.ts'
 export const program: readonly string[] = [process.execPath, MAIN]
 
 /**
- * Arguments of Node.js that start TernMQ. `--ternmq-command` replaces the whole command, for example by an older
+ * Arguments that start TernMQ. `--ternmq-command` replaces the whole command, for example by an older
  * build or other flags, with the same placeholders in braces.
  */
 const START: readonly string[] = [
-  ...[MAIN, 'start'],
+  'start',
   ...['--namesrv-port', '{namesrvPort}', '--listen-port', '{listenPort}', '--http-port', '{httpPort}'],
   ...['--store-path-root-dir', '{storeDir}', '--flush-disk-type', '{flushDiskType}'],
 ]
@@ -25,6 +25,8 @@ const START: readonly string[] = [
 export interface TernmqOptions extends PlanOptions {
   /** `ternmq-node24` runs on Node.js 24. Default: `ternmq`. */
   readonly label?: string
+  /** `dist/program/main.js` of another build. Not for the slave. */
+  readonly main?: string
   /** Applies only to the server `ternmq`. */
   readonly ternmqCommand: string | undefined
 }
@@ -43,7 +45,7 @@ export async function ternmqPlan(options: TernmqOptions): Promise<ServerPlan> {
     storeDir: join(processes.dir, 'store'),
     flushDiskType: options.flushDiskType,
   }
-  const template = command?.split(' ') ?? [node.path, ...START]
+  const template = command?.split(' ') ?? [node.path, options.main ?? MAIN, ...START]
   const argv = template.map((part) => part.replace(/\{(\w+)\}/g, (_, word) => String(words[word])))
   const first = { name: 'ternmq', argv, port: ports.namesrv }
   const { hasTls, hasUsers, masterRole } = options

@@ -1,4 +1,4 @@
-import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { realHost } from '#ternmq/base/host/real/real-host.ts'
 import { type Client, connect, type Host } from '#ternmq/client/index.ts'
@@ -10,6 +10,7 @@ import { MeasuredServer } from '../peer/measured-server.ts'
 import type { ServerPlan } from '../peer/server-plan.ts'
 import type { ServerCommand } from '../peer/server-processes.ts'
 import { ternmqGroupPlan, ternmqPlan } from '../peer/ternmq.ts'
+import { MemoryProbe, SAMPLE_MS_MAX } from './memory-probe.ts'
 import type { MemorySample } from './memory-sample.ts'
 import { SoakCycle } from './soak-cycle.ts'
 
@@ -22,8 +23,6 @@ export interface SetupOptions {
   readonly program: string | undefined
   readonly isShort: boolean
 }
-
-const SAMPLE_MS_MAX = 120_000
 
 /** Each call of the client has a much shorter limit of its own. So reaching these is a fault, also on a busy machine. */
 const CALL_MS_MAX = 120_000
@@ -140,16 +139,8 @@ export class SoakSetup {
 
   async #sampleOf(name: string, snapshot: string): Promise<MemorySample> {
     const { processes } = this.#server.plan
-    const path = join(processes.dir, name)
-    rmSync(`${path}.json`, { force: true })
-    writeFileSync(`${path}.request`, snapshot)
-    for (const pid of processes.pids(name).slice(0, 1)) process.kill(pid, 'SIGUSR2')
-    await processes.poll(() => existsSync(`${path}.json`), {
-      what: `the memory report of ${name}`,
-      withinMs: SAMPLE_MS_MAX,
-      everyMs: 20,
-    })
-    const sample: MemorySample = JSON.parse(readFileSync(`${path}.json`, 'utf8'))
+    const probe = new MemoryProbe(join(processes.dir, name))
+    const sample = await probe.sample(processes.pids(name)[0], { snapshot, check: () => processes.check() })
     const store = join(processes.dir, name === 'ternmq' ? 'store' : name)
     return existsSync(store) ? { ...sample, storeBytes: bytesIn(store) } : sample
   }
@@ -174,12 +165,13 @@ function planOf(name: string, storeParent: string): Promise<ServerPlan> {
 
 function probed(command: ServerCommand, { processes }: ServerPlan, options: SetupOptions): ServerCommand {
   const [node = '', program = '', ...words] = command.argv
+  const { environment, nodeArgs } = new MemoryProbe(join(processes.dir, command.name)).options
   const argv = [
     ...[node, ...STEADY_HEAP_FLAGS],
-    ...['--import', new URL('probe.js', import.meta.url).href, options.program ?? program, ...words],
+    ...[...nodeArgs, options.program ?? program, ...words],
     ...(command.name === 'namesrv' ? [] : BROKER_FLAGS),
   ]
-  return { ...command, argv, env: { SOAK_PROBE: join(processes.dir, command.name) } }
+  return { ...command, argv, env: environment }
 }
 
 function httpPortOf({ argv, port }: ServerCommand): number {

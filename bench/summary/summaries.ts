@@ -2,6 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { projectDir } from '../measure/paths.ts'
 import { replaceSection, table } from '../measure/report.ts'
+import { largeCluster } from './large-cluster.ts'
 import { medianAt, originOf } from './report-cells.ts'
 import { type SummaryRow, summaryTables } from './summary-rows.ts'
 
@@ -18,6 +19,7 @@ export function summaryPages(): Map<string, string> {
   const summaries = {
     'README.md': headlines(publishedReport),
     'docs/performance.md': fullSummary(publishedReport),
+    'docs/operations/sizing.md': largeCluster(publishedReport('catalogue')),
   }
   return new Map(
     Object.entries(summaries).map(([path, text]) => [path, replaceSection(read(path), 'summary', text)]),

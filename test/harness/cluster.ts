@@ -118,7 +118,7 @@ async function startProcesses(ending: Ending, options: ClusterOptions): Promise<
   return new Cluster(ending, nameServer, brokers)
 }
 
-function memberSettings(index: number, group: readonly Ports[]): Settings {
+export function memberSettings(index: number, group: readonly Ports[]): Settings {
   const dLegerPeers = group.map(({ raft }, at) => `n${at}-127.0.0.1:${raft}`).join(';')
   return { enableDLegerCommitLog: true, dLegerPeers, dLegerSelfId: `n${index}` }
 }
