@@ -39,7 +39,8 @@ export async function loadOf(
     const sent = kind === 'json1' || kind === 'paced' ? 'json' : kind
     return { kind: sent, port, topic, queues: QUEUES, ...shapeOf[kind] }
   }
-  await generate({ kind: 'json', port, topic, queues: QUEUES, body, count: preload })
+  // several connections would not fill the queues equally
+  await generate({ kind: 'json', port, topic, queues: QUEUES, body, count: preload, connections: 1 })
   const end = await commonMaxOffset(port, topic, preload / QUEUES)
   return { kind, port, topic, queues: QUEUES, 'pull-max': end, ...shapeOf[kind] }
 }
