@@ -11,8 +11,8 @@ import { appliedAt, Groups, KEEPER, pidsOf, putSharedTopics, secondsOf } from '.
 
 const AUTH_CREATE_USER = 3001
 const SEND_MESSAGE_V2 = 310
-const CHANGES = 200
-const SEND_EVERY_MS = 10
+const CHANGES = 100
+const SEND_EVERY_MS = 50
 const IDLE_MS = 5000
 const TOPIC = 'load'
 const SETTINGS = { ...USER_SETTINGS, haSecret: 'the-secret-of-the-bench' }
@@ -69,14 +69,14 @@ async function timeChanges(
 /** @throws Error if a send fails */
 async function underLoad(leaders: readonly Remoting[], work: () => Promise<void>): Promise<void> {
   const send: BenchRequest = [SEND_MESSAGE_V2, sendFields(TOPIC, 0), Buffer.alloc(1024, 'm')]
-  const errors: unknown[] = []
-  const sends: Promise<unknown>[] = []
-  const timer = setInterval(() => {
-    for (const leader of leaders) sends.push(ask(leader, send).catch((error) => errors.push(error)))
-  }, SEND_EVERY_MS)
-  await work().finally(() => clearInterval(timer))
-  await Promise.all(sends)
-  assert.ifError(errors[0])
+  let isOver = false
+  const sending = leaders.map(async (leader) => {
+    while (!isOver) await Promise.all([ask(leader, send), pause(SEND_EVERY_MS)])
+  })
+  const working = work().finally(() => {
+    isOver = true
+  })
+  await Promise.all([working, ...sending])
 }
 
 async function measureIdle({ note, runs, scaled }: Bench, pids: readonly number[]): Promise<void> {
