@@ -11,9 +11,9 @@ import { appliedAt, Groups, KEEPER, pidsOf, putSharedTopics, secondsOf } from '.
 
 const AUTH_CREATE_USER = 3001
 const SEND_MESSAGE_V2 = 310
-const CHANGES = 100
+const WINDOW_MS = 8000
 const SEND_EVERY_MS = 50
-const IDLE_MS = 5000
+const IDLE_MS = 3000
 const TOPIC = 'load'
 const SETTINGS = { ...USER_SETTINGS, haSecret: 'the-secret-of-the-bench' }
 
@@ -53,15 +53,16 @@ async function timeChanges(
   reached: readonly Remoting[],
   changeOf: (index: number) => BenchRequest,
 ): Promise<void> {
-  const timesMs = new Float64Array(scaled(CHANGES))
-  for (const index of timesMs.keys()) {
+  const timesMs: number[] = []
+  for (const endMs = performance.now() + scaled(WINDOW_MS); performance.now() < endMs; ) {
     const before = await appliedAt(admin)
-    timesMs[index] = 1000 * (await secondsOf(() => ask(admin, changeOf(index))))
+    timesMs.push(1000 * (await secondsOf(() => ask(admin, changeOf(timesMs.length)))))
     const applied = await Promise.all(reached.map(appliedAt))
     assert.ok(Math.min(...applied) > before, `${name}: the revisions are ${applied}, and were ${before}`)
   }
-  timesMs.sort()
+  timesMs.sort((one, other) => one - other)
   const at = (share: number): number => timesMs[Math.floor(share * timesMs.length)] ?? Number.NaN
+  note('ternmq', `${name}: changes`, timesMs.length)
   note('ternmq', `${name}: p50, ms`, at(0.5))
   note('ternmq', `${name}: p99, ms`, at(0.99), 'at most 1,000')
 }

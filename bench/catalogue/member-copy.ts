@@ -6,7 +6,7 @@ import { buildGenerator, generate } from '../raw/generator.ts'
 import { ask } from '../turns/bench-client.ts'
 import { Groups, inSync, KEEPER, putSharedTopics, secondsOf } from './groups.ts'
 
-const MESSAGES = 800_000
+const MESSAGES = 640_000
 const TOPIC = 'backlog'
 
 export function measureMemberCopy({ note, runs, scaled, storeParent }: Bench): Promise<void> {
