@@ -1,3 +1,4 @@
+import { catalogueSchedules, scaleSchedules } from './catalogue/catalogue-schedules.ts'
 import { clusterSchedules } from './cluster/cluster-schedules.ts'
 import { grpcSchedules } from './grpc/grpc-schedules.ts'
 import { kafkaSchedules } from './kafka/kafka-schedules.ts'
@@ -20,6 +21,8 @@ export const scheduleKinds: readonly ScheduleKind[] = [
   retentionSchedules,
   queueSchedules,
   mqttSchedules,
+  catalogueSchedules,
+  scaleSchedules,
 ]
 
 /** @throws RangeError if there is no kind of this name */

@@ -18,11 +18,13 @@ export const clientFaults = {
   clientReset: 1,
 } as const
 
+type Client = Pick<ClientMachine, 'address' | 'process' | 'crash'>
+
 interface Parts {
   readonly world: World
   readonly random: Random
-  readonly servers: Servers
-  readonly clients: readonly ClientMachine[]
+  readonly servers: Pick<Servers, 'shape' | 'machines' | 'leading' | 'strike' | 'endFaults' | 'tend'>
+  readonly clients: readonly Client[]
   readonly stage: Notes & { readonly failure: unknown }
   /** The invariant that a timeout violates. */
   readonly liveness: string
@@ -68,7 +70,7 @@ export class FaultSteps {
   #strikeClient(): string {
     const { network } = this.#parts.world
     const fault = draw(this.#parts.random, clientFaults)
-    const client = this.#parts.clients[below(this.#parts.random, this.#parts.clients.length)] as ClientMachine
+    const client = this.#parts.clients[below(this.#parts.random, this.#parts.clients.length)] as Client
     const { address, process } = client
     const leader = this.#parts.servers.leading?.address ?? NAMESRV
     if (fault === 'clientCrash') client.crash()

@@ -1,0 +1,25 @@
+import type { ScheduleKind } from '../schedule-kind.ts'
+import { CatalogueSchedule } from './catalogue-schedule.ts'
+import { groupFaults } from './group-faults.ts'
+import { ScaleSchedule } from './scale-schedule.ts'
+
+export const catalogueSchedules: ScheduleKind = {
+  name: 'catalogue',
+  about: 'groups that share topics and users',
+  count: 200,
+  shortCount: 3,
+  expected: ['edit confirmed', 'revocation confirmed', 'topic changed', 'topic deleted', 'send acknowledged'],
+  rare: [
+    ...['edit refused', 'edit unknown', 'revocation failed', 'late group', 'hand-over', 'drain ended'],
+    ...Object.keys(groupFaults).map((fault) => `${fault} of a joined cluster`),
+  ],
+  run: (seed, notes) => new CatalogueSchedule(seed, notes).run(),
+}
+
+export const scaleSchedules: ScheduleKind = {
+  name: 'scale',
+  about: 'the traffic of a catalogue; the seed is the number of groups, at least 10',
+  count: 1,
+  expected: [],
+  run: (seed, notes) => new ScaleSchedule(Math.max(seed, 10), notes).run(),
+}
