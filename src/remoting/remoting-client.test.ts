@@ -36,6 +36,18 @@ describe('RemotingClient', () => {
     assert.equal(client.connected(SERVER_ADDRESS), await client.connection(SERVER_ADDRESS))
   })
 
+  it('connects to many addresses at once without a warning of Node.js', async (t) => {
+    const warn = t.mock.method(process, 'emitWarning', () => undefined)
+    const ends = await echoEnds()
+    const client = ends.client()
+    const attempts = Array.from({ length: 20 }, (_, index) => client.connection(`${SERVER_IP}:${index + 1}`))
+    await ends.result(Promise.allSettled(attempts))
+    assert.deepEqual(
+      warn.mock.calls.map((call) => String(call.arguments[0])),
+      [],
+    )
+  })
+
   it('reconnects after a disconnect, and reports the disconnect once', async () => {
     const ends = await echoEnds()
     const lost: string[] = []

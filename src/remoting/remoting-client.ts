@@ -67,8 +67,8 @@ export class RemotingClient {
   readonly #silentKeptMs: number
   /** Replaced connections, with the timers that close them. */
   readonly #silent = new Map<RemotingConnection, Timer>()
-  /** Ends the attempts to connect. */
-  readonly #closing = new AbortController()
+  /** The attempts to connect. Node.js would warn of a leak if more than 10 shared a signal. */
+  readonly #dials = new Set<AbortController>()
   #nextId = 1
   #isClosed = false
 
@@ -184,14 +184,20 @@ export class RemotingClient {
   /** Closes all connections after sending their output, and stops opening new ones. */
   async close(): Promise<void> {
     this.#isClosed = true
-    this.#closing.abort()
+    for (const dial of this.#dials) dial.abort()
     for (const connection of this.#silent.keys()) connection.destroy()
     const connections = await Promise.allSettled(this.#connections.values())
     for (const connection of connections) if (connection.status === 'fulfilled') connection.value.end()
   }
 
   #dial(address: string, timeoutMs: number): Promise<Connection> {
-    return this.#net.connect(endpointOf(address), timeoutMs, this.#closing.signal)
+    const dial = new AbortController()
+    if (this.#isClosed) dial.abort()
+    const connecting = this.#net.connect(endpointOf(address), timeoutMs, dial.signal)
+    const ended = (): boolean => this.#dials.delete(dial)
+    this.#dials.add(dial)
+    connecting.then(ended, ended)
+    return connecting
   }
 
   async #dialBest(address: string): Promise<Connection> {
