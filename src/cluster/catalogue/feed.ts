@@ -22,6 +22,8 @@ interface Parts extends Pick<SurveyParts, 'host' | 'scope'> {
   take(page: Page): Promise<void> | void
   /** Called now and then while the keeper fails. */
   search(): Promise<unknown>
+  /** Delays each search, except the first one of a feed that has had no page. Default: 0. */
+  searchDelayMs?(): number
   /** Called when the keeper does not accept the copy or its owner. */
   refused(): Promise<void> | void
 }
@@ -36,6 +38,7 @@ export class Feed {
   #interrupt = (): void => undefined
   #failures = 0
   #searchAtMs = 0
+  #hasFollowed = false
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -81,11 +84,12 @@ export class Feed {
     await take(page)
     if (this.#failures >= WARN_AT_FAILURES) host.log.info({}, 'following the catalogue again')
     this.#failures = 0
+    this.#hasFollowed = true
     this.problem = undefined
   }
 
   async #failed(error: unknown): Promise<void> {
-    const { host, refused, remote, search } = this.#parts
+    const { host, refused, remote, search, searchDelayMs = () => 0 } = this.#parts
     this.#address = ''
     this.problem = `cannot follow the catalogue: ${messageOf(error)}`
     if (++this.#failures === WARN_AT_FAILURES && remote.name !== '')
@@ -94,8 +98,10 @@ export class Feed {
       // a keeper that was replaced during a partition can have redirected this feed
       await Promise.resolve(refused()).finally(() => remote.use(undefined))
     }
-    if (host.clock.monoMs() < this.#searchAtMs) return
-    this.#searchAtMs = host.clock.monoMs() + Math.min(this.#failures * 100, SEARCH_MS_MAX)
+    const nowMs = host.clock.monoMs()
+    if (this.#hasFollowed && this.#failures === 1) this.#searchAtMs = nowMs + searchDelayMs()
+    if (nowMs < this.#searchAtMs) return
+    this.#searchAtMs = nowMs + Math.min(this.#failures * 100, SEARCH_MS_MAX) + searchDelayMs()
     await search()
   }
 }

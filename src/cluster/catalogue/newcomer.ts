@@ -6,13 +6,23 @@ import { type Answer, type Survey, statusesIn, survey } from './survey.ts'
 /** Another founder that has not seen this one has its catalogue within this time. */
 const RIVAL_MS = 3000
 
+/** Time for a founder that starts together with this broker. */
+const FOUNDER_MS = 1000
+
+/** A survey lists all brokers, and hundreds of them can wait at once. */
+const SURVEY_PAUSE_MS = 10_000
+const MANY_BROKERS = 12
+
 /** Decides whether a waiting broker without a copy joins a catalogue, founds one, or stays outside. */
 export class Newcomer {
   readonly #own: Participant
+  readonly #founderDueMs: number
   #rivalSeenMs: number | undefined
+  #paused: { readonly untilMs: number; readonly reason: unknown } | undefined
 
   constructor(own: Participant) {
     this.#own = own
+    this.#founderDueMs = own.broker.host.clock.monoMs() + FOUNDER_MS
   }
 
   /**
@@ -20,12 +30,40 @@ export class Newcomer {
    * @throws MqError with the reason to wait
    */
   async decide(): Promise<string | undefined> {
-    const { broker, remote, seat } = this.#own
+    const { broker, seat } = this.#own
     const { group } = broker.catalogue
     if (!seat.isLeader)
       return this.#awaitGroup(group, `the leader of ${group} has not passed on the catalogue yet`)
     if (!seat.isBlank) return 'its store is not new'
+    const founder = seat.settings.catalogueGroup
+    if (founder === group) return this.#decideBy(await survey(seat.peers))
+    if (founder !== '' && (await this.#joinsAt(founder))) return undefined
+    const nowMs = broker.host.clock.monoMs()
+    if (this.#paused && nowMs < this.#paused.untilMs) throw this.#paused.reason
     const found = await survey(seat.peers)
+    return this.#decideBy(found).catch((reason) => {
+      if (found.answers.size >= MANY_BROKERS) this.#paused = { untilMs: nowMs + SURVEY_PAUSE_MS, reason }
+      throw reason
+    })
+  }
+
+  /** Needs no survey while the founder runs and keeps the catalogue. */
+  async #joinsAt(founder: string): Promise<boolean> {
+    const isEnough = ({ isLeader }: CatalogueStatus): boolean => isLeader
+    const leader = statusesIn(await this.#own.groups.statusesOf(founder, { isEnough })).find(isEnough)
+    if (!leader?.isCleared) {
+      if (this.#own.broker.host.clock.monoMs() < this.#founderDueMs)
+        throw waiting(`${founder} (catalogueGroup) does not serve yet`)
+      return false
+    }
+    if (!leader.isJoined || leader.keeper !== founder) return false
+    await this.#own.join(founder)
+    return true
+  }
+
+  async #decideBy(found: Survey): Promise<string | undefined> {
+    const { broker, remote, seat } = this.#own
+    const { group } = broker.catalogue
     const founder = seat.settings.catalogueGroup
     if (found.hasCatalogue) {
       const isKeeperLost = (await remote.search(group))[0]?.keeper === group
