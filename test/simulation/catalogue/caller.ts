@@ -2,6 +2,7 @@ import { MqError } from '#ternmq/base/errors.ts'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Timer } from '#ternmq/base/host.ts'
 import { Turn } from '#ternmq/base/turn.ts'
+import { reasonIfIgnored } from '#ternmq/protocol/frame/ignored-change.ts'
 import type { RemotingCommand } from '#ternmq/protocol/frame/remoting-command.ts'
 import { ResponseCode } from '#ternmq/protocol/frame/response-code.ts'
 import { type Credentials, RequestSigner } from '#ternmq/protocol/frame/signature.ts'
@@ -13,6 +14,11 @@ import { ROOT } from './joined-groups.ts'
 import type { Command } from './requests.ts'
 
 const TIMEOUT_MS = 3000
+
+/** A slave responds with SUCCESS to changes that it ignores. */
+export function confirms(response: RemotingCommand | undefined): boolean {
+  return response?.code === ResponseCode.SUCCESS && reasonIfIgnored(response) === undefined
+}
 
 /** A machine that sends single requests to chosen servers, and repeats none. */
 export class Caller extends Machine {
@@ -31,12 +37,12 @@ export class Caller extends Machine {
         this.#restart()
         void step()
       })
-}
+    }
     this.#restart()
   }
 
   stop(): void {
-this.#next?.cancel()
+    this.#next?.cancel()
     this.#restart = () => undefined
   }
 
@@ -47,12 +53,19 @@ this.#next?.cancel()
   }
 
   /** @returns undefined without a response */
-  async ask({ address }: Machine, command: Command, credentials: Credentials = ROOT): Promise<RemotingCommand | undefined> {
+  async ask(
+    { address }: Machine,
+    command: Command,
+    credentials: Credentials = ROOT,
+  ): Promise<RemotingCommand | undefined> {
     const port = address === NAMESRV ? 9876 : 10_911
     try {
       const response = await this.#clientOf(credentials).invoke(`${address}:${port}`, command, TIMEOUT_MS)
       const { code, remark } = response
-      this.host.log.debug({ address, user: credentials.accessKey, ...command.extFields, code, remark }, `ASKED ${command.code}`)
+      this.host.log.debug(
+        { address, user: credentials.accessKey, ...command.extFields, code, remark },
+        `ASKED ${command.code}`,
+      )
       return response
     } catch (error) {
       if (error instanceof MqError) return undefined
@@ -61,14 +74,19 @@ this.#next?.cancel()
   }
 
   async succeeds(server: Machine, command: Command, credentials?: Credentials): Promise<boolean> {
-    return (await this.ask(server, command, credentials))?.code === ResponseCode.SUCCESS
+    return confirms(await this.ask(server, command, credentials))
   }
 
   #clientOf(credentials: Credentials): RemotingClient {
     const { host } = this
     const client =
       this.#clients.get(credentials.accessKey) ??
-      new RemotingClient({ ...host, turn: new Turn(host.clock), dispatcher: new RequestDispatcher(host.log), signer: new RequestSigner(credentials) })
+      new RemotingClient({
+        ...host,
+        turn: new Turn(host.clock),
+        dispatcher: new RequestDispatcher(host.log),
+        signer: new RequestSigner(credentials),
+      })
     this.#clients.set(credentials.accessKey, client)
     return client
   }

@@ -87,8 +87,13 @@ export class CatalogueSchedule {
     const { site } = this.#stage
     const logEnds = (name: string): Set<number> =>
       new Set(site.brokers.flatMap(({ catalogue, store }) => (catalogue.group === name ? store.log.end : [])))
-    await this.#steps.until(() => site.isSettled && site.groups.every(({ name }) => logEnds(name).size === 1), 'replicas have the log')
-    const copies = site.brokers.map(({ catalogue }) => catalogue.table.log.entries().map((entry) => JSON.stringify(entry)))
+    await this.#steps.until(
+      () => site.isSettled && site.groups.every(({ name }) => logEnds(name).size === 1),
+      'replicas have the log',
+    )
+    const copies = site.brokers.map(({ catalogue }) =>
+      catalogue.table.log.entries().map((entry) => JSON.stringify(entry)),
+    )
     const difference = differenceOf(copies)
     assert(difference === undefined, `I50: ${difference}`)
     this.#edits.check()
@@ -99,16 +104,24 @@ export class CatalogueSchedule {
   /** Raft groups also lose their leader. */
   async #runWithoutKeeper(): Promise<void> {
     const { groups, keeper = assert.fail('I50: no group is the keeper') } = this.#stage.site
-    const others = groups.filter((group) => group !== keeper && leaderOf(group)?.topics.get(KEPT)?.config.perm === 6)
+    const others = groups.filter(
+      (group) => group !== keeper && leaderOf(group)?.topics.get(KEPT)?.config.perm === 6,
+    )
     this.#stage.log.info({ keeper: keeper.name }, 'WITHOUT THE KEEPER')
     this.#faults.takeDown(keeper.machines)
     for (const group of others) if (group.shape === 'raft') leadingOf(group)?.crash('kill')
     await this.#steps.advance(2000)
     for (const group of others) {
-      const serves = (): boolean => leadingOf(group) !== undefined && group.machines.every(({ system }) => system && !system.refusal)
+      const serves = (): boolean =>
+        leadingOf(group) !== undefined && group.machines.every(({ system }) => system && !system.refusal)
       await this.#steps.until(serves, `${group.name} serves without the keeper (I53)`, 20_000)
-      const response = await this.#done(this.#topics.producer.ask(leadingOf(group) ?? assert.fail(), send(KEPT, '0')))
-      assert(response?.code === 0, `I53: ${group.name} refuses a send without the keeper: ${response?.remark}`)
+      const response = await this.#done(
+        this.#topics.producer.ask(leadingOf(group) ?? assert.fail(), send(KEPT, '0')),
+      )
+      assert(
+        response?.code === 0,
+        `I53: ${group.name} refuses a send without the keeper: ${response?.remark}`,
+      )
     }
     this.#faults.endFaults()
     await this.#settle()
@@ -117,7 +130,8 @@ export class CatalogueSchedule {
   /** A drain waits for the messages, which have no consumer. */
   async #finishDrain(): Promise<void> {
     const { random, site } = this.#stage
-    const isOver = (): boolean => [...anyOf(random, site.brokers).catalogue.all(OPERATIONS)].every(([, each]) => hasEnded(each))
+    const isOver = (): boolean =>
+      [...anyOf(random, site.brokers).catalogue.all(OPERATIONS)].every(([, each]) => hasEnded(each))
     if (isOver()) return
     for (const name of TOPIC_NAMES) await this.#order(deleteTopic(name))
     await this.#steps.until(isOver, 'the drain ends')
@@ -147,7 +161,11 @@ export class CatalogueSchedule {
   }
 
   #settle(): Promise<void> {
-    return this.#steps.until(() => this.#stage.site.isSettled, 'all brokers serve with the same revision', 60_000)
+    return this.#steps.until(
+      () => this.#stage.site.isSettled,
+      'all brokers serve with the same revision',
+      60_000,
+    )
   }
 
   #done<Result>(work: Promise<Result>): Promise<Result> {

@@ -35,9 +35,13 @@ export class EditLoad {
   check(): void {
     const last = this.#stage.site.brokers[0]?.catalogue.get(LISTS, '')?.text ?? ''
     const words: string[] = last.match(/<\d+>/g) ?? []
-    assert(last.startsWith(this.#known), `I49: the catalogue has ${last}, but an edit returned ${this.#known}`)
+    assert(
+      last.startsWith(this.#known),
+      `I49: the catalogue has ${last}, but an edit returned ${this.#known}`,
+    )
     assert(new Set(words).size === words.length, `I49: an edit was recorded twice: ${last}`)
-    for (const word of this.#refused) assert(!words.includes(word), `I49: ${word} was refused, but is recorded`)
+    for (const word of this.#refused)
+      assert(!words.includes(word), `I49: ${word} was refused, but is recorded`)
   }
 
   async #edit({ address, process, system }: ServerMachine, word: string): Promise<void> {

@@ -1,7 +1,7 @@
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
 import { draw } from '../draw.ts'
-import type { Crash } from '../machine/machine.ts'
+import type { Crash, World } from '../machine/machine.ts'
 import { beginFault } from '../machine/machine-faults.ts'
 import { Caller } from './caller.ts'
 import { type Group, leadingOf } from './joined-groups.ts'
@@ -21,6 +21,13 @@ export const groupFaults = {
   oneWayCut: 1,
   crashAndCut: 2,
 } as const
+
+export function slowSyncs(disk: ServerMachine['disk'], clock: World['clock'], delayMs: () => number): void {
+  disk.slowDown(
+    ({ kind }) => kind === 'datasync',
+    () => new Promise((resolve) => void clock.after(delayMs(), resolve)),
+  )
+}
 
 /** The faults of joined groups and their NameServer. An operator changes the cluster meanwhile. */
 export class GroupFaults {
@@ -51,7 +58,13 @@ export class GroupFaults {
     const { name } = anyOf(random, site.groups)
     log.info({ event, name }, 'OPERATION')
     if (event === 'late group') site.add(`late${site.groups.length}`, draw(random, { single: 4, raft: 1 }))
-    else if (!(await this.operator.succeeds(this.leading ?? anyOf(random, site.machines), event === 'drain' ? drainGroup('c') : handOver(name)))) return
+    else if (
+      !(await this.operator.succeeds(
+        this.leading ?? anyOf(random, site.machines),
+        event === 'drain' ? drainGroup('c') : handOver(name),
+      ))
+    )
+      return
     note(this.#stage, event)
   }
 
@@ -78,20 +91,17 @@ export class GroupFaults {
       if (machine.disk.hasCrashed) this.#crash(machine)
       if (this.#slowed.has(machine.disk)) continue
       this.#slowed.add(machine.disk)
-      machine.disk.slowDown(
-        ({ kind }) => kind === 'datasync',
-        () => new Promise((resolve) => void clock.after(below(random, 20), resolve)),
-      )
+      slowSyncs(machine.disk, clock, () => below(random, 20))
     }
   }
 
   /** Keeps machines down until the faults end. */
   takeDown(machines: readonly ServerMachine[]): void {
-for (const machine of machines) {
-    machine.retire()
-    const { process } = machine
-    this.#ends.push(() => process.run(() => machine.start()))
-}
+    for (const machine of machines) {
+      machine.retire()
+      const { process } = machine
+      this.#ends.push(() => process.run(() => machine.start()))
+    }
   }
 
   #begin(fault: keyof typeof groupFaults, { machines }: Group, machine: ServerMachine): void {
@@ -99,7 +109,8 @@ for (const machine of machines) {
     if (fault === 'crash') this.#crash(machine)
     else if (fault === 'restart') machine.process.run(() => void (machine.system && machine.restart()))
     else if (fault === 'outage') this.takeDown(machines)
-    else if (fault === 'blackout') for (const each of anyOf(random, [machines, this.machines])) this.#crash(each)
+    else if (fault === 'blackout')
+      for (const each of anyOf(random, [machines, this.machines])) this.#crash(each)
     else if (fault === 'isolation') this.#cutOff([machine], 'partition')
     else if (fault === 'groupCut') this.#cutOff(machines, 'partition')
     else if (fault === 'oneWayCut') this.#cutOff([machine], 'cut')

@@ -34,7 +34,11 @@ export class JoinedGroups {
 
   constructor(world: World) {
     this.#world = world
-    this.namesrv = new ServerMachine(world, NAMESRV, { part: 'namesrv', flags: FLAGS, capacityBytes: CAPACITY_BYTES })
+    this.namesrv = new ServerMachine(world, NAMESRV, {
+      part: 'namesrv',
+      flags: FLAGS,
+      capacityBytes: CAPACITY_BYTES,
+    })
     this.namesrv.start()
   }
 
@@ -56,15 +60,27 @@ export class JoinedGroups {
     const head = this.brokers[0]?.catalogue.position.head
     const isCurrent = (machine: ServerMachine): boolean => {
       const catalogue = brokerOf(machine)?.catalogue
-      return catalogue?.isJoined === true && catalogue.applied === head && catalogue.position.head === head && !machine.system?.refusal
+      return (
+        catalogue?.isJoined === true &&
+        catalogue.applied === head &&
+        catalogue.position.head === head &&
+        !machine.system?.refusal
+      )
     }
-    return this.machines.every(isCurrent) && this.groups.every(leaderOf) && this.namesrv.system?.users !== undefined
+    return (
+      this.machines.every(isCurrent) &&
+      this.groups.every(leaderOf) &&
+      this.namesrv.system?.users !== undefined
+    )
   }
 
   /** Starts a group. The first one founds the catalogue. */
   add(name: string, shape: Group['shape']): Group {
     const number = 256 + this.groups.length
-    const hosts = Array.from({ length: SIZES[shape] }, (_, index) => `10.${number >> 8}.${number & 255}.${index + 1}`)
+    const hosts = Array.from(
+      { length: SIZES[shape] },
+      (_, index) => `10.${number >> 8}.${number & 255}.${index + 1}`,
+    )
     const machines = hosts.map(
       (host, index) =>
         new ServerMachine(this.#world, host, {
@@ -85,7 +101,10 @@ export class JoinedGroups {
 
   async close(): Promise<void> {
     for (const machines of [this.machines, [this.namesrv]])
-      await this.#world.clock.advanceUntilSettled(Promise.all(machines.map(({ system }) => system?.close())), 60_000)
+      await this.#world.clock.advanceUntilSettled(
+        Promise.all(machines.map(({ system }) => system?.close())),
+        60_000,
+      )
   }
 }
 
@@ -106,5 +125,11 @@ function roleFlags(shape: Group['shape'], hosts: readonly string[], index: numbe
   if (shape !== 'raft')
     return { flushDiskType: 'SYNC_FLUSH', ...(index > 0 && { brokerRole: 'SLAVE', brokerId: '1' }) }
   const dLegerPeers = hosts.map((host, each) => `n${each}-${host}:40911`).join(';')
-  return { enableDLegerCommitLog: 'true', dLegerPeers, dLegerSelfId: `n${index}`, raftAckFrom: 'DISK', raftLingerMs: '500' }
+  return {
+    enableDLegerCommitLog: 'true',
+    dLegerPeers,
+    dLegerSelfId: `n${index}`,
+    raftAckFrom: 'DISK',
+    raftLingerMs: '500',
+  }
 }

@@ -43,7 +43,11 @@ export function handOver(keeper: string): Command {
 }
 
 export function drainGroup(name: string): Command {
-  return withJson(RequestCode.TERN_START_OPERATION, { type: 'drain-group' }, { name, grace: 1000, allowReorder: false, undo: false })
+  return withJson(
+    RequestCode.TERN_START_OPERATION,
+    { type: 'drain-group' },
+    { name, grace: 1000, allowReorder: false, undo: false },
+  )
 }
 
 function withJson(code: number, extFields: Record<string, string>, body: object): Command {

@@ -6,8 +6,11 @@ import type { Notes } from '../schedule-kind.ts'
 import { silent } from '../schedules.ts'
 import { Caller } from './caller.ts'
 import { CountedNetwork } from './counted-network.ts'
+import { slowSyncs } from './group-faults.ts'
 import { JoinedGroups } from './joined-groups.ts'
 import { type Command, createUser, deleteUser, handOver, putTopic } from './requests.ts'
+
+const SYNC_MS = 10
 
 /** I54: the most requests and kilobytes of each phase, for each group. They hold for 10 to 400 groups. */
 const LIMITS = {
@@ -37,7 +40,12 @@ export class ScaleSchedule {
     this.#count = count
     this.#notes = notes
     this.#network = new CountedNetwork(this.#clock, random.fork('network'))
-    const world = { clock: this.#clock, log: { ...silent, error: notes.log.error }, network: this.#network, random }
+    const world = {
+      clock: this.#clock,
+      log: { ...silent, error: notes.log.error },
+      network: this.#network,
+      random,
+    }
     this.#site = new JoinedGroups(world)
     this.#operator = new Caller(world, '10.0.1.1')
   }
@@ -46,20 +54,27 @@ export class ScaleSchedule {
   async run(): Promise<void> {
     const [clock, site] = [this.#clock, this.#site]
     for (let index = 0; index < this.#count; index++) site.add(`group-${index}`, 'single')
+    for (const { disk } of site.machines) slowSyncs(disk, clock, () => SYNC_MS)
     const [keeper, tenth] = [site.machines.slice(0, 1), site.machines.filter((_, index) => index % 10 === 9)]
     await this.#phase('all join at once', () => this.#settle())
     await clock.advance(3000)
     await this.#phase('idle for 20 s', () => clock.advance(20_000))
     await this.#phase('a new topic', () => this.#change([putTopic('Orders', 'cluster')]))
     await this.#phase('a new user', () => this.#change([createUser('alice')]))
-    await this.#phase('50 new users at once', () => this.#change(Array.from({ length: 50 }, (_, index) => createUser(`user${index}`))))
+    await this.#phase('50 new users at once', () =>
+      this.#change(Array.from({ length: 50 }, (_, index) => createUser(`user${index}`))),
+    )
     for (const machine of tenth) machine.retire()
     await this.#phase('a revocation while a tenth is down', () => this.#change([deleteUser('alice')]))
     await this.#phase('that tenth returns', () => this.#settle(tenth))
     for (const machine of keeper) machine.retire()
     await this.#phase('the keeper is down for 10 s', () => clock.advance(10_000))
-    await this.#phase('the keeper returns', () => this.#settle(keeper).then(() => this.#change([createUser('bob')])))
-    await this.#phase('a hand-over', () => this.#change([handOver('group-2')]).then(() => this.#change([deleteUser('bob')])))
+    await this.#phase('the keeper returns', () =>
+      this.#settle(keeper).then(() => this.#change([createUser('bob')])),
+    )
+    await this.#phase('a hand-over', () =>
+      this.#change([handOver('group-2')]).then(() => this.#change([deleteUser('bob')])),
+    )
     for (const machine of [site.namesrv, ...site.machines]) machine.retire()
   }
 
@@ -93,7 +108,10 @@ export class ScaleSchedule {
   }
 
   async #settle(starting: readonly ServerMachine[] = []): Promise<void> {
-    for (const machine of starting) machine.start()
+    for (const machine of starting) {
+      slowSyncs(machine.disk, this.#clock, () => SYNC_MS)
+      machine.start()
+    }
     for (const dueMs = this.#clock.monoMs() + 30_000; !this.#site.isSettled; await this.#clock.advance(100))
       assert(this.#clock.monoMs() < dueMs, 'I50: not all brokers serve after 30 s')
   }

@@ -4,7 +4,7 @@ import type { Broker } from '#ternmq/broker/broker.ts'
 import { shareOf, TOPICS } from '#ternmq/protocol/catalogue/topics.ts'
 import { ResponseCode } from '#ternmq/protocol/frame/response-code.ts'
 import { storedMessages } from '#ternmq/testing/stored-messages.ts'
-import { Caller } from './caller.ts'
+import { Caller, confirms } from './caller.ts'
 import { brokerOf, type Group } from './joined-groups.ts'
 import { deleteTopic, putTopic, send } from './requests.ts'
 import { anyOf, note, type Stage } from './stage.ts'
@@ -38,7 +38,9 @@ export class TopicLoad {
   readonly admin: Caller
   readonly producer: Caller
   readonly #stage: Stage
-  readonly #ledgers = TOPIC_NAMES.map((name): Ledger => ({ name, sent: new Map(), openCount: 0, deletedAt: 0 }))
+  readonly #ledgers = TOPIC_NAMES.map(
+    (name): Ledger => ({ name, sent: new Map(), openCount: 0, deletedAt: 0 }),
+  )
   #revision = 0
 
   constructor(stage: Stage) {
@@ -49,7 +51,8 @@ export class TopicLoad {
 
   /** Must be called before each fault, which can end all brokers that have the last revision. */
   noteRevision(): void {
-    for (const { catalogue } of this.#stage.site.brokers) this.#revision = Math.max(this.#revision, catalogue.applied)
+    for (const { catalogue } of this.#stage.site.brokers)
+      this.#revision = Math.max(this.#revision, catalogue.applied)
   }
 
   async change(): Promise<void> {
@@ -57,7 +60,11 @@ export class TopicLoad {
     const ledger = anyOf(random, this.#ledgers)
     if (ledger.name !== KEPT && below(random, 3) === 0) await this.#delete(ledger)
     if (below(random, 4) === 0) return
-    const command = putTopic(ledger.name, anyOf(random, ['spread', 'cluster', 'broker'] as const), 1 + below(random, 3))
+    const command = putTopic(
+      ledger.name,
+      anyOf(random, ['spread', 'cluster', 'broker'] as const),
+      1 + below(random, 3),
+    )
     if (await this.admin.succeeds(anyOf(random, site.machines), command)) note(this.#stage, 'topic changed')
   }
 
@@ -77,7 +84,10 @@ export class TopicLoad {
     const { applied, group } = broker.catalogue
     for (const { name, sent } of this.#ledgers)
       for (const body of bodiesOf(broker, name))
-        assert(applied < (sent.get(body)?.goneAt ?? 0), `I52: ${group} has message ${body} of the deleted ${name}`)
+        assert(
+          applied < (sent.get(body)?.goneAt ?? 0),
+          `I52: ${group} has message ${body} of the deleted ${name}`,
+        )
   }
 
   /** Holds in a settled cluster. */
@@ -87,7 +97,10 @@ export class TopicLoad {
     this.checkDeleted(broker)
     for (const { name, sent } of this.#ledgers) {
       const [own, share] = [topics.get(name)?.config, shareOf(catalogue.get(TOPICS, name), group)]
-      assert(own?.readQueueNums === share?.read, `I50: ${group} has ${own?.readQueueNums} queues of ${name}, its copy ${share?.read}`)
+      assert(
+        own?.readQueueNums === share?.read,
+        `I50: ${group} has ${own?.readQueueNums} queues of ${name}, its copy ${share?.read}`,
+      )
       const bodies = new Set(bodiesOf(broker, name))
       for (const [body, each] of sent)
         if (each.group === group && each.isAcknowledged && each.isSafe)
@@ -101,8 +114,9 @@ export class TopicLoad {
     for (const sent of ledger.sent.values()) sent.isSafe = false
     ledger.openCount++
     const response = await this.admin.ask(anyOf(random, site.machines), deleteTopic(ledger.name))
-    const isConfirmed = response?.code === ResponseCode.SUCCESS
-    if (isConfirmed || response?.remark?.includes('Nothing was changed')) ledger.openCount--
+    const isConfirmed = confirms(response)
+    if (response?.code === ResponseCode.SUCCESS || response?.remark?.includes('Nothing was changed'))
+      ledger.openCount--
     if (!isConfirmed) return
     this.noteRevision()
     ledger.deletedAt = this.#revision

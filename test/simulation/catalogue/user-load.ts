@@ -43,8 +43,10 @@ export class UserLoad {
     await this.create()
     assert(this.#valid.length > 0, 'I14: no user can be created')
     const checkAt = async (server: ServerMachine): Promise<void> => {
-      for (const name of this.#valid) assert(await this.#isAccepted(server, name), `I50: ${server.address} refuses ${name}`)
-      for (const name of this.#revoked) assert(!(await this.#isAccepted(server, name)), `I51: ${server.address} accepts ${name}`)
+      for (const name of this.#valid)
+        assert(await this.#isAccepted(server, name), `I50: ${server.address} refuses ${name}`)
+      for (const name of this.#revoked)
+        assert(!(await this.#isAccepted(server, name)), `I51: ${server.address} accepts ${name}`)
     }
     await Promise.all(this.#servers.map(checkAt))
   }
@@ -61,7 +63,11 @@ export class UserLoad {
     const { log, random } = this.#stage
     const name = anyOf(random, [this.#doubtful, this.#valid]).shift() ?? this.#valid.shift()
     if (name === undefined) return
-    const ways = [deleteUser(name), updateUser(name, { password: 'next-secret' }), updateUser(name, { userStatus: 'disable' })]
+    const ways = [
+      deleteUser(name),
+      updateUser(name, { password: 'next-secret' }),
+      updateUser(name, { userStatus: 'disable' }),
+    ]
     const isConfirmed = await this.caller.succeeds(this.#anyBroker, anyOf(random, ways))
     note(this.#stage, isConfirmed ? 'revocation confirmed' : 'revocation failed')
     if (!isConfirmed) return void this.#doubtful.push(name)
@@ -72,7 +78,10 @@ export class UserLoad {
 
   /** A Raft follower responds to this request without its leader. */
   #isAccepted(server: ServerMachine, accessKey: string): Promise<boolean> {
-    const code = server === this.#stage.site.namesrv ? RequestCode.GET_BROKER_CLUSTER_INFO : RequestCode.TERN_GET_CATALOGUE_STATUS
+    const code =
+      server === this.#stage.site.namesrv
+        ? RequestCode.GET_BROKER_CLUSTER_INFO
+        : RequestCode.TERN_GET_CATALOGUE_STATUS
     return this.caller.succeeds(server, { code, extFields: {} }, { accessKey, secretKey: PASSWORD })
   }
 }

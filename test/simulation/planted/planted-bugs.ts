@@ -11,6 +11,7 @@ export interface PlantedBug {
     | 'grpc'
     | 'queues'
     | 'mqtt'
+    | 'catalogue'
     | 'matrix'
   /** For `matrix`: the cells that must find it. */
   readonly cell?: string
@@ -501,5 +502,29 @@ export const plantedBugs: readonly PlantedBug[] = [
     file: 'store/retention/file-sorter.js',
     find: 'keeper.completed(record)',
     replace: 'record',
+  },
+  {
+    name: 'the keeper ignores what an edit has read',
+    part: 'catalogue',
+    seed: 3,
+    file: 'broker/catalogue/keeper.js',
+    find: 'reads.some(',
+    replace: '[].some(',
+  },
+  {
+    name: 'the keeper takes an unreachable broker for a stopped one',
+    part: 'catalogue',
+    seed: 3,
+    file: 'cluster/catalogue/follower.js',
+    find: 'if (isAway)',
+    replace: 'if (true)',
+  },
+  {
+    name: 'a joined group keeps the messages of a deleted topic',
+    part: 'catalogue',
+    seed: 3,
+    file: 'cluster/topics/topic-sections.js',
+    find: 'deletions.deleteTopicSafely(topic.name)',
+    replace: 'undefined',
   },
 ]
