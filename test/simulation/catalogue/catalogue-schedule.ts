@@ -39,7 +39,7 @@ export class CatalogueSchedule {
     const log = watchedLog(timedLog(notes.log, clock), { failure: FAILURE, tally: notes.tally, failed })
     const network = new SimulatedNetwork(clock, random.fork('network'))
     const world = { clock, log, network, random: random.fork('machines') }
-    const site = new JoinedGroups(world)
+    const site = new JoinedGroups(world, { isSyncFlush: seed % 4 >= 2 })
     const stage = { ...notes, log, world, random, site, failure: undefined }
     this.#stage = stage
     this.#faults = new GroupFaults(stage)
@@ -160,12 +160,10 @@ export class CatalogueSchedule {
     assert(response?.code === 0, `I14: request ${command.code} has failed: ${response?.remark}`)
   }
 
-  #settle(): Promise<void> {
-    return this.#steps.until(
-      () => this.#stage.site.isSettled,
-      'all brokers serve with the same revision',
-      60_000,
-    )
+  async #settle(): Promise<void> {
+    const { site } = this.#stage
+    for (const dueMs = this.#clock.monoMs() + 60_000; !site.isSettled; await this.#steps.advance(300))
+      assert(this.#clock.monoMs() < dueMs, `I50: not all brokers serve with the same revision:\n${site.state}`)
   }
 
   #done<Result>(work: Promise<Result>): Promise<Result> {

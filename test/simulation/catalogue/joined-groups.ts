@@ -30,9 +30,12 @@ export interface Group {
 export class JoinedGroups {
   readonly namesrv: ServerMachine
   readonly groups: Group[] = []
+  /** Otherwise a power loss can take messages from a single broker, but no change of the catalogue. */
+  readonly isSyncFlush: boolean
   readonly #world: World
 
-  constructor(world: World) {
+  constructor(world: World, { isSyncFlush = false } = {}) {
+this.isSyncFlush = isSyncFlush
     this.#world = world
     this.namesrv = new ServerMachine(world, NAMESRV, {
       part: 'namesrv',
@@ -74,6 +77,15 @@ export class JoinedGroups {
     )
   }
 
+  /** A line for each broker. */
+  get state(): string {
+    const lines = this.machines.map((machine) => {
+      const { applied, position } = brokerOf(machine)?.catalogue ?? {}
+      return `${machine.address}: revision ${applied} of ${position?.head} ${machine.system?.refusal ?? ''}`
+    })
+    return lines.join('\n')
+  }
+
   /** Starts a group. The first one founds the catalogue. */
   add(name: string, shape: Group['shape']): Group {
     const number = 256 + this.groups.length
@@ -89,7 +101,8 @@ export class JoinedGroups {
           flags: {
             ...{ ...FLAGS, namesrvAddr: `${NAMESRV}:9876`, haSecret: 'secret' },
             ...{ brokerName: name, catalogueGroup: this.groups[0]?.name ?? name },
-            ...roleFlags(shape, hosts, index),
+            ...(this.isSyncFlush && shape !== 'raft' && { flushDiskType: 'SYNC_FLUSH' }),
+...roleFlags(shape, hosts, index),
           },
         }),
     )
@@ -123,7 +136,7 @@ export function leaderOf(group: Group): Broker | undefined {
 
 function roleFlags(shape: Group['shape'], hosts: readonly string[], index: number): Record<string, string> {
   if (shape !== 'raft')
-    return { flushDiskType: 'SYNC_FLUSH', ...(index > 0 && { brokerRole: 'SLAVE', brokerId: '1' }) }
+    return index > 0 ? { brokerRole: 'SLAVE', brokerId: '1' } : {}
   const dLegerPeers = hosts.map((host, each) => `n${each}-${host}:40911`).join(';')
   return {
     enableDLegerCommitLog: 'true',

@@ -12,18 +12,18 @@ import { type Command, createUser, deleteUser, handOver, putTopic } from './requ
 
 const SYNC_MS = 10
 
-/** I54: the most requests and kilobytes of each phase, for each group. They hold for 10 to 400 groups. */
+/** I54: the most requests and kilobytes of each phase, for each group. They hold for 20 to 400 groups. */
 const LIMITS = {
-  'all join at once': [1e9, 1e9],
-  'idle for 20 s': [1e9, 1e9],
-  'a new topic': [1e9, 1e9],
-  'a new user': [1e9, 1e9],
-  '50 new users at once': [1e9, 1e9],
-  'a revocation while a tenth is down': [1e9, 1e9],
-  'that tenth returns': [1e9, 1e9],
-  'the keeper is down for 10 s': [1e9, 1e9],
-  'the keeper returns': [1e9, 1e9],
-  'a hand-over': [1e9, 1e9],
+  'all join at once': [70, 200],
+  'idle for 20 s': [6, 4],
+  'a new topic': [3, 3],
+  'a new user': [2, 2],
+  '50 new users at once': [16, 20],
+  'a revocation while a tenth is down': [2, 2],
+  'that tenth returns': [2, 2],
+  'the keeper is down for 10 s': [140, 70],
+  'the keeper returns': [15, 9],
+  'a hand-over': [15, 9],
 } as const
 
 /** Counts the traffic of many groups of one broker each. */

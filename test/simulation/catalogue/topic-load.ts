@@ -17,7 +17,7 @@ export const TOPIC_NAMES = [KEPT, 'ChurnA', 'ChurnB'] as const
 interface Sent {
   readonly group: string
   isAcknowledged: boolean
-  /** Whether no deletion can apply to it. */
+  /** Whether neither a deletion nor a power loss may take it. */
   isSafe: boolean
   /** A broker that has applied this revision must not have it. */
   goneAt: number
@@ -72,7 +72,8 @@ export class TopicLoad {
     const { random, site } = this.#stage
     const [ledger, group] = [anyOf(random, this.#ledgers), anyOf(random, site.groups)]
     const body = String(ledger.sent.size)
-    const isSafe = ledger.openCount === 0 && hasApplied(group, ledger.deletedAt)
+    const isDurable = site.isSyncFlush || group.shape !== 'single'
+const isSafe = isDurable && ledger.openCount === 0 && hasApplied(group, ledger.deletedAt)
     const sent = { group: group.name, isAcknowledged: false, isSafe, goneAt: Number.POSITIVE_INFINITY }
     ledger.sent.set(body, sent)
     sent.isAcknowledged = await this.producer.succeeds(anyOf(random, group.machines), send(ledger.name, body))
