@@ -5,11 +5,16 @@ import { Applier } from '../../broker/catalogue/applier.ts'
 import { DurableCopy } from '../../broker/catalogue/durable-copy.ts'
 import { SharedChanges } from '../../broker/catalogue/shared-changes.ts'
 import type { ReadCall, Report } from '../../protocol/catalogue/calls.ts'
+import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import { Feed, POLL_MS } from './feed.ts'
 import type { Participant } from './participant.ts'
 
 /** A report waits so long for the tables. An entry that fails must not hold up the next page. */
 export const APPLY_MS = 500
+
+/** All groups together search about five times per second. */
+const SEARCH_SPREAD_MS_PER_GROUP = 400
+const GROUPS_WITHOUT_SPREAD = 8
 
 /** Keeps the copy and the tables of a group current while this broker leads it. */
 export class Leading {
@@ -53,6 +58,7 @@ export class Leading {
       next: () => this.#nextCall(),
       take: (page) => catalogue.table.take(page),
       search: () => remote.search(catalogue.group),
+      searchDelayMs: () => this.#searchDelayMs(),
       refused: () => this.#checkRemoval(scope),
     })
     scope.onClose(() => {
@@ -91,6 +97,15 @@ export class Leading {
     // the next report is due soon
     const isBusy = !report.isCleared || report.applied < from.revision
     return { from, report, waitMs: isBusy ? APPLY_MS : POLL_MS }
+  }
+
+  /** All groups lose the keeper at once, and each search lists all brokers. Few need one, because a new keeper probes all. */
+  #searchDelayMs(): number {
+    const { catalogue, host } = this.#own.broker
+    const count =
+      [...catalogue.table.log.entriesOf(GROUPS.name)].filter(({ text }) => text).length -
+      GROUPS_WITHOUT_SPREAD
+    return count > 0 ? host.random.u32() % (count * SEARCH_SPREAD_MS_PER_GROUP) : 0
   }
 
   /** A removed group would miss all revocations, and no command would name it. */
