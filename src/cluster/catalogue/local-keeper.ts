@@ -88,7 +88,8 @@ export class LocalKeeper implements KeeperPort {
   #checkServes(): void {
     const { broker, clearance, seat } = this.#own
     if (!seat.isLeader) throw new MqError('notLeader', `this broker does not lead ${broker.catalogue.group}`)
-    if (clearance.problem) throw new MqError('busy', clearance.problem)
+    // a former keeper can wait for a successor that still lacks the page with the hand-over
+    if (clearance.problem && broker.catalogue.isKeeper) throw new MqError('busy', clearance.problem)
   }
 
   #checkKeeps(): void {

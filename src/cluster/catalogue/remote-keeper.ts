@@ -81,13 +81,13 @@ export class RemoteKeeper implements KeeperPort {
 
   /**
    * Asks other brokers for the keeper, which can have changed since the copy was made.
-   * @param ownGroup never the result, because a new keeper needs the last page of the former one
+   * @param ownGroup never the result, because a new keeper needs the page that names it. Any group can have that
    * @returns as `others`
    */
   async search(ownGroup = ''): Promise<CatalogueStatus[]> {
     const found = await this.others()
     const best = found.find(({ group, isCleared, keeper }) => isCleared && group === keeper) ?? found[0]
-    this.use(best?.keeper === ownGroup ? undefined : best?.keeper)
+    this.use([best?.keeper, best?.group].find((name) => name !== ownGroup))
     return found
   }
 
