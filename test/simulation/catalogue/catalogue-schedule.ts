@@ -163,7 +163,10 @@ export class CatalogueSchedule {
   async #settle(): Promise<void> {
     const { site } = this.#stage
     for (const dueMs = this.#clock.monoMs() + 60_000; !site.isSettled; await this.#steps.advance(300))
-      assert(this.#clock.monoMs() < dueMs, `I50: not all brokers serve with the same revision:\n${site.state}`)
+      assert(
+        this.#clock.monoMs() < dueMs,
+        `I50: not all brokers serve with the same revision:\n${site.state}`,
+      )
   }
 
   #done<Result>(work: Promise<Result>): Promise<Result> {

@@ -35,7 +35,7 @@ export class JoinedGroups {
   readonly #world: World
 
   constructor(world: World, { isSyncFlush = false } = {}) {
-this.isSyncFlush = isSyncFlush
+    this.isSyncFlush = isSyncFlush
     this.#world = world
     this.namesrv = new ServerMachine(world, NAMESRV, {
       part: 'namesrv',
@@ -102,7 +102,7 @@ this.isSyncFlush = isSyncFlush
             ...{ ...FLAGS, namesrvAddr: `${NAMESRV}:9876`, haSecret: 'secret' },
             ...{ brokerName: name, catalogueGroup: this.groups[0]?.name ?? name },
             ...(this.isSyncFlush && shape !== 'raft' && { flushDiskType: 'SYNC_FLUSH' }),
-...roleFlags(shape, hosts, index),
+            ...roleFlags(shape, hosts, index),
           },
         }),
     )
@@ -135,8 +135,7 @@ export function leaderOf(group: Group): Broker | undefined {
 }
 
 function roleFlags(shape: Group['shape'], hosts: readonly string[], index: number): Record<string, string> {
-  if (shape !== 'raft')
-    return index > 0 ? { brokerRole: 'SLAVE', brokerId: '1' } : {}
+  if (shape !== 'raft') return index > 0 ? { brokerRole: 'SLAVE', brokerId: '1' } : {}
   const dLegerPeers = hosts.map((host, each) => `n${each}-${host}:40911`).join(';')
   return {
     enableDLegerCommitLog: 'true',

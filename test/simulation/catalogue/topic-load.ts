@@ -73,7 +73,7 @@ export class TopicLoad {
     const [ledger, group] = [anyOf(random, this.#ledgers), anyOf(random, site.groups)]
     const body = String(ledger.sent.size)
     const isDurable = site.isSyncFlush || group.shape !== 'single'
-const isSafe = isDurable && ledger.openCount === 0 && hasApplied(group, ledger.deletedAt)
+    const isSafe = isDurable && ledger.openCount === 0 && hasApplied(group, ledger.deletedAt)
     const sent = { group: group.name, isAcknowledged: false, isSafe, goneAt: Number.POSITIVE_INFINITY }
     ledger.sent.set(body, sent)
     sent.isAcknowledged = await this.producer.succeeds(anyOf(random, group.machines), send(ledger.name, body))
