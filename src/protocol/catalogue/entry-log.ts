@@ -1,3 +1,4 @@
+import { MqError } from '../../base/errors.ts'
 import { firstIndex } from '../../base/first-index.ts'
 import { JsonFields } from '../json/json-fields.ts'
 import { type Entry, type Kind, NOWHERE, type Page, type Position, type Write } from './entry.ts'
@@ -9,7 +10,13 @@ const PAGE_CHARS_MAX = 256 * 1024
 /** @throws MqError badBody */
 export function valueIn<Value>(kind: Kind<Value>, write: Write | undefined): Value | undefined {
   if (write?.text === undefined) return undefined
-  return kind.read(new JsonFields(JSON.parse(write.text), `${kind.name} ${write.key}`))
+  const path = `${kind.name} ${write.key}`
+  try {
+    return kind.read(new JsonFields(JSON.parse(write.text), path))
+  } catch (cause) {
+    // the message of the parser can quote a secret
+    throw cause instanceof SyntaxError ? new MqError('badBody', `${path} is not valid JSON`) : cause
+  }
 }
 
 /** A copy of the catalogue in memory. Values stay text, so that fields and kinds of later releases survive. */
