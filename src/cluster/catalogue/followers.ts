@@ -121,10 +121,11 @@ export class Followers {
     }
   }
 
+  /** Includes Raft leaders: if one is cut off, its successor reports for the group. */
   *#presentReplicas(): Generator<Follower> {
     const { catalogue, settings } = this.#own.broker
+    const skipped = ['', endpointText(settings.advertised)]
     for (const [group, { members }] of catalogue.all(GROUPS)) {
-      const skipped = ['', this.#group(group).address, endpointText(settings.advertised)]
       for (const { address, name } of members)
         if (name !== '' && !skipped.includes(address))
           yield this.#entry(this.#replicas, `${address} of ${group}`, (revision) =>
