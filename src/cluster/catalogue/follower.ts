@@ -82,7 +82,7 @@ export class Follower {
     const { host, name, scope } = this.#parts
     const stuckMs = isForAll ? REPORT_MS : 0
     const dueMs = host.clock.monoMs() + (this.#isStuck ? stuckMs : REACH_MS)
-    const leftMs = (): number => (scope.isClosed ? 0 : dueMs - host.clock.monoMs())
+    const leftMs = (): number => (scope.isClosed ? 0 : Math.floor(dueMs - host.clock.monoMs()))
     if (this.isHeard && !this.#isStuck && !isHarmless(this.#news)) await this.#until(revision, REPORT_MS)
     // only a probe that began after the commit proves that a later start gets the change
     let isAway = false
