@@ -15,6 +15,8 @@ interface Ledger {
 
 /** Programs with librdkafka: the load of the Kafka suite `faults`, and compacted_load.py. */
 export class KafkaLoad {
+  /** Failed fetches, commits and transactions. */
+  readonly errors: string[] = []
   readonly #lab: Lab
   readonly #ledger: Ledger
   readonly #bootstrap: string
@@ -29,15 +31,29 @@ export class KafkaLoad {
     this.#bootstrap = bootstrap
   }
 
-  static async start(lab: Lab, bootstrap: string): Promise<KafkaLoad> {
-    await interop.installVenv(lab.dir, inTests('kafka/python'))
+  static install(logDir: string): Promise<void> {
+    return interop.installVenv(logDir, inTests('kafka/python'))
+  }
+
+  /** Starts fault_load.py alone. @param args its optional arguments */
+  static async startNumbers(lab: Lab, bootstrap: string, args: readonly string[] = []): Promise<KafkaLoad> {
+    await KafkaLoad.install(lab.dir)
     const { FaultLedger }: { FaultLedger: new () => Ledger } = await import(
       inTests('kafka/suites/fault-ledger.mjs')
     )
     const ledger = new FaultLedger()
     const load = new KafkaLoad(lab, ledger, bootstrap)
-    load.#run('numbers', 'kafka/python/fault_load.py', (line) => ledger.take(line))
+    const take = (line: string): void => {
+      if (/^(error|aborted) /.test(line)) load.errors.push(`${new Date().toISOString()} ${line}`)
+      ledger.take(line)
+    }
+    load.#run('numbers', 'kafka/python/fault_load.py', take, args)
     await load.until('the first send', () => ledger.counts.acked > 0)
+    return load
+  }
+
+  static async start(lab: Lab, bootstrap: string): Promise<KafkaLoad> {
+    const load = await KafkaLoad.startNumbers(lab, bootstrap)
     load.#run('compacted', 'faults/compacted_load.py', (line) => {
       if (line === 'stored') load.#storedCount++
       else load.#answers.push(line)
@@ -52,7 +68,8 @@ export class KafkaLoad {
     const [before, stored] = [{ ...counts }, this.#storedCount]
     for (const kind of ['acked', 'copied', 'committed'] as const)
       await this.until(`more lines "${kind}"`, () => counts[kind] >= before[kind] + 3)
-    await this.until('commits in the compacted topic', () => this.#storedCount >= stored + 10)
+    if (this.#programs.has('compacted'))
+      await this.until('commits in the compacted topic', () => this.#storedCount >= stored + 10)
   }
 
   /** Leaves a transaction open in the compacted topic, and sends records after it that need not be kept. */
@@ -64,13 +81,14 @@ export class KafkaLoad {
   /** Ends the load. @returns figures */
   async audit(): Promise<string> {
     const ledger = this.#ledger
-    await this.#finish('compacted', 'audit')
+    if (this.#programs.has('compacted')) await this.#finish('compacted', 'audit')
     this.#programs.get('numbers')?.write('stop')
     await this.until('the last copies', () => ledger.isRead)
     await this.#finish('numbers', 'dump')
     ledger.audit({ keepsTables: true })
     const { acked, copied } = ledger.counts
-    return `${acked} records, copied in ${copied} transactions; compacted topic: ${this.#answers.at(-1)}`
+    const compacted = this.#answers.at(-1)
+    return `${acked} records, copied in ${copied} transactions${compacted ? `; compacted topic: ${compacted}` : ''}`
   }
 
   /** @throws Error if a program ends, or the time is over */
@@ -93,11 +111,11 @@ export class KafkaLoad {
       throw new Error(`the load has failed: see ${this.#logOf(name)}, with --keep`)
   }
 
-  #run(name: string, file: string, onLine: (line: string) => void): void {
+  #run(name: string, file: string, onLine: (line: string) => void, args: readonly string[] = []): void {
     const program = new interop.Child({
       name,
       command: inTests('kafka/python/target/bin/python'),
-      args: ['-B', inTests(file), this.#bootstrap],
+      args: ['-B', inTests(file), this.#bootstrap, ...args],
       env: {},
       cwd: this.#lab.dir,
       logFile: this.#logOf(name),

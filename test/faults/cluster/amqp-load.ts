@@ -14,8 +14,8 @@ import {
   HALVES,
   QUEUES,
 } from '../../simulation/queues/topology.ts'
-import type { Group, Member } from './group.ts'
 import type { Loops } from './loops.ts'
+import type { Machine } from './network.ts'
 import { PATIENCE_MS } from './patience.ts'
 import type { QueueLoad } from './queue-kills.ts'
 
@@ -26,18 +26,30 @@ const PREFETCH = 50
 /** The work on one connection. It ends with an error when that is lost. */
 type Session = (connection: ChannelModel) => Promise<void>
 
+type Member = { readonly machine: Machine }
+
+/** A `Group` is one. */
+interface Target {
+  readonly members: readonly Member[]
+  readonly leader: Member
+  /** Default: guest at `/`. */
+  readonly login?: { readonly username: string; readonly password: string; readonly vhost: string }
+  /** Mean pause of each client. */
+  readonly restMs?: number
+}
+
 /** The clients of the simulation's part `queues`, with amqplib. Each connects to any member. */
 export class AmqpLoad implements QueueLoad {
   static readonly flags = { amqpListenPort: String(AMQP_PORT) }
   readonly promise = 'no confirmed message is lost, and each repetition is flagged'
   readonly ledger = new QueueLedger()
-  readonly #group: Group
+  readonly #group: Target
   readonly #random: Random
   #isStopped = false
   #lastError: unknown
   #violation: unknown
 
-  constructor(group: Group, random: Random) {
+  constructor(group: Target, random: Random) {
     this.#group = group
     this.#random = random
   }
@@ -49,9 +61,9 @@ export class AmqpLoad implements QueueLoad {
         await channel.assertQueue(queue, { arguments: table })
       for (const { queue, routingKey } of BINDINGS) await channel.bindQueue(queue, EXCHANGE, routingKey)
     })
-    const { members } = this.#group
+    const { members, restMs = REST_MS } = this.#group
     for (const session of [this.#publish, this.#consume, this.#move].flatMap((each) => [each, each]))
-      loops.add(REST_MS, () =>
+      loops.add(restMs, () =>
         this.#at(members[below(this.#random, members.length)] as Member, session).catch(this.#lost),
       )
   }
@@ -175,7 +187,7 @@ export class AmqpLoad implements QueueLoad {
 
   /** @returns whether to continue */
   async #rest(): Promise<boolean> {
-    await pause(below(this.#random, 2 * REST_MS))
+    await pause(below(this.#random, 2 * (this.#group.restMs ?? REST_MS)))
     return !this.#isStopped
   }
 
@@ -184,10 +196,8 @@ export class AmqpLoad implements QueueLoad {
   }
 
   async #at({ machine }: Member, session: Session): Promise<void> {
-    const connection = await connect(`amqp://${machine.host}:${AMQP_PORT}?heartbeat=2`, {
-      timeout: 5000,
-      noDelay: true,
-    })
+    const server = { hostname: machine.host, port: AMQP_PORT, heartbeat: 2, ...this.#group.login }
+    const connection = await connect(server, { timeout: 5000, noDelay: true })
     const closed = new Promise((resolve) => connection.on('error', this.#lost).on('close', resolve))
     try {
       await session(connection)

@@ -7,7 +7,7 @@ import { createTopic } from './nameserver.ts'
 import { type Language, OfficialClient } from './official-client.ts'
 import { PATIENCE_MS } from './patience.ts'
 
-const TOPIC = { topic: 'steady', queueCount: 4 } as const
+export const STEADY = { topic: 'steady', queueCount: 4 } as const
 const SENDERS = 4
 const REST_MS = 40
 
@@ -20,11 +20,11 @@ export class DefaultLoad {
   readonly #failures: string[] = []
   #longestMs = 0
 
-  private constructor(lab: Lab, clients: readonly OfficialClient[]) {
+  constructor(lab: Lab, clients: readonly OfficialClient[], restMs = REST_MS) {
     this.#clients = clients
     this.#loops = new Loops(lab.cleanup)
     for (const client of clients) {
-      for (let count = 0; count < SENDERS; count++) this.#loops.add(REST_MS, () => this.#send(client))
+      for (let count = 0; count < SENDERS; count++) this.#loops.add(restMs, () => this.#send(client))
     }
   }
 
@@ -34,8 +34,8 @@ export class DefaultLoad {
     groups: readonly Group[],
     languages: readonly Language[],
   ): Promise<DefaultLoad> {
-    await createTopic(namesrvs, groups, TOPIC)
-    const options = { namesrv: namesrvs.join(';'), topic: TOPIC.topic, mode: 'default' } as const
+    await createTopic(namesrvs, groups, STEADY)
+    const options = { namesrv: namesrvs.join(';'), topic: STEADY.topic, mode: 'default' } as const
     const clients = await Promise.all(
       languages.map((language) => OfficialClient.start(lab, { ...options, language })),
     )
@@ -45,22 +45,23 @@ export class DefaultLoad {
   }
 
   /** Waits for some more acknowledged messages. */
-  async untilAcked(): Promise<void> {
-    const count = this.#acked.length + 100
+  async untilAcked(more = 100): Promise<void> {
+    const count = this.#acked.length + more
     await until(() => this.#acked.length >= count, { what: 'acknowledged messages', withinMs: PATIENCE_MS })
   }
 
   /**
    * Ends the load.
    * @returns figures
-   * @throws Error if a send has failed, or a consumer lacks a message
+   * @throws Error if a send has failed without `mayFail`, or a consumer lacks a message
    */
-  async finish(): Promise<string> {
+  async finish({ mayFail = false } = {}): Promise<string> {
     await this.#loops.stop()
     const { length } = this.#failures
-    if (length > 0) throw new Error(`${length} sends have failed: ${this.#failures.slice(0, 4).join('; ')}`)
+    if (length > 0 && !mayFail)
+      throw new Error(`${length} sends have failed: ${this.#failures.slice(0, 4).join('; ')}`)
     for (const client of this.#clients) await client.untilReceived(this.#acked)
-    return `${this.#acked.length} messages sent and received, 0 failed, longest send ${Math.round(this.#longestMs)} ms`
+    return `${this.#acked.length} messages sent and received, ${length} failed, longest send ${Math.round(this.#longestMs)} ms`
   }
 
   async #send(client: OfficialClient): Promise<void> {

@@ -1,6 +1,7 @@
 // The parts of test/interop/runner that this suite uses. They are JavaScript, and not compiled into dist/.
+import type { Credentials } from '#ternmq/protocol/frame/signature.ts'
 
-interface Command {
+export interface Command {
   readonly command: string
   readonly args: readonly string[]
   readonly env: Readonly<Record<string, string>>
@@ -29,14 +30,16 @@ interface Runner {
   buildGo(logDir: string, dir?: string, program?: string): Promise<void>
   installVenv(logDir: string, dir: string): Promise<void>
   javaProgram(options: {
-    module: 'client5'
+    module: 'client5' | 'grpc'
+    main?: string
     serialization: 'JSON'
-    program: string
+    program?: string
     dir: string
     target: { namesrv: string; traits: object }
     properties?: readonly string[]
     checks?: readonly string[]
   }): Command
+  signedBy(credentials: Credentials): string[]
   readonly Child: new (options: Logged & { onLine: (line: string) => void }) => Program
   readonly LineProgram: new (
     options: Logged & { limitMs: number },

@@ -71,6 +71,11 @@ export class Network {
     this.cutOneWay(others, some)
   }
 
+  /** Takes a machine off the switch for good. */
+  unplug({ host }: Machine): void {
+    ip(HUB, [`link set dev port${host.split('.').at(-1)} nomaster`])
+  }
+
   repair(): void {
     for (const [from, to] of this.#cuts.splice(0))
       ip(from, [`neighbour delete ${to.host} dev ${from.device}`])

@@ -1,4 +1,4 @@
-// The programs (Driven.java and driven.go in test/interop) read lines with words separated by tabs:
+// The programs (Driven.java, GrpcDriven.java and driven.go in test/interop) read lines with words separated by tabs:
 //
 //     NUMBER BODY BROKER_NAME QUEUE_ID      sends a message. With a queue id of -1, the client chooses
 //
@@ -8,17 +8,27 @@
 //     @sent NUMBER QUEUE_ID OFFSET OFFSET_MESSAGE_ID
 //     @failed NUMBER REASON
 //     @got NUMBER QUEUE_ID OFFSET           the consumer has received a message
+//     @error REASON                         a receive or an ack has failed (gRPC only)
+//
+// The gRPC program always chooses the queue, and prints no places.
 import { join } from 'node:path'
+import type { Credentials } from '#ternmq/protocol/frame/signature.ts'
 import { until } from '../../harness/eventually.ts'
 import type { Lab } from '../lab.ts'
-import { interop, type Program } from './interop.ts'
+import { type Command, interop, type Program } from './interop.ts'
 import { PATIENCE_MS } from './patience.ts'
 
-export type Language = 'java' | 'go'
+/** `grpc` is the 5.x client for Java. */
+export type Language = 'java' | 'go' | 'grpc'
 
 export interface ClientOptions {
   readonly language: Language
   readonly namesrv: string
+  /** Required for `grpc`. */
+  readonly endpoints?: string
+  /** These two are not for `go`. Default: the client's timeout of 3 s. */
+  readonly requestMs?: number
+  readonly credentials?: Credentials
   readonly topic: string
   /**
    * Settings of the producer. `quick`: one try of at most 1 s; Java reads its routes four times a second. Go has
@@ -41,29 +51,19 @@ export class OfficialClient {
   readonly language: Language
   /** What the consumer has received, in that order. */
   readonly received: Placed[] = []
+  /** Failures of the consumer. */
+  readonly errors: string[] = []
   readonly #program: Program
   readonly #waiting = new Map<number, (outcome: Outcome) => void>()
   #isReady = false
 
-  private constructor(lab: Lab, { language, mode, namesrv, topic }: ClientOptions) {
+  private constructor(lab: Lab, options: ClientOptions) {
+    const { language } = options
     this.language = language
     const dir = lab.newDir(language)
-    const args = [topic, this.group, mode]
-    const command =
-      language === 'go'
-        ? { command: interop.goProgram, args: ['driven', ...args], env: { NAMESRV_ADDR: namesrv }, cwd: dir }
-        : interop.javaProgram({
-            module: 'client5',
-            serialization: 'JSON',
-            program: 'driven',
-            dir,
-            target: { namesrv, traits: {} },
-            properties: ['-Drocketmq.client.rebalance.lockInterval=2000'],
-            checks: args,
-          })
     const logFile = join(dir, 'client.log')
     this.#program = new interop.Child({
-      ...command,
+      ...commandOf(options, this.group, dir),
       name: language,
       logFile,
       onLine: (line) => this.#take(line),
@@ -130,11 +130,36 @@ export class OfficialClient {
     const placed = { sequence, queueId: Number(rest[0]), queueOffset: Number(rest[1]) }
     if (word === '@ready') this.#isReady = true
     else if (word === '@got') this.received.push(placed)
+    else if (word === '@error') this.errors.push(`${new Date().toISOString()} ${line}`)
     else if (word === '@sent' || word === '@failed') {
       const outcome =
         word === '@sent' ? { ...placed, offsetMessageId: rest[2] ?? '' } : { failure: rest.join(' ') }
       this.#waiting.get(sequence)?.(outcome)
       this.#waiting.delete(sequence)
     }
+  }
+}
+
+function commandOf(options: ClientOptions, group: string, dir: string): Command {
+  const { credentials, endpoints = '', language, mode, namesrv, requestMs, topic } = options
+  const args = [topic, group, mode]
+  if (language === 'go')
+    return { command: interop.goProgram, args: ['driven', ...args], env: { NAMESRV_ADDR: namesrv }, cwd: dir }
+  const properties = [
+    '-Drocketmq.client.rebalance.lockInterval=2000',
+    ...(requestMs ? [`-Dinterop.requestMs=${requestMs}`] : []),
+    ...(credentials ? interop.signedBy(credentials) : []),
+  ]
+  const java = {
+    serialization: 'JSON',
+    dir,
+    target: { namesrv, traits: {} },
+    properties,
+    checks: args,
+  } as const
+  if (language === 'java') return interop.javaProgram({ ...java, module: 'client5', program: 'driven' })
+  return {
+    ...interop.javaProgram({ ...java, module: 'grpc', main: 'GrpcDriven' }),
+    env: { GRPC_ENDPOINTS: endpoints },
   }
 }

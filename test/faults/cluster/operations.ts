@@ -2,7 +2,7 @@ import { monotonicMs } from '../history.ts'
 
 /** An entry of a history, as the checker reads it (checker/models.go). */
 export interface Operation {
-  readonly model: 'queue' | 'offset' | 'topic' | 'lock'
+  readonly model: 'queue' | 'offset' | 'topic' | 'lock' | 'entry'
   /** Distinguishes the objects of a model. */
   readonly key: string
   /** `denied` is a request for a lock that another client has. */

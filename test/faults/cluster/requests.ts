@@ -4,6 +4,7 @@ import { RealNet } from '#ternmq/base/host/real/real-net.ts'
 import { Turn } from '#ternmq/base/turn.ts'
 import type { AdminRequest } from '#ternmq/client/index.ts'
 import type { RemotingCommand } from '#ternmq/protocol/frame/remoting-command.ts'
+import { type Credentials, RequestSigner } from '#ternmq/protocol/frame/signature.ts'
 import { RemotingClient } from '#ternmq/remoting/remoting-client.ts'
 import { RequestDispatcher } from '#ternmq/remoting/request-dispatcher.ts'
 import type { TestEnd } from '../../harness/test-end.ts'
@@ -12,7 +13,7 @@ import type { TestEnd } from '../../harness/test-end.ts'
 export class Requests {
   readonly #client: RemotingClient
 
-  constructor(cleanup: TestEnd) {
+  constructor(cleanup: TestEnd, credentials?: Credentials) {
     const clock = new RealClock()
     const log = { debug() {}, info() {}, warn() {}, error() {} }
     const dispatcher = new RequestDispatcher(log)
@@ -22,6 +23,7 @@ export class Requests {
       net: new RealNet(log),
       turn: new Turn(clock),
       dispatcher,
+      signer: credentials && new RequestSigner(credentials),
     })
     cleanup.after(() => this.#client.close())
   }

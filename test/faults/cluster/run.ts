@@ -19,6 +19,9 @@ import { scenarios } from './scenarios.ts'
 
 const help = `npm run test:faults -- cluster [options]
   --changes N   changes of the leader in the scenarios faults, queues and mqtt. Default: 200
+  --rounds N    running machines that the scenario replace drains. Default: 4
+  --down N      seconds without the keeper in the scenario keeper-down. Default: 600
+  --election N  raftElectionTimeoutMs in these two, for a slow machine. Default: 800
   --short       most faults once, and no scenario with a *
   --only a,b    run only these scenarios
   --seed TEXT   determines the order of the faults
@@ -30,6 +33,9 @@ ${scenarios.map(({ about, isLong, name }) => `  ${name.padEnd(12)}${isLong ? '*'
 const { values } = parseArgs({
   options: {
     changes: { type: 'string', default: '200' },
+    rounds: { type: 'string', default: '4' },
+    down: { type: 'string', default: '600' },
+    election: { type: 'string', default: '800' },
     short: { type: 'boolean', default: false },
     only: { type: 'string' },
     seed: { type: 'string', default: String(randomInt(1_000_000_000)) },
@@ -41,11 +47,15 @@ const { values } = parseArgs({
 const known = scenarios.map(({ name }) => name)
 const names = values.only?.split(',')
 const unknown = names?.find((name) => !known.includes(name))
+const chosen = scenarios.filter(({ isLong, name }) => names?.includes(name) ?? !(values.short && isLong))
+const invalid = (['changes', 'rounds', 'down', 'election'] as const).find(
+  (name) => !/^[1-9]\d*$/.test(values[name]),
+)
 
 if (values.help) process.stdout.write(help)
 else if (unknown !== undefined)
   refuse(`--only: there is no scenario ${unknown}. Scenarios: ${known.join(', ')}`)
-else if (!/^[1-9]\d*$/.test(values.changes)) refuse('--changes must be a number, at least 1')
+else if (invalid) refuse(`--${invalid} must be a number, at least 1`)
 else if (values.inside) await runSuite('cluster', runScenarios).then(exitAfterReport)
 else await buildAndEnter().catch((error) => runSuite('cluster', (report) => report.fail('start', error)))
 
@@ -55,11 +65,12 @@ function refuse(reason: string): void {
 }
 
 async function buildAndEnter(): Promise<void> {
-  const missing = missingOf([...DISK_NEEDS, 'fallocate', 'unshare', 'nsenter', 'ip'])
+  const missing = missingOf([...DISK_NEEDS, 'fallocate', 'unshare', 'nsenter', 'ip', 'ss'])
   if (missing.length > 0) throw new Error(`missing ${missing.join(', ')}`)
   await interop.checkTools()
   const logDir = mkdtempSync(join(tmpdir(), 'ternmq-build-'))
   await Promise.all([interop.buildJava(logDir), interop.buildGo(logDir), buildChecker(logDir)])
+  for (const { install } of chosen) await install?.(logDir)
   rmSync(logDir, { recursive: true })
   process.exitCode = await runInNamespaces(import.meta.url)
 }
@@ -70,10 +81,17 @@ async function runScenarios(report: Report): Promise<void> {
   const lab = new Lab({ cycles: undefined, isKept: true, report })
   const { keep, seed, short } = values
   const changeCount = short ? undefined : Number(values.changes)
-  const plan = { network: new Network(lab.cleanup), seed, changeCount, print }
+  const plan = {
+    network: new Network(lab.cleanup),
+    seed,
+    changeCount,
+    replacementCount: Number(values.rounds),
+    downMs: 1000 * Number(values.down),
+    electionMs: Number(values.election),
+    print,
+  }
   print(`seed ${seed}, stores and logs: ${lab.dir}`)
-  for (const { isLong, name, run } of scenarios) {
-    if (names ? !names.includes(name) : short && isLong) continue
+  for (const { name, run } of chosen) {
     await lab.run(name, () => run(lab, plan))
     await lab.cleanUp()
   }

@@ -6,6 +6,10 @@ export interface Plan {
   readonly seed: string
   /** Changes of the leader. Undefined in the short form, which has each of its faults once. */
   readonly changeCount: number | undefined
+  /** These three are for the scenarios with a catalogue. */
+  readonly replacementCount: number
+  readonly downMs: number
+  readonly electionMs: number
   readonly print: (line: string) => void
 }
 
@@ -15,5 +19,7 @@ export interface Scenario {
   readonly about: string
   /** Whether the short form leaves it out, because it takes long or depends on the speed of the machine. */
   readonly isLong?: boolean
+  /** Installs what only this scenario needs, before the run leaves the machine's network. */
+  readonly install?: (logDir: string) => Promise<void>
   readonly run: (lab: Lab, plan: Plan) => Promise<void>
 }

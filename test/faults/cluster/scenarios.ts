@@ -1,4 +1,7 @@
+import { KafkaLoad } from '../kafka-load.ts'
 import { AmqpLoad } from './amqp-load.ts'
+import { keeperDown } from './catalogue/keeper-down.ts'
+import { replaceMachines } from './catalogue/replace-machines.ts'
 import { checkerCases } from './checker-cases.ts'
 import { rollingRestart, shortPauses, twoGroups } from './default-clients.ts'
 import { MqttLoad } from './mqtt-load.ts'
@@ -28,4 +31,18 @@ export const scenarios: readonly Scenario[] = [
   { name: 'pauses', about: 'a SIGSTOP of 500 ms starts no election', isLong: true, run: shortPauses },
   { name: 'rolling', about: 'no send fails in a rolling restart', isLong: true, run: rollingRestart },
   { name: 'two-groups', about: 'no send fails while a leader is killed', isLong: true, run: twoGroups },
+  {
+    name: 'replace',
+    about: 'machines are replaced, with a fault at each step',
+    isLong: true,
+    install: KafkaLoad.install,
+    run: replaceMachines,
+  },
+  {
+    name: 'keeper-down',
+    about: 'clients work without the keeper of the catalogue',
+    isLong: true,
+    install: KafkaLoad.install,
+    run: keeperDown,
+  },
 ]

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { connect } from '#ternmq/client/index.ts'
+import type { Credentials } from '#ternmq/protocol/frame/signature.ts'
 import { Auditor, assertNothingLost, assertSound } from '../audit.ts'
 import { placeOf } from '../history.ts'
 import type { OfficialClient } from './official-client.ts'
@@ -17,8 +18,8 @@ export class SequenceAudit {
   }
 
   /** Reads all messages. The other checks need this one first. */
-  async checkStored(namesrv: string): Promise<string> {
-    await using client = await connect({ namesrv })
+  async checkStored(namesrv: string, credentials?: Credentials): Promise<string> {
+    await using client = await connect({ namesrv, ...credentials })
     const report = await this.#auditor.check(client, [LOAD.topic])
     assertNothingLost(report)
     assertSound(report)
@@ -39,7 +40,7 @@ export class SequenceAudit {
       )
       last.set(sender, ack.queueOffset)
     }
-    assert.equal(last.size, 2 * LOAD.queueCount, 'a sender has no acknowledged message')
+    assert.equal(last.size, this.#load.senderCount, 'a sender has no acknowledged message')
     return `${last.size} senders, 0 out of order`
   }
 

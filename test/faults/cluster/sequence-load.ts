@@ -30,13 +30,21 @@ export class SequenceLoad {
   readonly history = new History('cluster')
   /** In the order of their calls. */
   readonly sends: Send[] = []
-  readonly #brokerName: string
+  readonly senderCount: number
+  readonly #brokerNames: readonly string[]
 
-  constructor(loops: Loops, clients: readonly OfficialClient[], brokerName: string) {
-    this.#brokerName = brokerName
+  /** @param brokerNames each queue id is used in one of these groups, so a place needs no broker name */
+  constructor(
+    loops: Loops,
+    clients: readonly OfficialClient[],
+    brokerNames: readonly string[],
+    restMs = REST_MS,
+  ) {
+    this.senderCount = clients.length * LOAD.queueCount
+    this.#brokerNames = brokerNames
     for (const client of clients) {
       for (let queueId = 0; queueId < LOAD.queueCount; queueId++)
-        loops.add(REST_MS, () => this.#send(client, queueId))
+        loops.add(restMs, () => this.#send(client, queueId))
     }
   }
 
@@ -56,7 +64,8 @@ export class SequenceLoad {
     const message = this.history.next()
     const { sequence } = message
     const send: Send = { language: client.language, sequence, queueId, callUs: nowUs() }
-    const queue = { topic: LOAD.topic, brokerName: this.#brokerName, queueId }
+    const brokerName = this.#brokerNames[queueId % this.#brokerNames.length] as string
+    const queue = { topic: LOAD.topic, brokerName, queueId }
     this.sends.push(send)
     const outcome = await client.send(message, queue)
     if ('failure' in outcome) return

@@ -45,7 +45,7 @@ export async function underFaults(lab: Lab, plan: Plan): Promise<void> {
   const loops = new Loops(lab.cleanup)
   const requests = new Requests(lab.cleanup)
   await createProbesGroup(group, requests)
-  const load = new SequenceLoad(loops, clients, group.brokerName)
+  const load = new SequenceLoad(loops, clients, [group.brokerName])
   const probes = new Probes(loops, group, requests, new SeededRandom(`${plan.seed} probes`))
   const offsets = new OffsetWatch(loops, group, requests, clients)
   for (const { language } of clients) await load.untilAcked(MESSAGES_MIN, language)

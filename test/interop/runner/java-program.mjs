@@ -10,6 +10,7 @@ import { jarsOf } from './places.mjs'
 export function javaProgram({
   module,
   serialization,
+  main = 'Main',
   program,
   dir,
   target,
@@ -28,7 +29,7 @@ export function javaProgram({
         ...propertiesOf(traits),
         ...properties,
       ],
-      ...['-cp', jarsOf(module), 'interop.Main', ...(program ? [program] : []), ...checks],
+      ...['-cp', jarsOf(module), `interop.${main}`, ...(program ? [program] : []), ...checks],
     ],
     env: { NAMESRV_ADDR: target.namesrv },
     cwd: dir,

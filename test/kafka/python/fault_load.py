@@ -1,4 +1,8 @@
-"""The load of the suite `faults`, with librdkafka. suites/fault-ledger.mjs describes its lines. Argument: BOOTSTRAP"""
+"""The load of the suite `faults`, with librdkafka. suites/fault-ledger.mjs describes its lines.
+
+Arguments: BOOTSTRAP [SETTINGS_AS_JSON SECONDS_BETWEEN_SENDS]
+"""
+import json
 import os
 import sys
 import threading
@@ -9,7 +13,8 @@ from confluent_kafka.admin import AdminClient, NewTopic
 
 PARTITIONS = range(3)
 UNCONFIRMED_MAX = 600
-BASE = {'bootstrap.servers': sys.argv[1], 'reconnect.backoff.max.ms': 500}
+SETTINGS, REST = map(json.loads, sys.argv[2:] or ['{}', '0.003'])
+BASE = {'bootstrap.servers': sys.argv[1], 'reconnect.backoff.max.ms': 500, **SETTINGS}
 READING = {**BASE, 'enable.auto.commit': False, 'auto.offset.reset': 'earliest', 'fetch.wait.max.ms': 100}
 
 stopped = threading.Event()
@@ -41,7 +46,7 @@ def send():
 
     producer = Producer({**BASE, 'enable.idempotence': True, 'linger.ms': 0})
     count = 0
-    while not stopped.wait(0.003):
+    while not stopped.wait(REST):
         producer.poll(0)
         if len(producer) < UNCONFIRMED_MAX:
             for partition in PARTITIONS:
@@ -63,7 +68,7 @@ def repeated(call):
 def polled(consumer):
     records = consumer.consume(500, 0.02)
     for error in filter(None, (record.error() for record in records)):
-        print('poll:', error, file=sys.stderr)
+        say('error', 'poll:', error)
     return [record for record in records if not record.error()]
 
 
@@ -127,10 +132,12 @@ def read():
         offsets = [TopicPartition('copies', partition, end) for partition, end in ends.items()]
         try:
             for each in consumer.commit(offsets=offsets, asynchronous=False) if offsets else []:
-                if not each.error:
+                if each.error:
+                    say('error', 'commit:', each.error)
+                else:
                     say('committed', each.partition, each.offset)
         except KafkaException as exception:
-            print('commit:', exception, file=sys.stderr)
+            say('error', 'commit:', exception)
 
 
 def dump(topic):

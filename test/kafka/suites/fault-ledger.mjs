@@ -5,7 +5,7 @@
 //     acked P OFFSET VALUE     a send is confirmed            failed TEXT     it has failed
 //     copied                   a transaction is committed     aborted TEXT    it had to be aborted
 //     seen P OFFSET VALUE      a member has read a copy       fenced TEXT     its producer had to be replaced
-//     committed P OFFSET       a commit is confirmed
+//     committed P OFFSET       a commit is confirmed          error TEXT      a fetch or a commit has failed
 //
 // After a line of input, the producer stops and prints `sent COUNT`. After another one, the load prints each record as
 // `TOPIC P OFFSET VALUE`, and ends.

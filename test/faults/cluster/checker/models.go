@@ -11,6 +11,7 @@ var models = map[string]porcupine.Model{
 	"queue":  modelOf(queueStep),
 	"offset": modelOf(registerStep),
 	"topic":  modelOf(registerStep),
+	"entry":  modelOf(registerStep),
 	"lock":   modelOf(lockStep),
 }
 

@@ -30,6 +30,8 @@ final class Driven {
     private Driven(String topic, String group, boolean isQuick) throws Exception {
         this.topic = topic;
         producer = new DefaultMQProducer(group + "-producer", AclChecks.hook());
+        producer.setSendMsgTimeout(
+                Integer.getInteger("interop.requestMs", producer.getSendMsgTimeout()));
         if (isQuick) {
             producer.setPollNameServerInterval(QUICK_ROUTES_MS);
             producer.setSendMsgTimeout(QUICK_SEND_MS_MAX);

@@ -1,0 +1,150 @@
+import { setTimeout as pause } from 'node:timers/promises'
+import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
+import { type Move, recordedMoves } from '#ternmq/cluster/operations/moves/move-plan.ts'
+import { seatIn } from '#ternmq/protocol/catalogue/group-report.ts'
+import { MACHINES } from '#ternmq/protocol/catalogue/machines.ts'
+import { hasEnded, OPERATIONS } from '#ternmq/protocol/catalogue/operations.ts'
+import { PATIENCE_MS } from '../patience.ts'
+import type { Plan } from '../scenario.ts'
+import { GROUP_NAMES, type Machines } from './machines.ts'
+
+/** The new member starts, copies and votes, and the old one is removed. `balance` has only the last step. */
+const STEPS = ['start', 'copy', 'vote', 'removal', 'hand-over'] as const
+type Step = (typeof STEPS)[number]
+
+/** The lengths have no common factor, so twelve moves have each pair at each step. */
+const KINDS = ['kill', 'pause', 'partition'] as const
+const VICTIMS = ["keeper's leader", 'new member', "group's leader", 'old member'] as const
+
+const POLL_MS = 100
+
+/** Duration of a pause or a partition, in election timeouts. */
+const TIMEOUTS = 3
+
+/** Watches moves, and causes a fault at each of their steps. It does not wait for the end of the previous fault. */
+export class MoveFaults {
+  readonly #machines: Machines
+  readonly #plan: Plan
+  readonly #firstTurns: readonly number[]
+  readonly #caused: { step: Step; kind: string; victim: string }[] = []
+  /** By group and member name. A removed member is no longer in the catalogue. */
+  readonly #addresses = new Map<string, string>()
+  readonly #endings: Promise<void>[] = []
+  #lastCut = 0
+
+  constructor(machines: Machines, plan: Plan) {
+    const random = new SeededRandom(plan.seed)
+    this.#machines = machines
+    this.#plan = plan
+    this.#firstTurns = STEPS.map(() => below(random, KINDS.length * VICTIMS.length))
+  }
+
+  get summary(): string {
+    const words = this.#caused.flatMap((fault) => Object.values(fault))
+    const counted = (name: string): string => `${name} ${words.filter((word) => word === name).length}`
+    const lists = [STEPS, KINDS, VICTIMS].map((names) => names.map(counted).join(', '))
+    return `${this.#caused.length} faults (${lists.join('; ')})`
+  }
+
+  /** Starts an operation, and returns when it and all faults have ended. */
+  async during(command: string): Promise<void> {
+    const machines = this.#machines
+    const struck = new Set<string>()
+    await machines.insist(command)
+    let dueMs = performance.now() + PATIENCE_MS
+    while (
+      !(await machines.refresh()) ||
+      [...machines.catalogue.all(OPERATIONS)].some(([, each]) => !hasEnded(each))
+    ) {
+      if (performance.now() > dueMs)
+        throw new Error(`${command} is stuck: ${await machines.insist('cluster operations')}`)
+      this.#noteAddresses()
+      for (const move of recordedMoves(machines.catalogue)) {
+        const step = await this.#stepOf(move)
+        if (!step || struck.has(move.group + step) || !(await this.#strike(move, step))) continue
+        struck.add(move.group + step)
+        dueMs = performance.now() + PATIENCE_MS
+      }
+      await pause(POLL_MS)
+    }
+    await Promise.all(this.#endings.splice(0))
+    await machines.untilWhole()
+  }
+
+  #noteAddresses(): void {
+    for (const [machine, { members }] of this.#machines.catalogue.all(MACHINES))
+      for (const { group, name, slot } of members)
+        this.#addresses.set(`${group} ${name}`, this.#machines.find(machine).addressOf(slot))
+  }
+
+  async #stepOf({ from, group, kind, phase, to }: Move): Promise<Step | undefined> {
+    if (phase === 'stopping') return 'removal'
+    if (phase !== 'running') return undefined
+    if (kind === 'leader') return 'hand-over'
+    const report = await this.#machines.reportOf(group)
+    if (!report) return undefined
+    if (!seatIn(report, from.name)) return 'removal'
+    const next = seatIn(report, to.name)
+    if (!next) return 'start'
+    return next.isVoting ? 'vote' : 'copy'
+  }
+
+  /** @returns false if the victim does not run now */
+  async #strike(move: Move, step: Step): Promise<boolean> {
+    const turn =
+      (this.#firstTurns[STEPS.indexOf(step)] ?? 0) + this.#caused.filter((each) => each.step === step).length
+    const victims = move.kind === 'deadMember' ? VICTIMS.slice(0, -1) : VICTIMS
+    const [kind = 'kill', victim = 'new member'] = [
+      KINDS[turn % KINDS.length],
+      victims[turn % victims.length],
+    ]
+    const address = await this.#addressOf(victim, move)
+    if (!address) return false
+    if (kind === 'partition') this.#partition(address)
+    else {
+      const pid = await this.#machines.find(address).pidAt(address)
+      if (!pid || !signal(pid, kind === 'kill' ? 'SIGKILL' : 'SIGSTOP')) return false
+      if (kind === 'pause') this.#later(() => signal(pid, 'SIGCONT'))
+    }
+    this.#caused.push({ step, kind, victim })
+    const { from, group, to } = move
+    this.#plan.print(
+      `  ${new Date().toISOString()} ${group} ${from.name} to ${to.name}, ${step}: ${kind} of the ${victim} ${address}`,
+    )
+    return true
+  }
+
+  async #addressOf(victim: (typeof VICTIMS)[number], { from, group, to }: Move): Promise<string | undefined> {
+    if (victim === "keeper's leader") return this.#machines.leaderOf(GROUP_NAMES[0])
+    if (victim === "group's leader") return this.#machines.leaderOf(group)
+    return this.#addresses.get(`${group} ${victim === 'new member' ? to.name : from.name}`)
+  }
+
+  /** Cuts the member's machine off from the others. Clients still reach it. */
+  #partition(address: string): void {
+    const { network } = this.#plan
+    const { machine } = this.#machines.find(address)
+    const cut = ++this.#lastCut
+    network.repair()
+    network.cut(
+      [machine],
+      this.#machines.all.map((each) => each.machine).filter((each) => each !== machine),
+    )
+    this.#later(() => cut === this.#lastCut && network.repair())
+  }
+
+  #later(end: () => void): void {
+    this.#endings.push(pause(TIMEOUTS * this.#plan.electionMs).then(end))
+  }
+}
+
+/** @returns false if the process has ended */
+function signal(pid: number, name: NodeJS.Signals): boolean {
+  try {
+    return process.kill(pid, name)
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ESRCH') return false
+    throw error
+  }
+}

@@ -1,0 +1,103 @@
+import { execFile } from 'node:child_process'
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { PORT_DISTANCE } from '#ternmq/protocol/catalogue/machines.ts'
+import type { Settings } from '../../../harness/broker-process.ts'
+import { ServerProcess } from '../../../harness/server-process.ts'
+import { AMQP_PORT } from '../../../simulation/queues/topology.ts'
+import type { Lab } from '../../lab.ts'
+import { pathOf } from '../../tool.ts'
+import type { Machine } from '../network.ts'
+
+export const ROOT = { accessKey: 'root', secretKey: 'secret-of-root' } as const
+
+/** The same on all machines. */
+export const PORTS = {
+  namesrvPort: 9876,
+  listenPort: 10_911,
+  grpcServerPort: 8081,
+  kafkaListenPort: 9092,
+  amqpListenPort: AMQP_PORT,
+} as const
+
+const COMMON = {
+  ...PORTS,
+  authenticationEnabled: true,
+  authorizationEnabled: true,
+  initAuthenticationUser: JSON.stringify({ username: ROOT.accessKey, password: ROOT.secretKey }),
+  innerClientAuthenticationCredentials: JSON.stringify({ accessKey: 'inner', secretKey: 'secret-of-inner' }),
+  haSecret: 'a secret of the fault tests',
+  mappedFileSizeCommitLog: 1024 * 1024,
+  raftLingerMs: 5000,
+}
+
+/** A `ternmq start` with users, in its own network namespace. */
+export class Supervisor {
+  readonly name: string
+  readonly machine: Machine
+  readonly store: string
+  readonly #spawn: () => ServerProcess
+  #process: ServerProcess | undefined
+
+  constructor(lab: Lab, name: string, machine: Machine, args: readonly string[], settings: Settings) {
+    const dir = lab.newDir(name)
+    const file = join(dir, 'machine.conf')
+    this.name = name
+    this.machine = machine
+    this.store = join(dir, 'store')
+    const all = {
+      ...COMMON,
+      machineName: name,
+      bindAddress: machine.host,
+      storePathRootDir: this.store,
+      ...settings,
+    }
+    const lines = Object.entries(all).map(([key, value]) => `${key}=${value}\n`)
+    writeFileSync(file, lines.join(''), { mode: 0o600 })
+    const options = { prefix: machine.prefix, logPath: join(dir, 'machine.log') }
+    this.#spawn = () => {
+      const server = new ServerProcess(lab.cleanup, ['start', '-c', file, ...args], options)
+      lab.cleanup.after(() => this.kill())
+      return server
+    }
+  }
+
+  /** `host:port` of a member for clients. */
+  addressOf(slot: number): string {
+    return `${this.machine.host}:${PORTS.listenPort + PORT_DISTANCE * slot}`
+  }
+
+  async start(): Promise<void> {
+    this.#process = this.#spawn()
+    await this.#process.logged('ready', 'clients')
+  }
+
+  async stop(): Promise<void> {
+    const ended = await this.#process?.stop('SIGTERM')
+    if (ended?.code !== 0) throw new Error(`${this.name} did not stop cleanly: ${this.#process?.tail}`)
+  }
+
+  /** Kills the supervisor and its members. */
+  async kill(): Promise<void> {
+    const server = this.#process
+    if (!server || server.exit) return
+    server.signal('SIGSTOP')
+    const children = readFileSync(`/proc/${server.pid}/task/${server.pid}/children`, 'utf8')
+    for (const pid of children.match(/\d+/g) ?? []) process.kill(Number(pid), 'SIGKILL')
+    await server.stop('SIGKILL')
+  }
+
+  /** @returns the process that listens at an address of this machine */
+  async pidAt(address: string): Promise<number | undefined> {
+    const [program = '', ...args] = [
+      ...(this.machine.prefix ?? []),
+      pathOf('ss') ?? 'ss',
+      '-Hltnp',
+      'src',
+      address,
+    ]
+    const { stdout } = await promisify(execFile)(program, args)
+    return Number(/pid=(\d+)/.exec(stdout)?.[1]) || undefined
+  }
+}
