@@ -2,6 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import { MACHINES } from '../../protocol/catalogue/machines.ts'
 import { machineLock } from '../../protocol/catalogue/operations.ts'
+import { WATCHERS } from '../../protocol/catalogue/watchers.ts'
 import { editMachine } from './assignments.ts'
 import { type ClusterView, groupsOn, unknownMachine } from './cluster-view.ts'
 import type { OperationType } from './operation-type.ts'
@@ -49,7 +50,8 @@ export function forgetMachine(view: ClusterView): OperationType {
           'refused',
           `machine ${name} has brokers of ${groups.join(', ')}. First run: ternmq cluster drain-machine ${name}`,
         )
-      if (!view.catalogue.get(MACHINES, name)) throw unknownMachine(view, name)
+      const machine = view.catalogue.get(MACHINES, name)
+      if (!machine) throw unknownMachine(view, name)
       if (live.machines.has(name))
         throw new MqError('refused', `machine ${name} runs, and would register again. Stop it first`)
       return {
@@ -57,7 +59,12 @@ export function forgetMachine(view: ClusterView): OperationType {
         plan: {},
         steps: [`${name}: delete it from the catalogue`],
         changes: [machineLock(name)],
-        edit: (draft) => draft.delete(MACHINES, name),
+        edit(draft) {
+          draft.delete(MACHINES, name)
+          // changes of users would wait for its NameServer, and fail if that is unreachable
+          for (const [watcher, { address }] of view.catalogue.all(WATCHERS))
+            if (address === machine.namesrvAddr) draft.delete(WATCHERS, watcher)
+        },
       }
     },
   }
