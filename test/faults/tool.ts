@@ -14,6 +14,7 @@ const packages = {
   unshare: 'util-linux',
   nsenter: 'util-linux',
   ip: 'iproute2',
+  ss: 'iproute2',
   python3: 'python3-venv',
 } as const
 

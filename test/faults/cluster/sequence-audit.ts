@@ -18,7 +18,7 @@ export class SequenceAudit {
   }
 
   /** Reads all messages. The other checks need this one first. */
-  async checkStored(namesrv: string, credentials?: Credentials): Promise<string> {
+  async checkStored(namesrv: string, credentials?: Omit<Credentials, 'securityToken'>): Promise<string> {
     await using client = await connect({ namesrv, ...credentials })
     const report = await this.#auditor.check(client, [LOAD.topic])
     assertNothingLost(report)

@@ -21,7 +21,6 @@ import { PORTS, ROOT, Supervisor } from './supervisor.ts'
 export const GROUP_NAMES = ['broker-a-0', 'broker-a-1', 'broker-a-2'] as const
 
 const RAFT_PORT = 40_911
-const RESPONSE_MS_MAX = 1000
 
 /** Three machines with a member of each of three Raft groups. The first two stay, and are the addresses of clients. */
 export class Machines {
@@ -107,7 +106,7 @@ export class Machines {
     const response = await this.requests.ask(
       address,
       { code: RequestCode.TERN_GET_CATALOGUE_STATUS },
-      RESPONSE_MS_MAX,
+      this.#plan.electionMs,
     )
     return response?.code === 0 ? readStatus(JsonFields.ofBody(response.body, 'status')) : undefined
   }
@@ -115,11 +114,8 @@ export class Machines {
   /** @returns its address, as one of the lasting members knows it */
   async leaderOf(group: string): Promise<string | undefined> {
     const slot = Number(group.at(-1))
-    for (const each of this.lasting) {
-      const status = await this.statusAt(each.addressOf(slot))
-      if (status?.leader) return status.leader
-    }
-    return undefined
+    const views = this.lasting.map(async (each) => (await this.statusAt(each.addressOf(slot)))?.leader)
+    return (await Promise.race(views)) || (await Promise.all(views)).find(Boolean)
   }
 
   reportOf(group: string): Promise<GroupReport | undefined> {
@@ -154,7 +150,7 @@ export class Machines {
     const response = await this.requests.ask(
       leader,
       { code: kind.code, ...kind.encode(call) },
-      RESPONSE_MS_MAX,
+      this.#plan.electionMs,
     )
     return response?.code === 0 ? kind.decodeResult(response.body) : undefined
   }

@@ -5,6 +5,8 @@ import { type Move, recordedMoves } from '#ternmq/cluster/operations/moves/move-
 import { seatIn } from '#ternmq/protocol/catalogue/group-report.ts'
 import { MACHINES } from '#ternmq/protocol/catalogue/machines.ts'
 import { hasEnded, OPERATIONS } from '#ternmq/protocol/catalogue/operations.ts'
+import type { TestEnd } from '../../../harness/test-end.ts'
+import { Loops } from '../loops.ts'
 import { PATIENCE_MS } from '../patience.ts'
 import type { Plan } from '../scenario.ts'
 import { GROUP_NAMES, type Machines } from './machines.ts'
@@ -13,7 +15,7 @@ import { GROUP_NAMES, type Machines } from './machines.ts'
 const STEPS = ['start', 'copy', 'vote', 'removal', 'hand-over'] as const
 type Step = (typeof STEPS)[number]
 
-/** The lengths have no common factor, so twelve moves have each pair at each step. */
+/** The lengths have no common factor, so each step goes through all pairs. */
 const KINDS = ['kill', 'pause', 'partition'] as const
 const VICTIMS = ["keeper's leader", 'new member', "group's leader", 'old member'] as const
 
@@ -24,6 +26,7 @@ const TIMEOUTS = 3
 
 /** Watches moves, and causes a fault at each of their steps. It does not wait for the end of the previous fault. */
 export class MoveFaults {
+  readonly #cleanup: TestEnd
   readonly #machines: Machines
   readonly #plan: Plan
   readonly #firstTurns: readonly number[]
@@ -33,8 +36,9 @@ export class MoveFaults {
   readonly #endings: Promise<void>[] = []
   #lastCut = 0
 
-  constructor(machines: Machines, plan: Plan) {
+  constructor(cleanup: TestEnd, machines: Machines, plan: Plan) {
     const random = new SeededRandom(plan.seed)
+    this.#cleanup = cleanup
     this.#machines = machines
     this.#plan = plan
     this.#firstTurns = STEPS.map(() => below(random, KINDS.length * VICTIMS.length))
@@ -53,29 +57,33 @@ export class MoveFaults {
     const struck = new Set<string>()
     await machines.insist(command)
     let dueMs = performance.now() + PATIENCE_MS
-    while (
-      !(await machines.refresh()) ||
-      [...machines.catalogue.all(OPERATIONS)].some(([, each]) => !hasEnded(each))
-    ) {
-      if (performance.now() > dueMs)
-        throw new Error(`${command} is stuck: ${await machines.insist('cluster operations')}`)
-      this.#noteAddresses()
-      for (const move of recordedMoves(machines.catalogue)) {
+    const watch = async (group: string): Promise<void> => {
+      for (const move of recordedMoves(machines.catalogue, group)) {
         const step = await this.#stepOf(move)
-        if (!step || struck.has(move.group + step) || !(await this.#strike(move, step))) continue
-        struck.add(move.group + step)
+        if (!step || struck.has(group + step) || !(await this.#strike(move, step))) continue
+        struck.add(group + step)
         dueMs = performance.now() + PATIENCE_MS
       }
-      await pause(POLL_MS)
     }
+    // a group continues its move without the keeper
+    const loops = new Loops(this.#cleanup)
+    for (const group of GROUP_NAMES) loops.add(POLL_MS, () => watch(group))
+    while (!(await this.#isIdle())) {
+      if (performance.now() > dueMs)
+        throw new Error(`${command} is stuck: ${await machines.insist('cluster operations')}`)
+      await pause(2 * POLL_MS)
+    }
+    await loops.stop()
     await Promise.all(this.#endings.splice(0))
     await machines.untilWhole()
   }
 
-  #noteAddresses(): void {
+  async #isIdle(): Promise<boolean> {
+    if (!(await this.#machines.refresh())) return false
     for (const [machine, { members }] of this.#machines.catalogue.all(MACHINES))
       for (const { group, name, slot } of members)
         this.#addresses.set(`${group} ${name}`, this.#machines.find(machine).addressOf(slot))
+    return [...this.#machines.catalogue.all(OPERATIONS)].every(([, operation]) => hasEnded(operation))
   }
 
   async #stepOf({ from, group, kind, phase, to }: Move): Promise<Step | undefined> {
@@ -94,11 +102,8 @@ export class MoveFaults {
   async #strike(move: Move, step: Step): Promise<boolean> {
     const turn =
       (this.#firstTurns[STEPS.indexOf(step)] ?? 0) + this.#caused.filter((each) => each.step === step).length
-    const victims = move.kind === 'deadMember' ? VICTIMS.slice(0, -1) : VICTIMS
-    const [kind = 'kill', victim = 'new member'] = [
-      KINDS[turn % KINDS.length],
-      victims[turn % victims.length],
-    ]
+    const [kind = 'kill', due = 'new member'] = [KINDS[turn % KINDS.length], VICTIMS[turn % VICTIMS.length]]
+    const victim = due === 'old member' && move.kind === 'deadMember' ? 'new member' : due
     const address = await this.#addressOf(victim, move)
     if (!address) return false
     if (kind === 'partition') this.#partition(address)

@@ -36,7 +36,7 @@ export async function replaceMachines(lab: Lab, plan: Plan): Promise<void> {
   await changes.start(loops)
 
   await lab.check('each operation ends, and the clients continue', async () => {
-    const faults = new MoveFaults(machines, plan)
+    const faults = new MoveFaults(lab.cleanup, machines, plan)
     for (let round = 0; round <= replacementCount; round++) {
       await replaceLast(machines, faults, plan, round === replacementCount)
       await Promise.all([
