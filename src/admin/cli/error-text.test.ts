@@ -29,6 +29,7 @@ describe('the hint after an error', () => {
     ['about RocketMQ', 'offset undo', 'notSupported', 'request type 1 not supported', /With RocketMQ/],
     ['about RocketMQ', 'offset undo', 'notFound', 'there is no offset change 99', undefined],
     ['about ACL 2.0', 'acl list', 'refused', 'null', /require ACL 2\.0/],
+    ['about ACL 2.0', 'acl grant', 'refused', 'the change is recorded, but not confirmed by b', undefined],
     ['about ACL 2.0', 'acl list', 'noPermission', 'password can not be blank', undefined],
   ]
   for (const [what, words, code, message, hint] of cases)
