@@ -21,7 +21,6 @@ import { relayClients } from './relay/relay-clients.ts'
 import { shareTopics } from './topics/share-topics.ts'
 import { recordSeeds, resealUsers } from './users/user-upkeep.ts'
 
-export { Watcher } from './catalogue/watcher.ts'
 export { UserWatchers } from './users/user-watchers.ts'
 
 const operations = new OperationService((own) => [

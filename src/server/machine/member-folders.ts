@@ -20,7 +20,9 @@ export class MemberFolders {
   }
 
   readonly isEmpty = (folder: string): boolean =>
-    this.#dirs.every((dir) => this.#host.disk.listSync(`${dir}/${folder}`).every((name) => name === 'lost+found'))
+    this.#dirs.every((dir) =>
+      this.#host.disk.listSync(`${dir}/${folder}`).every((name) => name === 'lost+found'),
+    )
 
   save(state: MachineState): void {
     saveMachineState(this.#host.disk, this.#rootDir, state)
@@ -36,7 +38,10 @@ export class MemberFolders {
     // the NameServer and the other members have their files in this store
     if (isOwn(member) || this.isEmpty(folder)) return
     await LockedDisk.checkUnlocked(disk, { rootDir: `${this.#rootDir}/${folder}` }, log)
-    const label = [group, name, clock.nowMs()].filter((part) => part !== '').join('-').replace(/[^\w.-]/g, '_')
+    const label = [group, name, clock.nowMs()]
+      .filter((part) => part !== '')
+      .join('-')
+      .replace(/[^\w.-]/g, '_')
     for (const dir of this.#dirs) {
       const [from, to] = [`${dir}/${folder}`, `${REMOVED_FOLDER.pathIn(dir)}/${label}`]
       if (!disk.statSync(from)) continue
@@ -44,7 +49,10 @@ export class MemberFolders {
       disk.syncDirSync(dir)
       disk.renameSync(from, to)
       for (const path of [to, from]) disk.syncDirSync(dirname(path))
-      log.info({ group, folder: to }, 'the store of a removed member is kept. Delete it when you need the space')
+      log.info(
+        { group, folder: to },
+        'the store of a removed member is kept. Delete it when you need the space',
+      )
     }
   }
 }
