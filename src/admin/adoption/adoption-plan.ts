@@ -7,7 +7,13 @@ import { mapTogether } from '../cluster/many-requests.ts'
 import { statusAt } from '../cluster/refused-brokers.ts'
 import type { VerbContext } from '../verb.ts'
 import { type Census, joinedIn } from './census.ts'
-import { type Difference, differencesOf, type Inventory, inventoryOf } from './differences.ts'
+import {
+  type Difference,
+  differencesOf,
+  type Inventory,
+  inventoryOf,
+  partialTopicNotes,
+} from './differences.ts'
 
 /** What happens to one group. `rejoins`: it leaves another catalogue. */
 export interface Step {
@@ -75,6 +81,7 @@ export async function planAdoption(
     notes: [
       ...joined.flatMap((leader) => failures.get(leader) ?? []),
       ...(await absenceNotes(census, joined[0])),
+      ...(newcomers.length > 0 ? partialTopicNotes(inventories) : []),
     ],
   }
 }
@@ -90,7 +97,7 @@ export async function adoptGroup(
   { action, leader }: Step,
 ): Promise<void> {
   const call = { run: Math.floor(clock.nowMs()), keeper: plan.keeper, leaves: action === 'rejoins' }
-  const differences = leader.status.group === plan.keeper ? plan.differences : []
+  const differences = leader === plan.steps[0]?.leader ? plan.differences : []
   for (let at = 0; ; at += KEYS_PER_COMMIT) {
     signal.throwIfAborted()
     const undecided = differences.slice(at, at + KEYS_PER_COMMIT).map(({ groups, id }) => ({ groups, id }))

@@ -1,6 +1,8 @@
 import { groupedBy } from '../../base/lists.ts'
+import { firstFew } from '../../base/written/first-few.ts'
 import { DELETED, type Undecided, VERSIONS, type VersionPage } from '../../protocol/catalogue/adoption.ts'
 import { disputedBy } from '../../protocol/catalogue/disputes.ts'
+import { TOPICS } from '../../protocol/catalogue/topics.ts'
 import type { CatalogueReader } from '../catalogue/catalogue-reader.ts'
 
 const MISSING = 'missing'
@@ -33,10 +35,29 @@ export function differencesOf(inventories: readonly Inventory[]): Difference[] {
     const digestAt = ({ digests }: Inventory): string => digests.get(id) ?? MISSING
     const byDigest = groupedBy(inventories, digestAt)
     if (placed.has(disputedBy(id)[0])) byDigest.delete(MISSING)
-    const groups = inventories.filter((each) => isValue(digestAt(each))).map(({ group }) => group)
+    const groups = inventories.filter((each) => hasValue(each, id)).map(({ group }) => group)
     if (byDigest.size < 2 || groups.length === 0) return []
     return { id, groups, finding: `${titleOf(id)} ${contrastOf(byDigest)}.` }
   })
+}
+
+/** Such a topic is no difference, but it may have been deleted while a group was down. */
+export function partialTopicNotes(inventories: readonly Inventory[]): string[] {
+  const ids = new Set(inventories.flatMap(({ digests }) => [...digests.keys()]))
+  const topics = [...ids].sort().flatMap((id) => {
+    const [kind, name] = disputedBy(id)
+    const groups = inventories.filter((each) => hasValue(each, id)).map(({ group }) => group)
+    const isPartial = kind === TOPICS.name && groups.length > 0 && groups.length < inventories.length
+    return isPartial ? `${name} on ${firstFew(groups).join(', ')}` : []
+  })
+  if (topics.length === 0) return []
+  return [
+    `Only some groups have these topics, and keep them: ${firstFew(topics).join('; ')}. If you deleted one while a group was down, delete it again.`,
+  ]
+}
+
+export function hasValue({ digests }: Inventory, id: string): boolean {
+  return isValue(digests.get(id) ?? MISSING)
 }
 
 /** `user alice` for the key of a dispute. */

@@ -3,11 +3,11 @@ import { ClientError } from '../../client/client-error.ts'
 import { KEYS_PER_COMMIT, RESOLVE, type Resolution } from '../../protocol/catalogue/adoption.ts'
 import { DISPUTES, disputedBy } from '../../protocol/catalogue/disputes.ts'
 import { censusOf, joinedIn, requireJoined } from '../adoption/census.ts'
-import { titleOf } from '../adoption/differences.ts'
+import { hasValue, inventoryOf, titleOf } from '../adoption/differences.ts'
 import type { CatalogueReader } from '../catalogue/catalogue-reader.ts'
 import { flag, type InputOf, text } from '../option.ts'
 import { counted } from '../output/rows.ts'
-import { done, type Output, table, type Verb, verb } from '../verb.ts'
+import { done, JsonOnly, type Output, table, type Verb, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
 
 const options = {
@@ -27,8 +27,12 @@ const resolve = verb('cluster', 'resolve', {
   positional: ['kind', 'name'],
   empty: 'No differences are recorded.',
   destroys: (input) => (isChange(input) ? 'resolve' : undefined),
-  effect: () =>
-    'The other versions are lost. Topics keep their queues, but a shorter retention deletes messages.',
+  effect: effectOf,
+  async question({ cluster }, input) {
+    const source = requireJoined(await censusOf(cluster, input.cluster), input.from)
+    const deletions = await deletionsOf(source, [...(await disputesAt(source, input)).keys()], input)
+    return `${effectOf(input)} To be deleted: ${deletions.map(titleOf).join(', ') || 'none'}.`
+  },
   async run(context, input) {
     if (input.from !== undefined && input.delete)
       throw new ClientError('invalidParameter', 'Give either --from or --delete.')
@@ -44,17 +48,28 @@ const resolve = verb('cluster', 'resolve', {
     const others = joinedIn(census, input.from).filter(
       (leader) => leader !== source && leader.status.isCleared,
     )
+    const deletions = await deletionsOf(source, ids, input)
     if (input.delete) await ask([source], ids, 'delete')
     else {
-      await ask(others, ids, 'check')
+      await ask(others, ids, 'check').catch((error) => {
+        throw error instanceof ClientError
+          ? new ClientError(error.code, `Nothing was changed: ${error.message}`, { cause: error })
+          : error
+      })
       await ask([source], ids, 'prevail')
       await ask(others, [...(await disputesAt(source, input)).keys()], 'yield')
     }
-    const left = [...(await disputesAt(source, input))].map(([id, groups]) => `${titleOf(id)} on ${groups}`)
+    const open = await disputesAt(source, input)
+    const deleted = deletions.filter((id) => !open.has(id)).map(titleOf)
+    const losses = deleted.length > 0 ? ` Deleted everywhere: ${deleted.join(', ')}.` : ''
+    const left = [...open].map(([id, groups]) => `${titleOf(id)} on ${groups}`)
     const resolved = ids.length - left.length
     const advice = `These groups must run, and ${input.from} must have a version.`
     return {
-      ...done(`Resolved ${counted(resolved, 'difference')}.`, { resolved }),
+      ...done(`Resolved ${counted(resolved, 'difference')}.${losses}`, {
+        resolved,
+        deleted: new JsonOnly(deleted),
+      }),
       failure: left.length > 0 ? `Not resolved: ${firstFew(left).join('; ')}. ${advice}` : undefined,
     }
   },
@@ -64,6 +79,20 @@ export const resolveVerbs: readonly Verb[] = [resolve]
 
 function isChange(input: Input): boolean {
   return input.from !== undefined || input.delete
+}
+
+function effectOf({ from }: Input): string {
+  if (from === undefined) return 'This deletes the chosen users, devices and quotas everywhere.'
+  return `The other versions are lost. Topics keep their queues, but a shorter retention deletes messages. Chosen users, devices and quotas that ${from} lacks are deleted everywhere.`
+}
+
+/** Returns the disputes that end with a deletion, sorted. */
+async function deletionsOf(source: CatalogueReader, ids: readonly string[], input: Input): Promise<string[]> {
+  const inventory = await inventoryOf(source)
+  return ids
+    .filter((id) => !inventory.placedKinds.includes(disputedBy(id)[0]))
+    .filter((id) => input.delete || !hasValue(inventory, id))
+    .sort()
 }
 
 /** Returns the groups of the chosen disputes. */

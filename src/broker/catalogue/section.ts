@@ -23,6 +23,8 @@ export interface Section<Value> extends AdoptionRules<Value> {
 interface AdoptionRules<Value> {
   /** The fields that must be equal at all groups. Default: all. */
   compared?(value: Value): object
+  /** Also has the defaults that `local` leaves out. They are not imported, but no other version may overwrite them. */
+  readonly withDefaults?: { keys(): Iterable<string>; local(key: string): Value | undefined }
   /** For kinds that need not exist at every group. Otherwise absence is a difference. */
   readonly placement?: {
     /** Whether an entry says that this group has it. */

@@ -29,14 +29,15 @@ export class Adoption {
   /** Changes at this broker wait meanwhile, and then go through the catalogue. */
   run({ keeper, leaves, undecided }: AdoptCall): Promise<void> {
     const { catalogue, store } = this.#own.broker
+    const holders = new Map(undecided.map(({ groups, id }) => [id, groups]))
     return catalogue.hold(async () => {
       // older replicas must be refused before the catalogue names this group
       store.features.use(CATALOGUE)
       if (leaves || !catalogue.isJoined) await this.#forget()
-      if (!catalogue.isJoined) await (keeper === catalogue.group ? this.#own.found() : this.#join(keeper))
+      if (!catalogue.isJoined)
+        await (keeper === catalogue.group ? this.#own.found() : this.#join(keeper, holders))
       const isFirst = [...catalogue.all(GROUPS)].length === 1 && catalogue.isKeeper
       await this.#applied()
-      const holders = new Map(undecided.map(({ groups, id }) => [id, groups]))
       await this.#change([...holders.keys()], (key, id) => key.isKnown || key.dispute(holders.get(id) ?? []))
       await this.#change(
         await this.#strays(),
@@ -54,7 +55,7 @@ export class Adoption {
     for (const section of catalogue.sections.values()) await section.forget?.()
   }
 
-  async #join(keeper: string): Promise<void> {
+  async #join(keeper: string, holders: ReadonlyMap<string, readonly string[]>): Promise<void> {
     const { broker, link, remote } = this.#own
     const { catalogue } = broker
     const log = new EntryLog()
@@ -64,7 +65,13 @@ export class Adoption {
     }
     const adopt = async (kind: string, keys: readonly string[]): Promise<boolean> => {
       const draft = new SharedDraft(log)
-      for (const key of keys) new KeyEdit(catalogue, draft, disputeKey(kind, key), log).adopt(false)
+      for (const key of keys) {
+        const id = disputeKey(kind, key)
+        const [edit, groups] = [new KeyEdit(catalogue, draft, id, log), holders.get(id)]
+        // the catalogue does not know the defaults of the joined groups
+        if (groups?.includes(catalogue.group) && !edit.isKnown) edit.dispute(groups)
+        else edit.adopt(false)
+      }
       const { commit } = draft
       return commit.writes.length === 0 || !(await link.commit(commit)).isConflict
     }

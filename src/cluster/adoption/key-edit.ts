@@ -37,8 +37,9 @@ export class KeyEdit {
     this.name = key
     this.#id = id
     this.#recorded = valueIn(kind, log.entry(kind.name, key))
-    this.#local = section.local(key)
     this.#disputants = draft.get(DISPUTES, this.#id)?.groups ?? []
+    const hasRival = this.isKnown || this.#disputants.length > 0
+    this.#local = ((hasRival && section.withDefaults) || section).local(key)
   }
 
   /**

@@ -4,7 +4,7 @@ import type { Catalogue } from '../../broker/catalogue/catalogue.ts'
 import type { Section } from '../../broker/catalogue/section.ts'
 import { USERS, type UserEntry } from '../../protocol/catalogue/access-kinds.ts'
 import { DELETED, type Version, type VersionPage } from '../../protocol/catalogue/adoption.ts'
-import { disputedBy, disputeKey } from '../../protocol/catalogue/disputes.ts'
+import { DISPUTES, disputedBy, disputeKey } from '../../protocol/catalogue/disputes.ts'
 
 const PAGE_KEYS = 500
 
@@ -66,7 +66,7 @@ export class VersionList {
   *#allIds(): Iterator<string> {
     const { isKeeper, sections, table } = this.#catalogue
     for (const [kind, section] of sections) {
-      for (const key of section.keys()) yield disputeKey(kind, key)
+      for (const key of (section.withDefaults ?? section).keys()) yield disputeKey(kind, key)
       if (!isKeeper) continue
       for (const { key, text } of table.log.entriesOf(kind))
         if (text === undefined) yield disputeKey(kind, key)
@@ -76,9 +76,12 @@ export class VersionList {
   #versionOf(id: string): Version | undefined {
     const [kind, key] = disputedBy(id)
     const section = this.#catalogue.sections.get(kind)
-    const local = section?.local(key)
-    if (section && local !== undefined) return { id, digest: digestOf(section, local) }
     const entry = this.#catalogue.table.log.entry(kind, key)
-    return entry && entry.text === undefined ? { id, digest: DELETED } : undefined
+    const isDeleted = entry !== undefined && entry.text === undefined
+    // clients may create a default again after its deletion
+    const countsDefault = !isDeleted || this.#catalogue.get(DISPUTES, id) !== undefined
+    const local = ((countsDefault && section?.withDefaults) || section)?.local(key)
+    if (section && local !== undefined) return { id, digest: digestOf(section, local) }
+    return isDeleted ? { id, digest: DELETED } : undefined
   }
 }

@@ -35,6 +35,10 @@ export class ConsumerGroups {
       kind: CONSUMER_GROUPS,
       keys: () => this.#explicitNames(),
       local: (name) => this.#local(name),
+      withDefaults: {
+        keys: () => Array.from(this.#broker.groups.configs(), ({ groupName }) => groupName),
+        local: (name) => this.#local(name, true),
+      },
       placement: {
         isHere: () => false,
         merge: (recorded, local, prevails) => (recorded && !prevails ? recorded : local),
@@ -104,14 +108,16 @@ export class ConsumerGroups {
     for (const { groupName } of this.#broker.groups.configs()) if (this.#local(groupName)) yield groupName
   }
 
-  /** Undefined for a group that a client would create in the same way. */
-  #local(name: string): ConsumerGroupEntry | undefined {
+  /** Undefined for a group that a client would create in the same way, unless `isDefaultToo`. */
+  #local(name: string, isDefaultToo = false): ConsumerGroupEntry | undefined {
     const { groups } = this.#broker
     const config = groups.get(name)
     if (!config || !this.covers(name)) return undefined
     const unreadable = this.#unreadableOf(config)
     const isDefault = unreadable.length === 0 && isDeepStrictEqual(config, subscriptionGroupConfig(name))
-    return isDefault && groups.mayCreate(name) ? undefined : consumerGroupEntry(config, unreadable)
+    return isDefault && !isDefaultToo && groups.mayCreate(name)
+      ? undefined
+      : consumerGroupEntry(config, unreadable)
   }
 
   #unreadableOf(config: SubscriptionGroupConfig): string[] {
