@@ -86,7 +86,7 @@ describe('virtual hosts on other groups', { concurrency: true }, () => {
 
   it('keep MQTT sessions with /', async (t) => {
     const { at, cli, cluster } = await start(t)
-    await cli('vhost create / --broker b')
+    assert.match((await cluster.cli.run('vhost', 'create', '/', '--broker', 'b')).out, /is now on b/)
     const device = await connectAsync(`mqtt://${at('mqtt')}`, {
       clientId: 'd',
       clean: false,

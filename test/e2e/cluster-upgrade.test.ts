@@ -56,7 +56,7 @@ async function separate(t: TestContext, sizes: Readonly<Record<string, number>>,
 
 describe('ternmq cluster upgrade', { concurrency: true }, () => {
   it('imports what is equal, and leaves differences local until they are resolved', async (t) => {
-    const { cluster, disputes, holders, run } = await separate(t, { a: 1, b: 3 })
+    const { cli, cluster, disputes, holders, run } = await separate(t, { a: 1, b: 3 })
     for (const user of ['same', 'changed', 'revoked'])
       await run(`acl create-user ${user} --password old-secret`)
     await run('acl update-user changed --password new-secret --broker a')
@@ -70,7 +70,8 @@ describe('ternmq cluster upgrade', { concurrency: true }, () => {
     assert.match(preview, /keeper of the catalogue is b\./)
     assert.match(preview, /user changed differs in password between b and a/)
     assert.match(preview, /user revoked exists on b, but is missing on a/)
-    assert.doesNotMatch(preview, /secret|single|same/)
+    assert.doesNotMatch(preview, /secret|topic single|same/)
+    assert.match(preview, /Only some groups have these topics, and keep them: single on a\./)
     assert.equal(cluster.broker('b').catalogue.isJoined, false)
 
     await run('cluster upgrade --yes')
@@ -87,7 +88,13 @@ describe('ternmq cluster upgrade', { concurrency: true }, () => {
     await run('cluster resolve topic orders --delete --yes', 1)
     await run('cluster resolve topic orders --from c --yes', 1)
     await run('cluster resolve topic orders --from b --yes')
-    await run('cluster resolve --all --from a --yes')
+    assert.doesNotMatch(await run('acl update-user changed --password other-secret', 1), /ACL 2/)
+    assert.match(await run('cluster add-group --dry-run', 1), /no machine of this cluster has a supervisor/)
+    cli.isTerminal = true
+    await run('cluster resolve --all --from c', 2)
+    assert.match(cli.question ?? '', /To be deleted: user changed, user revoked\./)
+    cli.isTerminal = false
+    assert.match(await run('cluster resolve --all --from a --yes'), /Deleted everywhere: user revoked\./)
     assert.deepEqual(await disputes(), [])
     assert.deepEqual(['changed', 'revoked'].map(all), [
       ['abc', 1],
@@ -111,11 +118,32 @@ describe('ternmq cluster upgrade', { concurrency: true }, () => {
     await run('queue create work --vhost shop --broker b')
     await run('cluster upgrade --yes')
     assert.equal((await disputes()).length, 2)
-    assert.match(await run('cluster resolve --all --from a --yes', 1), /vhost shop has queues.* on b/)
+    assert.match(
+      await run('cluster resolve --all --from a --yes', 1),
+      /Nothing was changed.*vhost shop has queues.* on b/,
+    )
     await run('cluster resolve --all --from b --yes')
     assert.equal(cluster.broker('a').groups.get('billing')?.retryMaxTimes, 1)
     assert.match(await run('queue list --vhost shop'), /work/)
   })
+
+  for (const isLater of [false, true])
+    it(`keeps the default settings of a consumer group${isLater ? ' when a group joins later' : ''}`, async (t) => {
+      const { cluster, disputes, run } = await separate(t, { a: 1, b: 1 })
+      const enabledAt = (name: string): string =>
+        [...'ab'].filter((group) => cluster.broker(group).groups.get(name)?.consumeEnable).join('')
+      for (const name of ['off-a', 'off-b', 'same']) await run(`group create ${name}`)
+      for (const group of 'ab') await run(`group create off-${group} --enable false --broker ${group}`)
+      if (isLater) await run('cluster upgrade --broker a --keeper a --yes')
+      assert.match(
+        await run(`cluster upgrade --yes${isLater ? ' --broker b' : ''}`),
+        /off-a differs in consumeEnable.*off-b differs in consumeEnable/s,
+      )
+      await cluster.settled()
+      assert.deepEqual([enabledAt('off-a'), enabledAt('off-b'), (await disputes()).length], ['b', 'a', 2])
+      await run('cluster resolve --all --from b --yes')
+      assert.deepEqual([enabledAt('off-a'), enabledAt('off-b'), await disputes()], ['ab', '', []])
+    })
 
   it('gives a lone group a catalogue only on request', async (t) => {
     const { cluster, run } = await separate(t, { a: 1 })

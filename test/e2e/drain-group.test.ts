@@ -110,7 +110,7 @@ describe('the drain of a broker group', { concurrency: true }, () => {
     const cluster = await JoinedCluster.start(t, { a: 1, b: 1 }, { kafkaListenPort: '0' })
     const { ok, refused, shares } = toolsOf(cluster)
     await ok('topic create orders --broker b --attributes +message.type=FIFO')
-    await refused('cluster drain-group b', /older ones: orders/)
+    await refused('cluster drain-group b', /drain of b is refused.*older ones: orders/)
     assert.match(
       await ok('cluster drain-group b --allow-reorder --dry-run'),
       /add queues on other groups for orders/,
@@ -126,6 +126,7 @@ describe('the drain of a broker group', { concurrency: true }, () => {
     )
     await cluster.stop('b')
     await refused('cluster remove-group b --yes', /lose all messages: orders, web%clicks.*sessions: shop/s)
+    await refused('cluster remove-group b --yes', /accept-loss: \(1\) b is not drained[^\\]*$/)
     await ok('cluster remove-group b --yes --accept-loss --wait')
     assert.deepEqual([shares('a'), cluster.broker('a').hosts.find('shop')?.name], [['a 6'], 'shop'])
     // its name is free for a new store

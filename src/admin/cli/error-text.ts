@@ -25,8 +25,8 @@ export function errorText(error: unknown, command: FailedCommand): string {
   return `${wholeMessageOf(error)}${hint === undefined ? '' : `\n  ${hint}`}`
 }
 
-/** An unconfirmed change of the catalogue has the response code of a refusal. */
-const UNCONFIRMED = /the change (is|may or may not be) recorded/
+/** An unconfirmed or disputed change of the catalogue has the response code of a refusal. */
+const OF_CATALOGUE = /the change (is|may or may not be) recorded|ternmq cluster resolve/
 
 /** The text of an error without hints for a terminal. It includes what the verb requires of the server. */
 export function reasonText(error: unknown, failed: FailedVerb | undefined): string {
@@ -126,7 +126,7 @@ function hintOfClient(error: ClientError, command: FailedCommand): string | unde
     return 'Check TERNMQ_ACCESS_KEY and TERNMQ_SECRET_KEY. A super user can list permissions with ternmq acl list.'
   // a wrong subject or action has its reason in the message
   if (code === 'invalidParameter' && verb.noun === 'acl') return undefined
-  if (verb.needs && verb.needsCodes.includes(code) && !UNCONFIRMED.test(message)) return verb.needs
+  if (verb.needs && verb.needsCodes.includes(code) && !OF_CATALOGUE.test(message)) return verb.needs
   return hints[code] ?? (error.retriable ? 'This can be temporary. Try again.' : undefined)
 }
 

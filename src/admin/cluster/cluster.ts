@@ -2,6 +2,7 @@ import { ClientError } from '../../client/client-error.ts'
 import { brokerNameOf, physicalQueues, topicRouteOf } from '../../client/cluster/topic-route.ts'
 import type { AdminRequest, Client } from '../../client/index.ts'
 import type { BrokerData } from '../../protocol/body/topic-route-data.ts'
+import { NAMESRV_WAITS } from '../../protocol/catalogue/status.ts'
 import { reasonIfIgnored } from '../../protocol/frame/ignored-change.ts'
 import type { RemotingCommand } from '../../protocol/frame/remoting-command.ts'
 import { requestCodeName } from '../../protocol/frame/request-code.ts'
@@ -95,7 +96,8 @@ export class Cluster implements Servers {
 
   /**
    * Sends requests to each NameServer of the client that delete what brokers have deleted already.
-   * So one that does not respond is no failure. Neither is a user who has rights only to what was deleted.
+   * So one that does not respond or waits for the catalogue is no failure.
+   * Neither is a user who has rights only to what was deleted.
    * @returns notes for the user about such NameServers
    * @throws ClientError if a NameServer fails otherwise, or if none responds
    */
@@ -109,7 +111,7 @@ export class Cluster implements Servers {
           return []
         } catch (error) {
           if (isSilence(error)) return [{ address, error }]
-          if (!isForbidden(error)) throw error
+          if (!isForbidden(error) && !isWaitingNamesrv(error)) throw error
           refusals.push(`NameServer ${address} was left out: ${error.message}`)
           return []
         }
@@ -279,6 +281,10 @@ function requestOf(code: number, fields: Fields, body: Buffer | undefined): Admi
 /** Whether a server cannot be reached. */
 export function isSilence(error: unknown): error is ClientError {
   return error instanceof ClientError && (error.code === 'connectionLost' || error.code === 'timeout')
+}
+
+function isWaitingNamesrv(error: unknown): error is ClientError {
+  return error instanceof ClientError && error.message.includes(NAMESRV_WAITS)
 }
 
 function isUnsupported(error: unknown): error is ClientError {

@@ -10,9 +10,16 @@ type Change = (
   title: string,
 ) => Promise<Output>
 
-export const createItem: Change = async (context, code, input, title) => {
+/** @param existing the result if the item is not new */
+export async function createItem(
+  context: VerbContext,
+  code: number,
+  input: BrokerChoice & Fields,
+  title: string,
+  existing = `${title} exists with these settings.`,
+): Promise<Output> {
   const { isNew } = await askHosts<{ isNew: boolean }>(context, code, input)
-  return done(`${title} ${isNew ? 'was created' : 'exists with these settings'}.`, { isNew })
+  return done(isNew ? `${title} was created.` : existing, { isNew })
 }
 
 /** @throws NothingDeletedError */

@@ -102,7 +102,7 @@ const deleteKv = deletion('namesrv', 'delete', {
 })
 
 const wipe = verb('namesrv', 'wipe-write', {
-  about: 'stop producers from sending to a broker, for example before it is stopped',
+  about: 'stop producers from sending to a broker for now; to retire it, use cluster drain-group',
   options: { broker },
   positional: ['broker'],
   destroys: (input) => input.broker,

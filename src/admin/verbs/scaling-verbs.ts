@@ -1,8 +1,14 @@
+import { messageOf } from '../../base/errors.ts'
+import { MACHINE_RUNS } from '../../protocol/catalogue/machines.ts'
 import { deletion } from '../deletion.ts'
 import { OPERATION_OPTIONS, startOperation } from '../operations/operation-start.ts'
 import { flag, integer, optionalInteger, required } from '../option.ts'
-import { type Verb, verb } from '../verb.ts'
+import { pause, type Verb, verb } from '../verb.ts'
 import { addGroup } from './add-group-verb.ts'
+
+/** The keeper notices that a machine has stopped only when its next poll is overdue. */
+const STOP_NOTICED_MS = 8000
+const RETRY_MS = 250
 
 const machine = required('machine', 'its machineName')
 
@@ -37,7 +43,18 @@ const forgetMachine = deletion('cluster', 'forget-machine', {
   isLossless: true,
   effect: ({ machine }) => `This deletes the machine ${machine} from the catalogue. Its files stay.`,
   isMissing: ({ message }) => message.includes('the cluster has no machine'),
-  run: (context, input) => startOperation(context, 'forget-machine', { ...input, wait: true }),
+  async run(context, input) {
+    const untilMs = context.clock.monoMs() + STOP_NOTICED_MS
+    for (;;) {
+      try {
+        return await startOperation(context, 'forget-machine', { ...input, wait: true })
+      } catch (error) {
+        if (!messageOf(error).includes(MACHINE_RUNS) || context.clock.monoMs() > untilMs) throw error
+      }
+      await pause(context, RETRY_MS)
+      context.signal.throwIfAborted()
+    }
+  },
 })
 
 const balance = verb('cluster', 'balance', {

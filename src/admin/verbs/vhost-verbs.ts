@@ -55,7 +55,10 @@ const create = verb('vhost', 'create', {
   async run(context, input) {
     const place = await placing(context, input, true)
     const title = `Virtual host ${input.vhost}${place.group ? ` on ${place.group}` : ''}`
-    return createItem(context, RequestCode.TERN_CREATE_VHOST, { ...input, ...place }, title)
+    const existing = place.group
+      ? `Virtual host ${input.vhost} is now on ${place.group}, with these settings.`
+      : undefined
+    return createItem(context, RequestCode.TERN_CREATE_VHOST, { ...input, ...place }, title, existing)
   },
 })
 

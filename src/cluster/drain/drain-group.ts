@@ -105,7 +105,8 @@ export class DrainGroup implements OperationType<Plan> {
         'Accept that with --allow-reorder. To keep the order, stop their producers until the backlog on all groups is consumed and the drain is done',
       ),
     ]
-    if (reasons.length > 0) throw new MqError('refused', `${group} is not drained. ${reasons.join('. ')}`)
+    if (reasons.length > 0)
+      throw new MqError('refused', `the drain of ${group} is refused. ${reasons.join('. ')}`)
   }
 
   async #advance(plan: Plan, isCancelled: boolean): Promise<Outcome> {

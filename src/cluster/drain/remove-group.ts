@@ -45,7 +45,7 @@ export class RemoveGroup implements OperationType<Plan> {
     if (losses.length > 0 && !options.flag('acceptLoss', false))
       throw new MqError(
         'refused',
-        `the removal of ${group} needs --accept-loss:\n${losses.map((line) => `- ${line}`).join('\n')}`,
+        `the removal of ${group} needs --accept-loss: ${losses.map((line, at) => `(${at + 1}) ${line}`).join('. ')}`,
       )
     return {
       title: `remove group ${group}`,

@@ -77,8 +77,14 @@ async function machinesOf(view: ClusterView, options: JsonFields): Promise<strin
       'invalidParameter',
       `a group needs 1 to ${MEMBERS_MAX} replicas, and a machine for each, got ${count} and ${named.length}`,
     )
-  const isLone = [...view.catalogue.all(MACHINES)].length === 1
+  const machineCount = [...view.catalogue.all(MACHINES)].length
+  const isLone = machineCount === 1
   const targets = targetsOf(view, await view.live(), count > 1 && !isLone)
+  if (machineCount === 0)
+    throw new MqError(
+      'refused',
+      'no machine of this cluster has a supervisor that could start brokers. Run ternmq start --join on one, or start a broker with a new brokerName and an empty store, which joins by itself',
+    )
   const usable = `Machines that can take one: ${targets.map(({ name }) => name).join(', ') || 'none'}`
   const unusable = named.find((machine) => !targets.some(({ name }) => name === machine))
   if (unusable !== undefined)
@@ -88,7 +94,7 @@ async function machinesOf(view: ClusterView, options: JsonFields): Promise<strin
   if (targets.length < count)
     throw new MqError(
       'refused',
-      `each broker needs its own running machine, and the group has ${count}. ${usable}`,
+      `each broker needs its own running machine, and the group needs ${count}. ${usable}`,
     )
   return new MemberPlanner(targets, placedGroupsOf(view)).place(count).map(({ name }) => name)
 }

@@ -1,6 +1,6 @@
 import { MqError } from '../../base/errors.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
-import { MACHINES } from '../../protocol/catalogue/machines.ts'
+import { MACHINE_RUNS, MACHINES } from '../../protocol/catalogue/machines.ts'
 import { machineLock } from '../../protocol/catalogue/operations.ts'
 import { WATCHERS } from '../../protocol/catalogue/watchers.ts'
 import { editMachine } from './assignments.ts'
@@ -53,7 +53,7 @@ export function forgetMachine(view: ClusterView): OperationType {
       const machine = view.catalogue.get(MACHINES, name)
       if (!machine) throw unknownMachine(view, name)
       if (live.machines.has(name))
-        throw new MqError('refused', `machine ${name} runs, and would register again. Stop it first`)
+        throw new MqError('refused', `machine ${name} ${MACHINE_RUNS}. Stop it first`)
       return {
         title: `forget machine ${name}`,
         plan: {},

@@ -2,6 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import type { Endpoint, Host } from '../../base/host.ts'
 import type { Turn } from '../../base/turn.ts'
 import type { NameServer } from '../../nameserver/name-server.ts'
+import { NAMESRV_WAITS } from '../../protocol/catalogue/status.ts'
 import type { HandlerFamily } from '../../protocol/frame/request.ts'
 import { ACCESS_KEY } from '../../protocol/frame/signature.ts'
 import { RemotingServer } from '../../remoting/remoting-server.ts'
@@ -97,7 +98,7 @@ function behindGate(next: Guard, { guard, host, users }: Parts): Guard {
       host.clock.after(0, () => connection.end())
       throw new MqError(
         'busy',
-        'this NameServer waits for the users of the catalogue. Start the brokers, or restart it with startWithoutCatalogue',
+        `${NAMESRV_WAITS}. Start the brokers, or restart it with startWithoutCatalogue`,
       )
     },
   }

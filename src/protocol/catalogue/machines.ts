@@ -2,6 +2,9 @@ import { endpointText } from '../../base/written/address.ts'
 import type { JsonFields } from '../json/json-fields.ts'
 import type { Kind } from './entry.ts'
 
+/** Part of the refusal to forget a machine. */
+export const MACHINE_RUNS = 'runs, and would register again'
+
 /** Distance between the ports of two slots. It leaves room for the VIP port, replication and other protocols. */
 export const PORT_DISTANCE = 10
 

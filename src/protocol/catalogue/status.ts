@@ -7,6 +7,8 @@ export const CATALOGUE_NAMESPACE = 'TERNMQ_CATALOGUE'
 /** Begins each refusal of a broker that has not caught up. */
 export const WAITS_FOR_CATALOGUE = 'this broker waits for the catalogue'
 
+export const NAMESRV_WAITS = 'this NameServer waits for the users of the catalogue'
+
 /** What one broker reports about itself, in or outside a catalogue. Unknown texts are empty. */
 export type CatalogueStatus = {
   readonly clusterName: string
