@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { MqError } from '../../base/errors.ts'
 import { RELEASE } from '../../base/release.ts'
+import { recordsIn } from '../../protocol/message/record-scan.ts'
 import { type FeedPoll, type OutboxBatch, POLL_FEEDS } from '../../protocol/peer/copy-calls.ts'
 import type { PeerCall } from '../../protocol/peer/peer-call.ts'
 import type { Outcome } from '../../store/test-kit/test-crash.ts'
@@ -18,6 +19,7 @@ class Pair {
   readonly far: TestBridge
   readonly bridges = new Map<Side, GroupBridge>()
   isCut = false
+  lastBatch: OutboxBatch | undefined
   /** Fails the calls to the last process of `far`. */
   readonly #aborts: ((error: Error) => void)[] = []
   #topics: Record<Side, SharedTopic> | undefined
@@ -79,6 +81,7 @@ class Pair {
   async #call<Call, Result>(kind: PeerCall<Call, Result>, call: Call): Promise<Result> {
     const far = this.bridges.get('far')
     if (this.isCut || !far) throw new MqError('busy', 'far has no leader')
+    if (!Object.is(kind, POLL_FEEDS)) this.lastBatch = call as OutboxBatch
     const result = Object.is(kind, POLL_FEEDS)
       ? far.source.poll(call as FeedPoll)
       : far.inbox.store(call as OutboxBatch)
@@ -231,6 +234,24 @@ describe('to the topics of other groups', () => {
       await assertStored(pair, sent)
     }
     assert.equal(counts.size, 4)
+  })
+
+  it('completes a batch whose offsets a promoted slave has used again, without a journal', async (t) => {
+    const pair = new Pair(t)
+    const { features } = pair.far.broker.store
+    features.adopt({ ...features.state, level: 1 })
+    const sent = publish(pair, 0)
+    await pair.pass()
+    const batch = pair.lastBatch ?? assert.fail()
+    const later = Buffer.from(batch.records)
+    for (const { bornHostAt, bornTimestampMs } of recordsIn(later))
+      later.writeBigInt64BE(BigInt(bornTimestampMs + 1), bornHostAt - 8)
+    for (const records of [later.subarray(0, later.readInt32BE(0)), later]) {
+      await pair.crash('far', 'kill')
+      await pair.pass(1)
+      await Promise.all([pair.bridges.get('far')?.inbox.store({ ...batch, records }), pair.pass()])
+    }
+    assert.deepEqual((await pair.stored()).flat().sort(), [...sent, ...sent].sort())
   })
 
   it('applies the limit of the topic, and drops the outbox of a deleted topic', async (t) => {

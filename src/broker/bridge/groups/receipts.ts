@@ -54,12 +54,14 @@ export async function completed(
 ): Promise<Receipt> {
   const { access, clock, scope, store, views } = parts
   const slices = new WorkSlices(clock)
-  let [last, bornMs] = [-1, receipt.bornMs]
+  let [last, lastAt, bornMs] = [-1, -1, receipt.bornMs]
   const note = (records: Buffer): void => {
     for (const record of recordsIn(records)) {
       const mark = readCopyMark(access.reader, record)
-      if (mark?.outbox === outbox)
-        [last, bornMs] = [Math.max(last, mark.offset), Math.max(bornMs, record.bornTimestampMs)]
+      if (mark?.outbox !== outbox) continue
+      bornMs = Math.max(bornMs, record.bornTimestampMs)
+      // the last copy need not have the highest offset: see `newCopies`
+      if (record.physicalOffset > lastAt) [last, lastAt] = [mark.offset, record.physicalOffset]
     }
   }
   for (const { end, from, queueId } of receipt.planned) {
