@@ -32,18 +32,22 @@ describe('Remains', () => {
     broker.topics.put(topicConfig('chats', { attributes }))
     broker.groups.put({ ...subscriptionGroupConfig('g'), attributes })
     await test.send({ topic: 'chats', properties: { [LITE_TOPIC_PROPERTY]: 'a' } })
+    const configs = new Map([['cleanup.policy', '']])
+    broker.definitions.writeTopics([{ config: topicConfig('ledger'), configs }])
+    await test.send({ topic: 'ledger' })
     const feed = { name: 'fed', id: idOf(broker.topics.require('fed')), sinceMs: 0, offsets: [0] }
     const remains = await clock.advanceUntilSettled(new Remains(broker).find(bridge, [feed]), 1000)
     assert.deepEqual(
       remains.map((sentence) => sentence.split('. ')[0]),
       [
-        'static or disputed topics: orders, idle, fed, chats',
+        'static or disputed topics: orders, idle, fed, chats, ledger',
         'backlog: 1 in orders for billing',
         'popped messages without an ack: 1 in orders for billing',
         'messages that no consumer group reads: 1 in idle',
         'retries: 1 in %RETRY%billing',
         'dead letters: 1 in %DLQ%billing',
         'backlog of lite topics: 1 in chats',
+        'messages that compaction or a long retention keeps after their consumption: 1 in ledger',
         'messages that bindings or sessions have not copied: 1 in fed',
         'half messages: 1',
         'retries and messages with a delay level: 1',

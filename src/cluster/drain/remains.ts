@@ -7,6 +7,7 @@ import type { Topic } from '../../broker/metadata/topic-table.ts'
 import { groupExists, isSubscribed, lagIn } from '../../broker/offsets/unread.ts'
 import { GroupReports } from '../../broker/reports/group-reports.ts'
 import { ParkedCount } from '../../broker/reports/parked-count.ts'
+import { keptMsOf } from '../../broker/retention/retention-rule.ts'
 import { TimerKind } from '../../broker/timer/index/timer-entry.ts'
 import { shareOf, TOPICS } from '../../protocol/catalogue/topics.ts'
 import { DOCTOR_TOPIC } from '../../protocol/model/change-scope.ts'
@@ -106,8 +107,8 @@ export class Remains {
 
   #keepsHistory(topic: string): boolean {
     const { policies, store } = this.#broker
-    const { isCompacted, retentionMs = 0 } = policies.of(topic)
-    return isCompacted || retentionMs > reservedMsOf(store.settings.retention)
+    const [policy, brokerMs] = [policies.of(topic), reservedMsOf(store.settings.retention)]
+    return policy.isCompacted || keptMsOf(policy, brokerMs) > brokerMs
   }
 
   #sizeOf(topic: string): number {
