@@ -33,6 +33,9 @@ export function startKafka(lab: Lab, machines: Machines): Promise<KafkaLoad> {
     'sasl.mechanism': 'PLAIN',
     'sasl.username': ROOT.accessKey,
     'sasl.password': ROOT.secretKey,
+    // with the defaults of 60 s, one request to a dead machine lasts until the transaction times out
+    'socket.timeout.ms': 15_000,
+    'transaction.timeout.ms': 180_000,
   }
   const args = [JSON.stringify(settings), String(REST_MS / 1000)]
   return KafkaLoad.startNumbers(lab, machines.addresses('kafkaListenPort').join(), args)
