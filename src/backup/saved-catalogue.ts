@@ -27,7 +27,8 @@ export function keeperIn(files: readonly OpenFile[]): string | undefined {
 export function markRestored(disk: Disk, rootDir: string): void {
   const [path, dir] = [`${rootDir}/${TABLE_PATH}`, JOURNAL_FOLDER.pathIn(rootDir)]
   const journals = journalsIn(disk, dir).flatMap((name) => readFile(disk, `${dir}/${name}`) ?? [])
-  const table = tableOf(readFile(disk, path) ?? readFile(disk, backupOf(path)), journals)
+  const saved = readFile(disk, path)
+  const table = (saved && tableOf(saved, journals)) ?? tableOf(readFile(disk, backupOf(path)), journals)
   if (!table || table.log.position.revision === 0) return
   table.isRestored = true
   dropCatalogue(disk, rootDir)

@@ -10,13 +10,12 @@ type Place = Pick<CatalogueStatus, 'address' | 'group'>
 /** How servers on different machines know each other if clients need no user: by their inner credentials, or else by haSecret. */
 export class PeerTrust {
   readonly #secret: string
-  /** Undefined if the connections sign, or without a secret. */
-  readonly #signer: RequestSigner | undefined
+  /** False if the connections sign, or without a secret. */
+  readonly #signs: boolean
 
   private constructor(haSecret: string, inner: RequestSigner | undefined) {
     this.#secret = inner?.credentials.secretKey ?? haSecret
-    if (!inner && haSecret !== '')
-      this.#signer = new RequestSigner({ accessKey: 'broker', secretKey: haSecret })
+    this.#signs = !inner && haSecret !== ''
   }
 
   /** @returns undefined with users, where the guard checks all requests */
@@ -30,18 +29,27 @@ export class PeerTrust {
   }
 
   signed(command: Omit<CommandParts, 'opaque'>): Omit<CommandParts, 'opaque'> {
-    return this.#signer
-      ? { ...command, extFields: this.#signer.signed(command.extFields, command.body) }
-      : command
+    if (!this.#signs) return command
+    const signer = new RequestSigner({ accessKey: 'broker', secretKey: this.#secretFor(command.code) })
+    return { ...command, extFields: signer.signed(command.extFields, command.body) }
   }
 
-  /** The access key can be any text. */
+  /** The access key can be any text. Tools sign with the secret itself. */
   isSigned({
     body,
+    code,
     fields: { [SIGNATURE]: given = '', ...fields },
-  }: Pick<Request, 'body' | 'fields'>): boolean {
-    const signer = new RequestSigner({ accessKey: fields[ACCESS_KEY] ?? '', secretKey: this.#secret })
-    return this.#secret !== '' && isProof(given, signer.signed(fields, body)[SIGNATURE] ?? '')
+  }: Pick<Request, 'body' | 'code' | 'fields'>): boolean {
+    const fits = (secretKey: string): boolean => {
+      const signer = new RequestSigner({ accessKey: fields[ACCESS_KEY] ?? '', secretKey })
+      return isProof(given, signer.signed(fields, body)[SIGNATURE] ?? '')
+    }
+    return this.#secret !== '' && (fits(this.#secretFor(code)) || fits(this.#secret))
+  }
+
+  /** RocketMQ's signature leaves out the code, so the receiver of a probe could send it on as another request. */
+  #secretFor(code: number): string {
+    return `${this.#secret} ${code}`
   }
 
   /** Anyone can register at a NameServer without users, so a broker proves that an address belongs to its group. */
