@@ -37,9 +37,9 @@ describe('the format of a store', () => {
 
   it('prevents an earlier version from opening the store, and names the required version', async () => {
     const disk = await stopped()
-    replaceFileSync(disk, PATH, Buffer.from('{"format":7,"neededVersion":"3.2.0"}'))
+    replaceFileSync(disk, PATH, Buffer.from('{"format":99,"neededVersion":"3.2.0"}'))
     const before = disk.listSync('/store')
-    const message = 'the store in /store has format 7, which needs TernMQ 3.2.0 or newer'
+    const message = 'the store in /store has format 99, which needs TernMQ 3.2.0 or newer'
     assert.throws(() => open(disk), { kind: 'storeTooNew', message })
     assert.throws(() => new StoreInspector({ disk }, '/store').inspect(), { kind: 'storeTooNew', message })
     assert.deepEqual(disk.listSync('/store'), before)
@@ -49,8 +49,11 @@ describe('the format of a store', () => {
     const disk = await stopped()
     replaceFileSync(disk, PATH, Buffer.from('\uFEFF{ "format": 1 }\r\n'))
     await open(disk).store.close()
-    replaceFileSync(disk, PATH, Buffer.from('{"format":7}'))
-    assert.throws(() => open(disk), { kind: 'storeTooNew', message: /format 7, which needs a newer TernMQ$/ })
+    replaceFileSync(disk, PATH, Buffer.from('{"format":99}'))
+    assert.throws(() => open(disk), {
+      kind: 'storeTooNew',
+      message: /format 99, which needs a newer TernMQ$/,
+    })
   })
 
   it('is not guessed if the file is damaged and has no twin', async () => {
