@@ -19,7 +19,7 @@ const ZSTD_VERSION_MIN = 7
  * @throws Refusal, MqError noPermission
  */
 export function admitted(parts: GatewayParts, sent: SentBatch): AdmittedBatch {
-  const { policies, settings } = parts.broker
+  const { policies, settings, topics } = parts.broker
   const { bytes, index, owner, topicName } = sent
   if (!owner.call.mayUseTopic(topicName, PUB))
     throw new MqError('noPermission', `the user has no permission to send to topic ${topicName}`)
@@ -33,6 +33,7 @@ export function admitted(parts: GatewayParts, sent: SentBatch): AdmittedBatch {
       'noPermission',
       `topic ${topicName} is not writable: see its perm, and brokerPermission`,
     )
+  topics.closure?.admit(topic)
   const policy = policies.of(topic.name)
   checkBatchBytes(parts, policy, bytes.length)
   const header = readBatch(bytes)

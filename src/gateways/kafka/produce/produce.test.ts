@@ -196,6 +196,12 @@ describe('Produce', () => {
     assert.equal(await codeOf('SCHEDULE_TOPIC_XXXX', 0), ErrorCode.INVALID_TOPIC_EXCEPTION)
     assert.equal(await codeOf('closed', 0), ErrorCode.TOPIC_AUTHORIZATION_FAILED)
     assert.equal(await codeOf('orders', 0, 2), ErrorCode.INVALID_REQUIRED_ACKS)
+    const refuse = (): void => {
+      throw new MqError('noPermission', 'the group is drained')
+    }
+    broker.topics.closure = { closes: () => true, admit: refuse }
+    assert.equal(await codeOf('orders', 0), ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+    broker.topics.closure = undefined
     kafka.cluster.isLeader = false
     assert.equal(await codeOf('orders', 0), ErrorCode.NOT_LEADER_OR_FOLLOWER)
     assert.equal(broker.counters.put, 0)
