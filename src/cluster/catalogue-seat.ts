@@ -65,6 +65,10 @@ export class CatalogueSeat implements Seat {
     return this.#config.values
   }
 
+  get storedSettings(): object {
+    return this.#config.stored
+  }
+
   get isLeader(): boolean {
     return this.isOpen && !this.scope.isClosed && this.cluster.role === 'leader'
   }

@@ -65,9 +65,16 @@ async function membersAt({ cli }: TestMachine): Promise<string[]> {
 
 describe('a cluster of real machines', () => {
   it('moves all members of the keeper, also its preferred leader, while a client sends', async (t) => {
-    const [first] = await machinesOf(t, 2, '--shards', '1', '--replicas', '2', 'preferredLeaderId=n0')
+    const settings = ['preferredLeaderId=n0', 'fileReservedTime=720']
+    const [first] = await machinesOf(t, 2, '--shards', '1', '--replicas', '2', ...settings)
+    await eventually(async () => {
+      const { error } = await first.cli.run('cluster', 'drain-machine', 'm0', '--dry-run')
+      assert.match(error, /for 720 h, but machine m\d would delete them after 72 h/)
+    })
+    await eventually(() => first.run('broker set fileReservedTime 720 --broker broker-a-0'))
     await underSends(first, () => first.operate('drain-machine m0 --wait'))
     assert.deepEqual(await membersAt(first), ['n2', 'n3'])
+    assert.match(await first.run('broker config --broker broker-a-0'), /fileReservedTime\W+720/)
   })
 
   it('has all routes at each NameServer, also after the first machine is gone [sweep]', async (t) => {

@@ -20,6 +20,8 @@ export interface Seat {
   readonly cluster: Cluster
   readonly directory: UserDirectory
   readonly settings: ClusterSettings
+  /** See `ClusterConfig.stored`. */
+  readonly storedSettings: object
   /** Closes when the broker begins to stop. */
   readonly scope: Scope
   readonly peers: SurveyParts

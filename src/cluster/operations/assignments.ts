@@ -25,6 +25,20 @@ export function startProblem({ catalogue }: ClusterView, live: Live, place: Plac
   return problem ? `machine ${place.machine} cannot start ${place.name || place.group}: ${problem}` : ''
 }
 
+/**
+ * Why a machine would delete messages that a group still keeps. Empty otherwise.
+ * @param groupHours see `GroupReport.reservedHours`
+ */
+export function retentionProblem(
+  catalogue: Pick<Draft, 'get'>,
+  { group, machine }: Omit<Place, 'name'>,
+  groupHours = 0,
+): string {
+  const hours = catalogue.get(MACHINES, machine)?.reservedHours ?? groupHours
+  if (hours >= groupHours) return ''
+  return `${group} keeps messages for ${groupHours} h, but machine ${machine} would delete them after ${hours} h. Restart it with a higher fileReservedTime, or run: ternmq broker set fileReservedTime ${groupHours} --broker ${group}`
+}
+
 /** @throws MqError refused unless the machine takes members */
 export function activeMachine(catalogue: Pick<Draft, 'get'>, name: string): Machine {
   const machine = catalogue.get(MACHINES, name)

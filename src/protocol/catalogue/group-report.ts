@@ -28,6 +28,8 @@ export interface GroupState {
 /** What operations must know about a Raft group. */
 export interface GroupReport extends GroupState {
   readonly traits: GroupTraits
+  /** The leader's `fileReservedTime`. Undefined if it was set at run time, because new members copy that. */
+  readonly reservedHours?: number | undefined
   /** Bytes that the new member must still copy. Without one, the size of the leader's messages. */
   readonly bytesLeft: number
   /** The new members of moves whose cancellation has reached this leader. */
@@ -48,6 +50,7 @@ export const GROUP_REPORT: PeerCall<undefined, GroupReport> = {
       preferred: fields.texts('preferred'),
       members: fields.objects('members', readMember),
       traits: readTraits(fields.object('traits')),
+      reservedHours: fields.optionalInteger('reservedHours'),
       bytesLeft: fields.integer('bytesLeft'),
       cancelled: fields.texts('cancelled'),
       waitsFor: fields.text('waitsFor'),

@@ -45,6 +45,8 @@ export type Machine = {
   readonly peerPort: number
   /** Its NameServer, with which all joined brokers register. */
   readonly namesrvAddr?: string | undefined
+  /** Its `fileReservedTime`, which new members get. */
+  readonly reservedHours?: number | undefined
   readonly state: 'active' | 'draining'
   readonly lastSerial: number
   readonly members: readonly Assignment[]
@@ -60,6 +62,7 @@ export const MACHINES: Kind<Machine> = {
     host: fields.text('host'),
     peerPort: fields.int32('peerPort'),
     namesrvAddr: fields.optionalText('namesrvAddr'),
+    reservedHours: fields.optionalInteger('reservedHours'),
     state: fields.word('state', ['active', 'draining']),
     lastSerial: fields.integer('lastSerial'),
     members: fields.objects('members', readAssignment),

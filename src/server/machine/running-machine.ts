@@ -150,8 +150,9 @@ export class RunningMachine implements MemberRunner {
     this.#link = catalogue
     const port = servers().system.namesrvEndpoint?.port
     const namesrvAddr = port ? endpointText({ host: this.#ports.site.host, port }) : undefined
+    const site = { ...this.#ports.site, namesrvAddr, reservedHours: this.#config.fileReservedTime }
     this.#agent = new MachineAgent(
-      { host, catalogue, site: { ...this.#ports.site, namesrvAddr }, folders: this.#folders, runner: this },
+      { host, catalogue, site, folders: this.#folders, runner: this },
       this.#state,
     )
     catalogue.open(servers().system)

@@ -4,13 +4,16 @@ import { sizeText } from '../../../base/written/amounts.ts'
 import { GROUPS } from '../../../protocol/catalogue/groups.ts'
 import { groupLock, machineLock } from '../../../protocol/catalogue/operations.ts'
 import type { JsonFields } from '../../../protocol/json/json-fields.ts'
-import { assignmentAt } from '../assignments.ts'
+import { assignmentAt, retentionProblem } from '../assignments.ts'
 import type { ClusterView, Reports } from '../cluster-view.ts'
 import type { Proposal } from '../operation-type.ts'
 import type { PlannedMove } from '../planner/member-planner.ts'
 import { type Move, type MovePlan, recordedMoves } from './move-plan.ts'
 
-/** Names the new members. Their numbers are above those of all members that may still run. */
+/**
+ * Names the new members. Their numbers are above those of all members that may still run.
+ * @throws MqError refused
+ */
 export function memberMoves(
   { catalogue }: ClusterView,
   planned: readonly PlannedMove[],
@@ -20,6 +23,8 @@ export function memberMoves(
   const numbers = new Map<string, number>()
   return planned.map(({ group, member: { machine, name }, target }) => {
     const report = reports.get(group)
+    const problem = retentionProblem(catalogue, { group, machine: target.name }, report?.reservedHours)
+    if (problem) throw new MqError('refused', problem)
     const known = [
       catalogue.get(GROUPS, group)?.members,
       report?.members,

@@ -22,7 +22,9 @@ export function moveMembers(own: Participant, scope: Scope): void {
   const traits = { brokerClusterName, dLegerGroup, mappedFileSizeCommitLog, isFirst: true }
   const report = async (): Promise<GroupReport> => {
     const bytesLeft = Math.max(storedBytesOf(broker) - (await storedBytesAt(own, mover.newMember)), 0)
-    return { ...mover.report(), traits, bytesLeft }
+    const isCopied = 'fileReservedTime' in seat.storedSettings
+    const reservedHours = isCopied ? undefined : broker.store.settings.retention.fileReservedHours
+    return { ...mover.report(), traits, bytesLeft, reservedHours }
   }
   scope.onClose(cluster.calls.serve(GROUP_REPORT, report))
   scope.every(TICK_MS, () => mover.tick())
