@@ -78,6 +78,19 @@ describe('the directory of virtual hosts', () => {
     assert.ok(of('b').hosts.get('idle').exchanges.find('x'))
   })
 
+  it('reports the deletion of a local host unless another group has its name', async () => {
+    const { change, of, put, test } = await setUp()
+    const deleted: string[] = []
+    of('b').hostDirectory.onDeleted((name) => deleted.push(name))
+    await put('a', 'recorded')
+    for (const [name, groups] of Object.entries({ recorded: ['b'], both: ['a', 'b'], lone: ['b'] })) {
+      await change((draft) => draft.set(DISPUTES, `vhost:${name}`, { groups }))
+      of('b').hosts.put(name)
+      assert.ok(await test.run(of('b').hostDirectory.delete(name)))
+    }
+    assert.deepEqual(deleted, ['lone'])
+  })
+
   it('keeps the queues of a disputed name, also at a group that has lost the dispute', async () => {
     const { addQueue, change, hostsOf, of, put, test } = await setUp()
     await put('a', 'x')

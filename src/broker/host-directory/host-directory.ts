@@ -106,8 +106,9 @@ export class HostDirectory {
       before && name === DEFAULT_HOST ? { id: this.#section.newId(), group: before.group } : undefined
     const isOwn = this.#isOwn(name)
     const existed = isOwn ? await hosts.delete(name) : !(await this.#record(name, remove))
-    if (existed && !(isOwn && catalogue.isJoined))
-      for (const listener of this.#deletionListeners) await listener(name)
+    const isShared =
+      isOwn && catalogue.isJoined && [...this.others().values()].some((names) => names.has(name))
+    if (existed && !isShared) for (const listener of this.#deletionListeners) await listener(name)
     return existed
   }
 
