@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { GROUPS } from '#ternmq/protocol/catalogue/groups.ts'
+import { OPERATIONS } from '#ternmq/protocol/catalogue/operations.ts'
 import { TOPICS } from '#ternmq/protocol/catalogue/topics.ts'
 import { eventually, until } from '../harness/eventually.ts'
 import { JoinedCluster } from '../harness/joined-cluster.ts'
@@ -57,6 +58,31 @@ describe('the drain of a broker group', { concurrency: true }, () => {
     await eventually(() => refused('cluster drain-group b', /no other broker group/))
     await ok('cluster remove-group a --yes --wait')
     assert.deepEqual([shares('b'), cluster.broker('b').catalogue.get(GROUPS, 'a')], [['b 6'], undefined])
+  })
+
+  it('waits for a consumer group that only another group knows, and counts again at the removal', async (t) => {
+    const cluster = await JoinedCluster.start(t, { a: 1, b: 1 })
+    const { ok, waitsFor } = toolsOf(cluster)
+    const [a, b] = [cluster.broker('a'), cluster.broker('b')]
+    await ok('topic create orders --broker b --queues 1')
+    await ok('message send orders text')
+    await ok('topic create orders --broker a --queues 1')
+    for (const group of ['billing', 'audit']) await ok(`group create ${group}`)
+    b.offsets.of('billing', 'orders').commit(0, 1)
+    a.offsets.of('audit', 'orders').commit(0, 0)
+    await ok('cluster drain-group b --grace 0')
+    await waitsFor(/backlog: 1 in orders for audit/)
+    b.offsets.of('audit', 'orders').commit(0, 1)
+    await ok('cluster wait 1')
+    // a backlog appears between the plan and its first step
+    a.catalogue.watch(OPERATIONS, (id) => {
+      if (id === '2') b.offsets.of('audit', 'orders').commit(0, 0)
+    })
+    await ok('cluster remove-group b --yes')
+    await waitsFor(/removal waits.*backlog: 1 in orders for audit/)
+    await ok('cluster drain-group b --undo --wait')
+    b.offsets.of('audit', 'orders').commit(0, 1)
+    await waitsFor(/removal waits.*b is not drained/)
   })
 
   it('is undone by a cancellation', async (t) => {

@@ -122,6 +122,7 @@ export class DrainGroup implements OperationType<Plan> {
       phase === 'announce' && substitutes.all.length > 0 ? sinceMs + graceMs - host.clock.nowMs() : 0
     if (leftMs > 0) return { waitsFor: [`consumers get ${graceMs / 1000} s to find the new queues`] }
     await substitutes.addReaders()
+    if (phase === 'close') await this.#view.gatherReaders(group)
     return {
       plan: {
         ...plan,
@@ -151,6 +152,8 @@ export class DrainGroup implements OperationType<Plan> {
 
   async #undo({ group, phase }: Plan): Promise<Outcome> {
     const reopen = (draft: Draft): void => {
+      // a group that was removed meanwhile stays closed
+      if (!draft.get(GROUPS, group)) return
       setState(draft, group, 'active')
       draft.delete(CLOSED_GROUPS, group)
     }

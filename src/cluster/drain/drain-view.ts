@@ -3,7 +3,13 @@ import { WorkSlices } from '../../base/work-slices.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { Draft } from '../../broker/catalogue/section.ts'
 import { DISPUTES, disputeKey } from '../../protocol/catalogue/disputes.ts'
-import { type DrainOrder, GET_COPIES, GET_REMAINS } from '../../protocol/catalogue/drain-orders.ts'
+import {
+  ADD_READERS,
+  type DrainOrder,
+  GET_COPIES,
+  GET_READERS,
+  GET_REMAINS,
+} from '../../protocol/catalogue/drain-orders.ts'
 import { GROUPS, type GroupEntry } from '../../protocol/catalogue/groups.ts'
 import { DEFAULT_HOST, groupOfHost } from '../../protocol/catalogue/hosts.ts'
 import { shareOf, TOPICS, type TopicEntry } from '../../protocol/catalogue/topics.ts'
@@ -110,6 +116,24 @@ export class DrainView {
       if (slices.isDue()) await slices.pause()
     }
     return found
+  }
+
+  /** See `ADD_READERS`. */
+  async copyReaders(from: string, to: string, topics: readonly string[]): Promise<void> {
+    for (let at = 0; at < topics.length; at += BATCH_COUNT) {
+      const readers = await this.ask(from, GET_READERS, { topics: topics.slice(at, at + BATCH_COUNT) })
+      await this.ask(to, ADD_READERS, readers)
+    }
+  }
+
+  /** Makes a group's messages wait also for the consumer groups that only the other groups of their topics know. */
+  async gatherReaders(group: string): Promise<void> {
+    const shared = new Map<string, string[]>()
+    for (const topic of await this.topicsOn(group, ({ shares }) => shares.length > 1))
+      for (const share of this.catalogue.get(TOPICS, topic)?.shares ?? [])
+        if (!shared.get(share.group)?.push(topic)) shared.set(share.group, [topic])
+    for (const [other, topics] of shared)
+      if (this.catalogue.get(GROUPS, other)?.state === 'active') await this.copyReaders(other, group, topics)
   }
 
   /** See `GET_REMAINS`. Messages leave outboxes for the group, so those are counted first. */

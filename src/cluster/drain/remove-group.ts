@@ -19,6 +19,7 @@ import { Substitutes } from './substitutes.ts'
 
 interface Plan {
   readonly group: string
+  readonly acceptsLoss: boolean
 }
 
 type Edit = (draft: Draft) => void
@@ -33,7 +34,7 @@ export class RemoveGroup implements OperationType<Plan> {
   }
 
   readPlan(fields: JsonFields): Plan {
-    return { group: fields.text('group') }
+    return { group: fields.text('group'), acceptsLoss: fields.flag('acceptsLoss', false) }
   }
 
   async propose(options: JsonFields): Promise<Proposal<Plan>> {
@@ -42,14 +43,15 @@ export class RemoveGroup implements OperationType<Plan> {
     const keeper = await view.nextKeeper(group)
     const first = nextFirstGroup(view.catalogue, group)
     const losses = await this.#lossesOf(group, state)
-    if (losses.length > 0 && !options.flag('acceptLoss', false))
+    const acceptsLoss = options.flag('acceptLoss', false)
+    if (losses.length > 0 && !acceptsLoss)
       throw new MqError(
         'refused',
         `the removal of ${group} needs --accept-loss: ${losses.map((line, at) => `(${at + 1}) ${line}`).join('. ')}`,
       )
     return {
       title: `remove group ${group}`,
-      plan: { group },
+      plan: { group, acceptsLoss },
       changes: [groupLock(group)],
       steps: [
         ...(group === view.catalogue.group ? [`hand the catalogue to ${keeper}`] : []),
@@ -64,12 +66,12 @@ export class RemoveGroup implements OperationType<Plan> {
     }
   }
 
-  async step({ group }: Plan, isCancelled: boolean): Promise<Step<Plan>> {
+  async step(plan: Plan, isCancelled: boolean): Promise<Step<Plan>> {
+    const { group } = plan
     const isListed = this.#view.catalogue.get(GROUPS, group) !== undefined
     const progress = { doneCount: Number(!isListed), totalCount: 2, waitsFor: [] }
     if (isListed && isCancelled) return { progress, end: 'cancelled' }
-    if (isListed)
-      return { progress, edit: (await this.#view.handOver(group)) ?? ((draft) => this.#leave(draft, group)) }
+    if (isListed) return { progress, edit: await this.#leaving(plan) }
     const substitutes = new Substitutes(this.#view, group)
     const edit =
       (await substitutes.adding()) ??
@@ -79,6 +81,21 @@ export class RemoveGroup implements OperationType<Plan> {
     if (edit) return { progress, edit }
     // a new group can get the name
     return { progress, end: 'done', edit: (draft) => draft.delete(CLOSED_GROUPS, group) }
+  }
+
+  /** Counts again: since the plan, messages may have arrived, or the drain may have been undone. */
+  async #leaving({ acceptsLoss, group }: Plan): Promise<Edit> {
+    const view = this.#view
+    const losses = acceptsLoss ? [] : await this.#lossesOf(group, view.entryOf(group).state)
+    if (losses.length > 0)
+      throw new MqError('refused', `the removal waits, and can be cancelled: ${losses.join('. ')}`)
+    const handOver = await view.handOver(group)
+    return (draft) => {
+      if (!acceptsLoss && draft.get(GROUPS, group)?.state !== 'drained')
+        throw new MqError('refused', `the drain of ${group} was undone`)
+      if (handOver) handOver(draft)
+      else this.#leave(draft, group)
+    }
   }
 
   async #lossesOf(group: string, state: GroupEntry['state']): Promise<string[]> {

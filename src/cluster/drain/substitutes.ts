@@ -1,5 +1,4 @@
 import type { Draft } from '../../broker/catalogue/section.ts'
-import { ADD_READERS, GET_READERS } from '../../protocol/catalogue/drain-orders.ts'
 import { SUBSTITUTES, type Substitute } from '../../protocol/catalogue/drains.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import { type Share, shareOf, TOPICS, type TopicEntry } from '../../protocol/catalogue/topics.ts'
@@ -70,12 +69,7 @@ export class Substitutes {
     const { all } = this
     for (const group of new Set(all.map(({ to }) => to))) {
       const topics = all.flatMap(({ to, topic }) => (to === group ? topic : []))
-      while (topics.length > 0)
-        await this.#view.ask(
-          group,
-          ADD_READERS,
-          await this.#view.ask(this.#group, GET_READERS, { topics: topics.splice(0, BATCH_COUNT) }),
-        )
+      await this.#view.copyReaders(this.#group, group, topics)
     }
   }
 
