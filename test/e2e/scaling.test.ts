@@ -69,12 +69,32 @@ describe('a cluster of real machines', () => {
     const [first] = await machinesOf(t, 2, '--shards', '1', '--replicas', '2', ...settings)
     await eventually(async () => {
       const { error } = await first.cli.run('cluster', 'drain-machine', 'm0', '--dry-run')
-      assert.match(error, /for 720 h, but machine m\d would delete them after 72 h/)
+      assert.match(error, /with fileReservedTime=72, .* with fileReservedTime=720/)
     })
     await eventually(() => first.run('broker set fileReservedTime 720 --broker broker-a-0'))
+    const added = await first.cli.run('cluster', 'add-group', '--machines', 'm1')
+    assert.match(added.error, /m1 starts brokers with fileReservedTime=72,/)
     await underSends(first, () => first.operate('drain-machine m0 --wait'))
     assert.deepEqual(await membersAt(first), ['n2', 'n3'])
     assert.match(await first.run('broker config --broker broker-a-0'), /fileReservedTime\W+720/)
+  })
+
+  it('compares what a new broker would get from its machine [sweep]', async (t) => {
+    const [first] = await machinesOf(t, 0)
+    await first.run('cluster upgrade --keeper broker-a --yes')
+    await first.operate('add-group b --replicas 2 --wait')
+    for (const group of ['broker-a', 'b'])
+      await first.run(`broker set fileReservedTime 720 --broker ${group}`)
+    await first.stop()
+    await first.start(...SETTINGS, 'machineName=m0')
+    const refuses = (reason: RegExp, ...words: string[]): Promise<void> =>
+      eventually(async () =>
+        assert.match((await first.cli.run('cluster', ...words, '--dry-run')).error, reason),
+      )
+    const other = await TestMachine.create(t)
+    await other.start('--join', '-n', first.namesrv, ...SETTINGS, 'machineName=m1', 'fileReservedTime=24')
+    await refuses(/m1 starts brokers with fileReservedTime=24,/, 'balance', '--members')
+    await refuses(/m0 starts brokers with fileReservedTime=72,/, 'add-group', '--machines', 'm0')
   })
 
   it('has all routes at each NameServer, also after the first machine is gone [sweep]', async (t) => {

@@ -6,7 +6,7 @@ import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import { freeSlot, MACHINES, peerAddressOf, withMember } from '../../protocol/catalogue/machines.ts'
 import { groupLock, machineLock } from '../../protocol/catalogue/operations.ts'
 import type { JsonFields } from '../../protocol/json/json-fields.ts'
-import { activeMachine, type Place, reassign, startProblem } from './assignments.ts'
+import { activeMachine, type Place, reassign, safeguardProblem, startProblem } from './assignments.ts'
 import { type ClusterView, placedGroupsOf, targetsOf } from './cluster-view.ts'
 import type { OperationType, Proposal, Step } from './operation-type.ts'
 import { MemberPlanner } from './planner/member-planner.ts'
@@ -32,6 +32,11 @@ export function addGroup(view: ClusterView): OperationType<Plan> {
 async function propose(view: ClusterView, options: JsonFields): Promise<Proposal<Plan>> {
   const plan = { group: nameOf(view, options), machines: await machinesOf(view, options) }
   const { group, machines } = plan
+  const wanted = { safeguards: view.safeguards() }
+  for (const machine of machines) {
+    const problem = safeguardProblem(view.catalogue, { group: view.catalogue.group, machine }, wanted)
+    if (problem) throw new MqError('refused', problem)
+  }
   return {
     title: `add group ${group}`,
     plan,

@@ -1,6 +1,8 @@
 import { MqError } from '../../base/errors.ts'
 import type { Draft } from '../../broker/catalogue/section.ts'
+import type { GroupReport } from '../../protocol/catalogue/group-report.ts'
 import { type Assignment, MACHINES, type Machine } from '../../protocol/catalogue/machines.ts'
+import { type Safeguards, weakerSafeguards } from '../../protocol/catalogue/safeguards.ts'
 import type { ClusterView, Live } from './cluster-view.ts'
 
 /** A member on a machine. */
@@ -25,18 +27,18 @@ export function startProblem({ catalogue }: ClusterView, live: Live, place: Plac
   return problem ? `machine ${place.machine} cannot start ${place.name || place.group}: ${problem}` : ''
 }
 
-/**
- * Why a machine would delete messages that a group still keeps. Empty otherwise.
- * @param groupHours see `GroupReport.reservedHours`
- */
-export function retentionProblem(
+/** Why a broker on a machine would be less safe than the leader of a group. Empty otherwise. */
+export function safeguardProblem(
   catalogue: Pick<Draft, 'get'>,
   { group, machine }: Omit<Place, 'name'>,
-  groupHours = 0,
+  { copied, safeguards: wanted = {} }: Pick<GroupReport, 'copied' | 'safeguards'> = {},
 ): string {
-  const hours = catalogue.get(MACHINES, machine)?.reservedHours ?? groupHours
-  if (hours >= groupHours) return ''
-  return `${group} keeps messages for ${groupHours} h, but machine ${machine} would delete them after ${hours} h. Restart it with a higher fileReservedTime, or run: ternmq broker set fileReservedTime ${groupHours} --broker ${group}`
+  const target = catalogue.get(MACHINES, machine)
+  const offered = { ...target?.safeguards, ...copied, ...target?.overrides }
+  const names = weakerSafeguards(offered, wanted)
+  if (names.length === 0) return ''
+  const textOf = (values: Safeguards): string => names.map((name) => `${name}=${values[name]}`).join(' ')
+  return `machine ${machine} starts brokers with ${textOf(offered)}, which is less safe than the settings of ${group}. Restart the machine with ${textOf(wanted)}`
 }
 
 /** @throws MqError refused unless the machine takes members */

@@ -4,6 +4,7 @@ import type { Catalogue } from '../../broker/catalogue/catalogue.ts'
 import { type GroupReport, seatIn } from '../../protocol/catalogue/group-report.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import { type GroupTraits, MACHINES } from '../../protocol/catalogue/machines.ts'
+import type { Safeguards } from '../../protocol/catalogue/safeguards.ts'
 import type { PlacedGroup, Target } from './planner/member-planner.ts'
 
 /** The names of those that are in contact with the keeper. */
@@ -17,6 +18,8 @@ export interface ClusterView {
   readonly catalogue: Pick<Catalogue, 'all' | 'get' | 'group'>
   /** For a new group. */
   readonly traits: GroupTraits
+  /** The keeper's present ones, which a new group must reach. */
+  safeguards(): Safeguards
   /** Whether the catalogue has an entry or a tombstone for this name. */
   wasGroup(name: string): boolean
   live(): Promise<Live>

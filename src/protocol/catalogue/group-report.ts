@@ -3,6 +3,7 @@ import { RequestCode } from '../frame/request-code.ts'
 import { JsonFields } from '../json/json-fields.ts'
 import type { PeerCall } from '../peer/peer-call.ts'
 import { type GroupTraits, readTraits } from './machines.ts'
+import { readSafeguards, type Safeguards } from './safeguards.ts'
 
 /** A member that is in the roster, or is connected to the leader. */
 export interface ReportedMember {
@@ -28,8 +29,10 @@ export interface GroupState {
 /** What operations must know about a Raft group. */
 export interface GroupReport extends GroupState {
   readonly traits: GroupTraits
-  /** The leader's `fileReservedTime`. Undefined if it was set at run time, because new members copy that. */
-  readonly reservedHours?: number | undefined
+  /** The leader's present ones. */
+  readonly safeguards?: Safeguards | undefined
+  /** Those that were set at run time, which new members copy. */
+  readonly copied?: Safeguards | undefined
   /** Bytes that the new member must still copy. Without one, the size of the leader's messages. */
   readonly bytesLeft: number
   /** The new members of moves whose cancellation has reached this leader. */
@@ -50,7 +53,8 @@ export const GROUP_REPORT: PeerCall<undefined, GroupReport> = {
       preferred: fields.texts('preferred'),
       members: fields.objects('members', readMember),
       traits: readTraits(fields.object('traits')),
-      reservedHours: fields.optionalInteger('reservedHours'),
+      safeguards: readSafeguards(fields, 'safeguards'),
+      copied: readSafeguards(fields, 'copied'),
       bytesLeft: fields.integer('bytesLeft'),
       cancelled: fields.texts('cancelled'),
       waitsFor: fields.text('waitsFor'),

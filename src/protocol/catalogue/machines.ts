@@ -1,6 +1,7 @@
 import { endpointText } from '../../base/written/address.ts'
 import type { JsonFields } from '../json/json-fields.ts'
 import type { Kind } from './entry.ts'
+import { readSafeguards, type Safeguards } from './safeguards.ts'
 
 /** Part of the refusal to forget a machine. */
 export const MACHINE_RUNS = 'runs, and would register again'
@@ -45,8 +46,10 @@ export type Machine = {
   readonly peerPort: number
   /** Its NameServer, with which all joined brokers register. */
   readonly namesrvAddr?: string | undefined
-  /** Its `fileReservedTime`, which new members get. */
-  readonly reservedHours?: number | undefined
+  /** What its new members start with. */
+  readonly safeguards?: Safeguards | undefined
+  /** Those from flags and variables. At each start, they override what was set at run time. */
+  readonly overrides?: Safeguards | undefined
   readonly state: 'active' | 'draining'
   readonly lastSerial: number
   readonly members: readonly Assignment[]
@@ -62,7 +65,8 @@ export const MACHINES: Kind<Machine> = {
     host: fields.text('host'),
     peerPort: fields.int32('peerPort'),
     namesrvAddr: fields.optionalText('namesrvAddr'),
-    reservedHours: fields.optionalInteger('reservedHours'),
+    safeguards: readSafeguards(fields, 'safeguards'),
+    overrides: readSafeguards(fields, 'overrides'),
     state: fields.word('state', ['active', 'draining']),
     lastSerial: fields.integer('lastSerial'),
     members: fields.objects('members', readAssignment),

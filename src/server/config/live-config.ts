@@ -194,6 +194,12 @@ export class LiveConfig {
     return wasGiven
   }
 
+  /** `values` without the changes at run time. */
+  get givenValues(): object {
+    const changed = namesOf(this.table).filter((name) => name in this.#changed)
+    return { ...this.values, ...Object.fromEntries(changed.map((name) => [name, this.#unchanged(name)])) }
+  }
+
   /** All changes at run time, as in their file. */
   get stored(): object {
     return storedSettings(this.#changed, this.#unused)

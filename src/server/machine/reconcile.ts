@@ -8,7 +8,7 @@ import { type IsEmpty, withPlaced } from './member-places.ts'
 import { recordedPeers } from './peer-lists.ts'
 
 /** What a machine states about itself. */
-export type Site = Pick<Machine, 'host' | 'namesrvAddr' | 'peerPort' | 'reservedHours' | 'zone'>
+export type Site = Pick<Machine, 'host' | 'namesrvAddr' | 'overrides' | 'peerPort' | 'safeguards' | 'zone'>
 
 /**
  * Applies the changes of a machine's entry since the version that it has seen. Changes by the command line stay.
@@ -93,7 +93,8 @@ export function entryOf(
   }
   return {
     namesrvAddr: undefined,
-    reservedHours: undefined,
+    safeguards: undefined,
+    overrides: undefined,
     ...site,
     state: entry?.state ?? 'active',
     lastSerial: members.reduce((last, { serial }) => Math.max(last, serial), entry?.lastSerial ?? 0),

@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { Host } from '../../base/host.ts'
 import { waitUntil } from '../../base/wait-until.ts'
 import { endpointText } from '../../base/written/address.ts'
+import { safeguardsOf } from '../../protocol/catalogue/safeguards.ts'
 import { CATALOGUE_NAMESPACE } from '../../protocol/catalogue/status.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import type { CommandLine } from '../config/load-config.ts'
@@ -143,14 +144,23 @@ export class RunningMachine implements MemberRunner {
   /** Called when the machine is known to be in a catalogue. */
   follow(): void {
     if (this.#agent || this.#isStopped) return
-    const { host, servers } = this.#parts
+    const { config, host, servers } = this.#parts
     const catalogue = new MachineLink(this.#state.name, this.#config.brokerClusterName, () =>
       this.#agent?.changed(),
     )
     this.#link = catalogue
     const port = servers().system.namesrvEndpoint?.port
     const namesrvAddr = port ? endpointText({ host: this.#ports.site.host, port }) : undefined
-    const site = { ...this.#ports.site, namesrvAddr, reservedHours: this.#config.fileReservedTime }
+    const safeguards = safeguardsOf(config.givenValues)
+    const overrides = Object.entries(safeguards).filter(([name]) =>
+      ['flag', 'environment'].includes(config.sources.get(name) ?? ''),
+    )
+    const site = {
+      ...this.#ports.site,
+      namesrvAddr,
+      safeguards,
+      overrides: Object.fromEntries(overrides),
+    }
     this.#agent = new MachineAgent(
       { host, catalogue, site, folders: this.#folders, runner: this },
       this.#state,

@@ -4,7 +4,7 @@ import { sizeText } from '../../../base/written/amounts.ts'
 import { GROUPS } from '../../../protocol/catalogue/groups.ts'
 import { groupLock, machineLock } from '../../../protocol/catalogue/operations.ts'
 import type { JsonFields } from '../../../protocol/json/json-fields.ts'
-import { assignmentAt, retentionProblem } from '../assignments.ts'
+import { assignmentAt, safeguardProblem } from '../assignments.ts'
 import type { ClusterView, Reports } from '../cluster-view.ts'
 import type { Proposal } from '../operation-type.ts'
 import type { PlannedMove } from '../planner/member-planner.ts'
@@ -23,7 +23,7 @@ export function memberMoves(
   const numbers = new Map<string, number>()
   return planned.map(({ group, member: { machine, name }, target }) => {
     const report = reports.get(group)
-    const problem = retentionProblem(catalogue, { group, machine: target.name }, report?.reservedHours)
+    const problem = safeguardProblem(catalogue, { group, machine: target.name }, report)
     if (problem) throw new MqError('refused', problem)
     const known = [
       catalogue.get(GROUPS, group)?.members,

@@ -3,7 +3,7 @@ import type { Draft } from '../../../broker/catalogue/section.ts'
 import { type GroupReport, seatIn } from '../../../protocol/catalogue/group-report.ts'
 import { GROUPS } from '../../../protocol/catalogue/groups.ts'
 import { freeSlot, MACHINES, peerAddressOf, withMember } from '../../../protocol/catalogue/machines.ts'
-import { activeMachine, assignmentAt, reassign, retentionProblem, startProblem } from '../assignments.ts'
+import { activeMachine, assignmentAt, reassign, safeguardProblem, startProblem } from '../assignments.ts'
 import { type ClusterView, type Live, reportsOf } from '../cluster-view.ts'
 import type { Step } from '../operation-type.ts'
 import type { Move, MovePlan } from './move-plan.ts'
@@ -99,7 +99,7 @@ function handOver(move: Move, { leader, waitsFor }: GroupReport): Outcome {
 function begin({ plan, view }: Situation, move: Move, report: GroupReport): Outcome {
   const { from, group, to } = move
   // the plan may have been made without a report
-  const waitsFor = retentionProblem(view.catalogue, { group, ...to }, report.reservedHours)
+  const waitsFor = safeguardProblem(view.catalogue, { group, ...to }, report)
   if (waitsFor) return { move, waitsFor }
   const planned = activeMachine(view.catalogue, to.machine)
   const peerAddress = peerAddressOf(planned, freeSlot(planned))

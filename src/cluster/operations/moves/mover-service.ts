@@ -3,6 +3,7 @@ import type { Scope } from '../../../base/scope.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { isMemberUp } from '../../../protocol/body/replication-status.ts'
 import { GROUP_REPORT, type GroupReport, type GroupState } from '../../../protocol/catalogue/group-report.ts'
+import { safeguardsOf } from '../../../protocol/catalogue/safeguards.ts'
 import type { HandlerFamily } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import type { Participant } from '../../catalogue/participant.ts'
@@ -22,9 +23,8 @@ export function moveMembers(own: Participant, scope: Scope): void {
   const traits = { brokerClusterName, dLegerGroup, mappedFileSizeCommitLog, isFirst: true }
   const report = async (): Promise<GroupReport> => {
     const bytesLeft = Math.max(storedBytesOf(broker) - (await storedBytesAt(own, mover.newMember)), 0)
-    const isCopied = 'fileReservedTime' in seat.storedSettings
-    const reservedHours = isCopied ? undefined : broker.store.settings.retention.fileReservedHours
-    return { ...mover.report(), traits, bytesLeft, reservedHours }
+    const safeguards = safeguardsOf(seat.settings)
+    return { ...mover.report(), traits, bytesLeft, safeguards, copied: safeguardsOf(seat.storedSettings) }
   }
   scope.onClose(cluster.calls.serve(GROUP_REPORT, report))
   scope.every(TICK_MS, () => mover.tick())

@@ -189,6 +189,7 @@ export class ModelCluster {
     return {
       catalogue: { group: 'g0', all: (kind) => log.all(kind), get: (kind, key) => log.get(kind, key) },
       traits,
+      safeguards: () => ({}),
       wasGroup: (name) => log.entry(GROUPS.name, name) !== undefined,
       live: async () => ({
         groups: new Set([...this.groups].flatMap(([name, { isLed }]) => (isLed ? name : []))),
