@@ -1,12 +1,11 @@
-import { gauge, type Metric, one } from '../base/metric.ts'
+import { distinct, gauge, type Metric, one } from '../base/metric.ts'
 import type { Broker } from '../broker/broker.ts'
 
 interface Source {
   readonly broker: Broker
 }
 
-/** A broker outside a catalogue has no samples. */
-export const catalogueMetrics: readonly Metric<Source>[] = [
+const metrics: readonly Metric<Source>[] = [
   gauge(
     'ternmq_catalogue_revision',
     'Last revision of the catalogue that this broker knows of',
@@ -35,3 +34,6 @@ export const catalogueMetrics: readonly Metric<Source>[] = [
         : [],
   ),
 ]
+
+/** A broker outside a catalogue has no samples. Their sum would be 0, which begins alerts. */
+export const catalogueMetrics: readonly Metric<Source>[] = metrics.map(distinct)

@@ -50,6 +50,7 @@ describe('machines', () => {
         return (await accepts(grpc)) && (await fetch(`http://127.0.0.1:${spare}/api/queues`, { headers })).ok
       }
       await start()
+      if (options.length === 0) await machine.operate('upgrade --keeper broker-a --yes')
       await machine.operate('add-group next --wait')
       await machine.operate(`drain-group ${first} --grace 0 --wait`)
       await machine.operate(`remove-group ${first} --yes`)
