@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { existsSync, readdirSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
 import { eventually, until } from '../harness/eventually.ts'
 import { accepts } from '../harness/free-ports.ts'
@@ -80,6 +80,27 @@ describe('machines', () => {
         await (await kafkaUser(`127.0.0.1:${port}`)).close()
       }
     })
+
+  it('repair their list of members and the copies of the catalogue from the twins', async (t) => {
+    const machine = await TestMachine.create(t)
+    await machine.start('--shards', '1')
+    await machine.operate('add-group next --wait')
+    await machine.run('topic create orders --broker next')
+    await machine.run('message send orders before')
+    await machine.stop()
+    for (const file of [
+      'ternmq/machine.json',
+      'shard-0/config/catalogue.json',
+      'shard-1/config/catalogue.json',
+    ]) {
+      const path = `${machine.dir}/${file}`
+      writeFileSync(path, readFileSync(path).fill(0, 20, 60))
+    }
+    await machine.start('--shards', '1')
+    assert.deepEqual(machine.startedGroups, ['broker-a-0', 'next'])
+    await eventually(async () => /before/.test(await machine.run('message print orders')))
+    await machine.run('topic create later')
+  })
 
   it('add a Raft group beside those of --replicas', async (t) => {
     const machine = await TestMachine.create(t)

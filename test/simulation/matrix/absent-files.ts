@@ -27,6 +27,8 @@ export const ABSENT: Readonly<Record<string, readonly string[]>> = {
     'restored-settings/',
   ],
   'only a real process writes them': ['ternmq/lock-owner*', 'tls/self-signed.pem', '.gitignore'],
+  'only a supervisor has them': ['ternmq/machine.json', 'removed/'],
+  'these replicas are in no catalogue': ['config/catalogue.json', 'config/kafkaUsedTopics.json'],
   'no log of these replicas is from RocketMQ': ['ternmq/foreign-batches'],
   'only RocketMQ writes it': ['config/timercheck'],
   'the log is in its default folder': ['ternmq/log-folders'],
