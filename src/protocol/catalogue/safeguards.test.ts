@@ -13,6 +13,7 @@ describe('safeguards', () => {
       ['authorizationEnabled', false, true],
       ['aclEnable', false, true],
       ['mqttAllowAnonymous', true, 'auto'],
+      ['mqttCertificateUser', 'none', 'CN'],
       ['tlsServerMode', 'permissive', 'enforcing'],
       ['tlsServerNeedClientAuth', 'optional', 'require'],
     ] as const) {

@@ -18,6 +18,7 @@ const RANKS = new Map<string, (value: string) => number>([
   ['authorizationEnabled', rising('true')],
   ['aclEnable', rising('true')],
   ['mqttAllowAnonymous', rising('auto', 'false')],
+  ['mqttCertificateUser', (value) => Number(value !== 'none')],
   ['tlsServerMode', rising('enforcing')],
   ['tlsServerNeedClientAuth', rising('require')],
 ])

@@ -23,7 +23,8 @@ export function moveMembers(own: Participant, scope: Scope): void {
   const traits = { brokerClusterName, dLegerGroup, mappedFileSizeCommitLog, isFirst: true }
   const report = async (): Promise<GroupReport> => {
     const bytesLeft = Math.max(storedBytesOf(broker) - (await storedBytesAt(own, mover.newMember)), 0)
-    const safeguards = safeguardsOf(seat.settings)
+    // Raft members ignore that setting
+    const { flushDiskType: _ignored, ...safeguards } = safeguardsOf(seat.settings)
     return { ...mover.report(), traits, bytesLeft, safeguards, copied: safeguardsOf(seat.storedSettings) }
   }
   scope.onClose(cluster.calls.serve(GROUP_REPORT, report))
