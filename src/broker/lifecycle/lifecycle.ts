@@ -15,6 +15,9 @@ import { Metadata, type StoredTable } from '../metadata/metadata.ts'
 import type { Role } from '../role.ts'
 import type { BrokerFeature } from './broker-feature.ts'
 
+/** On a full disk, each attempt begins journals and logs warnings. */
+const SYNC_RETRY_MS = 1000
+
 export interface LifecycleParts {
   readonly settings: BrokerSettings
   /** The role at the start. */
@@ -158,7 +161,11 @@ export abstract class Lifecycle {
    */
   async syncTables(withinMs: number): Promise<boolean> {
     const isSynced = this.metadata.syncTest()
-    await waitUntil(this.host.clock, () => this.scope.isClosed || isSynced(), withinMs)
+    const isOver = (): boolean => this.scope.isClosed || isSynced()
+    for (let leftMs = withinMs; leftMs > 0 && !isOver(); leftMs -= SYNC_RETRY_MS) {
+      this.metadata.ensureSynced()
+      await waitUntil(this.host.clock, isOver, Math.min(leftMs, SYNC_RETRY_MS))
+    }
     return !this.scope.isClosed && isSynced()
   }
 

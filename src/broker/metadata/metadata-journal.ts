@@ -110,10 +110,10 @@ export class MetadataJournal {
     return this.#unsynced.length === 0
   }
 
-  /** Returns a function like `ensureSynced`, for which later changes do not count. */
+  /** Returns a test of whether the urgent changes so far are durable. It begins no sync. */
   syncTest(): () => boolean {
     const count = this.#urgentCount
-    return () => this.#urgentCount - this.#unsynced.length >= count || this.ensureSynced()
+    return () => this.#urgentCount - this.#unsynced.length >= count
   }
 
   /** Size of the current journal in bytes. */
