@@ -19,8 +19,8 @@ export interface Release {
 
 /** This program. A test compares the version with package.json. */
 export const RELEASE: Release = {
-  version: '0.8.0',
-  level: 7,
+  version: '0.9.0',
+  level: 8,
   features: [
     'catalogue',
     'client-pull-quotas',
@@ -52,6 +52,7 @@ export const FIRST_VERSIONS: Readonly<Record<number, string>> = {
   5: '0.6.0',
   6: '0.7.0',
   7: '0.8.0',
+  8: '0.9.0',
 }
 
 /** Returns `TernMQ 0.2.0` or `RocketMQ`. */
