@@ -9,6 +9,7 @@ import { KafkaGroups } from './kafka-groups.ts'
 import { KafkaOffsets } from './kafka-offsets.ts'
 import { ProducerIds } from './producer-ids.ts'
 import { ProducerTransactions } from './producer-transactions.ts'
+import { Slots } from './slots.ts'
 import { type FormSettings, TopicForms } from './topic-forms.ts'
 import { UsedTopics } from './used-topics.ts'
 
@@ -24,6 +25,7 @@ export class KafkaState implements BrokerFeature {
   readonly kafkaOffsets: KafkaOffsets
   readonly producerIds: ProducerIds
   readonly producerTransactions: ProducerTransactions
+  readonly slots: Slots
   readonly topicForms: TopicForms
   readonly usedTopics: UsedTopics
   readonly tables: readonly StoredTable[]
@@ -31,6 +33,7 @@ export class KafkaState implements BrokerFeature {
 
   constructor(broker: Broker) {
     const { claims, clients, host, offsets, producers } = broker
+    const slots = new Slots(broker)
     const kafkaGroups = new KafkaGroups(clients, host.clock)
     const kafkaOffsets = new KafkaOffsets({ ...broker, kafkaGroups })
     const ids = new ProducerIds(host.clock, host.random.fork('producer ids'))
@@ -47,6 +50,7 @@ export class KafkaState implements BrokerFeature {
     this.kafkaOffsets = kafkaOffsets
     this.producerIds = ids
     this.producerTransactions = transactions
+    this.slots = slots
     this.topicForms = new TopicForms(broker)
     this.usedTopics = new UsedTopics(broker, kafkaGroups, this.topicForms)
     broker.definitions.pinnedTopics = () => this.usedTopics.list()
