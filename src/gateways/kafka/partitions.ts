@@ -2,6 +2,7 @@ import type { Topic } from '../../broker/metadata/topic-table.ts'
 import { isRetryTopic, isSystemTopic } from '../../protocol/model/names.ts'
 import { ErrorCode } from './codec/error-code.ts'
 import type { GatewayParts } from './kafka-parts.ts'
+import { type KafkaTopic, topicOf } from './kafka-topic.ts'
 import { storedTopicOf, topicNameProblem } from './names.ts'
 import type { ErrorFields } from './refusal.ts'
 
@@ -28,7 +29,7 @@ export function isVisible({ isRetry, isSystem, name }: Topic): boolean {
 }
 
 /** Tells the two results of `findTopic` apart. */
-export function isTopic(found: Topic | ErrorFields): found is Topic {
+export function isTopic<Found extends Topic | KafkaTopic>(found: Found | ErrorFields): found is Found {
   return !('errorCode' in found)
 }
 
@@ -39,7 +40,7 @@ export function isTopic(found: Topic | ErrorFields): found is Topic {
 export function findTopic(
   parts: Pick<GatewayParts, 'broker' | 'cluster' | 'log' | 'watcher'>,
   name: string,
-): Topic | ErrorFields {
+): KafkaTopic | ErrorFields {
   const { broker, cluster, log } = parts
   const stored = storedTopicOf(name)
   if (stored === undefined) return invalid(topicNameProblem(name) ?? '')
@@ -57,7 +58,8 @@ export function findTopic(
     parts.watcher?.topicRefused(stored)
     return invalid(problem)
   }
-  if (topic) return topic
+  const found = topicOf(broker, stored)
+  if (found) return found
   const tooLong = broker.topics.lengthProblemOf(stored)
   if (tooLong !== undefined) return invalid(tooLong)
   // a replica can be behind, and producers give up the records of a topic that does not exist
@@ -67,6 +69,18 @@ export function findTopic(
       errorMessage: `this broker does not know topic ${name}, and could not ask the leader. Try again`,
     }
   return { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, errorMessage: `topic ${name} does not exist` }
+}
+
+/** As `findTopic`, for the queues of this group. */
+export function findLocalTopic(parts: GatewayParts, name: string): Topic | ErrorFields {
+  const found = findTopic(parts, name)
+  if (!isTopic(found)) return found
+  return (
+    found.local ?? {
+      errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+      errorMessage: `topic ${name} does not exist`,
+    }
+  )
 }
 
 function isReserved(stored: string): boolean {

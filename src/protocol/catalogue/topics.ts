@@ -12,7 +12,7 @@ export type Share = {
 }
 
 /** Consecutive partitions in consecutive queues of one group. */
-type PartitionRun = { readonly group: string; readonly firstQueue: number; readonly count: number }
+export type PartitionRun = { readonly group: string; readonly firstQueue: number; readonly count: number }
 
 /** What is equal at all groups. Defaults are left out, and tables are sorted by name. */
 export type TopicSettings = {

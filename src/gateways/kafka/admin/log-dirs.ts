@@ -18,7 +18,7 @@ import {
 } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { kafkaTopicOf } from '../names.ts'
-import { findTopic, hasPartition, isTopic, isVisible, partitionCountOf } from '../partitions.ts'
+import { findLocalTopic, hasPartition, isTopic, isVisible, partitionCountOf } from '../partitions.ts'
 import { DESCRIBING, requireCluster, topicPartitions } from './admin-call.ts'
 
 export const DescribeLogDirs = defineApi({
@@ -90,7 +90,7 @@ export function logDirHandlers(parts: GatewayParts): AnyHandler[] {
         requireCluster(parts, call, ['Update'])
         return moved(request, ({ name, partition, path }) => {
           if (path !== store.settings.rootDir) return ErrorCode.LOG_DIR_NOT_FOUND
-          const topic = findTopic(parts, name)
+          const topic = findLocalTopic(parts, name)
           return isTopic(topic) && hasPartition(topic, partition)
             ? ErrorCode.NONE
             : ErrorCode.REPLICA_NOT_AVAILABLE

@@ -15,7 +15,7 @@ import {
   type ValueOf,
 } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
-import { findTopic, hasPartition, isTopic } from '../partitions.ts'
+import { findLocalTopic, hasPartition, isTopic } from '../partitions.ts'
 import type { ErrorFields } from '../refusal.ts'
 import { replicaIdsOf } from '../topics/cluster-calls.ts'
 import { CHANGE, DESCRIBING, errorFields, requireCluster, topicPartitions } from './admin-call.ts'
@@ -80,7 +80,7 @@ type Outcome = Partial<ErrorFields>
 /** Each broker has each partition, and one broker leads them all. So these calls change nothing. */
 export function placementHandlers(parts: GatewayParts): AnyHandler[] {
   const absenceOf = (name: string, partition: number): Outcome | undefined => {
-    const topic = findTopic(parts, name)
+    const topic = findLocalTopic(parts, name)
     if (!isTopic(topic)) return { errorCode: topic.errorCode }
     return hasPartition(topic, partition) ? undefined : { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }
   }

@@ -6,7 +6,7 @@ import type { QueueView } from '../../../broker/view/queue-view.ts'
 import type { KafkaCaller } from '../call.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
-import { findTopic, isTopic } from '../partitions.ts'
+import { findLocalTopic, isTopic } from '../partitions.ts'
 
 /** The isolation level of consumers that get neither open nor aborted transactions. */
 export const READ_COMMITTED = 1
@@ -19,7 +19,7 @@ export function permittedTopic(
   anyOf: readonly Action[],
 ): Topic | number {
   if (!caller.mayUseTopic(name, anyOf)) return ErrorCode.TOPIC_AUTHORIZATION_FAILED
-  const found = findTopic(parts, name)
+  const found = findLocalTopic(parts, name)
   return isTopic(found) ? found : found.errorCode
 }
 

@@ -156,7 +156,7 @@ export class RunningFetch {
 
   #addTopic(reference: TopicReference, first: WantedPartition | undefined): TopicEntries {
     const name = this.#isById ? nameWithId(this.#parts, reference.topicId) : reference.topic
-    const found = name === undefined ? ErrorCode.UNKNOWN_TOPIC_ID : this.#findTopic(name, first)
+    const found = name === undefined ? ErrorCode.UNKNOWN_TOPIC_ID : this.#findLocalTopic(name, first)
     const topic: TopicEntries = { name: name ?? '', found, entries: [], cached: [] }
     this.#topics.set(reference, topic)
     return topic
@@ -176,7 +176,7 @@ export class RunningFetch {
   }
 
   /** @returns the topic, or the code of an error */
-  #findTopic(name: string, first: WantedPartition | undefined): FetchedTopic | number {
+  #findLocalTopic(name: string, first: WantedPartition | undefined): FetchedTopic | number {
     const { groups } = this.#parts
     const topic = permittedTopic(this.#parts, this.#call, name, ['Sub'])
     if (typeof topic === 'number') return topic

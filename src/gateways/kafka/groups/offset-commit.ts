@@ -17,7 +17,7 @@ import {
   withDefault,
 } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
-import { findTopic, hasPartition, isTopic } from '../partitions.ts'
+import { findTopic, isTopic } from '../partitions.ts'
 import { Refusal } from '../refusal.ts'
 import { CONSUMER } from './consumer-protocol.ts'
 import { requireGroup } from './group-access.ts'
@@ -172,8 +172,8 @@ function changeEach<Item extends { readonly partition: number }>(
     const found = caller.mayUseTopic(name, COMMITS) ? findTopic(parts, name) : undefined
     const codeOf = (item: Item): number => {
       if (!found) return ErrorCode.TOPIC_AUTHORIZATION_FAILED
-      const exists = isTopic(found) && hasPartition(found, item.partition)
-      return exists ? change(found, item) : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+      const local = isTopic(found) && found.has(item.partition) && found.local
+      return local ? change(local, item) : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     }
     return {
       name,

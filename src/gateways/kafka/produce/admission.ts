@@ -3,7 +3,7 @@ import type { TopicPolicy } from '../../../broker/retention/topic-policies.ts'
 import { isWritable } from '../../../protocol/model/permission.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
-import { findTopic, hasPartition, isTopic } from '../partitions.ts'
+import { findLocalTopic, hasPartition, isTopic } from '../partitions.ts'
 import { readBatch } from '../records/record-batch.ts'
 import { Refusal } from '../refusal.ts'
 import { sizeCeilingOf } from '../size-ceiling.ts'
@@ -23,7 +23,7 @@ export function admitted(parts: GatewayParts, sent: SentBatch): AdmittedBatch {
   const { bytes, index, owner, topicName } = sent
   if (!owner.call.mayUseTopic(topicName, PUB))
     throw new MqError('noPermission', `the user has no permission to send to topic ${topicName}`)
-  const topic = findTopic(parts, topicName)
+  const topic = findLocalTopic(parts, topicName)
   if (!isTopic(topic)) throw new Refusal(topic.errorCode, topic.errorMessage)
   parts.state.usedTopics.note(topic.name)
   if (!hasPartition(topic, index))

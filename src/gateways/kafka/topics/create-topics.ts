@@ -20,7 +20,7 @@ import {
 } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { storedTopicOf, storedTopicsOf } from '../names.ts'
-import { findTopic, isTopic, partitionCountOf } from '../partitions.ts'
+import { findLocalTopic, isTopic, partitionCountOf } from '../partitions.ts'
 import { Refusal } from '../refusal.ts'
 import { topicIdOf } from '../topic-ids.ts'
 import { replicaIdsOf } from './cluster-calls.ts'
@@ -181,7 +181,7 @@ async function create(
   const { broker, cluster } = parts
   const { name } = wanted
   requireRight(caller, name, ['Create'])
-  const found = findTopic(parts, name)
+  const found = findLocalTopic(parts, name)
   if (isTopic(found)) throw alreadyExists(name)
   if (found.errorCode !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
     throw new Refusal(found.errorCode, found.errorMessage)

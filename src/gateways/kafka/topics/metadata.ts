@@ -32,7 +32,7 @@ import {
 } from '../codec/schema.ts'
 import type { GatewayParts, KafkaCluster } from '../kafka-parts.ts'
 import { kafkaTopicOf, storedTopicOf, storedTopicsOf } from '../names.ts'
-import { findTopic, isTopic, isVisible, partitionCountOf } from '../partitions.ts'
+import { findLocalTopic, isTopic, isVisible, partitionCountOf } from '../partitions.ts'
 import { nameWithId, topicIdOf } from '../topic-ids.ts'
 import { leaderIdOf, replicaIdsOf } from './cluster-calls.ts'
 import { clusterIdOf } from './cluster-id.ts'
@@ -244,7 +244,7 @@ class TopicLists {
 
   #named(name: string, caller: KafkaCaller): Entry {
     if (!caller.mayUseTopic(name, SEEING)) return { name, errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED }
-    const found = findTopic(this.#parts, name)
+    const found = findLocalTopic(this.#parts, name)
     return isTopic(found) ? this.#described(name, found) : { name, errorCode: found.errorCode }
   }
 

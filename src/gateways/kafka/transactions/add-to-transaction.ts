@@ -6,7 +6,7 @@ import { ErrorCode } from '../codec/error-code.ts'
 import { array, type Draft, int16, int32, string, struct } from '../codec/schema.ts'
 import { requireGroup } from '../groups/group-access.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
-import { findTopic, hasPartition, isTopic } from '../partitions.ts'
+import { findTopic, isTopic } from '../partitions.ts'
 import { type Coordinator, fencedByVersion, opened, producerFields } from './coordinator.ts'
 import type { StuckProducers } from './stuck-producers.ts'
 import { minCopiesOf } from './transaction-copies.ts'
@@ -113,7 +113,7 @@ export function queuesOf(
   const topic = findTopic(parts, name)
   if (!isTopic(topic)) return () => topic.errorCode
   return (queueId) =>
-    hasPartition(topic, queueId) ? { topic: topic.name, queueId } : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+    topic.has(queueId) ? { topic: topic.name, queueId } : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
 }
 
 function responseOf({ topics }: Request, codesOf: (name: string) => (partition: number) => number): Response {
