@@ -5,7 +5,7 @@ import type { Turn } from '../../base/turn.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { OtherServers } from '../../cluster/other-servers.ts'
 import type { ForwardedKafkaCall } from '../../protocol/model/forwarded-kafka-call.ts'
-import type { KafkaNodes } from '../../protocol/model/kafka-nodes.ts'
+import type { KafkaNode, KafkaNodes } from '../../protocol/model/kafka-nodes.ts'
 import type { ConnectionBudget } from '../../transport/connection-budget.ts'
 import type { BrokerConfigPort } from '../contract/management.ts'
 import type { AnyApi } from './codec/api.ts'
@@ -30,11 +30,22 @@ export interface KafkaSettings extends FormSettings {
   readonly kafkaInitialRebalanceDelayMs: number
 }
 
-/** The brokers of one name, which are a cluster to Kafka clients. All fields are read at each use. */
+/** The brokers of one group. That of another group can be outdated. */
+export interface GroupView {
+  /** -1 if none is known. */
+  readonly leaderId: number
+  /** -1 if none is known. */
+  readonly leaderEpoch: number
+  readonly nodes: readonly KafkaNode[]
+  readonly downIds: readonly number[]
+}
+
+/** `nodes` and `downIds` cover all groups, and `leaderId` is that of the own. All fields are read at each use. */
 export interface KafkaCluster extends KafkaNodes {
   /** Whether this broker is the master or leader, and has begun to work as that. It is constant for a gateway. */
   readonly isLeader: boolean
-  /** The brokers of this name that do not respond. `nodes` has them for a while. */
+  viewOf(group: string): GroupView
+  /** The brokers that do not respond. `nodes` has them for a while. */
   readonly downIds?: readonly number[]
   /**
    * Whether a broker of another name has queues of a topic.
@@ -79,6 +90,9 @@ export interface KafkaParts {
   readonly access: AccessControl
   readonly watcher?: CallWatcher
 }
+
+/** What `LEADER_SERVICES` get. */
+export type LeaderParts = Pick<GatewayParts, 'broker' | 'log' | 'settings' | 'state'>
 
 /** What the parts of the gateway get. */
 export interface GatewayParts extends KafkaParts {

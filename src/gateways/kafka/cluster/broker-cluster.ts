@@ -7,7 +7,7 @@ import { PeerRefusal } from '../../../cluster/peer-calls.ts'
 import type { ForwardedKafkaCall } from '../../../protocol/model/forwarded-kafka-call.ts'
 import { type KafkaNode, NO_KAFKA_NODES } from '../../../protocol/model/kafka-nodes.ts'
 import { KAFKA_CALL, KAFKA_NODES } from '../../../protocol/peer/kafka-calls.ts'
-import type { KafkaCluster } from '../kafka-parts.ts'
+import type { GroupView, KafkaCluster } from '../kafka-parts.ts'
 import type { NodeHistory } from './node-history.ts'
 import type { NodeList, NodeSource } from './node-source.ts'
 import { SpreadTopics } from './spread-topics.ts'
@@ -77,6 +77,11 @@ export class BrokerCluster implements KafkaCluster {
 
   get downIds(): readonly number[] {
     return this.#present.downIds ?? []
+  }
+
+  viewOf(): GroupView {
+    const { downIds, leaderId, nodes } = this
+    return { downIds, leaderId, nodes, leaderEpoch: this.#broker.history.epoch }
   }
 
   get ownId(): number {

@@ -7,6 +7,7 @@ import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 import { CopyPromises } from './copy-promises.ts'
 import { KafkaGroups } from './kafka-groups.ts'
 import { KafkaOffsets } from './kafka-offsets.ts'
+import { Peers } from './peers.ts'
 import { ProducerIds } from './producer-ids.ts'
 import { ProducerTransactions } from './producer-transactions.ts'
 import { Slots } from './slots.ts'
@@ -23,6 +24,7 @@ const RANDOM_ID_LEVEL = 4
 export class KafkaState implements BrokerFeature {
   readonly kafkaGroups: KafkaGroups
   readonly kafkaOffsets: KafkaOffsets
+  readonly peers: Peers
   readonly producerIds: ProducerIds
   readonly producerTransactions: ProducerTransactions
   readonly slots: Slots
@@ -32,6 +34,7 @@ export class KafkaState implements BrokerFeature {
   readonly #broker: Broker
 
   constructor(broker: Broker) {
+    this.peers = new Peers(broker)
     const { claims, clients, host, offsets, producers } = broker
     const slots = new Slots(broker)
     const kafkaGroups = new KafkaGroups(clients, host.clock)
@@ -76,12 +79,17 @@ export class KafkaState implements BrokerFeature {
     return level >= RANDOM_ID_LEVEL && levelMin < RANDOM_ID_LEVEL && this.producerIds.clusterId === undefined
   }
 
+  opened(): void {
+    this.peers.update()
+  }
+
   start(takeover: Takeover): void {
     // also without a Kafka port: the levels show only at first that a cluster is new
     if (this.lacksClusterId)
       this.producerIds.storeClusterId(idFrom(this.#broker.host.random.fork('cluster id').bytes(16)))
     this.kafkaGroups.start(takeover.mayHaveLost)
     this.producerTransactions.start(takeover)
+    this.peers.start()
   }
 
   /** Called when a Kafka client has created a topic. */

@@ -52,6 +52,7 @@ export class TestKafka {
     ownId: 0,
     leaderId: 0,
     isLeader: true,
+    viewOf: () => ({ downIds: [], ...this.cluster, leaderEpoch: this.test.broker.history.epoch }),
     isElsewhere: () => false,
   }
   readonly #clients: TestKafkaClient[] = []

@@ -1,0 +1,26 @@
+import type { Kind } from './entry.ts'
+
+export type KafkaClusterEntry = {
+  /** What clients get as the cluster id. It was the first group's. */
+  readonly id: string
+  /** For the next group that enters. */
+  readonly nextNumber: number
+}
+
+/** Has one entry, with the empty key, once a group has entered. */
+export const KAFKA_CLUSTER: Kind<KafkaClusterEntry> = {
+  name: 'kafka-cluster',
+  read: (fields) => ({ id: fields.text('id'), nextNumber: fields.integer('nextNumber') }),
+}
+
+/** Numbers are below this. */
+export const KAFKA_GROUPS_MAX = 1024
+
+/**
+ * The groups that are one cluster to Kafka clients, by broker name. An entry never changes, and counts only while its
+ * group is in `GROUPS`. The number makes node ids and producer ids unique.
+ */
+export const KAFKA_GROUPS: Kind<{ readonly number: number }> = {
+  name: 'kafka-group',
+  read: (fields) => ({ number: fields.integer('number') }),
+}
