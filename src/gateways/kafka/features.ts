@@ -1,6 +1,7 @@
 import { adminFeature } from './admin/admin-feature.ts'
 import type { Feature } from './call.ts'
 import { fetchFeature } from './fetch/fetch-feature.ts'
+import { CLASSIC_GROUPS } from './groups/classic-kind.ts'
 import { GroupCoordinator } from './groups/group-coordinator.ts'
 import { groupFeature } from './groups/group-feature.ts'
 import type { GatewayParts } from './kafka-parts.ts'
@@ -13,7 +14,7 @@ import { transactionFeature } from './transactions/transaction-feature.ts'
 
 /** Creates the parts of a gateway. ApiVersions offers only calls that they handle. */
 export function featuresOf(parts: GatewayParts): Feature[] {
-  const coordinator = new GroupCoordinator(parts)
+  const coordinator = new GroupCoordinator(parts, [CLASSIC_GROUPS])
   const stuck = new StuckProducers(parts)
   return [
     topicFeature(parts, stuck),

@@ -1,3 +1,4 @@
+import type { CoordinatedGroup, Departure } from './coordinated-group.ts'
 import {
   type Claim,
   type Declared,
@@ -14,10 +15,7 @@ import {
 import { haveSameProtocols, haveSameTopics, MEMBER_BYTES, Member, MemberSet } from './member-set.ts'
 
 /** Under the names that Kafka's tools show. */
-export type GroupState = 'Empty' | 'PreparingRebalance' | 'CompletingRebalance' | 'Stable'
-
-/** Why a member is gone. `replaced`: another process has joined with its instance id. */
-export type Departure = 'left' | 'replaced' | 'session timeout' | 'rebalance timeout'
+type GroupState = 'Empty' | 'PreparingRebalance' | 'CompletingRebalance' | 'Stable'
 
 /** A stable or empty group: all that is needed to continue it elsewhere. */
 export interface SettledGroup {
@@ -48,7 +46,8 @@ const NEVER = Number.POSITIVE_INFINITY
  *
  * It has no clock: callers pass the time, and call `tick` at `deadlineMs`. Each request is answered exactly once.
  */
-export class ClassicGroup {
+export class ClassicGroup implements CoordinatedGroup {
+  readonly type = 'classic'
   readonly members = new MemberSet()
   readonly #owner: GroupOwner
   #state: GroupState = 'Empty'

@@ -28,7 +28,7 @@ import {
 } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { kafkaGroupOf, kafkaTopicOf } from '../names.ts'
-import type { GroupState } from './classic-group.ts'
+import { ClassicGroup } from './classic-group.ts'
 import { type Assigned, CONSUMER, encodeAssignment, encodeSubscription } from './consumer-protocol.ts'
 import { findGroup, READS } from './group-access.ts'
 import type { GroupCoordinator } from './group-coordinator.ts'
@@ -36,7 +36,7 @@ import type { GroupCoordinator } from './group-coordinator.ts'
 /** What Kafka's tools show as the assignment strategy of RocketMQ's consumers. */
 const ROCKETMQ = 'rocketmq'
 
-const OPERATIONS: OperationTable = [
+export const GROUP_OPERATIONS: OperationTable = [
   [AclOperation.READ, ['Sub']],
   [AclOperation.DELETE, ['Delete']],
   [AclOperation.DESCRIBE, READS],
@@ -111,9 +111,13 @@ export function groupAdminHandlers(parts: GatewayParts, coordinator: GroupCoordi
       audit: 'none',
       handle: async ({ states, types }, call) => {
         const [isOfState, isOfType] = [filterOf(states), filterOf(types)]
-        const names = isOfType('classic') ? parts.broker.groups.configs() : []
+        const names = parts.broker.groups.configs()
         const all = await admin.each(names, ({ groupName }) => admin.listed(call, groupName))
-        return { groups: all.filter((group) => group !== undefined).filter(({ state }) => isOfState(state)) }
+        return {
+          groups: all
+            .filter((group) => group !== undefined)
+            .filter(({ state, type }) => isOfState(state) && isOfType(type)),
+        }
       },
       // Kafka's tools ask each broker for the groups that it coordinates
       refuse: (_, { errorCode }) => (errorCode === ErrorCode.NOT_COORDINATOR ? {} : { errorCode }),
@@ -154,7 +158,7 @@ function filterOf(words: readonly string[]): (word: string) => boolean {
 }
 
 interface Summary {
-  readonly state: GroupState
+  readonly state: string
   readonly protocolType: string
 }
 
@@ -186,22 +190,24 @@ class GroupAdmin {
     const groupId = kafkaGroupOf(name)
     if (groupId === undefined || isSystemGroup(name)) return undefined
     if (!caller.mayDo(groupAccess(name, READS), true)) return undefined
-    return { groupId, type: 'classic', ...this.#summaryOf(name) }
+    return { groupId, type: this.#typeOf(name), ...this.#summaryOf(name) }
   }
 
   described(caller: KafkaCaller, groupId: string, withOperations: boolean): Described {
     const { clients, groups } = this.#parts.broker
     const name = findGroup(caller, groupId, READS)
     if (typeof name !== 'string') return { groupId, ...name }
-    if (!groups.get(name)) {
-      const error = { errorCode: ErrorCode.GROUP_ID_NOT_FOUND, errorMessage: `Group ${groupId} not found.` }
+    if (!this.#parts.state.slots.isServed(name)) return { groupId, errorCode: ErrorCode.NOT_COORDINATOR }
+    if (!groups.get(name) || this.#typeOf(name) !== 'classic') {
+      const errorMessage = `Group ${groupId} ${groups.get(name) ? 'is not a classic group' : 'not found'}.`
+      const error = { errorCode: ErrorCode.GROUP_ID_NOT_FOUND, errorMessage }
       return { groupId, state: 'Dead', ...(caller.version >= 6 && error) }
     }
     const summary = {
       groupId,
       ...this.#summaryOf(name),
       ...(withOperations && {
-        authorizedOperations: operationsIn(OPERATIONS, (anyOf) =>
+        authorizedOperations: operationsIn(GROUP_OPERATIONS, (anyOf) =>
           caller.mayDo(groupAccess(name, anyOf), true),
         ),
       }),
@@ -210,9 +216,10 @@ class GroupAdmin {
     if (online && !online.isManaged)
       return { ...summary, protocol: ROCKETMQ, members: this.#membersOf(online) }
     const group = this.#coordinator.groupOf(name)
+    if (!(group instanceof ClassicGroup)) return summary
     // during a rebalance, the protocol and the assignments are about to change
-    const protocol = group?.state === 'Stable' ? group.protocol : null
-    const members = group?.members.all.map((member) => ({
+    const protocol = group.state === 'Stable' ? group.protocol : null
+    const members = group.members.all.map((member) => ({
       memberId: member.id,
       instanceId: member.declared.instanceId,
       clientId: member.declared.clientId,
@@ -227,10 +234,17 @@ class GroupAdmin {
     const { definitions, groups, offsets } = this.#parts.broker
     const name = findGroup(caller, groupId, ['Delete'])
     if (typeof name !== 'string') return name.errorCode
+    if (!this.#parts.state.slots.isServed(name)) return ErrorCode.NOT_COORDINATOR
     if (!groups.get(name) && offsets.topicsOf(name).length === 0) return ErrorCode.GROUP_ID_NOT_FOUND
     if (this.#summaryOf(name).state !== 'Empty') return ErrorCode.NON_EMPTY_GROUP
     await definitions.deleteGroup(name, true, 'broker')
     return ErrorCode.NONE
+  }
+
+  #typeOf(name: string): string {
+    return this.#coordinator.hasRocketMqMembers(name)
+      ? 'classic'
+      : (this.#coordinator.typeOf(name) ?? 'classic')
   }
 
   #summaryOf(name: string): Summary {
@@ -278,6 +292,6 @@ class GroupAdmin {
 }
 
 /** As Java prints an address without a name. */
-function hostOf(address: string): string {
+export function hostOf(address: string): string {
   return `/${remoteOf({ id: 0, address }).ip}`
 }

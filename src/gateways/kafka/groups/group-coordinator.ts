@@ -1,24 +1,12 @@
-import { MqError, messageOf } from '../../../base/errors.ts'
+import { MqError } from '../../../base/errors.ts'
 import { StepRunner, type Steps } from '../../../base/steps.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
-import { NEW_KAFKA_GROUP, type StoredKafkaGroup } from '../state/kafka-groups.ts'
-import type { ClassicGroup, SettledGroup } from './classic-group.ts'
+import { type GroupType, NEW_KAFKA_GROUP } from '../state/kafka-groups.ts'
+import type { CoordinatedGroup } from './coordinated-group.ts'
 import { FetchingGroups } from './fetching-groups.ts'
-import {
-  type Claim,
-  type GroupError,
-  type Identity,
-  type JoinRequest,
-  type JoinResult,
-  refusedJoin,
-  refusedSync,
-  type SyncRequest,
-  type SyncResult,
-} from './group-requests.ts'
+import type { Claim, GroupError } from './group-requests.ts'
 import { countLeftMessages } from './left-messages.ts'
-import { LiveGroup } from './live-group.ts'
-import { bytesOf } from './member-set.ts'
-import { settledGroupOf } from './stored-group.ts'
+import { type GroupKind, LiveGroup } from './live-group.ts'
 import { UnusedGroups } from './unused-groups.ts'
 
 const MIB = 1024 * 1024
@@ -33,96 +21,106 @@ export const GroupLimits = {
   ALL_BYTES_MAX: 64 * MIB,
 } as const
 
-/** The member id of all clients that wait for a paused group. */
-const WAITING_ID = 'the-group-is-paused'
-
-/** Why a member may not join. The protocol has no text for it, so the reason goes to the log. */
-interface Denial {
+/** Why a member may not join. The classic protocol has no text for it, so the reason goes to the log. */
+export interface Denial {
   readonly error: GroupError
   readonly reason: string
+}
+
+interface Admission {
+  readonly type: GroupType
+  readonly protocolType: string
+  /** Whether the group gets one more member. */
+  readonly isNew: boolean
+  /** What the members will have declared, and how much of that is new. */
+  readonly groupBytes: number
+  readonly moreBytes: number
 }
 
 /** Coordinates the groups of all Kafka clients of a broker. Groups are given by their stored names. */
 export class GroupCoordinator {
   readonly fetching: FetchingGroups
   readonly #parts: GatewayParts
+  readonly #kinds: readonly GroupKind[]
   readonly #live = new Map<string, LiveGroup>()
-  readonly #restoring: StepRunner
+  #restoring: StepRunner | undefined
   readonly #unused: UnusedGroups
+  /** Groups that were live when a move of their slot began. Their members stay if the move is cancelled. */
+  readonly #sealed = new Set<string>()
+  #unwatch: (() => void) | undefined
   /** Of all live groups. */
   #bytes = 0
   #isStopped = false
 
-  constructor(parts: GatewayParts) {
-    const { broker, log } = parts
+  constructor(parts: GatewayParts, kinds: readonly GroupKind[]) {
+    const { broker } = parts
     this.#parts = parts
+    this.#kinds = kinds
     this.fetching = new FetchingGroups(broker.offsets)
-    this.#restoring = new StepRunner(broker.host.clock)
     this.#unused = new UnusedGroups(parts, (name) => this.#live.has(name))
-    parts.state.kafkaGroups.whenStarted(() =>
-      this.#restoring.begin(this.#restoreAll(), (error) =>
-        log.error({ err: error }, 'could not restore the groups of Kafka clients'),
-      ),
-    )
+    parts.state.kafkaGroups.whenStarted(() => {
+      if (this.#isStopped) return
+      this.#unwatch = parts.state.slots.watch(() => this.#followSlots())
+      this.#followSlots()
+    })
   }
 
-  /** Undefined if the group has no Kafka members. */
-  groupOf(name: string): ClassicGroup | undefined {
-    const group = this.#find(name)?.group
+  /** Undefined if the group has no Kafka members, or another coordinator. */
+  groupOf(name: string): CoordinatedGroup | undefined {
+    const group = this.#parts.state.slots.isServed(name) ? this.find(name)?.group : undefined
     return group?.state === 'Empty' ? undefined : group
+  }
+
+  /** Undefined if Kafka clients have not used the group. An empty group has the type of its last members. */
+  typeOf(name: string): GroupType | undefined {
+    const stored = this.#parts.state.kafkaGroups.table.get(name)
+    return this.#live.get(name)?.group.type ?? (stored && (stored.type ?? 'classic'))
   }
 
   hasRocketMqMembers(name: string): boolean {
     return this.#parts.broker.clients.consumerGroup(name)?.isManaged === false
   }
 
-  join(name: string, request: JoinRequest, answer: (result: JoinResult) => void): void {
-    const known = this.#find(name)
-    const denial = this.#denialOf(name, request, known?.group) ?? this.#create(name, request.protocolType)
-    if (denial) {
-      this.#log(name, request.address, denial)
-      answer(refusedJoin(denial.error, request.memberId))
-    } else if (this.#isPaused(name, request.topics)) answer(this.#turnAway(name, request))
-    else if (request.memberId === WAITING_ID) answer(refusedJoin('UNKNOWN_MEMBER_ID', WAITING_ID))
-    else {
-      if (!known) this.#warnOfLeftMessages(name)
-      const live = known ?? this.#open(name)
-      live.group.join(request, this.#nowMs, answer)
-      this.#changed(live)
-    }
+  /**
+   * Checks what all types of groups require of a member that joins or grows. Creates the group if it is new.
+   * @returns why the member is refused
+   */
+  admit(name: string, { groupBytes, isNew, moreBytes, protocolType, type }: Admission): Denial | undefined {
+    const { MEMBERS_MAX } = GroupLimits
+    const known = this.find(name)
+    if (isNew && (known?.group.size ?? 0) >= MEMBERS_MAX)
+      return { error: 'GROUP_MAX_SIZE_REACHED', reason: `a group may have at most ${MEMBERS_MAX} members` }
+    return (
+      this.#typeDenial(
+        name,
+        type,
+        type === 'classic' ? 'INCONSISTENT_GROUP_PROTOCOL' : 'GROUP_ID_NOT_FOUND',
+      ) ??
+      this.#rocketMqDenial(name, 'INCONSISTENT_GROUP_PROTOCOL') ??
+      this.sizeDenial(groupBytes, moreBytes) ??
+      this.#create(name, protocolType, type)
+    )
   }
 
-  sync(name: string, request: SyncRequest, answer: (result: SyncResult) => void): void {
-    const live = this.#find(name)
-    const bytes = [...request.assignments.values()].reduce((sum, { length }) => sum + length, 0)
-    const denial = live && this.#sizeDenial(bytes, bytes)
-    if (!live) answer(refusedSync('UNKNOWN_MEMBER_ID'))
-    else if (denial) {
-      this.#log(name, live.group.members.find(request)?.declared.address, denial)
-      answer(refusedSync(denial.error))
-    } else {
-      live.group.sync(request, this.#nowMs, answer)
-      this.#changed(live)
-    }
+  /** Makes a group live for an admitted member. It replaces a live group of that name. Call `changed` afterwards. */
+  open<Group extends CoordinatedGroup>(name: string, kind: GroupKind<Group>): LiveGroup<Group> {
+    if (this.#live.has(name)) this.unload(name)
+    else this.#warnOfLeftMessages(name)
+    return this.#open(name, kind)
   }
 
-  heartbeat(name: string, claim: Claim): GroupError {
-    const live = this.#find(name)
-    if (!live) return 'UNKNOWN_MEMBER_ID'
-    const error = live.group.heartbeat(claim, this.#nowMs)
-    const member = live.group.members.get(claim.memberId)
-    if (!member) return error
-    live.listed.heard(member)
-    // REBALANCE_IN_PROGRESS makes a paused member commit what it has processed, and join again
-    return error === 'NONE' && this.#isPaused(name, member.declared.topics) ? 'REBALANCE_IN_PROGRESS' : error
+  /** Ends a live group, and leaves its entry in the table. Its waiting members look for their coordinator again. */
+  unload(name: string): void {
+    const live = this.#live.get(name)
+    if (!live) return
+    this.#live.delete(name)
+    this.#bytes -= live.countedBytes
+    live.end()
   }
 
-  leave(name: string, identity: Identity): GroupError {
-    const live = this.#find(name)
-    if (!live) return 'UNKNOWN_MEMBER_ID'
-    const error = live.group.leave(identity, this.#nowMs)
-    if (error === 'NONE') this.#changed(live)
-    return error
+  /** Whether a client may read the offsets of a group. Only members of the consumer protocol name themselves. */
+  checkFetch(name: string, claim: Claim): GroupError {
+    return this.find(name)?.group.checkFetch?.(claim) ?? 'NONE'
   }
 
   /**
@@ -130,21 +128,24 @@ export class GroupCoordinator {
    * it is new. The offsets themselves go to `KafkaOffsets`.
    */
   checkCommit(name: string, claim: Claim, isTransactional: boolean): GroupError {
-    const live = this.#find(name)
-    const denial = this.#rocketMqDenial(name, 'UNKNOWN_MEMBER_ID')
+    const live = this.find(name)
+    const denial =
+      this.#typeDenial(name, 'classic', 'GROUP_ID_NOT_FOUND') ??
+      this.#rocketMqDenial(name, 'UNKNOWN_MEMBER_ID')
     if (live && !denial) {
       const error = live.group.checkCommit(claim, this.#nowMs, isTransactional)
       if (error !== 'NONE' || live.group.state !== 'Empty') return error
     } else if (!denial && claim.generation >= 0) return 'UNKNOWN_MEMBER_ID'
-    const refusal = denial ?? this.#create(name, undefined)
-    if (refusal) this.#log(name, undefined, refusal)
+    const refusal = denial ?? this.#create(name, undefined, 'classic')
+    if (refusal) this.logDenial(name, undefined, refusal)
     return refusal?.error ?? 'NONE'
   }
 
   /** Waiting members are sent to look for the next coordinator, which finds their groups in the table. */
   stop(): void {
     this.#isStopped = true
-    this.#restoring.stop()
+    this.#unwatch?.()
+    this.#restoring?.stop()
     this.#unused.stop()
     for (const live of this.#live.values()) live.end()
     this.#live.clear()
@@ -154,89 +155,76 @@ export class GroupCoordinator {
     return this.#parts.broker.host.clock.monoMs()
   }
 
+  #followSlots(): void {
+    const { broker, log, state } = this.#parts
+    for (const name of this.#live.keys()) {
+      if (state.slots.isServed(name)) continue
+      this.unload(name)
+      this.#sealed.add(name)
+    }
+    for (const name of this.#sealed)
+      if (!state.kafkaGroups.table.get(name)?.members) this.#sealed.delete(name)
+    this.#restoring?.stop()
+    this.#restoring = new StepRunner(broker.host.clock)
+    this.#restoring.begin(this.#restoreAll(), (error) =>
+      log.error({ err: error }, 'could not restore the groups of Kafka clients'),
+    )
+  }
+
   *#restoreAll(): Steps {
     for (const name of this.#parts.state.kafkaGroups.table.all.keys()) {
-      if (!this.#find(name)) this.#unused.watch()
+      if (this.#parts.state.slots.isServed(name) && !this.find(name)) this.#unused.watch()
       yield
     }
   }
 
   /**
    * Returns a group that is live, or whose stored members are still to be restored.
-   * @throws MqError shuttingDown
+   * @throws MqError shuttingDown; notLeader if the group has another coordinator
    */
-  #find(name: string): LiveGroup | undefined {
+  find(name: string): LiveGroup | undefined {
     if (this.#isStopped) throw new MqError('shuttingDown', 'the broker is shutting down')
+    this.#parts.state.slots.refuseUnlessServed(name)
     const known = this.#live.get(name)
     const { kafkaGroups } = this.#parts.state
     const stored = kafkaGroups.table.get(name)
     if (known || !stored?.members) return known
     // the gateway is loaded for its first client, which may come when their sessions have ended
-    const live = kafkaGroups.hasMembers(name) ? this.#open(name) : undefined
-    if (live) this.#changed(live)
+    const kind = this.#kinds.find(({ type }) => type === this.typeOf(name))
+    const hasMembers = this.#sealed.delete(name) || kafkaGroups.hasMembers(name)
+    const live = kind && hasMembers ? this.#open(name, kind) : undefined
+    if (live) this.changed(live)
     if (this.#live.has(name)) return live
     kafkaGroups.dropMembers(name)
     return undefined
   }
 
-  #open(name: string): LiveGroup {
-    const stored = this.#parts.state.kafkaGroups.table.get(name) ?? NEW_KAFKA_GROUP
-    const live = new LiveGroup(
-      { ...this.#parts, fetching: this.fetching },
-      name,
-      this.#read(name, stored),
-      this.#changed,
-    )
+  #open<Group extends CoordinatedGroup>(name: string, kind: GroupKind<Group>): LiveGroup<Group> {
+    const live = new LiveGroup({ ...this.#parts, fetching: this.fetching }, name, kind, this.changed)
     this.#live.set(name, live)
     return live
   }
 
-  #read(group: string, stored: StoredKafkaGroup): SettledGroup {
-    try {
-      return settledGroupOf(stored)
-    } catch (error) {
-      if (!(error instanceof MqError)) throw error
-      this.#parts.log.warn(
-        { group, error: messageOf(error) },
-        'the stored members of a Kafka group are unreadable; they will join again',
-      )
-      return settledGroupOf({ ...stored, members: '' })
-    }
-  }
-
-  readonly #changed = (live: LiveGroup): void => {
+  /** Must be called after each change of a group's size, bytes or deadline. */
+  readonly changed = (live: LiveGroup): void => {
     const { bytes, size } = live.group
-    const counted = size === 0 ? 0 : bytes
-    this.#bytes += counted - live.countedBytes
-    live.countedBytes = counted
+    this.#bytes += bytes - live.countedBytes
+    live.countedBytes = bytes
     if (size > 0) live.arm()
     else {
-      live.end()
-      this.#live.delete(live.name)
+      this.unload(live.name)
       this.#unused.watch()
     }
   }
 
   /** Whether an admin has disabled the group, or has forbidden it one of these topics. */
-  #isPaused(name: string, topics: readonly string[]): boolean {
+  isPaused(name: string, topics: readonly string[]): boolean {
     const { groups } = this.#parts.broker
     return groups.get(name)?.consumeEnable === false || topics.some((topic) => !groups.mayRead(name, topic))
   }
 
-  /**
-   * Makes a member of a paused group give up its partitions, and then lets it retry. A cooperative one keeps them
-   * while it joins: Java's client until it is unknown, librdkafka until it gets a new id.
-   */
-  #turnAway(name: string, request: JoinRequest): JoinResult {
-    const { asksForId, memberId } = request
-    this.leave(name, request)
-    if (memberId === '' && asksForId) return refusedJoin('MEMBER_ID_REQUIRED', WAITING_ID)
-    const isWaiting = memberId === '' || memberId === WAITING_ID
-    return refusedJoin(isWaiting ? 'COORDINATOR_LOAD_IN_PROGRESS' : 'UNKNOWN_MEMBER_ID', memberId)
-  }
-
   /** @param protocolType undefined if the client only commits */
-  #create(name: string, protocolType: string | undefined): Denial | undefined {
+  #create(name: string, protocolType: string | undefined, type: GroupType): Denial | undefined {
     const { groups, retry } = this.#parts.broker
     const { kafkaGroups } = this.#parts.state
     const isNew = !groups.get(name)
@@ -251,6 +239,7 @@ export class GroupCoordinator {
     if ((isNew || isJoining) && !kafkaGroups.knows(name))
       kafkaGroups.table.set(name, {
         ...NEW_KAFKA_GROUP,
+        ...(type !== 'classic' && { type }),
         protocolType: protocolType ?? '',
         isAutoCreated: isNew && isJoining,
         expires: isNew || undefined,
@@ -259,25 +248,11 @@ export class GroupCoordinator {
     return undefined
   }
 
-  #denialOf(name: string, request: JoinRequest, group: ClassicGroup | undefined): Denial | undefined {
-    const { MEMBERS_MAX, PROTOCOLS_MAX, SESSION_MS_MAX, SESSION_MS_MIN } = GroupLimits
-    const { protocols, protocolType, sessionTimeoutMs } = request
-    if (sessionTimeoutMs < SESSION_MS_MIN || sessionTimeoutMs > SESSION_MS_MAX) {
-      const reason = `session.timeout.ms must be from ${SESSION_MS_MIN} to ${SESSION_MS_MAX}, got ${sessionTimeoutMs}`
-      return { error: 'INVALID_SESSION_TIMEOUT', reason }
-    }
-    if (protocolType === '' || protocols.length === 0 || protocols.length > PROTOCOLS_MAX) {
-      const reason = `a member needs a protocol type and 1 to ${PROTOCOLS_MAX} assignors, got ${protocols.length}`
-      return { error: 'INCONSISTENT_GROUP_PROTOCOL', reason }
-    }
-    if (group && group.size >= MEMBERS_MAX && group.isNew(request))
-      return { error: 'GROUP_MAX_SIZE_REACHED', reason: `a group may have at most ${MEMBERS_MAX} members` }
-    const before = group?.members.find(request)?.declared
-    const moreBytes = bytesOf(request) - (before ? bytesOf(before) : 0)
-    return (
-      this.#rocketMqDenial(name, 'INCONSISTENT_GROUP_PROTOCOL') ??
-      this.#sizeDenial((group?.members.bytes ?? 0) + moreBytes, moreBytes)
-    )
+  /** A share group has no committed offsets, so its name cannot pass to or from another type. */
+  #typeDenial(name: string, wanted: GroupType, error: GroupError): Denial | undefined {
+    const type = this.typeOf(name)
+    if (type === undefined || (type === 'share') === (wanted === 'share')) return undefined
+    return { error, reason: `the group is a ${type} group. Delete it first, or use another group` }
   }
 
   #rocketMqDenial(name: string, error: GroupError): Denial | undefined {
@@ -285,7 +260,7 @@ export class GroupCoordinator {
     return { error, reason: 'the group has RocketMQ members. Stop them first, or use another group' }
   }
 
-  #sizeDenial(groupBytes: number, moreBytes: number): Denial | undefined {
+  sizeDenial(groupBytes: number, moreBytes: number): Denial | undefined {
     const { ALL_BYTES_MAX, GROUP_BYTES_MAX } = GroupLimits
     if (groupBytes > GROUP_BYTES_MAX) {
       const reason = `the subscriptions of a group, and its assignments, may have at most ${GROUP_BYTES_MAX} bytes, got ${groupBytes}`
@@ -311,7 +286,7 @@ export class GroupCoordinator {
     }
   }
 
-  #log(group: string, peer: string | undefined, { error, reason }: Denial): void {
+  logDenial(group: string, peer: string | undefined, { error, reason }: Denial): void {
     this.#parts.log.warn({ group, peer, error, reason }, 'refused a group to a Kafka client')
   }
 }

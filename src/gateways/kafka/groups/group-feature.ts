@@ -1,5 +1,6 @@
 import type { Feature } from '../call.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
+import { ClassicMembership } from './classic-membership.ts'
 import { groupAdminHandlers } from './group-admin.ts'
 import type { GroupCoordinator } from './group-coordinator.ts'
 import { memberHandlers } from './member-calls.ts'
@@ -10,7 +11,7 @@ import { offsetFetchHandler } from './offset-fetch.ts'
 export function groupFeature(parts: GatewayParts, coordinator: GroupCoordinator): Feature {
   return {
     handlers: [
-      ...memberHandlers(coordinator),
+      ...memberHandlers(new ClassicMembership(coordinator)),
       offsetCommitHandler(parts, coordinator),
       offsetDeleteHandler(parts, coordinator),
       offsetFetchHandler(parts, (group, topic, queueId) =>

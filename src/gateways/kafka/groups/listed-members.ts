@@ -9,9 +9,9 @@ import { languageOf } from '../client-kinds.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { storedTopicOf } from '../names.ts'
 import { hasPartition } from '../partitions.ts'
-import { type Assigned, assignedPartitions } from './consumer-protocol.ts'
+import type { Assigned } from './consumer-protocol.ts'
+import type { GroupMember } from './coordinated-group.ts'
 import type { FetchingGroups } from './fetching-groups.ts'
-import type { Member } from './member-set.ts'
 
 const ignore = (): void => undefined
 
@@ -40,14 +40,14 @@ export class ListedMembers {
   readonly #name: string
   #listed: ConsumerGroup | undefined
   /** A member outlives its connections, so it gets a connection id of its own. */
-  readonly #ids = new Map<Member, number>()
+  readonly #ids = new Map<GroupMember, number>()
 
   constructor(parts: MemberParts, name: string) {
     this.#parts = parts
     this.#name = name
   }
 
-  put(member: Member): void {
+  put(member: GroupMember): void {
     const { broker, budget } = this.#parts
     const { address, software, topics } = member.declared
     const connectionId = this.#ids.get(member) ?? budget.nextId()
@@ -75,18 +75,18 @@ export class ListedMembers {
     )
   }
 
-  heard(member: Member): void {
+  heard(member: GroupMember): void {
     this.#listed?.renew(this.#ids.get(member) ?? -1, this.#parts.broker.host.clock.nowMs())
   }
 
-  remove(member: Member): void {
+  remove(member: GroupMember): void {
     this.#listed?.remove(this.#ids.get(member) ?? -1)
     this.#ids.delete(member)
     this.#parts.fetching.left(member)
   }
 
   /** Called when the group is stable. Shows what it subscribes to, and which member reads which queue. */
-  assigned(protocolType: string): void {
+  assigned(partitionsOf: (memberId: string) => Assigned): void {
     const names = new Set([...this.#ids.keys()].flatMap(({ declared }) => declared.topics))
     const all = parseTagExpression(SUBSCRIBE_ALL)
     const subscribing = this.#listed?.subscribing([...names].map((name) => tagSubscription(name, all, 0n)))
@@ -95,7 +95,7 @@ export class ListedMembers {
     for (const [member, id] of this.#ids) {
       const { address, clientId } = member.declared
       const { ip } = remoteOf({ id, address })
-      const partitions = this.#noteQueues(id, assignedPartitions(protocolType, member.assignment))
+      const partitions = this.#noteQueues(id, partitionsOf(member.id))
       this.#parts.fetching.assigned(member, { group: this.#name, clientId, ip, partitions })
     }
   }
@@ -105,6 +105,7 @@ export class ListedMembers {
     for (const member of this.#ids.keys()) this.#parts.fetching.left(member)
     if (this.#listed) this.#parts.broker.clients.release(this.#listed)
     this.#listed = undefined
+    this.#ids.clear()
   }
 
   /** @returns the partitions that exist, by topic */

@@ -1,9 +1,8 @@
+import { MqError, messageOf } from '../../../base/errors.ts'
 import type { Timer } from '../../../base/host.ts'
-import type { GatewayParts } from '../kafka-parts.ts'
-import { ClassicGroup, type Departure, type GroupOwner, type SettledGroup } from './classic-group.ts'
+import { type GroupType, NEW_KAFKA_GROUP, type StoredKafkaGroup } from '../state/kafka-groups.ts'
+import type { CoordinatedGroup, Departure, GroupMember } from './coordinated-group.ts'
 import { ListedMembers, type MemberParts } from './listed-members.ts'
-import type { Member } from './member-set.ts'
-import { storedFormOf } from './stored-group.ts'
 
 /** Client ids can be long, and a member id is in each request. */
 const ID_PREFIX_LENGTH_MAX = 200
@@ -11,70 +10,76 @@ const ID_PREFIX_LENGTH_MAX = 200
 /** Timers have 31 bits, and Kafka Streams uses all of them for its rebalance timeout. */
 const TIMER_MS_MAX = 3_600_000
 
+/** The fields of a stored group that depend on its type. */
+export type StoredMembers = Pick<StoredKafkaGroup, 'protocolType' | 'generation' | 'sessionMs' | 'members'>
+
+/** Plugs a type of groups into the coordinator. */
+export interface GroupKind<Group extends CoordinatedGroup = CoordinatedGroup> {
+  readonly type: GroupType
+  /**
+   * Builds the state machine, and lists its members in `live.listed`. `live.group` is not set yet.
+   * @throws MqError if the stored members are unreadable
+   */
+  open(live: LiveGroup, stored: StoredKafkaGroup): Group
+}
+
 /** A group that has members or expects some, with its timer, its entry in the table, and its log lines. */
-export class LiveGroup implements GroupOwner {
+export class LiveGroup<Group extends CoordinatedGroup = CoordinatedGroup> {
+  readonly parts: MemberParts
   readonly name: string
-  readonly group: ClassicGroup
+  readonly group: Group
   readonly listed: ListedMembers
   /** `group.bytes` as the coordinator has counted them. */
   countedBytes = 0
-  readonly #parts: GatewayParts
+  readonly #type: GroupType
   readonly #onTick: (live: LiveGroup) => void
   #timer: Timer | undefined
   #timerMs = Number.POSITIVE_INFINITY
 
   /** @param onTick must call `arm` or `end` */
-  constructor(parts: MemberParts, name: string, stored: SettledGroup, onTick: (live: LiveGroup) => void) {
-    this.#parts = parts
+  constructor(parts: MemberParts, name: string, kind: GroupKind<Group>, onTick: (live: LiveGroup) => void) {
+    this.parts = parts
     this.name = name
+    this.#type = kind.type
     this.#onTick = onTick
     this.listed = new ListedMembers(parts, name)
-    this.group = new ClassicGroup(this, parts.broker.host.clock.monoMs(), stored)
-    for (const member of this.group.members.all) this.listed.put(member)
-    this.listed.assigned(stored.protocolType)
+    this.group = this.#restore(kind)
   }
 
-  get initialDelayMs(): number {
-    return this.#parts.settings.kafkaInitialRebalanceDelayMs
+  get nowMs(): number {
+    return this.parts.broker.host.clock.monoMs()
+  }
+
+  is<Other extends CoordinatedGroup>(kind: GroupKind<Other>): this is LiveGroup<Other> {
+    return kind.type === this.#type
   }
 
   newMemberId(prefix: string): string {
-    const hex = this.#parts.broker.host.random.bytes(16).toString('hex')
+    const hex = this.parts.broker.host.random.bytes(16).toString('hex')
     const start = Buffer.from(prefix.slice(0, ID_PREFIX_LENGTH_MAX)).toString()
     return `${start}-${hex.replace(/(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')}`
   }
 
-  joined(member: Member): void {
-    this.listed.put(member)
-  }
-
-  left(member: Member, why: Departure): void {
+  left(member: GroupMember, why: Departure): void {
     this.listed.remove(member)
     const fields = { group: this.name, member: member.id, peer: member.declared.address, reason: why }
     if (why === 'left' || why === 'replaced')
-      this.#parts.log.debug(fields, 'a Kafka member has left its group')
+      this.parts.log.debug(fields, 'a Kafka member has left its group')
     else
-      this.#parts.log.warn(fields, 'removed a Kafka member from its group, because it did not answer in time')
+      this.parts.log.warn(fields, 'removed a Kafka member from its group, because it did not answer in time')
   }
 
-  settled(settled: SettledGroup): void {
-    const { log } = this.#parts
-    const { table } = this.#parts.state.kafkaGroups
-    const { generation, members, protocol, protocolType, state } = this.group
+  /** Must be called before any member learns of a change. */
+  store(members: StoredMembers): void {
+    const { table } = this.parts.state.kafkaGroups
     const { expires, isAutoCreated = false } = table.get(this.name) ?? {}
-    table.set(this.name, { ...storedFormOf(settled, isAutoCreated), expires })
-    if (state === 'CompletingRebalance') return
-    if (members.size === 0) this.listed.clear()
-    else this.listed.assigned(protocolType)
-    log.info(
-      { group: this.name, generation, members: members.size, protocol },
-      'the members of a Kafka group have changed',
-    )
+    const type = this.#type
+    table.set(this.name, { ...(type !== 'classic' && { type }), ...members, isAutoCreated, expires })
   }
 
   /** Called after each change that can bring the next deadline forward. */
   arm(): void {
-    const { clock } = this.#parts.broker.host
+    const { clock } = this.parts.broker.host
     const nowMs = clock.monoMs()
     const dueMs = Math.min(this.group.deadlineMs, nowMs + TIMER_MS_MAX)
     if (dueMs >= this.#timerMs) return
@@ -91,6 +96,20 @@ export class LiveGroup implements GroupOwner {
   end(): void {
     this.#timer?.cancel()
     this.listed.clear()
-    this.group.refuseWaiting('NOT_COORDINATOR', this.#parts.broker.host.clock.monoMs())
+    this.group.refuseWaiting?.('NOT_COORDINATOR', this.nowMs)
+  }
+
+  #restore(kind: GroupKind<Group>): Group {
+    const stored = this.parts.state.kafkaGroups.table.get(this.name) ?? NEW_KAFKA_GROUP
+    try {
+      if ((stored.type ?? 'classic') === kind.type) return kind.open(this, stored)
+    } catch (error) {
+      if (!(error instanceof MqError)) throw error
+      this.parts.log.warn(
+        { group: this.name, error: messageOf(error) },
+        'the stored members of a Kafka group are unreadable; they will join again',
+      )
+    }
+    return kind.open(this, { ...stored, members: '' })
   }
 }

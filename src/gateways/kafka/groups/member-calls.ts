@@ -14,9 +14,9 @@ import {
   until,
   withDefault,
 } from '../codec/schema.ts'
+import type { ClassicMembership } from './classic-membership.ts'
 import { subscribedTopics } from './consumer-protocol.ts'
 import { requireGroup } from './group-access.ts'
-import type { GroupCoordinator } from './group-coordinator.ts'
 
 export const JoinGroup = defineApi({
   key: 11,
@@ -109,9 +109,9 @@ export const LeaveGroup = defineApi({
 })
 
 /** The calls by which clients become and stay members. */
-export function memberHandlers(coordinator: GroupCoordinator): AnyHandler[] {
+export function memberHandlers(membership: ClassicMembership): AnyHandler[] {
   return [
-    joinHandler(coordinator),
+    joinHandler(membership),
     defineHandler({
       api: SyncGroup,
       role: 'coordinator',
@@ -120,7 +120,7 @@ export function memberHandlers(coordinator: GroupCoordinator): AnyHandler[] {
       handle: (request, call) => {
         const name = requireGroup(call, request.groupId, ['Sub'])
         const assignments = new Map(request.assignments.map((each) => [each.memberId, each.assignment]))
-        coordinator.sync(name, { ...request, assignments }, (result) =>
+        membership.sync(name, { ...request, assignments }, (result) =>
           call.respond({ ...result, errorCode: ErrorCode[result.error] }),
         )
         return undefined
@@ -133,7 +133,7 @@ export function memberHandlers(coordinator: GroupCoordinator): AnyHandler[] {
       permissions: 'perItem',
       audit: 'none',
       handle: (request, call) => ({
-        errorCode: ErrorCode[coordinator.heartbeat(requireGroup(call, request.groupId, ['Sub']), request)],
+        errorCode: ErrorCode[membership.heartbeat(requireGroup(call, request.groupId, ['Sub']), request)],
       }),
       refuse: (_, { errorCode }) => ({ errorCode }),
     }),
@@ -145,9 +145,9 @@ export function memberHandlers(coordinator: GroupCoordinator): AnyHandler[] {
       handle: ({ groupId, memberId, members }, call) => {
         const name = requireGroup(call, groupId, ['Sub', 'Update'])
         if (call.version < 3)
-          return { errorCode: ErrorCode[coordinator.leave(name, { memberId, instanceId: null })] }
+          return { errorCode: ErrorCode[membership.leave(name, { memberId, instanceId: null })] }
         return {
-          members: members.map((each) => ({ ...each, errorCode: ErrorCode[coordinator.leave(name, each)] })),
+          members: members.map((each) => ({ ...each, errorCode: ErrorCode[membership.leave(name, each)] })),
         }
       },
       refuse: (_, { errorCode }) => ({ errorCode }),
@@ -155,7 +155,7 @@ export function memberHandlers(coordinator: GroupCoordinator): AnyHandler[] {
   ]
 }
 
-function joinHandler(coordinator: GroupCoordinator): AnyHandler {
+function joinHandler(membership: ClassicMembership): AnyHandler {
   return defineHandler({
     api: JoinGroup,
     role: 'coordinator',
@@ -174,7 +174,7 @@ function joinHandler(coordinator: GroupCoordinator): AnyHandler {
         asksForId: call.version >= 4,
         canSkipAssignment: call.version >= 9,
       }
-      coordinator.join(name, joining, (result) =>
+      membership.join(name, joining, (result) =>
         call.respond({ ...result, protocol: result.protocol ?? '', errorCode: ErrorCode[result.error] }),
       )
       return undefined

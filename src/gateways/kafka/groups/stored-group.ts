@@ -4,6 +4,7 @@ import { WireWriter } from '../codec/wire-writer.ts'
 import type { StoredKafkaGroup } from '../state/kafka-groups.ts'
 import type { SettledGroup } from './classic-group.ts'
 import { subscribedTopics } from './consumer-protocol.ts'
+import type { StoredMembers } from './live-group.ts'
 
 /** The layout of `StoredKafkaGroup.members`, in Kafka's flexible encoding. It is part of the store's format. */
 const layout = struct({
@@ -24,14 +25,14 @@ const layout = struct({
   ),
 })
 
-export function storedFormOf(group: SettledGroup, isAutoCreated: boolean): StoredKafkaGroup {
+export function storedFormOf(group: SettledGroup): StoredMembers {
   const { generation, leaderId, protocol, protocolType } = group
   const members = group.members.map(({ assignment, declared, id }) => ({ ...declared, id, assignment }))
   const sessionMs = members.reduce((longest, each) => Math.max(longest, each.sessionTimeoutMs), 0)
-  if (members.length === 0) return { protocolType, generation, isAutoCreated, sessionMs, members: '' }
+  if (members.length === 0) return { protocolType, generation, sessionMs, members: '' }
   const writer = new WireWriter().begin(true)
   layout.write(writer, { protocol, leaderId, members }, 0)
-  return { protocolType, generation, isAutoCreated, sessionMs, members: writer.take().toString('base64') }
+  return { protocolType, generation, sessionMs, members: writer.take().toString('base64') }
 }
 
 /** @throws MqError badBody */

@@ -4,8 +4,15 @@ import type { GroupHolder } from '../../../broker/clients/group-claims.ts'
 import { KeyedTable } from '../../../broker/metadata/keyed-table.ts'
 import { jsonEntries } from '../../../broker/metadata/table-codec.ts'
 
+/** The protocol of a group's members, under Kafka's name. */
+export type GroupType = (typeof GROUP_TYPES)[number]
+
+const GROUP_TYPES = ['classic', 'consumer', 'share'] as const
+
 /** A group that Kafka clients have joined or committed for, as it was when it was last stable or empty. */
 export interface StoredKafkaGroup {
+  /** Omitted for `classic`. The other types require their features. */
+  readonly type?: GroupType | undefined
   /** `consumer`, `connect` ... */
   readonly protocolType: string
   readonly generation: number
@@ -44,6 +51,7 @@ export class KafkaGroups implements GroupHolder {
     groupOf: 'key',
     codec: jsonEntries({
       read: (fields) => ({
+        ...(fields.has('type') && { type: GROUP_TYPES.find((type) => type === fields.text('type')) }),
         protocolType: fields.text('protocolType'),
         generation: fields.integer('generation'),
         isAutoCreated: fields.flag('isAutoCreated'),

@@ -1,0 +1,41 @@
+import { ClassicGroup, type GroupOwner, type SettledGroup } from './classic-group.ts'
+import { assignedPartitions } from './consumer-protocol.ts'
+import { NO_BYTES } from './group-requests.ts'
+import type { GroupKind, LiveGroup } from './live-group.ts'
+import { settledGroupOf, storedFormOf } from './stored-group.ts'
+
+/** Groups whose members assign the partitions. */
+export const CLASSIC_GROUPS: GroupKind<ClassicGroup> = {
+  type: 'classic',
+  open: (live, stored) => {
+    const owner: GroupOwner = {
+      get initialDelayMs() {
+        return live.parts.settings.kafkaInitialRebalanceDelayMs
+      },
+      newMemberId: (prefix) => live.newMemberId(prefix),
+      joined: (member) => live.listed.put(member),
+      left: (member, why) => live.left(member, why),
+      settled: (settled) => store(live, group, settled),
+    }
+    const group = new ClassicGroup(owner, live.nowMs, settledGroupOf(stored))
+    for (const member of group.members.all) live.listed.put(member)
+    listAssignments(live, group)
+    return group
+  },
+}
+
+function store(live: LiveGroup, group: ClassicGroup, settled: SettledGroup): void {
+  const { generation, members, protocol, state } = group
+  live.store(storedFormOf(settled))
+  if (state === 'CompletingRebalance') return
+  if (members.size === 0) live.listed.clear()
+  else listAssignments(live, group)
+  live.parts.log.info(
+    { group: live.name, generation, members: members.size, protocol },
+    'the members of a Kafka group have changed',
+  )
+}
+
+function listAssignments({ listed }: LiveGroup, { members, protocolType }: ClassicGroup): void {
+  listed.assigned((id) => assignedPartitions(protocolType, members.get(id)?.assignment ?? NO_BYTES))
+}

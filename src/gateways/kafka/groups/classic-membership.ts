@@ -1,0 +1,113 @@
+import type { ClassicGroup } from './classic-group.ts'
+import { CLASSIC_GROUPS } from './classic-kind.ts'
+import { type Denial, type GroupCoordinator, GroupLimits } from './group-coordinator.ts'
+import {
+  type Claim,
+  type GroupError,
+  type Identity,
+  type JoinRequest,
+  type JoinResult,
+  refusedJoin,
+  refusedSync,
+  type SyncRequest,
+  type SyncResult,
+} from './group-requests.ts'
+import type { LiveGroup } from './live-group.ts'
+import { bytesOf } from './member-set.ts'
+
+/** The member id of all clients that wait for a paused group. */
+const WAITING_ID = 'the-group-is-paused'
+
+/** Checks the requests of the classic protocol, and passes them to their groups. */
+export class ClassicMembership {
+  readonly #coordinator: GroupCoordinator
+
+  constructor(coordinator: GroupCoordinator) {
+    this.#coordinator = coordinator
+  }
+
+  join(name: string, request: JoinRequest, answer: (result: JoinResult) => void): void {
+    const known = this.#find(name)
+    const denial = this.#denialOf(name, request, known?.group)
+    if (denial) {
+      this.#coordinator.logDenial(name, request.address, denial)
+      answer(refusedJoin(denial.error, request.memberId))
+    } else if (this.#coordinator.isPaused(name, request.topics)) answer(this.#turnAway(name, request))
+    else if (request.memberId === WAITING_ID) answer(refusedJoin('UNKNOWN_MEMBER_ID', WAITING_ID))
+    else {
+      const live = known ?? this.#coordinator.open(name, CLASSIC_GROUPS)
+      live.group.join(request, live.nowMs, answer)
+      this.#coordinator.changed(live)
+    }
+  }
+
+  sync(name: string, request: SyncRequest, answer: (result: SyncResult) => void): void {
+    const live = this.#find(name)
+    const bytes = [...request.assignments.values()].reduce((sum, { length }) => sum + length, 0)
+    const denial = live && this.#coordinator.sizeDenial(bytes, bytes)
+    if (!live) answer(refusedSync('UNKNOWN_MEMBER_ID'))
+    else if (denial) {
+      this.#coordinator.logDenial(name, live.group.members.find(request)?.declared.address, denial)
+      answer(refusedSync(denial.error))
+    } else {
+      live.group.sync(request, live.nowMs, answer)
+      this.#coordinator.changed(live)
+    }
+  }
+
+  heartbeat(name: string, claim: Claim): GroupError {
+    const live = this.#find(name)
+    if (!live) return 'UNKNOWN_MEMBER_ID'
+    const error = live.group.heartbeat(claim, live.nowMs)
+    const member = live.group.members.get(claim.memberId)
+    if (!member) return error
+    live.listed.heard(member)
+    // REBALANCE_IN_PROGRESS makes a paused member commit what it has processed, and join again
+    return error === 'NONE' && this.#coordinator.isPaused(name, member.declared.topics)
+      ? 'REBALANCE_IN_PROGRESS'
+      : error
+  }
+
+  leave(name: string, identity: Identity): GroupError {
+    const live = this.#find(name)
+    if (!live) return 'UNKNOWN_MEMBER_ID'
+    const error = live.group.leave(identity, live.nowMs)
+    if (error === 'NONE') this.#coordinator.changed(live)
+    return error
+  }
+
+  #find(name: string): LiveGroup<ClassicGroup> | undefined {
+    const live = this.#coordinator.find(name)
+    return live?.is(CLASSIC_GROUPS) ? live : undefined
+  }
+
+  /**
+   * Makes a member of a paused group give up its partitions, and then lets it retry. A cooperative one keeps them
+   * while it joins: Java's client until it is unknown, librdkafka until it gets a new id.
+   */
+  #turnAway(name: string, request: JoinRequest): JoinResult {
+    const { asksForId, memberId } = request
+    this.leave(name, request)
+    if (memberId === '' && asksForId) return refusedJoin('MEMBER_ID_REQUIRED', WAITING_ID)
+    const isWaiting = memberId === '' || memberId === WAITING_ID
+    return refusedJoin(isWaiting ? 'COORDINATOR_LOAD_IN_PROGRESS' : 'UNKNOWN_MEMBER_ID', memberId)
+  }
+
+  #denialOf(name: string, request: JoinRequest, group: ClassicGroup | undefined): Denial | undefined {
+    const { PROTOCOLS_MAX, SESSION_MS_MAX, SESSION_MS_MIN } = GroupLimits
+    const { protocols, protocolType, sessionTimeoutMs } = request
+    if (sessionTimeoutMs < SESSION_MS_MIN || sessionTimeoutMs > SESSION_MS_MAX) {
+      const reason = `session.timeout.ms must be from ${SESSION_MS_MIN} to ${SESSION_MS_MAX}, got ${sessionTimeoutMs}`
+      return { error: 'INVALID_SESSION_TIMEOUT', reason }
+    }
+    if (protocolType === '' || protocols.length === 0 || protocols.length > PROTOCOLS_MAX) {
+      const reason = `a member needs a protocol type and 1 to ${PROTOCOLS_MAX} assignors, got ${protocols.length}`
+      return { error: 'INCONSISTENT_GROUP_PROTOCOL', reason }
+    }
+    const before = group?.members.find(request)?.declared
+    const moreBytes = bytesOf(request) - (before ? bytesOf(before) : 0)
+    const groupBytes = (group?.members.bytes ?? 0) + moreBytes
+    const isNew = group?.isNew(request) ?? true
+    return this.#coordinator.admit(name, { type: 'classic', protocolType, isNew, groupBytes, moreBytes })
+  }
+}
