@@ -3,7 +3,7 @@ import { WorkSlices } from '../../base/work-slices.ts'
 import { QUEUES_TOPIC } from '../../protocol/model/names.ts'
 import { isWritable } from '../../protocol/model/permission.ts'
 import type { AppendWaiter } from '../../store/append/pending-appends.ts'
-import { Cursor } from './delivery/cursor.ts'
+import { QueueCursor } from './delivery/queue-cursor.ts'
 import { type BrowsedMessage, type BrowseRequest, browse, statusOf } from './delivery/queue-reports.ts'
 import { EngineLifecycle } from './engine-lifecycle.ts'
 import { MessageLookup } from './journal/message-lookup.ts'
@@ -199,7 +199,7 @@ export class QueueEngine extends EngineLifecycle {
     const dispatcher = this.term?.dispatchers.find(queue)
     const cursors = queue
       .lists()
-      .map((list) => dispatcher?.cursorOf(list) ?? new Cursor(list, this.state.doubtedEnd))
+      .map((list) => dispatcher?.cursorOf(list) ?? new QueueCursor(list, this.state.doubtedEnd))
     return browse(cursors, request, {
       read: (id) => reader.copyOf(id, queue.id),
       slices: new WorkSlices(this.parts.clock),

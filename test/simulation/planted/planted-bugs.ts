@@ -443,7 +443,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     name: 'queues ignore their stored marks',
     part: 'queues',
     seed: 0,
-    file: 'broker/queues/delivery/cursor.js',
+    file: 'broker/queues/delivery/queue-cursor.js',
     find: 'Math.max(list.mark, doubtedEnd)',
     replace: 'doubtedEnd',
   },

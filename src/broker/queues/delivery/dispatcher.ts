@@ -3,9 +3,9 @@ import type { QueueMessage } from '../model/queue-message.ts'
 import type { DeathReason, QueueRules } from '../model/queue-rules.ts'
 import type { Receiver, Taker } from '../model/receiver.ts'
 import { Consumers } from './consumers.ts'
-import { Cursor } from './cursor.ts'
 import type { DeliveryParts } from './delivery-parts.ts'
 import { Lease, type Outcome } from './lease.ts'
+import { QueueCursor } from './queue-cursor.ts'
 import { Removals } from './removals.ts'
 
 /** Passes the messages of one queue to its consumers, and applies its rules. It exists only while the queue has work. */
@@ -14,7 +14,7 @@ export class Dispatcher {
   readonly consumers: Consumers
   readonly takers: Taker[] = []
   /** The highest level first. */
-  readonly cursors: Cursor[] = []
+  readonly cursors: QueueCursor[] = []
   /** Engine time of the last use by a client. */
   usedMs = Number.NEGATIVE_INFINITY
   readonly #parts: DeliveryParts
@@ -52,9 +52,9 @@ export class Dispatcher {
     return this.consumers.count + this.takers.length > 0
   }
 
-  cursorOf(list: MessageList): Cursor {
+  cursorOf(list: MessageList): QueueCursor {
     for (const cursor of this.cursors) if (cursor.list === list) return cursor
-    const cursor = new Cursor(list, this.#parts.state.doubtedEnd)
+    const cursor = new QueueCursor(list, this.#parts.state.doubtedEnd)
     this.cursors.push(cursor)
     this.cursors.sort((one, other) => other.list.level - one.list.level)
     return cursor
@@ -124,8 +124,8 @@ export class Dispatcher {
     agenda.wake(this.queue)
   }
 
-  #nextCursor({ overtakesMax }: QueueRules): Cursor | undefined {
-    let highest: Cursor | undefined
+  #nextCursor({ overtakesMax }: QueueRules): QueueCursor | undefined {
+    let highest: QueueCursor | undefined
     for (const cursor of this.cursors) {
       if (cursor.head >= this.#parts.journal.readableEnd) continue
       if (highest) return this.#overtakes < overtakesMax ? highest : cursor
@@ -140,7 +140,7 @@ export class Dispatcher {
   }
 
   /** @param consumer undefined for the first taker */
-  #offer(cursor: Cursor, consumer: Receiver | undefined, nowMs: number): boolean {
+  #offer(cursor: QueueCursor, consumer: Receiver | undefined, nowMs: number): boolean {
     const { edits, totals } = this.#parts
     const { queue } = this
     const { head, list } = cursor
@@ -164,7 +164,7 @@ export class Dispatcher {
     return true
   }
 
-  #awaitMark(cursor: Cursor): false {
+  #awaitMark(cursor: QueueCursor): false {
     if (this.consumers.count > 0) cursor.widenLead()
     if (cursor.head >= cursor.list.mark) this.#parts.edits.touch(this.queue, cursor.list, true)
     return false
@@ -179,7 +179,7 @@ export class Dispatcher {
   }
 
   /** For `expired`, the head must be due. */
-  #killHead(cursor: Cursor, reason: DeathReason, nowMs: number): boolean {
+  #killHead(cursor: QueueCursor, reason: DeathReason, nowMs: number): boolean {
     const message = this.#readHead(cursor, 1)
     if (typeof message === 'boolean') return message
     const leftMs = this.#expiryOf(message, cursor.head < cursor.deliveredEnd) - nowMs
@@ -192,7 +192,7 @@ export class Dispatcher {
   }
 
   /** @returns the result of the step if there is no message */
-  #readHead(cursor: Cursor, wanted: number): QueueMessage | boolean {
+  #readHead(cursor: QueueCursor, wanted: number): QueueMessage | boolean {
     const message = this.#parts.source.read(this.queue, cursor.head, cursor, wanted)
     if (message === 'later') return false
     if (message !== 'lost') return message

@@ -3,10 +3,10 @@ import type { MessageStore } from '../../../store/message-store.ts'
 import type { Queue } from '../model/queue.ts'
 import type { Receiver, Subscription, Taker } from '../model/receiver.ts'
 import { Agenda } from './agenda.ts'
-import type { Cursor } from './cursor.ts'
 import type { DeliveryParts } from './delivery-parts.ts'
 import { Dispatcher, mayDie } from './dispatcher.ts'
 import { MessageSource } from './message-source.ts'
+import type { QueueCursor } from './queue-cursor.ts'
 
 /** A dispatcher outlasts its last client by this time, so that a series of takes shares its marks. */
 const LINGER_MS = 1000
@@ -104,7 +104,7 @@ export class Dispatchers {
   sealing(): () => void {
     const { agenda, edits } = this.#parts
     const edited = edits.open
-    const marks: { cursor: Cursor; mark: number }[] = []
+    const marks: { cursor: QueueCursor; mark: number }[] = []
     for (const [list, { queue }] of edited) {
       const dispatcher = this.#all.get(queue)
       if (!dispatcher?.hasReaders) continue

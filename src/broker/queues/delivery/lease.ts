@@ -1,6 +1,6 @@
 import type { DeathReason } from '../model/queue-rules.ts'
 import type { Delivery } from '../model/receiver.ts'
-import type { Cursor } from './cursor.ts'
+import type { QueueCursor } from './queue-cursor.ts'
 
 export type Outcome = 'acked' | 'released' | 'returned' | 'rejected'
 
@@ -10,7 +10,7 @@ interface Lender {
 
 /** A message that is neither ready nor removed. */
 export class Lease implements Delivery {
-  readonly cursor: Cursor
+  readonly cursor: QueueCursor
   readonly id: number
   readonly bytes: number
   readonly isRedelivered: boolean
@@ -18,7 +18,7 @@ export class Lease implements Delivery {
   #lender: Lender | undefined
 
   /** Acquires the head of the cursor. */
-  constructor(lender: Lender, cursor: Cursor, bytes: number) {
+  constructor(lender: Lender, cursor: QueueCursor, bytes: number) {
     const { deliveredEnd } = cursor
     this.#lender = lender
     this.cursor = cursor

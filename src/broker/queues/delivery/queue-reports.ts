@@ -4,8 +4,8 @@ import type { MessageList, Queue } from '../model/queue.ts'
 import type { QueueStatus } from '../model/queue-counts.ts'
 import type { QueueMessage } from '../model/queue-message.ts'
 import { idsOf } from '../model/runs.ts'
-import type { Cursor } from './cursor.ts'
 import type { Dispatcher } from './dispatcher.ts'
+import type { QueueCursor } from './queue-cursor.ts'
 
 const RUNS_PER_READ = 1024
 
@@ -43,7 +43,7 @@ export function statusOf(queue: Queue, dispatcher: Dispatcher | undefined): Queu
 
 /** Reads the ready messages of a queue's cursors, and changes nothing. */
 export async function browse(
-  cursors: readonly Cursor[],
+  cursors: readonly QueueCursor[],
   { bytesMax, countMax, skip }: BrowseRequest,
   {
     read,
@@ -63,7 +63,7 @@ export async function browse(
   return found
 }
 
-function* readyOf(cursors: readonly Cursor[]): Generator<Omit<BrowsedMessage, 'message'>> {
+function* readyOf(cursors: readonly QueueCursor[]): Generator<Omit<BrowsedMessage, 'message'>> {
   for (const { deliveredEnd, list, position, released } of cursors) {
     for (const id of released.toReversed()) yield { id, isRedelivered: true }
     for (const id of idsFrom(list, position)) yield { id, isRedelivered: id < deliveredEnd }
