@@ -7,6 +7,7 @@ export interface Feature {
 }
 
 export const CATALOGUE: Feature = { name: 'catalogue', level: 7 }
+export const SHARE_GROUPS: Feature = { name: 'share-groups', level: 8 }
 
 /** What a program supports. Replicas send it in their handshake. */
 export interface Release {
@@ -31,6 +32,7 @@ export const RELEASE: Release = {
     'queues',
     'segments',
     'separate-retries',
+    'share-groups',
     'time-type-ranges',
     'whole-batches',
   ],

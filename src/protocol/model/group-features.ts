@@ -7,6 +7,7 @@ import {
   programsSince,
   type Release,
   ROCKETMQ,
+  SHARE_GROUPS,
 } from '../../base/release.ts'
 import type { JsonFields } from '../json/json-fields.ts'
 
@@ -31,7 +32,7 @@ export const FIRST_LEVEL: GroupFeatures = { level: 1, levelMin: 1, format: 1, us
  * Features whose data is only in tables that RocketMQ slaves do not copy. Their use raises no level, so these slaves
  * stay. An older TernMQ replica is refused, because it lacks the feature's name.
  */
-export const TABLE_FEATURES: readonly Feature[] = [CATALOGUE]
+export const TABLE_FEATURES: readonly Feature[] = [CATALOGUE, SHARE_GROUPS]
 
 export function isTableFeature(name: string): boolean {
   return TABLE_FEATURES.some((feature) => feature.name === name)

@@ -2,6 +2,7 @@ import type { Feature } from '../call.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { aclHandlers } from './acl-calls.ts'
 import { quotaHandlers } from './client-quotas.ts'
+import { configResourceHandlers } from './config-resources.ts'
 import { logDirHandlers } from './log-dirs.ts'
 import { placementHandlers } from './placement-calls.ts'
 import { REFUSED_CALLS } from './refused-calls.ts'
@@ -9,6 +10,13 @@ import { scramUserHandlers } from './scram-users.ts'
 
 /** Kafka's admin calls that are about neither topics, groups nor transactions (docs/kafka/admin.md). */
 export function adminFeature(parts: GatewayParts): Feature {
-  const families = [aclHandlers, scramUserHandlers, quotaHandlers, logDirHandlers, placementHandlers]
+  const families = [
+    aclHandlers,
+    scramUserHandlers,
+    quotaHandlers,
+    logDirHandlers,
+    placementHandlers,
+    configResourceHandlers,
+  ]
   return { handlers: [...families.flatMap((handlersOf) => handlersOf(parts)), ...REFUSED_CALLS] }
 }

@@ -64,7 +64,6 @@ export const REFUSED_CALLS: readonly AnyHandler[] = [
   wholeCall([57, 'UpdateFeatures', 2], { ...failure, results: until(1, emptyList) }),
   wholeCall([64, 'UnregisterBroker', 0], failure),
   wholeCall([68, 'ConsumerGroupHeartbeat', 1], heartbeat),
-  wholeCall([74, 'ListConfigResources', 1], { ...throttled, errorCode: int16, resources: emptyList }),
   wholeCall([76, 'ShareGroupHeartbeat', 1], heartbeat),
   wholeCall([80, 'AddRaftVoter', 1], failure),
   wholeCall([81, 'RemoveRaftVoter', 0], failure),

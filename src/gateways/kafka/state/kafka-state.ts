@@ -10,7 +10,9 @@ import { KafkaOffsets } from './kafka-offsets.ts'
 import { Peers } from './peers.ts'
 import { ProducerIds } from './producer-ids.ts'
 import { ProducerTransactions } from './producer-transactions.ts'
+import { ShareStates } from './share-states.ts'
 import { Slots } from './slots.ts'
+import { StoredGroupConfigs } from './stored-group-configs.ts'
 import { type FormSettings, TopicForms } from './topic-forms.ts'
 import { UsedTopics } from './used-topics.ts'
 
@@ -22,11 +24,13 @@ const RANDOM_ID_LEVEL = 4
  * copy the tables of its master, and end the transactions that hold up other consumers.
  */
 export class KafkaState implements BrokerFeature {
+  readonly groupConfigs: StoredGroupConfigs
   readonly kafkaGroups: KafkaGroups
   readonly kafkaOffsets: KafkaOffsets
   readonly peers: Peers
   readonly producerIds: ProducerIds
   readonly producerTransactions: ProducerTransactions
+  readonly shareStates = new ShareStates()
   readonly slots: Slots
   readonly topicForms: TopicForms
   readonly usedTopics: UsedTopics
@@ -49,6 +53,7 @@ export class KafkaState implements BrokerFeature {
       promises: new CopyPromises(broker),
     })
     this.#broker = broker
+    this.groupConfigs = new StoredGroupConfigs(broker)
     this.kafkaGroups = kafkaGroups
     this.kafkaOffsets = kafkaOffsets
     this.producerIds = ids
@@ -63,6 +68,8 @@ export class KafkaState implements BrokerFeature {
       kafkaOffsets.table,
       ids.table,
       ...transactions.tables,
+      this.groupConfigs.table,
+      this.shareStates.table,
       this.topicForms.table,
       this.usedTopics.table,
     ]
@@ -87,6 +94,7 @@ export class KafkaState implements BrokerFeature {
     // also without a Kafka port: the levels show only at first that a cluster is new
     if (this.lacksClusterId)
       this.producerIds.storeClusterId(idFrom(this.#broker.host.random.fork('cluster id').bytes(16)))
+    this.shareStates.start(this.#broker)
     this.kafkaGroups.start(takeover.mayHaveLost)
     this.producerTransactions.start(takeover)
     this.peers.start()
@@ -104,6 +112,7 @@ export class KafkaState implements BrokerFeature {
   }
 
   offsetReplaced(group: string, queue: TopicQueue): void {
+    this.shareStates.forget(group, queue)
     this.producerTransactions.offsetReplaced(group, queue)
   }
 

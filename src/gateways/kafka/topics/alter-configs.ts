@@ -1,5 +1,5 @@
 import { ConfigType, itemsOf } from '../../../protocol/model/kafka-settings.ts'
-import { type AuditItem, configText, type Result, topicSubject } from '../audit/audit-items.ts'
+import { type AuditItem, configText, groupSubject, type Result, topicSubject } from '../audit/audit-items.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { defineApi } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
@@ -15,6 +15,8 @@ import {
   struct,
   type ValueOf,
 } from '../codec/schema.ts'
+import { requireGroup } from '../groups/group-access.ts'
+import { changeGroupConfigs } from '../groups/group-configs.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { type ErrorFields, Refusal } from '../refusal.ts'
 import { ResourceType } from './describe-configs.ts'
@@ -62,6 +64,12 @@ export const IncrementalAlterConfigs = defineApi({
 type Response = Draft<ValueOf<typeof response>>
 type Configs = ReadonlyMap<string, string>
 
+interface Change {
+  readonly name: string
+  readonly value: string | null
+  readonly operation?: number
+}
+
 interface Request<Config> {
   readonly resources: readonly {
     readonly type: number
@@ -106,7 +114,7 @@ export function alterConfigsHandlers(parts: GatewayParts): AnyHandler[] {
 }
 
 /** @param nameOf not for a request that has all settings, which repeats those that the user has not touched */
-async function alter<Config>(
+async function alter<Config extends Change>(
   parts: GatewayParts,
   { resources, validateOnly }: Request<Config>,
   caller: KafkaCaller,
@@ -115,10 +123,15 @@ async function alter<Config>(
 ): Promise<Response> {
   const { definitions, policies } = parts.broker
   const errors = await resultsOf(parts, resources, async ({ configs, name, type }): Promise<undefined> => {
+    if (type === ResourceType.GROUP) {
+      const next = (before: Configs): Configs => changedGroup(nameOf ? before : new Map(), configs)
+      await changeGroupConfigs(parts, requireGroup(caller, name, ['Update']), next, validateOnly)
+      return
+    }
     if (type !== ResourceType.TOPIC)
       throw new Refusal(
         ErrorCode.INVALID_REQUEST,
-        'Kafka clients can change only the settings of topics. For the broker, use ternmq broker config',
+        'Kafka clients can change only the settings of topics and groups. For the broker, use ternmq broker config',
       )
     requireRight(caller, name, ['Update'])
     const topic = requireTopic(parts, name)
@@ -148,6 +161,16 @@ function changed(parts: GatewayParts, before: Configs, changes: readonly ValueOf
   return configs
 }
 
+function changedGroup(before: Configs, changes: readonly Change[]): Configs {
+  const configs = new Map(before)
+  for (const { name, operation = Operation.SET, value } of changes) {
+    if (operation === Operation.DELETE) configs.delete(name)
+    else if (operation === Operation.SET) configs.set(name, value?.trim() ?? '')
+    else throw new Refusal(ErrorCode.INVALID_CONFIG, `${name} is not a list: set or delete it`)
+  }
+  return configs
+}
+
 function changedList(list: string, operation: number, value: string): string {
   const items = new Set(itemsOf(list))
   for (const item of itemsOf(value)) {
@@ -159,27 +182,19 @@ function changedList(list: string, operation: number, value: string): string {
   return [...items].join(',')
 }
 
-interface Alteration {
-  readonly resources: readonly {
-    readonly type: number
-    readonly name: string
-    readonly configs: readonly {
-      readonly name: string
-      readonly value: string | null
-      readonly operation?: number
-    }[]
-  }[]
-  readonly validateOnly: boolean
-}
-
 const SIGNS: Readonly<Record<number, string>> = { [Operation.APPEND]: '+=', [Operation.SUBTRACT]: '-=' }
 
+function subjectsOf(type: number, name: string): string[] {
+  if (type === ResourceType.GROUP) return [groupSubject(name)]
+  return type === ResourceType.TOPIC ? [topicSubject(name)] : []
+}
+
 function alteredItems(
-  { resources, validateOnly }: Alteration,
+  { resources, validateOnly }: Request<Change>,
   response: { readonly resources?: readonly Result[] | undefined },
 ): AuditItem[] {
   return (validateOnly ? [] : resources).map(({ configs, name, type }, index) => ({
-    subjects: type === ResourceType.TOPIC ? [topicSubject(name)] : [],
+    subjects: subjectsOf(type, name),
     errorCode: response.resources?.[index]?.errorCode,
     details: configs.map(({ name, operation = Operation.SET, value }) =>
       configText({ name, value: operation === Operation.DELETE ? null : value }, SIGNS[operation]),

@@ -5,6 +5,7 @@ import { encode, orEncoded } from '../codec/encoded.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { array, bool, int8, int16, int32, nullable, since, string, struct, until } from '../codec/schema.ts'
 import { READS, requireGroup } from '../groups/group-access.ts'
+import { GROUP_CONFIG_RULES } from '../groups/group-configs.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
 import { ResponseBudget } from '../response-budget.ts'
@@ -59,7 +60,7 @@ export function describeConfigsHandler(parts: GatewayParts): AnyHandler {
     permissions: 'perItem',
     audit: 'none',
     skipsBarrier: true,
-    prefersLeader: ({ resources }) => resources.some(({ type }) => type === ResourceType.TOPIC),
+    prefersLeader: ({ resources }) => resources.some(({ type }) => type !== ResourceType.BROKER),
     handle: async ({ includeDocumentation, includeSynonyms, resources }, call) => {
       const budget = new ResponseBudget()
       const results = await resultsOf(parts, resources, ({ keys, name, type }) => {
@@ -89,12 +90,16 @@ function entriesOf(parts: GatewayParts, type: number, name: string, caller: Kafk
   // the empty name asks for settings that were changed for all brokers
   if (type === ResourceType.BROKER) return name === '' ? [] : brokerConfigsOf(parts)
   if (type === ResourceType.GROUP) {
-    requireGroup(caller, name, READS)
-    // Kafka's settings of groups do not apply to the classic protocol
-    return []
+    const configs = parts.state.groupConfigs.get(requireGroup(caller, name, READS))?.configs ?? {}
+    return GROUP_CONFIG_RULES.map((rule) => ({
+      name: rule.name,
+      type: rule.type,
+      value: configs[rule.name] ?? rule.fallback,
+      source: rule.name in configs ? ConfigSource.GROUP : ConfigSource.DEFAULT,
+    }))
   }
   if (type !== ResourceType.TOPIC)
-    throw new Refusal(ErrorCode.INVALID_REQUEST, 'only topics and brokers have settings')
+    throw new Refusal(ErrorCode.INVALID_REQUEST, 'only topics, groups and brokers have settings')
   requireRight(caller, name, SEEING)
   const stored = requireTopic(parts, name).name
   return allConfigsOf(parts, broker.policies.of(stored).configs, stored)

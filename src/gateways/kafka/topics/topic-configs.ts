@@ -7,7 +7,7 @@ import { Refusal } from '../refusal.ts'
 import { sizeCeilingOf } from '../size-ceiling.ts'
 
 /** Kafka's numbers for the origins of values. */
-export const ConfigSource = { TOPIC: 1, BROKER: 4, DEFAULT: 5 } as const
+export const ConfigSource = { TOPIC: 1, BROKER: 4, DEFAULT: 5, GROUP: 8 } as const
 
 /** Kafka's ranges. `checkedConfig` accepts more, because stores and files of older releases may have other levels. */
 const LEVEL_RANGES = [
