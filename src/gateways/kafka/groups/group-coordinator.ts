@@ -1,12 +1,14 @@
 import { MqError } from '../../../base/errors.ts'
 import { StepRunner, type Steps } from '../../../base/steps.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
+import { topicOf } from '../kafka-topic.ts'
 import { type GroupType, NEW_KAFKA_GROUP } from '../state/kafka-groups.ts'
 import type { CoordinatedGroup } from './coordinated-group.ts'
 import { FetchingGroups } from './fetching-groups.ts'
 import type { Claim, GroupError } from './group-requests.ts'
 import { countLeftMessages } from './left-messages.ts'
 import { type GroupKind, LiveGroup } from './live-group.ts'
+import { OwnerLinks } from './owner-links.ts'
 import { UnusedGroups } from './unused-groups.ts'
 
 const MIB = 1024 * 1024
@@ -40,6 +42,7 @@ interface Admission {
 /** Coordinates the groups of all Kafka clients of a broker. Groups are given by their stored names. */
 export class GroupCoordinator {
   readonly fetching: FetchingGroups
+  readonly owners: OwnerLinks
   readonly #parts: GatewayParts
   readonly #kinds: readonly GroupKind[]
   readonly #live = new Map<string, LiveGroup>()
@@ -57,6 +60,7 @@ export class GroupCoordinator {
     this.#parts = parts
     this.#kinds = kinds
     this.fetching = new FetchingGroups(broker.offsets)
+    this.owners = new OwnerLinks(parts, (owner) => this.#evictReadersOf(owner))
     this.#unused = new UnusedGroups(parts, (name) => this.#live.has(name))
     parts.state.kafkaGroups.whenStarted(() => {
       if (this.#isStopped) return
@@ -144,6 +148,7 @@ export class GroupCoordinator {
   /** Waiting members are sent to look for the next coordinator, which finds their groups in the table. */
   stop(): void {
     this.#isStopped = true
+    this.owners.stop()
     this.#unwatch?.()
     this.#restoring?.stop()
     this.#unused.stop()
@@ -153,6 +158,23 @@ export class GroupCoordinator {
 
   get #nowMs(): number {
     return this.#parts.broker.host.clock.monoMs()
+  }
+
+  /** Makes the members of a group join again, which returns them to the committed offsets. */
+  #evict(name: string, reason: string): void {
+    if (!this.#live.has(name)) return
+    this.unload(name)
+    this.#parts.state.kafkaGroups.dropMembers(name)
+    this.#unused.watch()
+    this.#parts.log.warn({ group: name, reason }, 'removed all members from a Kafka group')
+  }
+
+  #evictReadersOf(owner: string): void {
+    const { broker, state } = this.#parts
+    const isThere = (topic: string): boolean => topicOf(broker, topic)?.groups.includes(owner) === true
+    for (const name of state.kafkaGroups.table.all.keys())
+      if (this.groupOf(name)?.members.all.some(({ declared }) => declared.topics.some(isThere)))
+        this.#evict(name, `the log of ${owner} may have lost its end`)
   }
 
   #followSlots(): void {

@@ -6,17 +6,17 @@ import type { GroupCoordinator } from './group-coordinator.ts'
 import { memberHandlers } from './member-calls.ts'
 import { offsetCommitHandler, offsetDeleteHandler } from './offset-commit.ts'
 import { offsetFetchHandler } from './offset-fetch.ts'
+import { serveOffsets } from './owned-offsets.ts'
 
 /** Groups, their members and their offsets. */
 export function groupFeature(parts: GatewayParts, coordinator: GroupCoordinator): Feature {
+  serveOffsets(parts, coordinator.owners)
   return {
     handlers: [
       ...memberHandlers(new ClassicMembership(coordinator)),
       offsetCommitHandler(parts, coordinator),
       offsetDeleteHandler(parts, coordinator),
-      offsetFetchHandler(parts, (group, topic, queueId) =>
-        parts.state.producerTransactions.pendingOffsets.has(group, { topic, queueId }),
-      ),
+      offsetFetchHandler(parts, coordinator),
       ...groupAdminHandlers(parts, coordinator),
     ],
     stop: () => coordinator.stop(),

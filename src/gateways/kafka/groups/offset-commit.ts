@@ -1,5 +1,4 @@
 import type { Action } from '../../../auth/policy.ts'
-import type { Topic } from '../../../broker/metadata/topic-table.ts'
 import { errorIn, groupSubject, offsetsText, topicSubject } from '../audit/audit-items.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { defineApi } from '../codec/api.ts'
@@ -17,11 +16,14 @@ import {
   withDefault,
 } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
+import type { KafkaTopic } from '../kafka-topic.ts'
 import { findTopic, isTopic } from '../partitions.ts'
 import { Refusal } from '../refusal.ts'
 import { CONSUMER } from './consumer-protocol.ts'
 import { requireGroup } from './group-access.ts'
 import type { GroupCoordinator } from './group-coordinator.ts'
+import { CHANGE_OFFSETS, NO_COMMIT, type OffsetChange } from './owned-offsets.ts'
+import { andThen, type OwnerLinks } from './owner-links.ts'
 
 /** Kafka's tools have the default client id of Java's admin client. Other commits are the work of applications. */
 const TOOL_PREFIX = 'adminclient-'
@@ -85,11 +87,14 @@ interface Named<Item> {
 
 interface Outcome {
   readonly partition: number
-  readonly errorCode: number
+  errorCode: number
+}
+
+interface Changed {
+  readonly topics: readonly Named<Outcome>[]
 }
 
 export function offsetCommitHandler(parts: GatewayParts, coordinator: GroupCoordinator): AnyHandler {
-  const { kafkaOffsets, producerTransactions } = parts.state
   return defineHandler({
     api: OffsetCommit,
     role: 'coordinator',
@@ -105,19 +110,22 @@ export function offsetCommitHandler(parts: GatewayParts, coordinator: GroupCoord
       const group = requireGroup(call, request.groupId, COMMITS)
       const error = coordinator.checkCommit(group, request, false)
       if (error !== 'NONE') throw new Refusal(ErrorCode[error], error)
-      const topics = changeEach(
+      const changes = new OffsetChanges(
         parts,
         call,
         request.topics,
-        ({ name: topic }, { leaderEpoch, metadata, offset, partition }) => {
-          if ((metadata?.length ?? 0) > OFFSET_METADATA_LENGTH_MAX) return ErrorCode.OFFSET_METADATA_TOO_LARGE
-          const queue = { topic, queueId: partition }
-          kafkaOffsets.commit(group, queue, { offset, leaderEpoch, metadata: metadata ?? '' })
-          producerTransactions.offsetReplaced(group, queue)
-          return ErrorCode.NONE
-        },
+        (_, { leaderEpoch, metadata, offset }) =>
+          (metadata?.length ?? 0) > OFFSET_METADATA_LENGTH_MAX
+            ? ErrorCode.OFFSET_METADATA_TOO_LARGE
+            : {
+                offset: Math.min(Math.max(offset, Number.MIN_SAFE_INTEGER), Number.MAX_SAFE_INTEGER),
+                leaderEpoch,
+                metadata: metadata ?? '',
+              },
       )
-      return { topics }
+      // the coordinator decides on expiry, also without a queue of the group
+      if (!changes.isEmpty && parts.broker.groups.get(group)) parts.state.kafkaGroups.adopt(group)
+      return changes.send(coordinator.owners, group)
     },
     refuse: ({ topics }, { errorCode }) => ({
       topics: topics.map(({ name, partitions }) => ({
@@ -130,7 +138,6 @@ export function offsetCommitHandler(parts: GatewayParts, coordinator: GroupCoord
 
 export function offsetDeleteHandler(parts: GatewayParts, coordinator: GroupCoordinator): AnyHandler {
   const { groups } = parts.broker
-  const { kafkaOffsets, producerTransactions } = parts.state
   return defineHandler({
     api: OffsetDelete,
     role: 'coordinator',
@@ -143,41 +150,65 @@ export function offsetDeleteHandler(parts: GatewayParts, coordinator: GroupCoord
       })),
     handle: (request, call) => {
       const name = requireGroup(call, request.groupId, ['Delete'])
+      parts.state.slots.refuseUnlessServed(name)
       if (!groups.get(name)) return { errorCode: ErrorCode.GROUP_ID_NOT_FOUND }
       const group = coordinator.groupOf(name)
       if (coordinator.hasRocketMqMembers(name) || (group && group.protocolType !== CONSUMER))
         return { errorCode: ErrorCode.NON_EMPTY_GROUP }
       const subscribed = new Set(group?.members.all.flatMap(({ declared }) => declared.topics))
-      const topics = changeEach(parts, call, request.topics, ({ name: topic }, { partition }) => {
-        if (subscribed.has(topic)) return ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC
-        const queue = { topic, queueId: partition }
-        kafkaOffsets.forget(name, queue)
-        producerTransactions.offsetReplaced(name, queue)
-        return ErrorCode.NONE
-      })
-      return { topics }
+      return new OffsetChanges(parts, call, request.topics, (topic) =>
+        subscribed.has(topic) ? ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC : NO_COMMIT,
+      ).send(coordinator.owners, name)
     },
     refuse: (_, { errorCode }) => ({ errorCode }),
   })
 }
 
-/** @param change gets the partitions that exist and whose offsets the caller may change. Returns an error code */
-function changeEach<Item extends { readonly partition: number }>(
-  parts: GatewayParts,
-  caller: KafkaCaller,
-  topics: readonly Named<Item>[],
-  change: (topic: Topic, item: Item) => number,
-): Named<Outcome>[] {
-  return topics.map(({ name, partitions }) => {
-    const found = caller.mayUseTopic(name, COMMITS) ? findTopic(parts, name) : undefined
-    const codeOf = (item: Item): number => {
-      if (!found) return ErrorCode.TOPIC_AUTHORIZATION_FAILED
-      const local = isTopic(found) && found.has(item.partition) && found.local
-      return local ? change(local, item) : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-    }
-    return {
-      name,
-      partitions: partitions.map((item) => ({ partition: item.partition, errorCode: codeOf(item) })),
-    }
-  })
+/** Gets the partitions that exist and whose offsets the caller may change. Returns the new offset, or an error code. */
+type Decide<Item> = (topic: string, item: Item) => Pick<OffsetChange, keyof typeof NO_COMMIT> | number
+
+/** The changes of one request, by the broker group that has their queues. */
+class OffsetChanges<Item extends { readonly partition: number }> {
+  readonly #response: Changed
+  readonly #byOwner = new Map<string, (OffsetChange & Outcome)[]>()
+
+  constructor(parts: GatewayParts, caller: KafkaCaller, asked: readonly Named<Item>[], decide: Decide<Item>) {
+    const topics = asked.map(({ name, partitions }) => {
+      const found = caller.mayUseTopic(name, COMMITS) ? findTopic(parts, name) : undefined
+      if (found && isTopic(found)) return { name, partitions: this.#add(found, partitions, decide) }
+      const errorCode = found ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : ErrorCode.TOPIC_AUTHORIZATION_FAILED
+      return { name, partitions: partitions.map(({ partition }) => ({ partition, errorCode })) }
+    })
+    this.#response = { topics }
+  }
+
+  get isEmpty(): boolean {
+    return this.#byOwner.size === 0
+  }
+
+  /** If one owner fails, the whole request does, so that no client takes it for a success. */
+  send(owners: OwnerLinks, group: string): Changed | Promise<Changed> {
+    if (this.isEmpty) return this.#response
+    return andThen(owners.askEach(CHANGE_OFFSETS, group, this.#byOwner), (answers) => {
+      for (const [owner, changes] of [...this.#byOwner.values()].entries())
+        for (const [at, change] of changes.entries())
+          change.errorCode = answers[owner]?.[at] ?? ErrorCode.UNKNOWN_SERVER_ERROR
+      return this.#response
+    })
+  }
+
+  #add(found: KafkaTopic, items: readonly Item[], decide: Decide<Item>): Outcome[] {
+    const { id: topicId, name: topic } = found
+    return items.map((item) => {
+      const { partition } = item
+      const owner = found.placeOf(partition)?.group
+      if (owner === undefined) return { partition, errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }
+      const decided = decide(topic, item)
+      if (typeof decided === 'number') return { partition, errorCode: decided }
+      const { leaderEpoch, metadata, offset } = decided
+      const change = { topic, topicId, partition, offset, leaderEpoch, metadata, errorCode: ErrorCode.NONE }
+      if (!this.#byOwner.get(owner)?.push(change)) this.#byOwner.set(owner, [change])
+      return change
+    })
+  }
 }

@@ -1,6 +1,7 @@
 import { MqError } from '../../../base/errors.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
+import { isLibrdkafka } from '../client-kinds.ts'
 import { defineApi } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import {
@@ -20,9 +21,18 @@ import {
   withDefault,
 } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
+import { topicOf } from '../kafka-topic.ts'
 import { kafkaTopicOf, storedTopicOf } from '../names.ts'
-import { isVisible } from '../partitions.ts'
+import { Refusal } from '../refusal.ts'
 import { findGroup, READS } from './group-access.ts'
+import type { GroupCoordinator } from './group-coordinator.ts'
+import {
+  type FoundOffset,
+  type FoundOffsets,
+  NO_COMMIT,
+  READ_OFFSETS,
+  type WantedOffsets,
+} from './owned-offsets.ts'
 
 /** Size of a response, and of an offset in it without its metadata. */
 const RESPONSE_BYTES_MAX = 32 * 1024 * 1024
@@ -73,17 +83,14 @@ export const OffsetFetch = defineApi({
   }),
 })
 
-/** Whether an open transaction has an offset of a group in a queue. Both names are the stored ones. */
-type HasPendingOffset = (group: string, topic: string, queueId: number) => boolean
-
-export function offsetFetchHandler(parts: GatewayParts, hasPending: HasPendingOffset): AnyHandler {
+export function offsetFetchHandler(parts: GatewayParts, coordinator: GroupCoordinator): AnyHandler {
   return defineHandler({
     api: OffsetFetch,
     role: 'coordinator',
     permissions: 'perItem',
     audit: 'none',
     handle: async (request, call) => {
-      const reading = new OffsetReading(parts, call, request.requireStable ? hasPending : undefined)
+      const reading = new OffsetReading(parts, coordinator, call, request.requireStable)
       if (call.version < 8) return reading.ofGroup(request)
       const groups = []
       for (const group of request.groups)
@@ -114,54 +121,165 @@ interface GroupOffsets {
   readonly topics: readonly Fetched[]
 }
 
-/** Reads the offsets of one request, in slices. */
+interface AskedGroup {
+  readonly groupId: string
+  readonly memberId?: string | null
+  readonly memberEpoch?: number
+  readonly topics: readonly Asked[] | null
+}
+
+/** By the stored name of the topic, then by partition. */
+type Found = Map<string, Map<number, FoundOffset>>
+
+/** Reads the offsets of one request from their owners, in slices. */
 class OffsetReading {
   readonly #parts: GatewayParts
+  readonly #coordinator: GroupCoordinator
   readonly #caller: KafkaCaller
-  readonly #hasPending: HasPendingOffset | undefined
+  readonly #requireStable: boolean
   readonly #slices: WorkSlices
+  /** By owner. A request for many groups waits only once for an owner that is down. */
+  readonly #failures = new Map<string, Refusal>()
   #bytes = 0
 
-  constructor(parts: GatewayParts, caller: KafkaCaller, hasPending: HasPendingOffset | undefined) {
+  constructor(
+    parts: GatewayParts,
+    coordinator: GroupCoordinator,
+    caller: KafkaCaller,
+    requireStable: boolean,
+  ) {
     this.#parts = parts
+    this.#coordinator = coordinator
     this.#caller = caller
-    this.#hasPending = hasPending
+    this.#requireStable = requireStable
     this.#slices = new WorkSlices(parts.broker.host.clock, 4096)
   }
 
-  async ofGroup(asked: { groupId: string; topics: readonly Asked[] | null }): Promise<GroupOffsets> {
+  async ofGroup({ groupId, memberEpoch = -1, memberId, topics }: AskedGroup): Promise<GroupOffsets> {
     if (this.#slices.isDue()) await this.#slices.pause()
-    const group = findGroup(this.#caller, asked.groupId, READS)
-    if (typeof group !== 'string') return refused(asked.topics, group.errorCode, this.#caller.version)
-    const topics: Fetched[] = []
-    for (const topic of asked.topics ?? this.#committedBy(group)) {
-      if (this.#slices.isDue(1 + topic.partitions.length)) await this.#slices.pause()
-      const stored = storedTopicOf(topic.name) ?? ''
-      if (this.#caller.mayUseTopic(topic.name, READS))
-        topics.push({ ...topic, partitions: topic.partitions.map((id) => this.#offsetOf(group, stored, id)) })
-      else topics.push(refusedTopic(topic, ErrorCode.TOPIC_AUTHORIZATION_FAILED))
+    const { version } = this.#caller
+    const group = findGroup(this.#caller, groupId, READS)
+    if (typeof group !== 'string') return refused(topics, group.errorCode, version)
+    if (!this.#parts.state.slots.isServed(group)) return refused(topics, ErrorCode.NOT_COORDINATOR, version)
+    const claim = { memberId: memberId ?? '', instanceId: null, generation: memberEpoch }
+    const errorCode = ErrorCode[this.#coordinator.checkFetch(group, claim)]
+    if (errorCode !== ErrorCode.NONE) return refused(topics, errorCode, version)
+    try {
+      return { errorCode, topics: await (topics ? this.#named(group, topics) : this.#all(group)) }
+    } catch (error) {
+      if (!(error instanceof Refusal)) throw error
+      return refused(topics, error.code, version)
     }
-    return { errorCode: ErrorCode.NONE, topics }
+  }
+
+  async #named(group: string, asked: readonly Asked[]): Promise<Fetched[]> {
+    const byOwner = new Map<string, WantedOffsets[]>()
+    const denied = new Set<Asked>()
+    await this.#each(asked, (topic) => {
+      if (!this.#caller.mayUseTopic(topic.name, READS)) denied.add(topic)
+      else
+        for (const [owner, wanted] of this.#split(topic))
+          if (!byOwner.get(owner)?.push(wanted)) byOwner.set(owner, [wanted])
+    })
+    const found = await this.#gather(group, byOwner)
+    return this.#each(asked, (topic) =>
+      denied.has(topic)
+        ? refusedTopic(topic, ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+        : this.#fetched(topic, found),
+    )
   }
 
   /** Without retry topics, and without those that the caller may not see. */
-  *#committedBy(group: string): Generator<Asked> {
-    const { offsets, topics } = this.#parts.broker
-    for (const stored of offsets.topicsOf(group)) {
-      const [name, topic, state] = [kafkaTopicOf(stored), topics.get(stored), offsets.find(group, stored)]
-      if (name === undefined || !topic || !state || !isVisible(topic)) continue
-      const partitions = [...state.offsets.keys()].filter((queueId) => state.get(queueId) !== undefined)
-      if (partitions.length > 0 && this.#caller.mayUseTopic(name, READS, true)) yield { name, partitions }
+  async #all(group: string): Promise<Fetched[]> {
+    const found = await this.#gather(
+      group,
+      new Map(this.#parts.state.peers.groups.map((owner) => [owner, null])),
+    )
+    return this.#each(this.#visibleIn(found), (topic) => this.#fetched(topic, found))
+  }
+
+  *#visibleIn(found: Found): Generator<Asked> {
+    for (const [stored, offsets] of found) {
+      const name = kafkaTopicOf(stored)
+      if (name !== undefined && offsets.size > 0 && this.#caller.mayUseTopic(name, READS, true))
+        yield { name, partitions: [...offsets.keys()].sort((a, b) => a - b) }
     }
   }
 
-  #offsetOf(group: string, topic: string, partition: number): FetchedOffset {
-    if (this.#hasPending?.(group, topic, partition))
-      return { partition, errorCode: ErrorCode.UNSTABLE_OFFSET_COMMIT }
-    const commit = this.#parts.state.kafkaOffsets.committed(group, { topic, queueId: partition })
-    this.#bytes += OFFSET_BYTES + (commit?.metadata.length ?? 0)
-    if (this.#bytes > RESPONSE_BYTES_MAX)
+  /** By owner. Leaves out the partitions that do not exist. */
+  #split({ name, partitions }: Asked): Map<string, WantedOffsets> {
+    const byOwner = new Map<string, WantedOffsets & { partitions: number[] }>()
+    const topic = topicOf(this.#parts.broker, storedTopicOf(name) ?? '')
+    if (!topic) return byOwner
+    for (const partition of new Set(partitions)) {
+      const owner = topic.placeOf(partition)?.group
+      if (owner === undefined || !this.#parts.state.peers.has(owner)) continue
+      if (!byOwner.get(owner)?.partitions.push(partition))
+        byOwner.set(owner, { topic: topic.name, topicId: topic.id, partitions: [partition] })
+    }
+    return byOwner
+  }
+
+  async #gather(
+    group: string,
+    byOwner: ReadonlyMap<string, readonly WantedOffsets[] | null>,
+  ): Promise<Found> {
+    const answers = await Promise.all(
+      Array.from(byOwner, ([owner, topics]) => this.#read(owner, group, topics)),
+    )
+    const found: Found = new Map()
+    await this.#each(answers.flat(), ({ partitions, topic }) => {
+      const offsets = found.get(topic) ?? new Map<number, FoundOffset>()
+      found.set(topic, offsets)
+      for (const each of partitions) offsets.set(each.partition, each)
+    })
+    return found
+  }
+
+  /** An owner that is down must not look like one without offsets: consumers would apply `auto.offset.reset`. */
+  async #read(
+    owner: string,
+    group: string,
+    topics: readonly WantedOffsets[] | null,
+  ): Promise<readonly FoundOffsets[]> {
+    let failure = this.#failures.get(owner)
+    try {
+      const ask = { requireStable: this.#requireStable, topics }
+      if (!failure) return await this.#coordinator.owners.ask(owner, READ_OFFSETS, group, ask)
+    } catch (error) {
+      if (!(error instanceof Refusal && error.code === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)) throw error
+      this.#failures.set(owner, error)
+      failure = error
+    }
+    if (!topics || this.#caller.version < 7 || !isLibrdkafka(this.#caller.connection)) throw failure
+    // only after this code does librdkafka keep asking for the offset of an assigned partition
+    const unstable = { ...NO_COMMIT, errorCode: ErrorCode.UNSTABLE_OFFSET_COMMIT }
+    return topics.map(({ partitions, topic }) => ({
+      topic,
+      partitions: partitions.map((partition) => ({ partition, ...unstable })),
+    }))
+  }
+
+  #fetched({ name, partitions }: Asked, found: Found): Fetched {
+    const offsets = found.get(storedTopicOf(name) ?? '')
+    const offsetOf = (partition: number): FetchedOffset => {
+      const offset = offsets?.get(partition)
+      this.#bytes += OFFSET_BYTES + (offset?.metadata.length ?? 0)
+      if (this.#bytes <= RESPONSE_BYTES_MAX) return offset ?? { partition }
       throw new MqError('invalidParameter', 'the offsets are too many for one response: ask for fewer groups')
-    return { partition, offset: commit?.offset, leaderEpoch: commit?.leaderEpoch, metadata: commit?.metadata }
+    }
+    return { name, partitions: partitions.map(offsetOf) }
+  }
+
+  async #each<Topic extends { readonly partitions: readonly unknown[] }, Result>(
+    topics: Iterable<Topic>,
+    convert: (topic: Topic) => Result,
+  ): Promise<Result[]> {
+    const results: Result[] = []
+    for (const topic of topics) {
+      if (this.#slices.isDue(1 + topic.partitions.length)) await this.#slices.pause()
+      results.push(convert(topic))
+    }
+    return results
   }
 }

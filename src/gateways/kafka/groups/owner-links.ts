@@ -1,0 +1,96 @@
+import type { GatewayParts } from '../kafka-parts.ts'
+import { OwnerLink } from './owner-link.ts'
+import { bytesOf, OWNER_BATCH, type Question, valueIn } from './owner-questions.ts'
+import { type Answerer, OwnerService } from './owner-service.ts'
+
+/** How long `askRunning` waits for a broker group. */
+const BRIEF_MS = 1000
+
+/** Continues at once if a value is no promise. */
+export function andThen<Value, Result>(
+  value: Value | Promise<Value>,
+  next: (value: Value) => Result | Promise<Result>,
+): Result | Promise<Result> {
+  return value instanceof Promise ? value.then(next) : next(value)
+}
+
+/**
+ * Connects the coordinator of consumer groups with the owners: the broker groups that have their partitions and offsets.
+ * An owner begins the questions about a consumer group in the order in which they were asked, or never. So a commit
+ * that is asked in the turn of its membership check cannot follow a read or commit of a later generation.
+ */
+export class OwnerLinks {
+  readonly #parts: GatewayParts
+  readonly #service: OwnerService
+  readonly #links = new Map<string, OwnerLink>()
+  readonly #onLoss: (owner: string) => void
+  readonly #stopServing: () => void
+
+  /** @param onLoss must remove the members that may have read at an owner whose log has lost its end */
+  constructor(parts: GatewayParts, onLoss: (owner: string) => void) {
+    this.#parts = parts
+    this.#onLoss = onLoss
+    this.#service = new OwnerService(parts)
+    this.#stopServing = parts.state.peers.serve(OWNER_BATCH, (batch) => this.#service.handle(batch), {
+      awaitsCommit: false,
+    })
+  }
+
+  /** The other broker groups of the Kafka cluster. */
+  get others(): string[] {
+    const { groups, own } = this.#parts.state.peers
+    return groups.filter((each) => each !== own)
+  }
+
+  /** The next batch of a coordinator waits for the answer. */
+  serve<Ask, Answer>(question: Question<Ask, Answer>, answer: Answerer<Ask, Answer>): void {
+    this.#service.serve(question, answer)
+  }
+
+  /**
+   * The own broker group is called directly.
+   * @throws Refusal. The owner may have acted all the same
+   */
+  ask<Ask, Answer>(
+    owner: string,
+    question: Question<Ask, Answer>,
+    group: string,
+    ask: Ask,
+  ): Answer | Promise<Answer> {
+    const { peers, slots } = this.#parts.state
+    if (owner === peers.own) return this.#service.answer(question, group, ask)
+    const link = this.#links.get(owner) ?? new OwnerLink(this.#parts, owner, this.#onLoss)
+    this.#links.set(owner, link)
+    return link
+      .send({ name: question.name, group, slotEpoch: slots.epochOf(group), body: bytesOf(question.ask, ask) })
+      .then((body) => valueIn(question.answer, body))
+  }
+
+  /**
+   * Like `ask`, for several owners. Fails if one fails.
+   * @returns in the order of `asks`
+   */
+  askEach<Ask, Answer>(
+    question: Question<Ask, Answer>,
+    group: string,
+    asks: ReadonlyMap<string, Ask>,
+  ): Answer[] | Promise<Answer[]> {
+    const [first] = asks
+    if (first && asks.size === 1)
+      return andThen(this.ask(first[0], question, group, first[1]), (answer) => [answer])
+    return Promise.all(Array.from(asks, async ([owner, ask]) => this.ask(owner, question, group, ask)))
+  }
+
+  /** Asks the other broker groups, and leaves out those that fail or are slow. Their links log why. */
+  async askRunning<Ask, Answer>(question: Question<Ask, Answer>, group: string, ask: Ask): Promise<Answer[]> {
+    const answers: Answer[] = []
+    const asked = this.others.map(async (owner) => answers.push(await this.ask(owner, question, group, ask)))
+    if (asked.length > 0) await this.#parts.broker.scope.sleep(BRIEF_MS, Promise.allSettled(asked))
+    return [...answers]
+  }
+
+  stop(): void {
+    this.#stopServing()
+    for (const link of this.#links.values()) link.stop()
+  }
+}
