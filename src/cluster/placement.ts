@@ -51,11 +51,6 @@ export class Placement {
     return queues.length === this.queues.length && queues.every(isKnown)
   }
 
-  /** Whether a broker of another name has queues. */
-  hasQueuesBeyond(brokerName: string): boolean {
-    return this.queues.some((each) => each.brokerName !== brokerName)
-  }
-
   /** Whether an operator has stopped the sends to a master at the NameServers. The master does not know that. */
   isWiped(brokerName: string): boolean {
     const queues = this.queues.find((each) => each.brokerName === brokerName)

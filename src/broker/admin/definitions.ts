@@ -1,6 +1,7 @@
 import { MqError } from '../../base/errors.ts'
 import { forEachInSteps, forPartsInSteps, runToEnd, type Steps } from '../../base/steps.ts'
 import type { ChangeScope } from '../../protocol/model/change-scope.ts'
+import type { Layout } from '../../protocol/model/layout.ts'
 import { RETENTION_MS } from '../../protocol/model/reserve-time.ts'
 import type { SubscriptionGroupConfig } from '../../protocol/model/subscription-group-config.ts'
 import type { TopicConfig } from '../../protocol/model/topic-config.ts'
@@ -74,17 +75,18 @@ export class Definitions {
     return common.length > 0 ? shared?.topics.put(common, scope) : undefined
   }
 
-  /** Sets this group's queues of a topic, and its settings. */
-  putTopic(name: string, next: TopicEdit['next']): Changing {
-    return runToEnd(this.puttingTopics([{ name, next }], 'broker'))
+  /** Sets the settings of a topic, and this group's queues or those of a layout. */
+  putTopic(name: string, next: TopicEdit['next'], layout?: Layout): Changing {
+    return runToEnd(this.puttingTopics([{ name, next, layout }], 'broker'))
   }
 
-  /** Like `putTopic`. @throws MqError topicNotExist */
-  changeTopic(name: string, next: (present: NextTopic) => Partial<NextTopic>): Changing {
-    return this.putTopic(name, ({ config, configs }) => {
+  /** Changes a topic at the groups that have it. @throws MqError topicNotExist */
+  changeTopic(name: string, change: (present: NextTopic) => Partial<NextTopic>, layout?: Layout): Changing {
+    const next: TopicEdit['next'] = ({ config, configs }) => {
       if (!config) throw new MqError('topicNotExist', `topic ${name} does not exist`)
-      return { config, configs, ...next({ config, configs }) }
-    })
+      return { config, configs, ...change({ config, configs }) }
+    }
+    return runToEnd(this.puttingTopics([{ name, next, layout }], 'cluster'))
   }
 
   /** See `Deletions.deleteTopicSafely`. */

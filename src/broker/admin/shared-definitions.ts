@@ -1,5 +1,7 @@
+import type { Pin } from '../../protocol/catalogue/pins.ts'
 import type { Share } from '../../protocol/catalogue/topics.ts'
 import type { ChangeScope } from '../../protocol/model/change-scope.ts'
+import type { Layout } from '../../protocol/model/layout.ts'
 import type { SubscriptionGroupConfig } from '../../protocol/model/subscription-group-config.ts'
 import type { TopicConfig } from '../../protocol/model/topic-config.ts'
 import type { PagedTable } from '../metadata/metadata-page.ts'
@@ -17,6 +19,8 @@ export interface TopicEdit {
   readonly name: string
   /** See `STATED`. */
   readonly stated?: readonly string[] | undefined
+  /** In a catalogue, it replaces the numbers of queues from `next`, and pins the topic. */
+  readonly layout?: Layout | undefined
   readonly next: (present: TopicState) => NextTopic
 }
 
@@ -46,6 +50,13 @@ export interface SharedDefinitions {
   readonly topics: {
     put(edits: readonly TopicEdit[], scope: ChangeScope | undefined): Promise<ChangedGroups>
     delete(name: string, scope: ChangeScope | undefined): Promise<ChangedGroups>
+  }
+  readonly pins: {
+    of(name: string): Pin | undefined
+    /** Records a `Pin` as soon as the keeper responds. */
+    pin(name: string, hasWholeBatches: boolean): void
+    /** Numbers the queues that have no number. It does not reject, and waits for the keeper without a limit. */
+    number(name: string): Promise<void>
   }
   readonly groups: {
     covers(name: string): boolean

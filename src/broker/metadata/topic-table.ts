@@ -13,6 +13,7 @@ import {
   nextDataVersion,
   readDataVersion,
 } from '../../protocol/model/data-version.ts'
+import type { Layout } from '../../protocol/model/layout.ts'
 import {
   checkTopic,
   groupOfTopic,
@@ -74,8 +75,8 @@ export interface Topic {
   isDeleted: boolean
 }
 
-/** How a client uses a missing topic: it sends to this broker, asks for a route, or needs all queues here. */
-export type TopicUse = 'send' | 'route' | 'oneBroker'
+/** How a client uses a missing topic: it sends to this broker, asks for a route, or needs partitions. */
+export type TopicUse = 'send' | 'route' | Layout
 
 /** Keeps producers away from a group that is being drained. */
 export interface Closure {
@@ -348,12 +349,15 @@ export class TopicTable implements LargeMetadataTable {
     return this.#create(name, SystemTopic.AUTO_CREATE, defaultTopicQueueNums, { attributes }, 'route')
   }
 
-  /** Like `forSend`, for a topic with exactly so many queues, all on this broker. */
-  forOneBroker(name: string, queueNums: number): Topic {
-    const queues = { readQueueNums: queueNums, writeQueueNums: queueNums }
-    return (
-      this.#topics.get(name) ?? this.#create(name, SystemTopic.AUTO_CREATE, queueNums, queues, 'oneBroker')
-    )
+  /** Like `forSend`, for a topic with partitions. In a catalogue, this broker may get none of them. */
+  createWith(name: string, layout: Layout): void {
+    const queues = { readQueueNums: layout.count, writeQueueNums: layout.count }
+    if (!this.#topics.has(name)) this.#create(name, SystemTopic.AUTO_CREATE, layout.count, queues, layout)
+  }
+
+  /** Called when a topic has left the catalogue. It no longer counts for `autoCreatedTopicsMax`. */
+  unshared(name: string): void {
+    this.#autoCreated.delete(name)
   }
 
   #create(

@@ -6,12 +6,11 @@ import { GROUPS, type GroupEntry } from '../../protocol/catalogue/groups.ts'
 import { HOSTS } from '../../protocol/catalogue/hosts.ts'
 import { MACHINES } from '../../protocol/catalogue/machines.ts'
 import { groupLock } from '../../protocol/catalogue/operations.ts'
-import { shareOf, TOPICS } from '../../protocol/catalogue/topics.ts'
 import type { JsonFields } from '../../protocol/json/json-fields.ts'
 import { editMachine } from '../operations/assignments.ts'
 import type { OperationType, Proposal, Step } from '../operations/operation-type.ts'
 import { rankedGroups } from '../topics/placement.ts'
-import { newTopicId } from '../topics/topic-entries.ts'
+import { newTopicId, replaceShare } from '../topics/topic-entries.ts'
 import { BATCH_COUNT, batchOf, type DrainView } from './drain-view.ts'
 import { nextFirstGroup } from './first-group.ts'
 import { listed } from './sentences.ts'
@@ -116,7 +115,7 @@ export class RemoveGroup implements OperationType<Plan> {
       ...listed(
         'topics that lose the messages of some queues',
         await view.topicsOn(group, ({ shares }) => shares.length > 1),
-        'Their other queues stay',
+        `Their other queues stay. Partitions that ${view.pinningClients} use begin empty on another group: restart those clients`,
       ),
       ...listed(
         'virtual hosts that lose their queues, exchanges and sessions',
@@ -170,14 +169,8 @@ export class RemoveGroup implements OperationType<Plan> {
       ),
       ...(await view.topicsOn(group, () => true, BATCH_COUNT)).map(
         (name): Edit =>
-          (draft) => {
-            const entry = draft.get(TOPICS, name)
-            const own = shareOf(entry, group)
-            if (!entry || !own) return
-            const others = entry.shares.filter((share) => share !== own)
-            const replaced = { shares: [{ ...own, ...placeOf(name) }], partitions: undefined }
-            draft.set(TOPICS, name, { ...entry, ...(others.length > 0 ? { shares: others } : replaced) })
-          },
+          (draft) =>
+            replaceShare(draft, name, group, placeOf(name)),
       ),
     ]
     return batchOf(edits, (draft, edit) => edit(draft))

@@ -6,6 +6,7 @@ import type { TopicUse } from '../../broker/metadata/topic-table.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import { shareOf, TOPICS, type TopicEntry } from '../../protocol/catalogue/topics.ts'
 import type { TopicConfig } from '../../protocol/model/topic-config.ts'
+import { setTopic } from './numbering.ts'
 import { PLACED_GROUPS_MAX, takesQueues } from './placement.ts'
 import type { TopicChanges } from './topic-changes.ts'
 import { topicAt } from './topic-entries.ts'
@@ -71,22 +72,24 @@ export class AutoCreation {
     await scope.sleep(WAIT_MS_MAX, Promise.race([applied, record()]))
     this.#onApplied.delete(name)
     this.#pending.delete(name)
-    if (!topics.get(name)) throw failure
+    const isLaid = typeof use === 'object' && catalogue.get(TOPICS, name) !== undefined
+    if (!topics.get(name) && !isLaid) throw failure
   }
 
   #edit(draft: Draft, config: TopicConfig, use: TopicUse): void {
     const { group } = this.#broker.catalogue
     const name = config.topicName
     const entry = draft.get(TOPICS, name)
-    if (!entry) draft.set(TOPICS, name, this.#newEntry(draft, config, use))
+    if (!entry && typeof use === 'object')
+      this.#changes.lay(draft, undefined, { config, configs: new Map() }, use)
+    else if (!entry) setTopic(draft, name, this.#newEntry(draft, config, use))
     else if (this.#mayGrow(name, use))
-      draft.set(TOPICS, name, this.#changes.grown(draft, entry, topicAt(group, name, entry), [group]))
+      setTopic(draft, name, this.#changes.grown(draft, entry, topicAt(group, name, entry), [group]))
   }
 
   #newEntry(draft: Draft, config: TopicConfig, use: TopicUse): TopicEntry {
     const { catalogue, host } = this.#broker
     const topic = { config, configs: new Map() }
-    if (use === 'oneBroker') return this.#changes.grown(draft, undefined, topic, [catalogue.group])
     const ranked = this.#changes.ranked(config.topicName)
     const first = use === 'send' && ranked.includes(catalogue.group) ? [catalogue.group] : []
     const groups = [...new Set([...first, ...ranked])].slice(0, PLACED_GROUPS_MAX)

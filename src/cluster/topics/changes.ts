@@ -7,7 +7,7 @@ import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import type { Placements } from '../placements.ts'
 
 /** An edit runs in one turn. */
-const ITEMS_PER_CHANGE = 125
+export const ITEMS_PER_CHANGE = 125
 const NAMESRV_MS_MAX = 1000
 
 export type Masters = Pick<Placements, 'masterNames'>

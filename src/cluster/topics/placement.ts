@@ -21,6 +21,24 @@ export function rankedGroups(topic: string, groups: Iterable<readonly [string, G
     .map(({ name }) => name)
 }
 
+/**
+ * Chooses a group for each new partition, so that the groups get equally many. Those of one group are consecutive.
+ * @param ranked at least one
+ * @param present the groups of the existing partitions
+ */
+export function evenGroups(
+  ranked: readonly string[],
+  present: readonly string[],
+  addedCount: number,
+): string[] {
+  const loads = ranked.map((group) => ({ group, count: present.filter((each) => each === group).length }))
+  return Array.from({ length: addedCount }, () => {
+    const least = loads.reduce((best, each) => (each.count < best.count ? each : best))
+    least.count++
+    return least.group
+  }).sort()
+}
+
 /** The finalizer of MurmurHash3. Names often differ only in their last character. */
 function mixed(hash: number): number {
   const first = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b)

@@ -5,6 +5,7 @@ import type { Masters } from './changes.ts'
 import { ConsumerGroups } from './consumer-groups.ts'
 import { RouteWatch } from './route-watch.ts'
 import { TopicChanges } from './topic-changes.ts'
+import { TopicPins } from './topic-pins.ts'
 import { deletionSection, topicSection } from './topic-sections.ts'
 import { TopicView } from './topic-view.ts'
 
@@ -21,6 +22,6 @@ export function shareDefinitions(broker: Broker, masters: Masters, routes: Pick<
   broker.catalogue.add(topicSection(broker, view))
   broker.catalogue.add(deletionSection(broker))
   groups.addSections()
-  broker.definitions.shareWith({ view, topics, groups })
+  broker.definitions.shareWith({ view, topics, groups, pins: new TopicPins(broker) })
   broker.topics.share = new AutoCreation(broker, view, topics).create
 }

@@ -4,6 +4,8 @@ import type { Broker } from '../../broker/broker.ts'
 import type { Draft } from '../../broker/catalogue/section.ts'
 import type { TopicState } from '../../broker/retention/topic-retention.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
+import { hasQueue, queueCountOf } from '../../protocol/catalogue/partition-map.ts'
+import { PINS, pinOf } from '../../protocol/catalogue/pins.ts'
 import {
   DELETED_SHARES,
   type Share,
@@ -13,11 +15,22 @@ import {
   type TopicEntry,
 } from '../../protocol/catalogue/topics.ts'
 import { type ChangeScope, isClusterWide } from '../../protocol/model/change-scope.ts'
+import type { Layout } from '../../protocol/model/layout.ts'
 import { RESERVE_TIME, RETENTION_MS, retentionOfHours } from '../../protocol/model/reserve-time.ts'
 import { changeEach } from './changes.ts'
-import { PLACED_GROUPS_MAX, rankedGroups, takesQueues } from './placement.ts'
+import { checkPartitionsStay, numbered, placesOf, setTopic, withPlaces } from './numbering.ts'
+import { evenGroups, PLACED_GROUPS_MAX, rankedGroups, takesQueues } from './placement.ts'
 import type { RouteWatch } from './route-watch.ts'
-import { idAt, merged, newTopicId, removeShares, settingsOf, shareFor } from './topic-entries.ts'
+import {
+  idAt,
+  merged,
+  newTopicId,
+  removeShares,
+  settingsOf,
+  shareFor,
+  withMoreQueues,
+  withShare,
+} from './topic-entries.ts'
 import type { TopicView } from './topic-view.ts'
 
 /** Records what admins do to topics. See `ChangeScope`. */
@@ -42,10 +55,16 @@ export class TopicChanges {
 
   /** Without a scope, groups that are down lose the topic only if the tool then deletes it at a NameServer. */
   async delete(name: string, scope: ChangeScope | undefined): Promise<ChangedGroups> {
-    const { catalogue, deletions, topics } = this.#broker
+    const { catalogue, definitions, deletions, topics } = this.#broker
     const own = catalogue.group
     const edit = (draft: Draft): string[] => {
-      const all = this.#entryIn(draft, name)?.shares.map(({ group }) => group) ?? []
+      const entry = this.#entryIn(draft, name)
+      // RocketMQ's tools delete a whole topic at one broker after the other
+      if (entry && scope === 'broker') {
+        const shares = entry.shares.filter(({ group }) => group !== own)
+        checkPartitionsStay(draft, name, { ...entry, shares }, definitions.pinningClients)
+      }
+      const all = entry?.shares.map(({ group }) => group) ?? []
       const groups = all.filter((group) => isClusterWide(scope) || group === own)
       const local = this.#view.local(name)
       if (local) draft.delete(DELETED_SHARES, shareKey(name, local.id, own))
@@ -121,15 +140,56 @@ export class TopicChanges {
     return { id, ...entry, shares, ...settingsOf(topic) }
   }
 
+  /**
+   * Creates a topic with partitions, or adds some, and pins it.
+   * @throws MqError invalidParameter
+   */
+  lay(draft: Draft, entry: TopicEntry | undefined, topic: NextTopic, layout: Layout): readonly Share[] {
+    const name = topic.config.topicName
+    const pin = pinOf(draft, name, entry)
+    const present = entry ? placesOf(numbered(entry, entry, pin !== undefined)) : []
+    if (entry && !present.every((place) => hasQueue(entry, place)))
+      throw new MqError(
+        'invalidParameter',
+        `partitions of topic ${name} have lost their queues. First add queues with ternmq topic create ${name} --broker`,
+      )
+    const addedCount = layout.count - present.length
+    if (addedCount <= 0 || addedCount !== (layout.assigned?.length ?? addedCount))
+      throw new MqError('invalidParameter', `topic ${name} has ${present.length} partitions by now`)
+    const having = present.map(({ group }) => group)
+    const groups = layout.assigned ?? evenGroups(this.#candidates(name, layout, having), having, addedCount)
+    const config = { ...topic.config, readQueueNums: 0, writeQueueNums: 0 }
+    let next = this.grown(draft, entry, { ...topic, config }, [...new Set(groups)])
+    const places = [...present]
+    for (const group of groups) {
+      const share = shareOf(next, group) as Share
+      places.push({ group, queueId: queueCountOf(share) })
+      next = withShare(next, withMoreQueues(share, 1))
+    }
+    draft.set(TOPICS, name, withPlaces(next, places))
+    if (!pin) draft.set(PINS, name, { id: next.id, hasWholeBatches: layout.hasWholeBatches })
+    return next.shares
+  }
+
+  /** If none takes new topics, a topic grows where it is, and `grown` refuses a new one. */
+  #candidates(name: string, { groups }: Layout, having: readonly string[]): readonly string[] {
+    const ranked = rankedGroups(name, this.#broker.catalogue.all(GROUPS)).filter((each) =>
+      groups.includes(each),
+    )
+    if (ranked.length > 0) return ranked
+    return having.length > 0 ? [...new Set(having)] : groups
+  }
+
   #put(
     draft: Draft,
-    { name, next, stated = [] }: TopicEdit,
+    { layout, name, next, stated = [] }: TopicEdit,
     scope: ChangeScope | undefined,
   ): readonly Share[] {
     const own = this.#broker.catalogue.group
     const entry = this.#entryIn(draft, name)
     const present = this.#view.stateIn(name, entry)
     const topic = withOneTime(next(present), present)
+    if (layout) return this.lay(draft, entry, topic, layout)
     const grown = this.grown(draft, entry, topic, this.#targets(name, entry === undefined, scope))
     // groups keep their different queues when a tool repeats what this broker has shown it
     const [before, now] = [shareFor(own, present.config ?? topic.config), shareFor(own, topic.config)]
@@ -140,7 +200,8 @@ export class TopicChanges {
     const shares = grown.shares.map((share) =>
       isClusterWide(scope) || share.group === own ? { ...share, ...changes } : share,
     )
-    if (shares.length > 0) draft.set(TOPICS, name, { ...grown, shares })
+    checkPartitionsStay(draft, name, { ...grown, shares }, this.#broker.definitions.pinningClients)
+    if (shares.length > 0) setTopic(draft, name, { ...grown, shares })
     return shares
   }
 

@@ -2,6 +2,8 @@ import type { Host } from '../../base/host.ts'
 import type { NextTopic } from '../../broker/admin/shared-definitions.ts'
 import type { Draft } from '../../broker/catalogue/section.ts'
 import { idFrom } from '../../broker/metadata/topic-ids.ts'
+import { hasQueue, queueCountOf } from '../../protocol/catalogue/partition-map.ts'
+import { PINS, pinOf } from '../../protocol/catalogue/pins.ts'
 import {
   DELETED_SHARES,
   idOfShare,
@@ -14,6 +16,7 @@ import {
   type TopicSettings,
 } from '../../protocol/catalogue/topics.ts'
 import { type TopicConfig, topicConfig } from '../../protocol/model/topic-config.ts'
+import { numbered, placesOf, setTopic } from './numbering.ts'
 
 export function newTopicId({ clock, random }: Pick<Host, 'clock' | 'random'>, name: string): string {
   return idFrom(`${name} ${clock.nowMs()} ${random.bytes(16).toString('hex')}`)
@@ -77,6 +80,36 @@ export function removeShares(draft: Draft, name: string, groups: readonly string
       draft.delete(DELETED_SHARES, shareKey(name, idOfShare(entry, share), share.group))
     else shares.push(share)
   }
-  if (shares.length === 0) draft.delete(TOPICS, name)
-  else if (shares.length < entry.shares.length) draft.set(TOPICS, name, { ...entry, shares })
+  if (shares.length === 0) {
+    draft.delete(TOPICS, name)
+    if (draft.get(PINS, name)) draft.delete(PINS, name)
+  } else if (shares.length < entry.shares.length) setTopic(draft, name, { ...entry, shares })
+}
+
+/**
+ * Takes a removed group out of a topic. Its partitions of a pinned topic begin empty at the other groups.
+ * @param heir gets the topic if no other group has it
+ */
+export function replaceShare(
+  draft: Draft,
+  name: string,
+  group: string,
+  heir: Pick<Share, 'group' | 'id'>,
+): void {
+  const entry = draft.get(TOPICS, name)
+  const own = shareOf(entry, group)
+  if (!entry || !own) return
+  const others = entry.shares.filter((share) => share !== own)
+  const rest = { ...entry, shares: others.length > 0 ? others : [{ ...own, ...heir }] }
+  const places = placesOf(numbered(entry, rest, pinOf(draft, name, entry) !== undefined))
+  const lostCount = places.filter((place) => !hasQueue(rest, place)).length
+  const shares = rest.shares.map((share, index) =>
+    withMoreQueues(share, Math.ceil((lostCount - index) / rest.shares.length)),
+  )
+  setTopic(draft, name, { ...entry, shares })
+}
+
+export function withMoreQueues(share: Share, addedCount: number): Share {
+  const count = queueCountOf(share) + addedCount
+  return addedCount > 0 ? { ...share, read: count, write: count } : share
 }

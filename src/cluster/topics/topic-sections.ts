@@ -32,6 +32,7 @@ export function topicSection(broker: Broker, view: TopicView): Section<TopicEntr
     },
     apply(name, entry) {
       const [id, known] = [idAt(group, entry), topics.get(name)]
+      if (!entry) topics.unshared(name)
       if (!entry || id === undefined || !view.covers(name)) return undefined
       const skip = (reason: string): void =>
         host.log.warn({ topic: name, reason }, 'left out a topic of the catalogue')

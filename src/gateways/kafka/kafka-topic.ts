@@ -1,8 +1,22 @@
 import type { Broker } from '../../broker/broker.ts'
 import { idOf } from '../../broker/metadata/topic-ids.ts'
 import type { Topic } from '../../broker/metadata/topic-table.ts'
-import { PartitionMap, type Place, runsOf } from '../../protocol/catalogue/partition-map.ts'
-import { idOfShare, shareOf, TOPICS, type TopicEntry } from '../../protocol/catalogue/topics.ts'
+import {
+  hasQueue,
+  PartitionMap,
+  type Place,
+  queueCountOf as queuesOfShare,
+  runsOf,
+} from '../../protocol/catalogue/partition-map.ts'
+import {
+  DELETED_SHARES,
+  idOfShare,
+  type Share,
+  shareKey,
+  shareOf,
+  TOPICS,
+  type TopicEntry,
+} from '../../protocol/catalogue/topics.ts'
 
 /** A topic with its partitions at all groups. It is a snapshot: `topicOf` returns another object after a change. */
 export class KafkaTopic {
@@ -15,6 +29,8 @@ export class KafkaTopic {
   readonly count: number
   /** The groups with partitions. */
   readonly groups: readonly string[]
+  /** False if a group has queues without a number yet. */
+  readonly isNumbered: boolean
   readonly #own: string
   readonly #queueCount: number
   readonly #map: PartitionMap
@@ -35,11 +51,17 @@ export class KafkaTopic {
     )
     this.count = this.#map.places.length
     this.groups = this.#map.groups
+    this.isNumbered =
+      !entry ||
+      Boolean(isOnlyHere) ||
+      entry.shares.every(
+        (each) => queuesOfShare(each) === 0 || this.partitionOf(queuesOfShare(each) - 1, each.group) >= 0,
+      )
   }
 
   /** In base64url, and equal at all groups. */
   get id(): string {
-    return this.entry?.id ?? idOf(this.local as Topic)
+    return this.entry ? idOfEntry(this.entry) : idOf(this.local as Topic)
   }
 
   has(partition: number): boolean {
@@ -58,6 +80,12 @@ export class KafkaTopic {
     return isHere && place.queueId < this.#queueCount ? place.queueId : -1
   }
 
+  /** Whether a partition has no queue at any group, because a tool has deleted a part of the topic. */
+  isLost(partition: number): boolean {
+    const place = this.placeOf(partition)
+    return place !== undefined && this.entry?.partitions !== undefined && !hasQueue(this.entry, place)
+  }
+
   /** -1 if the queue is no partition. */
   partitionOf(queueId: number, group: string = this.#own): number {
     return this.#map.partitionOf(group, queueId)
@@ -66,6 +94,11 @@ export class KafkaTopic {
   isMadeOf(entry: TopicEntry | undefined, topic: Topic | undefined): boolean {
     return entry === this.entry && topic === this.local && queueCountOf(topic) === this.#queueCount
   }
+}
+
+/** That of the group which had the topic first. Its clients may have known the topic before the others got queues. */
+export function idOfEntry(entry: TopicEntry): string {
+  return idOfShare(entry, entry.shares[0] as Share)
 }
 
 const SNAPSHOTS = new WeakMap<Topic | TopicEntry, KafkaTopic>()
@@ -81,6 +114,12 @@ export function topicOf(
   if (!key) return undefined
   const known = SNAPSHOTS.get(key)
   if (known?.isMadeOf(entry, topic)) return known
+  if (topic && !entry) {
+    const { log } = catalogue.table
+    // the queues of this group must not pass for the whole topic
+    if (!log.isWhole) return known
+    if (log.entry(DELETED_SHARES.name, shareKey(stored, idOf(topic), catalogue.group))) return undefined
+  }
   const made = new KafkaTopic(catalogue.group, stored, entry, topic)
   SNAPSHOTS.set(key, made)
   return made
@@ -89,7 +128,8 @@ export function topicOf(
 /** The stored names of the topics at all groups, also of those that Kafka clients cannot use. */
 export function topicNamesOf({ catalogue, topics }: Pick<Broker, 'catalogue' | 'topics'>): string[] {
   const names = topics.all().map(({ name }) => name)
-  for (const [name] of catalogue.all(TOPICS)) if (!topics.get(name)) names.push(name)
+  for (const { key, text } of catalogue.table.log.entriesOf(TOPICS.name))
+    if (text !== undefined && !topics.get(key)) names.push(key)
   return names
 }
 

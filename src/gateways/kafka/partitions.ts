@@ -3,8 +3,8 @@ import { isRetryTopic, isSystemTopic } from '../../protocol/model/names.ts'
 import { ErrorCode } from './codec/error-code.ts'
 import type { GatewayParts } from './kafka-parts.ts'
 import { type KafkaTopic, topicOf } from './kafka-topic.ts'
-import { storedTopicOf, topicNameProblem } from './names.ts'
-import type { ErrorFields } from './refusal.ts'
+import { kafkaTopicOf, storedTopicOf, topicNameProblem } from './names.ts'
+import { type ErrorFields, Refusal } from './refusal.ts'
 
 /** Kafka's internal topics. Tools would take an ordinary topic of such a name for the real one. */
 const INTERNAL_TOPICS: ReadonlySet<string> = new Set([
@@ -24,12 +24,13 @@ export function hasPartition(topic: Topic, partition: number): boolean {
 }
 
 /** Whether Kafka clients see a topic at all. */
-export function isVisible({ isRetry, isSystem, name }: Topic): boolean {
-  return !isSystem && !isRetry && !INTERNAL_TOPICS.has(name)
+export function isVisible(topic: Topic | KafkaTopic): boolean {
+  const local = 'local' in topic ? topic.local : topic
+  return !local?.isSystem && !local?.isRetry && !INTERNAL_TOPICS.has(topic.name)
 }
 
 /** Tells the two results of `findTopic` apart. */
-export function isTopic<Found extends Topic | KafkaTopic>(found: Found | ErrorFields): found is Found {
+export function isTopic(found: KafkaTopic | ErrorFields): found is KafkaTopic {
   return !('errorCode' in found)
 }
 
@@ -44,7 +45,7 @@ export function findTopic(
   const { broker, cluster, log } = parts
   const stored = storedTopicOf(name)
   if (stored === undefined) return invalid(topicNameProblem(name) ?? '')
-  const topic = broker.topics.get(stored)
+  const topic = topicOf(broker, stored)
   if (topic ? !isVisible(topic) : isReserved(stored)) return invalid(reservation(name))
   if (broker.topics.isLocked(stored))
     return {
@@ -52,14 +53,15 @@ export function findTopic(
       errorMessage: `topic ${name} belongs to a stream, which needs a login. Set authenticationEnabled`,
     }
   if (broker.mappings.get(stored) || cluster.isElsewhere(stored)) {
-    const why = broker.mappings.get(stored) ? 'is static' : 'has queues on other brokers'
-    const problem = `topic ${name} ${why}, so Kafka clients would not see all of it. It must be on ${broker.settings.brokerName} alone: ternmq doctor says what to do`
+    const why = broker.mappings.get(stored)
+      ? 'is static'
+      : 'has queues on other brokers, outside this Kafka cluster'
+    const problem = `topic ${name} ${why}, so Kafka clients would not see all of it. Run ternmq doctor`
     log.warn({ topic: stored, reason: problem }, 'refused a topic to a Kafka client')
     parts.watcher?.topicRefused(stored)
     return invalid(problem)
   }
-  const found = topicOf(broker, stored)
-  if (found) return found
+  if (topic) return topic
   const tooLong = broker.topics.lengthProblemOf(stored)
   if (tooLong !== undefined) return invalid(tooLong)
   // a replica can be behind, and producers give up the records of a topic that does not exist
@@ -71,15 +73,23 @@ export function findTopic(
   return { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, errorMessage: `topic ${name} does not exist` }
 }
 
-/** As `findTopic`, for the queues of this group. */
-export function findLocalTopic(parts: GatewayParts, name: string): Topic | ErrorFields {
-  const found = findTopic(parts, name)
-  if (!isTopic(found)) return found
-  return (
-    found.local ?? {
-      errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
-      errorMessage: `topic ${name} does not exist`,
-    }
+/** The error for a partition whose queue this group does not have. */
+export function absenceOf(topic: KafkaTopic, partition: number): number {
+  return topic.has(partition) && !topic.local?.isDeleted
+    ? ErrorCode.NOT_LEADER_OR_FOLLOWER
+    : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+}
+
+/** The id of a partition's queue in `topic.local`. @throws Refusal */
+export function requireQueue(topic: KafkaTopic, partition: number): number {
+  const queueId = topic.queueOf(partition)
+  if (queueId >= 0) return queueId
+  const [name, place] = [kafkaTopicOf(topic.name), topic.placeOf(partition)]
+  throw new Refusal(
+    absenceOf(topic, partition),
+    place
+      ? `partition ${partition} of topic ${name} is on ${place.group}`
+      : `topic ${name} has no partition ${partition}`,
   )
 }
 

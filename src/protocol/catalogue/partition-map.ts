@@ -1,4 +1,4 @@
-import type { PartitionRun, Share, TopicEntry } from './topics.ts'
+import { type PartitionRun, type Share, shareOf, type TopicEntry } from './topics.ts'
 
 /** The queue that has a partition. */
 export type Place = { readonly group: string; readonly queueId: number }
@@ -33,6 +33,11 @@ export class PartitionMap {
 
 export function queueCountOf({ read, write }: Share): number {
   return Math.max(read, write)
+}
+
+export function hasQueue(entry: TopicEntry, { group, queueId }: Place): boolean {
+  const share = shareOf(entry, group)
+  return share !== undefined && queueId < queueCountOf(share)
 }
 
 /** The partitions whose numbers are settled. Release 0.8.0 adds queues without numbering them. */

@@ -28,7 +28,7 @@ export type TopicEntry = TopicSettings & {
   readonly id: string
   /** At least one, in the order in which the groups got the topic. */
   readonly shares: readonly Share[]
-  /** From partition 0 on. Without it, the partitions are the queues of the only share. */
+  /** From partition 0 on. Without it, the partitions are the queues of the first share. See `setTopic`. */
   readonly partitions?: readonly PartitionRun[] | undefined
   /** When a client created the topic by using it. */
   readonly autoCreatedMs?: number | undefined

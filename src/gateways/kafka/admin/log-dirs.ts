@@ -17,8 +17,9 @@ import {
   struct,
 } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
+import { topicOf } from '../kafka-topic.ts'
 import { kafkaTopicOf } from '../names.ts'
-import { findLocalTopic, hasPartition, isTopic, isVisible, partitionCountOf } from '../partitions.ts'
+import { findTopic, isTopic, isVisible } from '../partitions.ts'
 import { DESCRIBING, requireCluster, topicPartitions } from './admin-call.ts'
 
 export const DescribeLogDirs = defineApi({
@@ -90,8 +91,8 @@ export function logDirHandlers(parts: GatewayParts): AnyHandler[] {
         requireCluster(parts, call, ['Update'])
         return moved(request, ({ name, partition, path }) => {
           if (path !== store.settings.rootDir) return ErrorCode.LOG_DIR_NOT_FOUND
-          const topic = findLocalTopic(parts, name)
-          return isTopic(topic) && hasPartition(topic, partition)
+          const topic = findTopic(parts, name)
+          return isTopic(topic) && topic.queueOf(partition) >= 0
             ? ErrorCode.NONE
             : ErrorCode.REPLICA_NOT_AVAILABLE
         })
@@ -115,15 +116,15 @@ async function sizesOf(
     return queue ? (await broker.sizes.ofQueue(queue)).liveBytes : 0
   }
   const sized: SizedTopic[] = []
-  for (const topic of broker.topics.all().filter(isVisible)) {
-    const name = kafkaTopicOf(topic.name)
-    if (name === undefined) continue
+  for (const { name: stored } of broker.topics.all().filter(isVisible)) {
+    const [name, topic] = [kafkaTopicOf(stored), topicOf(broker, stored)]
+    if (name === undefined || !topic) continue
     const wanted = asked
       ? new Set(asked.get(name)?.flatMap(({ partitions }) => partitions))
-      : Array(partitionCountOf(topic)).keys()
+      : Array(topic.count).keys()
     const partitions = []
-    for (const partition of [...wanted].filter((each) => hasPartition(topic, each)))
-      partitions.push({ partition, sizeBytes: await sizeOf(topic.name, partition) })
+    for (const partition of [...wanted].filter((each) => topic.queueOf(each) >= 0))
+      partitions.push({ partition, sizeBytes: await sizeOf(stored, topic.queueOf(partition)) })
     if (partitions.length > 0) sized.push({ name, partitions })
   }
   return sized

@@ -15,7 +15,7 @@ import {
   type ValueOf,
 } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
-import { findLocalTopic, hasPartition, isTopic } from '../partitions.ts'
+import { findTopic, isTopic } from '../partitions.ts'
 import type { ErrorFields } from '../refusal.ts'
 import { replicaIdsOf } from '../topics/cluster-calls.ts'
 import { CHANGE, DESCRIBING, errorFields, requireCluster, topicPartitions } from './admin-call.ts'
@@ -77,12 +77,13 @@ export const ListPartitionReassignments = defineApi({
 
 type Outcome = Partial<ErrorFields>
 
-/** Each broker has each partition, and one broker leads them all. So these calls change nothing. */
+/** A partition stays in its group, whose leader leads it. So these calls change nothing. */
 export function placementHandlers(parts: GatewayParts): AnyHandler[] {
-  const absenceOf = (name: string, partition: number): Outcome | undefined => {
-    const topic = findLocalTopic(parts, name)
+  const atGroup = (name: string, partition: number, outcomeAt: (group: string) => Outcome): Outcome => {
+    const topic = findTopic(parts, name)
     if (!isTopic(topic)) return { errorCode: topic.errorCode }
-    return hasPartition(topic, partition) ? undefined : { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }
+    const place = topic.placeOf(partition)
+    return place ? outcomeAt(place.group) : { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }
   }
   return [
     defineHandler({
@@ -92,7 +93,7 @@ export function placementHandlers(parts: GatewayParts): AnyHandler[] {
       handle: ({ topics }, call) => {
         requireCluster(parts, call, ['Update'])
         const notNeeded = { errorCode: ErrorCode.ELECTION_NOT_NEEDED }
-        return { topics: elected(topics, (name, partition) => absenceOf(name, partition) ?? notNeeded) }
+        return { topics: elected(topics, (name, partition) => atGroup(name, partition, () => notNeeded)) }
       },
       refuse: ({ topics }, { errorCode }) => ({ errorCode, topics: elected(topics, () => ({ errorCode })) }),
     }),
@@ -100,14 +101,15 @@ export function placementHandlers(parts: GatewayParts): AnyHandler[] {
       ...CHANGE,
       api: AlterPartitionReassignments,
       audit: 'none',
-      handle: (request, call) => {
+      handle: async (request, call) => {
         requireCluster(parts, call, ['Update'])
-        const present = replicaIdsOf(parts.cluster).join()
+        await parts.cluster.lookUp?.([])
+        const presentAt = (group: string): string => replicaIdsOf(parts.cluster.viewOf(group)).join()
         const topics = request.topics.map(({ name, partitions }) => ({
           name,
           partitions: partitions.map(({ partition, replicas }) => ({
             partition,
-            ...(absenceOf(name, partition) ?? reassigned(replicas, present)),
+            ...atGroup(name, partition, (group) => reassigned(replicas, presentAt(group))),
           })),
         }))
         return { mayChangeFactor: request.mayChangeFactor, topics }

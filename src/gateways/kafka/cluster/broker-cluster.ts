@@ -4,10 +4,14 @@ import { waitUntil } from '../../../base/wait-until.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { Cluster } from '../../../cluster/cluster.ts'
 import { PeerRefusal } from '../../../cluster/peer-calls.ts'
+import { CLOSED_GROUPS } from '../../../protocol/catalogue/drains.ts'
+import { GROUPS } from '../../../protocol/catalogue/groups.ts'
 import type { ForwardedKafkaCall } from '../../../protocol/model/forwarded-kafka-call.ts'
 import { type KafkaNode, NO_KAFKA_NODES } from '../../../protocol/model/kafka-nodes.ts'
 import { KAFKA_CALL, KAFKA_NODES } from '../../../protocol/peer/kafka-calls.ts'
 import type { GroupView, KafkaCluster } from '../kafka-parts.ts'
+import { topicOf } from '../kafka-topic.ts'
+import { kafkaState } from '../state/kafka-state.ts'
 import type { NodeHistory } from './node-history.ts'
 import type { NodeList, NodeSource } from './node-source.ts'
 import { SpreadTopics } from './spread-topics.ts'
@@ -45,7 +49,7 @@ export class BrokerCluster implements KafkaCluster {
   #listedMs = Number.NEGATIVE_INFINITY
 
   constructor({ broker, cluster, history, own }: Parts) {
-    const { host, settings, topics } = broker
+    const { definitions, host, settings } = broker
     this.isLeader = cluster.role === 'leader'
     this.#broker = broker
     this.#clock = host.clock
@@ -55,7 +59,9 @@ export class BrokerCluster implements KafkaCluster {
       host,
       brokerName: settings.brokerName,
       placements: cluster.placements,
-      has: (topic) => topics.get(topic) !== undefined,
+      isPeer: (name) => !this.#isOutside(name),
+      isShared: (topic) => definitions.shared?.view.covers(topic) ?? false,
+      has: (topic) => topicOf(broker, topic) !== undefined,
     })
     this.close = cluster.calls.serve(KAFKA_NODES, (epoch) => {
       // clients that a former master has served would ignore a lower epoch
@@ -94,10 +100,16 @@ export class BrokerCluster implements KafkaCluster {
 
   /** The catalogue knows groups that are down, and the NameServers know brokers outside the catalogue. */
   isElsewhere(topic: string): boolean {
-    const { definitions, settings } = this.#broker
-    const shares = definitions.shared?.view.sharesOf(topic)
-    if (shares && (shares.length > 1 || shares[0]?.group !== settings.brokerName)) return true
+    const shares = this.#broker.definitions.shared?.view.sharesOf(topic)
+    if (shares) for (const { group } of shares) if (this.#isOutside(group)) return true
     return this.#topics.isElsewhere(topic)
+  }
+
+  /** Topics name a removed group until they have other queues. */
+  #isOutside(group: string): boolean {
+    const { catalogue } = this.#broker
+    if (this.#broker.feature(kafkaState).peers.has(group)) return false
+    return catalogue.get(GROUPS, group) !== undefined || !catalogue.get(CLOSED_GROUPS, group)
   }
 
   /** Also waits for the brokers: a client keeps their list for minutes, and needs it to find a promoted slave. */

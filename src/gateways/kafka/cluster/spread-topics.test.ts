@@ -9,6 +9,8 @@ class Scene extends TestNamesrv {
   readonly topics = new SpreadTopics({
     host: this.host,
     brokerName: 'own',
+    isPeer: (name) => name === 'own',
+    isShared: () => true,
     has: () => true,
     placements: this.placements,
   })

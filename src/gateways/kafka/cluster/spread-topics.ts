@@ -19,7 +19,11 @@ interface Parts {
   readonly host: Pick<Host, 'clock' | 'log'>
   readonly brokerName: string
   readonly placements: Placements
-  /** Whether this broker has a topic. */
+  /** Whether a broker name belongs to this Kafka cluster. */
+  readonly isPeer: (brokerName: string) => boolean
+  /** Whether the catalogue numbers the queues that the peers have of such a topic. */
+  readonly isShared: (topic: string) => boolean
+  /** Whether this broker knows a topic. */
   readonly has: (topic: string) => boolean
 }
 
@@ -31,14 +35,15 @@ interface Known {
 }
 
 /**
- * Refreshes the placements of the topics that Kafka clients use, to know which have queues on a broker of another name.
- * While the NameServers list no such broker, no placement is requested. While they do not respond, the last result
+ * Refreshes the placements of the topics that Kafka clients use, to know which have queues that are no partitions.
+ * While the NameServers list no broker that could have some, no placement is requested. While they do not respond, the last result
  * holds, and an unknown topic counts as one of this broker.
  */
 export class SpreadTopics {
   readonly #parts: Parts
   readonly #known = new Map<string, Known>()
   #hasOthers = false
+  #hasOutsiders = false
   #listed: Promise<void> = Promise.resolve()
   #listedMs = Number.NEGATIVE_INFINITY
   #roundMs = Number.NEGATIVE_INFINITY
@@ -52,11 +57,17 @@ export class SpreadTopics {
 
   /** Returns the last result. A topic without one gets it in the next round. */
   isElsewhere(topic: string): boolean {
-    if (!this.#hasOthers) return false
+    if (!this.#mayBeElsewhere(topic)) return false
     const known = this.#known.get(topic)
     if (known) known.isUsed = true
     else if (this.#parts.has(topic)) this.#note(topic, undefined)
-    return known?.placed?.placement?.hasQueuesBeyond(this.#parts.brokerName) ?? false
+    const { brokerName: own, isPeer, isShared } = this.#parts
+    const queues = known?.placed?.placement?.queues ?? []
+    return queues.some(({ brokerName }) => brokerName !== own && !(isPeer(brokerName) && isShared(topic)))
+  }
+
+  #mayBeElsewhere(topic: string): boolean {
+    return this.#hasOutsiders || (this.#hasOthers && !this.#parts.isShared(topic))
   }
 
   /** Resolves when `isElsewhere` has a result for these topics, or the NameServers do not respond. */
@@ -96,6 +107,7 @@ export class SpreadTopics {
     const unknown: string[] = []
     let count = 0
     for (const topic of topics) {
+      if (!this.#mayBeElsewhere(topic)) continue
       if (++count > TOPICS_MAX) break
       if (!this.#known.has(topic) || !this.#parts.has(topic)) unknown.push(topic)
     }
@@ -103,12 +115,13 @@ export class SpreadTopics {
   }
 
   #list(): Promise<void> {
-    const { brokerName, host, placements } = this.#parts
+    const { brokerName, host, isPeer, placements } = this.#parts
     const nowMs = host.clock.monoMs()
     if (nowMs - this.#listedMs < LIST_MS_MAX) return this.#listed
     this.#listedMs = nowMs
     this.#listed = placements.brokerNames().then((names) => {
       this.#hasOthers = names.some((name) => name !== brokerName)
+      this.#hasOutsiders = names.some((name) => !isPeer(name))
       if (!this.#hasOthers) this.#known.clear()
     })
     return this.#listed

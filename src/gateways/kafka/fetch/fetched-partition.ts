@@ -5,6 +5,7 @@ import type { TopicPolicy } from '../../../broker/retention/topic-policies.ts'
 import type { ConsumeQueue, QueueView } from '../../../broker/view/queue-view.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { Draft } from '../codec/schema.ts'
+import type { KafkaTopic } from '../kafka-topic.ts'
 import { type BatchTarget, emptyBatchBefore } from './batch-writer.ts'
 import type { PartitionResponse } from './fetch-api.ts'
 import { epochAt } from './leader-epochs.ts'
@@ -15,6 +16,7 @@ type Aborted = NonNullable<PartitionResponse['abortedTransactions']>[number]
 /** A topic of a fetch. */
 export interface FetchedTopic {
   readonly topic: Topic
+  readonly partitions: KafkaTopic
   /** Of the client's group, if that is known. */
   readonly offsets: GroupTopicState | undefined
 }
@@ -98,7 +100,7 @@ export class FetchedPartition implements BatchTarget {
 
   response(isolationLevel: number): Draft<PartitionResponse> {
     const { errorCode, from, next, pieces, queue } = this
-    const partition = queue.queueId
+    const partition = this.of.partitions.partitionOf(queue.queueId)
     if (errorCode !== ErrorCode.NONE) return { partition, errorCode }
     const isCommitted = isolationLevel === READ_COMMITTED
     return {

@@ -1,6 +1,5 @@
 import { WorkSlices } from '../../../base/work-slices.ts'
 import type { Broker } from '../../../broker/broker.ts'
-import type { Topic } from '../../../broker/metadata/topic-table.ts'
 import { queueEndAt } from '../../../broker/offsets/log-epochs.ts'
 import type { QueueView } from '../../../broker/view/queue-view.ts'
 import { type AnyHandler, defineHandler } from '../call.ts'
@@ -19,7 +18,8 @@ import {
   withDefault,
 } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
-import { hasPartition } from '../partitions.ts'
+import type { KafkaTopic } from '../kafka-topic.ts'
+import { absenceOf } from '../partitions.ts'
 import { permittedTopic, unreadableCode } from './readable.ts'
 
 const askedPartition = struct({
@@ -116,20 +116,24 @@ export function offsetForLeaderEpoch(parts: GatewayParts): AnyHandler {
   })
 }
 
-function endOf(parts: GatewayParts, topic: Topic | number, asked: ValueOf<typeof askedPartition>): EpochEnd {
+function endOf(
+  parts: GatewayParts,
+  topic: KafkaTopic | number,
+  asked: ValueOf<typeof askedPartition>,
+): EpochEnd {
   const { history, store } = parts.broker
   const { currentLeaderEpoch, leaderEpoch, partition } = asked
   if (typeof topic === 'number') return { errorCode: topic }
-  if (topic.isDeleted || !hasPartition(topic, partition))
-    return { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }
+  const [local, queueId] = [topic.local, topic.queueOf(partition)]
+  if (!local || queueId < 0) return { errorCode: absenceOf(topic, partition) }
   // Kafka responds to a later epoch with no offset. The client would then skip to `auto.offset.reset`
   const errorCode = epochErrorOf(parts, leaderEpoch > history.epoch ? leaderEpoch : currentLeaderEpoch)
   if (errorCode !== ErrorCode.NONE || leaderEpoch < 0) return { errorCode }
   try {
-    const queue = store.queues.queue(topic.queues, partition)
+    const queue = store.queues.queue(local.queues, queueId)
     const { next, number } = history.epochs.sharedWith(leaderEpoch)
     return { leaderEpoch: number, endOffset: next ? queueEndAt(queue, next.start) : queue.nextOffset }
   } catch (error) {
-    return { errorCode: unreadableCode(parts, topic, partition, error) }
+    return { errorCode: unreadableCode(parts, local, queueId, error) }
   }
 }

@@ -7,7 +7,8 @@ import type { RequestOf, ResponseOf } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { Draft } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
-import { hasPartition } from '../partitions.ts'
+import type { KafkaTopic } from '../kafka-topic.ts'
+import { absenceOf } from '../partitions.ts'
 import { epochAt, epochErrorOf } from './leader-epochs.ts'
 import { ListOffsets, Wanted } from './list-offsets-api.ts'
 import { partitionView, permittedTopic, unreadableCode } from './readable.ts'
@@ -70,20 +71,21 @@ export class OffsetLister {
   }
 
   async #find(
-    topic: Topic,
+    partitions: KafkaTopic,
     { currentLeaderEpoch, partition, timestamp }: WantedPartition,
     isolationLevel: number,
     search: TimeSearch,
   ): Promise<Listed> {
     const { broker } = this.#parts
     const unknown = { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }
-    if (topic.isDeleted || !hasPartition(topic, partition)) return unknown
+    const [topic, queueId] = [partitions.local, partitions.queueOf(partition)]
+    if (!topic || queueId < 0) return { errorCode: absenceOf(partitions, partition) }
     const errorCode = epochErrorOf(this.#parts, currentLeaderEpoch)
     if (errorCode !== ErrorCode.NONE) return { errorCode }
     // Kafka's answer to a kind of offset that this version does not have
     if (timestamp < Wanted.MAX_TIMESTAMP) return { errorCode: ErrorCode.UNSUPPORTED_VERSION }
     try {
-      const view = partitionView(broker, topic, partition, isolationLevel)
+      const view = partitionView(broker, topic, queueId, isolationLevel)
       const listed = (offset: number): Listed => ({
         offset,
         leaderEpoch: epochAt(broker, view, offset),
@@ -99,7 +101,7 @@ export class OffsetLister {
         : index.firstSince(timestamp, end, search))
       return topic.isDeleted ? unknown : { ...found, ...(found && listed(found.offset)) }
     } catch (error) {
-      return { errorCode: unreadableCode(this.#parts, topic, partition, error) }
+      return { errorCode: unreadableCode(this.#parts, topic, queueId, error) }
     }
   }
 

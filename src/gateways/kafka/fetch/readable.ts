@@ -6,7 +6,8 @@ import type { QueueView } from '../../../broker/view/queue-view.ts'
 import type { KafkaCaller } from '../call.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
-import { findLocalTopic, isTopic } from '../partitions.ts'
+import type { KafkaTopic } from '../kafka-topic.ts'
+import { findTopic, isTopic } from '../partitions.ts'
 
 /** The isolation level of consumers that get neither open nor aborted transactions. */
 export const READ_COMMITTED = 1
@@ -17,9 +18,9 @@ export function permittedTopic(
   caller: KafkaCaller,
   name: string,
   anyOf: readonly Action[],
-): Topic | number {
+): KafkaTopic | number {
   if (!caller.mayUseTopic(name, anyOf)) return ErrorCode.TOPIC_AUTHORIZATION_FAILED
-  const found = findLocalTopic(parts, name)
+  const found = findTopic(parts, name)
   return isTopic(found) ? found : found.errorCode
 }
 
@@ -30,10 +31,10 @@ export function permittedTopic(
 export function partitionView(
   { store, views }: Broker,
   topic: Topic,
-  partition: number,
+  queueId: number,
   isolationLevel: number,
 ): QueueView {
-  const queue = store.queues.queue(topic.queues, partition)
+  const queue = store.queues.queue(topic.queues, queueId)
   return views.of(queue, 'topic', isolationLevel === READ_COMMITTED ? 'stable' : 'uncommitted')
 }
 

@@ -7,8 +7,8 @@ import type { Call } from '../call.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { Draft } from '../codec/schema.ts'
 import type { FetchingGroups } from '../groups/fetching-groups.ts'
-import { hasPartition } from '../partitions.ts'
-import { nameWithId } from '../topic-ids.ts'
+import { absenceOf } from '../partitions.ts'
+import { indexingIds, nameWithId } from '../topic-ids.ts'
 import {
   FETCH_BY_ID_SINCE,
   type FetchRequest,
@@ -88,8 +88,8 @@ export class RunningFetch {
   async run(): Promise<void> {
     const session = this.#session
     try {
-      const { ids } = this.#parts.broker.topics
-      if (this.#isById && !ids.isComplete) await ids.complete()
+      const indexing = this.#isById && indexingIds(this.#parts)
+      if (indexing) await indexing
       session?.review((topic) => stampOf(this.#parts, this.#call, topic))
       await (session ? this.#addActive(session) : this.#addRequested())
       await this.#gather()
@@ -156,7 +156,7 @@ export class RunningFetch {
 
   #addTopic(reference: TopicReference, first: WantedPartition | undefined): TopicEntries {
     const name = this.#isById ? nameWithId(this.#parts, reference.topicId) : reference.topic
-    const found = name === undefined ? ErrorCode.UNKNOWN_TOPIC_ID : this.#findLocalTopic(name, first)
+    const found = name === undefined ? ErrorCode.UNKNOWN_TOPIC_ID : this.#findTopic(name, first)
     const topic: TopicEntries = { name: name ?? '', found, entries: [], cached: [] }
     this.#topics.set(reference, topic)
     return topic
@@ -176,13 +176,19 @@ export class RunningFetch {
   }
 
   /** @returns the topic, or the code of an error */
-  #findLocalTopic(name: string, first: WantedPartition | undefined): FetchedTopic | number {
+  #findTopic(name: string, first: WantedPartition | undefined): FetchedTopic | number {
     const { groups } = this.#parts
-    const topic = permittedTopic(this.#parts, this.#call, name, ['Sub'])
-    if (typeof topic === 'number') return topic
+    const partitions = permittedTopic(this.#parts, this.#call, name, ['Sub'])
+    if (typeof partitions === 'number') return partitions
+    const topic = partitions.local
+    if (!topic) return ErrorCode.NOT_LEADER_OR_FOLLOWER
     if (!this.#isReadable(topic)) return ErrorCode.TOPIC_AUTHORIZATION_FAILED
     this.#parts.state.usedTopics.note(topic.name)
-    return { topic, offsets: first && groups.find(this.#call, topic, first) }
+    const position = first && {
+      partition: partitions.queueOf(first.partition),
+      fetchOffset: first.fetchOffset,
+    }
+    return { topic, partitions, offsets: position && groups.find(this.#call, topic, position) }
   }
 
   /** Kafka's response has no place for the reason, so the log has it. */
@@ -200,17 +206,17 @@ export class RunningFetch {
   #findPartition(found: FetchedTopic | number, wanted: WantedPartition): Entry {
     const { partition } = wanted
     if (typeof found === 'number') return { partition, errorCode: found }
-    const { topic } = found
+    const { partitions, topic } = found
     if (topic.isDeleted && this.#isById) return { partition, errorCode: ErrorCode.UNKNOWN_TOPIC_ID }
-    if (topic.isDeleted || !hasPartition(topic, partition))
-      return { partition, errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }
+    const queueId = partitions.queueOf(partition)
+    if (queueId < 0) return { partition, errorCode: absenceOf(partitions, partition) }
     const errorCode = epochErrorOf(this.#parts, wanted.currentLeaderEpoch)
     if (errorCode !== ErrorCode.NONE) return { partition, errorCode }
     try {
-      const view = partitionView(this.#parts.broker, topic, partition, this.#request.isolationLevel)
+      const view = partitionView(this.#parts.broker, topic, queueId, this.#request.isolationLevel)
       return new FetchedPartition(this.#parts.broker, found, view, wanted)
     } catch (error) {
-      return { partition, errorCode: unreadableCode(this.#parts, topic, partition, error) }
+      return { partition, errorCode: unreadableCode(this.#parts, topic, queueId, error) }
     }
   }
 

@@ -2,6 +2,7 @@ import { topicAccess } from '../../../auth/accesses.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
 import type { KafkaCaller } from '../call.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
+import { topicOf } from '../kafka-topic.ts'
 
 /** A stamp also changes after this time, for starts that move without the log or the table of starts. */
 const STAMP_MS_MAX = 30_000
@@ -17,6 +18,7 @@ export function stampOf({ broker, cluster }: GatewayParts, caller: KafkaCaller, 
     broker.settings.brokerPermission,
     topic.config,
     topic.readQueueNums,
+    topicOf(broker, name),
     broker.mappings.get(name),
     cluster.isElsewhere(name),
     broker.history.epoch,

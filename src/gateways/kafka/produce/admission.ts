@@ -1,9 +1,10 @@
 import { MqError } from '../../../base/errors.ts'
+import type { Topic } from '../../../broker/metadata/topic-table.ts'
 import type { TopicPolicy } from '../../../broker/retention/topic-policies.ts'
 import { isWritable } from '../../../protocol/model/permission.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
-import { findLocalTopic, hasPartition, isTopic } from '../partitions.ts'
+import { findTopic, isTopic, requireQueue } from '../partitions.ts'
 import { readBatch } from '../records/record-batch.ts'
 import { Refusal } from '../refusal.ts'
 import { sizeCeilingOf } from '../size-ceiling.ts'
@@ -23,11 +24,11 @@ export function admitted(parts: GatewayParts, sent: SentBatch): AdmittedBatch {
   const { bytes, index, owner, topicName } = sent
   if (!owner.call.mayUseTopic(topicName, PUB))
     throw new MqError('noPermission', `the user has no permission to send to topic ${topicName}`)
-  const topic = findLocalTopic(parts, topicName)
-  if (!isTopic(topic)) throw new Refusal(topic.errorCode, topic.errorMessage)
+  const found = findTopic(parts, topicName)
+  if (!isTopic(found)) throw new Refusal(found.errorCode, found.errorMessage)
+  const queueId = requireQueue(found, index)
+  const topic = found.local as Topic
   parts.state.usedTopics.note(topic.name)
-  if (!hasPartition(topic, index))
-    throw new Refusal(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic ${topicName} has no partition ${index}`)
   if (!isWritable(topic.config.perm & settings.brokerPermission))
     throw new MqError(
       'noPermission',
@@ -42,7 +43,7 @@ export function admitted(parts: GatewayParts, sent: SentBatch): AdmittedBatch {
       ErrorCode.UNSUPPORTED_COMPRESSION_TYPE,
       `zstd requires version ${ZSTD_VERSION_MIN} of Produce. Update the client`,
     )
-  return { sent, header, topic, policy }
+  return { sent, header, topic, queueId, policy }
 }
 
 /**

@@ -90,7 +90,7 @@ export class BatchAppender {
       bornHost = hostBytes(remoteOf(connection))
       bornHosts.set(connection, bornHost)
     }
-    this.#sender.begin(topic, sent.index, bornHost)
+    this.#sender.begin(topic, batch.queueId, bornHost)
     if (sent.owner.request.acks === -1)
       sent.copies = this.#broker.confirmations.copiesFor(minInsyncOf(this.#parts, topic.name))
     // the settings may have changed while the batch has waited

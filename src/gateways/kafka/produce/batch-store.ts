@@ -103,9 +103,9 @@ export class BatchStore {
     return this.#parts.state.topicForms.isWhole(topic.name, this.#parts.settings)
   }
 
-  #whenKnown({ header, sent, topic }: AdmittedBatch): Promise<void> | undefined {
+  #whenKnown({ header, queueId, topic }: AdmittedBatch): Promise<void> | undefined {
     const { producers, store } = this.#parts.broker
-    const queue = header.producerId < 0 ? undefined : store.queues.existing(topic.name, sent.index)
+    const queue = header.producerId < 0 ? undefined : store.queues.existing(topic.name, queueId)
     return queue && !producers.isKnown(queue) ? producers.whenKnown(queue) : undefined
   }
 

@@ -90,5 +90,6 @@ export interface AdmittedBatch {
   readonly sent: SentBatch
   readonly header: RecordBatch
   readonly topic: Topic
+  readonly queueId: number
   readonly policy: TopicPolicy
 }

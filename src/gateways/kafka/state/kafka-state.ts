@@ -102,6 +102,8 @@ export class KafkaState implements BrokerFeature {
 
   /** Called when a Kafka client has created a topic. */
   topicCreated(topic: string, settings: FormSettings): void {
+    // the other groups have its pin
+    if (!this.#broker.topics.get(topic)) return
     this.topicForms.created(topic, settings)
     this.usedTopics.note(topic)
   }

@@ -10,6 +10,8 @@ export interface FormSettings {
   readonly kafkaKeyIndex: boolean
 }
 
+type Configs = ReadonlyMap<string, string>
+
 /** Decides which topics store batches whole. Topics have their stored names here. */
 export class TopicForms {
   /** It is no topic setting, because AlterConfigs and `ternmq apply` replace all of those. */
@@ -35,30 +37,44 @@ export class TopicForms {
 
   /** Called when a Kafka client creates a topic, after its settings are stored. */
   created(topic: string, settings: FormSettings): void {
-    if (this.#isWhole(topic, this.defaultOf(undefined, settings))) this.table.set(topic, true)
+    if (this.isWholeAtFirst(this.#configsOf(topic), settings)) this.table.set(topic, true)
+  }
+
+  /** Whether a topic that a Kafka client creates with these settings has whole batches. */
+  isWholeAtFirst(configs: Configs, settings: FormSettings): boolean {
+    return this.#isWhole(configs, this.defaultOf(undefined, settings))
+  }
+
+  /** Whether a Kafka client has created a topic with whole batches, at any group. */
+  isMarked(topic: string): boolean {
+    return this.table.get(topic) ?? this.#broker.definitions.shared?.pins.of(topic)?.hasWholeBatches ?? false
   }
 
   /** @param topic undefined for one that a Kafka client is about to create */
   defaultOf(topic: string | undefined, { kafkaWholeBatches }: FormSettings): boolean {
     if (kafkaWholeBatches === 'NONE' || !this.isAllowed) return false
-    return kafkaWholeBatches === 'ALL' || topic === undefined || this.table.get(topic) === true
+    return kafkaWholeBatches === 'ALL' || topic === undefined || this.isMarked(topic)
   }
 
   isWhole(topic: string, settings: FormSettings): boolean {
-    return this.#isWhole(topic, this.defaultOf(topic, settings))
+    return this.#isWhole(this.#configsOf(topic), this.defaultOf(topic, settings))
   }
 
   /** Whether the key index gets the keys and tags of whole batches. */
   isIndexed(topic: string, { kafkaKeyIndex }: FormSettings): boolean {
-    return this.#flagOf(topic, 'ternmq.key.index') ?? kafkaKeyIndex
+    return flagIn(this.#configsOf(topic), 'ternmq.key.index') ?? kafkaKeyIndex
   }
 
-  #isWhole(topic: string, byDefault: boolean): boolean {
-    return this.isAllowed && (this.#flagOf(topic, 'ternmq.whole.batches') ?? byDefault)
+  #isWhole(configs: Configs, byDefault: boolean): boolean {
+    return this.isAllowed && (flagIn(configs, 'ternmq.whole.batches') ?? byDefault)
   }
 
-  #flagOf(topic: string, name: string): boolean | undefined {
-    const value = this.#broker.policies.of(topic).configs.get(name)
-    return value === undefined ? undefined : value.toLowerCase() === 'true'
+  #configsOf(topic: string): Configs {
+    return this.#broker.policies.of(topic).configs
   }
+}
+
+function flagIn(configs: Configs, name: string): boolean | undefined {
+  const value = configs.get(name)
+  return value === undefined ? undefined : value.toLowerCase() === 'true'
 }

@@ -8,7 +8,7 @@ import { shuttingDown } from '../../../broker/shutting-down.ts'
 import type { KafkaGroups } from './kafka-groups.ts'
 import type { TopicForms } from './topic-forms.ts'
 
-/** The topics that Kafka clients have used at this group. They are not in the catalogue, whose keeper may be down. */
+/** The topics that Kafka clients have used at this group. Other groups learn it later, because the keeper may be down. */
 export class UsedTopics {
   readonly table = new KeyedTable<true>({
     fileName: 'kafkaUsedTopics.json',
@@ -24,12 +24,17 @@ export class UsedTopics {
   readonly #forms: TopicForms
   /** Used outside a catalogue, where the store must stay readable for older releases. */
   readonly #unsaved = new Set<string>()
+  /** Noted in a catalogue since the start. */
+  readonly #pinned = new Set<string>()
 
   constructor(broker: Broker, groups: KafkaGroups, forms: TopicForms) {
     this.#broker = broker
     this.#groups = groups
     this.#forms = forms
-    broker.topics.followRemovals(({ name }) => this.#unsaved.delete(name))
+    broker.topics.followRemovals(({ name }) => {
+      this.#unsaved.delete(name)
+      this.#pinned.delete(name)
+    })
     broker.catalogue.listen(() => {
       if (!broker.catalogue.isJoined) return
       for (const topic of this.#unsaved) this.note(topic)
@@ -39,9 +44,14 @@ export class UsedTopics {
 
   /** Called when a Kafka client creates a topic, produces to it, or fetches from it. */
   note(topic: string): void {
-    const { catalogue, role } = this.#broker
+    const { catalogue, definitions, role } = this.#broker
     if (!catalogue.isJoined) this.#unsaved.add(topic)
-    else if (!this.table.get(topic) && !role.isSlave) this.table.set(topic, true)
+    if (!catalogue.isJoined || role.isSlave || this.#pinned.has(topic)) return
+    if (!this.table.get(topic)) this.table.set(topic, true)
+    // an adoption records the topic after the group has joined
+    if (!definitions.shared?.view.sharesOf(topic)) return
+    definitions.shared.pins.pin(topic, this.#forms.isMarked(topic))
+    this.#pinned.add(topic)
   }
 
   /** Includes earlier use that has left a trace: whole batches, committed offsets, or idempotent producers. */
@@ -59,8 +69,9 @@ export class UsedTopics {
   }
 
   #isUsed(topic: string): boolean {
-    const { offsets, producers } = this.#broker
-    if (this.table.get(topic) || this.#forms.table.get(topic)) return true
+    const { definitions, offsets, producers } = this.#broker
+    if (definitions.shared?.pins.of(topic) || this.table.get(topic) || this.#forms.table.get(topic))
+      return true
     if (offsets.groupsOf(topic).some((group) => this.#groups.knows(group))) return true
     if (producers.isUnused) return false
     for (const queue of usedQueuesOf(this.#broker, topic))

@@ -21,7 +21,7 @@ import type { GatewayParts } from '../kafka-parts.ts'
 import { type ErrorFields, Refusal } from '../refusal.ts'
 import { ResourceType } from './describe-configs.ts'
 import { requireRight, requireTopic, resultsOf } from './each-item.ts'
-import { checkedConfig, checkedConfigs, checkFulfilled, configOf } from './topic-configs.ts'
+import { checkedConfig, checkedConfigs, checkFulfilled, configOf, ownConfigsOf } from './topic-configs.ts'
 
 export const Operation = { SET: 0, DELETE: 1, APPEND: 2, SUBTRACT: 3 } as const
 
@@ -121,7 +121,7 @@ async function alter<Config extends Change>(
   nextOf: (configs: readonly Config[], before: Configs) => Configs,
   nameOf?: (config: Config) => string,
 ): Promise<Response> {
-  const { definitions, policies } = parts.broker
+  const { definitions } = parts.broker
   const errors = await resultsOf(parts, resources, async ({ configs, name, type }): Promise<undefined> => {
     if (type === ResourceType.GROUP) {
       const next = (before: Configs): Configs => changedGroup(nameOf ? before : new Map(), configs)
@@ -141,7 +141,7 @@ async function alter<Config extends Change>(
       return next
     }
     const named = nameOf && configs.map(nameOf)
-    if (validateOnly) checked(policies.of(topic.name).configs)
+    if (validateOnly) checked(ownConfigsOf(parts, topic))
     else
       await definitions.changeTopic(topic.name, (present) => ({ configs: checked(present.configs), named }))
   })

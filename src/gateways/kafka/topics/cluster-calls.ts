@@ -17,7 +17,7 @@ import {
   until,
   withDefault,
 } from '../codec/schema.ts'
-import type { GatewayParts, KafkaCluster } from '../kafka-parts.ts'
+import type { GatewayParts, GroupView, KafkaCluster } from '../kafka-parts.ts'
 import { storedGroupOf } from '../names.ts'
 import { type ErrorFields, Refusal } from '../refusal.ts'
 import type { StuckProducers } from '../transactions/stuck-producers.ts'
@@ -94,7 +94,7 @@ function requireClusterId(parts: GatewayParts): string {
 }
 
 /** The leader, if clients can be given its address; else -1. */
-export function leaderIdOf({ leaderId, nodes }: KafkaCluster): number {
+export function leaderIdOf({ leaderId, nodes }: KafkaCluster | GroupView): number {
   return nodes.some(({ id }) => id === leaderId) ? leaderId : -1
 }
 
@@ -102,7 +102,7 @@ export function leaderIdOf({ leaderId, nodes }: KafkaCluster): number {
  * Each broker has each partition. As in Kafka, one that is down remains a replica. The leader is first, because tools
  * take the first for the preferred leader.
  */
-export function replicaIdsOf({ downIds = [], leaderId, nodes }: KafkaCluster): number[] {
+export function replicaIdsOf({ downIds = [], leaderId, nodes }: KafkaCluster | GroupView): number[] {
   return [...new Set([...nodes.map(({ id }) => id), ...downIds])].sort(
     (a, b) => Number(b === leaderId) - Number(a === leaderId) || a - b,
   )

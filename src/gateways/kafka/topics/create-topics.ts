@@ -19,12 +19,13 @@ import {
   withDefault,
 } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
+import { topicOf } from '../kafka-topic.ts'
 import { storedTopicOf, storedTopicsOf } from '../names.ts'
-import { findLocalTopic, isTopic, partitionCountOf } from '../partitions.ts'
+import { findTopic, isTopic } from '../partitions.ts'
 import { Refusal } from '../refusal.ts'
 import { topicIdOf } from '../topic-ids.ts'
-import { replicaIdsOf } from './cluster-calls.ts'
 import { requireRight, requireTopic, resultsOf } from './each-item.ts'
+import { assignedGroups, copiesOf, groupsWithCopies } from './layouts.ts'
 import { allConfigsOf, checkedConfigs, checkFulfilled } from './topic-configs.ts'
 
 const createdTopic = struct({
@@ -145,17 +146,33 @@ export function createPartitionsHandler(parts: GatewayParts): AnyHandler {
         details: [`partitions=${count}`],
       })),
     handle: async ({ topics, validateOnly }, call) => {
-      const errors = await resultsOf(parts, topics, async ({ count, name }): Promise<undefined> => {
-        requireRight(call, name, ['Update'])
-        const topic = requireTopic(parts, name)
-        checkPartitionCount(count)
-        checkGrowth(name, partitionCountOf(topic), count)
-        if (validateOnly) return
-        await parts.broker.definitions.changeTopic(topic.name, ({ config }) => {
-          checkGrowth(name, config.writeQueueNums, count)
-          return { config: { ...config, readQueueNums: count, writeQueueNums: count } }
-        })
-      })
+      await parts.cluster.lookUp?.([])
+      const errors = await resultsOf(
+        parts,
+        topics,
+        async ({ assignments, count, name }): Promise<undefined> => {
+          requireRight(call, name, ['Update'])
+          const topic = requireTopic(parts, name)
+          checkPartitionCount(count)
+          checkGrowth(name, topic.count, count)
+          const layout = {
+            count,
+            // new partitions get at least as many copies as the others have
+            groups: [...topic.groups, ...groupsWithCopies(parts, copiesOf(parts, topic.groups))],
+            assigned: assignedGroups(parts, assignments ?? [], count - topic.count),
+            hasWholeBatches: parts.state.topicForms.isMarked(topic.name),
+          }
+          if (validateOnly) return
+          await parts.broker.definitions.changeTopic(
+            topic.name,
+            ({ config }) => {
+              checkGrowth(name, topicOf(parts.broker, topic.name)?.count ?? 0, count)
+              return { config: { ...config, readQueueNums: count, writeQueueNums: count } }
+            },
+            layout,
+          )
+        },
+      )
       return { topics: topics.map(({ name }, index) => ({ name, ...errors[index] })) }
     },
     refuse: ({ topics }, error) => ({ topics: topics.map(({ name }) => ({ name, ...error })) }),
@@ -178,29 +195,36 @@ async function create(
   validateOnly: boolean,
   caller: KafkaCaller,
 ): Promise<Created> {
-  const { broker, cluster } = parts
+  const { broker, settings, state } = parts
   const { name } = wanted
   requireRight(caller, name, ['Create'])
-  const found = findLocalTopic(parts, name)
+  const found = findTopic(parts, name)
   if (isTopic(found)) throw alreadyExists(name)
   if (found.errorCode !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
     throw new Refusal(found.errorCode, found.errorMessage)
   const stored = storedTopicOf(name) as string
   broker.topics.checkName(stored)
   const partitionCount = wantedPartitionCount(parts, wanted)
-  const replicationFactor = replicaIdsOf(cluster).length
-  checkReplicas(wanted, replicationFactor)
+  const groups = groupsFor(parts, wanted)
+  const assignments = wanted.assignments.toSorted((one, other) => one.partition - other.partition)
+  const assigned = assignedGroups(parts, assignments, partitionCount)
+  const replicationFactor = copiesOf(parts, assigned ?? groups)
   const own = checkedConfigs(wanted.configs)
   checkFulfilled(parts, own)
   const created = { name, partitionCount, replicationFactor, configs: allConfigsOf(parts, own) }
   if (validateOnly) return created
   const config = topicConfig(stored, { readQueueNums: partitionCount, writeQueueNums: partitionCount })
-  await broker.definitions.putTopic(stored, (present) => {
-    if (present.config) throw alreadyExists(name)
-    return { config, configs: own }
-  })
-  parts.state.topicCreated(stored, parts.settings)
-  return { ...created, topicId: topicIdOf(parts, broker.topics.require(stored)) }
+  const hasWholeBatches = state.topicForms.isWholeAtFirst(own, settings)
+  await broker.definitions.putTopic(
+    stored,
+    (present) => {
+      if (present.config) throw alreadyExists(name)
+      return { config, configs: own }
+    },
+    { count: partitionCount, groups, assigned, hasWholeBatches },
+  )
+  state.topicCreated(stored, settings)
+  return { ...created, topicId: topicIdOf(parts, requireTopic(parts, name)) }
 }
 
 function alreadyExists(name: string): Refusal {
@@ -231,12 +255,17 @@ function checkPartitionCount(count: number): void {
     )
 }
 
-/** Each broker of the group has each topic. So a topic can get more copies than it asks for, but never fewer. */
-function checkReplicas({ assignments, replicationFactor }: Wanted, brokerCount: number): void {
+/** Each broker of a group has all its partitions. So a topic can get more copies than it asks for, but never fewer. */
+function groupsFor(parts: GatewayParts, { assignments, replicationFactor }: Wanted): readonly string[] {
   const factor = assignments[0]?.brokerIds.length ?? replicationFactor
-  if (factor === -1 || (factor >= 1 && factor <= brokerCount)) return
+  const groups = factor === -1 || factor >= 1 ? groupsWithCopies(parts, factor) : []
+  if (groups.length > 0) return groups
+  const brokerCount = parts.state.peers.groups.reduce(
+    (most, group) => Math.max(most, copiesOf(parts, [group])),
+    0,
+  )
   throw new Refusal(
     ErrorCode.INVALID_REPLICATION_FACTOR,
-    `the replication factor must be -1, or positive and at most the number of brokers (${brokerCount}); got ${factor}`,
+    `the replication factor must be -1, or positive and at most the number of brokers (${brokerCount}) of one group; got ${factor}`,
   )
 }

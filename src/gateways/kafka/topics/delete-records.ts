@@ -5,7 +5,7 @@ import { defineApi } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { array, int16, int32, int64, string, struct } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
-import { hasPartition } from '../partitions.ts'
+import { requireQueue } from '../partitions.ts'
 import { Refusal } from '../refusal.ts'
 import { requireRight, requireTopic, resultsOf } from './each-item.ts'
 
@@ -52,10 +52,12 @@ export function deleteRecordsHandler(parts: GatewayParts): AnyHandler {
       const moved = new Map<Topic, Map<number, number>>()
       const results = await resultsOf(parts, items, ({ name, offset, partition }) => {
         requireRight(call, name, ['Delete'])
-        const topic = requireTopic(parts, name)
+        const found = requireTopic(parts, name)
+        const queueId = requireQueue(found, partition)
+        const topic = found.local as Topic
         const starts = moved.get(topic) ?? new Map<number, number>()
-        const lowWatermark = Math.max(startAfter(parts, topic, partition, offset), starts.get(partition) ?? 0)
-        moved.set(topic, starts.set(partition, lowWatermark))
+        const lowWatermark = Math.max(startAfter(parts, topic, queueId, offset), starts.get(queueId) ?? 0)
+        moved.set(topic, starts.set(queueId, lowWatermark))
         return { lowWatermark }
       })
       for (const [topic, starts] of moved)
@@ -82,13 +84,11 @@ export function deleteRecordsHandler(parts: GatewayParts): AnyHandler {
 }
 
 /** @throws Refusal */
-function startAfter({ broker }: GatewayParts, topic: Topic, partition: number, offset: number): number {
-  if (!hasPartition(topic, partition))
-    throw new Refusal(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `the topic has no partition ${partition}`)
+function startAfter({ broker }: GatewayParts, topic: Topic, queueId: number, offset: number): number {
   const { isCompacted, isDeleting } = broker.policies.of(topic.name)
   if (isCompacted && !isDeleting)
     throw new Refusal(ErrorCode.POLICY_VIOLATION, 'the cleanup.policy of the topic lacks delete')
-  const { queue, start } = broker.views.of(broker.store.queues.queue(topic.queues, partition), 'topic')
+  const { queue, start } = broker.views.of(broker.store.queues.queue(topic.queues, queueId), 'topic')
   if (offset < END || offset > queue.maxOffset)
     throw new Refusal(ErrorCode.OFFSET_OUT_OF_RANGE, `the offset must be from 0 to ${queue.maxOffset}`)
   return Math.max(offset === END ? queue.maxOffset : offset, start)

@@ -5,7 +5,7 @@ import { ErrorCode } from '../codec/error-code.ts'
 import { array, int16, int32, nullable, since, string, struct, until, uuid } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
-import { nameWithId, topicIdOf } from '../topic-ids.ts'
+import { indexingIds, nameWithId, topicIdOf } from '../topic-ids.ts'
 import { requireRight, requireTopic, resultsOf } from './each-item.ts'
 import { nameIn, type TopicReference } from './topic-reference.ts'
 
@@ -61,11 +61,11 @@ export function deleteTopicsHandler(parts: GatewayParts): AnyHandler {
       }),
     handle: async (request, call) => {
       const references = referencesOf(request)
-      if (references.some((each) => nameIn(each) === undefined)) await broker.topics.ids.complete()
+      if (references.some((each) => nameIn(each) === undefined)) await indexingIds(parts)
       const results = await resultsOf(parts, references, async (reference): Promise<TopicReference> => {
         const name = deletableNameOf(parts, reference, call)
         const topic = requireTopic(parts, name)
-        await broker.definitions.deleteTopic(topic.name, 'broker')
+        await broker.definitions.deleteTopic(topic.name, 'cluster')
         return { name, topicId: topicIdOf(parts, topic) }
       })
       return { topics: references.map((reference, index) => ({ ...reference, ...results[index] })) }

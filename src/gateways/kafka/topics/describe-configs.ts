@@ -12,7 +12,14 @@ import { ResponseBudget } from '../response-budget.ts'
 import { replicaIdsOf } from './cluster-calls.ts'
 import { requireRight, requireTopic, resultsOf } from './each-item.ts'
 import { SEEING } from './metadata.ts'
-import { allConfigsOf, type ConfigEntry, ConfigSource, configOf, documentationOf } from './topic-configs.ts'
+import {
+  allConfigsOf,
+  type ConfigEntry,
+  ConfigSource,
+  configOf,
+  documentationOf,
+  ownConfigsOf,
+} from './topic-configs.ts'
 
 export const ResourceType = { TOPIC: 2, BROKER: 4, GROUP: 32 } as const
 
@@ -86,7 +93,6 @@ export function describeConfigsHandler(parts: GatewayParts): AnyHandler {
 }
 
 function entriesOf(parts: GatewayParts, type: number, name: string, caller: KafkaCaller): ConfigEntry[] {
-  const { broker } = parts
   // the empty name asks for settings that were changed for all brokers
   if (type === ResourceType.BROKER) return name === '' ? [] : brokerConfigsOf(parts)
   if (type === ResourceType.GROUP) {
@@ -101,8 +107,8 @@ function entriesOf(parts: GatewayParts, type: number, name: string, caller: Kafk
   if (type !== ResourceType.TOPIC)
     throw new Refusal(ErrorCode.INVALID_REQUEST, 'only topics, groups and brokers have settings')
   requireRight(caller, name, SEEING)
-  const stored = requireTopic(parts, name).name
-  return allConfigsOf(parts, broker.policies.of(stored).configs, stored)
+  const topic = requireTopic(parts, name)
+  return allConfigsOf(parts, ownConfigsOf(parts, topic), topic.name)
 }
 
 /** The defaults for topics, under the names that Kafka's brokers have for them. Each user may know them. */
@@ -122,7 +128,7 @@ function brokerConfigsOf(parts: GatewayParts): ConfigEntry[] {
   })
   return [
     entry('auto.create.topics.enable', broker.settings.autoCreateTopicEnable),
-    entry('default.replication.factor', replicaIdsOf(cluster).length),
+    entry('default.replication.factor', replicaIdsOf(cluster.viewOf(broker.settings.brokerName)).length),
     entry('delete.topic.enable', true),
     ofTopics('log.cleanup.policy', 'cleanup.policy'),
     ofTopics('log.message.timestamp.type', 'message.timestamp.type'),

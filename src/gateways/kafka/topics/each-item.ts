@@ -1,11 +1,11 @@
 import type { Action } from '../../../auth/policy.ts'
 import { MqError } from '../../../base/errors.ts'
 import { STEPS_PER_READING, WorkSlices } from '../../../base/work-slices.ts'
-import type { Topic } from '../../../broker/metadata/topic-table.ts'
 import type { KafkaCaller } from '../call.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
-import { findLocalTopic, isTopic } from '../partitions.ts'
+import type { KafkaTopic } from '../kafka-topic.ts'
+import { findTopic, isTopic } from '../partitions.ts'
 import { type ErrorFields, errorFieldsOf, Refusal } from '../refusal.ts'
 
 /** As many as Kafka's controller takes in one request. */
@@ -45,9 +45,9 @@ export function requireRight(caller: KafkaCaller, name: string, anyOf: readonly 
     throw new Refusal(ErrorCode.TOPIC_AUTHORIZATION_FAILED, `no permission for topic ${name}`)
 }
 
-/** @throws Refusal as `findLocalTopic` */
-export function requireTopic(parts: GatewayParts, name: string): Topic {
-  const found = findLocalTopic(parts, name)
+/** @throws Refusal as `findTopic` */
+export function requireTopic(parts: GatewayParts, name: string): KafkaTopic {
+  const found = findTopic(parts, name)
   if (isTopic(found)) return found
   throw new Refusal(found.errorCode, found.errorMessage)
 }

@@ -2,8 +2,9 @@ import type { Action } from '../../../auth/policy.ts'
 import { MqError, messageOf } from '../../../base/errors.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
 import { TopicPending } from '../../../broker/metadata/topic-pending.ts'
-import type { Topic } from '../../../broker/metadata/topic-table.ts'
+import { pinOf } from '../../../protocol/catalogue/pins.ts'
 import type { KafkaNode } from '../../../protocol/model/kafka-nodes.ts'
+import { isRetryTopic } from '../../../protocol/model/names.ts'
 import {
   AclOperation,
   authorizedOperations,
@@ -30,10 +31,11 @@ import {
   type ValueOf,
   withDefault,
 } from '../codec/schema.ts'
-import type { GatewayParts, KafkaCluster } from '../kafka-parts.ts'
+import type { GatewayParts, GroupView, KafkaCluster } from '../kafka-parts.ts'
+import { type KafkaTopic, topicNamesOf, topicOf } from '../kafka-topic.ts'
 import { kafkaTopicOf, storedTopicOf, storedTopicsOf } from '../names.ts'
-import { findLocalTopic, isTopic, isVisible, partitionCountOf } from '../partitions.ts'
-import { nameWithId, topicIdOf } from '../topic-ids.ts'
+import { findTopic, isTopic, isVisible } from '../partitions.ts'
+import { indexingIds, nameWithId, topicIdOf } from '../topic-ids.ts'
 import { leaderIdOf, replicaIdsOf } from './cluster-calls.ts'
 import { clusterIdOf } from './cluster-id.ts'
 import { nameIn, type TopicReference } from './topic-reference.ts'
@@ -101,6 +103,9 @@ export const Metadata = defineApi({
 type Request = RequestOf<typeof Metadata>
 type Response = Draft<ResponseOf<typeof Metadata>>
 type Entry = Draft<ValueOf<typeof topicEntry>>
+type Partition = Draft<ValueOf<typeof topicEntry>['partitions'][number]>
+
+const LOST: Partition = { errorCode: ErrorCode.LEADER_NOT_AVAILABLE, leaderId: -1 }
 
 export function metadataHandler(parts: GatewayParts): AnyHandler {
   const { broker } = parts
@@ -146,7 +151,7 @@ function isForTool({ mayCreate, topics }: Request, { version }: KafkaCaller): bo
   return version >= MAY_CREATE_SINCE && mayCreate && topics?.length === 0
 }
 
-function runningNodesOf({ downIds = [], nodes }: KafkaCluster): KafkaNode[] {
+function runningNodesOf({ downIds = [], nodes }: KafkaCluster | GroupView): KafkaNode[] {
   return nodes.filter(({ id }) => !downIds.includes(id))
 }
 
@@ -159,8 +164,19 @@ function withOperations(entry: Entry, caller: KafkaCaller): Entry {
   }
 }
 
-function* visibleNames(topics: Iterable<Topic>): Iterable<string> {
-  for (const topic of topics) if (isVisible(topic)) yield topic.name
+/** What all partitions of a group have in common. */
+function leadershipOf(view: GroupView): Partition {
+  const leaderId = leaderIdOf(view)
+  return {
+    errorCode: leaderId < 0 ? ErrorCode.LEADER_NOT_AVAILABLE : ErrorCode.NONE,
+    leaderId,
+    leaderEpoch: view.leaderEpoch,
+    replicas: replicaIdsOf(view),
+    inSyncReplicas: runningNodesOf(view)
+      .filter(({ isInSync }) => isInSync)
+      .map(({ id }) => id),
+    offlineReplicas: view.downIds,
+  }
 }
 
 /** Describes topics in slices, because a client may ask for all. */
@@ -175,7 +191,7 @@ class TopicLists {
     { includeTopicOperations, mayCreate, topics }: Request,
     caller: KafkaCaller,
   ): Promise<Encoded[]> {
-    const { broker, cluster } = this.#parts
+    const { broker } = this.#parts
     const { clock } = broker.host
     const slices = new WorkSlices(clock)
     const entries: Encoded[] = []
@@ -185,8 +201,9 @@ class TopicLists {
       if (slices.isDue(1 + (entry?.partitions?.length ?? 0))) await slices.pause()
     }
     if (topics === null || (topics.length === 0 && caller.version === 0)) {
-      await cluster.lookUp?.(visibleNames(broker.topics.all()))
-      for (const topic of broker.topics.all()) await add(this.#listed(topic, caller))
+      const all = topicNamesOf(broker).filter((name) => !broker.topics.isSystem(name) && !isRetryTopic(name))
+      await this.#prepare(all, slices)
+      for (const stored of all) await add(this.#listed(stored, caller))
       return entries
     }
     const names = new Set<string>()
@@ -197,9 +214,9 @@ class TopicLists {
       else byId.set(topic.topicId.toString('hex'), topic)
       if (slices.isDue()) await slices.pause()
     }
-    if (byId.size > 0) await broker.topics.ids.complete()
+    if (byId.size > 0) await indexingIds(this.#parts)
     const identified = [...byId.values()].map(({ topicId }) => nameWithId(this.#parts, topicId))
-    await cluster.lookUp?.(storedTopicsOf([...names, ...identified]))
+    await this.#prepare([...storedTopicsOf([...names, ...identified])], slices)
     for (const reference of byId.values()) {
       const entry = this.#identified(reference, caller)
       if (entry.name) names.delete(entry.name)
@@ -207,6 +224,21 @@ class TopicLists {
     }
     for await (const entry of this.#allNamed(names, mayCreate, caller)) await add(entry)
     return entries
+  }
+
+  /** Finds the leaders, and has queues numbered that an adoption, a drain or release 0.8.0 has added. */
+  async #prepare(stored: readonly string[], slices: WorkSlices): Promise<void> {
+    const { broker, cluster } = this.#parts
+    await cluster.lookUp?.(stored)
+    const { shared } = broker.definitions
+    if (!shared || !cluster.isLeader) return
+    let numbering: Promise<void> | undefined
+    for (const name of stored) {
+      const topic = topicOf(broker, name)
+      if (topic?.isNumbered === false && !cluster.isElsewhere(name)) numbering = shared.pins.number(name)
+      if (slices.isDue(1 + (topic?.count ?? 0))) await slices.pause()
+    }
+    if (numbering) await broker.scope.sleep(CREATION_MS_MAX, numbering)
   }
 
   async *#allNamed(
@@ -225,10 +257,10 @@ class TopicLists {
   }
 
   /** Undefined if the client cannot use the topic. */
-  #listed(topic: Topic, caller: KafkaCaller): Entry | undefined {
+  #listed(stored: string, caller: KafkaCaller): Entry | undefined {
     const { broker, cluster } = this.#parts
-    const name = kafkaTopicOf(topic.name)
-    if (name === undefined || topic.isDeleted || !isVisible(topic)) return undefined
+    const [name, topic] = [kafkaTopicOf(stored), topicOf(broker, stored)]
+    if (name === undefined || !topic || !isVisible(topic)) return undefined
     if (broker.mappings.get(topic.name) || cluster.isElsewhere(topic.name)) return undefined
     return caller.mayUseTopic(name, SEEING, true) ? this.#described(name, topic) : undefined
   }
@@ -244,7 +276,7 @@ class TopicLists {
 
   #named(name: string, caller: KafkaCaller): Entry {
     if (!caller.mayUseTopic(name, SEEING)) return { name, errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED }
-    const found = findLocalTopic(this.#parts, name)
+    const found = findTopic(this.#parts, name)
     return isTopic(found) ? this.#described(name, found) : { name, errorCode: found.errorCode }
   }
 
@@ -265,9 +297,13 @@ class TopicLists {
     }
     try {
       topics.checkName(stored)
-      const topic = topics.forOneBroker(stored, settings.kafkaNumPartitions)
+      topics.createWith(stored, {
+        count: settings.kafkaNumPartitions,
+        groups: state.peers.groups,
+        hasWholeBatches: state.topicForms.defaultOf(undefined, settings),
+      })
       state.topicCreated(stored, settings)
-      return this.#described(name, topic)
+      return this.#named(name, caller)
     } catch (error) {
       if (!(error instanceof MqError)) throw error
       if (!(error instanceof TopicPending)) return failed(error)
@@ -276,22 +312,15 @@ class TopicLists {
     }
   }
 
-  #described(name: string, topic: Topic): Entry {
+  #described(name: string, topic: KafkaTopic): Entry {
     const { broker, cluster } = this.#parts
-    const leaderId = leaderIdOf(cluster)
-    const errorCode = leaderId < 0 ? ErrorCode.LEADER_NOT_AVAILABLE : ErrorCode.NONE
-    const replicas = replicaIdsOf(cluster)
-    const inSyncReplicas = runningNodesOf(cluster)
-      .filter(({ isInSync }) => isInSync)
-      .map(({ id }) => id)
-    const partitions = Array.from({ length: partitionCountOf(topic) }, (_, partition) => ({
-      errorCode,
+    // the first producers must not hash their keys over a part of the partitions
+    if (!topic.isNumbered && !pinOf(broker.catalogue, topic.name, topic.entry))
+      return { name, errorCode: ErrorCode.LEADER_NOT_AVAILABLE }
+    const leaderships = new Map(topic.groups.map((group) => [group, leadershipOf(cluster.viewOf(group))]))
+    const partitions = Array.from({ length: topic.count }, (_, partition) => ({
+      ...(topic.isLost(partition) ? LOST : leaderships.get(topic.placeOf(partition)?.group ?? '')),
       partition,
-      leaderId,
-      leaderEpoch: broker.history.epoch,
-      replicas,
-      inSyncReplicas,
-      offlineReplicas: cluster.downIds,
     }))
     return { name, topicId: topicIdOf(this.#parts, topic), partitions }
   }

@@ -3,6 +3,7 @@ import { KAFKA_EFFECTS, kafkaNoteOf } from '../../../protocol/model/kafka-settin
 import { checkedKafkaSetting, KAFKA_SETTINGS, kafkaRuleOf } from '../../../protocol/model/kafka-settings.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
+import type { KafkaTopic } from '../kafka-topic.ts'
 import { Refusal } from '../refusal.ts'
 import { sizeCeilingOf } from '../size-ceiling.ts'
 
@@ -85,6 +86,14 @@ export function checkFulfilled(
     if (Number(level) < min || Number(level) > max)
       throw new Refusal(ErrorCode.INVALID_CONFIG, `${name} must be from ${min} to ${max}, got ${level}`)
   }
+}
+
+/** The settings that a topic has of its own. */
+export function ownConfigsOf(
+  { broker }: GatewayParts,
+  { local, name }: KafkaTopic,
+): ReadonlyMap<string, string> {
+  return (local ? broker.policies.of(name) : broker.definitions.topic(name)).configs
 }
 
 /** Null for a value that is enforced. */

@@ -1,0 +1,74 @@
+// Keeps `TopicEntry.partitions` in step with the shares.
+import { MqError } from '../../base/errors.ts'
+import { firstFew } from '../../base/written/first-few.ts'
+import type { Draft } from '../../broker/catalogue/section.ts'
+import {
+  hasQueue,
+  PartitionMap,
+  type Place,
+  queueCountOf,
+  runsOf,
+} from '../../protocol/catalogue/partition-map.ts'
+import { pinOf } from '../../protocol/catalogue/pins.ts'
+import { type PartitionRun, TOPICS, type TopicEntry } from '../../protocol/catalogue/topics.ts'
+
+/** Records a topic whose queues may have changed. */
+export function setTopic(draft: Draft, name: string, next: TopicEntry): void {
+  const before = draft.get(TOPICS, name)
+  draft.set(TOPICS, name, numbered(before, next, pinOf(draft, name, before) !== undefined))
+}
+
+/**
+ * Gives new queues the next numbers. In a pinned topic, a partition that has lost its queue keeps its number, and gets
+ * the next new queue. Other topics close such gaps.
+ */
+export function numbered(before: TopicEntry | undefined, next: TopicEntry, isPinned: boolean): TopicEntry {
+  if (staysAlone(before, next)) return next
+  const map = new PartitionMap(before ? runsOf(before) : [])
+  const added: Place[] = []
+  for (const share of next.shares)
+    for (let queueId = 0; queueId < queueCountOf(share); queueId++)
+      if (map.partitionOf(share.group, queueId) < 0) added.push({ group: share.group, queueId })
+  const kept = isPinned
+    ? map.places.map((place) => (hasQueue(next, place) ? place : (added.shift() ?? place)))
+    : map.places.filter((place) => hasQueue(next, place))
+  return withPlaces(next, [...kept, ...added])
+}
+
+/** @throws MqError refused if a partition of a pinned topic would lose its queue */
+export function checkPartitionsStay(draft: Draft, name: string, next: TopicEntry, clients: string): void {
+  const before = draft.get(TOPICS, name)
+  if (!before || next.shares.length === 0 || staysAlone(before, next) || !pinOf(draft, name, before)) return
+  const lost = placesOf(before).flatMap((place, partition) =>
+    hasQueue(before, place) && !hasQueue(next, place) ? `${partition} (${place.group})` : [],
+  )
+  if (lost.length > 0)
+    throw new MqError(
+      'refused',
+      `${clients} use topic ${name}, and would lose partition ${firstFew(lost).join(', ')}. Keep the queues, or delete the whole topic`,
+    )
+}
+
+export function placesOf(entry: TopicEntry): readonly Place[] {
+  return new PartitionMap(runsOf(entry)).places
+}
+
+/** Leaves out a list that follows from the only share. */
+export function withPlaces(entry: TopicEntry, places: readonly Place[]): TopicEntry {
+  const runs: PartitionRun[] = []
+  for (const { group, queueId } of places) {
+    const last = runs.at(-1)
+    if (last?.group === group && last.firstQueue + last.count === queueId)
+      runs[runs.length - 1] = { ...last, count: last.count + 1 }
+    else runs.push({ group, firstQueue: queueId, count: 1 })
+  }
+  const isPlain =
+    entry.shares.length === 1 && runs.length <= 1 && places.every((each) => hasQueue(entry, each))
+  return { ...entry, partitions: isPlain ? undefined : runs }
+}
+
+/** Such a topic is like one of a lone broker: partition n is queue n, however many there are. */
+function staysAlone(before: TopicEntry | undefined, next: TopicEntry): boolean {
+  const { partitions, shares } = before ?? next
+  return !partitions && next.shares.length === 1 && shares[0]?.group === next.shares[0]?.group
+}
