@@ -139,6 +139,8 @@ function structOf(fields, form) {
 }
 
 function fieldOf(field, form) {
+  if (/^[A-Z]/.test(field.type) && has(field.nullableVersions, form.version))
+    return randomInt(4) === 0 ? [255] : [1, ...randomOf(field.type, field, form)]
   const isNull = form.hasNulls && has(field.nullableVersions, form.version) && randomInt(4) === 0
   return isNull ? lengthOf(-1, field.type, form) : randomOf(field.type, field, form)
 }

@@ -126,6 +126,18 @@ export function nullable<Value>(type: MayBeNull<Value>): Type<Value | null> {
   return type.orNull
 }
 
+/** A structure that may be null. */
+export function optional<Value>(type: Type<Value>): Type<Value | null> {
+  return primitive<Value | null>(
+    null,
+    (reader, version) => (reader.int8() < 0 ? null : type.read(reader, version)),
+    (writer, value, version) => {
+      writer.int8(value === null ? -1 : 1)
+      if (value !== null) type.write(writer, value, version)
+    },
+  )
+}
+
 export function array<Item>(item: Type<Item>): MayBeNull<readonly Item[]> {
   const read = (reader: WireReader, version: number): Item[] | null => {
     const count = reader.count()
