@@ -23,8 +23,11 @@ export function topologyProblems(topology: Topology): TopologyProblem[] {
   const needed = new Set(groups.flatMap(({ members }) => members.map(({ machine }) => machine)))
   const machines = machineStates(topology).filter(({ name, state }) => state === 'active' || needed.has(name))
   const isAlone = groups.find(({ name }) => name === keeper)?.members.length === 1
+  const stalled = groups.some(({ slots }) => slots?.moving)
+    ? '. The Kafka groups and transactions in moving coordinator slots wait too'
+    : ''
   return [
-    ...(problem === '' ? [] : [keeperDown(keeper, problem)]),
+    ...(problem === '' ? [] : [keeperDown(keeper, problem + stalled)]),
     ...machines.filter(({ health }) => health === 'down').map(machineDown),
     ...groups.flatMap((group) => groupProblem(group, revision) ?? []),
     ...failedStarts(topology),
@@ -50,7 +53,7 @@ function machineDown({ members, name }: MachineState): TopologyProblem {
 }
 
 function groupProblem(
-  { applied, health, members, name, problem }: GroupState,
+  { applied, health, members, name, problem, slots }: GroupState,
   revision: number,
 ): TopologyProblem | undefined {
   const about = { broker: name, command: membersOf(name) }
@@ -58,7 +61,10 @@ function groupProblem(
     const places = members.map(
       (each) => `${each.name || 'its master'} at ${each.address} on machine ${each.machine}`,
     )
-    const finding = `Broker group ${name} is ${health}: ${places.join(', ')}.`
+    const waiting = slots?.owned
+      ? ` The Kafka groups and transactions in its ${slots.owned} coordinator slots wait.`
+      : ''
+    const finding = `Broker group ${name} is ${health}: ${places.join(', ')}.${waiting}`
     return { severity: 'critical', kind: 'brokerGroupDown', ...about, finding }
   }
   if (health === 'waiting')

@@ -13,12 +13,13 @@ const groups = verb('cluster', 'groups', {
   options: { cluster: choice.cluster },
   empty,
   run: (context, input) =>
-    listing(context, input, ['members', 'applied'], (topology) =>
-      groupStates(topology).map(({ applied, health, members, name, problem, state, takesTopics }) => {
+    listing(context, input, ['slots', 'members', 'applied'], (topology) =>
+      groupStates(topology).map(({ applied, health, members, name, problem, slots, state, takesTopics }) => {
         const leader = members.find(({ isLeader }) => isLeader)
         return {
           ...{ broker: name, health, state, leader: leader?.address, machine: leader?.machine },
           ...{ members: members.length, up: upCount(members), applied: applied || undefined },
+          slots: slots?.owned,
           isKeeper: new JsonOnly(name === topology.overview.keeper),
           takesTopics: new JsonOnly(takesTopics),
           problem: problem || undefined,

@@ -3,6 +3,7 @@ import { endpointText } from '../../base/written/address.ts'
 import { PROBE, type ReachCall, type Reached, type Report } from '../../protocol/catalogue/calls.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import type { Overview } from '../../protocol/catalogue/overview.ts'
+import { planOf } from '../../protocol/catalogue/slot-plan.ts'
 import type { CatalogueStatus } from '../../protocol/catalogue/status.ts'
 import { WATCHERS } from '../../protocol/catalogue/watchers.ts'
 import { Follower, type News } from './follower.ts'
@@ -73,9 +74,11 @@ export class Followers {
     const outdated = this.groups().filter((each) => !isCurrent(each))
     const silent = [...this.watchers.values()].filter(({ isHeard }) => !isHeard)
     await Promise.all([probe(outdated, OVERVIEW_MS + 100), probe(silent, REFUSAL_MS)])
+    const plan = planOf(catalogue)
     const groups = Array.from(catalogue.all(GROUPS), ([name, entry]) => {
       const { address, state } = this.#group(name)
-      return { ...entry, ...state, leader: address }
+      const slots = plan.countsOf(name)
+      return { ...entry, ...state, leader: address, ...(slots && { slots }) }
     }).sort((one, other) => (one.name < other.name ? -1 : 1))
     const watchers = Array.from(this.watchers.values(), ({ address, state }) => ({ ...state, address }))
     const { clusterId, revision } = catalogue.position

@@ -1,5 +1,6 @@
 import { MqError, messageOf } from '../../base/errors.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
+import { firstFew } from '../../base/written/first-few.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { Draft } from '../../broker/catalogue/section.ts'
 import { DISPUTES, disputeKey } from '../../protocol/catalogue/disputes.ts'
@@ -12,6 +13,7 @@ import {
 } from '../../protocol/catalogue/drain-orders.ts'
 import { GROUPS, type GroupEntry } from '../../protocol/catalogue/groups.ts'
 import { DEFAULT_HOST, groupOfHost } from '../../protocol/catalogue/hosts.ts'
+import { planOf } from '../../protocol/catalogue/slot-plan.ts'
 import { shareOf, TOPICS, type TopicEntry } from '../../protocol/catalogue/topics.ts'
 import { nameKeeper } from '../adoption/keeper-change.ts'
 import { DEFAULT_HOST_DISPUTE } from '../bridge/catalogue-directory.ts'
@@ -152,7 +154,22 @@ export class DrainView {
     return [
       ...remains,
       ...counted(`messages in outboxes for ${group}`, outboxed, 'Wait until they are copied'),
+      ...this.#slotsOf(group),
     ]
+  }
+
+  /** Other groups fetch them by themselves. Without such a group, no topics are left that could need them. */
+  #slotsOf(group: string): string[] {
+    const plan = planOf(this.catalogue)
+    const { moving = 0, owned = 0 } = plan.countsOf(group) ?? {}
+    const heirs = plan.heirs
+      .flatMap((number) => plan.names.get(number) ?? [])
+      .filter((name) => name !== group)
+    return counted(
+      `coordinator slots of ${this.pinningClients}`,
+      heirs.length > 0 ? owned || moving : 0,
+      `A drain moves them to ${firstFew(heirs).join(', ')}, which must run`,
+    )
   }
 }
 

@@ -6,6 +6,8 @@ import { GROUPS, type GroupEntry } from '../../protocol/catalogue/groups.ts'
 import { HOSTS } from '../../protocol/catalogue/hosts.ts'
 import { MACHINES } from '../../protocol/catalogue/machines.ts'
 import { groupLock } from '../../protocol/catalogue/operations.ts'
+import { planOf } from '../../protocol/catalogue/slot-plan.ts'
+import { SLOTS } from '../../protocol/catalogue/slots.ts'
 import type { JsonFields } from '../../protocol/json/json-fields.ts'
 import { editMachine } from '../operations/assignments.ts'
 import type { OperationType, Proposal, Step } from '../operations/operation-type.ts'
@@ -13,7 +15,7 @@ import { rankedGroups } from '../topics/placement.ts'
 import { newTopicId, replaceShare } from '../topics/topic-entries.ts'
 import { BATCH_COUNT, batchOf, type DrainView } from './drain-view.ts'
 import { nextFirstGroup } from './first-group.ts'
-import { listed } from './sentences.ts'
+import { counted, listed } from './sentences.ts'
 import { Substitutes } from './substitutes.ts'
 
 interface Plan {
@@ -122,14 +124,23 @@ export class RemoveGroup implements OperationType<Plan> {
         this.#hostsOn(group),
         'They begin empty on another group',
       ),
+      ...counted(
+        'coordinator slots that lose their state',
+        planOf(view.catalogue).countsOf(group)?.owned ?? 0,
+        'Their consumers join again, their transactional producers must be restarted, and a transaction that they were committing can be partial',
+      ),
       ...remains,
     ]
   }
 
   #leave(draft: Draft, group: string): void {
+    const { catalogue } = this.#view
+    const hasSlots = planOf(catalogue).countsOf(group) !== undefined
     draft.delete(GROUPS, group)
+    // a new group with this name must not own them in the same epoch
+    if (hasSlots) draft.set(SLOTS, '', planOf(catalogue, draft).map)
     draft.set(CLOSED_GROUPS, group, {})
-    const first = nextFirstGroup(this.#view.catalogue, group)
+    const first = nextFirstGroup(catalogue, group)
     for (const machine of this.#machinesOf(group, first))
       editMachine(draft, machine, ({ members }) => ({
         members: members

@@ -1,5 +1,6 @@
 import type { JsonFields } from '../json/json-fields.ts'
 import { GROUPS, type GroupEntry } from './groups.ts'
+import type { SlotCounts } from './slot-plan.ts'
 
 const LIVENESS = ['live', 'waiting', 'down', 'unreachable'] as const
 
@@ -26,8 +27,9 @@ export type Overview = {
   readonly revision: number
   /** Why another broker than the keeper has responded. Otherwise empty. */
   readonly problem: string
-  /** `leader` is `host:port`, or empty. */
-  readonly groups: readonly (GroupEntry & FollowerState & { readonly leader: string })[]
+  /** `leader` is `host:port`, or empty. Only the groups of a Kafka cluster have `slots`. */
+  readonly groups: readonly (GroupEntry &
+    FollowerState & { readonly leader: string; readonly slots?: SlotCounts })[]
   readonly watchers: readonly (FollowerState & { readonly address: string })[]
 }
 
@@ -41,9 +43,14 @@ export function readOverview(fields: JsonFields): Overview {
       ...GROUPS.read(each),
       ...readState(each),
       leader: each.text('leader'),
+      ...(each.has('slots') && { slots: readSlots(each.object('slots')) }),
     })),
     watchers: fields.objects('watchers', (each) => ({ ...readState(each), address: each.text('address') })),
   }
+}
+
+function readSlots(fields: JsonFields): SlotCounts {
+  return { owned: fields.integer('owned'), share: fields.integer('share'), moving: fields.integer('moving') }
 }
 
 function readState(fields: JsonFields): FollowerState {

@@ -48,8 +48,6 @@ export class GroupCoordinator {
   readonly #live = new Map<string, LiveGroup>()
   #restoring: StepRunner | undefined
   readonly #unused: UnusedGroups
-  /** Groups that were live when a move of their slot began. Their members stay if the move is cancelled. */
-  readonly #sealed = new Set<string>()
   #unwatch: (() => void) | undefined
   /** Of all live groups. */
   #bytes = 0
@@ -179,13 +177,7 @@ export class GroupCoordinator {
 
   #followSlots(): void {
     const { broker, log, state } = this.#parts
-    for (const name of this.#live.keys()) {
-      if (state.slots.isServed(name)) continue
-      this.unload(name)
-      this.#sealed.add(name)
-    }
-    for (const name of this.#sealed)
-      if (!state.kafkaGroups.table.get(name)?.members) this.#sealed.delete(name)
+    for (const name of this.#live.keys()) if (!state.slots.isServed(name)) this.unload(name)
     this.#restoring?.stop()
     this.#restoring = new StepRunner(broker.host.clock)
     this.#restoring.begin(this.#restoreAll(), (error) =>
@@ -213,8 +205,7 @@ export class GroupCoordinator {
     if (known || !stored?.members) return known
     // the gateway is loaded for its first client, which may come when their sessions have ended
     const kind = this.#kinds.find(({ type }) => type === this.typeOf(name))
-    const hasMembers = this.#sealed.delete(name) || kafkaGroups.hasMembers(name)
-    const live = kind && hasMembers ? this.#open(name, kind) : undefined
+    const live = kind && kafkaGroups.hasMembers(name) ? this.#open(name, kind) : undefined
     if (live) this.changed(live)
     if (this.#live.has(name)) return live
     kafkaGroups.dropMembers(name)

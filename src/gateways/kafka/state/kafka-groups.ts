@@ -3,6 +3,8 @@ import type { ClientRegistry } from '../../../broker/clients/client-registry.ts'
 import type { GroupHolder } from '../../../broker/clients/group-claims.ts'
 import { KeyedTable } from '../../../broker/metadata/keyed-table.ts'
 import { jsonEntries } from '../../../broker/metadata/table-codec.ts'
+import type { JsonFields } from '../../../protocol/json/json-fields.ts'
+import type { Slots } from './slots.ts'
 
 /** The protocol of a group's members, under Kafka's name. */
 export type GroupType = (typeof GROUP_TYPES)[number]
@@ -37,6 +39,22 @@ export const NEW_KAFKA_GROUP: StoredKafkaGroup = {
   members: '',
 }
 
+export function readKafkaGroup(fields: JsonFields): StoredKafkaGroup {
+  return {
+    ...(fields.has('type') && { type: GROUP_TYPES.find((type) => type === fields.text('type')) }),
+    protocolType: fields.text('protocolType'),
+    generation: fields.integer('generation'),
+    isAutoCreated: fields.flag('isAutoCreated'),
+    sessionMs: fields.integer('sessionMs'),
+    members: fields.text('members'),
+    ...(fields.flag('expires', false) && { expires: true as const }),
+    ...(fields.has('idleSinceMs') && {
+      idleSinceMs: fields.integer('idleSinceMs'),
+      idleDigest: fields.text('idleDigest'),
+    }),
+  }
+}
+
 /** The stored groups of Kafka clients. Their coordinator runs only with a Kafka port. */
 export class KafkaGroups implements GroupHolder {
   readonly protocol = 'Kafka'
@@ -50,30 +68,20 @@ export class KafkaGroups implements GroupHolder {
     syncsAtOnce: true,
     groupOf: 'key',
     codec: jsonEntries({
-      read: (fields) => ({
-        ...(fields.has('type') && { type: GROUP_TYPES.find((type) => type === fields.text('type')) }),
-        protocolType: fields.text('protocolType'),
-        generation: fields.integer('generation'),
-        isAutoCreated: fields.flag('isAutoCreated'),
-        sessionMs: fields.integer('sessionMs'),
-        members: fields.text('members'),
-        ...(fields.flag('expires', false) && { expires: true as const }),
-        ...(fields.has('idleSinceMs') && {
-          idleSinceMs: fields.integer('idleSinceMs'),
-          idleDigest: fields.text('idleDigest'),
-        }),
-      }),
+      read: readKafkaGroup,
       write: (group) => ({ ...group }),
     }),
   })
   readonly #clients: ClientRegistry
   readonly #clock: Clock
+  readonly #slots: Slots
   #startedMs: number | undefined
   #onStart: (() => void) | undefined
 
-  constructor(clients: ClientRegistry, clock: Clock) {
+  constructor(clients: ClientRegistry, clock: Clock, slots: Slots) {
     this.#clients = clients
     this.#clock = clock
+    this.#slots = slots
   }
 
   /**
@@ -111,13 +119,18 @@ export class KafkaGroups implements GroupHolder {
     if (stored) this.table.set(group, { ...stored, sessionMs: 0, members: '' })
   }
 
-  /** After a start, stored members count for one session, also before the gateway has restored them. */
+  /** After a start or a move, stored members count for one session, also before the gateway has restored them. */
   hasMembers(group: string): boolean {
     const stored = this.table.get(group)
     if (!stored) return false
     const online = this.#clients.consumerGroup(group)
     if (online) return online.isManaged
-    return this.#startedMs !== undefined && this.#clock.monoMs() - this.#startedMs < stored.sessionMs
+    if (this.#startedMs === undefined) return false
+    // the sessions do not run while their slot moves
+    const sinceMs = stored.members
+      ? Math.max(this.#startedMs, this.#slots.servedSinceMs(group))
+      : this.#startedMs
+    return this.#clock.monoMs() - sinceMs < stored.sessionMs
   }
 
   /** Gives an entry to a group that gets offsets for Kafka clients without being joined. */

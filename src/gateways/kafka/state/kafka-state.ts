@@ -40,8 +40,8 @@ export class KafkaState implements BrokerFeature {
   constructor(broker: Broker) {
     this.peers = new Peers(broker)
     const { claims, clients, host, offsets, producers } = broker
-    const slots = new Slots(broker)
-    const kafkaGroups = new KafkaGroups(clients, host.clock)
+    const slots = new Slots(broker, this.peers)
+    const kafkaGroups = new KafkaGroups(clients, host.clock, slots)
     const kafkaOffsets = new KafkaOffsets({ ...broker, kafkaGroups })
     const ids = new ProducerIds(host.clock, host.random.fork('producer ids'))
     const log = new SparseLog(host.log, host.clock)

@@ -108,8 +108,19 @@ export function replicaIdsOf({ downIds = [], leaderId, nodes }: KafkaCluster | G
   )
 }
 
-/** The leader is the coordinator of all groups and transactions. */
-export function findCoordinatorHandler({ cluster }: GatewayParts, stuck: StuckProducers): AnyHandler {
+/** The coordinator is the leader of the group that owns the key's slot. */
+function coordinatorOf({ cluster, state: { slots } }: GatewayParts, id: string): Partial<ErrorFields> {
+  const owner = slots.isDeclared ? slots.ownerOf(id) : ''
+  const view = owner === '' ? undefined : cluster.viewOf(owner)
+  const leader = view?.nodes.find(({ id }) => id === view.leaderId)
+  if (leader) return { ...leader, errorCode: ErrorCode.NONE }
+  const errorMessage = view
+    ? `${owner} has no leader with a Kafka port at present`
+    : 'the coordinator is moving'
+  return { errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE, errorMessage }
+}
+
+export function findCoordinatorHandler(parts: GatewayParts, stuck: StuckProducers): AnyHandler {
   const find = (key: string, keyType: number, caller: KafkaCaller): Partial<ErrorFields> => {
     if (keyType !== KeyType.GROUP && keyType !== KeyType.TRANSACTION)
       return {
@@ -123,9 +134,7 @@ export function findCoordinatorHandler({ cluster }: GatewayParts, stuck: StuckPr
         errorMessage: `no permission for group ${key}`,
       }
     if (keyType === KeyType.TRANSACTION) stuck.noteSearch(key, caller.connection)
-    const leader = cluster.nodes.find(({ id }) => id === cluster.leaderId)
-    if (leader) return { ...leader, errorCode: ErrorCode.NONE }
-    return { errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE, errorMessage: 'there is no leader at present' }
+    return coordinatorOf(parts, group ?? key)
   }
   return defineHandler({
     api: FindCoordinator,
@@ -133,10 +142,12 @@ export function findCoordinatorHandler({ cluster }: GatewayParts, stuck: StuckPr
     permissions: 'perItem',
     audit: 'none',
     skipsBarrier: true,
-    handle: ({ key, keys, keyType }, call) =>
-      call.version < 4
+    handle: async ({ key, keys, keyType }, call) => {
+      await parts.cluster.lookUp?.([])
+      return call.version < 4
         ? find(key, keyType, call)
-        : { coordinators: keys.map((each) => ({ key: each, ...find(each, keyType, call) })) },
+        : { coordinators: keys.map((each) => ({ key: each, ...find(each, keyType, call) })) }
+    },
     refuse: ({ keys }, error) => ({ ...error, coordinators: keys.map((key) => ({ key, ...error })) }),
   })
 }
