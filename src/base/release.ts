@@ -28,6 +28,7 @@ export const RELEASE: Release = {
     'early-times',
     'hashed-users',
     'host-users',
+    'kafka-cluster',
     'long-names',
     'queues',
     'segments',

@@ -78,6 +78,8 @@ export class Cluster {
   groups: GroupCalls | undefined
   /** Handles the requests of the catalogue. */
   catalogueHandler: Handler = () => ({ code: ResponseCode.REQUEST_CODE_NOT_SUPPORTED })
+  /** Handles TERN_CALL_GROUP, with which a protocol calls the leaders of other groups. */
+  groupCallHandler: Handler = this.catalogueHandler
   readonly #broker: Broker
   readonly #membership: Membership | undefined
 

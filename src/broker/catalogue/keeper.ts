@@ -33,11 +33,11 @@ export class Keeper {
    * Begins a catalogue that this group keeps.
    * @throws MqError refused, notSupported
    */
-  async found(writes: readonly Write[] = []): Promise<void> {
+  async found(writes: readonly Write[] = [], level = CATALOGUE.level): Promise<void> {
     const { group, isJoined } = this.#catalogue
     if (isJoined) throw new MqError('refused', `${group} is in a catalogue already`)
     const id = this.#newId()
-    const cluster = writeOf(CLUSTER, '', { id, keeper: group, level: CATALOGUE.level })
+    const cluster = writeOf(CLUSTER, '', { id, keeper: group, level })
     await this.#append([cluster, ...writes], { clusterId: id })
   }
 

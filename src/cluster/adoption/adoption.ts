@@ -35,7 +35,7 @@ export class Adoption {
       store.features.use(CATALOGUE)
       if (leaves || !catalogue.isJoined) await this.#forget()
       if (!catalogue.isJoined)
-        await (keeper === catalogue.group ? this.#own.found() : this.#join(keeper, holders))
+        await (keeper === catalogue.group ? this.#own.found(CATALOGUE.level) : this.#join(keeper, holders))
       const isFirst = [...catalogue.all(GROUPS)].length === 1 && catalogue.isKeeper
       await this.#applied()
       await this.#change([...holders.keys()], (key, id) => key.isKnown || key.dispute(holders.get(id) ?? []))

@@ -4,12 +4,14 @@ import {
   ADOPT,
   type AdoptCall,
   CHECK_TRUST,
+  RAISE_LEVEL,
   RESOLVE,
   SET_KEEPER,
   type Undecided,
   VERSIONS,
 } from '../../protocol/catalogue/adoption.ts'
 import { handlerOf } from '../../protocol/catalogue/calls.ts'
+import { CLUSTER } from '../../protocol/catalogue/cluster.ts'
 import { EntryLog } from '../../protocol/catalogue/entry-log.ts'
 import type { HandlerFamily } from '../../protocol/frame/request.ts'
 import { GroupCalls } from '../catalogue/group-calls.ts'
@@ -39,6 +41,22 @@ export function adoptionHandlers(own: Participant): HandlerFamily {
       return group === catalogue.group ? {} : groups.call(group, CHECK_TRUST, { group }, WAIT_MS)
     }),
     ...atLeader(ADOPT, adopter(own)),
+    ...atLeader(RAISE_LEVEL, async ({ first, level }) => {
+      const { state } = own.broker.store.features
+      if (!catalogue.isJoined || level > (state.tableLevel ?? state.level))
+        throw new MqError(
+          'refused',
+          `${catalogue.group} must be in a catalogue, and have feature level ${level}`,
+        )
+      await catalogue.change(
+        (draft) => {
+          const cluster = draft.get(CLUSTER, '')
+          if (cluster && cluster.level < level) draft.set(CLUSTER, '', { ...cluster, first, level })
+        },
+        { reach: 'live' },
+      )
+      return {}
+    }),
     ...atLeader(RESOLVE, ({ ids, resolution }) =>
       catalogue.change(
         (draft) => {

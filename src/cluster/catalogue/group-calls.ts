@@ -7,9 +7,20 @@ import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import type { PeerCall } from '../../protocol/peer/peer-call.ts'
 import { PeerRefusal } from '../peer-calls.ts'
 import { registeredGroup } from '../registration/registered-members.ts'
-import { ANSWER_MS, type Answer, askStatus, type Command, type SurveyParts, statusesIn } from './survey.ts'
+import {
+  ANSWER_MS,
+  type Answer,
+  askStatus,
+  type Command,
+  REQUEST_TIMEOUT_MS,
+  type SurveyParts,
+  statusesIn,
+} from './survey.ts'
 
 const NAMESRV_MS = 500
+
+/** A leader that is silent for this long may have been replaced. */
+const SILENT_MS = 500
 
 const FAILURES = {
   down: 'is down',
@@ -34,6 +45,8 @@ export class GroupCalls {
   /** A leader is valid for one connection: after a restart, another broker can have its port. */
   readonly #leaders = new Map<string, { readonly address: string; readonly connection: unknown }>()
   readonly #searches = new Map<string, Promise<string>>()
+  /** Groups whose leader is in doubt, and whose members are being asked. */
+  readonly #doubted = new Set<string>()
 
   constructor(parts: SurveyParts, copy: () => EntryLog) {
     this.#parts = parts
@@ -55,7 +68,55 @@ export class GroupCalls {
    * @throws MqError busy if nothing was sent; PeerRefusal. After another error, the outcome is unknown
    */
   async invoke(group: string, command: Command, timeoutMs: number): Promise<Buffer> {
-    const address = await this.leaderOf(group)
+    return this.#invokeAt(await this.leaderOf(group), group, command, timeoutMs)
+  }
+
+  /**
+   * Like `invoke`, for a request that only a leader accepts, and whose refusal has no effect. The time includes the
+   * search, and the wait ends soon after the group has replaced a leader that hangs.
+   */
+  invokeAtLeader(group: string, command: Command, timeoutMs: number): Promise<Buffer> {
+    const { clock } = this.#parts.host
+    const untilMs = clock.monoMs() + timeoutMs
+    return new Promise((resolve, reject) => {
+      let sentTo: string | undefined
+      let isOver = false
+      const send = async (): Promise<Buffer> => {
+        sentTo = undefined
+        const address = await this.leaderOf(group)
+        if (isOver) throw new MqError('busy', `${group} has no leader`)
+        sentTo = address
+        return this.#invokeAt(address, group, command, Math.max(timeoutMs, REQUEST_TIMEOUT_MS))
+      }
+      const check = (): void => {
+        const leftMs = untilMs - clock.monoMs()
+        isOver = leftMs <= 0 || (sentTo !== undefined && this.#isReplaced(group, sentTo))
+        if (!isOver) timer = clock.after(Math.min(SILENT_MS, leftMs), check)
+        else reject(new MqError(sentTo ? 'timeout' : 'busy', `the leader of ${group} does not respond`))
+      }
+      let timer = clock.after(Math.min(SILENT_MS, timeoutMs), check)
+      send()
+        .catch((error) => (error instanceof PeerRefusal ? send() : Promise.reject(error)))
+        .finally(() => timer.cancel())
+        .then(resolve, reject)
+    })
+  }
+
+  /** Whether another leader is known. If not, it asks the members for the next call. */
+  #isReplaced(group: string, address: string): boolean {
+    if ((this.#leaders.get(group)?.address ?? address) !== address) return true
+    if (this.#doubted.has(group)) return false
+    this.#doubted.add(group)
+    const isEnough = (status: CatalogueStatus): boolean => status.address !== address && this.#leads(status)
+    void this.statusesOf(group, { isEnough, withinMs: SILENT_MS / 2 }).then((answers) => {
+      this.#doubted.delete(group)
+      const next = statusesIn(answers).find(isEnough)
+      if (next) this.#remember(group, next.address)
+    })
+    return false
+  }
+
+  async #invokeAt(address: string, group: string, command: Command, timeoutMs: number): Promise<Buffer> {
     const { client, trust } = this.#parts
     try {
       const { body, code, remark } = await client.invoke(
@@ -150,13 +211,20 @@ export class GroupCalls {
     return connection?.isLocal === true || isLoopback((connection?.remote ?? endpointOf(status.address)).host)
   }
 
+  #leads(status: CatalogueStatus): boolean {
+    return status.isLeader && !this.isStranger(status) && this.#isTrusted(status)
+  }
+
   async #search(group: string): Promise<string> {
-    const isEnough = (status: CatalogueStatus): boolean =>
-      status.isLeader && !this.isStranger(status) && this.#isTrusted(status)
+    const isEnough = (status: CatalogueStatus): boolean => this.#leads(status)
     const answers = await this.statusesOf(group, { isEnough })
     const address = statusesIn(answers).find(isEnough)?.address
     if (address === undefined) throw new MqError('busy', `${group} has no leader: ${this.explain(answers)}`)
-    this.#leaders.set(group, { address, connection: this.#parts.client.connected(address) })
+    this.#remember(group, address)
     return address
+  }
+
+  #remember(group: string, address: string): void {
+    this.#leaders.set(group, { address, connection: this.#parts.client.connected(address) })
   }
 }

@@ -115,7 +115,8 @@ export class Newcomer {
       this.#rivalSeenMs ??= nowMs
       if (rival < own.group || nowMs < this.#rivalSeenMs + RIVAL_MS) throw waiting(`${rival} may found it`)
     }
-    await this.#own.found()
+    const { level, tableLevel = level } = broker.store.features.state
+    await this.#own.found(tableLevel)
     return undefined
   }
 }

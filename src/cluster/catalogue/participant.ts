@@ -3,7 +3,7 @@ import type { Scope } from '../../base/scope.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { Keeper } from '../../broker/catalogue/keeper.ts'
 import type { KeeperLink } from '../../broker/catalogue/shared-changes.ts'
-import type { Kind, Write } from '../../protocol/catalogue/entry.ts'
+import type { Kind } from '../../protocol/catalogue/entry.ts'
 import type { Overview } from '../../protocol/catalogue/overview.ts'
 import type { CatalogueStatus } from '../../protocol/catalogue/status.ts'
 import type { HandlerFamily } from '../../protocol/frame/request.ts'
@@ -51,9 +51,10 @@ export interface Participant {
   overview(): Promise<Overview>
   /**
    * Begins a catalogue with this group as its keeper, unless it is in one.
+   * @param level see `ClusterEntry.level`
    * @throws MqError notLeader
    */
-  found(writes?: readonly Write[]): Promise<void>
+  found(level: number): Promise<void>
   /**
    * Records this group at a keeper, and copies the first page. The rest follows in the background.
    * @throws MqError notLeader; as `KeeperLink.commit`

@@ -16,13 +16,14 @@ import {
 } from '../../protocol/catalogue/calls.ts'
 import { CLUSTER } from '../../protocol/catalogue/cluster.ts'
 import { writeOf } from '../../protocol/catalogue/commit.ts'
-import { NOWHERE, type Page, type Write } from '../../protocol/catalogue/entry.ts'
+import { NOWHERE, type Page } from '../../protocol/catalogue/entry.ts'
 import { EntryLog } from '../../protocol/catalogue/entry-log.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import { isCancelledGroup, OPERATIONS } from '../../protocol/catalogue/operations.ts'
 import type { Overview } from '../../protocol/catalogue/overview.ts'
 import type { CatalogueStatus } from '../../protocol/catalogue/status.ts'
 import type { HandlerFamily, Request, Response } from '../../protocol/frame/request.ts'
+import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { Clearance } from '../clearance.ts'
 import type { Cluster } from '../cluster.ts'
 import { Admission } from './admission.ts'
@@ -133,11 +134,11 @@ export class Participation implements Participant {
       .catch((error) => this.#followers.overview(`the keeper is unavailable (${messageOf(error)})`))
   }
 
-  async found(writes: readonly Write[] = []): Promise<void> {
+  async found(level: number): Promise<void> {
     const { catalogue, host } = this.broker
     const facts = await groupFacts(this)
     if (!this.#mayBegin()) return
-    await this.keeper.found([writeOf(GROUPS, catalogue.group, { state: 'active', ...facts }), ...writes])
+    await this.keeper.found([writeOf(GROUPS, catalogue.group, { state: 'active', ...facts })], level)
     host.log.info({ clusterId: catalogue.position.clusterId }, 'founded the catalogue of this cluster')
   }
 
@@ -207,6 +208,7 @@ export class Participation implements Participant {
       ...handlerOf(PROBE, (probe) => this.#probed(probe)),
       ...handlerOf(OVERVIEW, ({ isForwarded }) => (isForwarded ? local : this).overview()),
       ...handlerOf(LIST, ({ after, kind }) => this.#list(kind, after)),
+      [RequestCode.TERN_CALL_GROUP]: (request) => this.cluster.groupCallHandler(request),
     }
   }
 

@@ -49,7 +49,8 @@ export class ConnectionRouter implements Router {
   accept(connection: Connection, isRelayed: boolean): void {
     const { host, slot } = this.#parts
     if (this.#pipes.isClosed) connection.destroy()
-    else if (this.#leader !== 'self' || !slot.gateway) this.#hold(connection, isRelayed)
+    else if (this.#leader !== 'self' || !slot.gateway || slot.gateway.holdReason)
+      this.#hold(connection, isRelayed)
     // a relayed connection would deliver its first bytes during `start`
     else slot.accept(isRelayed ? new HeldConnection(connection, host.clock) : connection)
   }
@@ -92,7 +93,7 @@ export class ConnectionRouter implements Router {
     const { group, host, protocol, slot } = this.#parts
     const leader = this.#leader
     const isLate = host.clock.monoMs() - held.sinceMs >= (protocol.listener.waitMsMax ?? WAIT_MS_MAX)
-    if (leader === 'self' && slot.hasRole) this.#serve(held)
+    if (leader === 'self' && slot.hasRole && !slot.gateway?.holdReason) this.#serve(held)
     else if (held.connection.isClosed || held.isRelayed || isLate) this.#drop(held)
     else if (leader !== undefined && leader !== 'self') this.#proxy(held, leader)
     else if (group && !group.waitsForLeader) this.#drop(held)

@@ -4,9 +4,11 @@ import { KAFKA_CALL, refuseAsFollower } from '../../protocol/peer/kafka-calls.ts
 import type { GatewayContext } from '../contract/gateway.ts'
 import type { Management } from '../contract/management.ts'
 import { BrokerCluster } from './cluster/broker-cluster.ts'
+import { hasServedAlone, isEntering } from './cluster/entry.ts'
 import type { NodeHistory } from './cluster/node-history.ts'
 import { KafkaGateway } from './kafka-gateway.ts'
-import type { CallWatcher, KafkaSettings } from './kafka-parts.ts'
+import type { CallWatcher, KafkaSettings, LeaderParts } from './kafka-parts.ts'
+import { kafkaState } from './state/kafka-state.ts'
 
 /** Clients ask a broker that they are connected to. One that knows no leader for this long sends them to the others. */
 const LEADERLESS_TICKS_MAX = 3
@@ -20,9 +22,11 @@ interface Parts {
   readonly watcher: CallWatcher
 }
 
-/** A Kafka gateway that lists the other brokers of its name, and handles the calls that they pass on. */
+/** A Kafka gateway that lists the other brokers, and handles the calls that those of its group pass on. */
 export class ClusterGateway extends KafkaGateway {
   readonly view: BrokerCluster
+  readonly #own: Pick<LeaderParts, 'broker' | 'state'>
+  readonly #unwatch: () => void
   #isLeading: boolean
   #leaderlessTicks = 0
 
@@ -33,10 +37,25 @@ export class ClusterGateway extends KafkaGateway {
     const server = { accounts, config, others: new OtherServers(broker, cluster) }
     super(broker, { server, turn, budget, settings, watcher, access, cluster: view })
     this.view = view
+    this.#own = { broker, state: broker.feature(kafkaState) }
+    const { peers } = this.#own.state
+    let { number } = peers
+    this.#unwatch = peers.watch(() => {
+      // its clients have the ids of another cluster
+      if (peers.number !== number) this.disconnect()
+      number = peers.number
+    })
     this.#isLeading = view.isLeader
     cluster.calls.serve(KAFKA_CALL, (call) =>
       this.#isLeading ? this.handleForwarded(call) : refuseAsFollower(),
     )
+  }
+
+  /** A client would keep the cluster id and the node ids that the group has alone. */
+  get holdReason(): string | undefined {
+    return isEntering(this.#own) && !hasServedAlone(this.#own)
+      ? 'its group has not entered the Kafka cluster yet'
+      : undefined
   }
 
   tick(): void {
@@ -47,6 +66,7 @@ export class ClusterGateway extends KafkaGateway {
 
   override drain(): Promise<void> {
     this.#isLeading = false
+    this.#unwatch()
     this.view.close()
     return super.drain()
   }

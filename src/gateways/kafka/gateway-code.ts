@@ -3,3 +3,4 @@
 export { CallNotes } from './call-notes.ts'
 export { NodeHistory } from './cluster/node-history.ts'
 export { ClusterGateway } from './cluster-gateway.ts'
+export { GroupMembership } from './group-membership.ts'

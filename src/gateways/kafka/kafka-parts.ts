@@ -45,6 +45,8 @@ export interface KafkaCluster extends KafkaNodes {
   /** Whether this broker is the master or leader, and has begun to work as that. It is constant for a gateway. */
   readonly isLeader: boolean
   viewOf(group: string): GroupView
+  /** Renews old views, as `lookUp` does too. It resolves soon, also if a group is down. Undefined if all are fresh. */
+  refresh?(): Promise<unknown> | undefined
   /** The brokers that do not respond. `nodes` has them for a while. */
   readonly downIds?: readonly number[]
   /**

@@ -1,3 +1,4 @@
+import { messageOf } from '../../base/errors.ts'
 import { boundTo, type Metric } from '../../base/metric.ts'
 import { endpointOf } from '../../base/written/address.ts'
 import type { Broker } from '../../broker/broker.ts'
@@ -12,6 +13,7 @@ import { KAFKA_CALL, refuseAsFollower } from '../../protocol/peer/kafka-calls.ts
 import type { GatewayFactory } from '../contract/gateway.ts'
 import type { Service, ServiceContext } from '../contract/service.ts'
 import type { CallNotes } from './call-notes.ts'
+import type { GroupMembership } from './group-membership.ts'
 import type { KafkaSettings } from './kafka-parts.ts'
 import { kafkaMetrics } from './metrics.ts'
 import { cappedText } from './min-insync.ts'
@@ -25,6 +27,8 @@ export class KafkaService implements Service {
   notes: CallNotes | undefined
   readonly #context: ServiceContext<KafkaSettings>
   #broker: Broker | undefined
+  #membershipClass: typeof GroupMembership | undefined
+  #updateMembership = (): void => undefined
 
   constructor(context: ServiceContext<KafkaSettings>) {
     this.#context = context
@@ -35,12 +39,21 @@ export class KafkaService implements Service {
   }
 
   async load(): Promise<GatewayFactory> {
-    const { CallNotes, ClusterGateway, NodeHistory } = await import('./gateway-code.ts')
+    const { CallNotes, ClusterGateway, GroupMembership, NodeHistory } = await import('./gateway-code.ts')
     const { host, management, port, settings } = this.#context
     const [watcher, history] = [new CallNotes(host.clock), new NodeHistory()]
     this.notes = watcher
-    return (context) =>
-      new ClusterGateway(context, { history, management, own: endpointOf(port.address), settings, watcher })
+    this.#membershipClass = GroupMembership
+    return (context) => {
+      this.#updateMembership()
+      return new ClusterGateway(context, {
+        history,
+        management,
+        own: endpointOf(port.address),
+        settings,
+        watcher,
+      })
+    }
   }
 
   /** Other brokers can forward calls before the first gateway exists. */
@@ -49,10 +62,34 @@ export class KafkaService implements Service {
     logSettingNotes(broker)
     broker.feature(kafkaState).producerTransactions.settings = this.#context.settings
     if (this.#context.port.isServed) cluster.calls.serve(KAFKA_CALL, refuseAsFollower)
+    this.#followCatalogue(broker, cluster)
+  }
+
+  /** A member without the port loads the code too, because other groups need its part of their transactions. */
+  #followCatalogue(broker: Broker, cluster: Cluster): void {
+    const { host, port, settings } = this.#context
+    let membership: GroupMembership | undefined
+    const load = async (): Promise<void> => {
+      const { GroupMembership } = await import('./gateway-code.ts')
+      this.#membershipClass = GroupMembership
+      update()
+    }
+    const update = (): void => {
+      if (!broker.catalogue.isJoined) return
+      if (this.#membershipClass) membership ??= new this.#membershipClass(broker, { cluster, port, settings })
+      else if (broker.feature(kafkaState).peers.isMember)
+        load().catch((error) =>
+          host.log.error({ error: messageOf(error) }, 'could not load the code for Kafka'),
+        )
+      membership?.update()
+    }
+    this.#updateMembership = update
+    broker.catalogue.listen(update)
+    update()
   }
 
   facts(): Record<string, string> {
-    if (!this.notes) return {}
+    if (!this.notes || !this.#context.port.isServed) return {}
     const warning =
       this.#broker &&
       [cappedText(this.#broker, this.#context.settings), unhonouredText(this.#broker)]

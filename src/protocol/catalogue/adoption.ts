@@ -79,6 +79,13 @@ export const ADOPT = jsonCall(
   (fields) => ({ isDone: fields.flag('isDone') }),
 )
 
+/** Sets these fields of `ClusterEntry`, unless it has that level. The caller has checked all groups. */
+export const RAISE_LEVEL = jsonCall(
+  RequestCode.TERN_RAISE_CATALOGUE_LEVEL,
+  (fields) => ({ level: fields.integer('level'), first: fields.optionalText('first') }),
+  () => ({}),
+)
+
 export const RESOLVE = jsonCall(
   RequestCode.TERN_RESOLVE_DISPUTES,
   (fields) => ({ ids: fields.texts('ids'), resolution: fields.word('resolution', RESOLUTIONS) }),

@@ -9,6 +9,8 @@ export type ClusterEntry = {
   readonly keeper: string
   /** The feature level that a program needs to follow the entries. A group with RocketMQ slaves has a lower one. */
   readonly level: number
+  /** The group whose clients keep their cluster when a protocol begins to span the groups. Default: the keeper. */
+  readonly first?: string | undefined
 }
 
 /** Has one entry, with the empty key. */
@@ -18,6 +20,7 @@ export const CLUSTER: Kind<ClusterEntry> = {
     id: fields.text('id'),
     keeper: fields.text('keeper'),
     level: fields.integer('level'),
+    ...(fields.has('first') && { first: fields.text('first') }),
   }),
 }
 

@@ -1,4 +1,8 @@
+import type { Feature } from '../../base/release.ts'
 import type { Kind } from './entry.ts'
+
+/** Both the group and its catalogue need this level. */
+export const KAFKA_MEMBERSHIP: Feature = { name: 'kafka-cluster', level: 8 }
 
 export type KafkaClusterEntry = {
   /** What clients get as the cluster id. It was the first group's. */

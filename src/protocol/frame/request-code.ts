@@ -296,6 +296,8 @@ export const RequestCode = {
   TERN_GET_COPIES: 31_285,
   TERN_GET_REMAINS: 31_286,
   TERN_VACATE_HOSTS: 31_287,
+  TERN_CALL_GROUP: 31_300,
+  TERN_RAISE_CATALOGUE_LEVEL: 31_302,
 } as const
 
 export type RequestCodeName = keyof typeof RequestCode

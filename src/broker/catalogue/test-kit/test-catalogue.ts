@@ -1,5 +1,6 @@
 import { MqError } from '../../../base/errors.ts'
 import type { Disk } from '../../../base/host.ts'
+import { CATALOGUE } from '../../../base/release.ts'
 import { BrokerFixture, testHost } from '../../test-kit/broker-fixture.ts'
 import { Applier } from '../applier.ts'
 import { Keeper } from '../keeper.ts'
@@ -21,6 +22,8 @@ export class TestCatalogue {
   readonly running = new Map<string, Running>()
   /** Called for each opened broker before it applies entries. */
   prepare: (fixture: BrokerFixture) => void = () => undefined
+  /** With which the catalogue is founded. */
+  level = CATALOGUE.level
   readonly #disks = new Map<string, Disk>()
   #starts = 0
 
@@ -39,7 +42,7 @@ export class TestCatalogue {
       commit: (commit) => this.#thenCopy((decider) => decider.commit(commit)),
       reach: () => this.#applied(),
     })
-    if (this.#starts === 1) await this.run(keeper.found())
+    if (this.#starts === 1) await this.run(keeper.found([], this.level))
     await this.settle()
     return fixture
   }

@@ -12,7 +12,11 @@ import type { NodeList, NodeSource } from './node-source.ts'
  */
 export const LISTED_MS = 30_000
 
+/** Member n2 of the group with the number 3 is node 3002. */
+const IDS_PER_GROUP = 1000
+
 interface Parts {
+  readonly peers: { readonly number: number }
   readonly clock: Pick<Clock, 'monoMs'>
   /** Time of the last contact with each other member. The map outlasts a gateway. */
   readonly heardMs: Map<string, number>
@@ -22,7 +26,7 @@ interface Parts {
   readonly cluster: Pick<Cluster, 'nodes'>
 }
 
-/** The members of a Raft group for Kafka clients. Each reports its address to the others. Member n2 is node 2. */
+/** The members of a Raft group for Kafka clients. Each reports its address to the others. */
 export class MemberNodes implements NodeSource {
   readonly #parts: Parts
   /** The last leader that had no Kafka port. */
@@ -38,6 +42,8 @@ export class MemberNodes implements NodeSource {
    */
   list(): NodeList {
     const members = this.#parts.cluster.nodes()
+    const idOf = (member: ClusterNode | undefined): number =>
+      member ? this.#parts.peers.number * IDS_PER_GROUP + followerIdOf(member.name) - 1 : -1
     const leader = members.find(({ isLeader }) => isLeader)
     const nodes = members.flatMap((member): KafkaNode[] => {
       const { isInSync, isLeader, isRemoved, isSelf, ports } = member
@@ -72,8 +78,4 @@ export class MemberNodes implements NodeSource {
       'the leader has no port for Kafka clients, so they must wait: set its kafkaListenPort',
     )
   }
-}
-
-function idOf(member: ClusterNode | undefined): number {
-  return member ? followerIdOf(member.name) - 1 : -1
 }

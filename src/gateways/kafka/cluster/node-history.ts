@@ -2,6 +2,7 @@ import type { Endpoint } from '../../../base/host.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { Cluster } from '../../../cluster/cluster.ts'
 import type { KafkaNode } from '../../../protocol/model/kafka-nodes.ts'
+import { kafkaState } from '../state/kafka-state.ts'
 import { MemberNodes } from './member-nodes.ts'
 import type { NodeSource } from './node-source.ts'
 import { ReplicaNodes } from './replica-nodes.ts'
@@ -13,8 +14,10 @@ export class NodeHistory {
   readonly #sources = new WeakMap<Cluster, NodeSource>()
 
   /** @param own the address of this broker for Kafka clients */
-  sourceOf({ history, host: { clock, log }, settings }: Broker, cluster: Cluster, own: Endpoint): NodeSource {
-    const parts = { clock, log, cluster, history, own, heardMs: this.#heardMs, former: this.#former }
+  sourceOf(broker: Broker, cluster: Cluster, own: Endpoint): NodeSource {
+    const { history, host, settings } = broker
+    const { peers } = broker.feature(kafkaState)
+    const parts = { ...host, peers, cluster, history, own, heardMs: this.#heardMs, former: this.#former }
     const source =
       this.#sources.get(cluster) ?? (settings.isRaftMember ? new MemberNodes(parts) : new ReplicaNodes(parts))
     this.#sources.set(cluster, source)

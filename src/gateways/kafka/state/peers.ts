@@ -74,19 +74,12 @@ export class Peers {
       return this.link.call(group, kind, call, timeoutMs)
     }
     const served = this.servedBy(kind.code) as Served<Call, Result>
-    const result = await served.handle(call)
-    const { replication, scope } = this.#broker
-    const committing = served.awaitsCommit ? replication?.committed?.() : undefined
-    if (!committing) return result
-    let isCommitted = false
-    await scope.sleep(
-      timeoutMs,
-      committing.then(() => {
-        isCommitted = true
-      }),
-    )
-    if (isCommitted) return result
-    throw new MqError('timeout', `${group} has not committed a change within ${timeoutMs} ms`)
+    try {
+      return await served.handle(call)
+    } finally {
+      // a refusal reports the state too, and a former leader has an old one
+      if (served.awaitsCommit) await this.#committed(timeoutMs)
+    }
   }
 
   /**
@@ -138,6 +131,18 @@ export class Peers {
     this.#numbers = new Map(sorted)
     this.#groups = this.isMember ? sorted.map(([name]) => name) : [this.own]
     this.#changed()
+  }
+
+  async #committed(withinMs: number): Promise<void> {
+    const { replication, scope } = this.#broker
+    if (!replication?.committed) return
+    let isCommitted = false
+    // after the stop, the next broker of this process would confirm it
+    const committing = replication.committed().then(() => {
+      isCommitted = !scope.isClosed
+    })
+    await scope.sleep(withinMs, committing)
+    if (!isCommitted) throw new MqError('timeout', `${this.own} has not committed a change in time`)
   }
 
   #changed(): void {

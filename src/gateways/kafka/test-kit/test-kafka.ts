@@ -21,12 +21,16 @@ const WAIT_MS_MAX = 20_000
 
 type Changeable<Value> = { -readonly [Name in keyof Value]: Value[Name] }
 
-interface Options
+export interface Options
   extends NonNullable<Parameters<typeof BrokerFixture.open>[0]>,
     Partial<Pick<AccessParts, 'authority' | 'barrier'>> {
   readonly memoryBytesMax?: number
   /** Of all topics. Default: whole in those that the client creates. */
   readonly form?: BatchForm
+  /** Default: a new broker. */
+  readonly test?: BrokerFixture
+  /** Called before the gateway is created. */
+  readonly prepare?: (kafka: TestKafka) => void
 }
 
 /** The Kafka gateway of a test broker with one client, on a simulated network and in virtual time. */
@@ -59,9 +63,9 @@ export class TestKafka {
   #listener: Listener | undefined
   #closing: Promise<void> | undefined
 
-  private constructor({ authority, barrier, form, memoryBytesMax, ...options }: Options) {
+  private constructor({ authority, barrier, form, memoryBytesMax, prepare, test, ...options }: Options) {
     if (form) this.useForm(form)
-    this.test = BrokerFixture.open({ ...options, features: [kafkaState] })
+    this.test = test ?? BrokerFixture.open({ ...options, features: [kafkaState] })
     const { broker, clock, turn } = this.test
     this.budget = new ConnectionBudget(clock, {
       ...CONNECTION_CAPS,
@@ -69,6 +73,7 @@ export class TestKafka {
     })
     const { budget, cluster, settings } = this
     broker.feature(kafkaState).producerTransactions.settings = settings
+    prepare?.(this)
     this.gateway = new KafkaGateway(broker, {
       turn,
       budget,

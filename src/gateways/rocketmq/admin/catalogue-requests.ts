@@ -47,6 +47,9 @@ export const catalogueRequests = {
   TERN_GET_COPIES: asQuery(onCluster('Get'), ofBrokers),
   TERN_GET_REMAINS: asQuery(onCluster('Get'), ofBrokers),
   TERN_VACATE_HOSTS: asTraffic(onCluster('Update'), ofBrokers),
+  TERN_RAISE_CATALOGUE_LEVEL: asChange(onCluster('Update'), ofBrokers),
+  // its handler refuses at a follower, and waits for the commit at a leader
+  TERN_CALL_GROUP: asTraffic(onCluster('Update'), { ...ofBrokers, hasLargeBody: true, atMember: 'own' }),
 } satisfies Declarations
 
 export function addCatalogueHandlers(
