@@ -6,6 +6,7 @@ import { endpointText } from '../../base/written/address.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { ClientPorts, Leader } from '../../cluster/client-ports.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
+import { LATER_PORT_INFO } from '../../protocol/model/port-facts.ts'
 import { Port, type PortParts } from './port.ts'
 import { PortReservation } from './port-reservation.ts'
 import { hasMainPort, type NamedPort, type Protocol } from './protocol.ts'
@@ -35,6 +36,8 @@ export class Listeners implements ClientPorts, LeaderWait {
   leader: Leader
   report: ClientPorts['report'] = {}
   problem = (): string => ''
+  /** The settings of the ports that the supervisor opens when the catalogue reaches `SPANNING_LEVEL`. */
+  laterPorts: Readonly<Record<string, number | string>> = {}
   readonly #parts: Parts
   readonly #all: readonly Port[]
   readonly #main: Port
@@ -77,9 +80,20 @@ export class Listeners implements ClientPorts, LeaderWait {
     )
   }
 
+  /** See `Gateway.holdReason`. */
+  get holdReason(): string | undefined {
+    return this.#others.map(({ gateway }) => gateway?.holdReason).find(Boolean)
+  }
+
   /** See `Service.facts`. */
   facts(): Record<string, string> {
-    return Object.fromEntries(this.#all.flatMap(({ service }) => Object.entries(service.facts?.() ?? {})))
+    return Object.fromEntries([
+      ...this.#all.flatMap(({ service }) => Object.entries(service.facts?.() ?? {})),
+      ...Object.entries(this.laterPorts).map(([setting, value]) => [
+        LATER_PORT_INFO + setting,
+        String(value),
+      ]),
+    ])
   }
 
   /**

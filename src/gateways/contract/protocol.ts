@@ -68,7 +68,7 @@ export interface ListenerSpec {
   readonly waitMsMax?: number
   /**
    * With `--shards` and `--replicas`, each later broker has this port at this distance from its main port (2 to 7).
-   * Default: only the first shard has the port, and its members have consecutive ones.
+   * Default: the brokers have consecutive ports. With `crossesGroups`, only those of the first shard have one.
    */
   readonly brokerDistance?: number
   /** How a start prints the addresses for clients. Default: joined by commas, in the log field `NAMEAddresses`. */

@@ -1,10 +1,10 @@
-import { MqError, messageOf } from '../../base/errors.ts'
+import { messageOf } from '../../base/errors.ts'
 import { Scope } from '../../base/scope.ts'
 import { SparseLog } from '../../base/sparse-log.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { enter, forgetRemoved, isEntering } from './cluster/entry.ts'
-import { PeerLink, respondToPeer, type Wire } from './cluster/peer-link.ts'
+import { linkPeers, type Wire } from './cluster/peer-link.ts'
 import type { KafkaSettings, LeaderParts } from './kafka-parts.ts'
 import { LEADER_SERVICES } from './leader-services.ts'
 import { kafkaState } from './state/kafka-state.ts'
@@ -16,9 +16,7 @@ const RETRY_MS_MIN = 20
 const QUIET_MS = 10_000
 
 interface Parts {
-  readonly cluster: Pick<Cluster, 'clearance' | 'groupCallHandler' | 'role'> & {
-    readonly groups: Wire | undefined
-  }
+  readonly cluster: Pick<Cluster, 'clearance' | 'role'> & Wire
   readonly port: { readonly isServed: boolean; readonly gateway: object | undefined }
   readonly settings: KafkaSettings
 }
@@ -38,12 +36,12 @@ export class GroupMembership {
     this.#parts = { broker, settings, state, log: new SparseLog(host.log, host.clock) }
     this.#cluster = cluster
     this.#port = port
-    peers.link = new PeerLink(cluster)
-    cluster.groupCallHandler = (request) => {
-      // a leader that hands over has drained its gateway
-      if (this.#services && (port.gateway || !port.isServed)) return respondToPeer(peers, request)
-      throw new MqError('busy', `this broker does not lead the Kafka clients of ${peers.own} at present`)
-    }
+    // a leader that hands over has drained its gateway
+    linkPeers(
+      peers,
+      cluster,
+      () => this.#services !== undefined && (port.gateway !== undefined || !port.isServed),
+    )
     peers.watch(this.update)
     scope.onClose(cluster.clearance.watch(this.update))
     scope.onClose(this.update)

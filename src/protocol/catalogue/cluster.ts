@@ -13,6 +13,9 @@ export type ClusterEntry = {
   readonly first?: string | undefined
 }
 
+/** From this `ClusterEntry.level`, all groups serve the protocols that only the first had. */
+export const SPANNING_LEVEL = 8
+
 /** Has one entry, with the empty key. */
 export const CLUSTER: Kind<ClusterEntry> = {
   name: 'cluster',

@@ -1,8 +1,9 @@
 import type { Feature } from '../../base/release.ts'
+import { SPANNING_LEVEL } from './cluster.ts'
 import type { Kind } from './entry.ts'
 
 /** Both the group and its catalogue need this level. */
-export const KAFKA_MEMBERSHIP: Feature = { name: 'kafka-cluster', level: 8 }
+export const KAFKA_MEMBERSHIP: Feature = { name: 'kafka-cluster', level: SPANNING_LEVEL }
 
 export type KafkaClusterEntry = {
   /** What clients get as the cluster id. It was the first group's. */

@@ -15,7 +15,7 @@ export type GroupTraits = {
   /** Default: the name of the group. */
   readonly dLegerGroup?: string | undefined
   readonly mappedFileSizeCommitLog?: number | undefined
-  /** Whether the group serves the protocols that only one group of a cluster has. */
+  /** Whether the group serves the protocols that only one group has below `SPANNING_LEVEL`. */
   readonly isFirst: boolean
 }
 

@@ -29,3 +29,12 @@ export const MQTT_WARNING_INFO = 'mqttWarning'
 
 /** Why gRPC is off. */
 export const GRPC_OFF_INFO = 'grpcOffReason'
+
+/** Precedes the name of a port's setting. The supervisor gives it this value after `ternmq cluster upgrade`. */
+export const LATER_PORT_INFO = 'afterUpgrade.'
+
+/** Its value is a `KafkaUse`. */
+export const KAFKA_USE_INFO = 'kafkaUse'
+
+/** A group that is no `member` of a Kafka cluster is `busy` with clients or transactions, has been `used`, or is `new`. */
+export type KafkaUse = 'member' | 'busy' | 'used' | 'new'

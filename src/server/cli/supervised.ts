@@ -12,11 +12,12 @@ import type { System } from '../system/system.ts'
 export function problemOf({
   isReady,
   isRecovering,
+  listeners,
   refusal,
   registrationProblem,
 }: System): string | undefined {
   if (isRecovering) return RECOVERING
-  return refusal ?? registrationProblem ?? (isReady ? undefined : STARTING)
+  return refusal ?? registrationProblem ?? (isReady ? listeners?.holdReason : STARTING)
 }
 
 /** Resolves when the message is sent, or at once without a supervisor. */
@@ -39,7 +40,7 @@ export function answerSupervisor(servers: ProcessServers): void {
     void tellSupervisor({
       problem: problemOf(system) ?? '',
       isLeader,
-      isWaiting: !system.clearance.isCleared,
+      isWaiting: !system.clearance.isCleared || system.listeners?.holdReason !== undefined,
       usage,
     })
   })

@@ -11,7 +11,10 @@ function plansOf(config: Config, layout: Layout, ports?: number[][]): BrokerPlan
   const members = givenMembers(config, layout)
   const addressOf = (slot: number): string =>
     endpointText({ host: config.bindAddress, port: ports?.flat()[slot] ?? 0 })
-  return brokerPlans(config, ports ? withLocalPeers(members, addressOf) : members)
+  return brokerPlans(config, {
+    isSpanning: true,
+    members: ports ? withLocalPeers(members, addressOf) : members,
+  })
 }
 
 function shardSettings(config: Config, shard: number): BrokerPlan['settings'] {
@@ -19,7 +22,7 @@ function shardSettings(config: Config, shard: number): BrokerPlan['settings'] {
 }
 
 describe('the ports for Kafka clients', () => {
-  it('are those of the members of the first shard', () => {
+  it('count on through all shards', () => {
     const config = configOf({ kafkaListenPort: '9092', advertisedKafkaAddress: 'host:29092' })
     const plans = plansOf(config, { shards: 2, replicas: 2 }, [
       [1, 2],
@@ -30,13 +33,13 @@ describe('the ports for Kafka clients', () => {
       [
         ['9092', 'host:29092'],
         ['9093', 'host:29093'],
-        ['-1', undefined],
-        ['-1', undefined],
+        ['9094', 'host:29094'],
+        ['9095', 'host:29095'],
       ],
     )
     assert.deepEqual(
       [0, 1].map((shard) => shardSettings(config, shard).kafkaListenPort),
-      ['9092', '-1'],
+      ['9092', '9093'],
     )
   })
 })
@@ -146,20 +149,24 @@ describe('the ports after moves', () => {
   const config = configOf({ kafkaListenPort: '9092', amqpListenPort: '5672' })
   const members = givenMembers(config, { shards: 3, replicas: undefined })
 
-  it('are with the first group for Kafka, and with slot 0 for AMQP', () => {
-    const plans = brokerPlans(
-      config,
-      members.map((member) => ({ ...member, slot: 2 - member.slot })),
-    )
+  it('are with the first group for Kafka until the upgrade, and with slot 0 for AMQP', () => {
+    const plans = brokerPlans(config, {
+      isSpanning: false,
+      members: members.map((member) => ({ ...member, slot: 2 - member.slot, rank: 0 })),
+    })
     const ports = plans.map(({ settings }) => `${settings.kafkaListenPort} ${settings.amqpListenPort}`)
     assert.deepEqual(ports, ['9092 -1', '-1 -1', '-1 5672'])
+    assert.deepEqual(
+      plans.map(({ update }) => update.laterPorts.kafkaListenPort),
+      [9092, 9093, 9094],
+    )
   })
 
   it('go to the oldest member when slot 0 is free', () => {
-    const plans = brokerPlans(config, members.slice(1).toReversed())
+    const plans = brokerPlans(config, { isSpanning: true, members: members.slice(1).toReversed() })
     const ports = plans.map(({ update }) =>
       Object.values(update.morePorts).flatMap((named) => named.map(({ port }) => port)),
     )
-    assert.deepEqual(ports, [[8081, 5672], []])
+    assert.deepEqual(ports, [[8081, 9092, 5672], []])
   })
 })

@@ -5,9 +5,9 @@ import type { Config } from '../config/settings.ts'
 import { configAt } from '../system/store-places.ts'
 import type { BrokerUpdate } from '../system/supervisor-messages.ts'
 import { addressInSlot } from './given-members.ts'
-import { keyOf, type Member } from './machine-state.ts'
-import { isReplica } from './member-places.ts'
-import { firstPortsOf, mainPortsOf, portOf, portsOf, type Texts, withoutClashes } from './slot-ports.ts'
+import { keyOf, type MachineState, type Member } from './machine-state.ts'
+import { isReplica, withOwnRanks } from './member-places.ts'
+import { orphanedPortsOf, portOf, portsOf, rankedPortsOf, type Texts, withoutClashes } from './slot-ports.ts'
 
 /** How a member runs. */
 export interface BrokerPlan {
@@ -31,17 +31,18 @@ export interface BrokerPlan {
  */
 export function brokerPlans(
   config: Config,
-  members: readonly Member[],
+  { isSpanning, members }: Pick<MachineState, 'isSpanning' | 'members'>,
   ownPorts: readonly number[] = [],
   listenPorts: ReadonlyMap<number, number> = new Map(),
 ): BrokerPlan[] {
   const settings = withoutClashes(
     config,
-    members.map((member) => settingsOf(config, member, listenPorts.get(member.slot))),
+    members.map((member) => settingsOf(config, member, isSpanning, listenPorts.get(member.slot))),
   )
   const siblingPorts = [...ownPorts, ...settings.flatMap(siblingPortsOf)]
-  // the oldest member, so that a new one does not take the ports away
-  const heir = members.some(({ slot }) => slot === 0) ? undefined : members[0]
+  const later = isSpanning
+    ? []
+    : withOwnRanks(members).map((each) => rankedPortsOf(portsOf(config, each, true)))
   return members.map((member, index) => {
     const [, shard] = /^shard-(\d+)/.exec(member.folder) ?? []
     const raftCopyBytesPerSecond = member.copyBytesPerSecond || config.raftCopyBytesPerSecond
@@ -55,16 +56,23 @@ export function brokerPlans(
         settings: {
           dLegerPeers: member.peers,
           raftCopyBytesPerSecond,
-          ...firstPortsOf(settings[index] ?? {}),
+          ...rankedPortsOf(settings[index] ?? {}),
         },
         siblingPorts,
-        morePorts: member === heir ? mainPortsOf(config) : {},
+        // the oldest member, so that a new one does not take the ports away
+        morePorts: index === 0 ? orphanedPortsOf(config, { isSpanning, members }) : {},
+        laterPorts: later[index] ?? {},
       },
     }
   })
 }
 
-function settingsOf(config: Config, member: Member, listenPort: number | undefined): Texts {
+function settingsOf(
+  config: Config,
+  member: Member,
+  isSpanning: boolean,
+  listenPort: number | undefined,
+): Texts {
   const { folder, group, serial, traits } = member
   const { brokerClusterName, mappedFileSizeCommitLog: fileBytes } = traits
   const { readOnlyCommitLogStorePaths, storePathCommitLog, storePathRootDir } = configAt(config, folder)
@@ -75,7 +83,7 @@ function settingsOf(config: Config, member: Member, listenPort: number | undefin
       (serial > 0 || fileBytes !== config.mappedFileSizeCommitLog) && {
         mappedFileSizeCommitLog: String(fileBytes),
       }),
-    ...portsOf(config, member),
+    ...portsOf(config, member, isSpanning),
     ...(listenPort && { listenPort: String(listenPort) }),
     ...(member.name === '' ? singleSettings(config, member) : raftSettings(member)),
     ...{ storePathRootDir, storePathCommitLog, readOnlyCommitLogStorePaths },

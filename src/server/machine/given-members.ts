@@ -15,13 +15,13 @@ export function givenMembers(config: Config, { replicas, shards }: Layout): Memb
   return Array.from({ length: shards ?? 1 }).flatMap((_, shard) => {
     const single = shardOf(config, shards === undefined ? undefined : shard)
     if (replicas === undefined) return single
-    return Array.from({ length: replicas }, (_, rank) => ({
+    return Array.from({ length: replicas }, (_, index) => ({
       ...single,
-      name: `n${rank}`,
-      slot: shard * replicas + rank,
+      name: `n${index}`,
+      slot: shard * replicas + index,
       traits: { ...single.traits, dLegerGroup: single.group },
-      folder: `${single.folder && `${single.folder}/`}replica-${rank}`,
-      rank,
+      folder: `${single.folder && `${single.folder}/`}replica-${index}`,
+      rank: shard * replicas + index,
     }))
   })
 }
@@ -46,6 +46,6 @@ function shardOf(config: Config, shard: number | undefined): Member {
     traits: { brokerClusterName, dLegerGroup, mappedFileSizeCommitLog, isFirst: slot === 0 },
     problem: '',
     folder: suffix && `shard${suffix}`,
-    rank: 0,
+    rank: slot,
   }
 }

@@ -7,7 +7,7 @@ import { MACHINE_FILE } from '../config/server-files.ts'
 export interface Member extends Assignment {
   /** Below `storePathRootDir`: `shard-1`, `replica-0` or `shard-1/replica-0`. Empty for the broker in the supervisor's process. */
   readonly folder: string
-  /** Added to the ports that only the first group has. */
+  /** Added to the consecutive ports. Only the first group has those, unless the machine is `isSpanning`. */
   readonly rank: number
 }
 
@@ -25,6 +25,8 @@ export interface MachineState {
   readonly isManaged: boolean
   /** Whether the store was empty at the first start. */
   readonly wasBlank: boolean
+  /** Whether all groups have the consecutive ports. Older installations may publish only those of the first. */
+  readonly isSpanning: boolean
   /** The highest `--replicas` so far; 0 without it. */
   readonly replicas: number
   /** The setting `dLegerPeers` at the last start, and this machine's address in it. Both can be empty. */
@@ -62,6 +64,7 @@ export function readMachineState(disk: Disk, rootDir: string): MachineState | un
     formerFolders: fields.texts('formerFolders'),
     isManaged: fields.flag('isManaged'),
     wasBlank: fields.flag('wasBlank'),
+    isSpanning: fields.flag('isSpanning', false),
     replicas: fields.int32('replicas'),
     givenPeers: fields.text('givenPeers'),
     givenAddress: fields.text('givenAddress'),

@@ -14,7 +14,7 @@ export function isReplica({ folder }: Member): boolean {
  * @returns the present members and the new ones
  */
 export function withPlaced(
-  { formerFolders, members }: Pick<MachineState, 'formerFolders' | 'members'>,
+  { formerFolders, isSpanning, members }: Pick<MachineState, 'formerFolders' | 'isSpanning' | 'members'>,
   added: readonly Assignment[],
   isEmpty: IsEmpty,
 ): Member[] {
@@ -32,10 +32,30 @@ export function withPlaced(
     const folder = sibling
       ? freeFolder(sibling.folder.replace(/\d+$/, ''), 0)
       : freeFolder('shard-', Math.min(slot, 1)) + (isAlone ? '' : '/replica-0')
-    const rank = lowest(0, (number) => !all.some((each) => each.traits.isFirst && each.rank === number))
+    // a remaining member takes over the ports of rank 0
+    const rank = isSpanning ? freeRank(all, Math.min(all.length, 1)) : freeRank(all.filter(isOfFirstGroup), 0)
     all.push({ ...assignment, folder, rank, problem: '' })
   }
   return all
+}
+
+/** Gives the other groups ranks beside those of the first, which keeps its ports. */
+export function withOwnRanks(members: readonly Member[]): Member[] {
+  const ranked = members.filter(isOfFirstGroup)
+  return members.map((member) => {
+    if (isOfFirstGroup(member)) return member
+    const next = { ...member, rank: freeRank(ranked, 0) }
+    ranked.push(next)
+    return next
+  })
+}
+
+function isOfFirstGroup({ traits }: Member): boolean {
+  return traits.isFirst
+}
+
+function freeRank(members: readonly Member[], from: number): number {
+  return lowest(from, (number) => !members.some(({ rank }) => rank === number))
 }
 
 function lowest(from: number, isFree: (number: number) => boolean): number {

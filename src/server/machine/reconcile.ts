@@ -1,10 +1,10 @@
 import { MqError } from '../../base/errors.ts'
-import { CLUSTER } from '../../protocol/catalogue/cluster.ts'
+import { CLUSTER, SPANNING_LEVEL } from '../../protocol/catalogue/cluster.ts'
 import type { EntryLog } from '../../protocol/catalogue/entry-log.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import { type Assignment, MACHINES, type Machine, peerAddressOf } from '../../protocol/catalogue/machines.ts'
 import { isOwn, keyOf, type MachineState, type Member } from './machine-state.ts'
-import { type IsEmpty, withPlaced } from './member-places.ts'
+import { type IsEmpty, withOwnRanks, withPlaced } from './member-places.ts'
 import { recordedPeers } from './peer-lists.ts'
 
 /** What a machine states about itself. */
@@ -42,14 +42,20 @@ export function reconciled(state: MachineState, site: Site, log: EntryLog, isEmp
     .filter((each) => !removed.includes(each))
     .map((each) =>
       promoted.includes(each)
-        ? { ...each, traits: { ...each.traits, isFirst: true }, rank: promoted.indexOf(each) }
+        ? {
+            ...each,
+            traits: { ...each.traits, isFirst: true },
+            rank: state.isSpanning ? each.rank : promoted.indexOf(each),
+          }
         : each,
     )
+  const isSpanning = (log.get(CLUSTER, '')?.level ?? 0) >= SPANNING_LEVEL
+  const members = isSpanning && !state.isSpanning ? withOwnRanks(kept) : kept
   const machines = [...log.all(MACHINES)].map(([, machine]) => machine)
   const groups = [...log.entriesOf(GROUPS.name)].map(({ key }) => key)
   return {
     ...state,
-    members: withPlaced({ members: kept, formerFolders }, added, isEmpty).map((member) => ({
+    members: withPlaced({ members, formerFolders, isSpanning }, added, isEmpty).map((member) => ({
       ...member,
       peers: recordedPeers(member, log, machines),
       copyBytesPerSecond: listed.get(keyOf(member))?.copyBytesPerSecond ?? 0,
@@ -58,6 +64,7 @@ export function reconciled(state: MachineState, site: Site, log: EntryLog, isEmp
     formerFolders,
     isManaged: state.isManaged || added.length + removed.length + promoted.length > 0,
     keeper: log.get(CLUSTER, '')?.keeper ?? state.keeper,
+    isSpanning,
     seen,
     knownGroups: [...new Set([...state.knownGroups, ...groups, ...removed.map(({ group }) => group)])],
   }

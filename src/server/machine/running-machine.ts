@@ -214,12 +214,17 @@ export class RunningMachine implements MemberRunner {
 
   /** Updates this process, and returns the plans for the others. */
   async #plans(): Promise<BrokerPlan[]> {
-    const { keeper, name } = this.#state
+    const { isSpanning, keeper, name } = this.#state
     const members = await this.#ports.addressed(this.#state.members)
     const servers = this.#parts.servers()
     const { system } = servers
     const ownPorts = [system.namesrvEndpoint, system.brokerEndpoint].flatMap((each) => each?.port ?? [])
-    const plans = brokerPlans(this.#config, members, ownPorts, await this.#ports.listenPorts(members))
+    const plans = brokerPlans(
+      this.#config,
+      { isSpanning, members },
+      ownPorts,
+      await this.#ports.listenPorts(members),
+    )
     const own = plans[members.findIndex(isOwn)]
     servers.update(own?.update ?? { siblingPorts: plans[0]?.update.siblingPorts ?? ownPorts })
     const shared = { namesrvAddr: system.namesrvAddrs().join(';'), machineName: name, catalogueGroup: keeper }

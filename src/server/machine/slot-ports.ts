@@ -11,30 +11,35 @@ import { otherListeners, otherUseOf } from '../config/ports.ts'
 import type { Config } from '../config/settings.ts'
 import { protocols } from '../protocols.ts'
 import { addressInSlot } from './given-members.ts'
-import type { Member } from './machine-state.ts'
+import type { MachineState, Member } from './machine-state.ts'
 import { isReplica } from './member-places.ts'
 
 /** Settings as on a command line. */
 export type Texts = Readonly<Record<string, string>>
 
-/** Returns the ports of slot 0 that any group can serve, by `portSetting`. Clients have them in their settings. */
-export function mainPortsOf(config: Config): Record<string, NamedPort[]> {
+/** Returns the ports that no member has as its own any more, by `portSetting`. Clients have them in their settings. */
+export function orphanedPortsOf(
+  config: Config,
+  { isSpanning, members }: Pick<MachineState, 'isSpanning' | 'members'>,
+): Record<string, NamedPort[]> {
   const entries = otherListeners.flatMap((listener) => {
     const values = listenerValues(listener, config)
-    if (values.mode === 'disabled' || (listener.brokerDistance === undefined && !crossesGroups(listener)))
-      return []
+    const isOrphaned = isRanked(listener)
+      ? isSpanning && members.every(({ rank }) => rank > 0)
+      : members.every(({ slot }) => slot > 0)
+    if (values.mode === 'disabled' || !isOrphaned) return []
     return [[listener.portSetting, namedPorts(listener, values).filter(({ port }) => port > 0)] as const]
   })
   return Object.fromEntries(entries)
 }
 
-/** Returns the settings of the ports that only the first group has. A running member can get them. */
-export function firstPortsOf(settings: Texts): Record<string, number | string> {
+/** Returns the settings of the ports that follow `Member.rank`. A running member can get them. */
+export function rankedPortsOf(settings: Texts): Record<string, number | string> {
   const values: Record<string, number | string> = {}
   for (const listener of otherListeners) {
-    const { addressSetting = '', brokerDistance, portSetting } = listener
+    const { addressSetting = '', portSetting } = listener
     const [address, port] = [settings[addressSetting], Number(settings[portSetting] ?? -1)]
-    if (brokerDistance !== undefined || crossesGroups(listener) || port < 0) continue
+    if (!isRanked(listener) || port < 0) continue
     values[portSetting] = port
     if (address) values[addressSetting] = address
   }
@@ -74,12 +79,12 @@ function needsPort(config: Config, settings: Texts, port: number): boolean {
 }
 
 /** Returns the settings for the ports at which a member serves clients. */
-export function portsOf(config: Config, member: Member): Texts {
+export function portsOf(config: Config, member: Member, isSpanning: boolean): Texts {
   const { advertisedAddress, httpPort, listenPort } = config
   const { slot } = member
   const others = otherListeners.map((listener) =>
     listener.brokerDistance === undefined
-      ? consecutivePort(listener, config, distanceOf(listener, member))
+      ? consecutivePort(listener, config, distanceOf(listener, member, isSpanning))
       : portOfEachBroker(listener, config, slot),
   )
   return {
@@ -94,14 +99,18 @@ export function portsOf(config: Config, member: Member): Texts {
   }
 }
 
+function isRanked(listener: ListenerSpec): boolean {
+  return listener.brokerDistance === undefined && !crossesGroups(listener)
+}
+
 function crossesGroups(listener: ListenerSpec): boolean {
   return protocols.some((each) => each.listener === listener && each.crossesGroups)
 }
 
-/** Slot 0 has the port of a protocol whose clients any group passes on. Other protocols stay with the first group. */
-function distanceOf(listener: ListenerSpec, member: Member): number | undefined {
+/** Slot 0 has the port of a protocol whose clients any group passes on. */
+function distanceOf(listener: ListenerSpec, member: Member, isSpanning: boolean): number | undefined {
   const { rank, slot, traits } = member
-  if (!crossesGroups(listener)) return traits.isFirst ? rank : undefined
+  if (!crossesGroups(listener)) return isSpanning || traits.isFirst ? rank : undefined
   return slot === 0 || (traits.isFirst && isReplica(member)) ? slot : undefined
 }
 

@@ -79,6 +79,8 @@ function firstState({ config, host, options }: Start): MachineState {
       leaving: [],
       formerFolders: [],
       isManaged: false,
+      // new shards found a catalogue at the newest level. Any other machine learns the level from its catalogue
+      isSpanning: wasBlank && options.shards !== undefined,
       replicas: 0,
     },
     ...{ givenPeers: '', givenAddress: '', seen: { clusterId: '', revision: 0, keys: [] }, knownGroups: [] },

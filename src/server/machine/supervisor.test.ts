@@ -20,7 +20,10 @@ describe('Supervised brokers', () => {
       line: { flags: {}, file: undefined, isInsecureOpen: false, environment: {} },
     })
     const config = configOf({})
-    const plans = brokerPlans(config, givenMembers(config, { shards: 2, replicas: undefined }))
+    const plans = brokerPlans(config, {
+      isSpanning: true,
+      members: givenMembers(config, { shards: 2, replicas: undefined }),
+    })
     await assert.rejects(shards.start(plans), { kind: 'badSetting' })
     assert.equal(await shards.problem(), 'shard 0: starting or stopping; shard 1: starting or stopping')
   })

@@ -17,10 +17,18 @@ export class ProcessServers {
     this.system = new System(this.#options)
   }
 
-  update({ morePorts = {}, settings, siblingPorts = this.siblings.ports }: Partial<BrokerUpdate>): void {
+  update({
+    laterPorts = {},
+    morePorts = {},
+    settings,
+    siblingPorts = this.siblings.ports,
+  }: Partial<BrokerUpdate>): void {
     Object.assign(this.#options.config.values, settings)
     this.siblings.ports = siblingPorts
-    void this.system.listeners?.listenAlso(morePorts)
+    const { listeners } = this.system
+    if (!listeners) return
+    listeners.laterPorts = laterPorts
+    void listeners.listenAlso(morePorts)
   }
 
   /** Stops the broker. The NameServer starts again, because it has used the broker's users. */

@@ -15,6 +15,8 @@ export interface BrokerUpdate {
   readonly siblingPorts: readonly number[]
   /** See `Listeners.listenAlso`. */
   readonly morePorts: Readonly<Record<string, readonly NamedPort[]>>
+  /** See `Listeners.laterPorts`. */
+  readonly laterPorts: Readonly<Record<string, number | string>>
 }
 
 /** Sent after the start. */

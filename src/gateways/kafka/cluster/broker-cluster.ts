@@ -7,11 +7,12 @@ import { PeerRefusal } from '../../../cluster/peer-calls.ts'
 import { CLOSED_GROUPS } from '../../../protocol/catalogue/drains.ts'
 import { GROUPS } from '../../../protocol/catalogue/groups.ts'
 import type { ForwardedKafkaCall } from '../../../protocol/model/forwarded-kafka-call.ts'
-import { type KafkaNode, NO_KAFKA_NODES } from '../../../protocol/model/kafka-nodes.ts'
+import type { KafkaNode } from '../../../protocol/model/kafka-nodes.ts'
 import { KAFKA_CALL, KAFKA_NODES } from '../../../protocol/peer/kafka-calls.ts'
 import type { GroupView, KafkaCluster } from '../kafka-parts.ts'
 import { topicOf } from '../kafka-topic.ts'
 import { kafkaState } from '../state/kafka-state.ts'
+import { GroupViews, VIEW } from './group-views.ts'
 import type { NodeHistory } from './node-history.ts'
 import type { NodeList, NodeSource } from './node-source.ts'
 import { SpreadTopics } from './spread-topics.ts'
@@ -44,8 +45,9 @@ export class BrokerCluster implements KafkaCluster {
   readonly #source: NodeSource
   readonly #topics: SpreadTopics
   readonly #cluster: Cluster
+  readonly #views: GroupViews
   #askedMs = Number.NEGATIVE_INFINITY
-  #list: NodeList = NO_KAFKA_NODES
+  #list: (GroupView & NodeList) | undefined
   #listedMs = Number.NEGATIVE_INFINITY
 
   constructor({ broker, cluster, history, own }: Parts) {
@@ -63,11 +65,23 @@ export class BrokerCluster implements KafkaCluster {
       isShared: (topic) => definitions.shared?.view.covers(topic) ?? false,
       has: (topic) => topicOf(broker, topic) !== undefined,
     })
-    this.close = cluster.calls.serve(KAFKA_NODES, (epoch) => {
+    const { peers } = broker.feature(kafkaState)
+    this.#views = new GroupViews(broker, peers)
+    const stopView = this.isLeader
+      ? peers.serve(VIEW, () => this.#present, { awaitsCommit: false })
+      : undefined
+    // the ids change when the group enters
+    const unwatch = peers.watch(() => {
+      this.#list = undefined
+    })
+    const stopNodes = cluster.calls.serve(KAFKA_NODES, (epoch) => {
       // clients that a former master has served would ignore a lower epoch
       broker.history.sawEpoch(epoch)
       return this.#source.list()
     })
+    this.close = () => {
+      for (const stop of [stopView, unwatch, stopNodes]) stop?.()
+    }
     this.#source.tick()
   }
 
@@ -75,19 +89,23 @@ export class BrokerCluster implements KafkaCluster {
   tick(hasClients: boolean): void {
     this.#source.tick()
     this.#topics.tick(hasClients)
+    this.#views.tick(hasClients)
   }
 
   get nodes(): readonly KafkaNode[] {
-    return this.#present.nodes
+    return this.#views.around(this.#present).nodes
   }
 
   get downIds(): readonly number[] {
-    return this.#present.downIds ?? []
+    return this.#views.around(this.#present).downIds
   }
 
-  viewOf(): GroupView {
-    const { downIds, leaderId, nodes } = this
-    return { downIds, leaderId, nodes, leaderEpoch: this.#broker.history.epoch }
+  viewOf(group: string): GroupView {
+    return group === this.#broker.settings.brokerName ? this.#present : this.#views.of(group)
+  }
+
+  refresh(): Promise<unknown> | undefined {
+    return this.#views.refresh()
   }
 
   get ownId(): number {
@@ -116,7 +134,7 @@ export class BrokerCluster implements KafkaCluster {
   async lookUp(topics: Iterable<string>): Promise<void> {
     const source = this.#source
     if (source.isIncomplete) await waitUntil(this.#clock, () => !source.isIncomplete, COMPLETE_MS_MAX)
-    return this.#topics.lookUp(topics)
+    await Promise.all([this.#topics.lookUp(topics), this.refresh()])
   }
 
   /** Waits for a leader, because librdkafka's admin client does not ask again after a response without one. */
@@ -145,10 +163,12 @@ export class BrokerCluster implements KafkaCluster {
     return this.leaderId >= 0
   }
 
-  get #present(): NodeList {
+  get #present(): GroupView & NodeList {
     const nowMs = this.#clock.monoMs()
-    if (this.#source.isIncomplete) return this.#source.list()
-    if (nowMs - this.#listedMs >= LIST_MS_MAX) [this.#list, this.#listedMs] = [this.#source.list(), nowMs]
+    const leaderEpoch = this.#broker.history.epoch
+    if (this.#list?.leaderEpoch === leaderEpoch && nowMs - this.#listedMs < LIST_MS_MAX) return this.#list
+    this.#list = { downIds: [], ...this.#source.list(), leaderEpoch }
+    if (!this.#source.isIncomplete) this.#listedMs = nowMs
     return this.#list
   }
 }

@@ -1,6 +1,7 @@
 import { messageOf } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { jsonCall } from '../../../protocol/catalogue/calls.ts'
+import { readInteger } from '../../../protocol/json/json-fields.ts'
 import { readKafkaNode } from '../../../protocol/peer/kafka-nodes.ts'
 import type { GroupView } from '../kafka-parts.ts'
 import type { Peers } from '../state/peers.ts'
@@ -13,7 +14,7 @@ export const VIEW = jsonCall(
     leaderId: fields.int32('leaderId'),
     leaderEpoch: fields.int32('leaderEpoch'),
     nodes: fields.objects('nodes', readKafkaNode),
-    downIds: fields.integers('downIds'),
+    downIds: fields.list('downIds', readInteger),
   }),
 )
 
