@@ -161,8 +161,9 @@ export function describeClusterHandler(parts: GatewayParts): AnyHandler {
     audit: 'none',
     skipsBarrier: true,
     prefersLeader: () => clusterIdOf(parts) === undefined,
-    handle: ({ endpointType, includeOperations }, call) =>
-      endpointType === BROKER_ENDPOINTS
+    handle: async ({ endpointType, includeOperations }, call) => {
+      await cluster.refresh?.()
+      return endpointType === BROKER_ENDPOINTS
         ? {
             clusterId: requireClusterId(parts),
             controllerId: leaderIdOf(cluster),
@@ -172,7 +173,8 @@ export function describeClusterHandler(parts: GatewayParts): AnyHandler {
         : {
             errorCode: ErrorCode.MISMATCHED_ENDPOINT_TYPE,
             errorMessage: 'this is a broker: use bootstrap.servers, not bootstrap.controllers',
-          },
+          }
+    },
     refuse: (_, error) => error,
   })
 }
