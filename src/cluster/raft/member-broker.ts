@@ -191,6 +191,7 @@ export class MemberBroker {
       failed: (error) => this.node?.failed(error),
       refuses: parts.onRefusal,
       keepConfirmed: () => this.node?.keepApplied(),
+      whenKept: () => new Promise((resolve) => this.node?.whenKept(resolve)),
       forcibleEnd: parts.forcibleEnd,
       sortableEnd: parts.sortableEnd,
       whenCommitted: async () => (await this.node?.commitTables()) ?? false,

@@ -27,7 +27,7 @@ export function isLibrdkafka({ software }: KafkaConnection): boolean {
  * Kafka Streams replaces a producer that is fenced, but can stop at the errors that tell other programs to abort.
  * It names its producers like this, also if `client.id` is set.
  */
-export function isStreams({ clientId }: KafkaCaller): boolean {
+export function isStreams({ clientId }: Pick<KafkaCaller, 'clientId'>): boolean {
   return /-StreamThread-\d+-(\S+-)?producer$/.test(clientId.slice(-100))
 }
 

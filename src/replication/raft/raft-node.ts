@@ -313,6 +313,11 @@ export class RaftNode {
     if (this.#proposals) this.#schedule()
   }
 
+  /** See `CopyRule.whenKept`. One disk is enough: after a power loss, members vote only for the best log of all. */
+  whenKept(callback: () => void): void {
+    this.#persistence.whenKept(callback)
+  }
+
   /**
    * See `CopyRule.keepConfirmed`. Unless it is lazy, this member applies durable entries only.
    * @throws the disk's error

@@ -66,6 +66,11 @@ export interface CopyRule {
    * @throws the disk's error
    */
   keepConfirmed?(): void
+  /**
+   * Resolves when a power loss cannot take back what is confirmed now. It never does if the role ends before.
+   * Default: a sync of the log is enough.
+   */
+  whenKept?(): Promise<void>
   /** Returns the offset up to which a full disk may delete messages that have not expired. Default: all. */
   forcibleEnd?(): number
   /**

@@ -353,7 +353,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     part: 'kafka',
     seed: 14,
     file: 'gateways/kafka/state/producer-transactions.js',
-    find: '(slaves) => this.#retireProducers(slaves)',
+    find: '(slaves) => retireProducers(this.#parts, this.all, slaves)',
     replace: 'undefined',
   },
   {

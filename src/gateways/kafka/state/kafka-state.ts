@@ -51,6 +51,7 @@ export class KafkaState implements BrokerFeature {
       kafkaOffsets,
       log,
       promises: new CopyPromises(broker),
+      slots,
     })
     this.#broker = broker
     this.groupConfigs = new StoredGroupConfigs(broker)

@@ -13,7 +13,7 @@ interface Open {
 
 /** Finds the queues and offsets of open transactions quickly, and watches their time. Only in memory. */
 export class OpenTransactions {
-  /** Ids whose decision is on its way to the log, with its epoch. Their transactions accept no more messages. */
+  /** Ids whose decision or vote is on its way to the log, with its epoch. Their transactions accept no more messages. */
   readonly ending = new Map<string, number>()
   readonly #scope: Scope
   readonly #onTimeout: (state: TransactionState) => void
@@ -32,11 +32,15 @@ export class OpenTransactions {
     return this.#weight
   }
 
+  stateOf(id: string): TransactionState | undefined {
+    return this.#byId.get(id)?.state
+  }
+
   has(id: string, { queueId, topic }: TopicQueue): boolean {
     return this.#byId.get(id)?.queues.get(topic)?.has(queueId) === true && !this.ending.has(id)
   }
 
-  /** @param leftMs until the timeout, if this state begins a transaction */
+  /** @param leftMs until the timeout, if this state begins a transaction, or its coordinator has moved */
   set(state: TransactionState, leftMs: number): void {
     const known = this.#byId.get(state.id)
     if (known) this.#count(known.state, -1)
@@ -50,7 +54,7 @@ export class OpenTransactions {
       queues.set(topic, (queues.get(topic) ?? new Set()).add(queueId))
     this.#byId.set(state.id, { state, queues, timer: known?.timer })
     this.#count(state, 1)
-    if (!known) this.timeOutAfter(state.id, leftMs)
+    if (!known || !known.state.branch !== !state.branch) this.timeOutAfter(state.id, leftMs)
   }
 
   timeOutAfter(id: string, delayMs: number): void {
@@ -65,9 +69,10 @@ export class OpenTransactions {
     return states.filter(matches).map(({ id }) => id)
   }
 
-  #count({ groups, offsets, queues }: TransactionState, by: 1 | -1): void {
+  #count({ groups, offsets, participants, queues }: TransactionState, by: 1 | -1): void {
     const metadata = offsets.reduce((sum, each) => sum + each.metadata.length, 0)
-    this.#weight += by * (metadata + 200 * (queues.length + groups.length + offsets.length))
+    const queueCount = participants.reduce((sum, each) => sum + each.queues.length, queues.length)
+    this.#weight += by * (metadata + 200 * (queueCount + groups.length + offsets.length))
     if (by > 0) this.#offsets.add(offsets)
     else this.#offsets.remove(offsets)
   }

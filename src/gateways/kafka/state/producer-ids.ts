@@ -1,7 +1,8 @@
 import type { Clock, Random } from '../../../base/host.ts'
 import { KeyedTable } from '../../../broker/metadata/keyed-table.ts'
 import { jsonEntries } from '../../../broker/metadata/table-codec.ts'
-import type { ProducerEpoch } from './transaction-state.ts'
+import type { Peers } from './peers.ts'
+import { type StampedProducer, stampOf } from './transaction-state.ts'
 
 /** No broker gives out so many in a millisecond, so the clock stays ahead of them. */
 const IDS_PER_MS = 1024
@@ -11,6 +12,9 @@ const TIME_MS_MAX = 2 ** 42
 
 /** Ids that one line of the journal reserves. */
 const BLOCK = 1_000_000
+
+/** In a Kafka cluster, the remainder of an id is the number of its group. */
+const GROUPS_MAX = 1024
 
 const UNNOTED_MIN = 2 ** 52 + 2 ** 50
 
@@ -73,7 +77,16 @@ export class ProducerIds {
     this.table.set(CLUSTER_PREFIX + id, { end: 0, validFrom: 0 })
   }
 
-  take(): number {
+  /** Returns a producer id that no other group of the cluster gives out. */
+  take({ isMember, number }: Pick<Peers, 'isMember' | 'number'>): number {
+    if (!isMember) return this.stamp()
+    if (this.#end - this.#next < GROUPS_MAX) this.#reserve(0, false)
+    this.#next += (number + GROUPS_MAX - (this.#next % GROUPS_MAX)) % GROUPS_MAX
+    return this.#next++
+  }
+
+  /** Returns a number above all earlier stamps and ids of this group. `retire` covers both. */
+  stamp(): number {
     if (this.#next === this.#end) this.#reserve(0, false)
     return this.#next++
   }
@@ -89,24 +102,24 @@ export class ProducerIds {
 
   /**
    * Ends the transactions of all present producers for good. They need a new id.
-   * @param highest the highest id that is known to be in use
+   * @param highest the highest stamp that is known to be in use
    * @param spared producers that have lost nothing. They continue to the end of their epoch
    */
-  retire(highest: number, spared: readonly ProducerEpoch[] = []): void {
+  retire(highest: number, spared: readonly StampedProducer[] = []): void {
     this.#reserve(highest + 1, true)
     if (spared.length === 0) this.table.delete(SPARED_KEY)
     else this.table.set(SPARED_KEY, { ...this.#stored, spared: new Set(spared.map(sparedKeyOf)) })
   }
 
-  isRetired(producer: ProducerEpoch): boolean {
-    if (!this.isOld(producer.producerId)) return false
+  isRetired(producer: StampedProducer): boolean {
+    if (stampOf(producer) >= this.#stored.validFrom) return false
     const last = this.table.get(SPARED_KEY)
     return last?.validFrom !== this.#stored.validFrom || !last.spared?.has(sparedKeyOf(producer))
   }
 
   /** Whether an id is from before the last `retire`. It gets no new epoch, because a lost master may have given that out. */
-  isOld(producerId: number): boolean {
-    return producerId < this.#stored.validFrom
+  isOld(producer: StampedProducer): boolean {
+    return producer.wasOld === true || stampOf(producer) < this.#stored.validFrom
   }
 
   /** Writes the table again, which syncs the journal with all earlier changes of any table. */
@@ -122,12 +135,14 @@ export class ProducerIds {
     const { end, validFrom } = this.#stored
     const used = Math.max(end, min)
     const byTime = Math.min(this.#clock.nowMs(), TIME_MS_MAX) * IDS_PER_MS
-    this.#next = byTime > used ? byTime : used + (this.#random.u32() >>> 2)
+    // a reservation of this process cannot be old
+    if (byTime > used || (used > 0 && used === this.#end)) this.#next = Math.max(byTime, used)
+    else this.#next = used + (this.#random.u32() >>> 2)
     this.#end = this.#next + BLOCK
     this.table.set(KEY, { end: this.#end, validFrom: retires ? this.#next : validFrom })
   }
 }
 
-function sparedKeyOf({ epoch, producerId }: ProducerEpoch): string {
-  return `${producerId}/${epoch}`
+function sparedKeyOf(producer: StampedProducer): string {
+  return `${stampOf(producer)}/${producer.epoch}`
 }

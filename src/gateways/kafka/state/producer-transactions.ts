@@ -1,6 +1,5 @@
 import { MqError, messageOf } from '../../../base/errors.ts'
 import type { Timer } from '../../../base/host.ts'
-import { highestOf } from '../../../base/lists.ts'
 import { type LogEnd, LoggedTable } from '../../../broker/metadata/logged-table.ts'
 import type { StoredTable } from '../../../broker/metadata/metadata.ts'
 import type { StateLogParts } from '../../../broker/metadata/state-log.ts'
@@ -8,17 +7,21 @@ import type { TopicTable } from '../../../broker/metadata/topic-table.ts'
 import type { Confirmations } from '../../../broker/replication/confirmations.ts'
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 import { CommittedOffsets, type CommittedOffsetsParts } from './committed-offsets.ts'
-import { type CopyPromises, isCoveredBy } from './copy-promises.ts'
+import type { CopyPromises } from './copy-promises.ts'
 import { type Marker, type MarkerParts, Markers } from './markers.ts'
 import { OpenTransactions } from './open-transactions.ts'
 import { PendingOffsets } from './pending-offsets.ts'
 import type { ProducerIds } from './producer-ids.ts'
+import { retireProducers } from './retirement.ts'
+import type { Slots } from './slots.ts'
 import {
   EPOCH_MAX,
+  isUnsettled,
   type LoggedState,
   NOTHING_OPEN,
   offsetKeyOf,
   type ProducerEpoch,
+  stampOf,
   TRANSACTION_TABLE,
   type TransactionState,
 } from './transaction-state.ts'
@@ -28,6 +31,9 @@ export const ID_EXPIRATION_MS = 7 * 24 * 3_600_000
 
 /** A producer may repeat its commit, and recovery needs the decision until the markers are synced and copied. */
 const COMMIT_KEPT_MS = 60_000
+
+/** An ended branch only gives a late producer the exact error. */
+const BRANCH_KEPT_MS = 3_600_000
 
 /** Limit of the queues and offsets of all open transactions. */
 const OPEN_BYTES_MAX = 64 * 1024 * 1024
@@ -46,6 +52,7 @@ interface Parts extends MarkerParts, StateLogParts, CommittedOffsetsParts {
   readonly confirmations: Confirmations
   readonly ids: ProducerIds
   readonly promises: CopyPromises
+  readonly slots: Slots
   readonly topics: TopicTable
 }
 
@@ -55,6 +62,7 @@ interface Parts extends MarkerParts, StateLogParts, CommittedOffsetsParts {
  * markers. So wherever the log ends, it has the whole transaction or no commit of it.
  *
  * The gateway decides what a producer may do. Timeouts and recovery are here, because they must work without it.
+ * `transactions/branches/` joins the records of several broker groups into one transaction.
  */
 export class ProducerTransactions {
   readonly pendingOffsets: PendingOffsets = new PendingOffsets(() => this.#offsetCancelled())
@@ -63,6 +71,8 @@ export class ProducerTransactions {
   settings: { readonly kafkaTransactionalIdExpirationMs: number } = {
     kafkaTransactionalIdExpirationMs: ID_EXPIRATION_MS,
   }
+  /** Called for each new record, with the open transaction before it. */
+  onStored: ((state: TransactionState, before: TransactionState | undefined) => void) | undefined
   readonly #parts: Parts
   readonly #table: LoggedTable<TransactionState>
   readonly #committed: CommittedOffsets
@@ -119,7 +129,12 @@ export class ProducerTransactions {
 
   /** Whether the open transaction of an id accepts messages for this queue. */
   accepts(id: string, queue: TopicQueue): boolean {
-    return this.#open.has(id, queue)
+    return this.#open.has(id, queue) && !this.all.get(id)?.branch?.isPrepared
+  }
+
+  /** Resolves when the work has ended that has begun for some ids. */
+  async whenIdle(isMeant: (id: string) => boolean): Promise<void> {
+    await Promise.allSettled([...this.#work].flatMap(([id, work]) => (isMeant(id) ? [work] : [])))
   }
 
   /**
@@ -171,7 +186,7 @@ export class ProducerTransactions {
     const isAtOnce = ended.every((queue) => this.#isKnown(queue))
     const stored = this.#table.put(state)
     const marking = isAtOnce ? this.#markers.write(markers) : markers
-    if (status !== 'open') this.#open.ending.set(id, epoch)
+    if (status !== 'open' || state.branch?.isPrepared) this.#open.ending.set(id, epoch)
     // a new owner of the queue must not read the old offset meanwhile
     this.pendingOffsets.add(offsets)
     this.promises.pending.set(id, state.promise)
@@ -201,14 +216,20 @@ export class ProducerTransactions {
       status,
       minCopies: 1,
       promise: undefined,
+      orders: undefined,
     })
+  }
+
+  /** Ends an open transaction or branch, or stores its end again. Like `change`. */
+  end(state: TransactionState, isCommit: boolean): Promise<TransactionState> {
+    const status = isCommit ? 'committed' : 'aborted'
+    return this.change({ ...state, ...NOTHING_OPEN, status, offsets: isCommit ? state.offsets : [] })
   }
 
   /** Ends the epoch of a producer whose promise cannot be kept. Like a timeout. */
   revoke({ epoch, id, producerId }: TransactionState): void {
     this.#changeLater(id, async (state) => {
-      if (state.producerId !== producerId || state.epoch !== epoch) return
-      await this.fence(state, { producerId, epoch })
+      if (state.producerId !== producerId || state.epoch !== epoch || !(await this.#giveUp(state))) return
       this.#parts.log.warn(
         { transactionalId: id },
         'fenced a Kafka producer, because its records no longer reach the same slaves',
@@ -231,7 +252,9 @@ export class ProducerTransactions {
   }
 
   /** Whether no transaction or request needs an id. */
-  isFinished({ id, producerId, status }: TransactionState): boolean {
+  isFinished(state: TransactionState): boolean {
+    const { branch, id, producerId, status } = state
+    if (isUnsettled(state) || !(branch || this.#parts.slots.isServed(id))) return false
     return status !== 'open' && !this.#starting && !this.#work.has(id) && !this.#markers.isOwed(producerId)
   }
 
@@ -252,7 +275,7 @@ export class ProducerTransactions {
   start(logEnd: LogEnd): void {
     const { log, producers } = this.#parts
     this.#isStarted = true
-    this.#table.start(logEnd, (slaves) => this.#retireProducers(slaves))
+    this.#table.start(logEnd, (slaves) => retireProducers(this.#parts, this.all, slaves))
     this.#watchOpen()
     this.#starting = producers
       .whenKnown()
@@ -305,44 +328,17 @@ export class ProducerTransactions {
     )
   }
 
-  /**
-   * A producer would continue a transaction that has lost some of its messages, or even its beginning.
-   * @param slaves see `LogEnd.coveredSlaves`
-   */
-  #retireProducers(slaves: readonly string[]): void {
-    const { addWork, ids, log } = this.#parts
-    const spared = [...this.all.values()].filter(
-      (state) => isCoveredBy(slaves, state) && !ids.isRetired(state),
-    )
-    ids.retire(
-      highestOf(
-        [...this.all.values()].map(({ producerId }) => producerId),
-        0,
-      ),
-      spared,
-    )
-    // new records take the places of lost ones, so the tables must not come back as they were
-    addWork(() => ids.sync())
-    if (spared.length > 0)
-      log.info(
-        { producers: spared.length },
-        'Kafka transactions continue: this broker has all their acknowledged records',
-      )
-    if (spared.length > 0 && spared.length === this.all.size) return
-    log.warn(
-      { producers: this.all.size - spared.length },
-      'the end of the log may be lost: open Kafka transactions are aborted, and their producers must initialize again',
-    )
+  #watchOpen(): void {
+    for (const state of this.all.values()) this.#open.set(state, this.#leftMsOf(state))
+    this.#armSweep()
   }
 
-  #watchOpen(): void {
-    const { ids } = this.#parts
-    for (const state of this.all.values()) {
-      const { beganMs, timeoutMs } = state
-      const leftMs = Math.min(Math.max(beganMs + timeoutMs - this.nowMs, GRACE_MS), timeoutMs)
-      this.#open.set(state, ids.isRetired(state) ? 0 : leftMs)
-    }
-    this.#armSweep()
+  #leftMsOf(state: TransactionState): number {
+    if (state.status !== 'open' || this.#parts.ids.isRetired(state)) return 0
+    const { beganMs, branch, timeoutMs } = state
+    const leftMs = Math.min(Math.max(beganMs + timeoutMs - this.nowMs, GRACE_MS), timeoutMs)
+    // the coordinator comes first, because only it can fence the producer
+    return branch ? leftMs + GRACE_MS : leftMs
   }
 
   /** A producer begins no transaction before the log has all markers of its last one. So its state decides. */
@@ -353,7 +349,7 @@ export class ProducerTransactions {
     const markers: Marker[] = []
     for (const { epoch, producerId, queueId, topic } of open) {
       const state = byProducer.get(producerId)
-      if (state && this.accepts(state.id, { topic, queueId })) continue
+      if (state && this.#open.has(state.id, { topic, queueId })) continue
       const isCommit = state?.status === 'committed'
       markers.push({ topic, queueId, producerId, epoch: Math.max(epoch, state?.epoch ?? 0), isCommit })
     }
@@ -366,7 +362,8 @@ export class ProducerTransactions {
   }
 
   #stored(state: LoggedState): void {
-    this.#open.set(state, state.timeoutMs)
+    this.onStored?.(state, this.#open.stateOf(state.id))
+    this.#open.set(state, this.#leftMsOf(state))
     if (state.status === 'committed')
       for (const offset of state.offsets) this.pendingOffsets.cancel(offset.group, offset, offset.sentAt)
     this.#armSweep()
@@ -398,17 +395,34 @@ export class ProducerTransactions {
     if (this.all.size > 0) this.#sweeper ??= this.#parts.scope.after(SWEEP_MS, () => this.#sweep())
   }
 
-  #checkRoom({ status }: TransactionState): void {
-    if (status === 'open' && this.#open.weight > OPEN_BYTES_MAX)
+  #checkRoom({ branch, status }: TransactionState): void {
+    if (status === 'open' && !branch?.isPrepared && this.#open.weight > OPEN_BYTES_MAX)
       throw new MqError('busy', 'the open transactions have too many partitions and offsets. Try again')
   }
 
-  #timeOut({ beganMs, epoch, id, producerId, timeoutMs }: TransactionState): void {
+  /**
+   * Aborts without a request. A prepared branch must wait for its coordinator.
+   * @returns whether it did
+   * @throws MqError notLeader while the id moves; see `change`
+   */
+  async #giveUp(state: TransactionState): Promise<boolean> {
+    const { branch, epoch, id, producerId, status } = state
+    if (branch) {
+      if (branch.isPrepared || status !== 'open') return false
+      await this.end(state, false)
+    } else {
+      this.#parts.slots.refuseUnlessServed(id)
+      await this.fence(state, { producerId, epoch })
+    }
+    return true
+  }
+
+  #timeOut(open: TransactionState): void {
+    const { beganMs, id, timeoutMs } = open
     const { ids, log } = this.#parts
     const abort = async (state: TransactionState | undefined): Promise<void> => {
-      if (state?.status !== 'open' || state.beganMs !== beganMs) return
-      await this.fence(state, { producerId, epoch })
-      if (!ids.isRetired(state))
+      if (state?.status !== 'open' || state.beganMs !== beganMs || stampOf(state) !== stampOf(open)) return
+      if ((await this.#giveUp(state)) && !ids.isRetired(state))
         log.warn({ transactionalId: id, timeoutMs }, 'aborted a Kafka transaction that has timed out')
     }
     this.exclusive(id, abort).catch((error) => {
@@ -425,6 +439,10 @@ export class ProducerTransactions {
   #topicDeleted(topic: string): void {
     if (this.#isActive) this.#committed.noteDeleted((run) => run.topic === topic)
     for (const id of this.#open.idsWhere(({ offsets }) => offsets.some((each) => each.topic === topic))) {
+      // a commit may be under way or decided
+      for (const each of this.#open.stateOf(id)?.offsets ?? [])
+        if (each.topic === topic) this.pendingOffsets.cancel(each.group, each)
+      if (this.all.get(id)?.branch?.isPrepared) continue
       this.#parts.log.warn(
         { transactionalId: id, topic },
         'a Kafka transaction times out now: it has offsets in a deleted topic',
@@ -435,10 +453,11 @@ export class ProducerTransactions {
 
   #sweep(): void {
     const { nowMs } = this
-    const idleMsMax = this.settings.kafkaTransactionalIdExpirationMs
+    const isExpired = ({ branch, changedMs }: TransactionState): boolean =>
+      nowMs - changedMs > (branch ? BRANCH_KEPT_MS : this.settings.kafkaTransactionalIdExpirationMs)
     let count = 0
     for (const state of this.all.values())
-      if (nowMs - state.changedMs > idleMsMax && this.forget(state) && ++count === SWEPT_MAX) break
+      if (isExpired(state) && this.forget(state) && ++count === SWEPT_MAX) break
     this.#committed.expire(nowMs)
     this.#sweeper = undefined
     this.#armSweep()

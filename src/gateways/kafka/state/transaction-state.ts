@@ -31,8 +31,39 @@ export interface PendingOffset extends TopicQueue {
   readonly sentAt: number
 }
 
-/** All that is known of one transactional id. Times are those of `ProducerTransactions.nowMs`. */
-export interface TransactionState extends ProducerEpoch {
+/** What decides whether this group may have lost a part of a producer's work. */
+export interface StampedProducer extends ProducerEpoch {
+  /** From `ProducerIds.stamp`, when a branch began or an id moved here; or `LOST`. Default: the producer id. */
+  readonly stamp?: number | undefined
+  /** Whether `ProducerIds.isOld` held at an earlier coordinator. */
+  readonly wasOld?: boolean | undefined
+}
+
+/** The stamp of a producer whose work another group may have lost. */
+export const LOST = -1
+
+/** Identifies a branch: the part of one transaction in a broker group that is not its coordinator. */
+export type BranchName = { readonly owner: string; readonly stamp: number }
+
+export type Participant = BranchName & {
+  /** The branch has confirmed this `TransactionState.sequence`. */
+  readonly sequence: number
+  readonly queues: readonly TopicQueue[]
+}
+
+export type BranchCommit = BranchName & {
+  /** Whether its group has confirmed that its end is durable. */
+  readonly isSettled: boolean
+}
+
+/** The place of a request among those that the coordinators of a consumer group have passed on. */
+export type OffsetOrder = { readonly group: string; readonly term: number; readonly count: number }
+
+/**
+ * All that this broker group knows of one transactional id, as its coordinator or for a branch. Queues and offsets are
+ * only its own. Times are those of `ProducerTransactions.nowMs`.
+ */
+export interface TransactionState extends StampedProducer {
   readonly id: string
   /** The producer that may take over this epoch: it has asked for it, or its transaction has timed out. */
   readonly heir: ProducerEpoch | undefined
@@ -49,11 +80,21 @@ export interface TransactionState extends ProducerEpoch {
   readonly promise?: SlaveQuorum | undefined
   readonly beganMs: number
   readonly changedMs: number
+  /** The branches of an open transaction. */
+  readonly participants: readonly Participant[]
+  /** The last committed branch of each group. Any other open one that is no participant is aborted. */
+  readonly commits?: readonly BranchCommit[] | undefined
+  /** The last request with offsets, for a few consumer groups. */
+  readonly orders?: readonly OffsetOrder[] | undefined
+  /** Set if another group coordinates the id. `term` is the highest that a coordinator has sent. */
+  readonly branch?: { readonly term: number; readonly isPrepared: boolean } | undefined
+  /** Counts the extensions of a branch. Default: 0. */
+  readonly sequence?: number | undefined
 }
 
 export type LoggedState = Logged<TransactionState>
 
-export const NOTHING_OPEN = { queues: [], groups: [], offsets: [] } as const
+export const NOTHING_OPEN = { queues: [], groups: [], offsets: [], participants: [] } as const
 
 /** Maximum size of a state with its queues and offsets. */
 const STATE_BYTES_MAX = 1024 * 1024
@@ -75,9 +116,10 @@ export const TRANSACTION_TABLE: LoggedSpec<TransactionState> = {
   keyOf: ({ id }) => id,
   summaryOf: (state) => (state.status === 'open' ? state : { ...state, ...NOTHING_OPEN }),
   // an open transaction holds up consumers, and the records that would free a full disk
-  isEnding: ({ status }) => status === 'committed' || status === 'aborted',
-  checkSize: ({ status }, bytes) => {
-    if (status === 'open' && bytes > STATE_BYTES_MAX)
+  isEnding: ({ branch, status }) =>
+    status === 'committed' || status === 'aborted' || branch?.isPrepared === true,
+  checkSize: ({ branch, status }, bytes) => {
+    if (status === 'open' && !branch?.isPrepared && bytes > STATE_BYTES_MAX)
       throw new MqError(
         'messageIllegal',
         'the transaction has too many partitions and offsets: commit it earlier',
@@ -89,19 +131,51 @@ export function offsetKeyOf({ group, queueId, topic }: TopicQueue & { readonly g
   return `${topic}@${group}/${queueId}`
 }
 
-function stateJson({ heir, offsets, promise, queues, ...state }: TransactionState): FastJsonObject {
+/** Whether another group may still need a commit of this id. */
+export function isUnsettled({ commits }: TransactionState): boolean {
+  return commits?.some(({ isSettled }) => !isSettled) === true
+}
+
+export function stampOf({ producerId, stamp }: StampedProducer): number {
+  return stamp ?? producerId
+}
+
+/** Returns the offsets of a transaction after a request has added or replaced some. */
+export function withOffsets(
+  known: readonly PendingOffset[],
+  added: readonly PendingOffset[],
+  sentAt: number,
+): PendingOffset[] {
+  const offsets = new Map(known.map((each) => [offsetKeyOf(each), each]))
+  for (const each of added) offsets.set(offsetKeyOf(each), { ...each, sentAt })
+  return [...offsets.values()]
+}
+
+function stateJson({
+  heir,
+  offsets,
+  participants,
+  promise,
+  queues,
+  ...state
+}: TransactionState): FastJsonObject {
   return {
     ...state,
     heir: heir && { producerId: heir.producerId, epoch: heir.epoch },
     promise: promise && { ...promise },
     queues: queues.map((queue) => ({ ...queue })),
     offsets: offsets.map((offset) => ({ ...offset })),
+    participants:
+      participants.length === 0
+        ? undefined
+        : participants.map((each) => ({ ...each, queues: each.queues.map((queue) => ({ ...queue })) })),
   }
 }
 
 /** @throws MqError badBody */
 function readState(fields: JsonFields): TransactionState {
   const heir = fields.optionalObject('heir')
+  const branch = fields.optionalObject('branch')
   const promise = fields.optionalObject('promise')
   return {
     id: fields.text('id'),
@@ -111,14 +185,7 @@ function readState(fields: JsonFields): TransactionState {
     status: fields.word('status', STATUSES),
     queues: fields.objects('queues', readQueue),
     groups: fields.texts('groups'),
-    offsets: fields.objects('offsets', (each) => ({
-      ...readQueue(each),
-      group: each.text('group'),
-      offset: each.integer('offset'),
-      metadata: each.text('metadata'),
-      leaderEpoch: each.integer('leaderEpoch', -1),
-      sentAt: each.integer('sentAt', 0),
-    })),
+    offsets: fields.objects('offsets', readOffset),
     minCopies: fields.integer('minCopies', 1),
     promise: promise && {
       replicaIds: promise.texts('replicaIds'),
@@ -126,13 +193,47 @@ function readState(fields: JsonFields): TransactionState {
     },
     beganMs: fields.integer('beganMs'),
     changedMs: fields.integer('changedMs'),
+    participants: fields.objects('participants', (each) => ({
+      ...readBranchName(each),
+      sequence: each.integer('sequence'),
+      queues: each.objects('queues', readQueue),
+    })),
+    ...(fields.has('stamp') && { stamp: fields.integer('stamp') }),
+    ...(fields.has('wasOld') && { wasOld: fields.flag('wasOld') }),
+    ...(fields.has('commits') && { commits: fields.objects('commits', readCommit) }),
+    ...(fields.has('orders') && { orders: fields.objects('orders', readOrder) }),
+    ...(fields.has('sequence') && { sequence: fields.integer('sequence') }),
+    ...(branch && { branch: { term: branch.integer('term'), isPrepared: branch.flag('isPrepared') } }),
   }
 }
 
-function readProducer(fields: JsonFields): ProducerEpoch {
+export function readOffset(fields: JsonFields): PendingOffset {
+  return {
+    ...readQueue(fields),
+    group: fields.text('group'),
+    offset: fields.integer('offset'),
+    metadata: fields.text('metadata'),
+    leaderEpoch: fields.integer('leaderEpoch', -1),
+    sentAt: fields.integer('sentAt', 0),
+  }
+}
+
+export function readBranchName(fields: JsonFields): BranchName {
+  return { owner: fields.text('owner'), stamp: fields.integer('stamp') }
+}
+
+function readCommit(fields: JsonFields): BranchCommit {
+  return { ...readBranchName(fields), isSettled: fields.flag('isSettled') }
+}
+
+export function readOrder(fields: JsonFields): OffsetOrder {
+  return { group: fields.text('group'), term: fields.integer('term'), count: fields.integer('count') }
+}
+
+export function readProducer(fields: JsonFields): ProducerEpoch {
   return { producerId: fields.integer('producerId'), epoch: fields.integer('epoch') }
 }
 
-function readQueue(fields: JsonFields): TopicQueue {
+export function readQueue(fields: JsonFields): TopicQueue {
   return { topic: fields.text('topic'), queueId: fields.integer('queueId') }
 }

@@ -7,6 +7,8 @@ import { array, type Draft, int16, int32, string, struct } from '../codec/schema
 import { requireGroup } from '../groups/group-access.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { findTopic, isTopic } from '../partitions.ts'
+import type { TransactionState } from '../state/transaction-state.ts'
+import { additionsOf, type Owned } from './branches/branch-calls.ts'
 import { type Coordinator, fencedByVersion, opened, producerFields } from './coordinator.ts'
 import type { StuckProducers } from './stuck-producers.ts'
 import { minCopiesOf } from './transaction-copies.ts'
@@ -43,6 +45,15 @@ type Response = Draft<ResponseOf<typeof AddPartitionsToTxn>>
 /** Adds all partitions of a request, or none. */
 export function addPartitionsToTxn(parts: GatewayParts, coordinator: Coordinator): AnyHandler {
   const transactions = parts.state.producerTransactions
+  const addedIn = ({ id, participants }: TransactionState): ((queue: Owned<TopicQueue>) => boolean) => {
+    const others = new Set(
+      participants.flatMap(({ owner, queues }) => queues.map((each) => keyOf(owner, each))),
+    )
+    return (queue) =>
+      queue.owner === parts.state.peers.own
+        ? transactions.accepts(id, queue)
+        : others.has(keyOf(queue.owner, queue))
+  }
   return defineHandler({
     api: AddPartitionsToTxn,
     role: 'coordinator',
@@ -50,7 +61,8 @@ export function addPartitionsToTxn(parts: GatewayParts, coordinator: Coordinator
     audit: 'none',
     handle: (request, call) =>
       coordinator.withProducer(request, call, async (state) => {
-        const added = new Map<string, TopicQueue>()
+        const added = new Map<string, Owned<TopicQueue>>()
+        const isAdded = addedIn(state)
         let hasFailed = false
         const refusal = responseOf(request, (name) => {
           const queueOf = queuesOf(parts, call, name, 'Pub')
@@ -58,13 +70,13 @@ export function addPartitionsToTxn(parts: GatewayParts, coordinator: Coordinator
             const queue = queueOf(partition)
             hasFailed ||= typeof queue === 'number'
             if (typeof queue === 'number') return queue
-            if (!transactions.accepts(state.id, queue)) added.set(`${name} ${partition}`, queue)
+            if (!isAdded(queue)) added.set(`${name} ${partition}`, queue)
             return ErrorCode.OPERATION_NOT_ATTEMPTED
           }
         })
         if (hasFailed) return refusal
-        const next = { ...opened(state, transactions.nowMs), queues: [...state.queues, ...added.values()] }
-        if (added.size > 0) await transactions.change({ ...next, minCopies: minCopiesOf(parts, next) })
+        const additions = additionsOf([...added.values()], [])
+        if (added.size > 0) await coordinator.add(opened(state, transactions.nowMs), additions, call)
         return responseOf(request, () => () => ErrorCode.NONE)
       }),
     refuse: (request, { errorCode }, caller) =>
@@ -108,12 +120,20 @@ export function queuesOf(
   caller: KafkaCaller,
   name: string,
   action: 'Pub' | 'Sub',
-): (partition: number) => TopicQueue | number {
+): (partition: number) => Owned<TopicQueue> | number {
   if (!caller.mayUseTopic(name, [action])) return () => ErrorCode.TOPIC_AUTHORIZATION_FAILED
   const topic = findTopic(parts, name)
   if (!isTopic(topic)) return () => topic.errorCode
-  return (queueId) =>
-    topic.has(queueId) ? { topic: topic.name, queueId } : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+  return (partition) => {
+    const place = topic.placeOf(partition)
+    return place
+      ? { owner: place.group, topic: topic.name, queueId: place.queueId }
+      : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+  }
+}
+
+function keyOf(owner: string, { queueId, topic }: TopicQueue): string {
+  return `${topic} ${queueId} ${owner}`
 }
 
 function responseOf({ topics }: Request, codesOf: (name: string) => (partition: number) => number): Response {

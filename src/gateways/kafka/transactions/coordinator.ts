@@ -9,9 +9,18 @@ import { int16, int64, string } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { storedGroupOf } from '../names.ts'
 import { Refusal } from '../refusal.ts'
-import { EPOCH_MAX, type ProducerEpoch, type TransactionState } from '../state/transaction-state.ts'
+import {
+  EPOCH_MAX,
+  LOST,
+  type ProducerEpoch,
+  type TransactionState,
+  withOffsets,
+} from '../state/transaction-state.ts'
+import type { Addition } from './branches/branch-calls.ts'
+import { type Participants, participantsOf } from './branches/participants.ts'
+import { noteStep } from './branches/steps.ts'
 import { IdLimit } from './id-limit.ts'
-import { type CallKind, isOverpromised, whenCopied } from './transaction-copies.ts'
+import { type CallKind, isOverpromised, minCopiesOf, whenCopied } from './transaction-copies.ts'
 
 /** Producers whose last connections are remembered. */
 const REMEMBERED_MAX = 20_000
@@ -36,6 +45,16 @@ export function fenced(): Refusal {
   return new Refusal(
     ErrorCode.PRODUCER_FENCED,
     'another producer has taken over the transactional id, or the transaction has timed out',
+  )
+}
+
+type Client = Pick<KafkaCaller, 'clientId'>
+
+/** Clients abort then, and ask for a new id. */
+function retired(client: Client): Refusal {
+  return new Refusal(
+    isStreams(client) ? ErrorCode.PRODUCER_FENCED : ErrorCode.UNKNOWN_PRODUCER_ID,
+    'the broker may have lost a part of the transaction',
   )
 }
 
@@ -64,15 +83,23 @@ export function mayUseId(
   return !access.authority || caller.mayDo(groupAccess(storedGroupOf(id) ?? id, anyOf), isQuiet)
 }
 
+/** @throws Refusal unless the user may produce with a transactional id */
+export function requireId(parts: GatewayParts, caller: KafkaCaller, id: string): void {
+  if (!mayUseId(parts, caller, { id, anyOf: ['Pub'] }))
+    throw new Refusal(ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, 'no permission')
+}
+
 /** What all calls of transactional producers have in common. */
 export class Coordinator {
   readonly limit: IdLimit
+  readonly participants: Participants
   readonly #parts: GatewayParts
   /** The newest connection over which a producer has sent a kind of request. The oldest entry comes first. */
   readonly #connections = new Map<string, number>()
 
   constructor(parts: GatewayParts) {
     this.#parts = parts
+    this.participants = participantsOf(parts)
     this.limit = new IdLimit(parts)
   }
 
@@ -87,18 +114,13 @@ export class Coordinator {
     kind: CallKind = 'setup',
   ): Promise<Result> {
     const { log } = this.#parts
-    if (!mayUseId(this.#parts, caller, { id, anyOf: ['Pub'] }))
-      throw new Refusal(ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, 'no permission')
+    requireId(this.#parts, caller, id)
     try {
-      let before: TransactionState | undefined
-      const result = await this.#parts.state.producerTransactions.exclusive(id, (state) => {
-        if (caller.connection.isClosed) throw new MqError('closed', 'the client has given up')
+      const isWanted = (): boolean => !caller.connection.isClosed
+      return await this.inTurn(id, { isWanted, kind }, (state) => {
         this.limit.used(id, caller.connection)
-        before = state
         return work(state)
       })
-      await whenCopied(this.#parts, caller, { id, before, kind })
-      return result
     } catch (error) {
       // the responses of these calls have no text
       const fields = {
@@ -111,19 +133,71 @@ export class Coordinator {
     }
   }
 
+  /** Like `withId`, without a client. */
+  async inTurn<Result>(
+    id: string,
+    { isWanted, kind }: { readonly isWanted: () => boolean; readonly kind: CallKind },
+    work: (state: TransactionState | undefined) => Promise<Result>,
+  ): Promise<Result> {
+    let before: TransactionState | undefined
+    const result = await this.participants.coordinate(id, (state) => {
+      if (!isWanted()) throw new MqError('closed', 'the client has given up')
+      before = state
+      return work(state)
+    })
+    await whenCopied(this.#parts, isWanted, { id, before, kind })
+    return result
+  }
+
+  /**
+   * Stores an open transaction with more queues or offsets, here and in its branches.
+   * @param additions by broker group
+   * @throws Refusal, MqError
+   */
+  async add(
+    state: TransactionState,
+    additions: ReadonlyMap<string, Addition>,
+    client: Client,
+  ): Promise<void> {
+    const { peers, producerTransactions: transactions } = this.#parts.state
+    const own = additions.get(peers.own)
+    const isLocal = additions.size === (own ? 1 : 0)
+    if (!isLocal) this.checkPromise(state)
+    const { failure, participants } = isLocal
+      ? { ...state, failure: undefined }
+      : await this.participants.extend(state, additions)
+    if (failure === 'lost') return this.retire(state, client)
+    const next = {
+      ...state,
+      participants,
+      queues: [...state.queues, ...(own?.queues ?? [])],
+      offsets: [...additions.values()].some(({ offsets }) => offsets.length > 0)
+        ? withOffsets(state.offsets, own?.offsets ?? [], transactions.position)
+        : state.offsets,
+    }
+    // also after a failure: the producer may abort, and that must not meet its last commit
+    await transactions.change({ ...next, minCopies: minCopiesOf(this.#parts, next) })
+    if (!isLocal) noteStep(this.#parts, state.id, 'recorded')
+    if (failure) throw failure
+  }
+
+  /**
+   * Aborts a transaction that has lost a branch. Its producer needs a new id, as after a loss at this group.
+   * @throws Refusal, MqError
+   */
+  async retire(state: TransactionState, client: Client): Promise<never> {
+    const { epoch, producerId } = state
+    await this.#parts.state.producerTransactions.fence({ ...state, stamp: LOST }, { producerId, epoch })
+    throw retired(client)
+  }
+
   /** Like `withId`, if the request comes from the present producer of the id. */
   withProducer<Result>(
     request: ProducerRequest,
     caller: KafkaCaller,
     work: (state: TransactionState) => Promise<Result>,
-    kind: CallKind = 'setup',
   ): Promise<Result> {
-    return this.withId(
-      request.transactionalId,
-      caller,
-      (state) => work(this.present(state, request, caller)),
-      kind,
-    )
+    return this.withId(request.transactionalId, caller, (state) => work(this.present(state, request, caller)))
   }
 
   /** @throws Refusal if a call of the kind `content` would wait for replicas that the settings no longer require */
@@ -134,17 +208,8 @@ export class Coordinator {
   }
 
   /** @throws Refusal unless the request comes from the present producer of the id */
-  present(
-    state: TransactionState | undefined,
-    request: ProducerRequest,
-    caller: KafkaCaller,
-  ): TransactionState {
-    // clients abort then, and ask for a new id
-    if (state && this.isRetired(state, request))
-      throw new Refusal(
-        isStreams(caller) ? ErrorCode.PRODUCER_FENCED : ErrorCode.UNKNOWN_PRODUCER_ID,
-        'the broker may have lost a part of the transaction',
-      )
+  present(state: TransactionState | undefined, request: ProducerRequest, client: Client): TransactionState {
+    if (state && this.isRetired(state, request)) throw retired(client)
     if (state?.producerId !== request.producerId)
       throw new Refusal(
         ErrorCode.INVALID_PRODUCER_ID_MAPPING,
@@ -157,12 +222,15 @@ export class Coordinator {
   /** Whether this was the producer of the id before the broker may have lost data. Its last epochs can be lost too. */
   isRetired(state: TransactionState, request: ProducerRequest): boolean {
     const { producerIds } = this.#parts.state
-    if (!producerIds.isOld(state.producerId)) return false
+    if (!producerIds.isOld(state)) return false
     const newer = request.producerId - state.producerId || request.producerEpoch - state.epoch
     if (!producerIds.isRetired(state)) return newer > 0
     // a spared producer whose transaction has timed out has lost nothing, although the next epoch is retired
     const { heir } = state
-    return newer >= 0 || (heir !== undefined && isSame(heir, request) && producerIds.isRetired(heir))
+    return (
+      newer >= 0 ||
+      (heir !== undefined && isSame(heir, request) && producerIds.isRetired({ ...heir, stamp: state.stamp }))
+    )
   }
 
   /**

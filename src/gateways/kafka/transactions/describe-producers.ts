@@ -2,6 +2,7 @@ import { MqError } from '../../../base/errors.ts'
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 import { type AnyHandler, defineHandler } from '../call.ts'
 import { defineApi, type ResponseOf } from '../codec/api.ts'
+import { ErrorCode } from '../codec/error-code.ts'
 import { array, type Draft, int16, int32, int64, nullable, string, struct } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { queuesOf } from './add-to-transaction.ts'
@@ -64,6 +65,8 @@ export function describeProducers(parts: GatewayParts): AnyHandler {
             partitions: partitions.filter(isNew).map((partition) => {
               const queue = queueOf(partition)
               if (typeof queue === 'number') return { partition, errorCode: queue }
+              if (queue.owner !== parts.state.peers.own)
+                return { partition, errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }
               return { partition, producers: producersOf(parts, queue) }
             }),
           }

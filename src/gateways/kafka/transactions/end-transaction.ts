@@ -5,7 +5,7 @@ import { ErrorCode } from '../codec/error-code.ts'
 import { bool, int16, int32, struct } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
-import { NOTHING_OPEN, type TransactionState } from '../state/transaction-state.ts'
+import type { TransactionState } from '../state/transaction-state.ts'
 import { type Coordinator, fenced, fencedByVersion, producerFields } from './coordinator.ts'
 import { minCopiesOf } from './transaction-copies.ts'
 
@@ -19,15 +19,17 @@ export const EndTxn = defineApi({
   response: struct({ throttleTimeMs: int32, errorCode: int16 }),
 })
 
-/** Responds when the log has the decision and its markers. So consumers see a commit that is acknowledged. */
+/** Responds when the log has the decision and the markers of this group. Other groups get theirs afterwards. */
 export function endTxn(parts: GatewayParts, coordinator: Coordinator): AnyHandler {
-  const decide = async (state: TransactionState, isCommit: boolean): Promise<void> => {
-    if (!isCommit) coordinator.checkPromise(state)
-    if (isCommit || state.status !== 'empty')
-      await parts.state.producerTransactions.change({
-        ...ended(state, isCommit),
-        minCopies: minCopiesOf(parts, state),
-      })
+  const { participants } = coordinator
+  const decide = async (known: TransactionState, isCommit: boolean, call: KafkaCaller): Promise<void> => {
+    if (!isCommit) coordinator.checkPromise(known)
+    if (!isCommit && known.status === 'empty') return
+    checkEnd(known, isCommit)
+    const hasBranches = known.participants.length > 0
+    const state = isCommit && hasBranches ? await participants.prepare(known) : known
+    if (state === 'lost') return coordinator.retire(known, call)
+    await parts.state.producerTransactions.end({ ...state, minCopies: minCopiesOf(parts, state) }, isCommit)
   }
   const end = async (
     known: TransactionState | undefined,
@@ -43,7 +45,7 @@ export function endTxn(parts: GatewayParts, coordinator: Coordinator): AnyHandle
     }
     const state = coordinator.present(known, request, call)
     coordinator.refuseOvertaken('end', request, call)
-    await decide(state, isCommit)
+    await decide(state, isCommit, call)
     return {}
   }
   return defineHandler({
@@ -66,10 +68,9 @@ export function endTxn(parts: GatewayParts, coordinator: Coordinator): AnyHandle
  * A repeated request stores the decision again, because its first record may not be confirmed.
  * @throws Refusal
  */
-function ended(state: TransactionState, isCommit: boolean): TransactionState {
+function checkEnd(state: TransactionState, isCommit: boolean): void {
   const status = isCommit ? 'committed' : 'aborted'
-  if (state.status === 'open' || state.status === status)
-    return { ...state, ...NOTHING_OPEN, status, offsets: isCommit ? state.offsets : [] }
+  if (state.status === 'open' || state.status === status) return
   throw new Refusal(
     ErrorCode.INVALID_TXN_STATE,
     `the transaction cannot be ${status}, because it is ${state.status}`,

@@ -46,7 +46,10 @@ export function initProducerId(parts: GatewayParts, coordinator: Coordinator): A
       const { transactionalId } = request
       const ids = parts.state.producerIds
       if (transactionalId === null)
-        return { producerId: cluster.isLeader ? ids.take() : ids.takeUnnoted(), producerEpoch: 0 }
+        return {
+          producerId: cluster.isLeader ? ids.take(parts.state.peers) : ids.takeUnnoted(),
+          producerEpoch: 0,
+        }
       if (!cluster.isLeader) return { errorCode: ErrorCode.NOT_COORDINATOR }
       const init = { ...request, transactionalId }
       return coordinator
@@ -74,22 +77,28 @@ async function nextEpoch(
   init: Init,
 ): Promise<TransactionState> {
   checkInit(init, parts.settings.kafkaTransactionTimeoutMsMax)
-  const { producerIds, producerTransactions } = parts.state
+  const { peers, producerIds, producerTransactions } = parts.state
   const { producerEpoch, producerId, transactionalId: id, transactionTimeoutMs: timeoutMs } = init
   // no producer has the id 0. @platformatic/kafka sends it for none, and two of its producers must not share an epoch
   const heir = producerId <= 0 ? undefined : { producerId, epoch: producerEpoch }
   if (known) {
     const isHeir = isSame(known.heir, init)
     if (heir && !isHeir && !isSame(known, init) && !coordinator.isRetired(known, init)) throw fenced()
-    const isOld = producerIds.isOld(known.producerId)
+    const isOld = producerIds.isOld(known)
     // stored again, because the first record may not be confirmed
     if (isHeir && !isOld && known.epoch < EPOCH_MAX) return producerTransactions.change(known)
     const state = await producerTransactions.fence({ ...known, timeoutMs }, heir)
+    if (known.participants.length > 0) await coordinator.participants.whenTold(id)
     if (!isOld && state.epoch < EPOCH_MAX) return state
   }
   const begin = (): Promise<TransactionState> => {
-    const first = { id, producerId: producerIds.take(), epoch: 0, heir, timeoutMs, beganMs: 0 }
-    return producerTransactions.change({ ...first, ...NOTHING_OPEN, status: 'empty' })
+    const first = { id, producerId: producerIds.take(peers), epoch: 0, heir, timeoutMs, beganMs: 0 }
+    return producerTransactions.change({
+      ...first,
+      ...NOTHING_OPEN,
+      status: 'empty',
+      ...(known?.commits && { commits: known.commits }),
+    })
   }
   return known ? begin() : coordinator.limit.withRoom(begin)
 }

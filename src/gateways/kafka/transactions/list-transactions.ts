@@ -13,6 +13,7 @@ import {
   withDefault,
 } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
+import { topicOf } from '../kafka-topic.ts'
 import { kafkaTopicOf } from '../names.ts'
 import type { TransactionState, TransactionStatus } from '../state/transaction-state.ts'
 import { mayUseId } from './coordinator.ts'
@@ -24,7 +25,7 @@ const STATE_NAMES: Readonly<Record<TransactionStatus, string>> = {
   aborted: 'CompleteAbort',
 }
 
-/** Kafka's states. Only `STATE_NAMES` occur here, because a decision and its markers are stored together. */
+/** Kafka's states. Only `STATE_NAMES` occur here, because the next transaction need not wait for markers. */
 const KNOWN_STATES = [
   ...Object.values(STATE_NAMES),
   'PrepareCommit',
@@ -107,7 +108,9 @@ export function listTransactions(parts: GatewayParts): AnyHandler {
     handle: (request, call) => {
       const [states, producerIds] = [new Set(request.states), new Set(request.producerIds)]
       const beganMsMax = transactions.nowMs - request.durationMsMin
-      const isListed = ({ beganMs, id, producerId, status }: TransactionState): boolean =>
+      const isListed = ({ beganMs, branch, id, producerId, status }: TransactionState): boolean =>
+        !branch &&
+        parts.state.slots.ownerOf(id) === parts.state.peers.own &&
         (states.size === 0 || states.has(STATE_NAMES[status])) &&
         (producerIds.size === 0 || producerIds.has(producerId)) &&
         (request.durationMsMin < 0 || (status === 'open' && beganMs < beganMsMax)) &&
@@ -128,17 +131,21 @@ export function listTransactions(parts: GatewayParts): AnyHandler {
 
 function describe(parts: GatewayParts, caller: KafkaCaller, id: string): Description {
   const { host } = parts.broker
-  const { producerTransactions } = parts.state
+  const { peers, producerTransactions, slots } = parts.state
   if (!mayUseId(parts, caller, { id, anyOf: ['Get', 'Pub'] }))
     return { errorCode: ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED }
+  if (!slots.isServed(id)) return { errorCode: ErrorCode.NOT_COORDINATOR }
   const state = producerTransactions.all.get(id)
-  if (!state) return { errorCode: ErrorCode.TRANSACTIONAL_ID_NOT_FOUND }
+  if (!state || state.branch) return { errorCode: ErrorCode.TRANSACTIONAL_ID_NOT_FOUND }
   const topics = new Map<string, number[]>()
-  for (const { queueId, topic } of state.queues) {
-    const partitions = topics.get(topic) ?? []
-    topics.set(topic, partitions)
-    partitions.push(queueId)
-  }
+  for (const { owner, queues } of [{ owner: peers.own, queues: state.queues }, ...state.participants])
+    for (const { queueId, topic } of queues) {
+      const partition = topicOf(parts.broker, topic)?.partitionOf(queueId, owner) ?? -1
+      if (partition < 0) continue
+      const partitions = topics.get(topic) ?? []
+      topics.set(topic, partitions)
+      partitions.push(partition)
+    }
   return {
     state: STATE_NAMES[state.status],
     timeoutMs: state.timeoutMs,

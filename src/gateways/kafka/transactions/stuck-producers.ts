@@ -35,7 +35,8 @@ export class StuckProducers {
       if (!this.#woken.has(state)) this.expectNewId(state, connection)
       return
     }
-    const hasSent = state.offsets.length > 0 && state.changedMs > this.#startedMs
+    const hasSent =
+      (state.offsets.length > 0 || state.orders !== undefined) && state.changedMs > this.#startedMs
     if (!hasSent) this.expectOffsets(transactionalId, connection)
   }
 
@@ -65,7 +66,8 @@ export class StuckProducers {
   }
 
   #stateOf(transactionalId: string): TransactionState | undefined {
-    return this.#parts.state.producerTransactions.all.get(transactionalId)
+    const state = this.#parts.state.producerTransactions.all.get(transactionalId)
+    return state?.branch ? undefined : state
   }
 
   #watch(

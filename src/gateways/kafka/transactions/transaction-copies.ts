@@ -1,8 +1,7 @@
 import { MqError } from '../../../base/errors.ts'
 import { highestOf } from '../../../base/lists.ts'
 import type { AppendOutcome } from '../../../broker/send/message-sender.ts'
-import type { KafkaCaller } from '../call.ts'
-import type { GatewayParts } from '../kafka-parts.ts'
+import type { GatewayParts, LeaderParts } from '../kafka-parts.ts'
 import { minInsyncOf } from '../min-insync.ts'
 import type { TransactionState } from '../state/transaction-state.ts'
 
@@ -12,18 +11,18 @@ const WAIT_MS_MAX = 3000
 /**
  * The copies for which a call of a transaction waits, besides those of each message:
  * - `setup`: the promised ones, if they are connected. Its loss harms no transaction.
- * - `content`: the promised ones. A slave that lacks offsets or an abort would commit another transaction than the producer.
+ * - `content`: the promised ones. A slave that lacks offsets, a branch or an abort would commit another transaction.
  * - `commit`: as `setup`, and `min.insync.replicas`. The decision is stored in any case, so that it cannot time out.
  */
 export type CallKind = 'setup' | 'content' | 'commit'
 
 /** The highest `min.insync.replicas` of the open or last transaction. Offsets have the default of the broker. */
 export function minCopiesOf(
-  parts: GatewayParts,
-  { groups, minCopies = 1, queues, status }: TransactionState,
+  parts: LeaderParts,
+  { groups, minCopies = 1, offsets, queues, status }: TransactionState,
 ): number {
   if (status !== 'open') return minCopies
-  const ofGroups = groups.length > 0 ? parts.settings.kafkaMinInsyncReplicas : 1
+  const ofGroups = groups.length + offsets.length > 0 ? parts.settings.kafkaMinInsyncReplicas : 1
   return highestOf(
     queues.map(({ topic }) => minInsyncOf(parts, topic)),
     ofGroups,
@@ -45,7 +44,7 @@ export function isOverpromised(parts: GatewayParts, state: TransactionState): bo
  */
 export async function whenCopied(
   parts: GatewayParts,
-  { connection }: KafkaCaller,
+  isWanted: () => boolean,
   { before, id, kind }: { id: string; before: TransactionState | undefined; kind: CallKind },
 ): Promise<void> {
   const { confirmations, host, store } = parts.broker
@@ -54,7 +53,9 @@ export async function whenCopied(
   if (!state) return
   const promised =
     promises.quorumOf(state) ?? (kind === 'setup' && before ? promises.quorumOf(before) : undefined)
-  const quorum = kind === 'content' || confirmations.reaches(promised) ? promised : undefined
+  const isContent =
+    kind === 'content' || state.participants.some((each) => !before?.participants.includes(each))
+  const quorum = isContent || confirmations.reaches(promised) ? promised : undefined
   const copies = confirmations.copiesFor(kind === 'commit' ? minCopiesOf(parts, state) : 1)
   if (copies === 1 && !quorum) return
   const [end, dueMs] = [store.confirmedEnd, host.clock.monoMs() + WAIT_MS_MAX]
@@ -65,7 +66,7 @@ export async function whenCopied(
       quorum,
       needsSync: false,
       dueMs,
-      isWanted: () => !connection.isClosed,
+      isWanted,
       ended,
     }),
   )

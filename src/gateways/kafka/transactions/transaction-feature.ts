@@ -8,6 +8,7 @@ import { describeProducers } from './describe-producers.ts'
 import { endTxn } from './end-transaction.ts'
 import { initProducerId } from './init-producer-id.ts'
 import { describeTransactions, listTransactions } from './list-transactions.ts'
+import { servePassedOffsets } from './passed-offsets.ts'
 import type { StuckProducers } from './stuck-producers.ts'
 
 /** Producer ids and transactions. */
@@ -17,6 +18,7 @@ export function transactionFeature(
   stuck: StuckProducers,
 ): Feature {
   const coordinator = new Coordinator(parts)
+  const stopServing = servePassedOffsets(parts, coordinator)
   return {
     handlers: [
       initProducerId(parts, coordinator),
@@ -32,6 +34,9 @@ export function transactionFeature(
       stuck.forget(connection)
       coordinator.limit.connectionClosed(connection)
     },
-    stop: () => coordinator.limit.stop(),
+    stop: () => {
+      stopServing()
+      coordinator.limit.stop()
+    },
   }
 }

@@ -34,7 +34,7 @@ describe('Producer ids', () => {
     const { host, store } = stage.options
     const early = { ...testHost(stage.disk, new VirtualClock(TEST_START_MS - HOUR_MS)), bootId: host?.bootId }
     const test = BrokerFixture.open({ features: [kafkaState], host: early, store: store ?? {} })
-    assert.ok(test.broker.feature(kafkaState).producerIds.take() > first)
+    assert.ok(test.broker.feature(kafkaState).producerIds.stamp() > first)
     const other = await Stage.open(t)
     await other.kafka.test.clock.advance(1)
     assert.ok((await other.producer('')).producerId > first)

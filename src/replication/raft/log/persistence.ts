@@ -27,6 +27,8 @@ export class Persistence {
   readonly #parts: Parts
   #wanted = 0
   #syncing: Promise<void> | undefined
+  /** They wait for the next sync that begins. */
+  readonly #waiters: (() => void)[] = []
   #timer: Timer | undefined
   #isStopped = false
 
@@ -60,6 +62,14 @@ export class Persistence {
     else persisted(number)
   }
 
+  /** Calls back when the disk has the entries that count as persisted now. Never does after a stop or a failure. */
+  whenKept(callback: () => void): void {
+    if (this.#parts.isLazy) {
+      this.#waiters.push(callback)
+      if (!this.#syncing && !this.#isStopped) this.#sync()
+    } else callback()
+  }
+
   /** Resolves when no sync is under way. No other one begins. */
   async stop(): Promise<void> {
     this.#isStopped = true
@@ -77,28 +87,32 @@ export class Persistence {
   #sync(): void {
     const { failed, log, syncTimes } = this.#parts
     const number = this.#wanted
+    const waiters = this.#waiters.splice(0)
     this.#timer?.cancel()
     this.#timer = undefined
     syncTimes.began()
     this.#syncing = log
       .sync()
-      .then(() => this.#synced(number))
+      .then(() => this.#synced(number, waiters))
       .catch((error) => {
         syncTimes.ended()
         failed(error)
       })
   }
 
-  #synced(number: number): void {
+  #synced(number: number, waiters: readonly (() => void)[]): void {
     const { log, persisted, syncEnds, syncTimes } = this.#parts
     syncTimes.ended()
     syncEnds()
     this.#syncing = undefined
     if (this.#isStopped) return
+    for (const waiter of waiters) waiter()
+    const isAwaited = this.#waiters.length > 0
     if (this.#isLazy) {
-      this.#syncLater()
+      if (isAwaited) this.#sync()
+      else this.#syncLater()
       persisted(this.#wanted)
-    } else if (log.isDirty) {
+    } else if (log.isDirty || isAwaited) {
       this.#sync()
       persisted(number)
     } else persisted(this.#wanted)

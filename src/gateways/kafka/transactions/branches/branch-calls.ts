@@ -1,0 +1,131 @@
+import { jsonCall } from '../../../../protocol/catalogue/calls.ts'
+import type { JsonFields } from '../../../../protocol/json/json-fields.ts'
+import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
+import type { LeaderParts } from '../../kafka-parts.ts'
+import {
+  type BranchName,
+  type PendingOffset,
+  type ProducerEpoch,
+  readBranchName,
+  readOffset,
+  readProducer,
+  readQueue,
+} from '../../state/transaction-state.ts'
+
+/** Timeout of a call to another group. Clients repeat their requests. */
+export const CALL_MS = 5000
+
+/** With the broker group that has it. */
+export type Owned<Item> = Item & { readonly owner: string }
+
+/** What one request adds to a transaction in one broker group. */
+export interface Addition {
+  readonly queues: TopicQueue[]
+  readonly offsets: PendingOffset[]
+}
+
+/** By broker group. */
+export function additionsOf(
+  queues: readonly Owned<TopicQueue>[],
+  offsets: readonly Owned<PendingOffset>[],
+): Map<string, Addition> {
+  const additions = new Map<string, Addition>()
+  const at = (owner: string): Addition => {
+    const addition = additions.get(owner) ?? { queues: [], offsets: [] }
+    additions.set(owner, addition)
+    return addition
+  }
+  for (const { owner, ...queue } of queues) at(owner).queues.push(queue)
+  for (const { owner, ...offset } of offsets) at(owner).offsets.push(offset)
+  return additions
+}
+
+/** Orders the coordinators of an id: by the epoch of its slot, then by that of their log, which has 31 bits. */
+export function termOf({ broker, state }: LeaderParts, id: string): number {
+  return state.slots.epochOf(id) * 2 ** 31 + Math.max(broker.history.epoch, 0)
+}
+
+interface FromCoordinator {
+  readonly id: string
+  /** See `termOf`. */
+  readonly term: number
+}
+
+export interface Extension extends FromCoordinator, ProducerEpoch, Addition {
+  /** Undefined to begin a branch. */
+  readonly stamp: number | undefined
+  readonly sequence: number
+  readonly timeoutMs: number
+  /** Since the transaction began. The clocks of groups can differ. */
+  readonly ageMs: number
+}
+
+const EXTENSION_RESULTS = ['stored', 'occupied', 'lost'] as const
+
+export interface Extended {
+  /** `occupied`: the branch with this stamp must end before another begins. */
+  readonly result: (typeof EXTENSION_RESULTS)[number]
+  readonly stamp: number
+}
+
+export interface Preparation extends FromCoordinator {
+  readonly stamp: number
+  readonly sequence: number
+}
+
+const OUTCOMES = ['open', 'committed', 'aborted'] as const
+
+/** What has durably become of a branch, with the present producer of its id. */
+export interface Outcome extends FromCoordinator, ProducerEpoch {
+  readonly stamp: number
+  readonly status: (typeof OUTCOMES)[number]
+}
+
+export const EXTEND = jsonCall<Extension, Extended>(
+  31340,
+  (fields) => ({
+    ...readOrigin(fields),
+    ...readProducer(fields),
+    stamp: fields.optionalInteger('stamp'),
+    sequence: fields.integer('sequence'),
+    timeoutMs: fields.integer('timeoutMs'),
+    ageMs: fields.integer('ageMs'),
+    queues: fields.objects('queues', readQueue),
+    offsets: fields.objects('offsets', readOffset),
+  }),
+  (fields) => ({ result: fields.word('result', EXTENSION_RESULTS), stamp: fields.integer('stamp') }),
+)
+
+export const PREPARE = jsonCall<Preparation, { readonly isPrepared: boolean }>(
+  31341,
+  (fields) => ({
+    ...readOrigin(fields),
+    stamp: fields.integer('stamp'),
+    sequence: fields.integer('sequence'),
+  }),
+  (fields) => ({ isPrepared: fields.flag('isPrepared') }),
+)
+
+export const END = jsonCall<Outcome, object>(31342, readOutcome, () => ({}))
+
+export const ASK = jsonCall<BranchName & { readonly id: string }, Outcome>(
+  31343,
+  (fields) => ({ ...readBranchName(fields), id: fields.text('id') }),
+  readOutcome,
+)
+
+/** Like `END`, but responds when the end is durable. */
+export const SETTLE = jsonCall<Outcome, object>(31345, readOutcome, () => ({}))
+
+function readOrigin(fields: JsonFields): FromCoordinator {
+  return { id: fields.text('id'), term: fields.integer('term') }
+}
+
+function readOutcome(fields: JsonFields): Outcome {
+  return {
+    ...readOrigin(fields),
+    ...readProducer(fields),
+    stamp: fields.integer('stamp'),
+    status: fields.word('status', OUTCOMES),
+  }
+}

@@ -1,0 +1,211 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { ErrorCode } from '../../codec/error-code.ts'
+import { isUnsettled } from '../../state/transaction-state.ts'
+import { BranchStage, OWNERS } from '../../test-kit/branch-stage.ts'
+import { TestProducer } from '../../test-kit/test-transactions.ts'
+import { DescribeTransactions, ListTransactions } from '../list-transactions.ts'
+import { OFFSETS } from '../passed-offsets.ts'
+import { ASK, END, EXTEND, PREPARE, SETTLE } from './branch-calls.ts'
+
+const { COORDINATOR_NOT_AVAILABLE, NONE, UNKNOWN_PRODUCER_ID } = ErrorCode
+
+function lose({ cluster }: BranchStage, calls: readonly { code: number }[], lostWay = 'request'): void {
+  cluster.intercept = ({ code, way }) => way === lostWay && calls.some((each) => each.code === code) && 'lost'
+}
+
+/** Holds up the next request of a kind. @returns delivers it */
+function hold({ cluster }: BranchStage, call: { code: number }): () => Promise<void> {
+  let release: (() => void) | undefined
+  cluster.intercept = ({ code }) =>
+    code === call.code &&
+    !release &&
+    new Promise<void>((resolve) => {
+      release = resolve
+    })
+  return async () => {
+    assert.ok(release)
+    release()
+    await cluster.clock.advance(50)
+  }
+}
+
+describe('a Kafka transaction across groups', () => {
+  it('commits and aborts records and offsets, and is listed once', async (t) => {
+    const stage = await BranchStage.open(t)
+    const { cluster, id, producer } = stage
+    await stage.commit('one', 1)
+    await stage.fill('two', 2)
+    assert.deepEqual(
+      await stage.read(),
+      OWNERS.map(() => ['one', 'open']),
+    )
+    const { states } = await cluster.at('b').ask(DescribeTransactions, { transactionalIds: [id] })
+    assert.deepEqual([...(states[0]?.topics[0]?.partitions ?? [])].sort(), [0, 1, 2])
+    for (const owner of OWNERS)
+      assert.equal((await cluster.at(owner).ask(ListTransactions, {})).states.length, owner === 'b' ? 1 : 0)
+    assert.equal(await producer.end(false), NONE)
+    await stage.commit('three', 3)
+    assert.equal(await producer.end(true), NONE)
+    await stage.expect(['one', 'three'], 3, 2000)
+    assert.equal([...cluster.stateOf('b').producerTransactions.all.values()].some(isUnsettled), false)
+  })
+
+  it('needs no other group for the partitions of its coordinator', async (t) => {
+    const stage = await BranchStage.open(t)
+    const transactions = stage.cluster.stateOf('b').producerTransactions
+    const { position } = transactions
+    stage.cluster.intercept = () => 'lost'
+    assert.deepEqual(
+      [await stage.producer.add('out', [1]), await stage.send(1, 'one'), await stage.producer.end(true)],
+      [NONE, NONE, NONE],
+    )
+    await stage.cluster.clock.advance(3000)
+    assert.deepEqual(await stage.read(), [[], ['one'], []])
+    assert.equal(transactions.position, position + 2)
+  })
+
+  it('has producer ids that no other group gives out', async (t) => {
+    const { cluster } = await BranchStage.open(t)
+    const ids = OWNERS.map((owner) => cluster.stateOf(owner)).flatMap(({ peers, producerIds }) =>
+      Array.from({ length: 3000 }, () => producerIds.take(peers)),
+    )
+    assert.equal(new Set(ids).size, 9000)
+  })
+
+  it('fences its producer at all groups, after a timeout and for a successor', async (t) => {
+    const stage = await BranchStage.open(t)
+    await stage.fill('one', 1)
+    await stage.expect([], -1, 60_100)
+    assert.equal(await stage.send(0, 'late'), ErrorCode.INVALID_PRODUCER_EPOCH)
+    assert.equal(await stage.producer.init(), NONE)
+    await stage.fill('two', 2)
+    assert.equal(await new TestProducer(stage.producer.ask, stage.id).init(), NONE)
+    assert.equal(await stage.send(2, 'late'), ErrorCode.INVALID_PRODUCER_EPOCH)
+    await stage.expect([], -1)
+  })
+
+  for (const isBeginningKept of [false, true])
+    it(`is aborted if a participant has lost ${isBeginningKept ? 'a record' : 'its whole branch'}`, async (t) => {
+      const stage = await BranchStage.open(t)
+      const { cluster, producer } = stage
+      await producer.add('out', [2])
+      if (isBeginningKept) await cluster.clock.advance(1000)
+      await stage.fill('one', 1)
+      await cluster.restart('c', 'lost')
+      assert.equal(await stage.send(2, 'more'), ErrorCode.INVALID_TXN_STATE)
+      assert.equal(await stage.repeated(() => producer.end(true)), UNKNOWN_PRODUCER_ID)
+      assert.deepEqual([await producer.end(false), await producer.init()], [NONE, NONE])
+      await stage.commit('two', 2)
+      await stage.expect(['two'], 2)
+    })
+
+  it('ends the branches that its coordinator has lost', async (t) => {
+    const stage = await BranchStage.open(t)
+    await stage.fill('one', 1)
+    lose(stage, [PREPARE], 'response')
+    assert.equal(await stage.producer.end(true), COORDINATOR_NOT_AVAILABLE)
+    await stage.cluster.restart('b', 'lost')
+    await stage.expect([], -1, 3000)
+  })
+
+  for (const lost of [[], [END], [END, ASK], [END, SETTLE]])
+    it(`stays committed after a power loss of all, without the calls [${lost.map(({ code }) => code)}]`, async (t) => {
+      const stage = await BranchStage.open(t)
+      await stage.commit('one', 1)
+      await stage.fill('two', 2)
+      lose(stage, lost)
+      assert.equal(await stage.producer.end(true), NONE)
+      await stage.cluster.clock.advance(20)
+      for (const owner of OWNERS) stage.cluster.crash(owner, 'lost')
+      for (const owner of OWNERS) await stage.cluster.start(owner)
+      await stage.expect(['one', 'two'], 2, 3000)
+    })
+
+  it('times out without its coordinator only before the vote', async (t) => {
+    const stage = await BranchStage.open(t)
+    const { cluster } = stage
+    await stage.fill('one', 1)
+    cluster.intercept = ({ code, to }) => code === PREPARE.code && to === 'a' && 'lost'
+    assert.equal(await stage.producer.end(true), COORDINATOR_NOT_AVAILABLE)
+    assert.equal(await stage.send(2, 'late'), ErrorCode.INVALID_TXN_STATE)
+    cluster.crash('b')
+    await cluster.clock.advance(70_000)
+    assert.deepEqual(await stage.read(['a', 'c']), [[], ['open']])
+    await cluster.start('b')
+    await stage.expect([], -1, 7000)
+  })
+
+  for (const call of [EXTEND, OFFSETS, PREPARE, END])
+    it(`ignores call ${call.code} of an earlier transaction`, async (t) => {
+      const stage = await BranchStage.open(t)
+      const { group, producer } = stage
+      const deliver = hold(stage, call)
+      for (const ask of [
+        () => producer.add('out', [0]),
+        () => producer.addGroup(group),
+        () => producer.commitOffset(group, 'in', 1),
+        () => producer.end(true),
+      ])
+        assert.equal(await stage.repeated(ask), NONE)
+      await stage.fill('two', 2)
+      await deliver()
+      assert.deepEqual(
+        await stage.read(),
+        OWNERS.map(() => ['open']),
+      )
+      assert.equal(await producer.end(true), NONE)
+      await stage.expect(['two'], 2)
+    })
+
+  it('can be aborted after a beginning whose response was lost', async (t) => {
+    const stage = await BranchStage.open(t)
+    await stage.commit('one', 1)
+    lose(stage, [EXTEND], 'response')
+    assert.equal(await stage.producer.add('out', [0]), COORDINATOR_NOT_AVAILABLE)
+    assert.equal(await stage.producer.end(false), NONE)
+    lose(stage, [])
+    await stage.commit('two', 2)
+    await stage.expect(['one', 'two'], 2)
+  })
+
+  it('stays open while its coordinator moves, and takes undelivered commits along', async (t) => {
+    const stage = await BranchStage.open(t)
+    await stage.fill('one', 1)
+    for (const target of ['a', 'b', 'c']) {
+      await stage.moveTo(target)
+      assert.equal(stage.ownerOf(stage.id), target)
+      await stage.cluster.restart('b', 'kill')
+    }
+    await stage.fill('two', 2)
+    lose(stage, [END, ASK, SETTLE])
+    assert.equal(await stage.producer.end(true), NONE)
+    await stage.moveTo('a')
+    lose(stage, [])
+    assert.equal(await stage.producer.end(true), NONE)
+    await stage.commit('three', 3)
+    await stage.expect(['one', 'two', 'three'], 3)
+  })
+
+  for (const owner of ['b', 'c'])
+    it(`does not forget a loss at ${owner} when its coordinator moves from b to c`, async (t) => {
+      const stage = await BranchStage.open(t)
+      await stage.fill('one', 1)
+      await stage.cluster.restart(owner, 'lost')
+      await stage.moveTo('c')
+      assert.equal(await stage.producer.end(true), UNKNOWN_PRODUCER_ID)
+      await stage.expect([], -1, 7000)
+    })
+
+  it('keeps a vote when the rows of a cancelled move arrive late', async (t) => {
+    const stage = await BranchStage.open(t)
+    const [source, target] = ['b', 'c'].map((owner) =>
+      stage.cluster.stateOf(owner).slots.cargos.get('transactions'),
+    )
+    const rows = [...(source?.take(() => true) ?? [])]
+    lose(stage, [END])
+    await stage.commit('one', 1)
+    await assert.rejects(stage.cluster.catalogue.run(Promise.resolve(target?.give(rows, 'b'))), /cancelled/)
+    await stage.expect(['one'], 1, 2000)
+  })
+})

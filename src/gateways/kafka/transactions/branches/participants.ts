@@ -1,0 +1,253 @@
+import { MqError, messageOf } from '../../../../base/errors.ts'
+import type { PeerCall } from '../../../../protocol/peer/peer-call.ts'
+import type { LeaderParts } from '../../kafka-parts.ts'
+import type { KafkaState } from '../../state/kafka-state.ts'
+import type { ProducerTransactions } from '../../state/producer-transactions.ts'
+import type { BranchName, Participant, TransactionState } from '../../state/transaction-state.ts'
+import { type Addition, CALL_MS, END, EXTEND, type Outcome, PREPARE, SETTLE, termOf } from './branch-calls.ts'
+import { whenDurable } from './durable.ts'
+import { noteStep } from './steps.ts'
+
+/** A new producer waits this long for the groups at which its predecessor can still write. */
+const FENCE_MS_MAX = 1000
+
+interface Extensions {
+  readonly participants: readonly Participant[]
+  /** `lost`: the transaction cannot commit any more. */
+  readonly failure: MqError | 'lost' | undefined
+}
+
+const byState = new WeakMap<KafkaState, Participants>()
+
+/** The gateway and the leader's service share one, and either can start first. */
+export function participantsOf(parts: LeaderParts): Participants {
+  const participants = byState.get(parts.state) ?? new Participants(parts)
+  byState.set(parts.state, participants)
+  return participants
+}
+
+/**
+ * The coordinator's side of two-phase commit. No outcome leaves this group before it is durable. Commits are remembered
+ * until their branches have durably ended, so any unknown branch counts as aborted.
+ */
+export class Participants {
+  readonly #parts: LeaderParts
+  readonly #transactions: ProducerTransactions
+  /** Outcomes on their way to the branches, by transactional id. Neither promise rejects. */
+  readonly #telling = new Map<
+    string,
+    { readonly sent: Promise<unknown>; readonly answered: Promise<unknown> }
+  >()
+
+  constructor(parts: LeaderParts) {
+    this.#parts = parts
+    this.#transactions = parts.state.producerTransactions
+  }
+
+  /**
+   * Like `ProducerTransactions.exclusive`, for an id that this group coordinates.
+   * @throws MqError notLeader, busy
+   */
+  coordinate<Result>(
+    id: string,
+    work: (state: TransactionState | undefined) => Promise<Result>,
+  ): Promise<Result> {
+    return this.#transactions.exclusive(id, (state) => {
+      this.#parts.state.slots.refuseUnlessServed(id)
+      // its coordinator was removed. The branch ends when it asks
+      if (state?.branch && state.status === 'open')
+        throw new MqError('busy', `the last transaction of ${id} has not ended yet`)
+      return work(state?.branch ? undefined : state)
+    })
+  }
+
+  /** Adds queues and offsets at the other groups. The result must be stored before the producer learns of it. */
+  async extend(state: TransactionState, additions: ReadonlyMap<string, Addition>): Promise<Extensions> {
+    // the last branches usually end first then, which saves two calls
+    await this.#telling.get(state.id)?.sent
+    const participants = new Map(state.participants.map((each) => [each.owner, each]))
+    const others = [...additions].filter(([owner]) => owner !== this.#parts.state.peers.own)
+    const failure = await failureOf(
+      others.map(async ([owner, addition]) => {
+        const extended = await this.#extendAt(owner, state, addition)
+        if (extended) participants.set(owner, extended)
+        return extended !== undefined
+      }),
+    )
+    return { participants: [...participants.values()], failure }
+  }
+
+  /**
+   * Collects the votes for a commit.
+   * @returns the state to commit
+   * @throws MqError if a vote is missing. The transaction stays open
+   */
+  async prepare(state: TransactionState): Promise<TransactionState | 'lost'> {
+    const { commits = [], id, participants } = state
+    const term = termOf(this.#parts, id)
+    noteStep(this.#parts, id, 'preparing')
+    const failure = await failureOf(
+      participants.map(
+        async ({ owner, sequence, stamp }) =>
+          !this.#isRemoved(owner) &&
+          (await this.#call(owner, PREPARE, { id, term, stamp, sequence })).isPrepared,
+      ),
+    )
+    if (failure === 'lost') return failure
+    if (failure) throw failure
+    noteStep(this.#parts, id, 'voted')
+    // a vote has also made the end of the group's last branch durable
+    const kept = commits.filter(({ owner }) => !participants.some((each) => each.owner === owner))
+    return {
+      ...state,
+      commits: [...kept, ...participants.map(({ owner, stamp }) => ({ owner, stamp, isSettled: false }))],
+    }
+  }
+
+  /** Sends a stored decision to its branches, once. */
+  tell(state: TransactionState, branches: readonly BranchName[]): void {
+    const { id } = state
+    noteStep(this.#parts, id, 'decided')
+    const calls = whenDurable(this.#parts.broker, state.minCopies).then(() => {
+      noteStep(this.#parts, id, 'decision-durable')
+      return branches.map((branch) => this.#call(branch.owner, END, this.#outcomeOf(id, state, branch)))
+    })
+    const answered = calls
+      .then((each) => Promise.all(each))
+      .catch((error) =>
+        this.#parts.log.warn(
+          { transactionalId: id, error: messageOf(error) },
+          'could not end a Kafka transaction at all its groups yet',
+        ),
+      )
+      .finally(() => this.#telling.get(id)?.answered === answered && this.#telling.delete(id))
+    this.#telling.set(id, { sent: Promise.allSettled([calls]), answered })
+  }
+
+  /** Waits briefly until the branches have the last decision. */
+  async whenTold(id: string): Promise<void> {
+    const answered = this.#telling.get(id)?.answered
+    if (answered) await this.#parts.broker.scope.sleep(FENCE_MS_MAX, answered)
+  }
+
+  /** Answers a branch. It waits for the request that has begun the branch, and has not stored that yet. */
+  async answer(id: string, branch: BranchName): Promise<Outcome> {
+    const state = await this.#transactions.exclusive(id, async (known) => {
+      this.#parts.state.slots.refuseUnlessServed(id)
+      return known
+    })
+    return this.#durableOutcomeOf(id, state, branch)
+  }
+
+  /** Repeats the commits of an id, and notes those that are durable at their groups. */
+  async settle(id: string): Promise<void> {
+    const state = this.#transactions.all.get(id)
+    if (!state?.commits || !this.#parts.state.slots.isServed(id)) return
+    const settled: BranchName[] = []
+    const failure = await failureOf(
+      state.commits
+        .filter(({ isSettled }) => !isSettled)
+        .map(async (branch) => {
+          if (!this.#isRemoved(branch.owner))
+            await this.#call(branch.owner, SETTLE, await this.#durableOutcomeOf(id, state, branch))
+          settled.push(branch)
+          return true
+        }),
+    )
+    if (settled.length > 0)
+      await this.coordinate(id, async (known) => {
+        const commits = known?.commits?.map((each) =>
+          includes(settled, each) ? { ...each, isSettled: true } : each,
+        )
+        if (known) await this.#transactions.change({ ...known, commits })
+        noteStep(this.#parts, id, 'forgotten')
+      })
+    if (failure) throw failure
+  }
+
+  /** @returns undefined if the branch is lost */
+  async #extendAt(
+    owner: string,
+    state: TransactionState,
+    addition: Addition,
+  ): Promise<Participant | undefined> {
+    const { beganMs, epoch, id, producerId, timeoutMs } = state
+    const known = state.participants.find((each) => each.owner === owner)
+    const sequence = (known?.sequence ?? 0) + 1
+    const ageMs = Math.round(this.#transactions.nowMs - beganMs)
+    const call = {
+      id,
+      term: termOf(this.#parts, id),
+      producerId,
+      epoch,
+      stamp: known?.stamp,
+      sequence,
+      timeoutMs,
+      ageMs,
+      ...addition,
+    }
+    let extended = await this.#call(owner, EXTEND, call)
+    if (extended.result === 'occupied') {
+      await this.#call(owner, END, await this.#durableOutcomeOf(id, state, { owner, stamp: extended.stamp }))
+      extended = await this.#call(owner, EXTEND, call)
+    }
+    if (extended.result === 'occupied')
+      throw new MqError('busy', `${owner} still has another transaction of ${id}`)
+    if (extended.result === 'lost') return undefined
+    return { owner, stamp: extended.stamp, sequence, queues: [...(known?.queues ?? []), ...addition.queues] }
+  }
+
+  async #durableOutcomeOf(
+    id: string,
+    state: TransactionState | undefined,
+    branch: BranchName,
+  ): Promise<Outcome> {
+    const outcome = this.#outcomeOf(id, state, branch)
+    if (outcome.status !== 'open') await whenDurable(this.#parts.broker, state?.minCopies)
+    return outcome
+  }
+
+  #outcomeOf(id: string, state: TransactionState | undefined, branch: BranchName): Outcome {
+    const { epoch = 0, producerId = -1 } = state ?? {}
+    return {
+      id,
+      term: termOf(this.#parts, id),
+      producerId,
+      epoch,
+      stamp: branch.stamp,
+      status: statusOf(state, branch),
+    }
+  }
+
+  #isRemoved(group: string): boolean {
+    const { peers } = this.#parts.state
+    return peers.isMember && !peers.has(group)
+  }
+
+  /** @throws MqError messageIllegal; else busy, so that clients repeat their request here */
+  async #call<Call, Result>(group: string, kind: PeerCall<Call, Result>, call: Call): Promise<Result> {
+    try {
+      return await this.#parts.state.peers.call(group, kind, call, CALL_MS)
+    } catch (error) {
+      if (error instanceof MqError && error.kind === 'messageIllegal') throw error
+      throw new MqError('busy', `${group} cannot take part in the transaction now: ${messageOf(error)}`)
+    }
+  }
+}
+
+/** What the state of a coordinator says about a branch. */
+export function statusOf(state: TransactionState | undefined, branch: BranchName): Outcome['status'] {
+  if (includes(state?.participants ?? [], branch)) return 'open'
+  return includes(state?.commits ?? [], branch) ? 'committed' : 'aborted'
+}
+
+function includes(branches: readonly BranchName[], { owner, stamp }: BranchName): boolean {
+  return branches.some((each) => each.owner === owner && each.stamp === stamp)
+}
+
+/** Waits for all calls, each of which says whether its branch is intact. */
+async function failureOf(calls: readonly Promise<boolean>[]): Promise<Extensions['failure']> {
+  const results = await Promise.allSettled(calls)
+  if (results.some((each) => each.status === 'fulfilled' && !each.value)) return 'lost'
+  return results.find((each) => each.status === 'rejected')?.reason
+}
