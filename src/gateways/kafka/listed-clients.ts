@@ -14,7 +14,11 @@ export function listedClients({ broker }: GatewayParts, coordinator: GroupCoordi
   const connections = new Set<KafkaConnection>()
   const stop = broker.clients.list(function* () {
     const members = broker.clients.consumerGroups.flatMap(({ clients, name }) =>
-      clients.flatMap(({ clientId }) => coordinator.groupOf(name)?.members.get(clientId)?.declared ?? []),
+      clients.flatMap(
+        ({ clientId }) =>
+          (coordinator.groupOf(name)?.members.get(clientId) ?? coordinator.remote.memberOf(name, clientId))
+            ?.declared ?? [],
+      ),
     )
     const inGroups = new Set(members.map(({ address, clientId }) => programOf(clientId, address)))
     for (const connection of connections) {

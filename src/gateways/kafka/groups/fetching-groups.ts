@@ -1,6 +1,5 @@
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
 import type { ConsumerOffsets, GroupTopicState } from '../../../broker/offsets/consumer-offsets.ts'
-import { hasPartition } from '../partitions.ts'
 import { AlikeReaders, type Reader } from './alike-readers.ts'
 
 /** What this class needs of a connection. */
@@ -9,7 +8,7 @@ interface Fetcher {
   readonly isClosed: boolean
 }
 
-/** One of the partitions that a client fetches. */
+/** One of the partitions that a client fetches. In this file, partitions have the ids of their local queues. */
 interface Position {
   readonly partition: number
   readonly fetchOffset: number
@@ -56,7 +55,8 @@ export class FetchingGroups {
     const bound = this.#byFetcher.get(connection)?.get(name)
     if (bound?.partitions.has(partition)) return this.#offsets.find(bound.group, name)
     const alike = this.#byClient.get(clientKeyOf(connection.remote.host, clientId))?.get(name)
-    const best = hasPartition(topic, partition) ? alike?.bestFor(partition, fetchOffset) : undefined
+    const exists = partition >= 0 && partition < Math.max(topic.readQueueNums, topic.config.writeQueueNums)
+    const best = exists ? alike?.bestFor(partition, fetchOffset) : undefined
     if (best && !best.fetcher && !connection.isClosed) {
       if (bound) this.#bind(bound, undefined)
       this.#bind(best, connection)

@@ -1,8 +1,8 @@
 import { groupAccess } from '../../../auth/accesses.ts'
+import { MqError } from '../../../base/errors.ts'
 import { remoteOf } from '../../../base/peer.ts'
 import { STEPS_PER_READING, WorkSlices } from '../../../base/work-slices.ts'
-import type { ConsumerGroup } from '../../../broker/clients/consumer-group.ts'
-import { isRetryTopic, isSystemGroup } from '../../../protocol/model/names.ts'
+import { isSystemGroup } from '../../../protocol/model/names.ts'
 import { groupSubject } from '../audit/audit-items.ts'
 import {
   AclOperation,
@@ -27,11 +27,14 @@ import {
   type ValueOf,
 } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
-import { kafkaGroupOf, kafkaTopicOf } from '../names.ts'
+import { kafkaGroupOf } from '../names.ts'
+import { type ErrorFields, errorFieldsOf, Refusal } from '../refusal.ts'
 import { ClassicGroup } from './classic-group.ts'
-import { type Assigned, CONSUMER, encodeAssignment, encodeSubscription } from './consumer-protocol.ts'
+import { CONSUMER, encodeAssignment, encodeSubscription } from './consumer-protocol.ts'
 import { findGroup, READS } from './group-access.ts'
 import type { GroupCoordinator } from './group-coordinator.ts'
+import { FIND_GROUP, hasConsumers, LIST_GROUPS, type Presence, presenceOf } from './group-presence.ts'
+import { defineQuestion, NO_GROUP, NOTHING } from './owner-questions.ts'
 
 /** What Kafka's tools show as the assignment strategy of RocketMQ's consumers. */
 const ROCKETMQ = 'rocketmq'
@@ -100,7 +103,10 @@ export const DeleteGroups = defineApi({
   response: struct({ throttleTimeMs: int32, results: array(struct({ groupId: string, errorCode: int16 })) }),
 })
 
-/** The calls of Kafka's tools. They see all groups of the broker, also those of RocketMQ's consumers. */
+/** Deletes a group with its offsets at another broker group. */
+const DELETE_GROUP = defineQuestion({ name: 'delete group', ask: NOTHING, answer: NOTHING })
+
+/** The calls of Kafka's tools. They see all groups in the slots of this broker, also those of RocketMQ's consumers. */
 export function groupAdminHandlers(parts: GatewayParts, coordinator: GroupCoordinator): AnyHandler[] {
   const admin = new GroupAdmin(parts, coordinator)
   return [
@@ -111,8 +117,13 @@ export function groupAdminHandlers(parts: GatewayParts, coordinator: GroupCoordi
       audit: 'none',
       handle: async ({ states, types }, call) => {
         const [isOfState, isOfType] = [filterOf(states), filterOf(types)]
-        const names = parts.broker.groups.configs()
-        const all = await admin.each(names, ({ groupName }) => admin.listed(call, groupName))
+        const elsewhere = (await coordinator.owners.askRunning(LIST_GROUPS, NO_GROUP, {})).flat()
+        const consumed = new Set(elsewhere.flatMap(({ hasConsumers, name }) => (hasConsumers ? name : [])))
+        const names = [
+          ...parts.broker.groups.configs().map(({ groupName }) => groupName),
+          ...elsewhere.map(({ name }) => name),
+        ]
+        const all = await admin.each(names, (name) => admin.listed(call, name, consumed.has(name)))
         return {
           groups: all
             .filter((group) => group !== undefined)
@@ -129,7 +140,9 @@ export function groupAdminHandlers(parts: GatewayParts, coordinator: GroupCoordi
       audit: 'none',
       handle: async ({ groups, includeAuthorizedOperations }, call) => ({
         groups: await admin.each(groups, (groupId) =>
-          admin.described(call, groupId, includeAuthorizedOperations),
+          admin
+            .described(call, groupId, includeAuthorizedOperations)
+            .catch((error) => ({ groupId, ...errorOfItem(error) })),
         ),
       }),
       refuse: ({ groups }, error) => ({ groups: groups.map((groupId) => ({ groupId, ...error })) }),
@@ -143,12 +156,18 @@ export function groupAdminHandlers(parts: GatewayParts, coordinator: GroupCoordi
       handle: async ({ groups }, call) => ({
         results: await admin.each(groups, async (groupId) => ({
           groupId,
-          errorCode: await admin.delete(call, groupId),
+          errorCode: await admin.delete(call, groupId).catch((error) => errorOfItem(error).errorCode),
         })),
       }),
       refuse: ({ groups }, { errorCode }) => ({ results: groups.map((groupId) => ({ groupId, errorCode })) }),
     }),
   ]
+}
+
+/** An expected error concerns only one group of a request. */
+function errorOfItem(error: unknown): ErrorFields {
+  if (error instanceof Refusal || error instanceof MqError) return errorFieldsOf(error, 'coordinator')
+  throw error
 }
 
 /** An empty list allows all. */
@@ -162,6 +181,8 @@ interface Summary {
   readonly protocolType: string
 }
 
+const OF_ROCKETMQ: Summary = { state: 'Stable', protocolType: CONSUMER }
+
 class GroupAdmin {
   readonly #parts: GatewayParts
   readonly #coordinator: GroupCoordinator
@@ -169,6 +190,12 @@ class GroupAdmin {
   constructor(parts: GatewayParts, coordinator: GroupCoordinator) {
     this.#parts = parts
     this.#coordinator = coordinator
+    coordinator.owners.serve(DELETE_GROUP, async (name) => {
+      // the notice that the last member has left may still be due
+      coordinator.remote.drop(name)
+      await parts.broker.deletions.deleteGroup(name, true)
+      return {}
+    })
   }
 
   /** Converts each distinct item, in slices. */
@@ -186,20 +213,35 @@ class GroupAdmin {
   }
 
   /** Undefined if the caller does not see the group. */
-  listed(caller: KafkaCaller, name: string): (Summary & { groupId: string; type: string }) | undefined {
+  listed(
+    caller: KafkaCaller,
+    name: string,
+    isConsumedElsewhere: boolean,
+  ): (Summary & { groupId: string; type: string }) | undefined {
     const groupId = kafkaGroupOf(name)
-    if (groupId === undefined || isSystemGroup(name)) return undefined
+    if (groupId === undefined || isSystemGroup(name) || !this.#parts.state.slots.isServed(name))
+      return undefined
     if (!caller.mayDo(groupAccess(name, READS), true)) return undefined
+    if (isConsumedElsewhere) return { groupId, type: 'classic', ...OF_ROCKETMQ }
     return { groupId, type: this.#typeOf(name), ...this.#summaryOf(name) }
   }
 
-  described(caller: KafkaCaller, groupId: string, withOperations: boolean): Described {
-    const { clients, groups } = this.#parts.broker
+  async described(caller: KafkaCaller, groupId: string, withOperations: boolean): Promise<Described> {
     const name = findGroup(caller, groupId, READS)
     if (typeof name !== 'string') return { groupId, ...name }
-    if (!this.#parts.state.slots.isServed(name)) return { groupId, errorCode: ErrorCode.NOT_COORDINATOR }
-    if (!groups.get(name) || this.#typeOf(name) !== 'classic') {
-      const errorMessage = `Group ${groupId} ${groups.get(name) ? 'is not a classic group' : 'not found'}.`
+    return this.#coordinator.surveyed(name, (elsewhere) =>
+      this.#described(caller, { groupId, name, withOperations }, elsewhere),
+    )
+  }
+
+  #described(
+    caller: KafkaCaller,
+    { groupId, name, withOperations }: { groupId: string; name: string; withOperations: boolean },
+    elsewhere: readonly Presence[],
+  ): Described {
+    const exists = this.#coordinator.exists(name)
+    if (!exists || this.#typeOf(name) !== 'classic') {
+      const errorMessage = `Group ${groupId} ${exists ? 'is not a classic group' : 'not found'}.`
       const error = { errorCode: ErrorCode.GROUP_ID_NOT_FOUND, errorMessage }
       return { groupId, state: 'Dead', ...(caller.version >= 6 && error) }
     }
@@ -212,9 +254,12 @@ class GroupAdmin {
         ),
       }),
     }
-    const online = clients.consumerGroup(name)
-    if (online && !online.isManaged)
-      return { ...summary, protocol: ROCKETMQ, members: this.#membersOf(online) }
+    if (this.#coordinator.hasRocketMqMembers(name))
+      return {
+        ...summary,
+        protocol: ROCKETMQ,
+        members: consumersIn([presenceOf(this.#parts, name), ...elsewhere]),
+      }
     const group = this.#coordinator.groupOf(name)
     if (!(group instanceof ClassicGroup)) return summary
     // during a rebalance, the protocol and the assignments are about to change
@@ -231,13 +276,19 @@ class GroupAdmin {
 
   /** @returns an error code */
   async delete(caller: KafkaCaller, groupId: string): Promise<number> {
-    const { definitions, groups, offsets } = this.#parts.broker
+    const { broker, state } = this.#parts
+    const { owners } = this.#coordinator
     const name = findGroup(caller, groupId, ['Delete'])
     if (typeof name !== 'string') return name.errorCode
-    if (!this.#parts.state.slots.isServed(name)) return ErrorCode.NOT_COORDINATOR
-    if (!groups.get(name) && offsets.topicsOf(name).length === 0) return ErrorCode.GROUP_ID_NOT_FOUND
-    if (this.#summaryOf(name).state !== 'Empty') return ErrorCode.NON_EMPTY_GROUP
-    await definitions.deleteGroup(name, true, 'broker')
+    if (this.#coordinator.groupOf(name)) return ErrorCode.NON_EMPTY_GROUP
+    // all must respond: offsets that stayed would return with the next group of this name
+    const all = [...(await owners.askOthers(FIND_GROUP, name, {})), presenceOf(this.#parts, name)]
+    state.slots.refuseUnlessServed(name)
+    if (!all.some(({ exists, hasOffsets }) => exists || hasOffsets)) return ErrorCode.GROUP_ID_NOT_FOUND
+    if (this.#coordinator.groupOf(name) || all.some(hasConsumers)) return ErrorCode.NON_EMPTY_GROUP
+    await broker.definitions.deleteGroup(name, true, 'broker')
+    if (all.length > 1 && this.#coordinator.groupOf(name)) return ErrorCode.NON_EMPTY_GROUP
+    await owners.askOthers(DELETE_GROUP, name, {})
     return ErrorCode.NONE
   }
 
@@ -250,45 +301,34 @@ class GroupAdmin {
   #summaryOf(name: string): Summary {
     const group = this.#coordinator.groupOf(name)
     if (group) return { state: group.state, protocolType: group.protocolType }
-    if (this.#coordinator.hasRocketMqMembers(name)) return { state: 'Stable', protocolType: CONSUMER }
+    if (this.#coordinator.hasRocketMqMembers(name)) return OF_ROCKETMQ
     return {
       state: 'Empty',
       protocolType: this.#parts.state.kafkaGroups.table.get(name)?.protocolType ?? '',
     }
   }
+}
 
-  /** Describes RocketMQ's consumers. Each has the queues that it was the last to pull. */
-  #membersOf(online: ConsumerGroup): DescribedMember[] {
-    const topics = [...online.subscriptions.keys()].filter((topic) => !isRetryTopic(topic))
-    const metadata = encodeSubscription(topics.flatMap((topic) => kafkaTopicOf(topic) ?? []))
-    const assigned = new Map<string, Assigned[number][]>()
-    for (const stored of online.isBroadcasting ? [] : topics) {
-      const topic = kafkaTopicOf(stored)
-      if (topic === undefined) continue
-      for (const [clientId, partitions] of this.#pulledQueues(online, stored))
-        assigned.set(clientId, [...(assigned.get(clientId) ?? []), { topic, partitions }])
-    }
-    return online.clients.map(({ address, clientId }) => ({
-      memberId: clientId,
-      clientId,
-      clientHost: hostOf(address),
-      metadata,
-      assignment: encodeAssignment(assigned.get(clientId) ?? []),
-    }))
+/** Describes RocketMQ's consumers, each once. */
+function consumersIn(all: readonly Presence[]): DescribedMember[] {
+  const metadata = encodeSubscription([...new Set(all.flatMap(({ topics }) => topics))])
+  const assigned = new Map<string, Map<string, number[]>>()
+  for (const { clientId, partition, topic } of all.flatMap(({ pulled }) => pulled)) {
+    const byTopic = assigned.get(clientId) ?? new Map<string, number[]>()
+    if (!byTopic.get(topic)?.push(partition)) assigned.set(clientId, byTopic.set(topic, [partition]))
   }
-
-  /** By client id. */
-  #pulledQueues(online: ConsumerGroup, topic: string): Map<string, number[]> {
-    const { offsets, topics } = this.#parts.broker
-    const activity = offsets.find(online.name, topic)?.activity
-    const queues = new Map<string, number[]>()
-    for (let queueId = 0; queueId < (topics.get(topic)?.readQueueNums ?? 0); queueId++) {
-      const clientId = online.member(activity?.pullerOf(queueId) ?? -1)?.clientId
-      if (clientId === undefined) continue
-      if (!queues.get(clientId)?.push(queueId)) queues.set(clientId, [queueId])
-    }
-    return queues
-  }
+  const addresses = new Map(
+    all.flatMap(({ consumers }) => consumers).map(({ address, clientId }) => [clientId, address]),
+  )
+  return Array.from(addresses, ([clientId, address]) => ({
+    memberId: clientId,
+    clientId,
+    clientHost: hostOf(address),
+    metadata,
+    assignment: encodeAssignment(
+      Array.from(assigned.get(clientId) ?? [], ([topic, partitions]) => ({ topic, partitions })),
+    ),
+  }))
 }
 
 /** As Java prints an address without a name. */

@@ -5,10 +5,13 @@ import { topicOf } from '../kafka-topic.ts'
 import { type GroupType, NEW_KAFKA_GROUP } from '../state/kafka-groups.ts'
 import type { CoordinatedGroup } from './coordinated-group.ts'
 import { FetchingGroups } from './fetching-groups.ts'
+import { FIND_GROUP, hasConsumers, type Presence } from './group-presence.ts'
 import type { Claim, GroupError } from './group-requests.ts'
-import { countLeftMessages } from './left-messages.ts'
+import { warnOfLeftMessages } from './left-messages.ts'
 import { type GroupKind, LiveGroup } from './live-group.ts'
+import { MemberNotices } from './member-notices.ts'
 import { OwnerLinks } from './owner-links.ts'
+import { RemoteMembers } from './remote-members.ts'
 import { UnusedGroups } from './unused-groups.ts'
 
 const MIB = 1024 * 1024
@@ -43,6 +46,10 @@ interface Admission {
 export class GroupCoordinator {
   readonly fetching: FetchingGroups
   readonly owners: OwnerLinks
+  readonly remote: RemoteMembers
+  readonly #notices: MemberNotices
+  /** What the other broker groups have of a group. Set only within `surveyed`. */
+  readonly #elsewhere = new Map<string, readonly Presence[]>()
   readonly #parts: GatewayParts
   readonly #kinds: readonly GroupKind[]
   readonly #live = new Map<string, LiveGroup>()
@@ -59,9 +66,16 @@ export class GroupCoordinator {
     this.#kinds = kinds
     this.fetching = new FetchingGroups(broker.offsets)
     this.owners = new OwnerLinks(parts, (owner) => this.#evictReadersOf(owner))
-    this.#unused = new UnusedGroups(parts, (name) => this.#live.has(name))
+    this.remote = new RemoteMembers({ ...parts, fetching: this.fetching }, this.owners)
+    this.#notices = new MemberNotices(parts, this.owners, {
+      names: () => this.#live.keys(),
+      membersOf: (name) => this.#live.get(name)?.listed.noticed ?? [],
+      evict: (name, reason) => this.#evict(name, reason),
+    })
+    this.#unused = new UnusedGroups(parts, this.owners, (name) => this.#live.has(name))
     parts.state.kafkaGroups.whenStarted(() => {
       if (this.#isStopped) return
+      this.remote.start()
       this.#unwatch = parts.state.slots.watch(() => this.#followSlots())
       this.#followSlots()
     })
@@ -79,8 +93,39 @@ export class GroupCoordinator {
     return this.#live.get(name)?.group.type ?? (stored && (stored.type ?? 'classic'))
   }
 
+  /**
+   * Runs work for which `exists`, `hasRocketMqMembers` and `admit` also consider the other running broker groups.
+   * It runs at once if there are none, or if the group is live.
+   * @throws as `find`
+   */
+  surveyed<Result>(
+    name: string,
+    work: (elsewhere: readonly Presence[]) => Result | Promise<Result>,
+  ): Result | Promise<Result> {
+    if (this.find(name) || this.#parts.state.peers.groups.length === 1) return work([])
+    return this.owners.askRunning(FIND_GROUP, name, {}).then((elsewhere) => {
+      this.#parts.state.slots.refuseUnlessServed(name)
+      this.#elsewhere.set(name, elsewhere)
+      try {
+        return work(elsewhere)
+      } finally {
+        this.#elsewhere.delete(name)
+      }
+    })
+  }
+
+  exists(name: string): boolean {
+    return (
+      this.#parts.broker.groups.get(name) !== undefined ||
+      this.#elsewhere.get(name)?.some(({ exists }) => exists) === true
+    )
+  }
+
   hasRocketMqMembers(name: string): boolean {
-    return this.#parts.broker.clients.consumerGroup(name)?.isManaged === false
+    return (
+      this.#parts.broker.clients.consumerGroup(name)?.isManaged === false ||
+      this.#elsewhere.get(name)?.some(hasConsumers) === true
+    )
   }
 
   /**
@@ -107,7 +152,7 @@ export class GroupCoordinator {
   /** Makes a group live for an admitted member. It replaces a live group of that name. Call `changed` afterwards. */
   open<Group extends CoordinatedGroup>(name: string, kind: GroupKind<Group>): LiveGroup<Group> {
     if (this.#live.has(name)) this.unload(name)
-    else this.#warnOfLeftMessages(name)
+    else warnOfLeftMessages(this.#parts, name)
     return this.#open(name, kind)
   }
 
@@ -146,6 +191,8 @@ export class GroupCoordinator {
   /** Waiting members are sent to look for the next coordinator, which finds their groups in the table. */
   stop(): void {
     this.#isStopped = true
+    this.#notices.stop()
+    this.remote.stop()
     this.owners.stop()
     this.#unwatch?.()
     this.#restoring?.stop()
@@ -178,6 +225,7 @@ export class GroupCoordinator {
   #followSlots(): void {
     const { broker, log, state } = this.#parts
     for (const name of this.#live.keys()) if (!state.slots.isServed(name)) this.unload(name)
+    this.remote.dropServed()
     this.#restoring?.stop()
     this.#restoring = new StepRunner(broker.host.clock)
     this.#restoring.begin(this.#restoreAll(), (error) =>
@@ -213,7 +261,13 @@ export class GroupCoordinator {
   }
 
   #open<Group extends CoordinatedGroup>(name: string, kind: GroupKind<Group>): LiveGroup<Group> {
-    const live = new LiveGroup({ ...this.#parts, fetching: this.fetching }, name, kind, this.changed)
+    this.remote.drop(name)
+    const live = new LiveGroup(
+      { ...this.#parts, fetching: this.fetching, notices: this.#notices },
+      name,
+      kind,
+      this.changed,
+    )
     this.#live.set(name, live)
     return live
   }
@@ -240,7 +294,7 @@ export class GroupCoordinator {
   #create(name: string, protocolType: string | undefined, type: GroupType): Denial | undefined {
     const { groups, retry } = this.#parts.broker
     const { kafkaGroups } = this.#parts.state
-    const isNew = !groups.get(name)
+    const isNew = !this.exists(name)
     try {
       // mqadmin finds a group and its broker by this topic
       retry.retryTopic(groups.forUse(name))
@@ -282,21 +336,6 @@ export class GroupCoordinator {
     if (moreBytes <= 0 || this.#bytes + moreBytes <= ALL_BYTES_MAX) return undefined
     const reason = `the members of all Kafka groups may take at most ${ALL_BYTES_MAX} bytes`
     return { error: 'COORDINATOR_NOT_AVAILABLE', reason }
-  }
-
-  #warnOfLeftMessages(group: string): void {
-    const { broker, log } = this.#parts
-    try {
-      const messages = countLeftMessages(broker, group)
-      if (messages === 0) return
-      log.warn(
-        { group, messages },
-        'a Kafka client joins a group that has retries or popped messages; only RocketMQ consumers get those',
-      )
-    } catch (error) {
-      if (!(error instanceof MqError)) throw error
-      log.warn({ group, error: error.message }, 'could not count the retries of a group')
-    }
   }
 
   logDenial(group: string, peer: string | undefined, { error, reason }: Denial): void {

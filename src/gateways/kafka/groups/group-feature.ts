@@ -3,6 +3,7 @@ import type { GatewayParts } from '../kafka-parts.ts'
 import { ClassicMembership } from './classic-membership.ts'
 import { groupAdminHandlers } from './group-admin.ts'
 import type { GroupCoordinator } from './group-coordinator.ts'
+import { servePresence } from './group-presence.ts'
 import { memberHandlers } from './member-calls.ts'
 import { offsetCommitHandler, offsetDeleteHandler } from './offset-commit.ts'
 import { offsetFetchHandler } from './offset-fetch.ts'
@@ -11,9 +12,10 @@ import { serveOffsets } from './owned-offsets.ts'
 /** Groups, their members and their offsets. */
 export function groupFeature(parts: GatewayParts, coordinator: GroupCoordinator): Feature {
   serveOffsets(parts, coordinator.owners)
+  servePresence(parts, coordinator.owners)
   return {
     handlers: [
-      ...memberHandlers(new ClassicMembership(coordinator)),
+      ...memberHandlers(coordinator, new ClassicMembership(coordinator)),
       offsetCommitHandler(parts, coordinator),
       offsetDeleteHandler(parts, coordinator),
       offsetFetchHandler(parts, coordinator),

@@ -1,6 +1,8 @@
+import { MqError } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { lagIn } from '../../../broker/offsets/unread.ts'
 import { retryTopicOf } from '../../../protocol/model/names.ts'
+import type { GatewayParts } from '../kafka-parts.ts'
 
 /**
  * Counts the messages that RocketMQ's consumers of a group have popped and not acknowledged, and those in its
@@ -23,4 +25,19 @@ export function countLeftMessages(broker: Broker, group: string): number {
     }
   }
   return count
+}
+
+/** Called when a group gets its first Kafka member. */
+export function warnOfLeftMessages({ broker, log }: GatewayParts, group: string): void {
+  try {
+    const messages = countLeftMessages(broker, group)
+    if (messages === 0) return
+    log.warn(
+      { group, messages },
+      'a Kafka client joins a group that has retries or popped messages; only RocketMQ consumers get those',
+    )
+  } catch (error) {
+    if (!(error instanceof MqError)) throw error
+    log.warn({ group, error: error.message }, 'could not count the retries of a group')
+  }
 }

@@ -7,11 +7,12 @@ import { tagSubscription } from '../../../protocol/model/subscription-data.ts'
 import { parseTagExpression, SUBSCRIBE_ALL } from '../../../protocol/model/tag-expression.ts'
 import { languageOf } from '../client-kinds.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
+import { topicOf } from '../kafka-topic.ts'
 import { storedTopicOf } from '../names.ts'
-import { hasPartition } from '../partitions.ts'
 import type { Assigned } from './consumer-protocol.ts'
 import type { GroupMember } from './coordinated-group.ts'
 import type { FetchingGroups } from './fetching-groups.ts'
+import type { MemberNotices, NoticedMember } from './member-notices.ts'
 
 const ignore = (): void => undefined
 
@@ -32,19 +33,32 @@ const MANNER = {
 
 export interface MemberParts extends GatewayParts {
   readonly fetching: FetchingGroups
+  /** Only at the coordinator. */
+  readonly notices?: MemberNotices
 }
 
 /** Keeps the members of one group in the broker's list of clients, from which all tools and metrics take them. */
 export class ListedMembers {
+  /** Whether a member has a partition that this broker does not know. */
+  lacksPartitions = false
   readonly #parts: MemberParts
   readonly #name: string
   #listed: ConsumerGroup | undefined
   /** A member outlives its connections, so it gets a connection id of its own. */
   readonly #ids = new Map<GroupMember, number>()
+  #partitionsOf: (memberId: string) => Assigned = () => []
 
   constructor(parts: MemberParts, name: string) {
     this.#parts = parts
     this.#name = name
+  }
+
+  get noticed(): NoticedMember[] {
+    return Array.from(this.#ids.keys(), ({ declared, id }) => ({
+      id,
+      declared,
+      assigned: this.#partitionsOf(id),
+    }))
   }
 
   put(member: GroupMember): void {
@@ -52,6 +66,7 @@ export class ListedMembers {
     const { address, software, topics } = member.declared
     const connectionId = this.#ids.get(member) ?? budget.nextId()
     this.#ids.set(member, connectionId)
+    this.#parts.notices?.changed(this.#name)
     this.#listed ??= broker.clients.manage({
       ...MANNER,
       groupName: this.#name,
@@ -82,11 +97,15 @@ export class ListedMembers {
   remove(member: GroupMember): void {
     this.#listed?.remove(this.#ids.get(member) ?? -1)
     this.#ids.delete(member)
+    this.#parts.notices?.changed(this.#name)
     this.#parts.fetching.left(member)
   }
 
   /** Called when the group is stable. Shows what it subscribes to, and which member reads which queue. */
   assigned(partitionsOf: (memberId: string) => Assigned): void {
+    this.#partitionsOf = partitionsOf
+    this.lacksPartitions = false
+    this.#parts.notices?.changed(this.#name)
     const names = new Set([...this.#ids.keys()].flatMap(({ declared }) => declared.topics))
     const all = parseTagExpression(SUBSCRIBE_ALL)
     const subscribing = this.#listed?.subscribing([...names].map((name) => tagSubscription(name, all, 0n)))
@@ -106,22 +125,26 @@ export class ListedMembers {
     if (this.#listed) this.#parts.broker.clients.release(this.#listed)
     this.#listed = undefined
     this.#ids.clear()
+    this.#parts.notices?.changed(this.#name)
   }
 
-  /** @returns the partitions that exist, by topic */
+  /** @returns the ids of the queues at this broker, by topic */
   #noteQueues(connectionId: number, assigned: Assigned): Map<string, Set<number>> {
     const byTopic = new Map<string, Set<number>>()
-    const { offsets, topics } = this.#parts.broker
+    const { broker, state } = this.#parts
     for (const { partitions, topic: name } of assigned) {
-      const topic = topics.get(storedTopicOf(name) ?? '')
-      if (!topic) continue
-      const { activity } = offsets.of(this.#name, topic.name)
+      const topic = topicOf(broker, storedTopicOf(name) ?? '')
+      const { own } = state.peers
+      const here = partitions.filter((partition) => (topic?.placeOf(partition)?.group ?? own) === own)
+      const queueIds = here.map((partition) => topic?.queueOf(partition) ?? -1).filter((id) => id >= 0)
+      if (queueIds.length < here.length) this.lacksPartitions = true
+      if (!topic?.local) continue
+      const { activity } = broker.offsets.of(this.#name, topic.name)
       const existing = byTopic.get(topic.name) ?? new Set<number>()
       byTopic.set(topic.name, existing)
-      for (const partition of partitions) {
-        if (!hasPartition(topic, partition)) continue
-        existing.add(partition)
-        activity.pulled(partition, connectionId, 0)
+      for (const queueId of queueIds) {
+        existing.add(queueId)
+        activity.pulled(queueId, connectionId, 0)
       }
     }
     return byTopic

@@ -17,6 +17,7 @@ import {
 import type { ClassicMembership } from './classic-membership.ts'
 import { subscribedTopics } from './consumer-protocol.ts'
 import { requireGroup } from './group-access.ts'
+import type { GroupCoordinator } from './group-coordinator.ts'
 
 export const JoinGroup = defineApi({
   key: 11,
@@ -109,9 +110,9 @@ export const LeaveGroup = defineApi({
 })
 
 /** The calls by which clients become and stay members. */
-export function memberHandlers(membership: ClassicMembership): AnyHandler[] {
+export function memberHandlers(coordinator: GroupCoordinator, membership: ClassicMembership): AnyHandler[] {
   return [
-    joinHandler(membership),
+    joinHandler(coordinator, membership),
     defineHandler({
       api: SyncGroup,
       role: 'coordinator',
@@ -155,7 +156,7 @@ export function memberHandlers(membership: ClassicMembership): AnyHandler[] {
   ]
 }
 
-function joinHandler(membership: ClassicMembership): AnyHandler {
+function joinHandler(coordinator: GroupCoordinator, membership: ClassicMembership): AnyHandler {
   return defineHandler({
     api: JoinGroup,
     role: 'coordinator',
@@ -174,9 +175,12 @@ function joinHandler(membership: ClassicMembership): AnyHandler {
         asksForId: call.version >= 4,
         canSkipAssignment: call.version >= 9,
       }
-      membership.join(name, joining, (result) =>
-        call.respond({ ...result, protocol: result.protocol ?? '', errorCode: ErrorCode[result.error] }),
+      const surveying = coordinator.surveyed(name, () =>
+        membership.join(name, joining, (result) =>
+          call.respond({ ...result, protocol: result.protocol ?? '', errorCode: ErrorCode[result.error] }),
+        ),
       )
+      if (surveying) surveying.catch((error) => call.fail(error))
       return undefined
     },
     refuse: ({ memberId }, { errorCode }) => ({ errorCode, memberId }),

@@ -108,24 +108,27 @@ export function offsetCommitHandler(parts: GatewayParts, coordinator: GroupCoord
     isRepeated: true,
     handle: (request, call) => {
       const group = requireGroup(call, request.groupId, COMMITS)
-      const error = coordinator.checkCommit(group, request, false)
-      if (error !== 'NONE') throw new Refusal(ErrorCode[error], error)
-      const changes = new OffsetChanges(
-        parts,
-        call,
-        request.topics,
-        (_, { leaderEpoch, metadata, offset }) =>
-          (metadata?.length ?? 0) > OFFSET_METADATA_LENGTH_MAX
-            ? ErrorCode.OFFSET_METADATA_TOO_LARGE
-            : {
-                offset: Math.min(Math.max(offset, Number.MIN_SAFE_INTEGER), Number.MAX_SAFE_INTEGER),
-                leaderEpoch,
-                metadata: metadata ?? '',
-              },
-      )
-      // the coordinator decides on expiry, also without a queue of the group
-      if (!changes.isEmpty && parts.broker.groups.get(group)) parts.state.kafkaGroups.adopt(group)
-      return changes.send(coordinator.owners, group)
+      const commit = (): Changed | Promise<Changed> => {
+        const error = coordinator.checkCommit(group, request, false)
+        if (error !== 'NONE') throw new Refusal(ErrorCode[error], error)
+        const changes = new OffsetChanges(
+          parts,
+          call,
+          request.topics,
+          (_, { leaderEpoch, metadata, offset }) =>
+            (metadata?.length ?? 0) > OFFSET_METADATA_LENGTH_MAX
+              ? ErrorCode.OFFSET_METADATA_TOO_LARGE
+              : {
+                  offset: Math.min(Math.max(offset, Number.MIN_SAFE_INTEGER), Number.MAX_SAFE_INTEGER),
+                  leaderEpoch,
+                  metadata: metadata ?? '',
+                },
+        )
+        // the coordinator decides on expiry, also without a queue of the group
+        if (!changes.isEmpty && parts.broker.groups.get(group)) parts.state.kafkaGroups.adopt(group)
+        return changes.send(coordinator.owners, group)
+      }
+      return coordinator.exists(group) ? commit() : coordinator.surveyed(group, commit)
     },
     refuse: ({ topics }, { errorCode }) => ({
       topics: topics.map(({ name, partitions }) => ({
@@ -137,7 +140,6 @@ export function offsetCommitHandler(parts: GatewayParts, coordinator: GroupCoord
 }
 
 export function offsetDeleteHandler(parts: GatewayParts, coordinator: GroupCoordinator): AnyHandler {
-  const { groups } = parts.broker
   return defineHandler({
     api: OffsetDelete,
     role: 'coordinator',
@@ -150,15 +152,16 @@ export function offsetDeleteHandler(parts: GatewayParts, coordinator: GroupCoord
       })),
     handle: (request, call) => {
       const name = requireGroup(call, request.groupId, ['Delete'])
-      parts.state.slots.refuseUnlessServed(name)
-      if (!groups.get(name)) return { errorCode: ErrorCode.GROUP_ID_NOT_FOUND }
-      const group = coordinator.groupOf(name)
-      if (coordinator.hasRocketMqMembers(name) || (group && group.protocolType !== CONSUMER))
-        return { errorCode: ErrorCode.NON_EMPTY_GROUP }
-      const subscribed = new Set(group?.members.all.flatMap(({ declared }) => declared.topics))
-      return new OffsetChanges(parts, call, request.topics, (topic) =>
-        subscribed.has(topic) ? ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC : NO_COMMIT,
-      ).send(coordinator.owners, name)
+      return coordinator.surveyed<Changed | { errorCode: number }>(name, () => {
+        if (!coordinator.exists(name)) return { errorCode: ErrorCode.GROUP_ID_NOT_FOUND }
+        const group = coordinator.groupOf(name)
+        if (coordinator.hasRocketMqMembers(name) || (group && group.protocolType !== CONSUMER))
+          return { errorCode: ErrorCode.NON_EMPTY_GROUP }
+        const subscribed = new Set(group?.members.all.flatMap(({ declared }) => declared.topics))
+        return new OffsetChanges(parts, call, request.topics, (topic) =>
+          subscribed.has(topic) ? ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC : NO_COMMIT,
+        ).send(coordinator.owners, name)
+      })
     },
     refuse: (_, { errorCode }) => ({ errorCode }),
   })

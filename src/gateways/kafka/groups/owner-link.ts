@@ -34,7 +34,8 @@ export class OwnerLink {
   readonly #waiting: Waiting[] = []
   #ticket = ''
   #lossEpoch = 0
-  #isSending = false
+  /** When the batch that is under way has begun. */
+  #beganMs: number | undefined
   #isStopped = false
 
   constructor(parts: GatewayParts, owner: string, onLoss: (owner: string) => void) {
@@ -43,12 +44,17 @@ export class OwnerLink {
     this.#onLoss = onLoss
   }
 
+  /** For how long it has waited for a response. */
+  get waitedMs(): number {
+    return this.#beganMs === undefined ? 0 : this.#parts.broker.host.clock.monoMs() - this.#beganMs
+  }
+
   /** @throws Refusal */
   send(question: SentQuestion): Promise<Buffer> {
     if (question.body.length > BATCH_BYTES_MAX) return Promise.reject(tooLarge())
     return new Promise((resolve, reject) => {
       this.#waiting.push({ ...question, resolve, reject })
-      if (!this.#isSending) void this.#sendAll()
+      if (this.#beganMs === undefined) void this.#sendAll()
     })
   }
 
@@ -57,9 +63,9 @@ export class OwnerLink {
   }
 
   async #sendAll(): Promise<void> {
-    this.#isSending = true
     while (this.#waiting.length > 0) {
       const batch = this.#nextBatch()
+      this.#beganMs = this.#parts.broker.host.clock.monoMs()
       try {
         await this.#deliver(batch)
       } catch (error) {
@@ -69,7 +75,7 @@ export class OwnerLink {
           reject(tryAgain(`the offsets at ${fields.owner} are not available: ${fields.error}`))
       }
     }
-    this.#isSending = false
+    this.#beganMs = undefined
   }
 
   #nextBatch(): Waiting[] {

@@ -81,10 +81,17 @@ export class OwnerLinks {
     return Promise.all(Array.from(asks, async ([owner, ask]) => this.ask(owner, question, group, ask)))
   }
 
+  /** Like `askEach`, for all of `others`. */
+  async askOthers<Ask, Answer>(question: Question<Ask, Answer>, group: string, ask: Ask): Promise<Answer[]> {
+    return this.askEach(question, group, new Map(this.others.map((owner) => [owner, ask])))
+  }
+
   /** Asks the other broker groups, and leaves out those that fail or are slow. Their links log why. */
   async askRunning<Ask, Answer>(question: Question<Ask, Answer>, group: string, ask: Ask): Promise<Answer[]> {
     const answers: Answer[] = []
-    const asked = this.others.map(async (owner) => answers.push(await this.ask(owner, question, group, ask)))
+    const asked = this.others
+      .filter((owner) => (this.#links.get(owner)?.waitedMs ?? 0) < BRIEF_MS)
+      .map(async (owner) => answers.push(await this.ask(owner, question, group, ask)))
     if (asked.length > 0) await this.#parts.broker.scope.sleep(BRIEF_MS, Promise.allSettled(asked))
     return [...answers]
   }
