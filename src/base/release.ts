@@ -7,6 +7,7 @@ export interface Feature {
 }
 
 export const CATALOGUE: Feature = { name: 'catalogue', level: 7 }
+export const CONSUMER_PROTOCOL: Feature = { name: 'consumer-protocol', level: 8 }
 export const SHARE_GROUPS: Feature = { name: 'share-groups', level: 8 }
 
 /** What a program supports. Replicas send it in their handshake. */
@@ -25,6 +26,7 @@ export const RELEASE: Release = {
   features: [
     'catalogue',
     'client-pull-quotas',
+    'consumer-protocol',
     'early-times',
     'hashed-users',
     'host-users',

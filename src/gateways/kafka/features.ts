@@ -1,5 +1,7 @@
 import { adminFeature } from './admin/admin-feature.ts'
 import type { Feature } from './call.ts'
+import { consumerFeature } from './consumer-groups/consumer-feature.ts'
+import { CONSUMER_GROUPS } from './consumer-groups/consumer-kind.ts'
 import { fetchFeature } from './fetch/fetch-feature.ts'
 import { CLASSIC_GROUPS } from './groups/classic-kind.ts'
 import { GroupCoordinator } from './groups/group-coordinator.ts'
@@ -14,12 +16,13 @@ import { transactionFeature } from './transactions/transaction-feature.ts'
 
 /** Creates the parts of a gateway. ApiVersions offers only calls that they handle. */
 export function featuresOf(parts: GatewayParts): Feature[] {
-  const coordinator = new GroupCoordinator(parts, [CLASSIC_GROUPS])
+  const coordinator = new GroupCoordinator(parts, [CLASSIC_GROUPS, CONSUMER_GROUPS])
   const stuck = new StuckProducers(parts)
   return [
     topicFeature(parts, stuck),
     produceFeature(parts),
     groupFeature(parts, coordinator),
+    consumerFeature(parts, coordinator),
     transactionFeature(parts, coordinator, stuck),
     fetchFeature(parts, coordinator),
     listedClients(parts, coordinator),

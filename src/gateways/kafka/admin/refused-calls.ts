@@ -63,13 +63,11 @@ export const REFUSED_CALLS: readonly AnyHandler[] = [
   }),
   wholeCall([57, 'UpdateFeatures', 2], { ...failure, results: until(1, emptyList) }),
   wholeCall([64, 'UnregisterBroker', 0], failure),
-  wholeCall([68, 'ConsumerGroupHeartbeat', 1], heartbeat),
   wholeCall([76, 'ShareGroupHeartbeat', 1], heartbeat),
   wholeCall([80, 'AddRaftVoter', 1], failure),
   wholeCall([81, 'RemoveRaftVoter', 0], failure),
   wholeCall([91, 'AlterShareGroupOffsets', 0], { ...failure, topics: emptyList }),
   wholeCall([92, 'DeleteShareGroupOffsets', 0], { ...failure, topics: emptyList }),
-  groupDescription([69, 'ConsumerGroupDescribe', 1], string),
   groupDescription([77, 'ShareGroupDescribe', 1], string),
   groupDescription([89, 'StreamsGroupDescribe', 0], nullStruct),
   unsupported(

@@ -3,9 +3,16 @@ import { describe, it } from 'node:test'
 import { below } from '../../../base/host/simulated/random-range.ts'
 import { SeededRandom } from '../../../base/host/simulated/seeded-random.ts'
 import type { StoredKafkaGroup } from '../state/kafka-groups.ts'
-import { ClassicGroup, type GroupOwner, type SettledGroup } from './classic-group.ts'
+import { ClassicGroup, type GroupOwner } from './classic-group.ts'
 import type { Departure } from './coordinated-group.ts'
-import type { Claim, GroupError, JoinRequest, JoinResult, SyncResult } from './group-requests.ts'
+import type {
+  Claim,
+  GroupError,
+  JoinRequest,
+  JoinResult,
+  SettledGroup,
+  SyncResult,
+} from './group-requests.ts'
 import type { Member } from './member-set.ts'
 import { settledGroupOf, storedFormOf } from './stored-group.ts'
 

@@ -1,4 +1,4 @@
-import type { CoordinatedGroup, Departure } from './coordinated-group.ts'
+import type { ClassicCalls, CoordinatedGroup, Departure } from './coordinated-group.ts'
 import {
   type Claim,
   type Declared,
@@ -9,6 +9,7 @@ import {
   NO_BYTES,
   refusedJoin,
   refusedSync,
+  type SettledGroup,
   type SyncRequest,
   type SyncResult,
 } from './group-requests.ts'
@@ -16,15 +17,6 @@ import { haveSameProtocols, haveSameTopics, MEMBER_BYTES, Member, MemberSet } fr
 
 /** Under the names that Kafka's tools show. */
 type GroupState = 'Empty' | 'PreparingRebalance' | 'CompletingRebalance' | 'Stable'
-
-/** A stable or empty group: all that is needed to continue it elsewhere. */
-export interface SettledGroup {
-  readonly generation: number
-  readonly protocolType: string
-  readonly protocol: string | null
-  readonly leaderId: string
-  readonly members: readonly Pick<Member, 'id' | 'declared' | 'assignment'>[]
-}
 
 export interface GroupOwner {
   /** How long an empty group waits for more members after each new one. */
@@ -48,6 +40,7 @@ const NEVER = Number.POSITIVE_INFINITY
  */
 export class ClassicGroup implements CoordinatedGroup {
   readonly type = 'classic'
+  readonly classic: ClassicCalls = this
   readonly members = new MemberSet()
   readonly #owner: GroupOwner
   #state: GroupState = 'Empty'
@@ -81,6 +74,7 @@ export class ClassicGroup implements CoordinatedGroup {
       this.members.add(member)
       this.#state = 'Stable'
     }
+    if (this.members.size > 0 && stored.leaderId === '') this.#rebalance(nowMs)
   }
 
   get state(): GroupState {
@@ -422,7 +416,7 @@ export class ClassicGroup implements CoordinatedGroup {
   }
 }
 
-function declaredBy(request: JoinRequest): Declared {
+export function declaredBy(request: JoinRequest): Declared {
   const { address, clientId, instanceId, protocols, rebalanceTimeoutMs, sessionTimeoutMs, software, topics } =
     request
   return { instanceId, clientId, address, software, sessionTimeoutMs, rebalanceTimeoutMs, protocols, topics }

@@ -1,6 +1,6 @@
-import { ClassicGroup, type GroupOwner, type SettledGroup } from './classic-group.ts'
+import { ClassicGroup, type GroupOwner } from './classic-group.ts'
 import { assignedPartitions } from './consumer-protocol.ts'
-import { NO_BYTES } from './group-requests.ts'
+import { NO_BYTES, type SettledGroup } from './group-requests.ts'
 import type { GroupKind, LiveGroup } from './live-group.ts'
 import { settledGroupOf, storedFormOf } from './stored-group.ts'
 

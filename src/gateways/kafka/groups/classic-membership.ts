@@ -1,5 +1,5 @@
-import type { ClassicGroup } from './classic-group.ts'
 import { CLASSIC_GROUPS } from './classic-kind.ts'
+import type { ClassicCalls, CoordinatedGroup } from './coordinated-group.ts'
 import { type Denial, type GroupCoordinator, GroupLimits } from './group-coordinator.ts'
 import {
   type Claim,
@@ -14,6 +14,9 @@ import {
 } from './group-requests.ts'
 import type { LiveGroup } from './live-group.ts'
 import { bytesOf } from './member-set.ts'
+import { storedFormOf } from './stored-group.ts'
+
+type Live = LiveGroup<CoordinatedGroup & { readonly classic: ClassicCalls }>
 
 /** The member id of all clients that wait for a paused group. */
 const WAITING_ID = 'the-group-is-paused'
@@ -28,7 +31,7 @@ export class ClassicMembership {
 
   join(name: string, request: JoinRequest, answer: (result: JoinResult) => void): void {
     const known = this.#find(name)
-    const denial = this.#denialOf(name, request, known?.group)
+    const denial = this.#denialOf(name, request, known?.group.classic)
     if (denial) {
       this.#coordinator.logDenial(name, request.address, denial)
       answer(refusedJoin(denial.error, request.memberId))
@@ -36,7 +39,7 @@ export class ClassicMembership {
     else if (request.memberId === WAITING_ID) answer(refusedJoin('UNKNOWN_MEMBER_ID', WAITING_ID))
     else {
       const live = known ?? this.#coordinator.open(name, CLASSIC_GROUPS)
-      live.group.join(request, live.nowMs, answer)
+      live.group.classic.join(request, live.nowMs, answer)
       this.#coordinator.changed(live)
     }
   }
@@ -47,10 +50,10 @@ export class ClassicMembership {
     const denial = live && this.#coordinator.sizeDenial(bytes, bytes)
     if (!live) answer(refusedSync('UNKNOWN_MEMBER_ID'))
     else if (denial) {
-      this.#coordinator.logDenial(name, live.group.members.find(request)?.declared.address, denial)
+      this.#coordinator.logDenial(name, live.group.classic.members.find(request)?.declared.address, denial)
       answer(refusedSync(denial.error))
     } else {
-      live.group.sync(request, live.nowMs, answer)
+      live.group.classic.sync(request, live.nowMs, answer)
       this.#coordinator.changed(live)
     }
   }
@@ -58,10 +61,11 @@ export class ClassicMembership {
   heartbeat(name: string, claim: Claim): GroupError {
     const live = this.#find(name)
     if (!live) return 'UNKNOWN_MEMBER_ID'
-    const error = live.group.heartbeat(claim, live.nowMs)
+    const error = live.group.classic.heartbeat(claim, live.nowMs)
     const member = live.group.members.get(claim.memberId)
     if (!member) return error
     live.listed.heard(member)
+    if (live.group.type !== 'classic') this.#convertIfReady(live)
     // REBALANCE_IN_PROGRESS makes a paused member commit what it has processed, and join again
     return error === 'NONE' && this.#coordinator.isPaused(name, member.declared.topics)
       ? 'REBALANCE_IN_PROGRESS'
@@ -71,14 +75,21 @@ export class ClassicMembership {
   leave(name: string, identity: Identity): GroupError {
     const live = this.#find(name)
     if (!live) return 'UNKNOWN_MEMBER_ID'
-    const error = live.group.leave(identity, live.nowMs)
+    const error = live.group.classic.leave(identity, live.nowMs)
     if (error === 'NONE') this.#coordinator.changed(live)
     return error
   }
 
-  #find(name: string): LiveGroup<ClassicGroup> | undefined {
+  #find(name: string): Live | undefined {
     const live = this.#coordinator.find(name)
-    return live?.is(CLASSIC_GROUPS) ? live : undefined
+    return live?.group.classic ? (live as Live) : undefined
+  }
+
+  /** A group of another type becomes classic again when its other members have left. */
+  #convertIfReady(live: Live): void {
+    const settled = live.group.classic.asClassicGroup?.()
+    if (settled) live.store(storedFormOf(settled), 'classic')
+    this.#coordinator.changed(settled ? this.#coordinator.open(live.name, CLASSIC_GROUPS) : live)
   }
 
   /**
@@ -93,7 +104,7 @@ export class ClassicMembership {
     return refusedJoin(isWaiting ? 'COORDINATOR_LOAD_IN_PROGRESS' : 'UNKNOWN_MEMBER_ID', memberId)
   }
 
-  #denialOf(name: string, request: JoinRequest, group: ClassicGroup | undefined): Denial | undefined {
+  #denialOf(name: string, request: JoinRequest, group: ClassicCalls | undefined): Denial | undefined {
     const { PROTOCOLS_MAX, SESSION_MS_MAX, SESSION_MS_MIN } = GroupLimits
     const { protocols, protocolType, sessionTimeoutMs } = request
     if (sessionTimeoutMs < SESSION_MS_MIN || sessionTimeoutMs > SESSION_MS_MAX) {

@@ -1,6 +1,6 @@
 // What consumers put into the bytes of JoinGroup and SyncGroup. Each version only adds fields at the end.
 import { MqError } from '../../../base/errors.ts'
-import { array, bytes, int16, int32, string, struct, type Type } from '../codec/schema.ts'
+import { array, bytes, int16, int32, nullable, string, struct, type Type } from '../codec/schema.ts'
 import { WireReader } from '../codec/wire-reader.ts'
 import { WireWriter } from '../codec/wire-writer.ts'
 import { storedTopicOf } from '../names.ts'
@@ -12,6 +12,8 @@ export const CONSUMER = 'consumer'
 const subscription = struct({ version: int16, topics: array(string) })
 const assignedTopics = array(struct({ topic: string, partitions: array(int32) }))
 const assignment = struct({ version: int16, topics: assignedTopics })
+const ownedSince1 = struct({ subscription, userData: nullable(bytes), owned: assignedTopics })
+const withUserData = struct({ assignment, userData: nullable(bytes) })
 
 /** Empty, because @platformatic/kafka fails when it describes an assignment with null. */
 const USER_DATA = Buffer.alloc(0)
@@ -28,6 +30,18 @@ export function subscribedTopics(protocolType: string, protocols: readonly Proto
 
 export function assignedPartitions(protocolType: string, encoded: Buffer): Assigned {
   return (protocolType === CONSUMER ? readOpaque(assignment, encoded)?.topics : undefined) ?? []
+}
+
+/** What a cooperative consumer keeps reading while it joins. */
+export function ownedPartitions([first]: readonly Protocol[]): Assigned {
+  const read = first && readOpaque(ownedSince1, first.metadata)
+  return read && read.subscription.version >= 1 ? read.owned : []
+}
+
+/** Whether the assignment of a consumer has more than partitions. */
+export function hasUserData(encoded: Buffer): boolean {
+  const read = readOpaque(withUserData, encoded)
+  return ((read ? read.userData : encoded)?.length ?? 0) > 0
 }
 
 export function encodeSubscription(topics: readonly string[]): Buffer {

@@ -1,5 +1,16 @@
 import type { GroupType } from '../state/kafka-groups.ts'
-import type { Claim, Declared, GroupError } from './group-requests.ts'
+import type {
+  Claim,
+  CommitClaim,
+  Declared,
+  GroupError,
+  Identity,
+  JoinRequest,
+  JoinResult,
+  SettledGroup,
+  SyncRequest,
+  SyncResult,
+} from './group-requests.ts'
 
 /** Why a member is gone. `replaced`: another process has joined with its instance id. */
 export type Departure = 'left' | 'replaced' | 'session timeout' | 'rebalance timeout'
@@ -8,6 +19,21 @@ export type Departure = 'left' | 'replaced' | 'session timeout' | 'rebalance tim
 export interface GroupMember {
   readonly id: string
   readonly declared: Pick<Declared, 'instanceId' | 'clientId' | 'address' | 'software' | 'topics'>
+}
+
+/** The requests of the classic protocol. `ClassicGroup` describes them. */
+export interface ClassicCalls {
+  readonly members: {
+    readonly bytes: number
+    find(identity: Identity): { readonly declared: Declared } | undefined
+  }
+  isNew(identity: Identity): boolean
+  join(request: JoinRequest, nowMs: number, answer: (result: JoinResult) => void): void
+  sync(request: SyncRequest, nowMs: number, answer: (result: SyncResult) => void): void
+  heartbeat(claim: Claim, nowMs: number): GroupError
+  leave(identity: Identity, nowMs: number): GroupError
+  /** For a group of another type: its classic form, once it has only classic members and they are in one generation. */
+  asClassicGroup?(): SettledGroup | undefined
 }
 
 /** The state machine of a group, in any of Kafka's protocols. It has no clock. */
@@ -25,8 +51,10 @@ export interface CoordinatedGroup {
   readonly bytes: number
   /** When `tick` is due at the earliest. */
   readonly deadlineMs: number
+  /** Omitted if the group takes no members of the classic protocol. */
+  readonly classic?: ClassicCalls
   tick(nowMs: number): void
-  checkCommit(claim: Claim, nowMs: number, isTransactional: boolean): GroupError
+  checkCommit(claim: CommitClaim, nowMs: number, isTransactional: boolean): GroupError
   /** Whether a client may read the group's offsets. Default: all may. */
   checkFetch?(claim: Claim): GroupError
   /** Responds to all waiting requests, before the group is unloaded. */

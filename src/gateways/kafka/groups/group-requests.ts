@@ -16,6 +16,7 @@ export type GroupError =
   | 'COORDINATOR_LOAD_IN_PROGRESS'
   | 'COORDINATOR_NOT_AVAILABLE'
   | 'NOT_COORDINATOR'
+  | 'UNSUPPORTED_VERSION'
 
 /** A way to assign partitions, with what a member tells the leader for it. */
 export interface Protocol {
@@ -34,6 +35,14 @@ export interface Identity {
 export interface Claim extends Identity {
   /** Negative if the client is no member. */
   readonly generation: number
+}
+
+export interface CommitClaim extends Claim {
+  /** What it commits, by Kafka's names. Without them, the generation must be the present one. */
+  readonly topics?: readonly {
+    readonly name: string
+    readonly partitions: readonly { readonly partition: number }[]
+  }[]
 }
 
 /** What a member has declared when it last joined. */
@@ -84,6 +93,20 @@ export interface SyncResult {
   readonly protocolType: string | null
   readonly protocol: string | null
   readonly assignment: Buffer
+}
+
+/** A stable or empty group: all that is needed to continue it elsewhere. */
+export interface SettledGroup {
+  readonly generation: number
+  readonly protocolType: string
+  readonly protocol: string | null
+  /** Empty if the broker has assigned the partitions. The group then begins with a rebalance. */
+  readonly leaderId: string
+  readonly members: readonly {
+    readonly id: string
+    readonly declared: Declared
+    readonly assignment: Buffer
+  }[]
 }
 
 export const NO_BYTES: Buffer = Buffer.alloc(0)

@@ -34,6 +34,7 @@ export class LiveGroup<Group extends CoordinatedGroup = CoordinatedGroup> {
   readonly #type: GroupType
   readonly #onTick: (live: LiveGroup) => void
   #timer: Timer | undefined
+  #delayed: Timer | undefined
   #timerMs = Number.POSITIVE_INFINITY
 
   /** @param onTick must call `arm` or `end` */
@@ -69,11 +70,21 @@ export class LiveGroup<Group extends CoordinatedGroup = CoordinatedGroup> {
       this.parts.log.warn(fields, 'removed a Kafka member from its group, because it did not answer in time')
   }
 
-  /** Must be called before any member learns of a change. */
-  store(members: StoredMembers): void {
+  /** Calls back once after the delay, unless the group ends first. Calls in the meantime are ignored. */
+  later(delayMs: number, callback: () => void): void {
+    this.#delayed ??= this.parts.broker.host.clock.after(delayMs, () => {
+      this.#delayed = undefined
+      callback()
+    })
+  }
+
+  /**
+   * Must be called before any member learns of a change.
+   * @param type another one converts the group, which must then be opened again
+   */
+  store(members: StoredMembers, type: GroupType = this.#type): void {
     const { table } = this.parts.state.kafkaGroups
     const { expires, isAutoCreated = false } = table.get(this.name) ?? {}
-    const type = this.#type
     table.set(this.name, { ...(type !== 'classic' && { type }), ...members, isAutoCreated, expires })
   }
 
@@ -95,6 +106,7 @@ export class LiveGroup<Group extends CoordinatedGroup = CoordinatedGroup> {
   /** Leaves the table as it is. */
   end(): void {
     this.#timer?.cancel()
+    this.#delayed?.cancel()
     this.listed.clear()
     this.group.refuseWaiting?.('NOT_COORDINATOR', this.nowMs)
   }

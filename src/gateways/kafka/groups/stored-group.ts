@@ -2,8 +2,8 @@ import { array, bytes, int32, nullable, string, struct } from '../codec/schema.t
 import { WireReader } from '../codec/wire-reader.ts'
 import { WireWriter } from '../codec/wire-writer.ts'
 import type { StoredKafkaGroup } from '../state/kafka-groups.ts'
-import type { SettledGroup } from './classic-group.ts'
 import { subscribedTopics } from './consumer-protocol.ts'
+import type { SettledGroup } from './group-requests.ts'
 import type { StoredMembers } from './live-group.ts'
 
 /** The layout of `StoredKafkaGroup.members`, in Kafka's flexible encoding. It is part of the store's format. */

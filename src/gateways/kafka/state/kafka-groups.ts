@@ -55,12 +55,44 @@ export function readKafkaGroup(fields: JsonFields): StoredKafkaGroup {
   }
 }
 
+type Extension = Pick<StoredKafkaGroup, 'generation' | 'sessionMs' | 'members'>
+
+/** `+GROUP LENGTH GENERATION SESSION_MS TEXT`: appends to members of that length. */
+const EXTENSION = /^\+(\S+) (\d+) (\d+) (\d+) (.*)$/
+
+class GroupTable extends KeyedTable<StoredKafkaGroup> {
+  /** Appends to the members of a group, and writes only that to the journal. Requires the feature `consumer-protocol`. */
+  extend(group: string, { generation, members, sessionMs }: Extension): void {
+    const line = `+${group} ${this.get(group)?.members.length ?? 0} ${generation} ${sessionMs} ${members}`
+    this.replay(line)
+    this.onChange(line)
+  }
+
+  override replay(line: string): void {
+    const [, group, length, generation, sessionMs, text] = EXTENSION.exec(line) ?? []
+    if (group === undefined) {
+      super.replay(line)
+      return
+    }
+    const stored = this.get(group)
+    // the table's file can be newer than the line
+    if (stored?.members.length !== Number(length) || stored.generation > Number(generation)) return
+    const members = stored.members + text
+    this.entries.set(group, {
+      ...stored,
+      generation: Number(generation),
+      sessionMs: Number(sessionMs),
+      members,
+    })
+  }
+}
+
 /** The stored groups of Kafka clients. Their coordinator runs only with a Kafka port. */
 export class KafkaGroups implements GroupHolder {
   readonly protocol = 'Kafka'
   readonly scope = 'topic'
   /** By the name of the group. A group has its entry before it has a member. */
-  readonly table = new KeyedTable<StoredKafkaGroup>({
+  readonly table = new GroupTable({
     fileName: 'kafkaGroups.json',
     about: 'members and assignments of Kafka groups',
     journalKind: 'G',
