@@ -266,6 +266,7 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
     'TERN_RESOLVE_DISPUTES',
     'TERN_SET_KEEPER',
   ],
+  'test/e2e/kafka-cluster.test.ts': ['TERN_CALL_GROUP', 'TERN_RAISE_CATALOGUE_LEVEL'],
   'test/e2e/cross-groups.test.ts': ['TERN_POLL_FEEDS', 'TERN_STORE_COPIES'],
   'test/e2e/drain-group.test.ts': [
     'TERN_GET_DRAIN_OBSTACLES',

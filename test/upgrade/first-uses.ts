@@ -3,7 +3,7 @@ import kafkajs from 'kafkajs'
 import type { BrokerProcess } from '../harness/broker-process.ts'
 import { ManagementClient } from '../harness/management-client.ts'
 import { TestCli } from '../harness/test-cli.ts'
-import { clientOf } from './kafka-state.ts'
+import { clientOf, listedPorts } from './kafka-state.ts'
 
 const TOPIC = 'events'
 
@@ -13,6 +13,7 @@ export const LEVELS: Readonly<Record<string, number>> = {
   queues: 6,
   'host-users': 6,
   catalogue: 7,
+  'kafka-cluster': 8,
 }
 
 /** What first uses a feature. `hashed-users` and `separate-retries` have their own tests. */
@@ -33,7 +34,15 @@ export const FIRST_USES: Record<string, (broker: BrokerProcess) => Promise<unkno
     })
     await broker.restart({ settings: { amqpManagementPort: undefined } })
   },
-  catalogue: (broker) => new TestCli(broker).json('cluster', 'upgrade', '--keeper', 'group', '--yes'),
+  catalogue: async (broker) => {
+    await broker.restart({ settings: { kafkaListenPort: -1 } })
+    await foundCatalogue(broker)
+  },
+  'kafka-cluster': async (broker) => {
+    await foundCatalogue(broker)
+    // a new group serves Kafka clients when it has entered
+    await listedPorts(broker)
+  },
   'long-names': (broker) => new TestCli(broker).json('topic', 'create', 'x'.repeat(249)),
   'client-pull-quotas': (broker) =>
     new TestCli(broker).json('broker', 'set', 'quotas', 'pull client:* 1MiB/s'),
@@ -45,6 +54,10 @@ export const FIRST_USES: Record<string, (broker: BrokerProcess) => Promise<unkno
     const resources = [{ type: kafkajs.ConfigResourceTypes.TOPIC, name: TOPIC, configEntries }]
     await admin.alterConfigs({ resources, validateOnly: false }).finally(() => admin.disconnect())
   },
+}
+
+function foundCatalogue(broker: BrokerProcess): Promise<unknown> {
+  return new TestCli(broker).json('cluster', 'upgrade', '--keeper', 'group', '--yes')
 }
 
 /** A topic that the producer creates would use `whole-batches` too. */

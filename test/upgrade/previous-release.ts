@@ -4,38 +4,46 @@ import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-/** TernMQ 0.2.0. */
-const COMMIT = '01cccabd'
+const COMMITS = { '0.2.0': '01cccabd', '0.8.0': '4f8efb61' }
 
-/** A built checkout of the previous release. It is kept for later runs. */
-export const PREVIOUS_DIR = join(
-  process.env.XDG_CACHE_HOME ?? join(homedir(), '.cache'),
-  `ternmq-ci/releases/${COMMIT}-${process.version}`,
-)
+type Version = keyof typeof COMMITS
 
-export const PREVIOUS = join(PREVIOUS_DIR, 'dist/program/main.js')
+export const PREVIOUS_DIR = folderOf('0.2.0')
 
-/** Builds the previous release from the history of this repository, unless that was done before. */
-export function buildPrevious(): void {
-  if (existsSync(PREVIOUS)) return
-  mkdirSync(dirname(PREVIOUS_DIR), { recursive: true })
-  const dir = mkdtempSync(`${PREVIOUS_DIR}-`)
+export const PREVIOUS = programOf('0.2.0')
+
+/** A built checkout. It is kept for later runs. */
+function folderOf(version: Version): string {
+  const cache = process.env.XDG_CACHE_HOME ?? join(homedir(), '.cache')
+  return join(cache, `ternmq-ci/releases/${COMMITS[version]}-${process.version}`)
+}
+
+export function programOf(version: Version): string {
+  return join(folderOf(version), 'dist/program/main.js')
+}
+
+/** Builds a release from the history of this repository, unless that was done before. */
+export function buildPrevious(version: Version = '0.2.0'): void {
+  if (existsSync(programOf(version))) return
+  const folder = folderOf(version)
+  mkdirSync(dirname(folder), { recursive: true })
+  const dir = mkdtempSync(`${folder}-`)
   try {
-    execFileSync('tar', ['-x', '-C', dir], { input: archive() })
+    execFileSync('tar', ['-x', '-C', dir], { input: archive(COMMITS[version]) })
     // this also builds
     execFileSync('npm', ['ci', '--prefer-offline', '--no-audit', '--no-fund'], { cwd: dir, stdio: 'inherit' })
-    renameSync(dir, PREVIOUS_DIR)
+    renameSync(dir, folder)
   } finally {
     rmSync(dir, { recursive: true, force: true })
   }
 }
 
-function archive(): Buffer {
+function archive(commit: string): Buffer {
   const cwd = fileURLToPath(new URL('.', import.meta.resolve('ternmq/package.json')))
   try {
-    return execFileSync('git', ['archive', COMMIT], { cwd, maxBuffer: 1024 ** 3 })
+    return execFileSync('git', ['archive', commit], { cwd, maxBuffer: 1024 ** 3 })
   } catch (cause) {
-    throw new Error(`this clone lacks commit ${COMMIT}. If it is shallow, run: git fetch --unshallow`, {
+    throw new Error(`this clone lacks commit ${commit}. If it is shallow, run: git fetch --unshallow`, {
       cause,
     })
   }

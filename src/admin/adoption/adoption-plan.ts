@@ -24,6 +24,8 @@ export interface Step {
 /** How `cluster upgrade` brings the groups of one cluster into one catalogue. */
 export interface AdoptionPlan {
   readonly keeper: string
+  /** Undefined if the catalogue is new. */
+  readonly reader: CatalogueReader | undefined
   /** All that respond, including those that stay outside. */
   readonly groups: readonly string[]
   /** The keeper is first. Joined groups take part to complete an interrupted run. */
@@ -50,8 +52,8 @@ export async function planAdoption(
 ): Promise<AdoptionPlan | undefined> {
   const joined = joinedIn(census, wish.keeper)
   const chosen = [...census.leaders.values()].filter(({ status }) => wish.groups.has(status.group))
-  const present = (joined.find(({ isKeeper }) => isKeeper) ?? joined[0])?.status.keeper
-  const keeper = present ?? wish.keeper ?? (await bestKeeper(cluster, chosen))
+  const reader = joined.find(({ isKeeper }) => isKeeper) ?? joined[0]
+  const keeper = reader?.status.keeper ?? wish.keeper ?? (await bestKeeper(cluster, chosen))
   if (keeper === undefined) return undefined
   const steps = chosen
     .map((leader) => ({ leader, action: actionOf(leader, keeper, joined) }))
@@ -74,6 +76,7 @@ export async function planAdoption(
   ]
   return {
     keeper,
+    reader,
     groups: [...census.leaders.keys(), ...census.foreign],
     steps: steps.filter((step) => isNew(step) || (isKeeperReady && !failures.has(step.leader))),
     differences: differencesOf(inventories),

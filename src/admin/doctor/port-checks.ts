@@ -69,7 +69,8 @@ export function checkPortCoverage(
       hasPort: broker.info.has(checks.addressKey),
       hasClients: clientCountsOf(broker.info).some(({ protocol }) => protocol === name),
     }))
-    for (const { finding, todo, what } of checks.checkCoverage(checked)) report(what, finding, todo)
+    for (const { finding, isHint, todo, what } of checks.checkCoverage(checked))
+      report(what, finding, todo, isHint ? 'skipped' : undefined)
   }
 }
 

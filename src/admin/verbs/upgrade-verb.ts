@@ -3,6 +3,7 @@ import { ClientError } from '../../client/client-error.ts'
 import type { Adoption } from '../../protocol/body/topic-retention.ts'
 import { type AdoptionPlan, adoptGroup, isNew, planAdoption, type Step } from '../adoption/adoption-plan.ts'
 import { censusOf } from '../adoption/census.ts'
+import { type LevelPlan, planLevel, raiseLevel } from '../adoption/level-plan.ts'
 import type { BrokerAddress } from '../cluster/cluster.ts'
 import { expectOption, missingBrokers } from '../cluster/expected-brokers.ts'
 import { unregisteredMembers } from '../cluster/refused-brokers.ts'
@@ -36,6 +37,7 @@ interface Plans {
   readonly levels: readonly UpgradePlan[]
   /** At most one per cluster. */
   readonly catalogues: readonly AdoptionPlan[]
+  readonly catalogueLevels: readonly LevelPlan[]
   readonly obstacles: readonly string[]
 }
 
@@ -47,7 +49,7 @@ const upgrade = verb('cluster', 'upgrade', {
   isLossless: true,
   effect: () => NO_WAY_BACK,
   async question(context, input) {
-    const { catalogues, levels } = await plansOf(context, input)
+    const { catalogueLevels, catalogues, levels } = await plansOf(context, input)
     const first = (lines: string[], more: string): string[] =>
       lines.length > QUESTION_LINES
         ? [...lines.slice(0, QUESTION_LINES), `${more}: --dry-run lists all.`]
@@ -55,12 +57,13 @@ const upgrade = verb('cluster', 'upgrade', {
     return [
       ...first(adoptionLines(levels), 'More topics change'),
       ...first(catalogues.flatMap(catalogueLines), 'More differs'),
+      ...catalogueLevels.flatMap(({ notes }) => notes),
       NO_WAY_BACK,
     ].join(' ')
   },
   async run(context, input) {
     const plans = await plansOf(context, input)
-    const { catalogues, levels, obstacles } = plans
+    const { catalogueLevels, catalogues, levels, obstacles } = plans
     const rows = new Map(levels.map((plan) => [plan.brokerName, rowOf(plan, catalogues)]))
     const result = (note: readonly string[], failure?: string): Output => ({
       ...table([...rows.values()], undefined, note),
@@ -68,8 +71,13 @@ const upgrade = verb('cluster', 'upgrade', {
     })
     if (obstacles.length > 0)
       return result(obstacles, 'Nothing was changed, because not all groups are ready.')
-    const changes = [...adoptionLines(levels), ...catalogues.flatMap(catalogueLines)]
-    const hasWork = [...rows.values()].some(({ state }) => state === 'ready')
+    const changes = [
+      ...adoptionLines(levels),
+      ...catalogues.flatMap(catalogueLines),
+      ...catalogueLevels.flatMap(({ notes }) => notes),
+    ]
+    const hasWork =
+      [...rows.values()].some(({ state }) => state === 'ready') || catalogueLevels.some(({ raise }) => raise)
     const failure = input.dryRun ? undefined : await execute(context, plans, rows)
     if (failure !== undefined) return result(['It is safe to repeat the command.'], failure)
     if (!hasWork) return result([...changes, 'There is nothing to upgrade.'])
@@ -95,14 +103,15 @@ async function plansOf(context: VerbContext, input: Input): Promise<Plans> {
     )
   const withCatalogue = new Set(catalogues.flatMap(({ groups }) => groups))
   const levels = await planUpgrades(context, brokers, { ignoresAbsent: input.ignoreAbsent, withCatalogue })
-  const ofCatalogues = catalogues.flatMap(({ obstacles }) => obstacles)
+  const catalogueLevels = await Promise.all(catalogues.map((plan) => planLevel(cluster, plan, levels)))
+  const ofCatalogues = [...catalogues, ...catalogueLevels].flatMap(({ obstacles }) => obstacles)
   const obstacles = [
     ...missingBrokers(registered, input.expect ?? ''),
     ...levels.flatMap((plan) => plan.obstacles.map((obstacle) => `${plan.brokerName}: ${obstacle}`)),
     ...ofCatalogues,
     ...(ofCatalogues.length > 0 ? ['To upgrade without the catalogue, add --levels-only.'] : []),
   ]
-  return { levels, catalogues, obstacles }
+  return { levels, catalogues, catalogueLevels, obstacles }
 }
 
 async function cataloguePlans(
@@ -123,12 +132,12 @@ async function cataloguePlans(
 }
 
 /**
- * Raises all levels first, and notes each result in its row.
+ * Raises the levels of the groups first and those of the catalogues last, and notes each result in its row.
  * @returns the first failure
  */
 async function execute(
   context: VerbContext,
-  { catalogues, levels }: Plans,
+  { catalogueLevels, catalogues, levels }: Plans,
   rows: Map<string, Row>,
 ): Promise<string | undefined> {
   const tasks = [
@@ -148,6 +157,11 @@ async function execute(
         }
         return { group, run: () => adoptGroup(context, plan, step), cells }
       }),
+    ),
+    ...catalogueLevels.flatMap((plan) =>
+      plan.raise
+        ? { group: plan.raise.leader.status.group, run: () => raiseLevel(plan), cells: { state: 'upgraded' } }
+        : [],
     ),
   ]
   for (const [index, { cells, group, run }] of tasks.entries()) {

@@ -91,7 +91,7 @@ export class GroupMembership {
     }
     this.#isEntering = false
     const { clusterId, isMember, number } = state.peers
-    if (isMember) log.info({ clusterId, number }, 'entered the Kafka cluster')
+    if (isMember) broker.host.log.info({ clusterId, number }, 'entered the Kafka cluster')
   }
 
   async #forgetRemoved(): Promise<void> {

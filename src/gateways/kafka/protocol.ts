@@ -13,7 +13,7 @@ const settings = {
   kafkaListenPort: integer(
     -1,
     { min: -1, max: 65_535 },
-    'port of the broker for Kafka clients, usually 9092. 0: any free port. -1: none',
+    'port of the broker for Kafka clients, usually 9092. Shards and replicas count on from it. 0: any free port. -1: none',
   ),
   kafkaExpireExistingGroups: dynamic(
     flag(
@@ -81,7 +81,7 @@ const settings = {
   ),
 }
 
-/** Kafka's protocol. Its clients use one broker name, and ask any broker of that name for the leader. */
+/** Kafka's protocol. Its clients ask any broker for the leaders and coordinators. */
 export const kafka: Protocol<typeof settings> = {
   name: 'kafka',
   title: 'Kafka',

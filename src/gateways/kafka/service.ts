@@ -7,13 +7,14 @@ import {
   KAFKA_ADDRESS_INFO,
   KAFKA_MARKS_INFO,
   KAFKA_REFUSED_INFO,
+  KAFKA_USE_INFO,
   KAFKA_WARNING_INFO,
 } from '../../protocol/model/port-facts.ts'
 import { KAFKA_CALL, refuseAsFollower } from '../../protocol/peer/kafka-calls.ts'
 import type { GatewayFactory } from '../contract/gateway.ts'
 import type { Service, ServiceContext } from '../contract/service.ts'
 import type { CallNotes } from './call-notes.ts'
-import type { GroupMembership } from './group-membership.ts'
+import type * as GatewayCode from './gateway-code.ts'
 import type { KafkaSettings } from './kafka-parts.ts'
 import { kafkaMetrics } from './metrics.ts'
 import { cappedText } from './min-insync.ts'
@@ -27,7 +28,7 @@ export class KafkaService implements Service {
   notes: CallNotes | undefined
   readonly #context: ServiceContext<KafkaSettings>
   #broker: Broker | undefined
-  #membershipClass: typeof GroupMembership | undefined
+  #code: typeof GatewayCode | undefined
   #updateMembership = (): void => undefined
 
   constructor(context: ServiceContext<KafkaSettings>) {
@@ -39,11 +40,11 @@ export class KafkaService implements Service {
   }
 
   async load(): Promise<GatewayFactory> {
-    const { CallNotes, ClusterGateway, GroupMembership, NodeHistory } = await import('./gateway-code.ts')
+    this.#code = await import('./gateway-code.ts')
+    const { CallNotes, ClusterGateway, NodeHistory } = this.#code
     const { host, management, port, settings } = this.#context
     const [watcher, history] = [new CallNotes(host.clock), new NodeHistory()]
     this.notes = watcher
-    this.#membershipClass = GroupMembership
     return (context) => {
       this.#updateMembership()
       return new ClusterGateway(context, {
@@ -68,15 +69,14 @@ export class KafkaService implements Service {
   /** A member without the port loads the code too, because other groups need its part of their transactions. */
   #followCatalogue(broker: Broker, cluster: Cluster): void {
     const { host, port, settings } = this.#context
-    let membership: GroupMembership | undefined
+    let membership: GatewayCode.GroupMembership | undefined
     const load = async (): Promise<void> => {
-      const { GroupMembership } = await import('./gateway-code.ts')
-      this.#membershipClass = GroupMembership
+      this.#code = await import('./gateway-code.ts')
       update()
     }
     const update = (): void => {
       if (!broker.catalogue.isJoined) return
-      if (this.#membershipClass) membership ??= new this.#membershipClass(broker, { cluster, port, settings })
+      if (this.#code) membership ??= new this.#code.GroupMembership(broker, { cluster, port, settings })
       else if (broker.feature(kafkaState).peers.isMember)
         load().catch((error) =>
           host.log.error({ error: messageOf(error) }, 'could not load the code for Kafka'),
@@ -89,13 +89,15 @@ export class KafkaService implements Service {
   }
 
   facts(): Record<string, string> {
-    if (!this.notes || !this.#context.port.isServed) return {}
+    const broker = this.#broker
+    const use =
+      broker && this.#code?.useOf({ broker, state: broker.feature(kafkaState) }, this.connectionCount > 0)
+    if (!this.notes || !this.#context.port.isServed) return use === 'member' ? { [KAFKA_USE_INFO]: use } : {}
     const warning =
-      this.#broker &&
-      [cappedText(this.#broker, this.#context.settings), unhonouredText(this.#broker)]
-        .filter(Boolean)
-        .join('. ')
+      broker &&
+      [cappedText(broker, this.#context.settings), unhonouredText(broker)].filter(Boolean).join('. ')
     return {
+      ...(use && { [KAFKA_USE_INFO]: use }),
       ...(warning && { [KAFKA_WARNING_INFO]: warning }),
       [KAFKA_ADDRESS_INFO]: this.#context.port.address,
       [KAFKA_MARKS_INFO]: this.notes.marks.text,

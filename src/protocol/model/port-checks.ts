@@ -46,7 +46,10 @@ export function replicasWithoutPort(
 /** Sends a request to the broker, and returns the body of its response. */
 type AskBroker = (code: number, fields?: Readonly<Record<string, string>>) => Promise<Buffer>
 
-interface CheckedBroker {
+export interface CheckedBroker {
+  readonly cluster: string
+  /** Its runtime information. */
+  readonly info: ReadonlyMap<string, string>
   readonly brokerName: string
   readonly address: string
   readonly isMaster: boolean
@@ -55,7 +58,9 @@ interface CheckedBroker {
   readonly hasClients: boolean
 }
 
-interface Problem {
+export interface Problem {
+  /** Whether it can be intended, so that the command succeeds. */
+  readonly isHint?: boolean
   readonly what: string
   readonly finding: string
   readonly todo: string

@@ -8,6 +8,7 @@ import {
   KAFKA_GROUPS_MAX,
   KAFKA_MEMBERSHIP,
 } from '../../../protocol/catalogue/kafka-cluster.ts'
+import type { KafkaUse } from '../../../protocol/model/port-facts.ts'
 import type { LeaderParts } from '../kafka-parts.ts'
 
 /** How long the others leave the number 0 to the keeper, or to the group that an upgrade has named. It may have no port. */
@@ -32,6 +33,14 @@ export function hasServedAlone({ state }: Parts): boolean {
   return [kafkaGroups.table, producerTransactions, topicForms.table, usedTopics.table].some(
     ({ all }) => all.size > 0,
   )
+}
+
+export function useOf(parts: Parts, hasClients: boolean): KafkaUse {
+  const { peers, producerTransactions } = parts.state
+  if (peers.isMember) return 'member'
+  if (hasClients || [...producerTransactions.all.values()].some(({ status }) => status === 'open'))
+    return 'busy'
+  return hasServedAlone(parts) ? 'used' : 'new'
 }
 
 /** The cluster id of a group outside a Kafka cluster. */
