@@ -1,4 +1,5 @@
 import { MqError } from '../../base/errors.ts'
+import type { Place } from '../../protocol/catalogue/partition-map.ts'
 import type { Dialect, StoredMessage } from '../../protocol/model/dialect.ts'
 import { type Option, text } from '../option.ts'
 import type { Dialects } from './dialects.ts'
@@ -12,6 +13,14 @@ export const partitionerOption: Option<string | undefined> = text(
 export interface QueueRange {
   readonly count: number
   readonly isOneBroker: boolean
+  /** For a topic whose partitions are on several brokers. */
+  readonly partitions?: PartitionRange | undefined
+}
+
+interface PartitionRange {
+  readonly places: readonly Place[]
+  /** Undefined if the message cannot go there. */
+  indexOf(place: Place): number | undefined
 }
 
 /** Chooses the queue that a producer would choose, so that a tool does not spread a key over several queues. */
@@ -47,11 +56,24 @@ export class Partitioning {
     for (const dialect of this.#candidates) {
       const hash = dialect.partitioner?.hashOf(message)
       if (hash === undefined || !(await this.#isServed(dialect))) continue
-      const { count, isOneBroker } = await rangeOf()
-      if (count > 0 && (isOneBroker || this.isChosen || !dialect.needsOneBroker))
-        return dialect.partitioner?.queueOf(hash, count)
+      const index = this.#indexIn(await rangeOf(), dialect, hash)
+      if (index !== undefined) return index
     }
     return undefined
+  }
+
+  #indexIn(
+    { count, isOneBroker, partitions }: QueueRange,
+    { needsOneBroker, partitioner }: Dialect,
+    hash: number,
+  ): number | undefined {
+    if (needsOneBroker && partitions) {
+      const place = partitions.places[partitioner?.queueOf(hash, partitions.places.length) ?? -1]
+      return place && partitions.indexOf(place)
+    }
+    return count > 0 && (isOneBroker || this.isChosen || !needsOneBroker)
+      ? partitioner?.queueOf(hash, count)
+      : undefined
   }
 
   /** If no broker has responded, the key decides: that harms no consumer. */

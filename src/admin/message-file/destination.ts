@@ -1,10 +1,13 @@
 import { ClientError } from '../../client/client-error.ts'
 import { NEW_TOPIC_QUEUES } from '../../client/cluster/topic-route.ts'
 import type { Message, Producer } from '../../client/index.ts'
+import type { Place } from '../../protocol/catalogue/partition-map.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
-import type { Partitioning } from '../dialects/partitioning.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import type { Partitioning, QueueRange } from '../dialects/partitioning.ts'
+import { spreadPartitionsOf } from '../topics/topic-partitions.ts'
 
 /** The producer of `message send`, and the queues for its messages. */
 export class Destination {
@@ -12,9 +15,17 @@ export class Destination {
   /** Those that `--broker` and `--queue` leave. Undefined: all. */
   readonly queues: readonly MessageQueue[] | undefined
   readonly #partitioning: Partitioning
+  readonly #cluster: Cluster
+  #range: Promise<QueueRange> | undefined
   #loaded: readonly MessageQueue[] | undefined
 
-  constructor(producer: Producer, partitioning: Partitioning, queues?: readonly MessageQueue[]) {
+  constructor(
+    cluster: Cluster,
+    producer: Producer,
+    partitioning: Partitioning,
+    queues?: readonly MessageQueue[],
+  ) {
+    this.#cluster = cluster
     this.producer = producer
     this.queues = queues
     this.#partitioning = partitioning
@@ -30,15 +41,31 @@ export class Destination {
     const properties = new Map(Object.entries(own ?? {}))
     if (keys?.length) properties.set(PropertyName.KEYS, [keys].flat().join(' '))
     if (hashKey !== undefined) properties.set(PropertyName.SHARDING_KEY, hashKey)
-    const index = await this.#partitioning.indexOf(
-      { properties, body: () => Buffer.from(body) },
-      async () => {
-        this.#loaded ??= await this.#load(topic)
-        const queues = this.#loaded
-        return { count: queues.length, isOneBroker: queues[0]?.brokerName === queues.at(-1)?.brokerName }
-      },
-    )
+    const index = await this.#partitioning.indexOf({ properties, body: () => Buffer.from(body) }, () => {
+      this.#range ??= this.#rangeOf(topic)
+      return this.#range
+    })
     return index === undefined ? undefined : this.#loaded?.[index]
+  }
+
+  async #rangeOf(topic: string): Promise<QueueRange> {
+    this.#loaded ??= await this.#load(topic)
+    const queues = this.#loaded
+    const range = { count: queues.length, isOneBroker: queues[0]?.brokerName === queues.at(-1)?.brokerName }
+    const spread = this.queues ? undefined : await spreadPartitionsOf(this.#cluster, topic)
+    if (!spread) return range
+    const indexes = new Map(
+      queues.map(({ brokerName, queueId }, index) => [`${queueId} ${brokerName}`, index]),
+    )
+    const indexOf = ({ group, queueId }: Place): number | undefined => {
+      const index = indexes.get(`${queueId} ${group}`)
+      if (index !== undefined || !spread.isPinned) return index
+      throw new ClientError(
+        'notFound',
+        `the key belongs to queue ${queueId} of ${group}, which takes no messages now. To use any queue, add --partitioner rocketmq`,
+      )
+    }
+    return { ...range, partitions: { places: spread.map.places, indexOf } }
   }
 
   /** For a topic that the first send creates, the queues that it will get. */

@@ -1,5 +1,6 @@
 import { messageOf } from '../../base/errors.ts'
 import { ClientError, clientErrorOf } from '../../client/client-error.ts'
+import type { Place } from '../../protocol/catalogue/partition-map.ts'
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { dlqTopicOf } from '../../protocol/model/names.ts'
@@ -10,6 +11,7 @@ import { statusAt, statusIfSupported } from '../cluster/refused-brokers.ts'
 import { hasKey, storedOf } from '../dialects/message-content.ts'
 import type { Partitioning, QueueRange } from '../dialects/partitioning.ts'
 import { type QueueReader, readersIfThere } from '../queues/queue-reader.ts'
+import { spreadPartitionsOf } from '../topics/topic-partitions.ts'
 import type { VerbContext } from '../verb.ts'
 import { RedrivenCopies, type RedriveTarget, targetTopicOf } from './redriven-copies.ts'
 import { idOf, Pace, placesOf, resend } from './resend.ts'
@@ -206,7 +208,7 @@ class Redrive implements RedriveResult {
         this.#count(message, this.#sent.has(message) ? 'redriven' : 'skipped')
       }),
     )
-    const queueIds = target === 'retry' ? undefined : await this.#chooseQueues()
+    const queueIds = target === 'retry' ? undefined : await this.#chooseQueues(address)
     const due = [...this.#open]
     if (due.length === 0 || signal.aborted) return
     await this.#pace.step(due.length)
@@ -229,29 +231,38 @@ class Redrive implements RedriveResult {
   }
 
   /** The queues of the open dead letters in their first topics. They are chosen before the sends, which must stay in order. */
-  async #chooseQueues(): Promise<Map<MessageExt, number | undefined>> {
+  async #chooseQueues(address: string): Promise<Map<MessageExt, number | undefined>> {
     const queueIds = new Map<MessageExt, number | undefined>()
     for (const message of [...this.#open])
       await this.#attempt(message, async (topic) => {
         queueIds.set(
           message,
-          await this.#rules.partitioning.indexOf(storedOf(message), () => this.#rangeOf(topic)),
+          await this.#rules.partitioning.indexOf(storedOf(message), () => this.#rangeOf(topic, address)),
         )
       })
     return queueIds
   }
 
-  /** A copy stays on its broker. So there is no choice in a topic that is on several, or on none yet. */
-  async #rangeOf(topic: string): Promise<QueueRange> {
-    const known = this.#ranges.get(topic)
+  /** A copy stays on its broker. So in a topic that is on several, only a partition of that broker can be chosen. */
+  async #rangeOf(topic: string, address: string): Promise<QueueRange> {
+    const key = `${address} ${topic}`
+    const known = this.#ranges.get(key)
     if (known) return known
     const route = await this.#context.cluster.client.admin.route(topic).catch((error: unknown) => {
       if (error instanceof ClientError && error.code === 'topicNotExist') return undefined
       throw error
     })
     const [only, second] = route?.queueDatas ?? []
-    const range = { count: only && !second ? only.writeQueueNums : 0, isOneBroker: true }
-    if (route) this.#ranges.set(topic, range)
+    const own = route?.brokerDatas.find(({ brokerAddrs }) => [...brokerAddrs.values()].includes(address))
+    const places = route && (await spreadPartitionsOf(this.#context.cluster, topic))?.map.places
+    const indexOf = ({ group, queueId }: Place): number | undefined =>
+      group === own?.brokerName ? queueId : undefined
+    const range = {
+      count: only && !second ? only.writeQueueNums : 0,
+      isOneBroker: true,
+      partitions: places && { places, indexOf },
+    }
+    if (route) this.#ranges.set(key, range)
     return range
   }
 

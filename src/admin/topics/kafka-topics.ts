@@ -1,6 +1,7 @@
 import type { BrokerAddress, BrokerChoice } from '../cluster/cluster.ts'
 import { sharedQueuesAt } from '../cluster/scoped-cluster.ts'
 import type { VerbContext } from '../verb.ts'
+import { partitionsAt } from './topic-partitions.ts'
 
 /** Where a topic is created or changed. */
 interface Places {
@@ -28,6 +29,8 @@ export async function mastersForTopic(
   if (!dialect) return { masters, notes: [] }
   const shared = await sharedQueuesAt(cluster, only.address, topic)
   if (shared && shared.length > 1) return { masters, notes: [] }
+  const reached = shared && (await partitionsAt(cluster, only.address, topic))?.groups
+  if (masters.every(({ brokerName }) => reached?.includes(brokerName))) return { masters, notes: [] }
   if (input.spread || (!shared && input.cluster !== undefined))
     return {
       masters,

@@ -8,6 +8,7 @@ import { topicAt } from '../cluster/broker-tables.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { propertyPairs } from '../message-file/message-fields.ts'
 import { JsonOnly, type Row, type VerbContext } from '../verb.ts'
+import { partitionsAt } from './topic-partitions.ts'
 
 /** A new value for a setting of a protocol. An empty one restores the default. */
 interface SettingChange {
@@ -141,12 +142,17 @@ export async function changeSettings(
 }
 
 /** Warns if the name or the settings of a topic are those of a protocol whose clients cannot use it on these brokers. */
-export function warnIfSpread(
-  { spelling, warn }: VerbContext,
+export async function warnIfSpread(
+  { cluster, spelling, warn }: VerbContext,
   { changes, topic }: { readonly topic: string; readonly changes: readonly SettingChange[] },
   brokers: readonly object[],
-): void {
+  address: string | undefined,
+): Promise<void> {
   const dialect = changes[0]?.dialect ?? spelling.dialectOf('topic', spelling.known(topic))
-  if (dialect?.needsOneBroker && brokers.length > 1)
+  if (
+    dialect?.needsOneBroker &&
+    brokers.length > 1 &&
+    !(address && (await partitionsAt(cluster, address, topic)))
+  )
     warn(`${dialect.title} clients cannot use a topic that is on several brokers. Create it with --broker.`)
 }

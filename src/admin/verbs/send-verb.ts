@@ -165,7 +165,8 @@ async function destinationOf({ cluster, dialects }: VerbContext, input: Input): 
   const partitioning = new Partitioning(dialects, input.partitioner)
   const { queue, topic } = input
   const producer = cluster.client.producer({ group: 'ternmq-cli' })
-  if (queue === undefined && input.broker === undefined) return new Destination(producer, partitioning)
+  if (queue === undefined && input.broker === undefined)
+    return new Destination(cluster, producer, partitioning)
   const named = input.broker
   const isAsGiven = named === undefined || isLogicalQueue({ brokerName: named })
   const broker = isAsGiven ? named : await nameOfMaster(cluster, named)
@@ -177,7 +178,7 @@ async function destinationOf({ cluster, dialects }: VerbContext, input: Input): 
       (broker === undefined || [nameOf?.(each), each.brokerName].includes(broker)),
   )
   if (queues.length > 0)
-    return new Destination(producer, partitioning, queue === undefined ? queues : queues.slice(0, 1))
+    return new Destination(cluster, producer, partitioning, queue === undefined ? queues : queues.slice(0, 1))
   const what = queue === undefined ? 'writable queue' : `queue ${queue}`
   throw new ClientError(
     'notFound',

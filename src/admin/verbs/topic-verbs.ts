@@ -44,6 +44,7 @@ import {
 import { retentionConfig, retentionOptions } from '../topics/retention-options.ts'
 import { refuseStaticQueues } from '../topics/static-mappings.ts'
 import { leftoversOf, partOf, routeOf } from '../topics/topic-part.ts'
+import { partitionsAt } from '../topics/topic-partitions.ts'
 import {
   changeSettings,
   settingChanges,
@@ -126,7 +127,7 @@ const create = verb('topic', 'create', {
     }
     const places = cluster.changed(masters)
     warnOfNotes(context, changes)
-    warnIfSpread(context, { topic, changes }, places)
+    await warnIfSpread(context, { topic, changes }, places, masters[0]?.address)
     if (input.order === 'true') await putQueueList(cluster, topic, ordered)
     else pushAll(notes, await keepQueueLists(cluster, ordered))
     const text = [`${isNew ? 'Created' : 'Changed'} topic ${topic} on ${namesOf(places)}.`, ...notes]
@@ -369,11 +370,13 @@ const status = verb('topic', 'status', {
       await cluster.readableOf(topic),
       async ({ address }) => {
         const { body } = await cluster.broker(address, RequestCode.GET_TOPIC_STATS_INFO, { topic })
+        const map = (await partitionsAt(cluster, address, topic))?.map
         return Array.from(decodeTopicStats(body).offsetTable, ([{ brokerName, queueId }, offsets]): Row => {
           const { minOffset, maxOffset, lastUpdateTimestamp } = offsets
           return {
             broker: brokerName,
             queue: queueId,
+            ...(map && map.groups.length > 1 && { partition: map.partitionOf(brokerName, queueId) }),
             minOffset,
             maxOffset,
             messages: maxOffset - minOffset,

@@ -43,6 +43,8 @@ export class Definitions {
   pinnedTopics: () => Promise<string[]> = async () => []
   /** What users call those clients. */
   pinningClients = 'clients'
+  /** The groups that are one cluster to them. */
+  pinningGroups: () => readonly string[] = () => []
   readonly #broker: Broker
   #shared: SharedDefinitions | undefined
 

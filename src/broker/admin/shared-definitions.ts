@@ -1,5 +1,5 @@
 import type { Pin } from '../../protocol/catalogue/pins.ts'
-import type { Share } from '../../protocol/catalogue/topics.ts'
+import type { PartitionRun, Share } from '../../protocol/catalogue/topics.ts'
 import type { ChangeScope } from '../../protocol/model/change-scope.ts'
 import type { Layout } from '../../protocol/model/layout.ts'
 import type { SubscriptionGroupConfig } from '../../protocol/model/subscription-group-config.ts'
@@ -33,6 +33,14 @@ export interface GroupEdit {
 /** The broker names to which a change applies, running or not. */
 export type ChangedGroups = readonly string[]
 
+/** What tools learn of a topic that `pinningClients` can use. */
+export interface SharedPartitions {
+  readonly runs: readonly PartitionRun[]
+  /** See `pinningGroups`. */
+  readonly groups: readonly string[]
+  readonly isPinned: boolean
+}
+
 /** The topics and consumer groups of a catalogue. Only brokers that join one load the code, from `cluster/topics`. */
 export interface SharedDefinitions {
   readonly view: {
@@ -41,6 +49,7 @@ export interface SharedDefinitions {
     /** With this group's queues, or else those of the first one. Undefined without an entry that applies here. */
     stateOf(name: string): TopicState | undefined
     sharesOf(name: string): readonly Share[] | undefined
+    partitionsOf(name: string): SharedPartitions | undefined
     /** Whether a client has created the topic within this time, by using it. */
     isNew(name: string, withinMs: number): boolean
     /** This broker's topics, and those of the other groups. */

@@ -1,9 +1,12 @@
 import { WorkSlices } from '../../base/work-slices.ts'
+import type { SharedPartitions } from '../../broker/admin/shared-definitions.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { PagedTable } from '../../broker/metadata/metadata-page.ts'
 import { idOf } from '../../broker/metadata/topic-ids.ts'
 import type { TopicState } from '../../broker/retention/topic-retention.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
+import { runsOf } from '../../protocol/catalogue/partition-map.ts'
+import { pinOf } from '../../protocol/catalogue/pins.ts'
 import {
   DELETED_SHARES,
   type Share,
@@ -14,6 +17,7 @@ import {
 import { DOCTOR_TOPIC } from '../../protocol/model/change-scope.ts'
 import { groupOfTopic, isPrivateTopic, PUBLIC_STREAM_PREFIX } from '../../protocol/model/names.ts'
 import type { TopicConfig } from '../../protocol/model/topic-config.ts'
+import { numbered } from './numbering.ts'
 import { settingsOf, shareFor, topicAt } from './topic-entries.ts'
 
 /** How long a table is kept for the requests of its further pages. */
@@ -64,6 +68,14 @@ export class TopicView {
 
   sharesOf(name: string): readonly Share[] | undefined {
     return this.#entryOf(name)?.shares
+  }
+
+  partitionsOf(name: string): SharedPartitions | undefined {
+    const { catalogue, definitions } = this.#broker
+    const [entry, groups] = [this.#entryOf(name), definitions.pinningGroups()]
+    if (!entry?.shares.every(({ group }) => groups.includes(group))) return undefined
+    const isPinned = pinOf(catalogue, name, entry) !== undefined
+    return { runs: runsOf(numbered(entry, entry, isPinned)), groups, isPinned }
   }
 
   isNew(name: string, withinMs: number): boolean {

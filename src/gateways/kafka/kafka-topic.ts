@@ -1,6 +1,7 @@
 import type { Broker } from '../../broker/broker.ts'
 import { idOf } from '../../broker/metadata/topic-ids.ts'
 import type { Topic } from '../../broker/metadata/topic-table.ts'
+import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import {
   hasQueue,
   PartitionMap,
@@ -12,6 +13,7 @@ import {
   DELETED_SHARES,
   idOfShare,
   type Share,
+  STREAM_TOPICS,
   shareKey,
   shareOf,
   TOPICS,
@@ -101,6 +103,8 @@ export function idOfEntry(entry: TopicEntry): string {
   return idOfShare(entry, entry.shares[0] as Share)
 }
 
+export const TOPIC_KINDS: readonly string[] = [TOPICS.name, STREAM_TOPICS.name]
+
 const SNAPSHOTS = new WeakMap<Topic | TopicEntry, KafkaTopic>()
 
 /** Returns a topic by its stored name. Requests of clients use `findTopic`, which also refuses topics. */
@@ -109,7 +113,9 @@ export function topicOf(
   stored: string,
 ): KafkaTopic | undefined {
   const topic = topics.get(stored)
-  const entry = catalogue.isJoined ? catalogue.get(TOPICS, stored) : undefined
+  const entry = catalogue.isJoined
+    ? (catalogue.get(TOPICS, stored) ?? (topic ? undefined : foreignStreamOf(catalogue, stored)))
+    : undefined
   const key = topic ?? entry
   if (!key) return undefined
   const known = SNAPSHOTS.get(key)
@@ -128,9 +134,16 @@ export function topicOf(
 /** The stored names of the topics at all groups, also of those that Kafka clients cannot use. */
 export function topicNamesOf({ catalogue, topics }: Pick<Broker, 'catalogue' | 'topics'>): string[] {
   const names = topics.all().map(({ name }) => name)
-  for (const { key, text } of catalogue.table.log.entriesOf(TOPICS.name))
-    if (text !== undefined && !topics.get(key)) names.push(key)
+  for (const kind of TOPIC_KINDS)
+    for (const { key, text } of catalogue.table.log.entriesOf(kind))
+      if (text !== undefined && !topics.get(key)) names.push(key)
   return names
+}
+
+function foreignStreamOf(catalogue: Broker['catalogue'], stored: string): TopicEntry | undefined {
+  const entry = catalogue.get(STREAM_TOPICS, stored)
+  const group = entry?.shares[0]?.group ?? catalogue.group
+  return group !== catalogue.group && catalogue.get(GROUPS, group) ? entry : undefined
 }
 
 function queueCountOf(topic: Topic | undefined): number {

@@ -4,7 +4,7 @@ import { type EntryLog, valueIn } from '../../protocol/catalogue/entry-log.ts'
 import { TOPICS } from '../../protocol/catalogue/topics.ts'
 import { uuid } from './codec/schema.ts'
 import type { GatewayParts } from './kafka-parts.ts'
-import { idOfEntry, type KafkaTopic, topicOf } from './kafka-topic.ts'
+import { idOfEntry, type KafkaTopic, TOPIC_KINDS, topicOf } from './kafka-topic.ts'
 import { kafkaTopicOf } from './names.ts'
 import { isVisible } from './partitions.ts'
 
@@ -71,7 +71,7 @@ class SharedIds {
   /** @returns whether more pages follow */
   readPage(): boolean {
     if (this.#revision >= this.#log.position.revision) return false
-    const { entries, position } = this.#log.pageAfter(this.#revision, [TOPICS.name])
+    const { entries, position } = this.#log.pageAfter(this.#revision, TOPIC_KINDS)
     for (const written of entries) {
       const [name, entry] = [written.key, valueIn(TOPICS, written)]
       this.#names.delete(this.#ids.get(name) ?? '')

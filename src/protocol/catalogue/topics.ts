@@ -50,6 +50,9 @@ export const TOPICS: Kind<TopicEntry> = {
   }),
 }
 
+/** Describes the topics of streams to the other groups. Only the group of the stream writes one, and none applies it. */
+export const STREAM_TOPICS: Kind<TopicEntry> = { name: 'stream-topic', read: TOPICS.read }
+
 /**
  * Has only tombstones, by `shareKey`. Each lets one group delete the messages of one id. A new topic of that name has
  * another key, so a group that was down still finds the deletion.
@@ -85,6 +88,6 @@ function readShare(fields: JsonFields): Share {
   }
 }
 
-function readRun(fields: JsonFields): PartitionRun {
+export function readRun(fields: JsonFields): PartitionRun {
   return { group: fields.text('group'), firstQueue: fields.int32('firstQueue'), count: fields.int32('count') }
 }

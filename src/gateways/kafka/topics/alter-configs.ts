@@ -20,7 +20,7 @@ import { changeGroupConfigs } from '../groups/group-configs.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { type ErrorFields, Refusal } from '../refusal.ts'
 import { ResourceType } from './describe-configs.ts'
-import { requireRight, requireTopic, resultsOf } from './each-item.ts'
+import { checkChangeable, requireRight, requireTopic, resultsOf } from './each-item.ts'
 import { checkedConfig, checkedConfigs, checkFulfilled, configOf, ownConfigsOf } from './topic-configs.ts'
 
 export const Operation = { SET: 0, DELETE: 1, APPEND: 2, SUBTRACT: 3 } as const
@@ -135,6 +135,7 @@ async function alter<Config extends Change>(
       )
     requireRight(caller, name, ['Update'])
     const topic = requireTopic(parts, name)
+    checkChangeable(parts, topic.name)
     const checked = (before: Configs): Configs => {
       const next = nextOf(configs, before)
       checkFulfilled(parts, next, before)

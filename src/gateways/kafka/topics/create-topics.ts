@@ -1,3 +1,4 @@
+import { highestOf } from '../../../base/lists.ts'
 import { TOPIC_QUEUES_MAX, topicConfig } from '../../../protocol/model/topic-config.ts'
 import { configText, topicSubject } from '../audit/audit-items.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
@@ -24,7 +25,7 @@ import { storedTopicOf, storedTopicsOf } from '../names.ts'
 import { findTopic, isTopic } from '../partitions.ts'
 import { Refusal } from '../refusal.ts'
 import { topicIdOf } from '../topic-ids.ts'
-import { requireRight, requireTopic, resultsOf } from './each-item.ts'
+import { checkChangeable, requireRight, requireTopic, resultsOf } from './each-item.ts'
 import { assignedGroups, copiesOf, groupsWithCopies } from './layouts.ts'
 import { allConfigsOf, checkedConfigs, checkFulfilled } from './topic-configs.ts'
 
@@ -153,6 +154,7 @@ export function createPartitionsHandler(parts: GatewayParts): AnyHandler {
         async ({ assignments, count, name }): Promise<undefined> => {
           requireRight(call, name, ['Update'])
           const topic = requireTopic(parts, name)
+          checkChangeable(parts, topic.name)
           checkPartitionCount(count)
           checkGrowth(name, topic.count, count)
           const layout = {
@@ -204,6 +206,7 @@ async function create(
     throw new Refusal(found.errorCode, found.errorMessage)
   const stored = storedTopicOf(name) as string
   broker.topics.checkName(stored)
+  checkChangeable(parts, stored)
   const partitionCount = wantedPartitionCount(parts, wanted)
   const groups = groupsFor(parts, wanted)
   const assignments = wanted.assignments.toSorted((one, other) => one.partition - other.partition)
@@ -260,10 +263,7 @@ function groupsFor(parts: GatewayParts, { assignments, replicationFactor }: Want
   const factor = assignments[0]?.brokerIds.length ?? replicationFactor
   const groups = factor === -1 || factor >= 1 ? groupsWithCopies(parts, factor) : []
   if (groups.length > 0) return groups
-  const brokerCount = parts.state.peers.groups.reduce(
-    (most, group) => Math.max(most, copiesOf(parts, [group])),
-    0,
-  )
+  const brokerCount = highestOf(parts.state.peers.groups.map((group) => copiesOf(parts, [group])))
   throw new Refusal(
     ErrorCode.INVALID_REPLICATION_FACTOR,
     `the replication factor must be -1, or positive and at most the number of brokers (${brokerCount}) of one group; got ${factor}`,

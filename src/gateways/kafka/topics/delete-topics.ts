@@ -6,7 +6,7 @@ import { array, int16, int32, nullable, since, string, struct, until, uuid } fro
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
 import { indexingIds, nameWithId, topicIdOf } from '../topic-ids.ts'
-import { requireRight, requireTopic, resultsOf } from './each-item.ts'
+import { checkChangeable, requireRight, requireTopic, resultsOf } from './each-item.ts'
 import { nameIn, type TopicReference } from './topic-reference.ts'
 
 export const DeleteTopics = defineApi({
@@ -65,6 +65,7 @@ export function deleteTopicsHandler(parts: GatewayParts): AnyHandler {
       const results = await resultsOf(parts, references, async (reference): Promise<TopicReference> => {
         const name = deletableNameOf(parts, reference, call)
         const topic = requireTopic(parts, name)
+        checkChangeable(parts, topic.name)
         await broker.definitions.deleteTopic(topic.name, 'cluster')
         return { name, topicId: topicIdOf(parts, topic) }
       })

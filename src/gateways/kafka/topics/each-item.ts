@@ -51,3 +51,21 @@ export function requireTopic(parts: GatewayParts, name: string): KafkaTopic {
   if (isTopic(found)) return found
   throw new Refusal(found.errorCode, found.errorMessage)
 }
+
+/** Whether other groups could have the topic although no change reaches them, as for a stream. */
+export function isBeyondReach({ broker, state }: GatewayParts, stored: string): boolean {
+  return (
+    state.peers.groups.length > 1 &&
+    !broker.topics.get(stored) &&
+    broker.definitions.shared?.view.covers(stored) === false
+  )
+}
+
+/** @throws Refusal if a topic `isBeyondReach` */
+export function checkChangeable(parts: GatewayParts, stored: string): void {
+  if (isBeyondReach(parts, stored))
+    throw new Refusal(
+      ErrorCode.POLICY_VIOLATION,
+      'this name belongs to a stream or to one broker. Use an AMQP client, or ternmq topic with --broker',
+    )
+}

@@ -1,4 +1,5 @@
 // Which groups may get the partitions that a Kafka client asks for.
+import { lowestOf } from '../../../base/lists.ts'
 import { GROUPS } from '../../../protocol/catalogue/groups.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { replicaIdsOf } from './cluster-calls.ts'
@@ -7,10 +8,7 @@ import { replicaIdsOf } from './cluster-calls.ts'
 export function copiesOf({ broker, cluster }: GatewayParts, groups: readonly string[]): number {
   const countOf = (group: string): number =>
     replicaIdsOf(cluster.viewOf(group)).length || broker.catalogue.get(GROUPS, group)?.members.length || 1
-  return Array.from(new Set(groups), countOf).reduce(
-    (one, other) => Math.min(one, other),
-    Number.POSITIVE_INFINITY,
-  )
+  return lowestOf(Array.from(new Set(groups), countOf))
 }
 
 export function groupsWithCopies(parts: GatewayParts, copiesMin: number): string[] {

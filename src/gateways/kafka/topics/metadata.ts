@@ -38,6 +38,7 @@ import { findTopic, isTopic, isVisible } from '../partitions.ts'
 import { indexingIds, nameWithId, topicIdOf } from '../topic-ids.ts'
 import { leaderIdOf, replicaIdsOf } from './cluster-calls.ts'
 import { clusterIdOf } from './cluster-id.ts'
+import { isBeyondReach } from './each-item.ts'
 import { nameIn, type TopicReference } from './topic-reference.ts'
 
 /** Any of them lets a user see a topic. */
@@ -291,6 +292,7 @@ class TopicLists {
     const missing = { name, errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }
     if (!caller.mayUseTopic(name, ['Pub', 'Create'], true) || !broker.settings.autoCreateTopicEnable)
       return missing
+    if (isBeyondReach(this.#parts, stored)) return missing
     const failed = (error: unknown): Entry => {
       log.warn({ topic: stored, reason: messageOf(error) }, 'could not create a topic for a Kafka client')
       return missing

@@ -91,9 +91,9 @@ export function checkFulfilled(
 /** The settings that a topic has of its own. */
 export function ownConfigsOf(
   { broker }: GatewayParts,
-  { local, name }: KafkaTopic,
+  { entry, local, name }: KafkaTopic,
 ): ReadonlyMap<string, string> {
-  return (local ? broker.policies.of(name) : broker.definitions.topic(name)).configs
+  return local ? broker.policies.of(name).configs : new Map(Object.entries(entry?.configs ?? {}))
 }
 
 /** Null for a value that is enforced. */

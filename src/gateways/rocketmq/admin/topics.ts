@@ -17,7 +17,13 @@ import { DELETED_COUNT, ONLY_STATIC, RequestCode, WITH_KAFKA } from '../../../pr
 import type { FastJsonObject } from '../../../protocol/json/fastjson.ts'
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
 import { parseAttributeChanges } from '../../../protocol/model/attributes.ts'
-import { isClusterWide, SHARED_QUEUES, STATED, scopeOf } from '../../../protocol/model/change-scope.ts'
+import {
+  isClusterWide,
+  SHARED_PARTITIONS,
+  SHARED_QUEUES,
+  STATED,
+  scopeOf,
+} from '../../../protocol/model/change-scope.ts'
 import type { DataVersion } from '../../../protocol/model/data-version.ts'
 import { checkedKafkaSetting } from '../../../protocol/model/kafka-settings.ts'
 import { decodeQueueMapping, encodeMappedTopic } from '../../../protocol/model/queue-mapping.ts'
@@ -115,9 +121,15 @@ function configResponse(broker: Broker, request: Request): Response {
   const config = topics.get(name)?.config ?? view?.stateOf(name)?.config ?? topics.require(name).config
   const mapping = request.boolean('lo') ? mappings.get(name)?.mapping : undefined
   const queues = view?.sharesOf(name)?.map(({ group, write }) => `${group}:${write}`)
+  const partitions = view?.partitionsOf(name)
   return {
     body: encodeMappedTopic({ config: shownTopic(broker, config, request.boolean(WITH_KAFKA)), mapping }),
-    ...(queues && { extFields: { [SHARED_QUEUES]: queues.join(';') } }),
+    ...(queues && {
+      extFields: {
+        [SHARED_QUEUES]: queues.join(';'),
+        ...(partitions && { [SHARED_PARTITIONS]: JSON.stringify(partitions) }),
+      },
+    }),
   }
 }
 

@@ -1,0 +1,51 @@
+import { ClientError } from '../../client/client-error.ts'
+import { PartitionMap } from '../../protocol/catalogue/partition-map.ts'
+import { readRun } from '../../protocol/catalogue/topics.ts'
+import { JsonFields } from '../../protocol/json/json-fields.ts'
+import { SHARED_PARTITIONS } from '../../protocol/model/change-scope.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { sharedFieldsAt } from '../cluster/scoped-cluster.ts'
+import { routeOf } from './topic-part.ts'
+
+/** How Kafka's clients see a topic of a catalogue. */
+export interface TopicPartitions {
+  readonly map: PartitionMap
+  /** The groups that they can reach. */
+  readonly groups: readonly string[]
+  /** Whether they have used it. */
+  readonly isPinned: boolean
+}
+
+/** Undefined if they cannot use the topic at this broker, or the broker does not tell. */
+export async function partitionsAt(
+  cluster: Cluster,
+  address: string,
+  topic: string,
+): Promise<TopicPartitions | undefined> {
+  const text = (await sharedFieldsAt(cluster, address, topic))?.[SHARED_PARTITIONS]
+  if (text === undefined) return undefined
+  const fields = JsonFields.ofBody(Buffer.from(text), SHARED_PARTITIONS)
+  return {
+    map: new PartitionMap(fields.objects('runs', readRun)),
+    groups: fields.texts('groups'),
+    isPinned: fields.flag('isPinned'),
+  }
+}
+
+/** Asks the first broker of a topic that responds. Undefined also if partition n is queue n of one broker. */
+export async function spreadPartitionsOf(
+  cluster: Cluster,
+  topic: string,
+): Promise<TopicPartitions | undefined> {
+  const brokers = (await routeOf(cluster, topic))?.brokerDatas ?? []
+  for (const address of brokers.flatMap(({ brokerAddrs }) => [...brokerAddrs.values()])) {
+    try {
+      const partitions = await partitionsAt(cluster, address, topic)
+      const isPlain = partitions?.map.places.every(({ queueId }, partition) => queueId === partition)
+      return isPlain && partitions?.map.groups.length === 1 ? undefined : partitions
+    } catch (error) {
+      if (!(error instanceof ClientError)) throw error
+    }
+  }
+  return undefined
+}
