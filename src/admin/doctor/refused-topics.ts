@@ -1,3 +1,4 @@
+import { describedAt } from '../topics/topic-partitions.ts'
 import { ClientError } from '../../client/client-error.ts'
 import type { PortChecks } from '../../protocol/model/port-checks.ts'
 import { routedQueues } from '../../protocol/model/queue-mapping.ts'
@@ -12,6 +13,7 @@ interface Refusal {
   readonly topic: string
   /** The name of the broker that refuses it. */
   readonly own: string
+  readonly address: string
   readonly checks: PortChecks
   readonly portSetting: string
 }
@@ -19,30 +21,35 @@ interface Refusal {
 /** Reports the topics that a broker refuses to the clients of a protocol. */
 export async function checkRefusedTopics(
   context: VerbContext,
-  { brokerName: own, info }: InformedBroker,
+  { address, brokerName: own, info }: InformedBroker,
   report: Report,
 ): Promise<void> {
   for (const { checks } of context.dialects.all) {
     if (!checks?.refusedTopics) continue
     const { key, portSetting } = checks.refusedTopics
     for (const topic of info.get(key)?.split(' ') ?? [])
-      if (topic !== '') await checkRefused(context, { topic, own, checks, portSetting }, report)
+      if (topic !== '') await checkRefused(context, { address, topic, own, checks, portSetting }, report)
   }
 }
 
 /** Reports nothing for a topic that has been repaired or deleted since. */
 async function checkRefused(context: VerbContext, refusal: Refusal, report: Report): Promise<void> {
-  const { checks, own, topic } = refusal
+  const { address, checks, own, portSetting, topic } = refusal
   const route = await routeOf(context.cluster, topic)
   const what = `topic ${topic} for ${checks.clients}`
-  const others = route?.queueDatas.map(({ brokerName }) => brokerName).filter((name) => name !== own) ?? []
+  const shared = await describedAt(context.cluster, address, topic)
+  const inside = shared?.groups ?? [own]
+  const others = route?.queueDatas.map(({ brokerName }) => brokerName).filter((name) => !inside.includes(name)) ?? []
+  const joining = others.every((name) => shared?.map.groups.includes(name))
+    ? `set ${portSetting} there, and run ternmq cluster upgrade. Or `
+    : ''
   if (routedQueues(topic, route?.topicQueueMappingByBroker).length > 0)
     report(what, 'is refused, because it is static', `use an ordinary topic on ${own} alone`)
   else if (others.length > 0)
     report(
       what,
       `is refused by ${own}, because it has queues on ${others.join(', ')}`,
-      await remedyForSpread(context, refusal, others),
+      joining + (await remedyForSpread(context, refusal, others)),
     )
 }
 

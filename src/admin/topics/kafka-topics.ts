@@ -29,7 +29,7 @@ export async function mastersForTopic(
   if (!dialect) return { masters, notes: [] }
   const shared = await sharedQueuesAt(cluster, only.address, topic)
   if (shared && shared.length > 1) return { masters, notes: [] }
-  const reached = shared && (await partitionsAt(cluster, only.address, topic))?.groups
+  const reached = (await partitionsAt(cluster, only.address, topic))?.groups
   if (masters.every(({ brokerName }) => reached?.includes(brokerName))) return { masters, notes: [] }
   if (input.spread || (!shared && input.cluster !== undefined))
     return {

@@ -17,7 +17,13 @@ export interface TopicPartitions {
 }
 
 /** Undefined if they cannot use the topic at this broker, or the broker does not tell. */
-export async function partitionsAt(
+export async function partitionsAt(cluster: Cluster, address: string, topic: string): Promise<TopicPartitions | undefined> {
+  const found = await describedAt(cluster, address, topic)
+  return found?.map.groups.every((group) => found.groups.includes(group)) ? found : undefined
+}
+
+/** Like `partitionsAt`, also for a topic with queues on other groups. */
+export async function describedAt(
   cluster: Cluster,
   address: string,
   topic: string,

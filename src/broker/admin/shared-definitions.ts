@@ -33,7 +33,7 @@ export interface GroupEdit {
 /** The broker names to which a change applies, running or not. */
 export type ChangedGroups = readonly string[]
 
-/** What tools learn of a topic that `pinningClients` can use. */
+/** Tells tools how `pinningClients` see a topic. */
 export interface SharedPartitions {
   readonly runs: readonly PartitionRun[]
   /** See `pinningGroups`. */

@@ -73,7 +73,7 @@ export class TopicView {
   partitionsOf(name: string): SharedPartitions | undefined {
     const { catalogue, definitions } = this.#broker
     const [entry, groups] = [this.#entryOf(name), definitions.pinningGroups()]
-    if (!entry?.shares.every(({ group }) => groups.includes(group))) return undefined
+    if (!entry) return undefined
     const isPinned = pinOf(catalogue, name, entry) !== undefined
     return { runs: runsOf(numbered(entry, entry, isPinned)), groups, isPinned }
   }

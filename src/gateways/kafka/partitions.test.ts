@@ -16,7 +16,7 @@ import { ListOffsets, Wanted } from './fetch/list-offsets-api.ts'
 import { topicOf } from './kafka-topic.ts'
 import { Produce } from './produce/produce-api.ts'
 import { batchOf, produceOf } from './test-kit/test-batches.ts'
-import type { TestKafkaClient } from './test-kit/test-client.ts'
+import type { TestKafka } from './test-kit/test-kafka.ts'
 import { fetchedRecords, fetchOf, partitionsOf } from './test-kit/test-fetches.ts'
 import { TestKafkaCluster } from './test-kit/test-kafka-cluster.ts'
 import { AlterConfigs } from './topics/alter-configs.ts'
@@ -40,8 +40,8 @@ class Stage extends TestKafkaCluster {
     return this.at(group).test.broker
   }
 
-  ask(group: string): TestKafkaClient['call'] {
-    return async (...call) => (await this.at(group).connect()).call(...call)
+  ask(group: string): TestKafka['ask'] {
+    return (...call) => this.at(group).ask(...call)
   }
 
   async create(partitionCount: number, assigned: number[] = []): Promise<void> {
@@ -96,7 +96,7 @@ describe('partitions over groups', () => {
     assert.equal(await stage.places(), 'a0 a1 b0 b1')
     await stage.stop('a')
     const [ask, b] = [stage.ask('b'), stage.at('b')]
-    assert.ok(stage.stateOf('b').topicForms.isWhole('T', { ...b.settings, kafkaWholeBatches: 'NEW' }))
+    assert.ok(stage.stateOf('b').topicForms.isWhole('T', b.settings))
     assert.deepEqual(await stage.broker('b').definitions.pinnedTopics(), ['T'])
     assert.deepEqual(await stage.produce('b', 5), [
       ELSEWHERE,
@@ -190,7 +190,6 @@ describe('partitions over groups', () => {
 
   it('of new topics are spread, also if each has one', async (t) => {
     const stage = await Stage.of(t)
-    Object.assign(stage.at('a').settings, { kafkaNumPartitions: 1 })
     const { topics } = await stage.ask('a')(Metadata, { topics: [...'stuvwxyz'].map((name) => ({ name })) })
     assert.deepEqual(new Set(topics.map(({ partitions }) => partitions[0]?.leaderId)), new Set([0, 1]))
   })

@@ -324,6 +324,8 @@ class TopicLists {
       ...(topic.isLost(partition) ? LOST : leaderships.get(topic.placeOf(partition)?.group ?? '')),
       partition,
     }))
+    if (partitions.some(({ partition }) => topic.isLost(partition)))
+      this.#parts.log.warn({ topic: topic.name }, 'partitions have lost their queues. Delete the topic, or add queues with ternmq topic create')
     return { name, topicId: topicIdOf(this.#parts, topic), partitions }
   }
 }
