@@ -1,10 +1,10 @@
-import { describedAt } from '../topics/topic-partitions.ts'
 import { ClientError } from '../../client/client-error.ts'
 import type { PortChecks } from '../../protocol/model/port-checks.ts'
 import { routedQueues } from '../../protocol/model/queue-mapping.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { shellWord } from '../output/shell-words.ts'
 import { routeOf } from '../topics/topic-part.ts'
+import { describedAt } from '../topics/topic-partitions.ts'
 import type { VerbContext } from '../verb.ts'
 import type { InformedBroker } from './port-checks.ts'
 import type { Report } from './report.ts'
@@ -39,7 +39,8 @@ async function checkRefused(context: VerbContext, refusal: Refusal, report: Repo
   const what = `topic ${topic} for ${checks.clients}`
   const shared = await describedAt(context.cluster, address, topic)
   const inside = shared?.groups ?? [own]
-  const others = route?.queueDatas.map(({ brokerName }) => brokerName).filter((name) => !inside.includes(name)) ?? []
+  const others =
+    route?.queueDatas.map(({ brokerName }) => brokerName).filter((name) => !inside.includes(name)) ?? []
   const joining = others.every((name) => shared?.map.groups.includes(name))
     ? `set ${portSetting} there, and run ternmq cluster upgrade. Or `
     : ''

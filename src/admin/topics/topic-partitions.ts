@@ -17,7 +17,11 @@ export interface TopicPartitions {
 }
 
 /** Undefined if they cannot use the topic at this broker, or the broker does not tell. */
-export async function partitionsAt(cluster: Cluster, address: string, topic: string): Promise<TopicPartitions | undefined> {
+export async function partitionsAt(
+  cluster: Cluster,
+  address: string,
+  topic: string,
+): Promise<TopicPartitions | undefined> {
   const found = await describedAt(cluster, address, topic)
   return found?.map.groups.every((group) => found.groups.includes(group)) ? found : undefined
 }

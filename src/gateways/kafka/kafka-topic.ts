@@ -1,7 +1,6 @@
 import type { Broker } from '../../broker/broker.ts'
 import { idOf } from '../../broker/metadata/topic-ids.ts'
 import type { Topic } from '../../broker/metadata/topic-table.ts'
-import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import {
   hasQueue,
   PartitionMap,
@@ -10,15 +9,16 @@ import {
   runsOf,
 } from '../../protocol/catalogue/partition-map.ts'
 import {
+  ANNOUNCED_TOPICS,
   DELETED_SHARES,
   idOfShare,
   type Share,
-  STREAM_TOPICS,
   shareKey,
   shareOf,
   TOPICS,
   type TopicEntry,
 } from '../../protocol/catalogue/topics.ts'
+import { DLQ_TOPIC_PREFIX, PUBLIC_STREAM_PREFIX } from '../../protocol/model/names.ts'
 
 /** A topic with its partitions at all groups. It is a snapshot: `topicOf` returns another object after a change. */
 export class KafkaTopic {
@@ -103,7 +103,7 @@ export function idOfEntry(entry: TopicEntry): string {
   return idOfShare(entry, entry.shares[0] as Share)
 }
 
-export const TOPIC_KINDS: readonly string[] = [TOPICS.name, STREAM_TOPICS.name]
+export const TOPIC_KINDS: readonly string[] = [TOPICS.name, ANNOUNCED_TOPICS.name]
 
 const SNAPSHOTS = new WeakMap<Topic | TopicEntry, KafkaTopic>()
 
@@ -114,7 +114,7 @@ export function topicOf(
 ): KafkaTopic | undefined {
   const topic = topics.get(stored)
   const entry = catalogue.isJoined
-    ? (catalogue.get(TOPICS, stored) ?? (topic ? undefined : foreignStreamOf(catalogue, stored)))
+    ? (catalogue.get(TOPICS, stored) ?? announcedOf(catalogue, stored))
     : undefined
   const key = topic ?? entry
   if (!key) return undefined
@@ -140,10 +140,15 @@ export function topicNamesOf({ catalogue, topics }: Pick<Broker, 'catalogue' | '
   return names
 }
 
-function foreignStreamOf(catalogue: Broker['catalogue'], stored: string): TopicEntry | undefined {
-  const entry = catalogue.get(STREAM_TOPICS, stored)
-  const group = entry?.shares[0]?.group ?? catalogue.group
-  return group !== catalogue.group && catalogue.get(GROUPS, group) ? entry : undefined
+/** Whether a topic belongs into `ANNOUNCED_TOPICS`. */
+export function isAnnounced(stored: string): boolean {
+  return stored.startsWith(PUBLIC_STREAM_PREFIX) || stored.startsWith(DLQ_TOPIC_PREFIX)
+}
+
+/** Undefined if only this group has the topic. Its table is then newer. */
+function announcedOf(catalogue: Broker['catalogue'], stored: string): TopicEntry | undefined {
+  const entry = catalogue.get(ANNOUNCED_TOPICS, stored)
+  return entry?.shares.some(({ group }) => group !== catalogue.group) ? entry : undefined
 }
 
 function queueCountOf(topic: Topic | undefined): number {

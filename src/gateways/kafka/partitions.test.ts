@@ -16,8 +16,8 @@ import { ListOffsets, Wanted } from './fetch/list-offsets-api.ts'
 import { topicOf } from './kafka-topic.ts'
 import { Produce } from './produce/produce-api.ts'
 import { batchOf, produceOf } from './test-kit/test-batches.ts'
-import type { TestKafka } from './test-kit/test-kafka.ts'
 import { fetchedRecords, fetchOf, partitionsOf } from './test-kit/test-fetches.ts'
+import type { TestKafka } from './test-kit/test-kafka.ts'
 import { TestKafkaCluster } from './test-kit/test-kafka-cluster.ts'
 import { AlterConfigs } from './topics/alter-configs.ts'
 import { CreatePartitions, CreateTopics } from './topics/create-topics.ts'
@@ -209,6 +209,15 @@ describe('partitions over groups', () => {
       (await ask(Metadata, { topics: null })).topics.find(({ name }) => name === 'T') ?? assert.fail()
     await ask(DeleteTopics, { topics: [{ name: null, topicId }] })
     assert.equal(stage.broker('b').topics.get('T') ?? stage.broker('b').catalogue.get(PINS, 'T'), undefined)
+  })
+
+  it('of dead letters are numbered in the order in which the groups get some', async (t) => {
+    const stage = await Stage.of(t)
+    for (const [index, group] of ['b', 'a'].entries()) {
+      stage.broker(group).topics.ensure('%DLQ%g', { readQueueNums: 1, writeQueueNums: 1 })
+      await stage.at('a').until(() => topicOf(stage.broker('a'), '%DLQ%g')?.count === index + 1)
+    }
+    assert.equal(await stage.places('a', '.DLQ.g'), 'b0 a0')
   })
 
   it('of a stream are known to all groups', async (t) => {

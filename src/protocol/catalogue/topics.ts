@@ -50,8 +50,8 @@ export const TOPICS: Kind<TopicEntry> = {
   }),
 }
 
-/** Describes the topics of streams to the other groups. Only the group of the stream writes one, and none applies it. */
-export const STREAM_TOPICS: Kind<TopicEntry> = { name: 'stream-topic', read: TOPICS.read }
+/** The topics of streams and dead letters, which groups create by themselves. Each writes its share, and none applies it. */
+export const ANNOUNCED_TOPICS: Kind<TopicEntry> = { name: 'announced-topic', read: TOPICS.read }
 
 /**
  * Has only tombstones, by `shareKey`. Each lets one group delete the messages of one id. A new topic of that name has

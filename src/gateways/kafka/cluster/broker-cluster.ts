@@ -10,7 +10,7 @@ import type { ForwardedKafkaCall } from '../../../protocol/model/forwarded-kafka
 import type { KafkaNode } from '../../../protocol/model/kafka-nodes.ts'
 import { KAFKA_CALL, KAFKA_NODES } from '../../../protocol/peer/kafka-calls.ts'
 import type { GroupView, KafkaCluster } from '../kafka-parts.ts'
-import { topicOf } from '../kafka-topic.ts'
+import { isAnnounced, topicOf } from '../kafka-topic.ts'
 import { kafkaState } from '../state/kafka-state.ts'
 import { GroupViews, VIEW } from './group-views.ts'
 import type { NodeHistory } from './node-history.ts'
@@ -62,7 +62,7 @@ export class BrokerCluster implements KafkaCluster {
       brokerName: settings.brokerName,
       placements: cluster.placements,
       isPeer: (name) => !this.#isOutside(name),
-      isShared: (topic) => definitions.shared?.view.covers(topic) ?? false,
+      isShared: (topic) => isAnnounced(topic) || (definitions.shared?.view.covers(topic) ?? false),
       has: (topic) => topicOf(broker, topic) !== undefined,
     })
     const { peers } = broker.feature(kafkaState)

@@ -4,7 +4,7 @@ import { STEPS_PER_READING, WorkSlices } from '../../../base/work-slices.ts'
 import type { KafkaCaller } from '../call.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
-import type { KafkaTopic } from '../kafka-topic.ts'
+import { type KafkaTopic, topicOf } from '../kafka-topic.ts'
 import { findTopic, isTopic } from '../partitions.ts'
 import { type ErrorFields, errorFieldsOf, Refusal } from '../refusal.ts'
 
@@ -56,7 +56,7 @@ export function requireTopic(parts: GatewayParts, name: string): KafkaTopic {
 export function isBeyondReach({ broker, state }: GatewayParts, stored: string): boolean {
   return (
     state.peers.groups.length > 1 &&
-    !broker.topics.get(stored) &&
+    topicOf(broker, stored)?.groups.join() !== state.peers.own &&
     broker.definitions.shared?.view.covers(stored) === false
   )
 }
@@ -66,6 +66,6 @@ export function checkChangeable(parts: GatewayParts, stored: string): void {
   if (isBeyondReach(parts, stored))
     throw new Refusal(
       ErrorCode.POLICY_VIOLATION,
-      'this name belongs to a stream or to one broker. Use an AMQP client, or ternmq topic with --broker',
+      'each group keeps such a topic by itself, as for a stream or dead letters. Use ternmq topic',
     )
 }

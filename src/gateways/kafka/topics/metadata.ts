@@ -325,7 +325,10 @@ class TopicLists {
       partition,
     }))
     if (partitions.some(({ partition }) => topic.isLost(partition)))
-      this.#parts.log.warn({ topic: topic.name }, 'partitions have lost their queues. Delete the topic, or add queues with ternmq topic create')
+      this.#parts.log.warn(
+        { topic: topic.name },
+        'partitions have lost their queues. Delete the topic, or add queues with ternmq topic create',
+      )
     return { name, topicId: topicIdOf(this.#parts, topic), partitions }
   }
 }

@@ -3,20 +3,22 @@ import type { Scope } from '../../../base/scope.ts'
 import type { Draft } from '../../../broker/catalogue/section.ts'
 import { idOf } from '../../../broker/metadata/topic-ids.ts'
 import type { TopicPolicy } from '../../../broker/retention/topic-policies.ts'
-import { recordOf, STREAM_TOPICS } from '../../../protocol/catalogue/topics.ts'
-import { PUBLIC_STREAM_PREFIX } from '../../../protocol/model/names.ts'
+import { numbered } from '../../../cluster/topics/numbering.ts'
+import { GROUPS } from '../../../protocol/catalogue/groups.ts'
+import { ANNOUNCED_TOPICS, recordOf } from '../../../protocol/catalogue/topics.ts'
 import type { LeaderParts } from '../kafka-parts.ts'
+import { isAnnounced } from '../kafka-topic.ts'
 
 const ROUND_MS = 1000
 const TOPICS_PER_ROUND = 125
 
-/** Tells the other groups of the topics that this group's streams have, because clients ask any broker for them. */
-export function announceStreams(parts: LeaderParts, scope: Scope): void {
+/** Tells the other groups of this group's streams and dead letters, because clients ask any broker for them. */
+export function announceTopics(parts: LeaderParts, scope: Scope): void {
   const { catalogue, policies, topics } = parts.broker
   /** The settings with which each was announced. Undefined if it has changed since. */
   const announced = new Map<string, TopicPolicy | undefined>()
   const changed = (name: string): void => {
-    if (name.startsWith(PUBLIC_STREAM_PREFIX) && !scope.isClosed) announced.set(name, undefined)
+    if (isAnnounced(name) && !scope.isClosed) announced.set(name, undefined)
   }
   const round = async (): Promise<void> => {
     const due = [...announced.keys()]
@@ -32,15 +34,20 @@ export function announceStreams(parts: LeaderParts, scope: Scope): void {
     } catch (error) {
       parts.log.warn(
         { error: messageOf(error) },
-        'could not show streams to the Kafka clients of other groups yet',
+        'could not show topics to the Kafka clients of other groups yet',
       )
       for (const name of due) changed(name)
     }
     if (!scope.isClosed) scope.after(ROUND_MS, () => void round())
   }
   for (const { name } of topics.all()) changed(name)
-  for (const [name, { shares }] of catalogue.all(STREAM_TOPICS))
-    if (shares[0]?.group === catalogue.group) changed(name)
+  const review = (): void => {
+    const { peers } = parts.state
+    for (const [name, { shares }] of catalogue.all(ANNOUNCED_TOPICS))
+      if (shares.some(({ group }) => group === peers.own || !peers.has(group))) changed(name)
+  }
+  review()
+  parts.state.peers.watch(review)
   topics.followRemovals(({ name }) => changed(name))
   topics.follow((configs) => {
     for (const { topicName } of configs) changed(topicName)
@@ -48,12 +55,18 @@ export function announceStreams(parts: LeaderParts, scope: Scope): void {
   void round()
 }
 
+/** Also drops the shares of removed groups. */
 function record({ broker }: LeaderParts, draft: Draft, name: string): void {
   const { group } = broker.catalogue
-  const topic = broker.topics.get(name)
+  const [topic, before] = [broker.topics.get(name), draft.get(ANNOUNCED_TOPICS, name)]
+  const byGroup = new Map(before?.shares.map((share) => [share.group, share]))
   if (topic) {
     const { perm, readQueueNums: read, writeQueueNums: write } = topic.config
-    const configs = recordOf(broker.policies.of(name).configs)
-    draft.set(STREAM_TOPICS, name, { id: idOf(topic), shares: [{ group, read, write, perm }], configs })
-  } else if (draft.get(STREAM_TOPICS, name)?.shares[0]?.group === group) draft.delete(STREAM_TOPICS, name)
+    byGroup.set(group, { group, read, write, perm, id: idOf(topic) })
+  } else byGroup.delete(group)
+  const shares = [...byGroup.values()].filter((share) => draft.get(GROUPS, share.group))
+  const configs = topic ? recordOf(broker.policies.of(name).configs) : before?.configs
+  const id = shares[0]?.id
+  if (id !== undefined) draft.set(ANNOUNCED_TOPICS, name, numbered(before, { id, shares, configs }, false))
+  else if (before) draft.delete(ANNOUNCED_TOPICS, name)
 }
