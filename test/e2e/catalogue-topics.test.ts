@@ -143,6 +143,35 @@ describe('topics in a catalogue', () => {
     ])
   })
 
+  it('have a key in the same partition for Kafka clients and the command line', async (t) => {
+    const cluster = await JoinedCluster.start(t, { a: 1, b: 1 }, { kafkaListenPort: '0' })
+    const { cli } = cluster
+    await until(() =>
+      [...'ab'].every((group) => cluster.broker(group).definitions.pinningGroups().length === 2),
+    )
+    await cli.json('topic', 'create', 'a.b', '--broker', 'b', '--queues', '2')
+    const spread = await cli.run('topic', 'create', 'a.b', '--spread')
+    assert.doesNotMatch(spread.out + spread.err, /Kafka clients/)
+    await eventually(async () => assert.match((await cli.run('topic', 'status', 'a.b')).out, /^a +1 +3 /m))
+    const brokers = [cluster.leader('a').system?.listeners?.port('kafka').address ?? '']
+    const producer = new kafkajs.Kafka({ brokers, logLevel: kafkajs.logLevel.NOTHING }).producer()
+    t.after(() => producer.disconnect())
+    await producer.connect()
+    const counts = [0, 0, 0, 0]
+    for (const key of 'abcdef') {
+      await cli.json('message', 'send', 'a.b', 'x', '--keys', key)
+      const [sent] = await producer.send({ topic: 'a.b', messages: [{ key, value: 'x' }] })
+      const { baseOffset, partition } = sent ?? assert.fail()
+      assert.equal(Number(baseOffset) - 1, counts[partition])
+      counts[partition] = Number(baseOffset) + 1
+    }
+    assert.match((await cli.run('topic', 'create', 'a.b', '--queues', '1')).err, /would lose partition/)
+    assert.match(
+      (await cli.run('topic', 'delete', 'a.b', '--broker', 'a', '--yes')).err,
+      /would lose partition/,
+    )
+  })
+
   it('do not reach a program below the level of the catalogue', async (t) => {
     const cluster = await JoinedCluster.start(t, { a: 1 })
     await cluster

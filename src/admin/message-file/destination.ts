@@ -6,8 +6,8 @@ import { PropertyName } from '../../protocol/message/message-properties.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
 import type { Cluster } from '../cluster/cluster.ts'
+import { spreadPartitionsOf } from '../cluster/topic-partitions.ts'
 import type { Partitioning, QueueRange } from '../dialects/partitioning.ts'
-import { spreadPartitionsOf } from '../topics/topic-partitions.ts'
 
 /** The producer of `message send`, and the queues for its messages. */
 export class Destination {

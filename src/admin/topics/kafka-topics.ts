@@ -1,7 +1,7 @@
 import type { BrokerAddress, BrokerChoice } from '../cluster/cluster.ts'
 import { sharedQueuesAt } from '../cluster/scoped-cluster.ts'
+import { partitionsAt } from '../cluster/topic-partitions.ts'
 import type { VerbContext } from '../verb.ts'
-import { partitionsAt } from './topic-partitions.ts'
 
 /** Where a topic is created or changed. */
 interface Places {

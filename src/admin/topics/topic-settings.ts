@@ -6,9 +6,9 @@ import { permissionText } from '../../protocol/model/permission.ts'
 import { encodeTopicConfigList, type TopicConfig } from '../../protocol/model/topic-config.ts'
 import { topicAt } from '../cluster/broker-tables.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
+import { partitionsAt } from '../cluster/topic-partitions.ts'
 import { propertyPairs } from '../message-file/message-fields.ts'
 import { JsonOnly, type Row, type VerbContext } from '../verb.ts'
-import { partitionsAt } from './topic-partitions.ts'
 
 /** A new value for a setting of a protocol. An empty one restores the default. */
 interface SettingChange {

@@ -14,6 +14,7 @@ import { type Cluster, isForbidden } from '../cluster/cluster.ts'
 import { checkInParts, mapTogether } from '../cluster/many-requests.ts'
 import { deleteKey } from '../cluster/namesrv-keys.ts'
 import { ScopedCluster } from '../cluster/scoped-cluster.ts'
+import { partitionsAt } from '../cluster/topic-partitions.ts'
 import { deletion } from '../deletion.ts'
 import { groupsOfTopic } from '../groups/topic-groups.ts'
 import {
@@ -44,7 +45,6 @@ import {
 import { retentionConfig, retentionOptions } from '../topics/retention-options.ts'
 import { refuseStaticQueues } from '../topics/static-mappings.ts'
 import { leftoversOf, partOf, routeOf } from '../topics/topic-part.ts'
-import { partitionsAt } from '../topics/topic-partitions.ts'
 import {
   changeSettings,
   settingChanges,

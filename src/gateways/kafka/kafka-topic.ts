@@ -18,7 +18,7 @@ import {
   TOPICS,
   type TopicEntry,
 } from '../../protocol/catalogue/topics.ts'
-import { DLQ_TOPIC_PREFIX, PUBLIC_STREAM_PREFIX } from '../../protocol/model/names.ts'
+import { isDlqTopic, PUBLIC_STREAM_PREFIX } from '../../protocol/model/names.ts'
 
 /** A topic with its partitions at all groups. It is a snapshot: `topicOf` returns another object after a change. */
 export class KafkaTopic {
@@ -142,7 +142,7 @@ export function topicNamesOf({ catalogue, topics }: Pick<Broker, 'catalogue' | '
 
 /** Whether a topic belongs into `ANNOUNCED_TOPICS`. */
 export function isAnnounced(stored: string): boolean {
-  return stored.startsWith(PUBLIC_STREAM_PREFIX) || stored.startsWith(DLQ_TOPIC_PREFIX)
+  return stored.startsWith(PUBLIC_STREAM_PREFIX) || isDlqTopic(stored)
 }
 
 /** Undefined if only this group has the topic. Its table is then newer. */

@@ -1,6 +1,7 @@
 import type { Scope } from '../../base/scope.ts'
 import type { LeaderParts } from './kafka-parts.ts'
 import { moveSlots } from './slots/slot-service.ts'
+import { announceTopics } from './topics/announced-topics.ts'
 import { serveBranches } from './transactions/branches/branch-service.ts'
 
 /**
@@ -10,4 +11,5 @@ import { serveBranches } from './transactions/branches/branch-service.ts'
 export const LEADER_SERVICES: readonly ((parts: LeaderParts, scope: Scope) => void)[] = [
   serveBranches,
   moveSlots,
+  announceTopics,
 ]

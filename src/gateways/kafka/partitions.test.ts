@@ -14,7 +14,7 @@ import { ErrorCode } from './codec/error-code.ts'
 import { Fetch } from './fetch/fetch-api.ts'
 import { ListOffsets, Wanted } from './fetch/list-offsets-api.ts'
 import { topicOf } from './kafka-topic.ts'
-import { Produce } from './produce/produce-api.ts'
+import { PRODUCE } from './produce/produce-api.ts'
 import { batchOf, produceOf } from './test-kit/test-batches.ts'
 import { fetchedRecords, fetchOf, partitionsOf } from './test-kit/test-fetches.ts'
 import type { TestKafka } from './test-kit/test-kafka.ts'
@@ -58,7 +58,7 @@ class Stage extends TestKafkaCluster {
     await this.catalogue.run(runToEnd(new TopicAdmin(this.broker(group)).putting([config], scope)))
   }
 
-  edit(edit: Edit): Promise<unknown> {
+  edit(edit: Edit<void>): Promise<unknown> {
     return this.catalogue.run(this.broker('a').catalogue.change(edit))
   }
 
@@ -84,7 +84,7 @@ class Stage extends TestKafkaCluster {
 
   async produce(group: string, count: number): Promise<number[] | undefined> {
     const batches = Array.from({ length: count }, (_, partition) => batchOf([`p${partition}`]))
-    const { topics } = await this.ask(group)(Produce, produceOf('T', batches))
+    const { topics } = await this.ask(group)(PRODUCE, produceOf('T', batches))
     return topics[0]?.partitions.map(({ errorCode }) => errorCode)
   }
 }

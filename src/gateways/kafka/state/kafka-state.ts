@@ -64,6 +64,7 @@ export class KafkaState implements BrokerFeature {
     this.usedTopics = new UsedTopics(broker, kafkaGroups, this.topicForms)
     broker.definitions.pinnedTopics = () => this.usedTopics.list()
     broker.definitions.pinningClients = 'Kafka clients'
+    broker.definitions.pinningGroups = () => this.peers.groups
     this.tables = [
       kafkaGroups.table,
       kafkaOffsets.table,

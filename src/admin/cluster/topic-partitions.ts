@@ -3,9 +3,8 @@ import { PartitionMap } from '../../protocol/catalogue/partition-map.ts'
 import { readRun } from '../../protocol/catalogue/topics.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import { SHARED_PARTITIONS } from '../../protocol/model/change-scope.ts'
-import type { Cluster } from '../cluster/cluster.ts'
-import { sharedFieldsAt } from '../cluster/scoped-cluster.ts'
-import { routeOf } from './topic-part.ts'
+import type { Cluster } from './cluster.ts'
+import { sharedFieldsAt } from './scoped-cluster.ts'
 
 /** How Kafka's clients see a topic of a catalogue. */
 export interface TopicPartitions {
@@ -47,15 +46,20 @@ export async function spreadPartitionsOf(
   cluster: Cluster,
   topic: string,
 ): Promise<TopicPartitions | undefined> {
-  const brokers = (await routeOf(cluster, topic))?.brokerDatas ?? []
+  const brokers = (await cluster.client.admin.route(topic).catch(unknown))?.brokerDatas ?? []
   for (const address of brokers.flatMap(({ brokerAddrs }) => [...brokerAddrs.values()])) {
-    try {
-      const partitions = await partitionsAt(cluster, address, topic)
-      const isPlain = partitions?.map.places.every(({ queueId }, partition) => queueId === partition)
-      return isPlain && partitions?.map.groups.length === 1 ? undefined : partitions
-    } catch (error) {
-      if (!(error instanceof ClientError)) throw error
-    }
+    const found = await partitionsAt(cluster, address, topic).catch(unknown)
+    if (found !== null) return found && !isPlain(found.map) ? found : undefined
   }
   return undefined
+}
+
+function isPlain({ groups, places }: PartitionMap): boolean {
+  return groups.length <= 1 && places.every(({ queueId }, partition) => queueId === partition)
+}
+
+/** The send that follows reports such an error. */
+function unknown(error: unknown): null {
+  if (error instanceof ClientError) return null
+  throw error
 }
