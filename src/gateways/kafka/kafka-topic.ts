@@ -1,3 +1,4 @@
+import { keepNewest } from '../../base/newest.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { idOf } from '../../broker/metadata/topic-ids.ts'
 import type { Topic } from '../../broker/metadata/topic-table.ts'
@@ -12,6 +13,7 @@ import {
   ANNOUNCED_TOPICS,
   DELETED_SHARES,
   idOfShare,
+  type PartitionRun,
   type Share,
   shareKey,
   shareOf,
@@ -48,9 +50,7 @@ export class KafkaTopic {
     this.#own = own
     this.#queueCount = queueCountOf(topic)
     const isOnlyHere = !entry || (this.local && !entry.partitions && entry.shares.length === 1)
-    this.#map = new PartitionMap(
-      isOnlyHere ? [{ group: own, firstQueue: 0, count: this.#queueCount }] : runsOf(entry),
-    )
+    this.#map = mapOf(isOnlyHere ? [{ group: own, firstQueue: 0, count: this.#queueCount }] : runsOf(entry))
     this.count = this.#map.places.length
     this.groups = this.#map.groups
     this.isNumbered =
@@ -104,6 +104,17 @@ export function idOfEntry(entry: TopicEntry): string {
 }
 
 export const TOPIC_KINDS: readonly string[] = [TOPICS.name, ANNOUNCED_TOPICS.name]
+
+/** Most topics have one of a few lists of partitions. */
+const MAPS = new Map<string, PartitionMap>()
+const MAPS_MAX = 256
+
+function mapOf(runs: readonly PartitionRun[]): PartitionMap {
+  const key = JSON.stringify(runs)
+  const map = MAPS.get(key) ?? new PartitionMap(runs)
+  keepNewest(MAPS.set(key, map), MAPS_MAX)
+  return map
+}
 
 const SNAPSHOTS = new WeakMap<Topic | TopicEntry, KafkaTopic>()
 
