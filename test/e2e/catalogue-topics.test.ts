@@ -240,9 +240,14 @@ describe('topics in a catalogue', () => {
     assert.deepEqual(queuesOf(cluster, 'made', 'ab'), [3, 2])
 
     await client.admin.createTopic({ topic: 'later', brokerName: 'b' })
-    await cluster.stop('a')
-    await Promise.all([assert.rejects(send('new', 'x'), /catalogue/), send('sent', 'x'), produce('later')])
     await producer.send({ topic: 'sent', messages: [{ value: 'x', partition: 4 }] })
+    await cluster.stop('a')
+    // KafkaJS rejects all metadata if a partition of one of its topics has no leader
+    const fresh = kafka.producer()
+    t.after(() => fresh.disconnect())
+    await fresh.connect()
+    await fresh.send({ topic: 'later', messages: [{ value: 'x' }] })
+    await Promise.all([assert.rejects(send('new', 'x'), /catalogue/), send('sent', 'x')])
     const used = ['auto', 'later', 'made', 'sent'].filter((topic) => broker.topics.get(topic))
     assert.deepEqual((await broker.definitions.pinnedTopics()).sort(), used)
   })
