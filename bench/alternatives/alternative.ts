@@ -2,10 +2,9 @@ import { execFileSync } from 'node:child_process'
 import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { freePorts } from '../../test/harness/free-ports.ts'
-import { benchDir } from '../measure/paths.ts'
-import { mavenPackage } from '../peer/maven.ts'
+import { kafkaClasspath, kafkaNodes } from '../peer/kafka.ts'
 import { natsPlan } from '../peer/nats.ts'
-import { type Properties, writeProperties } from '../peer/properties.ts'
+import type { Properties } from '../peer/properties.ts'
 import { Remoting } from '../peer/remoting.ts'
 import { type PlansOptions, plansOf } from '../peer/server-plans.ts'
 import { type ServerCommand, ServerProcesses } from '../peer/server-processes.ts'
@@ -35,7 +34,6 @@ export interface Alternative {
   readonly loadTool?: (messages: number, sizeBytes: number) => readonly string[]
 }
 
-const KAFKA_JARS = 'peer/jars/kafka'
 export const KAFKA_VERSION = '4.3.1'
 export const KAFKA_PARTITIONS = 4
 /** Path from Debian's package `rabbitmq-server`. */
@@ -110,12 +108,6 @@ async function rabbitmq(options: PlansOptions): Promise<Alternative> {
   }
 }
 
-/** Returns the class path of Kafka's broker, tools and clients. Downloads them if necessary. */
-export function kafkaClasspath(): string {
-  mavenPackage(KAFKA_JARS, 'lib')
-  return join(benchDir, KAFKA_JARS, 'lib/*')
-}
-
 /** Kafka with one node. Its topics have `KAFKA_PARTITIONS`, and its command has the port for clients. */
 export async function kafka(
   options: Pick<PlansOptions, 'flushDiskType' | 'storeParent'>,
@@ -123,55 +115,18 @@ export async function kafka(
 ): Promise<Alternative> {
   const classpath = kafkaClasspath()
   const processes = new ServerProcesses(options.storeParent, 'kafka')
-  const { broker: port, http: controllerPort } = await freePorts()
-  const file = join(processes.dir, 'kafka.properties')
   const sync = options.flushDiskType === 'SYNC_FLUSH'
-  const settings = {
-    'process.roles': 'broker,controller',
-    'node.id': 1,
-    listeners: `CLIENTS://127.0.0.1:${port},CONTROLLER://127.0.0.1:${controllerPort}`,
-    'advertised.listeners': `CLIENTS://127.0.0.1:${port}`,
-    'listener.security.protocol.map': 'CLIENTS:PLAINTEXT,CONTROLLER:PLAINTEXT',
-    'inter.broker.listener.name': 'CLIENTS',
-    'group.initial.rebalance.delay.ms': 0,
-    'controller.listener.names': 'CONTROLLER',
-    'controller.quorum.voters': `1@127.0.0.1:${controllerPort}`,
-    'log.dirs': join(processes.dir, 'log'),
+  const commands = await kafkaNodes(processes.dir, 1, {
     'num.partitions': KAFKA_PARTITIONS,
-    'offsets.topic.replication.factor': 1,
-    'transaction.state.log.replication.factor': 1,
-    'transaction.state.log.min.isr': 1,
-    'auto.create.topics.enable': true,
     ...(sync && { 'log.flush.interval.messages': 1 }),
-  }
-  writeProperties(file, { ...settings, ...more })
-  const jvm = [
-    'java',
-    '-Xms1g',
-    '-Xmx1g',
-    '-server',
-    '-XX:+UseG1GC',
-    '-XX:MaxGCPauseMillis=20',
-    // `jitCpuS` cannot read compiler threads that have ended
-    '-XX:-UseDynamicNumberOfCompilerThreads',
-    '-cp',
-    classpath,
-  ]
-  const [java = '', ...argv] = [
-    ...jvm,
-    'kafka.tools.StorageTool',
-    'format',
-    '-t',
-    '4L6g3nShT-eMCtK--X86sw',
-    '-c',
-    file,
-  ]
-  execFileSync(java, argv, { stdio: 'ignore', timeout: 60_000 })
+    ...more,
+  })
+  const port = commands[0]?.port ?? 0
   return {
     label: 'kafka',
     about: `Kafka ${KAFKA_VERSION}, KRaft, one node, heap 1g, flush ${sync ? 'per batch' : 'by the system'}; load by its ProducerPerformance, acks=all`,
     processes,
-    commands: [{ name: 'kafka', argv: [...jvm, 'kafka.Kafka', file], port }],
+    commands,
     open: (body) => KafkaPublisher.open(port, body),
     isJvm: true,
     loadTool: (messages, sizeBytes) => [

@@ -6,6 +6,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Random;
 import java.util.StringJoiner;
 import java.util.UUID;
@@ -31,7 +32,7 @@ import org.apache.kafka.common.serialization.ByteArraySerializer;
  * the same lines as ProducerLoad.
  *
  * <p>Arguments: address, certificate of the CA ("" for no TLS and no users), the seconds of the first warm-up, of each
- * later one and of a window, and the shapes.
+ * later one, of a window and until the size on disk is read, and the shapes.
  */
 public final class ShapeLoad {
     private record Shape(String name, int topics, int partitions, int size, String codec, int batchBytes, int groups, int livePerS,
@@ -47,8 +48,6 @@ public final class ShapeLoad {
 
     /** A server compiles the code of a request only after thousands of them. */
     private static final Shape SMALL_REQUESTS = new Shape("warm-up", 1, 4, 100, "none", 256, 1, 5000, Map.of());
-    /** TernMQ writes its indexes every 10 s. */
-    private static final double SETTLE_S = 11;
     private static final double STALL_S = 120;
     private static final ExecutorService THREADS = Executors.newCachedThreadPool();
     private static Map<String, Object> client;
@@ -65,10 +64,10 @@ public final class ShapeLoad {
 
     private ShapeLoad(Shape shape, Admin admin) throws Exception {
         this.shape = shape;
-        String prefix = "shape-" + shapeCount++ + "-";
+        String prefix = "shape-" + ProcessHandle.current().pid() + "-" + shapeCount++ + "-";
         topics = IntStream.range(0, shape.topics).mapToObj(i -> prefix + i).toList();
-        admin.createTopics(topics.stream().map(name -> new NewTopic(name, shape.partitions, (short) 1).configs(shape.configs)).toList())
-                .all().get();
+        admin.createTopics(topics.stream().map(name -> new NewTopic(name, Optional.of(shape.partitions), Optional.empty())
+                .configs(shape.configs)).toList()).all().get();
         values = new byte[shape.size > 1024 ? 101 : 20_011][shape.size];
         var random = new Random(1);
         for (int i = 0; i < values.length; i++) {
@@ -94,9 +93,9 @@ public final class ShapeLoad {
             var first = new ShapeLoad(SMALL_REQUESTS, admin);
             for (double endS = nowS() + Double.parseDouble(args[2]); nowS() < endS; ) first.follow(0.5);
             first.close();
-            for (int i = 5; i < args.length; i++) {
+            for (int i = 6; i < args.length; i++) {
                 var load = new ShapeLoad(Shape.of(args[i]), admin);
-                load.run(Double.parseDouble(args[3]), Double.parseDouble(args[4]));
+                load.run(Double.parseDouble(args[3]), Double.parseDouble(args[4]), Double.parseDouble(args[5]));
                 load.close();
             }
         } finally {
@@ -122,11 +121,11 @@ public final class ShapeLoad {
                 new AccessControlEntry("User:shop", "*", operation, AclPermissionType.ALLOW));
     }
 
-    private void run(double warmS, double windowS) throws Exception {
+    private void run(double warmS, double windowS, double settleS) throws Exception {
         measure("disk", () -> {
             send(warmS, 0);
             measure("produce", () -> send(windowS, 0));
-            double settledS = nowS() + SETTLE_S;
+            double settledS = nowS() + settleS;
             sum(inGroups(group -> group.readBacklog(warmS)));
             measure("backlog", () -> sum(inGroups(group -> group.readBacklog(windowS))));
             while (nowS() < settledS) Thread.sleep(100);

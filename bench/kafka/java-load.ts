@@ -4,10 +4,10 @@ import { once } from 'node:events'
 import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { kafkaClasspath } from '../alternatives/alternative.ts'
 import { benchDir } from '../measure/paths.ts'
 import { cpuS, jitCpuS, machineBusyS, memoryMiB } from '../measure/process-stats.ts'
 import { interrupted } from '../peer/interruption.ts'
+import { kafkaClasspath } from '../peer/kafka.ts'
 
 /** The server under a load. */
 export interface LoadedServer {
@@ -23,6 +23,8 @@ export interface WindowFigures {
   /** Without the compiler threads of a JVM, which are idle in a server that has run for hours. */
   readonly cpuUsPerMessage: number
   readonly clientCpuUsPerMessage: number
+  /** CPU time of each process of the server, in seconds. */
+  readonly processesS: readonly number[]
   /** CPU time that neither client nor server has used, in seconds. */
   readonly otherCpuS: number
   /** Growth of the store with all its indexes, per record. 0 unless the load has asked for it. */
@@ -44,7 +46,7 @@ interface Line {
 }
 
 interface Reading {
-  readonly serverS: number
+  readonly processesS: readonly number[]
   readonly jitS: number
   readonly clientS: number
   readonly machineS: number
@@ -75,7 +77,7 @@ export async function javaLoad<Own>(
   )
   const read = ({ isOfDisk }: Line): Reading => ({
     diskBytes: isOfDisk ? allocatedBytes(dir) : 0,
-    serverS: cpuS(pids),
+    processesS: pids.map((pid) => cpuS([pid])),
     clientS: cpuS([child.pid ?? 0]),
     machineS: machineBusyS(),
     jitS: jitCpuS(pids),
@@ -98,8 +100,11 @@ export async function javaLoad<Own>(
 }
 
 function figuresOf({ count, seconds }: Line, first: Reading, last: Reading): WindowFigures {
-  const [serverS, clientS] = [last.serverS - first.serverS, last.clientS - first.clientS]
+  const processesS = last.processesS.map((usedS, at) => usedS - (first.processesS[at] ?? 0))
+  const serverS = processesS.reduce((sum, usedS) => sum + usedS, 0)
+  const clientS = last.clientS - first.clientS
   return {
+    processesS,
     messagesPerS: count / seconds,
     cpuUsPerMessage: ((serverS - (last.jitS - first.jitS)) / count) * 1e6,
     clientCpuUsPerMessage: (clientS / count) * 1e6,

@@ -3,6 +3,9 @@ import type { LoadOptions } from './producer-load.ts'
 import { CA_FILE } from './secure-settings.ts'
 import type { Shape } from './shapes.ts'
 
+/** Time until the size on disk is read. TernMQ writes its indexes every 10 s. */
+const SETTLE_S = 11
+
 interface Fetched {
   /** What a consumer has received over the network, per record. */
   readonly fetchedBytes: number
@@ -24,7 +27,7 @@ export interface ShapeFigures {
  * @throws Error if a record is refused, or a consumer does not get what was sent
  */
 export async function shapeLoad(
-  options: LoadOptions,
+  options: Omit<LoadOptions, 'sizeBytes'> & { readonly settleS?: number },
   shapes: readonly Shape[],
   isTernmq: boolean,
 ): Promise<ShapeFigures[]> {
@@ -34,7 +37,7 @@ export async function shapeLoad(
     return [name, topics, partitions, sizeBytes, codec, batchBytes, groups, livePerS, config].join(';')
   })
   const ca = shapes.some(({ isSecure }) => isSecure) ? CA_FILE : ''
-  const times = [options.warmS, options.laterWarmS, options.windowS]
+  const times = [options.warmS, options.laterWarmS, options.windowS, options.settleS ?? SETTLE_S]
   const window = await javaLoad<Fetched>('ShapeLoad.java', options, [ca, ...times, ...words])
   return shapes.map(({ livePerS, name }) => ({
     name,

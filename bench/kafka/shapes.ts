@@ -29,6 +29,12 @@ const PLAIN: Omit<Shape, 'name'> = {
 }
 const LZ4 = { ...PLAIN, sizeBytes: 0, codec: 'lz4', batchBytes: 65_536 } as const
 
+/** For clusters. 12 partitions divide evenly among two groups and among three nodes. */
+export const CLUSTER_SHAPES: readonly Shape[] = [
+  { ...PLAIN, name: '1 KiB', partitions: 12, livePerS: 10_000 },
+  { ...LZ4, name: 'lz4', partitions: 12 },
+]
+
 export const SHAPES: readonly Shape[] = [
   { ...PLAIN, name: '1 KiB' },
   { ...PLAIN, name: '100 B', sizeBytes: 100 },
