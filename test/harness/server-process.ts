@@ -184,6 +184,16 @@ export class ServerProcess {
     return within(STOP_MS_MAX, this.ended, what)
   }
 
+  /** Kills a supervisor and its brokers at once. Requires Linux. */
+  async killWithChildren(): Promise<void> {
+    if (!this.#child.kill('SIGSTOP')) return
+    const pids = readFileSync(`/proc/${this.pid}/task/${this.pid}/children`, 'utf8').match(/\d+/g) ?? []
+    for (const pid of pids) process.kill(Number(pid), 'SIGKILL')
+    // they stay as zombies while their parent is stopped
+    await eventually(() => pids.every((pid) => readFileSync(`/proc/${pid}/stat`, 'utf8').includes(') Z ')))
+    await this.stop('SIGKILL')
+  }
+
   #openLog(path: string): number {
     const descriptor = openSync(path, 'a')
     this.#logFile = { path, from: fstatSync(descriptor).size }

@@ -18,10 +18,10 @@ import { Network } from './network.ts'
 import { scenarios } from './scenarios.ts'
 
 const help = `npm run test:faults -- cluster [options]
-  --changes N   changes of the leader in the scenarios faults, queues and mqtt. Default: 200
+  --changes N   changes of the leader in the scenarios faults, queues and mqtt; faults in exactly-once. Default: 200
   --rounds N    running machines that the scenario replace drains. Default: 4
   --down N      seconds without the keeper in the scenario keeper-down. Default: 600
-  --election N  raftElectionTimeoutMs in these two, for a slow machine. Default: 800
+  --election N  raftElectionTimeoutMs in the scenarios with several groups, for a slow machine. Default: 800
   --short       most faults once, and no scenario with a *
   --only a,b    run only these scenarios
   --seed TEXT   determines the order of the faults

@@ -3,6 +3,8 @@ import { AmqpLoad } from './amqp-load.ts'
 import { keeperDown } from './catalogue/keeper-down.ts'
 import { replaceMachines } from './catalogue/replace-machines.ts'
 import { checkerCases } from './checker-cases.ts'
+import { exactlyOnce } from './commits/exactly-once.ts'
+import { TallyJobs } from './commits/tally-jobs.ts'
 import { rollingRestart, shortPauses, twoGroups } from './default-clients.ts'
 import { MqttLoad } from './mqtt-load.ts'
 import { queueKills } from './queue-kills.ts'
@@ -44,5 +46,12 @@ export const scenarios: readonly Scenario[] = [
     isLong: true,
     install: KafkaLoad.install,
     run: keeperDown,
+  },
+  {
+    name: 'exactly-once',
+    about: 'Kafka Streams and Flink over three groups, with faults at each step of a commit',
+    isLong: true,
+    install: TallyJobs.install,
+    run: exactlyOnce,
   },
 ]

@@ -212,9 +212,9 @@ export class Target {
   }
 
   async kill() {
-    // the brokers of a killed supervisor stop cleanly anyway, but nobody would wait for their last writes
-    if (brokerCountOf(this.#settings) > 1) return this.stop()
-    await Promise.all(this.#children.splice(0).map((child) => child.stop('SIGKILL')))
+    const kill = (child) =>
+      brokerCountOf(this.#settings) > 1 ? child.killWithChildren() : child.stop('SIGKILL')
+    await Promise.all(this.#children.splice(0).map(kill))
     await this.#ending.run()
   }
 
@@ -266,6 +266,12 @@ export class Target {
   }
 
   async #isInBusiness() {
+    // a supervisor is ready when all its groups are
+    if (
+      brokerCountOf(this.#settings) > 1 &&
+      !this.#children[0].log().some(({ clients, msg }) => msg === 'ready' && clients)
+    )
+      return false
     const known = await clusterInfo(this.#ports.namesrv, this.#signer)
     if (this.#runs === 'namesrv') return true
     return known.includes(this.broker) && (await hasRuntimeInfo(this.#ports.broker, this.#signer))

@@ -18,8 +18,9 @@ export function inSuite(...names) {
 
 /** What a suite can name in its `needs`. */
 const preparations = {
-  java4: (logDir) => buildJava('kafka4', ['clients', 'pairs', 'streams', 'faults'], logDir),
+  java4: (logDir) => buildJava('kafka4', ['clients', 'pairs', 'streams', 'tally', 'faults'], logDir),
   java3: (logDir) => buildJava('kafka3', ['clients'], logDir),
+  flink: (logDir) => buildJava('flink', ['flink-jobs', 'tally'], logDir),
   go: (logDir) => buildGo(logDir, inSuite('go'), inSuite('go/target/checks')),
   node: (logDir) => installPackages(logDir, inSuite('node')),
   python: (logDir) => installVenv(logDir, inSuite('python')),
@@ -66,6 +67,6 @@ function classesOf(module) {
 async function buildJava(module, folders, logDir) {
   requireTools(javaNeeds)
   for (const each of [module, 'rocketmq']) await downloadJars(logDir, inSuite('java', each))
-  const sources = [...SHARED, ...folders.flatMap(javaSources)]
+  const sources = [...(folders.includes('clients') ? SHARED : []), ...folders.flatMap(javaSources)]
   await compileChanged({ sources, classes: classesOf(module), classPath: classPath(module, true), logDir })
 }

@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { freePorts } from '#ternmq/test/harness/free-ports.ts'
 import { aclSettings, certificates, credentials, tlsServer } from '../../interop/runner/settings.mjs'
-import { Target } from '../../interop/runner/targets.mjs'
+import { brokerCountOf, Target } from '../../interop/runner/targets.mjs'
 import { startRealKafka } from './real-kafka.mjs'
 
 const starts = { ternmq: startTernmq, kafka: startRealKafka }
@@ -20,7 +20,7 @@ const QUOTAS = 'send topic:quota-send 32KiB/s; pull topic:quota-fetch 32KiB/s'
  *     env             the same as environment variables, for the test programs
  *     target, grpc    for TernMQ: the `Target` behind `plain`, and its address for gRPC
  *     settings        for TernMQ: those of that target
- * @param options `kind`, `dir`, `hasUsers`, and `settings`: further lines of TernMQ's broker.conf
+ * @param options `kind`, `layout` (`shards` and `replicas`, if above 1), `dir`, `hasUsers`, and `settings`: further lines of TernMQ's broker.conf
  */
 export async function withCluster({ kind, ...options }, use) {
   const stops = []
@@ -29,17 +29,18 @@ export async function withCluster({ kind, ...options }, use) {
     const env = {
       ...{ KAFKA_PLAIN: cluster.plain, KAFKA_TLS: cluster.tls, KAFKA_CA: join(certificates, 'ca.pem') },
       ...{ KAFKA_SASL: cluster.sasl, KAFKA_SASL_TLS: cluster.saslTls },
+      ...{ KAFKA_GROUPS: options.layout.shards ?? 1, KAFKA_REPLICAS: options.layout.replicas ?? 1 },
       ...{ NAMESRV_ADDR: cluster.target?.namesrv, GRPC_ENDPOINTS: cluster.grpc },
     }
-    await use({ ...cluster, env, kind })
+    await use({ ...cluster, env, kind, layout: options.layout })
   } finally {
     await Promise.all(stops.map((stop) => stop()))
   }
 }
 
 /** A broker requires users at all its ports or at none, so there are two. */
-async function startTernmq({ dir, settings = {}, hasUsers = false }, stops) {
-  const open = await startBroker(join(dir, 'open'), { quotas: QUOTAS, ...settings }, stops)
+async function startTernmq({ dir, layout, settings = {}, hasUsers = false }, stops) {
+  const open = await startBroker(join(dir, 'open'), { quotas: QUOTAS, ...layout, ...settings }, stops)
   const cluster = {
     plain: open.kafka,
     tls: open.kafka,
@@ -48,7 +49,7 @@ async function startTernmq({ dir, settings = {}, hasUsers = false }, stops) {
     settings: open.settings,
   }
   if (!hasUsers) return cluster
-  const guarded = await startBroker(join(dir, 'guarded'), aclSettings, stops, credentials)
+  const guarded = await startBroker(join(dir, 'guarded'), { ...aclSettings, ...layout }, stops, credentials)
   const commands = await commandLineOf(guarded.target, credentials)
   await commands.values('acl', 'create-user', 'reader', '--password', 'reader-secret')
   await commands.values('acl', 'grant', 'User:reader', 'Topic:readable,Group:readable', 'Sub')
@@ -56,8 +57,16 @@ async function startTernmq({ dir, settings = {}, hasUsers = false }, stops) {
 }
 
 async function startBroker(dir, settings, stops, signer) {
-  const { kafka: kafkaListenPort, grpc: grpcServerPort } = await freePorts()
-  const all = { kafkaListenPort, grpcServerPort, ...tlsServer, ...settings }
+  // further brokers count on from these ports, so each begins a block
+  const { namesrv: kafkaListenPort } = await freePorts()
+  const { namesrv: grpcServerPort } = await freePorts({ brokerCount: brokerCountOf(settings) })
+  const all = {
+    kafkaListenPort,
+    grpcServerPort,
+    ...(settings.replicas && { raftLingerMs: 0, haSecret: 'a secret of the Kafka tests' }),
+    ...tlsServer,
+    ...settings,
+  }
   const target = await Target.start({ kind: 'ternmq', dir, settings: all, signer })
   stops.push(() => target.kill())
   return { target, settings: all, kafka: `127.0.0.1:${kafkaListenPort}`, grpc: `127.0.0.1:${grpcServerPort}` }

@@ -14,8 +14,8 @@ const TOOL_MS_MAX = 180_000
  * @param settings further lines of TernMQ's broker.conf
  */
 export function scenarioSuite({ checks, short, settings, hasUsers, ...suite }) {
-  const run = ({ name: suiteName, dir, kind, checks: wanted, isShort, report }) =>
-    withCluster({ kind, dir, settings, hasUsers }, async (cluster) => {
+  const run = ({ name: suiteName, dir, kind, layout, checks: wanted, isShort, report }) =>
+    withCluster({ kind, layout, dir, settings, hasUsers }, async (cluster) => {
       const { Topics } = await import('../node/topics.mjs')
       const isChosen = (name) =>
         wanted.length > 0 ? wanted.includes(name) : !isShort || short.includes(name)

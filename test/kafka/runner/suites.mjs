@@ -3,7 +3,7 @@
 //     name           for --only
 //     needs          what must be downloaded and built for it (build.mjs)
 //     names()        its checks
-//     run(given)     runs it. It gets name, dir, kind, checks, isShort and report
+//     run(given)     runs it. It gets name, dir, kind, layout, checks, isShort and report
 //     isLong         whether --short leaves it out
 //     isTernmqOnly   whether --target kafka leaves it out
 
@@ -93,8 +93,8 @@ function nodeSuite(name) {
 
 /** A suite whose checks are in one program, which reports them as those of the interop suite do. */
 function programSuite({ program, cluster = { hasUsers: true }, ...suite }) {
-  const run = ({ name, dir, kind, checks, report }) =>
-    withCluster({ kind, dir, ...cluster }, ({ env, target }) =>
+  const run = ({ name, dir, kind, layout, checks, report }) =>
+    withCluster({ kind, layout, dir, ...cluster }, ({ env, target }) =>
       runProgram({
         ...program(dir, checks),
         ...{ suite: name, env, logFile: join(dir, 'client.log'), limitMs: PROGRAM_MS_MAX, target, report },

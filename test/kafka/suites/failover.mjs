@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { startCluster } from '#ternmq/test/harness/cluster.ts'
 import { Ending } from '#ternmq/test/harness/test-end.ts'
 import { eventually } from '../../connectors/runner/eventually.mjs'
 import { projectDir } from '../../interop/runner/places.mjs'
 import { Child, runToEnd } from '../../interop/runner/processes.mjs'
 import { inSuite, java } from '../runner/build.mjs'
 import { commandLineOf } from '../runner/cluster.mjs'
+import { startAmongOthers } from '../runner/further-groups.mjs'
 
 const TOPIC = 'orders'
 
@@ -77,10 +77,10 @@ export const failoverSuite = {
   isLong: true,
   isTernmqOnly: true,
   names: () => Object.keys(checks),
-  async run({ name, dir, checks: wanted, report }) {
+  async run({ name, dir, layout, checks: wanted, report }) {
     for (const [check, run] of Object.entries(checks)) {
       if (wanted.length > 0 && !wanted.includes(check)) continue
-      const scene = new Scene(join(dir, check))
+      const scene = new Scene(join(dir, check), layout)
       await report.check(`${name} ${check}`, () => run(scene).finally(() => scene.ending.run()))
     }
   },
@@ -91,14 +91,15 @@ class Scene {
   #cluster
   #clients
 
-  constructor(dir) {
+  constructor(dir, layout) {
+    this.layout = layout
     this.dir = dir
     mkdirSync(dir, { recursive: true })
   }
 
   async start({ each, ...shape }, settings, minInsync = 1) {
     const { dir, ending } = this
-    const cluster = await startCluster({
+    const cluster = await startAmongOthers(dir, this.layout, {
       ...{ ...shape, t: ending, protocols: ['kafka'], settings: { grpcServerMode: 'disabled', ...settings } },
       each: (index) => ({ logPath: join(dir, `broker-${index}.log`), settings: each?.(index) }),
     })
@@ -127,6 +128,7 @@ class Scene {
       'topic',
       'create',
       TOPIC,
+      ...(this.layout.shards ? ['--broker', 'group'] : []),
       '--queues',
       '1',
       '--config',

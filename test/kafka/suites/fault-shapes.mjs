@@ -5,10 +5,10 @@ import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { BrokerProcess } from '#ternmq/test/harness/broker-process.ts'
-import { startCluster } from '#ternmq/test/harness/cluster.ts'
 import { eventually } from '../../connectors/runner/eventually.mjs'
 import { storeDirs } from '../../interop/runner/targets.mjs'
 import { commandLineOf } from '../runner/cluster.mjs'
+import { startAmongOthers } from '../runner/further-groups.mjs'
 
 const COMMON = { grpcServerMode: 'disabled', kafkaInitialRebalanceDelayMs: 0 }
 
@@ -19,9 +19,13 @@ const SLAVE_AWAY_MS = 4000
 const SLAVE_SUSPENDED_MS = 8000
 
 /** @param ending kills the servers */
-export async function single(dir, ending) {
-  const broker = await BrokerProcess.start(ending, {
-    ...placeIn(dir),
+export async function single(dir, ending, layout) {
+  const {
+    brokers: [broker],
+  } = await startAmongOthers(dir, layout, {
+    t: ending,
+    shape: 'single',
+    each: () => placeIn(dir),
     protocols: ['kafka'],
     settings: COMMON,
   })
@@ -30,8 +34,8 @@ export async function single(dir, ending) {
   return { bootstrap: kafkaAddressOf(broker), keepsTables: true, faults }
 }
 
-export async function raft(dir, ending) {
-  const brokers = await Brokers.start(dir, ending, 'raft', { raftLingerMs: 0 })
+export async function raft(dir, ending, layout) {
+  const brokers = await Brokers.start(dir, ending, { layout, shape: 'raft' }, { raftLingerMs: 0 })
   /** Waits for the next leader before the former one is back. */
   const replace = (end, resume) => async () => {
     const leader = await brokers.whole()
@@ -52,8 +56,8 @@ export async function raft(dir, ending) {
   return { bootstrap: brokers.bootstrap, keepsTables: true, faults }
 }
 
-export async function slave(dir, ending) {
-  const brokers = await Brokers.start(dir, ending, 'master-slave', { inSyncReplicas: 2 })
+export async function slave(dir, ending, layout) {
+  const brokers = await Brokers.start(dir, ending, { layout, shape: 'master-slave' }, { inSyncReplicas: 2 })
   const takeOver = async () => {
     const master = await brokers.whole()
     await master.kill()
@@ -96,8 +100,8 @@ class Brokers {
   #all
   #commands
 
-  static async start(dir, ending, shape, settings) {
-    const cluster = await startCluster({
+  static async start(dir, ending, { layout, shape }, settings) {
+    const cluster = await startAmongOthers(dir, layout, {
       t: ending,
       shape,
       nameServer: await BrokerProcess.start(ending, { command: 'namesrv', ...placeIn(join(dir, 'namesrv')) }),
@@ -119,7 +123,8 @@ class Brokers {
   /** Waits for a condition on the rows of `ternmq broker replication`. @returns them */
   until(isMet) {
     return eventually(async () => {
-      const rows = (await this.#commands.run('broker', 'replication')).values.at(-1) ?? []
+      const all = (await this.#commands.run('broker', 'replication')).values.at(-1) ?? []
+      const rows = all.filter((row) => this.#all.some(({ address }) => address === row.address))
       assert.ok(isMet(rows), JSON.stringify(rows))
       return rows
     })

@@ -42,13 +42,19 @@ export const faultsSuite = {
   isLong: true,
   isTernmqOnly: true,
   names: () => checks.map(({ name }) => name),
-  async run({ name: suiteName, dir, checks: wanted, isShort, report }) {
+  async run({ name: suiteName, dir, layout, checks: wanted, isShort, report }) {
     const isChosen = ({ name, client }) =>
       wanted.length > 0 ? wanted.includes(name) : !isShort || client === 'librdkafka'
     for (const { name, shape, client } of checks.filter(isChosen)) {
       await report.check(`${suiteName} ${name}`, async () => {
         const faults = plans[shape][isShort ? 'short' : 'all']
-        const { acked, copied, aborted } = await runCheck({ dir: join(dir, name), shape, client, faults })
+        const { acked, copied, aborted } = await runCheck({
+          dir: join(dir, name),
+          layout,
+          shape,
+          client,
+          faults,
+        })
         return `${faults.length} faults, ${acked} records, ${copied} commits, ${aborted} forced aborts`
       })
     }
@@ -56,12 +62,12 @@ export const faultsSuite = {
 }
 
 /** @returns the counts of the ledger */
-async function runCheck({ dir, shape, client, faults }) {
+async function runCheck({ dir, layout, shape, client, faults }) {
   await mkdir(dir)
   const [ending, ledger] = [new Ending(), new FaultLedger()]
   let load
   try {
-    const brokers = await plans[shape].start(dir, ending)
+    const brokers = await plans[shape].start(dir, ending, layout)
     const place = { name: client, logFile: join(dir, 'load.log'), onLine: (line) => ledger.take(line) }
     load = new Child({ ...loads[client]([brokers.bootstrap], dir), ...place })
     await progress(load, ledger, 'the start')

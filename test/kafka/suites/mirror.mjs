@@ -92,8 +92,9 @@ async function mirror(scenario, target) {
 
 const checks = {
   'records-settings-acls': (scenario) =>
-    withCluster({ kind: scenario.cluster.kind, dir: scenario.dir, hasUsers: true }, (target) =>
-      mirror(scenario, target),
+    withCluster(
+      { kind: scenario.cluster.kind, layout: scenario.cluster.layout, dir: scenario.dir, hasUsers: true },
+      (target) => mirror(scenario, target),
     ),
 }
 

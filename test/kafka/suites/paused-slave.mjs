@@ -17,9 +17,9 @@ export const pausedSlaveSuite = {
   isLong: true,
   isTernmqOnly: true,
   names: () => [CHECK],
-  async run({ name, dir, report }) {
+  async run({ name, dir, layout, report }) {
     await report.check(`${name} ${CHECK}`, async () => {
-      const { defaults, impatient } = await sendThroughPause(dir)
+      const { defaults, impatient } = await sendThroughPause(dir, layout)
       assert.deepEqual(audit(defaults), { lost: 0, duplicates: 0 })
       // it repeats batches in a new epoch when its messages time out, so it stores duplicates in Kafka too
       const { duplicates, lost } = audit(impatient)
@@ -30,7 +30,7 @@ export const pausedSlaveSuite = {
 }
 
 /** @returns the confirmed and the stored numbers of each producer */
-async function sendThroughPause(dir) {
+async function sendThroughPause(dir, layout) {
   const [ending, lines] = [new Ending(), []]
   let load
   const progress = () => {
@@ -40,7 +40,7 @@ async function sendThroughPause(dir) {
     )
   }
   try {
-    const { bootstrap, faults } = await slave(dir, ending)
+    const { bootstrap, faults } = await slave(dir, ending, layout)
     load = new Child({
       name: 'librdkafka',
       command: inSuite('python/target/bin/python'),

@@ -89,16 +89,19 @@ export const streamsSuite = scenarioSuite({
 
 /** Fills the log with other records, and waits until each file that it had before is deleted. */
 async function expireLog({ cluster, topics, name }) {
-  const logDir = join(cluster.target.storeDir, 'commitlog')
-  const before = (await readdir(logDir)).filter((file) => /^\d+$/.test(file))
+  const logFiles = async () =>
+    (await readdir(cluster.target.storeDir, { recursive: true })).filter((file) =>
+      /commitlog\/\d+$/.test(file),
+    )
+  const before = await eventually(logFiles)
   assert.ok(before.length > 0)
-  await topics.create('filler')
+  await topics.create('filler', cluster.layout.shards)
   const commands = await commandLineOf(cluster.target)
   await eventually(async () => {
     await topics.send('filler', Array(4).fill('x'.repeat(LOG_FILE_BYTES / 8)))
     await commands.values('broker', 'clean-log')
     assert.deepEqual(
-      (await readdir(logDir)).filter((file) => before.includes(file)),
+      (await logFiles()).filter((file) => before.includes(file)),
       [],
       'log files that are left',
     )
@@ -131,7 +134,9 @@ export const retentionSuite = scenarioSuite({
 })
 
 /** A store that was last used by a slave may lack the end of the log, so its broker refuses all present producers. */
-async function takeOver({ target, settings }) {
+async function takeOver({ layout, target, settings }) {
+  // the brokers of a supervisor cannot be slaves
+  if (layout.shards || layout.replicas) return target.killAndStart()
   await target.kill()
   await target.startAs({ ...settings, brokerRole: 'SLAVE', brokerId: 1 })
   await target.stop()

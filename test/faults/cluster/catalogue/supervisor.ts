@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { PORT_DISTANCE } from '#ternmq/protocol/catalogue/machines.ts'
@@ -80,12 +80,7 @@ export class Supervisor {
 
   /** Kills the supervisor and its members. */
   async kill(): Promise<void> {
-    const server = this.#process
-    if (!server || server.exit) return
-    server.signal('SIGSTOP')
-    const children = readFileSync(`/proc/${server.pid}/task/${server.pid}/children`, 'utf8')
-    for (const pid of children.match(/\d+/g) ?? []) process.kill(Number(pid), 'SIGKILL')
-    await server.stop('SIGKILL')
+    await this.#process?.killWithChildren()
   }
 
   /** @returns the process that listens at an address of this machine */
