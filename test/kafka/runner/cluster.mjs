@@ -49,7 +49,12 @@ async function startTernmq({ dir, layout, settings = {}, hasUsers = false }, sto
     settings: open.settings,
   }
   if (!hasUsers) return cluster
-  const guarded = await startBroker(join(dir, 'guarded'), { ...aclSettings, ...layout }, stops, credentials)
+  const guarded = await startBroker(
+    join(dir, 'guarded'),
+    { ...aclSettings, ...layout, innerClientAuthenticationCredentials: JSON.stringify(credentials) },
+    stops,
+    credentials,
+  )
   const commands = await commandLineOf(guarded.target, credentials)
   await commands.values('acl', 'create-user', 'reader', '--password', 'reader-secret')
   await commands.values('acl', 'grant', 'User:reader', 'Topic:readable,Group:readable', 'Sub')

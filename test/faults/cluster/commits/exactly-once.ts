@@ -2,11 +2,15 @@
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
-import { STEPS } from '#ternmq/gateways/kafka/transactions/branches/steps.ts'
 import type { Lab } from '../../lab.ts'
 import type { Plan } from '../scenario.ts'
 import { JOBS, TallyJobs } from './tally-jobs.ts'
 import { type Member, ThreeGroups } from './three-groups.ts'
+
+const COMMIT = 'extended recorded preparing prepare-stored prepared voted decided decision-durable ended'.split(' ')
+
+/** The last steps need a pause after a commit. Only Flink has one, because each of its transactions has a new id. */
+const STEPS = { streams: COMMIT, flink: [...COMMIT, 'end-durable', 'forgotten'] }
 
 /** Long enough for an election. */
 const AWAY_ELECTIONS = 3
@@ -62,9 +66,7 @@ export async function exactlyOnce(lab: Lab, plan: Plan): Promise<void> {
 function casesOf(seed: string): (readonly [job: string, step: string, fault: string])[] {
   const rankOf = (each: readonly string[]): number =>
     createHash('sha256').update(`${seed} ${each}`).digest().readUInt32BE()
-  // a participant asks only after another fault
-  const steps = STEPS.filter((step) => step !== 'asking')
   return JOBS.flatMap((job) =>
-    steps.flatMap((step) => Object.keys(FAULTS).map((fault) => [job, step, fault] as const)),
+    STEPS[job].flatMap((step) => Object.keys(FAULTS).map((fault) => [job, step, fault] as const)),
   ).sort((one, other) => rankOf(one) - rankOf(other))
 }
