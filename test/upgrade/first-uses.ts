@@ -1,8 +1,12 @@
 import { connect } from 'amqplib'
 import kafkajs from 'kafkajs'
+import { RealNet } from '#ternmq/base/host/real/real-net.ts'
+import { ShareGroupHeartbeat } from '#ternmq/gateways/kafka/share/member-calls.ts'
+import { TestKafkaClient } from '#ternmq/gateways/kafka/test-kit/test-client.ts'
 import type { BrokerProcess } from '../harness/broker-process.ts'
 import { ManagementClient } from '../harness/management-client.ts'
 import { TestCli } from '../harness/test-cli.ts'
+import { FaultLog } from '../harness/test-system.ts'
 import { clientOf, listedPorts } from './kafka-state.ts'
 
 const TOPIC = 'events'
@@ -14,6 +18,7 @@ export const LEVELS: Readonly<Record<string, number>> = {
   'host-users': 6,
   catalogue: 7,
   'kafka-cluster': 8,
+  'share-groups': 8,
 }
 
 /** What first uses a feature. `hashed-users` and `separate-retries` have their own tests. */
@@ -42,6 +47,14 @@ export const FIRST_USES: Record<string, (broker: BrokerProcess) => Promise<unkno
     await foundCatalogue(broker)
     // a new group serves Kafka clients when it has entered
     await listedPorts(broker)
+  },
+  'share-groups': async ({ host, ports }) => {
+    const client = new TestKafkaClient(
+      await new RealNet(new FaultLog()).connect({ host, port: ports.kafka }, 10_000),
+    )
+    await client
+      .ask(ShareGroupHeartbeat, { groupId: 'workers', memberId: 'one', names: [TOPIC] })
+      .finally(() => client.close())
   },
   'long-names': (broker) => new TestCli(broker).json('topic', 'create', 'x'.repeat(249)),
   'client-pull-quotas': (broker) =>

@@ -169,6 +169,12 @@ export abstract class Lifecycle {
     return !this.scope.isClosed && isSynced()
   }
 
+  /** Syncs the changes of all tables up to the end of this turn. Also resolves after the time, or if the disk fails. */
+  async syncAllTables(withinMs: number): Promise<void> {
+    await this.scope.sleep(0)
+    if (!this.scope.isClosed) await this.scope.sleep(withinMs, this.metadata.syncAll())
+  }
+
   /** Drops the waiting requests of a connection, and removes its client from all groups. */
   connectionClosed(connectionId: number): void {
     for (const feature of this.#features) feature.connectionClosed?.(connectionId)

@@ -143,7 +143,7 @@ export class Metadata {
     this.#useFeature = parts.useFeature
     for (const table of tables) this.add(table)
     const isSyncFlush = store.flushDiskType === 'SYNC_FLUSH'
-    this.#waiters = isSyncFlush ? new SyncWaiters(host.clock, turn, () => this.#syncAll()) : undefined
+    this.#waiters = isSyncFlush ? new SyncWaiters(host.clock, turn, () => this.syncAll()) : undefined
     this.#journal = new MetadataJournal({
       disk: host.disk,
       dir: JOURNAL_FOLDER.pathIn(store.rootDir),
@@ -392,7 +392,8 @@ export class Metadata {
     return this.#journal.syncTest()
   }
 
-  async #syncAll(): Promise<void> {
+  /** Syncs all written lines, also those that are not urgent. */
+  async syncAll(): Promise<void> {
     if (!(await this.#journal.syncAll())) await this.#checkpointing
   }
 

@@ -59,6 +59,30 @@ const checks = {
     assert.ok(!(await topics('--list')).includes('tools.topic'))
   },
 
+  async 'kafka-share-groups'(scenario) {
+    const configs = tool(scenario, 'kafka.admin.ConfigCommand')
+    const groups = tool(scenario, `${TOOLS}.consumer.group.ShareGroupCommand`)
+    const consume = tool(scenario, `${TOOLS}.consumer.ConsoleShareConsumer`)
+    const both = '--group tools.share --topic shared'
+    await scenario.topics.create('shared')
+    await scenario.topics.send('shared', ['a', 'b', 'c'])
+    await configs(
+      '--entity-type groups --entity-name tools.share --alter --add-config share.auto.offset.reset=earliest',
+    )
+    assertLine(await configs('--entity-type groups --describe'), /^share.auto.offset.reset=earliest /)
+    assert.deepEqual((await consume(`${both} --max-messages 3`)).slice(-3), ['a', 'b', 'c'])
+    assertLine(await groups('--describe --group tools.share'), /^tools.share shared 0 3 0$/)
+    assertLine(await groups(`--reset-offsets ${both} --to-earliest --execute`), /^tools.share shared 0 0$/)
+    const measured = await tool(
+      scenario,
+      `${TOOLS}.ShareConsumerPerformance`,
+    )(`${both} --num-records 3 --timeout 60000`)
+    assertLine(measured, /, 3, \d+$/)
+    assertLine(await groups('--list --state'), /^tools.share Empty$/)
+    assertLine(await groups(`--delete-offsets ${both}`), /^shared Successful$/)
+    assertLine(await groups('--delete --group tools.share'), /was successful/)
+  },
+
   async 'kafka-consumer-groups'(scenario) {
     const { topics } = scenario
     const groups = tool(scenario, `${TOOLS}.consumer.group.ConsumerGroupCommand`)

@@ -6,6 +6,8 @@ import { Fetch } from '#ternmq/gateways/kafka/fetch/fetch-api.ts'
 import { JoinGroup, SyncGroup } from '#ternmq/gateways/kafka/groups/member-calls.ts'
 import { OffsetFetch } from '#ternmq/gateways/kafka/groups/offset-fetch.ts'
 import { SaslAuthenticate, SaslHandshake } from '#ternmq/gateways/kafka/sasl/sasl-api.ts'
+import { AlterShareGroupOffsets } from '#ternmq/gateways/kafka/share/offset-api.ts'
+import { AckType, ShareAcknowledge, ShareFetch } from '#ternmq/gateways/kafka/share/share-api.ts'
 import { TestKafkaClient } from '#ternmq/gateways/kafka/test-kit/test-client.ts'
 import { fetchedBatches, fetchOf, partitionsOf } from '#ternmq/gateways/kafka/test-kit/test-fetches.ts'
 import {
@@ -14,8 +16,10 @@ import {
   firstCodeOf,
   TestProducer,
 } from '#ternmq/gateways/kafka/test-kit/test-transactions.ts'
+import { IncrementalAlterConfigs } from '#ternmq/gateways/kafka/topics/alter-configs.ts'
 import { CreateTopics } from '#ternmq/gateways/kafka/topics/create-topics.ts'
 import { DeleteRecords } from '#ternmq/gateways/kafka/topics/delete-records.ts'
+import { ResourceType } from '#ternmq/gateways/kafka/topics/describe-configs.ts'
 import { KAFKA_PORT, RETRIED } from '../kafka/kafka-link.ts'
 import { ADMIN, DAY_MS, type Replicas } from './replicas.ts'
 import { ROUNDS } from './rocketmq-data.ts'
@@ -55,6 +59,7 @@ export class KafkaData {
     await (await this.#begin(`committed-${round}`)).end(true)
     await (await this.#begin(`aborted-${round}`)).end(false)
     await this.#join(`members-${round}`)
+    await this.#share(`sharing-${round}`)
     return { idempotent, open: await this.#begin(`open-${round}`) }
   }
 
@@ -131,6 +136,28 @@ export class KafkaData {
     )
     const assignments = [{ memberId, assignment: Buffer.from(TOPIC) }]
     await this.#get(SyncGroup, { groupId, generation, memberId, assignments }, codeOf)
+  }
+
+  /** Leaves a share group with a setting, a released record and an accepted one. */
+  async #share(groupId: string): Promise<void> {
+    const offset = DELETED.length
+    const configs = [{ name: 'share.delivery.count.limit', value: '9' }]
+    const resources = [{ type: ResourceType.GROUP, name: groupId, configs }]
+    await this.#get(IncrementalAlterConfigs, { resources }, (response) => response.resources[0]?.errorCode)
+    const start = { groupId, topics: [{ name: TOPIC, partitions: [{ offset }] }] }
+    const topicId = (await this.#get(AlterShareGroupOffsets, start, firstCodeOf)).topics[0]?.topicId
+    const member = { groupId, memberId: 'one' }
+    await this.#get(
+      ShareFetch,
+      { ...member, maxRecords: 2, topics: [{ topicId, partitions: [{}] }] },
+      firstCodeOf,
+    )
+    const acks = [{ firstOffset: offset, lastOffset: offset + 1, types: [AckType.RELEASE, AckType.ACCEPT] }]
+    await this.#get(
+      ShareAcknowledge,
+      { ...member, sessionEpoch: -1, topics: [{ topicId, partitions: [{ acks }] }] },
+      firstCodeOf,
+    )
   }
 
   readonly #ask: Asking = (api, request, codeOf) => this.#get(api, request, codeOf).then(() => ErrorCode.NONE)

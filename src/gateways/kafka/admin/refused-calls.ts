@@ -29,13 +29,6 @@ const emptyList = array(int8)
 const nullStruct = withDefault(int8, -1)
 const throttled = { throttleTimeMs: int32 }
 const failure = { ...throttled, ...errorFields }
-const heartbeat = {
-  ...failure,
-  memberId: nullable(string),
-  epoch: int32,
-  intervalMs: int32,
-  assignment: nullStruct,
-}
 
 type Fields = Record<string, Type<unknown>>
 type Head = readonly [key: number, name: string, versionMax: number]
@@ -63,24 +56,9 @@ export const REFUSED_CALLS: readonly AnyHandler[] = [
   }),
   wholeCall([57, 'UpdateFeatures', 2], { ...failure, results: until(1, emptyList) }),
   wholeCall([64, 'UnregisterBroker', 0], failure),
-  wholeCall([76, 'ShareGroupHeartbeat', 1], heartbeat),
   wholeCall([80, 'AddRaftVoter', 1], failure),
   wholeCall([81, 'RemoveRaftVoter', 0], failure),
-  wholeCall([91, 'AlterShareGroupOffsets', 0], { ...failure, topics: emptyList }),
-  wholeCall([92, 'DeleteShareGroupOffsets', 0], { ...failure, topics: emptyList }),
-  groupDescription([77, 'ShareGroupDescribe', 1], string),
   groupDescription([89, 'StreamsGroupDescribe', 0], nullStruct),
-  unsupported(
-    [90, 'DescribeShareGroupOffsets', 1],
-    {
-      request: struct({ groups: array(struct({ id: string, topics: nullable(topicPartitions) })) }),
-      response: struct({
-        ...throttled,
-        groups: array(struct({ id: string, topics: emptyList, ...errorFields })),
-      }),
-    },
-    ({ groups }, { errorCode }) => ({ groups: groups.map(({ id }) => ({ id, errorCode })) }),
-  ),
   unsupported(
     [75, 'DescribeTopicPartitions', 0],
     {

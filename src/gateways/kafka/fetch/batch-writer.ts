@@ -36,7 +36,7 @@ export interface BatchTarget {
   canContinueAt(offset: number): boolean
   leaderEpochOf(offset: number, logOffset: number): number
   /** Called for each batch of a transaction, also for its marker. */
-  noteTransactional(producerId: number, offset: number): void
+  noteTransactional?(producerId: number, offset: number): void
 }
 
 /** Limits of one call of `write`. */
@@ -174,7 +174,7 @@ export class BatchWriter {
       target.leaderEpochOf(queueOffset + count - 1, scan.physicalOffset),
     )
     if ((view.getInt16(at + BatchAt.ATTRIBUTES) & BatchFlag.TRANSACTIONAL) !== 0)
-      target.noteTransactional(int64At(buffer, at + BatchAt.PRODUCER_ID), queueOffset)
+      target.noteTransactional?.(int64At(buffer, at + BatchAt.PRODUCER_ID), queueOffset)
     this.count += Math.min(view.getInt32(at + BatchAt.COUNT), queueOffset + count - target.writtenEnd)
     return bytes
   }
@@ -245,7 +245,7 @@ export class BatchWriter {
     header.producerEpoch = own.producerEpoch
     header.baseSequence = own.baseSequence
     if ((own.attributes & BatchFlag.TRANSACTIONAL) !== 0)
-      target.noteTransactional(own.producerId, own.baseOffset)
+      target.noteTransactional?.(own.producerId, own.baseOffset)
     this.#batchAt = memory.at
     memory.at += BatchAt.RECORDS
   }

@@ -16,7 +16,7 @@ import {
 } from '../codec/schema.ts'
 
 /** Record batches in several pieces of a `BatchMemory`. They are read as one. */
-const batches: Type<readonly Buffer[]> = {
+export const batches: Type<readonly Buffer[]> = {
   fallback: [],
   read: (reader) => {
     const bytes = reader.bytes()

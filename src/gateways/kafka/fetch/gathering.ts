@@ -21,7 +21,7 @@ const READ_BYTES_MIN = 16 * 1024
 const TURN_BATCHES = 12
 
 /** While there are quotas, a read has at most as many messages as a pull of RocketMQ's clients. */
-const QUOTA_COUNT_MAX = 32
+export const QUOTA_COUNT_MAX = 32
 
 /** Clients that use an older version of Fetch do not know zstd. */
 const ZSTD_VERSION_MIN = 10

@@ -3,6 +3,7 @@ import { messageOf } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
 import type { QueueView } from '../../../broker/view/queue-view.ts'
+import { isReadable } from '../../../protocol/model/permission.ts'
 import type { KafkaCaller } from '../call.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
@@ -22,6 +23,21 @@ export function permittedTopic(
   if (!caller.mayUseTopic(name, anyOf)) return ErrorCode.TOPIC_AUTHORIZATION_FAILED
   const found = findTopic(parts, name)
   return isTopic(found) ? found : found.errorCode
+}
+
+/** Kafka's response has no place for the reason, so the log has it. */
+export function isTopicReadable(
+  { broker }: GatewayParts,
+  caller: KafkaCaller,
+  { config, name }: Topic,
+): boolean {
+  const isBrokerReadable = isReadable(broker.settings.brokerPermission)
+  if (isBrokerReadable && isReadable(config.perm) && !broker.topics.isLocked(name)) return true
+  const reason = isBrokerReadable
+    ? `topic ${name} is not readable`
+    : 'the broker is not readable (brokerPermission)'
+  caller.connection.caller.logRefusal(reason)
+  return false
 }
 
 /**

@@ -1,8 +1,6 @@
 import { MqError } from '../../../base/errors.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
-import type { Topic } from '../../../broker/metadata/topic-table.ts'
 import type { QueueWatch, QueueWatches } from '../../../broker/pull/queue-watches.ts'
-import { isReadable } from '../../../protocol/model/permission.ts'
 import type { Call } from '../call.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { Draft } from '../codec/schema.ts'
@@ -21,12 +19,12 @@ import type { FetchSession } from './fetch-session.ts'
 import { FetchedPartition, type FetchedTopic } from './fetched-partition.ts'
 import { Gathering, type GatheringParts } from './gathering.ts'
 import { epochErrorOf } from './leader-epochs.ts'
-import { partitionView, permittedTopic, READ_COMMITTED, unreadableCode } from './readable.ts'
+import { isTopicReadable, partitionView, permittedTopic, READ_COMMITTED, unreadableCode } from './readable.ts'
 import type { SessionPartition } from './session-partition.ts'
 import { stampOf } from './topic-stamp.ts'
 
 /** The same limit as for pulls. */
-const WAIT_MS_MAX = 60_000
+export const WAIT_MS_MAX = 60_000
 
 /** Longest throttle time in a response. A changed quota applies after this time at the latest. */
 const THROTTLE_MS_MAX = 10_000
@@ -182,25 +180,13 @@ export class RunningFetch {
     if (typeof partitions === 'number') return partitions
     const topic = partitions.local
     if (!topic) return ErrorCode.NOT_LEADER_OR_FOLLOWER
-    if (!this.#isReadable(topic)) return ErrorCode.TOPIC_AUTHORIZATION_FAILED
+    if (!isTopicReadable(this.#parts, this.#call, topic)) return ErrorCode.TOPIC_AUTHORIZATION_FAILED
     this.#parts.state.usedTopics.note(topic.name)
     const position = first && {
       partition: partitions.queueOf(first.partition),
       fetchOffset: first.fetchOffset,
     }
     return { topic, partitions, offsets: position && groups.find(this.#call, topic, position) }
-  }
-
-  /** Kafka's response has no place for the reason, so the log has it. */
-  #isReadable({ config, name }: Topic): boolean {
-    const { broker } = this.#parts
-    const isBrokerReadable = isReadable(broker.settings.brokerPermission)
-    if (isBrokerReadable && isReadable(config.perm) && !broker.topics.isLocked(name)) return true
-    const reason = isBrokerReadable
-      ? `topic ${name} is not readable`
-      : 'the broker is not readable (brokerPermission)'
-    this.#call.connection.caller.logRefusal(reason)
-    return false
   }
 
   #findPartition(found: FetchedTopic | number, wanted: WantedPartition): Entry {

@@ -31,7 +31,7 @@ const TOOL_PREFIX = 'adminclient-'
 /** Kafka's offset.metadata.max.bytes, which it also compares with the number of characters. */
 export const OFFSET_METADATA_LENGTH_MAX = 4096
 
-const COMMITS: readonly Action[] = ['Sub', 'Update']
+export const COMMITS: readonly Action[] = ['Sub', 'Update']
 
 const topicErrors = array(
   struct({ name: string, partitions: array(struct({ partition: int32, errorCode: int16 })) }),
@@ -171,7 +171,7 @@ export function offsetDeleteHandler(parts: GatewayParts, coordinator: GroupCoord
 type Decide<Item> = (topic: string, item: Item) => Pick<OffsetChange, keyof typeof NO_COMMIT> | number
 
 /** The changes of one request, by the broker group that has their queues. */
-class OffsetChanges<Item extends { readonly partition: number }> {
+export class OffsetChanges<Item extends { readonly partition: number }> {
   readonly #response: Changed
   readonly #byOwner = new Map<string, (OffsetChange & Outcome)[]>()
 

@@ -55,10 +55,12 @@ export class ShareStates {
   }
 
   /** Forgets rows with offsets that the log has lost. New records get those offsets, and would be skipped. */
-  start({ store }: Broker): void {
+  start(broker: Broker): void {
+    const { size } = this.table.all
     for (const [key, { done, queueId, returns, topic }] of this.table.all)
-      if (!store.queues.reaches(topic, queueId, Math.max(done.at(-1) ?? 0, returns.at(-2) ?? 0)))
+      if (!broker.store.queues.reaches(topic, queueId, Math.max(done.at(-1) ?? 0, returns.at(-2) ?? 0)))
         this.table.delete(key)
+    if (this.table.all.size < size) void broker.syncAllTables(0)
   }
 }
 

@@ -7,6 +7,8 @@ import { VarintReader } from '../../../protocol/bytes/varint.ts'
 import type { Draft } from '../codec/schema.ts'
 import type { FetchRequest, FetchResponse, PartitionResponse } from '../fetch/fetch-api.ts'
 
+type WithRecords = Pick<PartitionResponse, 'errorCode' | 'records'>
+
 export interface FetchedRecord {
   readonly offset: number
   readonly timeMs: number
@@ -44,7 +46,7 @@ export function partitionsOf({ topics }: FetchResponse): PartitionResponse[] {
 }
 
 /** Decodes the batches of a partition, and checks their lengths and checksums. */
-export function fetchedBatches(partition: PartitionResponse | undefined): FetchedBatch[] {
+export function fetchedBatches(partition: WithRecords | undefined): FetchedBatch[] {
   assert.equal(partition?.errorCode, 0)
   const batches: FetchedBatch[] = []
   for (let rest = Buffer.concat(partition.records); rest.length > 0; ) {
@@ -56,7 +58,7 @@ export function fetchedBatches(partition: PartitionResponse | undefined): Fetche
 }
 
 /** The records of all batches of a partition, including control records. */
-export function fetchedRecords(partition: PartitionResponse | undefined): FetchedRecord[] {
+export function fetchedRecords(partition: WithRecords | undefined): FetchedRecord[] {
   return fetchedBatches(partition).flatMap(({ records }) => records)
 }
 

@@ -74,11 +74,12 @@ describe('a cluster', () => {
     assert.equal(Number(hours.value) * 3_600_000, Number(ms.value))
   })
 
-  it('describes a group as having no settings', async (t) => {
+  it('describes the default settings of any group', async (t) => {
     const kafka = await TestKafka.open(t)
     const asked = ['g', ''].map((name) => ({ type: ResourceType.GROUP, name }))
     const [valid, invalid] = (await kafka.ask(DescribeConfigs, { resources: asked })).resources
-    assert.deepEqual([valid?.errorCode, valid?.configs], [ErrorCode.NONE, []])
+    const limit = valid?.configs.find(({ name }) => name === 'share.delivery.count.limit')
+    assert.deepEqual([valid?.errorCode, limit?.value], [ErrorCode.NONE, '5'])
     assert.equal(invalid?.errorCode, ErrorCode.INVALID_GROUP_ID)
   })
 

@@ -6,7 +6,7 @@ import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { type KafkaTopic, topicOf } from '../kafka-topic.ts'
 import { findTopic, isTopic } from '../partitions.ts'
-import { type ErrorFields, errorFieldsOf, Refusal } from '../refusal.ts'
+import { type ErrorFields, errorFieldsOf, Refusal, type Role } from '../refusal.ts'
 
 /** As many as Kafka's controller takes in one request. */
 const ITEMS_MAX = 10_000
@@ -20,6 +20,7 @@ export async function resultsOf<Item, Result>(
   { broker }: GatewayParts,
   items: readonly Item[],
   work: (item: Item, index: number) => Result | Promise<Result>,
+  role: Role = 'controller',
 ): Promise<(Result | ErrorFields)[]> {
   if (items.length > ITEMS_MAX)
     throw new Refusal(ErrorCode.POLICY_VIOLATION, `a request may have ${ITEMS_MAX} items: send them in parts`)
@@ -33,7 +34,7 @@ export async function resultsOf<Item, Result>(
       results.push(await work(item, index))
     } catch (error) {
       if (!(error instanceof Refusal || error instanceof MqError)) throw error
-      results.push(errorFieldsOf(error, 'controller'))
+      results.push(errorFieldsOf(error, role))
     }
   }
   return results

@@ -125,7 +125,7 @@ final class Context implements AutoCloseable {
         return all;
     }
 
-    private static Map<String, Object> config(String... settings) {
+    static Map<String, Object> config(String... settings) {
         return new HashMap<>(pairs(with(settings, "bootstrap.servers=" + BOOTSTRAP)));
     }
 

@@ -1,0 +1,98 @@
+import { errorFields } from '../admin/admin-call.ts'
+import { defineApi, type RequestOf, type ResponseOf } from '../codec/api.ts'
+import {
+  array,
+  bool,
+  int8,
+  int16,
+  int32,
+  int64,
+  nullable,
+  since,
+  string,
+  struct,
+  uuid,
+  type ValueOf,
+  withDefault,
+} from '../codec/schema.ts'
+import { batches } from '../fetch/fetch-api.ts'
+
+export const AckType = { GAP: 0, ACCEPT: 1, RELEASE: 2, REJECT: 3, RENEW: 4 } as const
+export const AcquireMode = { BATCH_OPTIMIZED: 0, RECORD_LIMIT: 1 } as const
+export const SessionEpoch = { OPEN: 0, CLOSE: -1 } as const
+
+const session = { groupId: nullable(string), memberId: nullable(string), sessionEpoch: int32 }
+/** It has one type for all its offsets, or one for each. */
+const ackBatch = struct({ firstOffset: int64, lastOffset: int64, types: array(int8) })
+const topics = array(
+  struct({ topicId: uuid, partitions: array(struct({ partition: int32, acks: array(ackBatch) })) }),
+)
+/** Without these two, clients ask for metadata. */
+const currentLeader = struct({ id: withDefault(int32, -1), epoch: withDefault(int32, -1) })
+const nodes = array(struct({ id: int32, host: string, port: int32, rack: nullable(string) }))
+
+const fetchedPartition = struct({
+  partition: int32,
+  ...errorFields,
+  ackErrorCode: int16,
+  ackErrorMessage: nullable(string),
+  currentLeader,
+  records: batches,
+  acquired: array(struct({ firstOffset: int64, lastOffset: int64, deliveryCount: int16 })),
+})
+
+/** Version 0 was a preview in Kafka 4.0. */
+export const ShareFetch = defineApi({
+  key: 78,
+  name: 'ShareFetch',
+  versionMin: 1,
+  versionMax: 2,
+  flexibleSince: 0,
+  request: struct({
+    ...session,
+    maxWaitMs: int32,
+    minBytes: int32,
+    maxBytes: withDefault(int32, 0x7fffffff),
+    maxRecords: int32,
+    batchSize: int32,
+    acquireMode: since(2, int8),
+    isRenewal: since(2, bool),
+    topics,
+    forgottenTopics: array(struct({ topicId: uuid, partitions: array(int32) })),
+  }),
+  response: struct({
+    throttleTimeMs: int32,
+    ...errorFields,
+    lockMs: int32,
+    topics: array(struct({ topicId: uuid, partitions: array(fetchedPartition) })),
+    nodes,
+  }),
+})
+
+export const ShareAcknowledge = defineApi({
+  key: 79,
+  name: 'ShareAcknowledge',
+  versionMin: 1,
+  versionMax: 2,
+  flexibleSince: 0,
+  request: struct({ ...session, isRenewal: since(2, bool), topics }),
+  response: struct({
+    throttleTimeMs: int32,
+    ...errorFields,
+    lockMs: since(2, int32),
+    topics: array(
+      struct({
+        topicId: uuid,
+        partitions: array(struct({ partition: int32, ...errorFields, currentLeader })),
+      }),
+    ),
+    nodes,
+  }),
+})
+
+export type AckBatch = ValueOf<typeof ackBatch>
+/** A ShareFetch has these fields too. */
+export type AckRequest = RequestOf<typeof ShareAcknowledge>
+export type ShareFetchRequest = RequestOf<typeof ShareFetch>
+export type ShareFetchResponse = ResponseOf<typeof ShareFetch>
+export type SharedRecords = ValueOf<typeof fetchedPartition>

@@ -1,0 +1,152 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { subscriptionGroupConfig } from '../../../protocol/model/subscription-group-config.ts'
+import { ListConfigResources } from '../admin/config-resources.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import { DeleteGroups } from '../groups/group-admin.ts'
+import { OffsetCommit } from '../groups/offset-commit.ts'
+import { topicOf } from '../kafka-topic.ts'
+import { TestKafka } from '../test-kit/test-kafka.ts'
+import { TestKafkaCluster } from '../test-kit/test-kafka-cluster.ts'
+import { configureShare, SHARE_GROUP as groupId, TestSharer } from '../test-kit/test-sharer.ts'
+import { Stage } from '../test-kit/transaction-stage.ts'
+import { CreateTopics } from '../topics/create-topics.ts'
+import { ResourceType } from '../topics/describe-configs.ts'
+import { ShareGroupDescribe, ShareGroupHeartbeat } from './member-calls.ts'
+import { AlterShareGroupOffsets, DeleteShareGroupOffsets, DescribeShareGroupOffsets } from './offset-api.ts'
+import { AckType } from './share-api.ts'
+import { sharedPartitions } from './share-assignor.ts'
+
+const { GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP, NONE, UNKNOWN_MEMBER_ID } = ErrorCode
+const ANN = { groupId, memberId: 'ann' }
+
+async function positionsAt(kafka: TestKafka): Promise<number[][] | undefined> {
+  const [group] = (await kafka.ask(DescribeShareGroupOffsets, { groups: [{ groupId }] })).groups
+  assert.equal(group?.errorCode, NONE)
+  return group.topics[0]?.partitions.map(({ lag, offset, partition }) => [partition, offset, lag])
+}
+
+describe('a share group', () => {
+  it('gives each member a partition, and each partition several members', () => {
+    for (let members = 1; members < 50; members++)
+      for (const count of [1, 2, 3, 7, 64]) {
+        const assigned = sharedPartitions(members, count)
+        assert.ok(assigned.every((each) => each.length > 0 && new Set(each).size === each.length))
+        for (let partition = 0; partition < count; partition++)
+          assert.ok(assigned.filter((each) => each.includes(partition)).length >= Math.min(members, 8))
+      }
+  })
+
+  it('follows its topics, keeps its members over a crash, and removes silent ones', async (t) => {
+    const stage = await Stage.open(t)
+    const beat = async (epoch: number, names?: string[]): Promise<unknown> => {
+      const response = await stage.kafka.ask(ShareGroupHeartbeat, { ...ANN, epoch, names })
+      return (
+        response.errorCode || [
+          response.epoch,
+          response.assignment?.topics.map(({ partitions }) => partitions),
+        ]
+      )
+    }
+    assert.deepEqual([await beat(0), await beat(1)], [ErrorCode.INVALID_REQUEST, UNKNOWN_MEMBER_ID])
+    assert.deepEqual(
+      [await beat(0, ['late']), await beat(1)],
+      [
+        [1, []],
+        [1, undefined],
+      ],
+    )
+    stage.kafka.test.topic('late', 2)
+    for (const _ of ['lost', 'repeated']) assert.deepEqual(await beat(1), [2, [[0, 1]]])
+    await stage.restart('kill')
+    assert.deepEqual([await beat(2), await beat(9)], [[3, [[0, 1]]], ErrorCode.FENCED_MEMBER_EPOCH])
+    await stage.kafka.test.clock.advance(46_000)
+    const { groups } = await stage.kafka.ask(ShareGroupDescribe, { groups: [groupId, 'other'] })
+    assert.deepEqual(
+      groups.map(({ errorCode, state }) => errorCode || state),
+      ['Empty', GROUP_ID_NOT_FOUND],
+    )
+  })
+
+  it('has no members and gets no records while it is paused', async (t) => {
+    const { kafka } = await Stage.open(t)
+    await configureShare(kafka, { 'auto.offset.reset': 'earliest' })
+    const ann = await TestSharer.join(kafka, 'ann')
+    kafka.test.broker.groups.put(subscriptionGroupConfig(groupId, { consumeEnable: false }))
+    assert.equal(await ann.fetch(), '')
+    assert.equal((await kafka.ask(ShareGroupHeartbeat, { ...ANN, epoch: 1 })).errorCode, UNKNOWN_MEMBER_ID)
+    assert.equal(kafka.test.broker.claims.holderOf(groupId), undefined)
+  })
+
+  it('cannot use the name of a consumer group', async (t) => {
+    const { kafka } = await Stage.open(t)
+    const other = { groupId: 'other' }
+    await kafka.ask(OffsetCommit, {
+      ...other,
+      generation: -1,
+      topics: [{ name: 'in', partitions: [{ offset: 1 }] }],
+    })
+    assert.equal(
+      (await kafka.ask(ShareGroupHeartbeat, { ...ANN, ...other, names: ['in'] })).errorCode,
+      GROUP_ID_NOT_FOUND,
+    )
+    assert.equal(await (await TestSharer.join(kafka, 'ann')).fetch(other), `error ${GROUP_ID_NOT_FOUND}`)
+  })
+
+  it('refuses invalid settings, and keeps none of them', async (t) => {
+    const kafka = await TestKafka.open(t)
+    for (const pair of [
+      'x=1',
+      'delivery.count.limit=1',
+      'auto.offset.reset=by_duration:PT',
+      'session.timeout.ms=5000',
+      'isolation.level=',
+    ])
+      assert.equal(
+        await configureShare(kafka, Object.fromEntries([pair.split('=')])),
+        ErrorCode.INVALID_CONFIG,
+        pair,
+      )
+    assert.deepEqual((await kafka.ask(ListConfigResources, { types: [ResourceType.GROUP] })).resources, [])
+  })
+
+  it('has its settings, records and offsets at another broker group than its members', async (t) => {
+    const cluster = await TestKafkaCluster.open(t)
+    await cluster.clock.advance(5000)
+    const [own, other] = cluster.stateOf('a').slots.isServed(groupId)
+      ? (['a', 'b'] as const)
+      : (['b', 'a'] as const)
+    const [coordinator, leader] = [cluster.at(own), cluster.at(other)]
+    await coordinator.ask(CreateTopics, { topics: [{ name: 'in', partitionCount: 2 }] })
+    await configureShare(coordinator, { 'auto.offset.reset': 'earliest' })
+    for (let count = 0; count < 4; count++) await leader.test.send({ topic: 'in' })
+    const partition = topicOf(leader.test.broker, 'in')?.partitionOf(0) ?? -1
+    const ann = await TestSharer.join(leader, 'ann', 'in', coordinator)
+    ann.partition = 1 - partition
+    assert.equal(await ann.fetch(), `error ${ErrorCode.NOT_LEADER_OR_FOLLOWER}`)
+    Object.assign(ann, { partition, sessionEpoch: 0 })
+    assert.equal(await ann.fetch(), '0-3x1')
+    await ann.ack(0, 2, AckType.ACCEPT, AckType.RELEASE, AckType.ACCEPT)
+    assert.deepEqual(await positionsAt(coordinator), [[partition, 1, 2]])
+
+    const change = { groupId, topics: [{ name: 'in', partitions: [{ partition, offset: 1 }] }] }
+    assert.equal((await coordinator.ask(AlterShareGroupOffsets, change)).errorCode, NON_EMPTY_GROUP)
+    await coordinator.ask(ShareGroupHeartbeat, { ...ANN, epoch: -1 })
+    await coordinator.ask(AlterShareGroupOffsets, change)
+    assert.deepEqual(
+      [await ann.ack(3, 3, AckType.ACCEPT), await ann.fetch()],
+      [ErrorCode.INVALID_RECORD_STATE, '1-3x1'],
+    )
+    await coordinator.ask(DeleteShareGroupOffsets, change)
+    assert.equal(await positionsAt(coordinator), undefined)
+
+    assert.deepEqual([await ann.fetch(), await ann.ack(2, 2, AckType.ACCEPT)], ['0-3x1', NONE])
+    assert.equal((await coordinator.ask(DeleteGroups, { groups: [groupId] })).results[0]?.errorCode, NONE)
+    ann.client.close()
+    await cluster.clock.advance(1000)
+    assert.deepEqual(
+      [leader.test.broker.offsets.topicsOf(groupId), cluster.stateOf(other).shareStates.table.all.size],
+      [[], 0],
+    )
+  })
+})
