@@ -191,6 +191,7 @@ export class MemberBroker {
       failed: (error) => this.node?.failed(error),
       refuses: parts.onRefusal,
       keepConfirmed: () => this.node?.keepApplied(),
+      isLazy: parts.config.values.raftAckFrom === 'PAGE_CACHE',
       whenKept: () => new Promise((resolve) => this.node?.whenKept(resolve)),
       forcibleEnd: parts.forcibleEnd,
       sortableEnd: parts.sortableEnd,

@@ -71,6 +71,8 @@ export interface CopyRule {
    * Default: a sync of the log is enough.
    */
   whenKept?(): Promise<void>
+  /** Whether messages are confirmed before their sync. Default: with ASYNC_FLUSH. */
+  readonly isLazy?: boolean
   /** Returns the offset up to which a full disk may delete messages that have not expired. Default: all. */
   forcibleEnd?(): number
   /**

@@ -16,6 +16,7 @@ import { retireProducers } from './retirement.ts'
 import type { Slots } from './slots.ts'
 import {
   EPOCH_MAX,
+  isClosing,
   isUnsettled,
   type LoggedState,
   NOTHING_OPEN,
@@ -129,7 +130,7 @@ export class ProducerTransactions {
 
   /** Whether the open transaction of an id accepts messages for this queue. */
   accepts(id: string, queue: TopicQueue): boolean {
-    return this.#open.has(id, queue) && !this.all.get(id)?.branch?.isPrepared
+    return this.#open.has(id, queue) && !this.#isClosing(id)
   }
 
   /** Resolves when the work has ended that has begun for some ids. */
@@ -186,7 +187,7 @@ export class ProducerTransactions {
     const isAtOnce = ended.every((queue) => this.#isKnown(queue))
     const stored = this.#table.put(state)
     const marking = isAtOnce ? this.#markers.write(markers) : markers
-    if (status !== 'open' || state.branch?.isPrepared) this.#open.ending.set(id, epoch)
+    if (status !== 'open' || isClosing(state)) this.#open.ending.set(id, epoch)
     // a new owner of the queue must not read the old offset meanwhile
     this.pendingOffsets.add(offsets)
     this.promises.pending.set(id, state.promise)
@@ -395,20 +396,26 @@ export class ProducerTransactions {
     if (this.all.size > 0) this.#sweeper ??= this.#parts.scope.after(SWEEP_MS, () => this.#sweep())
   }
 
-  #checkRoom({ branch, status }: TransactionState): void {
-    if (status === 'open' && !branch?.isPrepared && this.#open.weight > OPEN_BYTES_MAX)
+  #isClosing(id: string): boolean {
+    const state = this.#open.stateOf(id)
+    return state !== undefined && isClosing(state)
+  }
+
+  #checkRoom(state: TransactionState): void {
+    if (state.status === 'open' && !isClosing(state) && this.#open.weight > OPEN_BYTES_MAX)
       throw new MqError('busy', 'the open transactions have too many partitions and offsets. Try again')
   }
 
   /**
-   * Aborts without a request. A prepared branch must wait for its coordinator.
+   * Aborts without a request, if this group may still decide that alone.
    * @returns whether it did
    * @throws MqError notLeader while the id moves; see `change`
    */
   async #giveUp(state: TransactionState): Promise<boolean> {
     const { branch, epoch, id, producerId, status } = state
+    if (isClosing(state)) return false
     if (branch) {
-      if (branch.isPrepared || status !== 'open') return false
+      if (status !== 'open') return false
       await this.end(state, false)
     } else {
       this.#parts.slots.refuseUnlessServed(id)
@@ -442,7 +449,7 @@ export class ProducerTransactions {
       // a commit may be under way or decided
       for (const each of this.#open.stateOf(id)?.offsets ?? [])
         if (each.topic === topic) this.pendingOffsets.cancel(each.group, each)
-      if (this.all.get(id)?.branch?.isPrepared) continue
+      if (this.#isClosing(id)) continue
       this.#parts.log.warn(
         { transactionalId: id, topic },
         'a Kafka transaction times out now: it has offsets in a deleted topic',

@@ -82,6 +82,8 @@ export interface TransactionState extends StampedProducer {
   readonly changedMs: number
   /** The branches of an open transaction. */
   readonly participants: readonly Participant[]
+  /** Whether an open transaction commits as soon as the votes of its branches are durable. The producer counts on that. */
+  readonly isCommitting?: boolean | undefined
   /** The last committed branch of each group. Any other open one that is no participant is aborted. */
   readonly commits?: readonly BranchCommit[] | undefined
   /** The last request with offsets, for a few consumer groups. */
@@ -116,10 +118,9 @@ export const TRANSACTION_TABLE: LoggedSpec<TransactionState> = {
   keyOf: ({ id }) => id,
   summaryOf: (state) => (state.status === 'open' ? state : { ...state, ...NOTHING_OPEN }),
   // an open transaction holds up consumers, and the records that would free a full disk
-  isEnding: ({ branch, status }) =>
-    status === 'committed' || status === 'aborted' || branch?.isPrepared === true,
-  checkSize: ({ branch, status }, bytes) => {
-    if (status === 'open' && !branch?.isPrepared && bytes > STATE_BYTES_MAX)
+  isEnding: (state) => state.status === 'committed' || state.status === 'aborted' || isClosing(state),
+  checkSize: (state, bytes) => {
+    if (state.status === 'open' && !isClosing(state) && bytes > STATE_BYTES_MAX)
       throw new MqError(
         'messageIllegal',
         'the transaction has too many partitions and offsets: commit it earlier',
@@ -129,6 +130,11 @@ export const TRANSACTION_TABLE: LoggedSpec<TransactionState> = {
 
 export function offsetKeyOf({ group, queueId, topic }: TopicQueue & { readonly group: string }): string {
   return `${topic}@${group}/${queueId}`
+}
+
+/** Whether an open transaction waits for its commit. It takes no more messages, and cannot time out. */
+export function isClosing({ branch, isCommitting }: TransactionState): boolean {
+  return isCommitting === true || branch?.isPrepared === true
 }
 
 /** Whether another group may still need a commit of this id. */
@@ -200,6 +206,7 @@ function readState(fields: JsonFields): TransactionState {
     })),
     ...(fields.has('stamp') && { stamp: fields.integer('stamp') }),
     ...(fields.has('wasOld') && { wasOld: fields.flag('wasOld') }),
+    ...(fields.has('isCommitting') && { isCommitting: fields.flag('isCommitting') }),
     ...(fields.has('commits') && { commits: fields.objects('commits', readCommit) }),
     ...(fields.has('orders') && { orders: fields.objects('orders', readOrder) }),
     ...(fields.has('sequence') && { sequence: fields.integer('sequence') }),

@@ -8,6 +8,7 @@ import { PRODUCE } from '../produce/produce-api.ts'
 import { CreateTopics } from '../topics/create-topics.ts'
 import { TxnOffsetCommit } from '../transactions/commit-offsets.ts'
 import { fetchOf, partitionsOf } from './test-fetches.ts'
+import type { Options } from './test-kafka.ts'
 import { TestKafkaCluster } from './test-kafka-cluster.ts'
 import { type Asking, committedRecords, TestProducer } from './test-transactions.ts'
 
@@ -38,8 +39,8 @@ export class BranchStage {
     this.producer = new TestProducer(this.#ask, this.id)
   }
 
-  static async open(t: TestContext): Promise<BranchStage> {
-    const cluster = await TestKafkaCluster.open(t, OWNERS)
+  static async open(t: TestContext, options?: Options): Promise<BranchStage> {
+    const cluster = await TestKafkaCluster.open(t, OWNERS, options)
     await cluster.clock.advance(3000)
     const assignments = OWNERS.map((_, partition) => ({ partition, brokerIds: [partition] }))
     const topics = ['in', 'out'].map((name) => ({ name, assignments }))

@@ -89,22 +89,6 @@ export class Stage {
     this.disk.syncDirSync(dir)
   }
 
-  /** Lets another program use the disk but for these bytes, until the broker refuses sends. */
-  async squeeze(leftBytes: number): Promise<void> {
-    const { disk } = this
-    disk.capacityBytes = 2 ** 30
-    const file = disk.openSync('/other', 'create')
-    file.writeSync([Buffer.alloc(16_000_000, 1)], 0)
-    file.closeSync()
-    // the first round frees the reserve of the store
-    for (const bytes of [500_000, leftBytes]) {
-      const { freeBytes, totalBytes } = disk.space('/store')
-      disk.capacityBytes = totalBytes - freeBytes + bytes
-      await this.kafka.test.clock.advance(1000)
-    }
-    assert.ok(this.kafka.test.broker.refusal)
-  }
-
   asking(client?: TestKafkaClient): Asking {
     return async (api, request, codeOf) =>
       codeOf(
@@ -157,4 +141,21 @@ export async function fill(producer: TestProducer, value: string, offset: number
 export async function commit(producer: TestProducer, value: string, offset: number): Promise<void> {
   await fill(producer, value, offset)
   assert.equal(await producer.end(true), NONE)
+}
+
+/** Lets another program use the disk but for these bytes, until the broker refuses sends. */
+export async function squeeze(test: BrokerFixture, leftBytes: number): Promise<void> {
+  const { disk } = test.host
+  assert.ok(disk instanceof FaultyDisk)
+  disk.capacityBytes = 2 ** 30
+  const file = disk.openSync('/other', 'create')
+  file.writeSync([Buffer.alloc(16_000_000, 1)], 0)
+  file.closeSync()
+  // the first round frees the reserve of the store
+  for (const bytes of [500_000, leftBytes]) {
+    const { freeBytes, totalBytes } = disk.space('/store')
+    disk.capacityBytes = totalBytes - freeBytes + bytes
+    await test.clock.advance(1000)
+  }
+  assert.ok(test.broker.refusal)
 }

@@ -11,7 +11,6 @@ import { storedGroupOf } from '../names.ts'
 import { Refusal } from '../refusal.ts'
 import {
   EPOCH_MAX,
-  LOST,
   type ProducerEpoch,
   type TransactionState,
   withOffsets,
@@ -182,12 +181,11 @@ export class Coordinator {
   }
 
   /**
-   * Aborts a transaction that has lost a branch. Its producer needs a new id, as after a loss at this group.
+   * See `Participants.retire`.
    * @throws Refusal, MqError
    */
   async retire(state: TransactionState, client: Client): Promise<never> {
-    const { epoch, producerId } = state
-    await this.#parts.state.producerTransactions.fence({ ...state, stamp: LOST }, { producerId, epoch })
+    await this.participants.retire(state)
     throw retired(client)
   }
 

@@ -19,17 +19,17 @@ export const EndTxn = defineApi({
   response: struct({ throttleTimeMs: int32, errorCode: int16 }),
 })
 
-/** Responds when the log has the decision and the markers of this group. Other groups get theirs afterwards. */
+/** Responds when the log has the decision and its markers. A transaction with branches can get them afterwards. */
 export function endTxn(parts: GatewayParts, coordinator: Coordinator): AnyHandler {
   const { participants } = coordinator
   const decide = async (known: TransactionState, isCommit: boolean, call: KafkaCaller): Promise<void> => {
     if (!isCommit) coordinator.checkPromise(known)
     if (!isCommit && known.status === 'empty') return
     checkEnd(known, isCommit)
-    const hasBranches = known.participants.length > 0
-    const state = isCommit && hasBranches ? await participants.prepare(known) : known
-    if (state === 'lost') return coordinator.retire(known, call)
-    await parts.state.producerTransactions.end({ ...state, minCopies: minCopiesOf(parts, state) }, isCommit)
+    const state = { ...known, minCopies: minCopiesOf(parts, known) }
+    if (!isCommit || state.participants.length === 0)
+      await parts.state.producerTransactions.end(state, isCommit)
+    else if (!(await participants.commit(state))) await coordinator.retire(state, call)
   }
   const end = async (
     known: TransactionState | undefined,

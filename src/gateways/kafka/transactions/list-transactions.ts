@@ -25,7 +25,7 @@ const STATE_NAMES: Readonly<Record<TransactionStatus, string>> = {
   aborted: 'CompleteAbort',
 }
 
-/** Kafka's states. Only `STATE_NAMES` occur here, because the next transaction need not wait for markers. */
+/** Kafka's states. The last three do not occur here. */
 const KNOWN_STATES = [
   ...Object.values(STATE_NAMES),
   'PrepareCommit',
@@ -108,25 +108,36 @@ export function listTransactions(parts: GatewayParts): AnyHandler {
     handle: (request, call) => {
       const [states, producerIds] = [new Set(request.states), new Set(request.producerIds)]
       const beganMsMax = transactions.nowMs - request.durationMsMin
-      const isListed = ({ beganMs, branch, id, producerId, status }: TransactionState): boolean =>
+      const isListed = ({
+        beganMs,
+        branch,
+        id,
+        isCommitting,
+        producerId,
+        status,
+      }: TransactionState): boolean =>
         !branch &&
         parts.state.slots.ownerOf(id) === parts.state.peers.own &&
-        (states.size === 0 || states.has(STATE_NAMES[status])) &&
+        (states.size === 0 || states.has(nameOf({ isCommitting, status }))) &&
         (producerIds.size === 0 || producerIds.has(producerId)) &&
         (request.durationMsMin < 0 || (status === 'open' && beganMs < beganMsMax)) &&
         mayUseId(parts, call, { id, anyOf: ['Get', 'Pub'], isQuiet: true })
       const listed = parts.cluster.isLeader ? [...transactions.all.values()].filter(isListed) : []
       return {
         unknownStates: [...states].filter((name) => !KNOWN_STATES.includes(name)),
-        states: listed.map(({ id, producerId, status }) => ({
+        states: listed.map(({ id, isCommitting, producerId, status }) => ({
           transactionalId: id,
           producerId,
-          state: STATE_NAMES[status],
+          state: nameOf({ isCommitting, status }),
         })),
       }
     },
     refuse: (_, { errorCode }) => ({ errorCode }),
   })
+}
+
+function nameOf({ isCommitting, status }: Pick<TransactionState, 'isCommitting' | 'status'>): string {
+  return isCommitting ? 'PrepareCommit' : STATE_NAMES[status]
 }
 
 function describe(parts: GatewayParts, caller: KafkaCaller, id: string): Description {
@@ -147,7 +158,7 @@ function describe(parts: GatewayParts, caller: KafkaCaller, id: string): Descrip
       partitions.push(partition)
     }
   return {
-    state: STATE_NAMES[state.status],
+    state: nameOf(state),
     timeoutMs: state.timeoutMs,
     startMs: state.status === 'open' ? state.beganMs + host.clock.nowMs() - producerTransactions.nowMs : -1,
     producerId: state.producerId,

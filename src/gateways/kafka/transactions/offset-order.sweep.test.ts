@@ -8,7 +8,7 @@ import { JoinGroup, LeaveGroup } from '../groups/member-calls.ts'
 import { OffsetCommit, OffsetDelete } from '../groups/offset-commit.ts'
 import { UNUSED_CHECK_MS } from '../groups/unused-groups.ts'
 import { firstCodeOf } from '../test-kit/test-transactions.ts'
-import { commit, fill, Stage } from '../test-kit/transaction-stage.ts'
+import { commit, fill, Stage, squeeze } from '../test-kit/transaction-stage.ts'
 
 const { NONE } = ErrorCode
 
@@ -144,7 +144,7 @@ describe('a pending offset', () => {
     const stage = await Stage.open(t)
     const producer = await stage.producer()
     await fill(producer, 'a', 3)
-    await stage.squeeze(300_000)
+    await squeeze(stage.kafka.test, 300_000)
     await plainCommit(stage, 5)
     assert.equal(await producer.end(true), NONE)
     await stage.expect(['a'], 5)

@@ -14,7 +14,7 @@ import { EPOCH_MAX } from '../state/transaction-state.ts'
 import { itInBothForms } from '../test-kit/both-forms.ts'
 import { fetchOf, partitionsOf } from '../test-kit/test-fetches.ts'
 import { TestProducer } from '../test-kit/test-transactions.ts'
-import { commit, fill, Stage } from '../test-kit/transaction-stage.ts'
+import { commit, fill, Stage, squeeze } from '../test-kit/transaction-stage.ts'
 import { FindCoordinator } from '../topics/cluster-calls.ts'
 import { AddPartitionsToTxn } from './add-to-transaction.ts'
 import { DescribeProducers } from './describe-producers.ts'
@@ -544,7 +544,7 @@ describe('Kafka transactions after a crash', () => {
       await fill(committing, 'a', 3)
       await fill(aborting, 'b', 4)
       await fill(await stage.producer('late'), 'c', 5)
-      await stage.squeeze(freeBytes)
+      await squeeze(stage.kafka.test, freeBytes)
       assert.deepEqual([await committing.end(true), await committing.end(true)], [NONE, NONE])
       assert.equal(await aborting.end(false), NONE)
       assert.equal(await committing.add('out', [0]), ErrorCode.COORDINATOR_NOT_AVAILABLE)
@@ -558,7 +558,7 @@ describe('Kafka transactions after a crash', () => {
     const stage = await Stage.open(t)
     const producer = await stage.producer()
     await commit(producer, 'a', 3)
-    await stage.squeeze(1_500_000)
+    await squeeze(stage.kafka.test, 1_500_000)
     assert.equal(await producer.end(false), ErrorCode.INVALID_TXN_STATE)
     assert.equal(await producer.addGroup('g'), ErrorCode.COORDINATOR_NOT_AVAILABLE)
     assert.deepEqual(
@@ -572,9 +572,9 @@ describe('Kafka transactions after a crash', () => {
     const stage = await Stage.open(t)
     const producer = await stage.producer()
     await fill(producer, 'a', 3)
-    await stage.squeeze(0)
+    await squeeze(stage.kafka.test, 0)
     assert.equal(await producer.end(true), ErrorCode.COORDINATOR_NOT_AVAILABLE)
-    await stage.squeeze(500_000)
+    await squeeze(stage.kafka.test, 500_000)
     assert.equal(await producer.end(true), NONE)
     await stage.expect(['a'], 3)
   })

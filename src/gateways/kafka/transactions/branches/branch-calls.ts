@@ -73,6 +73,13 @@ export interface Preparation extends FromCoordinator {
   readonly sequence: number
 }
 
+const VOTES = ['durable', 'stored', 'lost'] as const
+
+export interface Vote {
+  /** `stored`: as durable as a message of the group, so a power loss can still undo it. */
+  readonly result: (typeof VOTES)[number]
+}
+
 const OUTCOMES = ['open', 'committed', 'aborted'] as const
 
 /** What has durably become of a branch, with the present producer of its id. */
@@ -96,15 +103,10 @@ export const EXTEND = jsonCall<Extension, Extended>(
   (fields) => ({ result: fields.word('result', EXTENSION_RESULTS), stamp: fields.integer('stamp') }),
 )
 
-export const PREPARE = jsonCall<Preparation, { readonly isPrepared: boolean }>(
-  31341,
-  (fields) => ({
-    ...readOrigin(fields),
-    stamp: fields.integer('stamp'),
-    sequence: fields.integer('sequence'),
-  }),
-  (fields) => ({ isPrepared: fields.flag('isPrepared') }),
-)
+export const PREPARE = jsonCall<Preparation, Vote>(31341, readPreparation, readVote)
+
+/** Like `PREPARE`, but never responds with `stored`. */
+export const SECURE = jsonCall<Preparation, Vote>(31346, readPreparation, readVote)
 
 export const END = jsonCall<Outcome, object>(31342, readOutcome, () => ({}))
 
@@ -119,6 +121,14 @@ export const SETTLE = jsonCall<Outcome, object>(31345, readOutcome, () => ({}))
 
 function readOrigin(fields: JsonFields): FromCoordinator {
   return { id: fields.text('id'), term: fields.integer('term') }
+}
+
+function readPreparation(fields: JsonFields): Preparation {
+  return { ...readOrigin(fields), stamp: fields.integer('stamp'), sequence: fields.integer('sequence') }
+}
+
+function readVote(fields: JsonFields): Vote {
+  return { result: fields.word('result', VOTES) }
 }
 
 function readOutcome(fields: JsonFields): Outcome {

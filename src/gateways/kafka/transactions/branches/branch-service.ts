@@ -1,7 +1,7 @@
 import type { Scope } from '../../../../base/scope.ts'
 import type { LeaderParts } from '../../kafka-parts.ts'
 import { isUnsettled, type TransactionState } from '../../state/transaction-state.ts'
-import { ASK, END, EXTEND, PREPARE, SETTLE } from './branch-calls.ts'
+import { ASK, END, EXTEND, PREPARE, SECURE, SETTLE } from './branch-calls.ts'
 import { Branches } from './branches.ts'
 import { participantsOf } from './participants.ts'
 import { Reminders } from './reminders.ts'
@@ -31,20 +31,24 @@ export function serveBranches(parts: LeaderParts, scope: Scope): void {
     const { branch, id, status } = state
     const askMs = branch?.isPrepared ? REPEAT_MS : ASK_MS
     asking.set(id, branch && status === 'open' ? askMs : undefined)
-    settling.set(id, isUnsettled(state) ? REPEAT_MS : undefined)
+    settling.set(id, state.isCommitting || isUnsettled(state) ? REPEAT_MS : undefined)
   }
   parts.broker.history.useEpochs()
   for (const state of transactions.all.values()) watch(state)
   transactions.onStored = (state, before) => {
     watch(state)
+    // ahead of the producer's next request
+    if (state.isCommitting && !before?.isCommitting)
+      void settling.attempt(state.id, participants.complete(state.id))
     if (before?.participants.length && state.status !== 'open') participants.tell(state, before.participants)
   }
   slots.addCargo(new TransactionCargo(parts))
-  // these wait for their own records. A former leader that has none to write can only cause an abort
+  // these wait for their own records. A former leader that has none to write can only refuse a commit
   const atOnce = { awaitsCommit: false }
   const stops = [
     peers.serve(EXTEND, (call) => branches.extend(call), atOnce),
-    peers.serve(PREPARE, (call) => branches.prepare(call), atOnce),
+    peers.serve(PREPARE, (call) => branches.prepare(call, false), atOnce),
+    peers.serve(SECURE, (call) => branches.prepare(call, true)),
     peers.serve(END, (outcome) => branches.end(outcome).then(() => ({})), atOnce),
     peers.serve(SETTLE, (outcome) => branches.settle(outcome).then(() => ({}))),
     peers.serve(ASK, ({ id, ...branch }) => participants.answer(id, branch)),

@@ -1,12 +1,16 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { GROUPS } from '../../../../protocol/catalogue/groups.ts'
 import { ErrorCode } from '../../codec/error-code.ts'
+import { JoinGroup, SyncGroup } from '../../groups/member-calls.ts'
 import { isUnsettled } from '../../state/transaction-state.ts'
 import { BranchStage, OWNERS } from '../../test-kit/branch-stage.ts'
 import { TestProducer } from '../../test-kit/test-transactions.ts'
+import { squeeze } from '../../test-kit/transaction-stage.ts'
+import { DeleteTopics } from '../../topics/delete-topics.ts'
 import { DescribeTransactions, ListTransactions } from '../list-transactions.ts'
 import { OFFSETS } from '../passed-offsets.ts'
-import { ASK, END, EXTEND, PREPARE, SETTLE } from './branch-calls.ts'
+import { ASK, END, EXTEND, PREPARE, SECURE, SETTLE } from './branch-calls.ts'
 
 const { COORDINATOR_NOT_AVAILABLE, NONE, UNKNOWN_PRODUCER_ID } = ErrorCode
 
@@ -121,6 +125,94 @@ describe('a Kafka transaction across groups', () => {
       for (const owner of OWNERS) await stage.cluster.start(owner)
       await stage.expect(['one', 'two'], 2, 3000)
     })
+
+  it('is durable at its response with SYNC_FLUSH', async (t) => {
+    const stage = await BranchStage.open(t, { store: { flushDiskType: 'SYNC_FLUSH' } })
+    lose(stage, [SECURE, END])
+    await stage.commit('one', 1)
+    for (const owner of OWNERS) await stage.cluster.restart(owner, 'lost')
+    await stage.expect(['one'], 1, 3000)
+  })
+
+  for (const owner of OWNERS)
+    it(`is lost only as a whole if ${owner} loses power between the response and the syncs`, async (t) => {
+      const stage = await BranchStage.open(t)
+      lose(stage, [SECURE])
+      await stage.commit('one', 1)
+      await stage.cluster.restart(owner, 'lost')
+      lose(stage, [])
+      await stage.expect([], -1, 3000)
+      assert.equal(await stage.producer.add('out', [1]), UNKNOWN_PRODUCER_ID)
+    })
+
+  it('is not aborted after its response by a timeout, a successor, a move or a kill', async (t) => {
+    const stage = await BranchStage.open(t)
+    lose(stage, [SECURE])
+    await stage.commit('one', 1)
+    assert.equal(await stage.send(1, 'late'), ErrorCode.INVALID_TXN_STATE)
+    assert.equal(await new TestProducer(stage.producer.ask, stage.id).init(), COORDINATOR_NOT_AVAILABLE)
+    await stage.cluster.clock.advance(70_000)
+    await stage.moveTo('c')
+    for (const owner of OWNERS) await stage.cluster.restart(owner, 'kill')
+    lose(stage, [])
+    await stage.expect(['one'], 1, 5000)
+  })
+
+  it('commits while the disks of its groups are full', async (t) => {
+    const stage = await BranchStage.open(t)
+    await stage.fill('one', 1)
+    for (const owner of OWNERS) await squeeze(stage.cluster.at(owner).test, 500_000)
+    assert.equal(await stage.producer.end(true), NONE)
+    await stage.expect(['one'], 1)
+  })
+
+  it('drops the offsets of a topic that is deleted after the vote', async (t) => {
+    const stage = await BranchStage.open(t)
+    lose(stage, [SECURE])
+    await stage.commit('one', 1)
+    await stage.cluster.at('a').ask(DeleteTopics, { topics: [{ name: 'in' }], timeoutMs: 5000 }, 6)
+    lose(stage, [])
+    await stage.expect(['one'], -1, 3000)
+  })
+
+  for (const removed of ['b', 'c'])
+    it(`is aborted when ${removed} is removed before the commit`, async (t) => {
+      const stage = await BranchStage.open(t)
+      const { cluster, producer } = stage
+      await stage.fill('one', 1)
+      lose(stage, [PREPARE], 'response')
+      await producer.end(true)
+      cluster.crash(removed)
+      await cluster.catalogue.run(
+        cluster.at('a').test.broker.catalogue.change((draft) => draft.delete(GROUPS, removed)),
+      )
+      await cluster.clock.advance(5000)
+      assert.notEqual(await producer.end(true), NONE)
+      await cluster.clock.advance(50)
+      assert.deepEqual(await stage.read(OWNERS.filter((owner) => owner !== removed)), [[], []])
+      assert.equal(await producer.init(), NONE)
+    })
+
+  it('refuses offsets if a generation has begun while they were on their way', async (t) => {
+    const stage = await BranchStage.open(t)
+    const { cluster, group, producer } = stage
+    const member = cluster.at('c')
+    const join = {
+      groupId: group,
+      sessionTimeoutMs: 30_000,
+      protocolType: 'test',
+      protocols: [{ name: 'any' }],
+    }
+    const { generation, memberId } = await member.ask(JoinGroup, join, 0)
+    await member.ask(SyncGroup, { groupId: group, generation, memberId }, 0)
+    await producer.addGroup(group)
+    const commit = () => producer.commitOffset(group, 'in', 1, { generation, memberId })
+    assert.equal(await commit(), NONE)
+    const other = await member.connect()
+    cluster.intercept = ({ code, way }) =>
+      code === OFFSETS.code && way === 'request' && other.ask(JoinGroup, { ...join, memberId }, 0)
+    assert.equal(await commit(), ErrorCode.ILLEGAL_GENERATION)
+  })
 
   it('times out without its coordinator only before the vote', async (t) => {
     const stage = await BranchStage.open(t)

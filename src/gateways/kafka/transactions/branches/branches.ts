@@ -16,8 +16,9 @@ import {
   type Extension,
   type Outcome,
   type Preparation,
+  type Vote,
 } from './branch-calls.ts'
-import { whenDurable } from './durable.ts'
+import { isLazy, whenDurable } from './durable.ts'
 import { noteStep } from './steps.ts'
 
 /** No former leader is expected to be reached for longer. */
@@ -55,22 +56,26 @@ export class Branches {
     })
   }
 
-  /** Durably promises to commit if the coordinator says so. The record follows all messages of the branch. */
-  async prepare({ id, sequence, stamp, term }: Preparation): Promise<{ isPrepared: boolean }> {
+  /** Promises to commit if the coordinator says so. The record follows all messages of the branch. */
+  async prepare({ id, sequence, stamp, term }: Preparation, needsSync: boolean): Promise<Vote> {
+    const { broker } = this.#parts
     const prepared = await this.#withBranch(id, async (known) => {
       // a promoted slave can lack the decision of its master
       if (known?.status === 'committed' && stampOf(known) === stamp) return known
       if (!known || !isIntact(this.#parts, known, { stamp, sequence })) return undefined
+      if (needsSync && known.branch?.isPrepared) return known
       checkTerm(known, term)
       // the move may be cancelled already, and its rows would then undo the vote
       if (isArriving(this.#parts, id)) throw moving(id)
-      return this.#transactions.change({ ...known, branch: { term, isPrepared: true } })
+      const state = await this.#transactions.change({ ...known, branch: { term, isPrepared: true } })
+      noteStep(this.#parts, id, 'prepare-stored')
+      return state
     })
-    if (!prepared) return { isPrepared: false }
-    noteStep(this.#parts, id, 'prepare-stored')
-    await whenDurable(this.#parts.broker, prepared.minCopies)
+    if (!prepared) return { result: 'lost' }
+    if (!needsSync && isLazy(broker, prepared.minCopies)) return { result: 'stored' }
+    await whenDurable(broker, prepared.minCopies)
     noteStep(this.#parts, id, 'prepared')
-    return { isPrepared: true }
+    return { result: 'durable' }
   }
 
   /** Writes the markers and offsets of a branch, if it is still open. */

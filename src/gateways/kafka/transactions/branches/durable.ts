@@ -20,6 +20,12 @@ export async function whenDurable(broker: Broker, minCopies = 1): Promise<void> 
   if (outcome !== 'stored') throw new MqError(outcome, 'the state of a Kafka transaction is not durable yet')
 }
 
+/** Whether producers get their results before a sync, and wait for no more copies than a stored record has. */
+export function isLazy({ confirmations, store }: Broker, minCopies = 1): boolean {
+  const isUnsynced = store.copyRule?.isLazy ?? store.settings.flushDiskType === 'ASYNC_FLUSH'
+  return isUnsynced && confirmations.copiesFor(minCopies) === confirmations.usualCopies
+}
+
 async function inTime({ scope }: Broker, kept: Promise<void>): Promise<AppendOutcome> {
   let outcome: AppendOutcome = 'flushTimeout'
   await scope.sleep(

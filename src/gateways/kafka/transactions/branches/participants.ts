@@ -3,8 +3,24 @@ import type { PeerCall } from '../../../../protocol/peer/peer-call.ts'
 import type { LeaderParts } from '../../kafka-parts.ts'
 import type { KafkaState } from '../../state/kafka-state.ts'
 import type { ProducerTransactions } from '../../state/producer-transactions.ts'
-import type { BranchName, Participant, TransactionState } from '../../state/transaction-state.ts'
-import { type Addition, CALL_MS, END, EXTEND, type Outcome, PREPARE, SETTLE, termOf } from './branch-calls.ts'
+import {
+  type BranchName,
+  LOST,
+  type Participant,
+  type TransactionState,
+} from '../../state/transaction-state.ts'
+import {
+  type Addition,
+  CALL_MS,
+  END,
+  EXTEND,
+  type Outcome,
+  PREPARE,
+  SECURE,
+  SETTLE,
+  termOf,
+  type Vote,
+} from './branch-calls.ts'
 import { whenDurable } from './durable.ts'
 import { noteStep } from './steps.ts'
 
@@ -54,8 +70,8 @@ export class Participants {
   ): Promise<Result> {
     return this.#transactions.exclusive(id, (state) => {
       this.#parts.state.slots.refuseUnlessServed(id)
-      // its coordinator was removed. The branch ends when it asks
-      if (state?.branch && state.status === 'open')
+      // a branch is here if its coordinator was removed. It ends when it asks
+      if (state?.status === 'open' && (state.branch || state.isCommitting))
         throw new MqError('busy', `the last transaction of ${id} has not ended yet`)
       return work(state?.branch ? undefined : state)
     })
@@ -78,30 +94,41 @@ export class Participants {
   }
 
   /**
-   * Collects the votes for a commit.
-   * @returns the state to commit
+   * Collects the votes, and stores the commit. If a vote is not durable yet, `complete` must follow.
+   * @returns false if a branch is lost
    * @throws MqError if a vote is missing. The transaction stays open
    */
-  async prepare(state: TransactionState): Promise<TransactionState | 'lost'> {
-    const { commits = [], id, participants } = state
-    const term = termOf(this.#parts, id)
+  async commit(state: TransactionState): Promise<boolean> {
+    const { id, participants } = state
+    if (participants.some(({ owner }) => this.#isRemoved(owner))) return false
     noteStep(this.#parts, id, 'preparing')
-    const failure = await failureOf(
-      participants.map(
-        async ({ owner, sequence, stamp }) =>
-          !this.#isRemoved(owner) &&
-          (await this.#call(owner, PREPARE, { id, term, stamp, sequence })).isPrepared,
-      ),
-    )
-    if (failure === 'lost') return failure
-    if (failure) throw failure
-    noteStep(this.#parts, id, 'voted')
-    // a vote has also made the end of the group's last branch durable
-    const kept = commits.filter(({ owner }) => !participants.some((each) => each.owner === owner))
-    return {
-      ...state,
-      commits: [...kept, ...participants.map(({ owner, stamp }) => ({ owner, stamp, isSettled: false }))],
+    const vote = await this.#weakestVote(state, PREPARE)
+    if (vote === 'durable') await this.#decide(state)
+    else if (vote === 'stored') {
+      await this.#transactions.change({ ...state, isCommitting: true })
+      noteStep(this.#parts, id, 'accepted')
     }
+    return vote !== 'lost'
+  }
+
+  /** Ends a transaction that `isCommitting`. Its id need not be served, because it cannot move before. */
+  complete(id: string): Promise<void> {
+    return this.#transactions.exclusive(id, async (known) => {
+      if (!known?.isCommitting) return
+      const state = { ...known, isCommitting: undefined }
+      if ((await this.#weakestVote(state, SECURE)) === 'durable') return this.#decide(state)
+      await this.retire(state)
+      this.#parts.log.warn(
+        { transactionalId: id },
+        'an acknowledged Kafka transaction is aborted: one of its groups has lost the end of its log',
+      )
+    })
+  }
+
+  /** Aborts a transaction that has lost a branch. Its producer needs a new id, as after a loss at this group. */
+  async retire(state: TransactionState): Promise<void> {
+    const { epoch, producerId } = state
+    await this.#transactions.fence({ ...state, stamp: LOST }, { producerId, epoch })
   }
 
   /** Sends a stored decision to its branches, once. */
@@ -141,6 +168,7 @@ export class Participants {
 
   /** Repeats the commits of an id, and notes those that are durable at their groups. */
   async settle(id: string): Promise<void> {
+    await this.complete(id)
     const state = this.#transactions.all.get(id)
     if (!state?.commits || !this.#parts.state.slots.isServed(id)) return
     const settled: BranchName[] = []
@@ -163,6 +191,31 @@ export class Participants {
         noteStep(this.#parts, id, 'forgotten')
       })
     if (failure) throw failure
+  }
+
+  async #weakestVote({ id, participants }: TransactionState, kind: typeof PREPARE): Promise<Vote['result']> {
+    const term = termOf(this.#parts, id)
+    let isDurable = true
+    const failure = await failureOf(
+      participants.map(async ({ owner, sequence, stamp }) => {
+        if (this.#isRemoved(owner)) return true
+        const { result } = await this.#call(owner, kind, { id, term, stamp, sequence })
+        isDurable &&= result === 'durable'
+        return result !== 'lost'
+      }),
+    )
+    if (failure === 'lost') return failure
+    if (failure) throw failure
+    return isDurable ? 'durable' : 'stored'
+  }
+
+  async #decide(state: TransactionState): Promise<void> {
+    const { commits = [], id, participants } = state
+    noteStep(this.#parts, id, 'voted')
+    // a vote has also made the end of the group's last branch durable
+    const kept = commits.filter(({ owner }) => !participants.some((each) => each.owner === owner))
+    const added = participants.map(({ owner, stamp }) => ({ owner, stamp, isSettled: false }))
+    await this.#transactions.end({ ...state, commits: [...kept, ...added] }, true)
   }
 
   /** @returns undefined if the branch is lost */

@@ -5,17 +5,26 @@ import type { Scope } from '../../../../base/scope.ts'
 /** Repeats work for each transactional id until it is no longer needed. Runs for one id do not overlap. */
 export class Reminders {
   readonly #scope: Scope
-  readonly #run: (id: string) => Promise<void>
+  readonly #log: Logger
+  readonly #failure: string
+  readonly #work: (id: string) => Promise<void>
   readonly #timers = new Map<string, Timer>()
   readonly #running = new Set<string>()
 
   /** @param failure logged when `work` throws */
   constructor(scope: Scope, log: Logger, failure: string, work: (id: string) => Promise<void>) {
     this.#scope = scope
-    this.#run = (id) =>
-      work(id).catch((error) => {
-        if (!scope.isClosed) log.warn({ transactionalId: id, error: messageOf(error) }, failure)
-      })
+    this.#log = log
+    this.#failure = failure
+    this.#work = work
+  }
+
+  /** Logs the failure of work that the next run repeats. */
+  attempt(id: string, work: Promise<void>): Promise<void> {
+    return work.catch((error) => {
+      if (!this.#scope.isClosed)
+        this.#log.warn({ transactionalId: id, error: messageOf(error) }, this.#failure)
+    })
   }
 
   /** Begins the interval again. Undefined ends the work. */
@@ -33,6 +42,6 @@ export class Reminders {
     this.set(id, intervalMs)
     if (this.#running.has(id)) return
     this.#running.add(id)
-    void this.#run(id).then(() => this.#running.delete(id))
+    void this.attempt(id, this.#work(id)).then(() => this.#running.delete(id))
   }
 }

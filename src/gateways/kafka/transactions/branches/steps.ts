@@ -6,6 +6,7 @@ type Step =
   | 'recorded'
   | 'preparing'
   | 'prepare-stored'
+  | 'accepted'
   | 'prepared'
   | 'voted'
   | 'decided'

@@ -7,7 +7,7 @@ import type { CargoRow, IdFilter, SlotCargo } from '../../state/slot-cargo.ts'
 import { LOST, stampOf, TRANSACTION_TABLE, type TransactionState } from '../../state/transaction-state.ts'
 import { isArriving, isIntact } from './branches.ts'
 import { whenDurable } from './durable.ts'
-import { statusOf } from './participants.ts'
+import { participantsOf, statusOf } from './participants.ts'
 
 /** Ids whose records share a write. */
 const BATCH_COUNT = 500
@@ -28,6 +28,11 @@ export class TransactionCargo implements SlotCargo {
 
   async prepare(moves: IdFilter): Promise<void> {
     await this.#transactions.whenIdle(moves)
+    // the own part of such a transaction has no vote, and could time out as a branch
+    const committing = [...this.#transactions.all.values()].filter(
+      ({ id, isCommitting }) => isCommitting && moves(id),
+    )
+    await this.#forEach(committing, ({ id }) => participantsOf(this.#parts).complete(id))
     await whenDurable(this.#parts.broker)
   }
 
@@ -63,7 +68,13 @@ export class TransactionCargo implements SlotCargo {
           commits: undefined,
           orders: undefined,
         }
-        await transactions.change({ ...state, ...dropped, status, branch: { term: 0, isPrepared: false } })
+        await transactions.change({
+          ...state,
+          ...dropped,
+          isCommitting: undefined,
+          status,
+          branch: { term: 0, isPrepared: false },
+        })
       }),
     )
   }
