@@ -109,6 +109,8 @@ export function txnOffsetCommit(
       offsets,
       order,
     }
+    // RocketMQ's consumers may have created the group at other brokers
+    if (peers.groups.length > 1 && !groups.exists(group)) await groups.surveyed(group, checkMember)
     const holder = slots.ownerOf(transactionalId)
     const owners = new Map(
       offsets.flatMap(({ owner }) => (owner === peers.own ? [] : [[owner, {}] as const])),

@@ -188,7 +188,7 @@ export class Participants {
           includes(settled, each) ? { ...each, isSettled: true } : each,
         )
         if (known) await this.#transactions.change({ ...known, commits })
-        noteStep(this.#parts, id, 'forgotten')
+        noteStep(this.#parts, id, 'settled')
       })
     if (failure) throw failure
   }

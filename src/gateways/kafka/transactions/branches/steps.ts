@@ -13,7 +13,7 @@ type Step =
   | 'decision-durable'
   | 'ended'
   | 'end-durable'
-  | 'forgotten'
+  | 'settled'
   | 'asking'
 
 export function noteStep({ log }: LeaderParts, transactionalId: string, step: Step): void {
