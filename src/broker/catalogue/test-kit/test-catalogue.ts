@@ -1,10 +1,14 @@
 import { MqError } from '../../../base/errors.ts'
 import type { Disk } from '../../../base/host.ts'
+import { inTime } from '../../../base/in-time.ts'
 import { CATALOGUE } from '../../../base/release.ts'
 import { BrokerFixture, testHost } from '../../test-kit/broker-fixture.ts'
 import { Applier } from '../applier.ts'
 import { Keeper } from '../keeper.ts'
 import { SharedChanges } from '../shared-changes.ts'
+
+/** A keeper that has crashed never responds. */
+const CALL_MS = 6000
 
 type Options = NonNullable<Parameters<typeof BrokerFixture.open>[0]> & { readonly disk?: Disk }
 
@@ -37,9 +41,11 @@ export class TestCatalogue {
     this.prepare(fixture)
     this.#disks.set(brokerName, host.disk)
     this.running.set(brokerName, { fixture, keeper, applier: new Applier(broker) })
+    const ask = <Result>(call: (decider: Keeper) => Promise<Result>): Promise<Result> =>
+      inTime(broker.host.clock, this.#thenCopy(call), CALL_MS)
     broker.catalogue.changes = new SharedChanges(broker, {
-      head: () => this.#thenCopy((decider) => decider.head()),
-      commit: (commit) => this.#thenCopy((decider) => decider.commit(commit)),
+      head: () => ask((decider) => decider.head()),
+      commit: (commit) => ask((decider) => decider.commit(commit)),
       reach: () => this.#applied(),
     })
     if (this.#starts === 1) await this.run(keeper.found([], this.level))
