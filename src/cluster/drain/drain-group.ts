@@ -4,6 +4,7 @@ import type { Draft } from '../../broker/catalogue/section.ts'
 import { GET_OBSTACLES, GET_READERS, VACATE_HOSTS } from '../../protocol/catalogue/drain-orders.ts'
 import { CLOSED_GROUPS } from '../../protocol/catalogue/drains.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
+import { planOf } from '../../protocol/catalogue/slot-plan.ts'
 import type { JsonFields } from '../../protocol/json/json-fields.ts'
 import type { OperationType, Proposal, Step } from '../operations/operation-type.ts'
 import { type DrainView, setState } from './drain-view.ts'
@@ -76,7 +77,7 @@ export class DrainGroup implements OperationType<Plan> {
       ],
       notes: [
         'producers that choose a queue by a key will choose other queues',
-        `${view.pinningClients} of ${group} can create no topics until it is removed`,
+...(planOf(view.catalogue).heirs.length > 1 ? [] : [`${view.pinningClients} of ${group} can create no topics until it is removed`]),
         ...(await view.remainsOf(group, 0)),
         `afterwards, run ternmq cluster remove-group ${group}`,
       ],

@@ -1,5 +1,5 @@
 import { MqError } from '../../../base/errors.ts'
-import { SHARE_GROUPS } from '../../../base/release.ts'
+import { CONSUMER_PROTOCOL, SHARE_GROUPS } from '../../../base/release.ts'
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
 import type { LeaderParts } from '../kafka-parts.ts'
 import { NEW_KAFKA_GROUP, readKafkaGroup, type StoredKafkaGroup } from '../state/kafka-groups.ts'
@@ -18,9 +18,9 @@ export function groupCargo(parts: LeaderParts): SlotCargo {
         store(parts, id, readKafkaGroup(new JsonFields(JSON.parse(text), `group ${id}`)))
     },
     drop(moves) {
-      // the offsets here still need an entry
-      for (const [id, { generation, members }] of table.all)
-        if ((generation > 0 || members) && moves(id)) table.set(id, NEW_KAFKA_GROUP)
+      // the offsets here still need an entry, and the members their claim
+      for (const [id, { generation, members, sessionMs, type }] of table.all)
+        if ((generation > 0 || members) && moves(id)) table.set(id, { ...NEW_KAFKA_GROUP, sessionMs, ...(type === 'share' && { type }) })
     },
   }
 }
@@ -30,6 +30,7 @@ function store({ broker, log, state }: LeaderParts, group: string, stored: Store
   const known = table.get(group) ?? NEW_KAFKA_GROUP
   // two clusters that merge can both have the group
   if (known.members || (!stored.members && known.generation > stored.generation)) return
+  if (stored.type === 'consumer') broker.store.features.use(CONSUMER_PROTOCOL)
   if (stored.type === 'share') broker.store.features.use(SHARE_GROUPS)
   table.set(group, stored)
   try {

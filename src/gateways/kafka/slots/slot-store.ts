@@ -6,6 +6,7 @@ import { shuttingDown } from '../../../broker/shutting-down.ts'
 import { slotOf } from '../../../protocol/catalogue/slots.ts'
 import type { LeaderParts } from '../kafka-parts.ts'
 import type { IdFilter } from '../state/slot-cargo.ts'
+import { whenDurable } from '../transactions/branches/durable.ts'
 import type { CargoPage } from './cargo-call.ts'
 
 const SYNC_MS_MAX = 5000
@@ -35,7 +36,7 @@ export class SlotStore {
     for (const [name, own] of groupedBy(rows, ({ cargo }) => cargo)) {
       const cargo = this.#cargos.get(name)
       if (!cargo) throw new MqError('notSupported', `this release cannot store the ${name} of ${from}`)
-      await cargo.give(own, from)
+      await cargo.give(own)
     }
   }
 
@@ -45,33 +46,14 @@ export class SlotStore {
 
   /**
    * Waits until the log, the tables and the copy of the catalogue are synced and committed.
-   * @throws MqError timeout
+   * @throws MqError timeout; as `whenDurable`
    */
   async sync(): Promise<void> {
     const { broker } = this.#parts
-    const { confirmations, host, store } = broker
-    // the records of this turn are written at its end
-    await this.#scope.sleep(0)
     if (this.#scope.isClosed) throw shuttingDown()
-    const [outcome, hasTables] = await Promise.all([
-      new Promise((ended) =>
-        confirmations.wait({
-          end: store.log.end,
-          copies: confirmations.usualCopies,
-          needsSync: true,
-          dueMs: host.clock.monoMs() + SYNC_MS_MAX,
-          isWanted: () => true,
-          ended,
-        }),
-      ),
-      broker.syncTables(SYNC_MS_MAX),
-      this.#copy.confirmed(),
-    ])
-    if (outcome !== 'stored' || !hasTables)
-      throw new MqError(
-        'timeout',
-        `the disk or the replicas of ${broker.catalogue.group} have not confirmed its state`,
-      )
+    const [isSynced] = await Promise.all([broker.syncTables(SYNC_MS_MAX), this.#copy.confirmed()])
+    if (!isSynced) throw new MqError('timeout', `${broker.catalogue.group} could not sync its tables`)
+    await whenDurable(broker)
   }
 
   /** See `Slots.confirm`. */

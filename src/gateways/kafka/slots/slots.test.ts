@@ -9,6 +9,7 @@ import { ErrorCode } from '../codec/error-code.ts'
 import { encodeSubscription } from '../groups/consumer-protocol.ts'
 import { Heartbeat, JoinGroup, SyncGroup } from '../groups/member-calls.ts'
 import { NEW_KAFKA_GROUP } from '../state/kafka-groups.ts'
+import { BranchStage } from '../test-kit/branch-stage.ts'
 import type { TestKafka } from '../test-kit/test-kafka.ts'
 import { TestKafkaCluster } from '../test-kit/test-kafka-cluster.ts'
 import { FindCoordinator } from '../topics/cluster-calls.ts'
@@ -155,7 +156,7 @@ describe('coordinator slots', () => {
   // `a` is the keeper
   for (const [from, to, victims] of [['b', 'c', 'a'], ['b', 'c', 'b'], ['b', 'c', 'c'], ['b', 'c', 'abc'], ['a', 'b', 'a'], ['b', 'a', 'a']] as const)
     for (const how of ['kill', 'lost'] as const)
-      it(`move from ${from} to ${to} with a ${how === 'kill' ? 'kill' : 'power loss'} of ${victims} at each step [sweep]`, (t) =>
+      it(`move from ${from} to ${to} with a ${how === 'kill' ? 'kill' : 'power loss'} of ${victims} at each step, and an open transaction stays whole [sweep]`, (t) =>
         crashAtEachStep(t, { from, to, victims: [...victims], how }))
 })
 
@@ -168,7 +169,9 @@ interface Crashes {
 
 /** A step is a request or response of the move, or a change of any group's map. */
 async function crashAtEachStep(t: TestContext, { from, how, to, victims }: Crashes): Promise<void> {
-  const cluster = await TestKafkaCluster.open(t, [...new Set(['a', from, to])])
+  const stage = await BranchStage.open(t)
+  const { cluster, producer } = stage
+  const committed: string[] = []
   const moveTo = (group: string): Promise<void> =>
     setStates(cluster, Object.fromEntries(running(cluster).map((each) => [each, each === group ? 'active' : 'draining'])))
   const live = new Map<string, ReturnType<TestKafkaCluster['stateOf']>>()
@@ -194,12 +197,15 @@ async function crashAtEachStep(t: TestContext, { from, how, to, victims }: Crash
   for (let hasCrashed = true; hasCrashed; ) {
     await moveTo(from)
     await balanced(cluster)
+    assert.equal(await producer.init(), ErrorCode.NONE)
+    await stage.fill(String(generation), committed.length + 1)
     stepsLeft = generation++
-    // the first row fills a page
+    // the first row fills a page, so that a source also fails between two pages
     for (const id of IDS)
-      cluster.stateOf(from).kafkaGroups.table.set(id, { ...NEW_KAFKA_GROUP, generation, protocolType: 'x'.repeat(id === IDS[0] ? 270_000 : 1) })
+      cluster.stateOf(from).kafkaGroups.table.set(id, { ...NEW_KAFKA_GROUP, generation, protocolType: 'x'.repeat(id === IDS[0] && victims.join() === from ? 270_000 : 1) })
     await moveTo(to)
-    await cluster.clock.advance(200)
+    await cluster.at(to).until(() => stepsLeft < 0 || serversOf(cluster, stage.id).includes(to))
+    await cluster.clock.advance(20)
     hasCrashed = stepsLeft < 0
     for (const victim of hasCrashed ? victims : []) {
       await cluster.start(victim)
@@ -210,6 +216,11 @@ async function crashAtEachStep(t: TestContext, { from, how, to, victims }: Crash
     step()
     assert.deepEqual(wrongs, [])
     for (const id of IDS) assert.equal(cluster.stateOf(from).kafkaGroups.table.get(id)?.generation, 0)
+    // a power loss can take records of the open transaction
+    const code = await stage.repeated(() => producer.end(true))
+    if (code === ErrorCode.NONE) committed.push(String(generation - 1))
+    else assert.deepEqual([how, await producer.init()], ['lost', ErrorCode.NONE])
+    await stage.expect(committed, committed.length || -1, 1000)
   }
   assert.ok(generation > 14, `only ${generation} steps`)
 }

@@ -10,7 +10,8 @@ export type CargoRow = {
 
 /**
  * One kind of a coordinator's state, which moves with its slots. The calls come at a started leader, and each can be
- * repeated. The move makes their writes to tables and to the log durable. After an error, it tries again.
+ * repeated. The move makes their confirmed records, and the tables with `syncsAtOnce`, durable.
+ * After an error, it tries again.
  */
 export interface SlotCargo {
   /** Sent between groups. */
@@ -19,8 +20,8 @@ export interface SlotCargo {
   prepare?(moves: IdFilter): Promise<void> | void
   /** Changes nothing. It is read over several turns. */
   take(moves: IdFilter): Iterable<CargoRow>
-  /** Stores some of the rows that the group `from` has taken. They must stay as they are until their ids are served. */
-  give(rows: readonly CargoRow[], from: string): Promise<void> | void
-  /** Forgets what only a coordinator needs. It ends a move at the source, and precedes `give` at the target. */
+  /** Stores a page of rows, which must not change until their ids are served. In a merge, an id can have state already. */
+  give(rows: readonly CargoRow[]): Promise<void> | void
+  /** Forgets what only a coordinator needs. Called before `give`, and after each move, cancellation and start. */
   drop(moves: IdFilter): Promise<void> | void
 }

@@ -143,7 +143,7 @@ export function findCoordinatorHandler(parts: GatewayParts, stuck: StuckProducer
     audit: 'none',
     skipsBarrier: true,
     handle: async ({ key, keys, keyType }, call) => {
-      await parts.cluster.lookUp?.([])
+      await parts.cluster.refresh?.()
       return call.version < 4
         ? find(key, keyType, call)
         : { coordinators: keys.map((each) => ({ key: each, ...find(each, keyType, call) })) }
