@@ -12,6 +12,7 @@ export interface CatalogueHolder {
   readonly host: Pick<Host, 'clock' | 'log' | 'random'>
   readonly scope: Scope
   readonly replication: { committed?(): Promise<void> } | undefined
+  readonly store: { readonly copyRule: { whenKept?(): Promise<void> } | undefined }
   syncTables(withinMs: number): Promise<boolean>
 }
 
@@ -31,7 +32,7 @@ export class DurableCopy {
   reached(): Promise<void> {
     const { position } = this.#broker.catalogue
     if (this.#last?.position !== position) {
-      const done = this.#inTime(this.#broker.syncTables(SYNC_MS_MAX)).catch((error) => {
+      const done = this.#inTime(this.#sync()).catch((error) => {
         this.#last = undefined
         throw error
       })
@@ -42,13 +43,25 @@ export class DurableCopy {
 
   /** Like `reached`, and proves that this broker still led its group after the call. */
   confirmed(): Promise<void> {
-    return this.#inTime(this.reached().then(() => true))
+    return this.#inTime(
+      Promise.all([this.reached(), this.#broker.replication?.committed?.()]).then(() => true),
+    )
+  }
+
+  /** A Raft member restores its tables from its Raft journal, which a commit with PAGE_CACHE does not sync. */
+  async #sync(): Promise<boolean> {
+    const { replication, store } = this.#broker
+    const [isSynced] = await Promise.all([
+      this.#broker.syncTables(SYNC_MS_MAX),
+      replication?.committed?.().then(() => store.copyRule?.whenKept?.()),
+    ])
+    return isSynced
   }
 
   async #inTime(syncing: Promise<boolean>): Promise<void> {
-    const { catalogue, replication, scope } = this.#broker
+    const { catalogue, scope } = this.#broker
     let isDone = false
-    const all = Promise.all([syncing, replication?.committed?.()]).then(([isSynced]) => {
+    const all = syncing.then((isSynced) => {
       isDone = isSynced
     })
     await scope.sleep(SYNC_MS_MAX, all)
