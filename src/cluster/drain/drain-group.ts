@@ -77,7 +77,9 @@ export class DrainGroup implements OperationType<Plan> {
       ],
       notes: [
         'producers that choose a queue by a key will choose other queues',
-...(planOf(view.catalogue).heirs.length > 1 ? [] : [`${view.pinningClients} of ${group} can create no topics until it is removed`]),
+        ...(planOf(view.catalogue).heirs.length > 1
+          ? []
+          : [`${view.pinningClients} of ${group} can create no topics until it is removed`]),
         ...(await view.remainsOf(group, 0)),
         `afterwards, run ternmq cluster remove-group ${group}`,
       ],

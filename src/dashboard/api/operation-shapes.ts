@@ -24,7 +24,7 @@ export const operationShapes = {
       machine: text('of the leader'),
       isKeeper: yesOrNo(),
       takesTopics: yesOrNo(),
-slots: count('its coordinator slots, of 1,024. Absent outside a Kafka cluster'),
+      slots: count('its coordinator slots, of 1,024. Absent outside a Kafka cluster'),
     },
   }),
   BrokerGroupMember: objectOf({

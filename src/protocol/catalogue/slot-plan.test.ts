@@ -9,16 +9,27 @@ import { FIRST_SLOT_MAP, SLOT_COUNT, type SlotMap, slotOf } from './slots.ts'
 function planOf(map: SlotMap, count: number, withoutTopics: readonly number[] = []): SlotPlan {
   const get = <Value>(kind: Kind<Value>, key: string): Value => {
     const number = Number(key)
-    const group = { number, state: 'active', isRaft: false, takesTopics: !withoutTopics.includes(number), members: [] }
+    const group = {
+      number,
+      state: 'active',
+      isRaft: false,
+      takesTopics: !withoutTopics.includes(number),
+      members: [],
+    }
     return kind.read(new JsonFields(JSON.parse(JSON.stringify(key === '' ? map : group)), kind.name))
   }
-  return new SlotPlan({ get }, Array.from({ length: count }, (_, number) => String(number)))
+  return new SlotPlan(
+    { get },
+    Array.from({ length: count }, (_, number) => String(number)),
+  )
 }
 
 describe('the plan of the coordinator slots', () => {
   it('has a fixed hash, which spreads similar ids', () => {
-    assert.deepEqual(['', 'billing', 'app-0_1', '订单'].map(slotOf), [698,582,464,370])
-    const low = Array.from({ length: 2000 }, (_, at) => slotOf(`app-${at}`)).filter((slot) => slot < SLOT_COUNT / 2)
+    assert.deepEqual(['', 'billing', 'app-0_1', '订单'].map(slotOf), [698, 582, 464, 370])
+    const low = Array.from({ length: 2000 }, (_, at) => slotOf(`app-${at}`)).filter(
+      (slot) => slot < SLOT_COUNT / 2,
+    )
     assert.ok(Math.abs(low.length - 1000) < 60, `${low.length}`)
   })
 

@@ -20,7 +20,8 @@ export function groupCargo(parts: LeaderParts): SlotCargo {
     drop(moves) {
       // the offsets here still need an entry, and the members their claim
       for (const [id, { generation, members, sessionMs, type }] of table.all)
-        if ((generation > 0 || members) && moves(id)) table.set(id, { ...NEW_KAFKA_GROUP, sessionMs, ...(type === 'share' && { type }) })
+        if ((generation > 0 || members) && moves(id))
+          table.set(id, { ...NEW_KAFKA_GROUP, sessionMs, ...(type === 'share' && { type }) })
     },
   }
 }

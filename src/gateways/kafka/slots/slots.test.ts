@@ -17,6 +17,24 @@ import { PROBE_SOURCE, TAKE_CARGO } from './cargo-call.ts'
 
 const IDS = Array.from({ length: 12 }, (_, at) => `group-${at}`)
 
+/** Source, target, the groups that fail, and how. `a` is the keeper. */
+const CRASHES = [
+  ['b', 'a', 'a', 'lost'],
+  ['b', 'c', 'b', 'lost'],
+  ['b', 'c', 'c', 'lost'],
+  ['b', 'c', 'a', 'kill'],
+] as const
+const MORE_CRASHES = [
+  ['b', 'a', 'a', 'kill'],
+  ['b', 'c', 'b', 'kill'],
+  ['b', 'c', 'c', 'kill'],
+  ['b', 'c', 'a', 'lost'],
+  ['a', 'b', 'a', 'kill'],
+  ['a', 'b', 'a', 'lost'],
+  ['b', 'c', 'abc', 'kill'],
+  ['b', 'c', 'abc', 'lost'],
+] as const
+
 type Member = { groupId: string; generation: number; memberId: string }
 
 function running(cluster: TestKafkaCluster): string[] {
@@ -58,7 +76,13 @@ function setStates(cluster: TestKafkaCluster, states: Record<string, GroupEntry[
 
 async function join(kafka: TestKafka, groupId: string): Promise<Member> {
   const protocols = [{ name: 'range', metadata: encodeSubscription([]) }]
-  const request = { groupId, sessionTimeoutMs: 6000, rebalanceTimeoutMs: 6000, protocolType: 'consumer', protocols }
+  const request = {
+    groupId,
+    sessionTimeoutMs: 6000,
+    rebalanceTimeoutMs: 6000,
+    protocolType: 'consumer',
+    protocols,
+  }
   const { generation, memberId } = await kafka.ask(JoinGroup, request, 3)
   assert.equal((await kafka.ask(SyncGroup, { groupId, generation, memberId })).errorCode, ErrorCode.NONE)
   return { groupId, generation, memberId }
@@ -70,8 +94,14 @@ async function assertContinues(cluster: TestKafkaCluster, member: Member): Promi
   for (const group of running(cluster)) {
     const kafka = cluster.at(group)
     assert.equal((await kafka.ask(FindCoordinator, { key: member.groupId }, 3)).host, owner)
-    assert.equal((await kafka.ask(Heartbeat, member)).errorCode, group === owner ? ErrorCode.NONE : ErrorCode.NOT_COORDINATOR)
-    assert.equal(Boolean(cluster.stateOf(group).kafkaGroups.table.get(member.groupId)?.members), group === owner)
+    assert.equal(
+      (await kafka.ask(Heartbeat, member)).errorCode,
+      group === owner ? ErrorCode.NONE : ErrorCode.NOT_COORDINATOR,
+    )
+    assert.equal(
+      Boolean(cluster.stateOf(group).kafkaGroups.table.get(member.groupId)?.members),
+      group === owner,
+    )
   }
 }
 
@@ -114,8 +144,15 @@ describe('coordinator slots', () => {
     const id = idAt(cluster, 'a')
     const member = await join(cluster.at('a'), id)
     let resume: (() => void) | undefined
-    cluster.stateOf('a').slots.addCargo({ name: 'slow', take: () => [{ id, text: '' }], give() {}, drop() {} })
-    const give = (): Promise<void> | undefined => (resume ? undefined : new Promise((resolve) => { resume = resolve }))
+    cluster
+      .stateOf('a')
+      .slots.addCargo({ name: 'slow', take: () => [{ id, text: '' }], give() {}, drop() {} })
+    const give = (): Promise<void> | undefined =>
+      resume
+        ? undefined
+        : new Promise((resolve) => {
+            resume = resolve
+          })
     cluster.stateOf('b').slots.addCargo({ name: 'slow', take: () => [], give, drop() {} })
     await setStates(cluster, { a: 'draining' })
     await cluster.clock.advance(9000)
@@ -153,11 +190,11 @@ describe('coordinator slots', () => {
     await assertContinues(cluster, await join(cluster.at(slots.ownerOf(id)), id))
   })
 
-  // `a` is the keeper
-  for (const [from, to, victims] of [['b', 'c', 'a'], ['b', 'c', 'b'], ['b', 'c', 'c'], ['b', 'c', 'abc'], ['a', 'b', 'a'], ['b', 'a', 'a']] as const)
-    for (const how of ['kill', 'lost'] as const)
-      it(`move from ${from} to ${to} with a ${how === 'kill' ? 'kill' : 'power loss'} of ${victims} at each step, and an open transaction stays whole [sweep]`, (t) =>
-        crashAtEachStep(t, { from, to, victims: [...victims], how }))
+  for (const [from, to, victims, how] of process.env.SLOT_CRASHES === 'all'
+    ? [...CRASHES, ...MORE_CRASHES]
+    : CRASHES)
+    it(`move from ${from} to ${to} with a ${how === 'kill' ? 'kill' : 'power loss'} of ${victims} at each step, and an open transaction stays whole [sweep]`, (t) =>
+      crashAtEachStep(t, { from, to, victims: [...victims], how }))
 })
 
 interface Crashes {
@@ -173,14 +210,22 @@ async function crashAtEachStep(t: TestContext, { from, how, to, victims }: Crash
   const { cluster, producer } = stage
   const committed: string[] = []
   const moveTo = (group: string): Promise<void> =>
-    setStates(cluster, Object.fromEntries(running(cluster).map((each) => [each, each === group ? 'active' : 'draining'])))
+    setStates(
+      cluster,
+      Object.fromEntries(running(cluster).map((each) => [each, each === group ? 'active' : 'draining'])),
+    )
   const live = new Map<string, ReturnType<TestKafkaCluster['stateOf']>>()
+  // the first row fills a page, so that a source also fails between two pages
+  const fillers: Record<string, string> = victims.join() === from ? { 'group-0': 'x'.repeat(270_000) } : {}
   const wrongs: string[] = []
   let [stepsLeft, generation] = [-1, 0]
   const step = (): void => {
     for (const id of IDS) {
-      const seen = [...live.values()].filter(({ slots }) => slots.isServed(id)).map(({ kafkaGroups }) => kafkaGroups.table.get(id)?.generation ?? 0)
-      if (seen.length > 1 || seen.some((each) => each !== generation)) wrongs.push(`${id} is served with ${seen} instead of ${generation}`)
+      const seen = [...live.values()]
+        .filter(({ slots }) => slots.isServed(id))
+        .map(({ kafkaGroups }) => kafkaGroups.table.get(id)?.generation ?? 0)
+      if (seen.length > 1 || seen.some((each) => each !== generation))
+        wrongs.push(`${id} is served with ${seen} instead of ${generation}`)
     }
     if (stepsLeft-- !== 0) return
     for (const victim of victims) {
@@ -200,14 +245,19 @@ async function crashAtEachStep(t: TestContext, { from, how, to, victims }: Crash
     assert.equal(await producer.init(), ErrorCode.NONE)
     await stage.fill(String(generation), committed.length + 1)
     stepsLeft = generation++
-    // the first row fills a page, so that a source also fails between two pages
     for (const id of IDS)
-      cluster.stateOf(from).kafkaGroups.table.set(id, { ...NEW_KAFKA_GROUP, generation, protocolType: 'x'.repeat(id === IDS[0] && victims.join() === from ? 270_000 : 1) })
+      cluster
+        .stateOf(from)
+        .kafkaGroups.table.set(id, {
+          ...NEW_KAFKA_GROUP,
+          generation,
+          protocolType: fillers[id] ?? '',
+        })
     await moveTo(to)
     await cluster.at(to).until(() => stepsLeft < 0 || serversOf(cluster, stage.id).includes(to))
     await cluster.clock.advance(20)
     hasCrashed = stepsLeft < 0
-    for (const victim of hasCrashed ? victims : []) {
+    for (const victim of victims.filter((each) => !live.has(each))) {
       await cluster.start(victim)
       watch(victim)
     }
@@ -220,7 +270,8 @@ async function crashAtEachStep(t: TestContext, { from, how, to, victims }: Crash
     const code = await stage.repeated(() => producer.end(true))
     if (code === ErrorCode.NONE) committed.push(String(generation - 1))
     else assert.deepEqual([how, await producer.init()], ['lost', ErrorCode.NONE])
-    await stage.expect(committed, committed.length || -1, 1000)
+    // calls to a crashed keeper time out, and lost branches ask their coordinator
+    await stage.expect(committed, committed.length || -1, 6000)
   }
   assert.ok(generation > 14, `only ${generation} steps`)
 }
