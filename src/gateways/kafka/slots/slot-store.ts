@@ -36,7 +36,7 @@ export class SlotStore {
     for (const [name, own] of groupedBy(rows, ({ cargo }) => cargo)) {
       const cargo = this.#cargos.get(name)
       if (!cargo) throw new MqError('notSupported', `this release cannot store the ${name} of ${from}`)
-      await cargo.give(own)
+      await cargo.give(own, from)
     }
   }
 

@@ -246,13 +246,11 @@ async function crashAtEachStep(t: TestContext, { from, how, to, victims }: Crash
     await stage.fill(String(generation), committed.length + 1)
     stepsLeft = generation++
     for (const id of IDS)
-      cluster
-        .stateOf(from)
-        .kafkaGroups.table.set(id, {
-          ...NEW_KAFKA_GROUP,
-          generation,
-          protocolType: fillers[id] ?? '',
-        })
+      cluster.stateOf(from).kafkaGroups.table.set(id, {
+        ...NEW_KAFKA_GROUP,
+        generation,
+        protocolType: fillers[id] ?? '',
+      })
     await moveTo(to)
     await cluster.at(to).until(() => stepsLeft < 0 || serversOf(cluster, stage.id).includes(to))
     await cluster.clock.advance(20)

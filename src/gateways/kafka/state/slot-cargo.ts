@@ -21,7 +21,7 @@ export interface SlotCargo {
   /** Changes nothing. It is read over several turns. */
   take(moves: IdFilter): Iterable<CargoRow>
   /** Stores a page of rows, which must not change until their ids are served. In a merge, an id can have state already. */
-  give(rows: readonly CargoRow[]): Promise<void> | void
+  give(rows: readonly CargoRow[], from: string): Promise<void> | void
   /** Forgets what only a coordinator needs. Called before `give`, and after each move, cancellation and start. */
   drop(moves: IdFilter): Promise<void> | void
 }
