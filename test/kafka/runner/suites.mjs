@@ -37,6 +37,12 @@ export const suites = [
     cluster: { settings: { enablePropertyFilter: true, messageDelayLevel: Array(18).fill('1s').join(' ') } },
     isTernmqOnly: true,
   }),
+  programSuite({
+    name: 'share',
+    needs: ['java4'],
+    names: () => namesIn(javaSources('share'), JAVA_CHECK),
+    program: (dir, args) => java({ main: 'interop.ShareChecks', hasRocketmq: true, args, dir }),
+  }),
   pythonSuite('librdkafka', 'python'),
   { ...pythonSuite('librdkafka-earlier', 'python/earlier'), isLong: true },
   nodeSuite('kafkajs'),
