@@ -1,6 +1,8 @@
 // A drain uses TERN_GET_DRAIN_OBSTACLES, TERN_GET_READERS, TERN_ADD_READERS, TERN_GET_COPIES, TERN_GET_REMAINS and TERN_VACATE_HOSTS.
+
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { topicOf } from '#ternmq/gateways/kafka/kafka-topic.ts'
 import { GROUPS } from '#ternmq/protocol/catalogue/groups.ts'
 import { OPERATIONS } from '#ternmq/protocol/catalogue/operations.ts'
 import { TOPICS } from '#ternmq/protocol/catalogue/topics.ts'
@@ -150,11 +152,20 @@ describe('the drain of a broker group', { concurrency: true }, () => {
       'cluster drain-group b --allow-reorder',
       /cannot move: shop.*Kafka clients have used cannot move: web%clicks/s,
     )
+    const partitionCount = () => topicOf(cluster.broker('a'), 'web%clicks')?.count
+    const countBefore = partitionCount()
     await cluster.stop('b')
-    await refused('cluster remove-group b --yes', /lose all messages: orders, web%clicks.*sessions: shop/s)
+    await refused(
+      'cluster remove-group b --yes',
+      /lose all messages: orders\..*some queues: web%clicks.*sessions: shop/s,
+    )
     await refused('cluster remove-group b --yes', /accept-loss: \(1\) b is not drained[^\\]*$/)
     await ok('cluster remove-group b --yes --accept-loss --wait')
     assert.deepEqual([shares('a'), cluster.broker('a').hosts.find('shop')?.name], [['a 6'], 'shop'])
+    assert.deepEqual(
+      [partitionCount(), cluster.broker('a').topics.get('web%clicks')?.readQueueNums],
+      [countBefore, countBefore],
+    )
     // its name is free for a new store
     cluster.members('b').length = 0
     await cluster.add('b')

@@ -14,15 +14,6 @@ const INTERNAL_TOPICS: ReadonlySet<string> = new Set([
   '__cluster_metadata',
 ])
 
-/** Partition n of a topic is its queue n on this broker. */
-export function partitionCountOf({ config, readQueueNums }: Topic): number {
-  return Math.max(readQueueNums, config.writeQueueNums)
-}
-
-export function hasPartition(topic: Topic, partition: number): boolean {
-  return partition >= 0 && partition < partitionCountOf(topic)
-}
-
 /** Whether Kafka clients see a topic at all. */
 export function isVisible(topic: Topic | KafkaTopic): boolean {
   const local = 'local' in topic ? topic.local : topic
