@@ -20,7 +20,7 @@ export interface StoredKafkaGroup {
   readonly generation: number
   /** Whether a member has created it by joining. */
   readonly isAutoCreated: boolean
-  /** The longest session of its members; 0 if it has none. */
+  /** The longest session of its members; 0 if it has none. It is also set if another broker group has the members. */
   readonly sessionMs: number
   /** Its members and their assignments, in base64. Only the gateway reads them. */
   readonly members: string
@@ -153,10 +153,10 @@ export class KafkaGroups implements GroupHolder {
 
   /** After a start or a move, stored members count for one session, also before the gateway has restored them. */
   hasMembers(group: string): boolean {
-    const stored = this.table.get(group)
-    if (!stored) return false
     const online = this.#clients.consumerGroup(group)
     if (online) return online.isManaged
+    const stored = this.table.get(group)
+    if (!stored) return false
     if (this.#startedMs === undefined) return false
     // the sessions do not run while their slot moves
     const sinceMs = stored.members
