@@ -34,6 +34,8 @@ export class OwnerLink {
   readonly #waiting: Waiting[] = []
   #ticket = ''
   #lossEpoch = 0
+  /** Why the last batch has failed. It is logged once. */
+  #failure: string | undefined
   /** When the batch that is under way has begun. */
   #beganMs: number | undefined
   #isStopped = false
@@ -68,9 +70,12 @@ export class OwnerLink {
       this.#beganMs = this.#parts.broker.host.clock.monoMs()
       try {
         await this.#deliver(batch)
+        this.#failure = undefined
       } catch (error) {
         const fields = { owner: this.#owner, error: messageOf(error) }
-        this.#parts.log.warn(fields, 'the offsets of Kafka groups at another broker are not available')
+        if (fields.error !== this.#failure && !this.#isStopped)
+          this.#parts.log.warn(fields, 'the offsets of Kafka groups at another broker are not available')
+        this.#failure = fields.error
         for (const { reject } of [...batch, ...this.#waiting.splice(0)])
           reject(tryAgain(`the offsets at ${fields.owner} are not available: ${fields.error}`))
       }
@@ -106,7 +111,7 @@ export class OwnerLink {
         for (const [at, each] of questions.entries()) settle(each, outcomes[at])
         return
       }
-      if (lossEpoch > 0) this.#onLoss(this.#owner)
+      if (lossEpoch > 0) this.#handleLoss()
       // a deposed leader must not take the ticket of its successor
       await confirmLeadership(broker)
       this.#ticket = ticket
@@ -115,6 +120,15 @@ export class OwnerLink {
       throw tryAgain('its log may have lost its end, so its consumers join again')
     }
     throw tryAgain(`another broker calls it as the leader of ${state.peers.own}`)
+  }
+
+  /** Members whose slot is moving or loading cannot be removed, so the loss stays unhandled until that has ended. */
+  #handleLoss(): void {
+    const { kafkaGroups, slots } = this.#parts.state
+    for (const [name, { members }] of kafkaGroups.table.all)
+      if (members && !slots.isServed(name))
+        throw tryAgain(`its log may have lost its end, and group ${name} is changing its coordinator`)
+    this.#onLoss(this.#owner)
   }
 
   /** Rejects a question whose consumer group this broker no longer coordinates. */

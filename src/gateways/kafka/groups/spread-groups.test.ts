@@ -214,6 +214,21 @@ describe('offsets at other broker groups', () => {
       assert.deepEqual(await stage.fetch(1), [1])
     })
 
+  it('are not committed by a Raft leader that has lost its ticket and its quorum', async (t) => {
+    const stage = await Stage.open(t)
+    const { broker } = stage.coordinator.test
+    await stage.commit(1, 1)
+    await stage.cluster.restart('b')
+    broker.replication = {
+      isMasterUp: true,
+      status: () => assert.fail(),
+      committed: () => new Promise(() => undefined),
+    }
+    assert.deepEqual(await stage.commit(1, 4), [AGAIN, AGAIN])
+    broker.replication = undefined
+    assert.deepEqual(await stage.fetch(), [1, 1])
+  })
+
   it('are not committed by members that may have read lost records', async (t) => {
     const stage = await Stage.open(t)
     const { cluster, owner } = stage
@@ -257,6 +272,14 @@ describe('members at another coordinator', () => {
     assert.equal(await stage.delete(), ErrorCode.NON_EMPTY_GROUP)
     await stage.leave()
     for (const name of NAMES) assert.equal(cluster.at(name).test.broker.claims.holderOf(groupId), undefined)
+  })
+
+  it('have their group also at a broker group that is added, and has none of their topics', async (t) => {
+    const stage = await Stage.open(t)
+    await stage.join()
+    const { deletions } = (await stage.cluster.add('d')).test.broker
+    await stage.cluster.clock.advance(2 * RENEWAL_MS)
+    assert.throws(() => deletions.deleteGroup(stage.groupId, true), /has Kafka members/)
   })
 
   it('count for one session after their coordinator has failed', async (t) => {
