@@ -2,6 +2,7 @@ import java.util.Map;
 import org.apache.flink.api.common.eventtime.WatermarkStrategy;
 import org.apache.flink.api.common.functions.RichMapFunction;
 import org.apache.flink.api.common.serialization.SimpleStringSchema;
+import org.apache.flink.api.common.state.CheckpointListener;
 import org.apache.flink.api.common.state.ValueStateDescriptor;
 import org.apache.flink.configuration.Configuration;
 import org.apache.flink.connector.base.DeliveryGuarantee;
@@ -11,10 +12,10 @@ import org.apache.flink.connector.kafka.source.KafkaSource;
 import org.apache.flink.streaming.api.environment.StreamExecutionEnvironment;
 
 /** Counts the numbers of each key, exactly once. Argument: BOOTSTRAP */
-public final class FlinkTally extends RichMapFunction<String, String> {
-    /** The job fails this often, so that Flink resumes and aborts the transactions of its last run. */
-    private static final int FAILURE_DISTANCE = 500;
-    private static volatile int failedAt;
+public final class FlinkTally extends RichMapFunction<String, String> implements CheckpointListener {
+    /** The job then fails, so that Flink resumes and aborts the transactions of its last run. */
+    private static final int CHECKPOINTS_MAX = 30;
+    private int checkpoints;
 
     public static void main(String[] args) throws Exception {
         var flink = StreamExecutionEnvironment.createLocalEnvironment(1, Configuration.fromMap(Map.of(
@@ -34,11 +35,13 @@ public final class FlinkTally extends RichMapFunction<String, String> {
     }
 
     @Override
+    public void notifyCheckpointComplete(long id) {
+        checkpoints++;
+    }
+
+    @Override
     public String map(String number) throws Exception {
-        if (Integer.parseInt(number) >= failedAt + FAILURE_DISTANCE) {
-            failedAt = Integer.parseInt(number);
-            throw new IllegalStateException("a planned failure");
-        }
+        if (checkpoints >= CHECKPOINTS_MAX) throw new IllegalStateException("a planned failure");
         var count = getRuntimeContext().getState(new ValueStateDescriptor<>("count", Integer.class));
         count.update(count.value() == null ? 1 : count.value() + 1);
         return number + " " + Tally.keyOf(number) + " " + count.value();
