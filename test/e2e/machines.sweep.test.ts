@@ -64,7 +64,7 @@ describe('machines', () => {
   for (const replicas of [1, 2])
     it(`pass the Kafka port to a running group of ${replicas} when the first one is removed`, async (t) => {
       const machine = await TestMachine.create(t)
-      // the next port is free too
+      // the next two ports are free too
       const port = machine.ports.broker + 30
       const start = (): Promise<void> => machine.start('--shards', '1', `kafkaListenPort=${port}`)
       await start()

@@ -11,7 +11,7 @@ import type { ConnectionBudget } from '../../transport/connection-budget.ts'
  */
 export interface Gateway {
   readonly connectionCount: number
-  /** Why new connections must wait. The server is not ready meanwhile. */
+  /** Why new connections must wait. */
   readonly holdReason?: string | undefined
   /** Serves a connection that has not been started. Never called after `drain` or `abort`. */
   accept(connection: Connection): void

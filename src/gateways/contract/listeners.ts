@@ -17,6 +17,9 @@ const TICK_MS = 1000
 /** After this time without a leader, clients are better off with another group at once. */
 const LEADERLESS_MS_MAX = 4000
 
+/** A gateway that holds its clients for longer must not keep those of other protocols away. */
+const HOLD_MS_MAX = 10_000
+
 interface Parts extends PortParts, Pick<AccessParts, 'auditLog' | 'authority'> {
   readonly protocols: readonly Protocol[]
   /** Whether the broker is a member of a Raft group. */
@@ -50,6 +53,7 @@ export class Listeners implements ClientPorts, LeaderWait {
   /** The role for which the present gateways were created. */
   #role: Cluster['role'] | undefined
   #leaderChangedMs = 0
+  #holdEndMs = 0
   #timer: Timer | undefined
 
   constructor(parts: Parts) {
@@ -80,8 +84,9 @@ export class Listeners implements ClientPorts, LeaderWait {
     )
   }
 
-  /** See `Gateway.holdReason`. */
+  /** Why a new leader is not ready yet. See `Gateway.holdReason`. A follower may wait for a rolling restart of its leader. */
   get holdReason(): string | undefined {
+    if (this.#role !== 'leader' || this.#parts.host.clock.monoMs() >= this.#holdEndMs) return undefined
     return this.#others.map(({ gateway }) => gateway?.holdReason).find(Boolean)
   }
 
@@ -159,6 +164,7 @@ export class Listeners implements ClientPorts, LeaderWait {
 
   serve(barrier?: CommitBarrier): void {
     this.#role = this.#opened?.cluster.role
+    this.#holdEndMs = this.#parts.host.clock.monoMs() + HOLD_MS_MAX
     const { access } = this.#main.slot
     if (barrier && access) {
       access.barrier = barrier
@@ -254,6 +260,7 @@ export class Listeners implements ClientPorts, LeaderWait {
   }
 
   readonly #clearanceChanged = (): void => {
+    this.#holdEndMs = this.#parts.host.clock.monoMs() + HOLD_MS_MAX
     for (const [port, barrier] of this.#begun) this.#begin(port, barrier)
   }
 

@@ -73,6 +73,13 @@ describe('the groups of a Kafka cluster', () => {
     assert.equal(cluster.stateOf('b').peers.number, 2)
   })
 
+  it('are alone again when they leave the catalogue', async (t) => {
+    const cluster = await TestKafkaCluster.open(t)
+    cluster.at('b').test.broker.catalogue.table.clear()
+    const { groups, isMember, number } = cluster.stateOf('b').peers
+    assert.deepEqual([groups, isMember, number], [['b'], false, 0])
+  })
+
   it('pass on results and errors, and tell an unknown outcome from a call without effect', async (t) => {
     const cluster = await TestKafkaCluster.open(t)
     const call = (text: string): Promise<unknown> =>

@@ -115,13 +115,14 @@ export class Peers {
   update(): void {
     const { catalogue } = this.#broker
     const { log } = catalogue.table
-    if (!log.isWhole) return
+    // between two pages, a missing entry proves nothing
+    const isPartial = catalogue.isJoined && !log.isWhole
     // at the keeper, an entry that is not applied may not be durable
     const revisionMax = catalogue.isKeeper ? catalogue.applied : Number.POSITIVE_INFINITY
-    const numbers = new Map<string, number>()
+    const numbers = new Map(isPartial ? this.#numbers : [])
     for (const { key, revision } of log.entriesOf(KAFKA_GROUPS.name)) {
       const entry = log.get(KAFKA_GROUPS, key)
-      const isPresent = key === this.own || log.get(GROUPS, key) !== undefined
+      const isPresent = isPartial || key === this.own || log.get(GROUPS, key) !== undefined
       if (entry && isPresent && (revision <= revisionMax || this.#numbers.has(key)))
         numbers.set(key, entry.number)
     }
