@@ -113,6 +113,9 @@ spec:
             # for the broker, and for the command line in its pod
             - name: NAMESRV_ADDR
               value: ternmq-0.$(MEMBERS):9876;ternmq-1.$(MEMBERS):9876;ternmq-2.$(MEMBERS):9876
+            # For Kafka clients, which bootstrap at ternmq-members:9092. Each further group has the next port of a pod.
+            # - name: TERNMQ_KAFKA_LISTEN_PORT
+            #   value: "9092"
             - name: TERNMQ_ENABLE_DLEGER_COMMIT_LOG
               value: "true"
             - name: TERNMQ_DLEGER_PEERS

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { readFileSync, statSync } from 'node:fs'
 import { HUB } from '../faults/cluster/network.ts'
+import { kafkaUser } from '../harness/kafka-user.ts'
 import { ComposeProject } from './compose-project.ts'
 import { runImage } from './engine.ts'
 import { eventually, type Variables } from './programs.ts'
@@ -59,6 +60,22 @@ export async function checkOneBroker(scene: Scene): Promise<void> {
     return traffic.verify()
   })
   await checkOfficialClient(scene, access)
+}
+
+/** deploy/compose/shards.yaml as on a laptop. */
+export async function checkShards(scene: Scene): Promise<void> {
+  const project = await ComposeProject.up(scene, 'shards.yaml', {})
+  await scene.lab.check('is closed to other machines', () => assertClosed(scene, project, 9876))
+  await scene.lab.check('serves Kafka clients at both shards', async () => {
+    await checkDoctor(project, 'broker', { namesrv: '127.0.0.1:9876' })
+    const { admin, close } = await kafkaUser('127.0.0.1:9092')
+    const { brokers } = await admin.describeCluster().finally(close)
+    assert.deepEqual(
+      brokers.map(({ port }) => port),
+      [9092, 9093],
+    )
+    return 'KafkaJS, and doctor inside and outside'
+  })
 }
 
 /** deploy/compose/group.yaml as on a laptop. */

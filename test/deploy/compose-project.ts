@@ -24,6 +24,7 @@ interface Service {
   readonly environment?: Variables
   readonly depends_on?: Readonly<Record<string, { readonly condition: string }>>
   readonly network_mode?: string
+  readonly expose?: readonly string[]
   readonly ports?: readonly {
     readonly host_ip?: string
     readonly published: string
@@ -40,7 +41,7 @@ interface Service {
 
 const KEYS = [
   ...['image', 'build', 'entrypoint', 'command', 'environment', 'depends_on', 'network_mode', 'networks'],
-  ...['ports', 'volumes', 'read_only', 'stop_grace_period', 'cap_drop', 'security_opt'],
+  ...['expose', 'ports', 'volumes', 'read_only', 'stop_grace_period', 'cap_drop', 'security_opt'],
   // only Compose checks these
   ...['pull_policy', 'restart', 'healthcheck'],
 ]
@@ -140,8 +141,10 @@ export class ComposeProject {
   }
 
   async #publish(name: string): Promise<void> {
-    for (const { host_ip: host = '0.0.0.0', published, target } of this.#service(name).ports ?? []) {
-      assert.ok(this.#image.ports.includes(target), `the image has no port ${target}`)
+    const { expose = [], ports = [] } = this.#service(name)
+    const declared = [...this.#image.ports, ...expose.map(Number)]
+    for (const { host_ip: host = '0.0.0.0', published, target } of ports) {
+      assert.ok(declared.includes(target), `the container has no port ${target}`)
       await this.#scene.site.forward({ host, port: Number(published) }, () => {
         const place = this.#running.get(name)?.place
         return place && { host: place.address, port: target }

@@ -43,7 +43,7 @@ export function checkFile(lab: Lab, { check, file, mistakes, title }: FileCheck)
 
 /** The compose files and the manifests. */
 export async function checkSchemas({ isShort, lab, packageDir }: Scene): Promise<void> {
-  for (const name of ['compose.yaml', 'group.yaml'])
+  for (const name of ['compose.yaml', 'group.yaml', 'shards.yaml'])
     await checkFile(lab, {
       title: `${name} passes docker compose config`,
       file: join(packageDir, 'deploy/compose', name),

@@ -10,7 +10,7 @@ import { Lab } from '../faults/lab.ts'
 import { missingOf } from '../faults/tool.ts'
 import { runInNamespaces } from '../harness/namespaces.ts'
 import { exitAfterReport, print, type Report, runSuite } from '../harness/report.ts'
-import { checkGroup, checkOneBroker, checkWithUsers } from './compose-checks.ts'
+import { checkGroup, checkOneBroker, checkShards, checkWithUsers } from './compose-checks.ts'
 import { checkClone, checkContainer } from './container-checks.ts'
 import { checkSchemas } from './file-checks.ts'
 import { type Image, ImageBuild } from './image.ts'
@@ -51,13 +51,14 @@ const parts: readonly Part[] = [
   { name: 'clone', about: 'the Dockerfile in this clone, with npm ci', needs: [], check: checkClone },
   { name: 'compose', about: 'compose.yaml', needs: ['compose'], check: checkOneBroker },
   { name: 'group', about: 'group.yaml, with a killed leader', needs: ['compose'], check: checkGroup },
+  { name: 'shards', about: 'shards.yaml, with a Kafka client', needs: ['compose'], check: checkShards },
   { name: 'users', about: 'the compose files for other machines', needs: ['compose'], check: checkWithUsers },
   { name: 'kubernetes', about: 'three pods, with a rolling restart', needs: [], check: checkKubernetes },
   { name: 'systemd', about: 'the unit', needs: ['systemd'], check: checkSystemd },
 ]
 
 const help = `npm run test:deploy -- [options]
-  --short       without clone and the client for Java, and with fewer cases
+  --short       without clone, shards and the client for Java, and with fewer cases
   --only a,b    run only these parts
   --keep        keep images, stores and logs also if all checks pass
 
@@ -79,7 +80,8 @@ const { values } = parseArgs({
   },
 })
 const known = parts.map(({ name }) => name)
-const names = values.only?.split(',') ?? known.filter((name) => !values.short || name !== 'clone')
+const names =
+  values.only?.split(',') ?? known.filter((name) => !values.short || !['clone', 'shards'].includes(name))
 const unknown = names.find((name) => !known.includes(name))
 const chosen = parts.filter(({ name }) => names.includes(name))
 

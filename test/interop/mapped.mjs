@@ -7,6 +7,7 @@ import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { eventually } from '#ternmq/test/harness/eventually.ts'
+import { kafkaUser, TOPIC } from '#ternmq/test/harness/kafka-user.ts'
 import { runInNamespaces } from '#ternmq/test/harness/namespaces.ts'
 import { exitAfterReport, print, runSuite } from '#ternmq/test/harness/report.ts'
 import { Ending } from '#ternmq/test/harness/test-end.ts'
@@ -14,7 +15,7 @@ import { buildJava } from './runner/build.mjs'
 import { containerNetwork, publish, startClients, startServer, ternmq } from './runner/containers.mjs'
 
 const HELP = `npm run test:addresses
-Runs one broker and a Raft group in network namespaces with mapped ports, and uses them with the official Java clients.
+Runs one broker, two shards and a Raft group in network namespaces with mapped ports, and uses them with Java's clients and KafkaJS.
 Requires Linux, root, iproute2, JDK 17 and Maven.`
 
 const WAIT_MS_MAX = 60_000
@@ -48,7 +49,7 @@ async function runInside(report) {
   const dir = mkdtempSync(join(tmpdir(), 'ternmq-mapped-'))
   const network = containerNetwork(ending)
   const scene = { dir, network, report, clients: startClients(undefined, dir) }
-  await Promise.all([oneContainer(scene), group(scene)])
+  await Promise.all([oneContainer(scene), shards(scene), group(scene)])
   await ending.run()
   if (report.hasFailed) print(`# logs: ${dir}`)
   else rmSync(dir, { recursive: true, maxRetries: 5 })
@@ -74,6 +75,46 @@ async function oneContainer({ clients, dir, network, report }) {
     'gRPC: send, consume': async () => clients('grpc', '127.0.0.1:28081', await topicAt(28082, 'one-grpc')),
     'doctor outside': async () =>
       assert.deepEqual(await addressRows(undefined, dir, '127.0.0.1:29876'), ['yes', 'yes']),
+  })
+  await server.stop('SIGTERM')
+}
+
+async function shards({ dir, network, report }) {
+  const machine = await network.add()
+  await publish(machine, { 19876: 9876, 21911: 10911, 21921: 10921, 18082: 8082, 29092: 9092 })
+  const variables = {
+    TERNMQ_ADVERTISED_ADDRESS: '127.0.0.1:21911',
+    TERNMQ_ADVERTISED_KAFKA_ADDRESS: '127.0.0.1:29092',
+    TERNMQ_KAFKA_LISTEN_PORT: '9092',
+  }
+  const server = startServer(ending, machine, dir, variables, ['--shards', '2'])
+  await checkAll(report, 'shards', { start: () => untilReady(18082) })
+  await checkAll(report, 'shards', {
+    'doctor names a Kafka port that is not published': async () => {
+      const rows = await ternmq(undefined, dir, ['doctor', '--read-only', '-n', '127.0.0.1:19876'])
+      assert.deepEqual(
+        rows.filter(({ isOk }) => !isOk).map(({ what }) => what),
+        ['Kafka of broker-a-1'],
+      )
+    },
+  })
+  await publish(machine, { 29093: 9093 })
+  await checkAll(report, 'shards', {
+    'KafkaJS reaches all partitions': async () => {
+      const { admin, close } = await kafkaUser('127.0.0.1:29092')
+      const [{ brokers }, offsets] = await Promise.all([
+        admin.describeCluster(),
+        admin.fetchTopicOffsets(TOPIC),
+      ]).finally(close)
+      assert.deepEqual(
+        brokers.map(({ port }) => port),
+        [29092, 29093],
+      )
+      assert.equal(
+        offsets.reduce((sum, { high }) => sum + Number(high), 0),
+        5,
+      )
+    },
   })
   await server.stop('SIGTERM')
 }

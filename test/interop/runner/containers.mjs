@@ -45,14 +45,14 @@ function startIn(machine, words, options) {
 }
 
 /** Runs `ternmq start` with its default ports. */
-export function startServer(ending, machine, dir, variables) {
+export function startServer(ending, machine, dir, variables, options = []) {
   const environment = {
     ...{ TERNMQ_BIND_ADDRESS: '0.0.0.0', TERNMQ_RUN_DIR: dir, ...variables },
     TERNMQ_STORE_PATH_ROOT_DIR: join(dir, machine.host),
     TERNMQ_MAPPED_FILE_SIZE_COMMIT_LOG: String(16 * 1024 * 1024),
   }
   const logPath = join(dir, `${machine.host}.log`)
-  return new ServerProcess(ending, ['start', '--insecure-open'], {
+  return new ServerProcess(ending, ['start', '--insecure-open', ...options], {
     prefix: machine.prefix,
     environment,
     logPath,
