@@ -116,7 +116,7 @@ export class Peers {
     const { catalogue } = this.#broker
     const { log } = catalogue.table
     // between two pages, a missing entry proves nothing
-    const isPartial = catalogue.isJoined && !log.isWhole
+    const isPartial = !log.isWhole
     // at the keeper, an entry that is not applied may not be durable
     const revisionMax = catalogue.isKeeper ? catalogue.applied : Number.POSITIVE_INFINITY
     const numbers = new Map(isPartial ? this.#numbers : [])
