@@ -134,7 +134,7 @@ describe('FeatureLevel', () => {
       5: ['segments', 'whole-batches'],
       6: ['host-users', 'queues'],
       7: ['catalogue'],
-      8: ['consumer-protocol', 'share-groups'],
+      8: ['consumer-protocol', 'kafka-cluster', 'share-groups'],
     }
     assert.equal(Object.keys(featuresByLevel).length, RELEASE.level)
     assert.deepEqual(RELEASE.features, Object.values(featuresByLevel).flat().sort())

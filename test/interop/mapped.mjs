@@ -81,7 +81,7 @@ async function oneContainer({ clients, dir, network, report }) {
 
 async function shards({ dir, network, report }) {
   const machine = await network.add()
-  await publish(machine, { 19876: 9876, 21911: 10911, 21921: 10921, 18082: 8082, 29092: 9092 })
+  await publish(machine, { 19876: 9876, 21911: 10911, 21921: 10921, 21923: 10923, 18082: 8082, 29092: 9092 })
   const variables = {
     TERNMQ_ADVERTISED_ADDRESS: '127.0.0.1:21911',
     TERNMQ_ADVERTISED_KAFKA_ADDRESS: '127.0.0.1:29092',
