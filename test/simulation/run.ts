@@ -134,6 +134,7 @@ async function runKind(kind: ScheduleKind): Promise<{ passed: number; failed: nu
   print(`${kind.name}: ${count} schedules in ${seconds} s, ${twiceCount} of them run twice`)
   let failed = seeds.length
   if (failed > 0) print(`${kind.name}: failed seeds: ${seeds.sort((one, other) => one - other).join(' ')}`)
+  if (kind.summary && count > 1) print(kind.summary(tally).join('\n'))
   if (values.counts) print(tally.lines.map((line) => `  ${line}`).join('\n'))
   const isWhole = values.seed === undefined && values.count === undefined && failed === 0
   const expected = [...kind.expected, ...((!values.short && kind.rare) || [])]

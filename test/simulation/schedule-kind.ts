@@ -22,6 +22,8 @@ export interface ScheduleKind {
   readonly expected: readonly string[]
   /** The same for events that a run with `--short` may miss. */
   readonly rare?: readonly string[]
+  /** Lines that follow a run of several schedules. */
+  readonly summary?: (tally: Tally) => string[]
   /** @throws an error if an invariant is violated */
   run(seed: number, notes: Notes): Promise<void>
 }

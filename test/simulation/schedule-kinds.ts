@@ -8,6 +8,7 @@ import { raftSchedules } from './raft/raft-schedules.ts'
 import { replicationSchedules } from './replication/replication-schedules.ts'
 import { retentionSchedules } from './retention/retention-schedules.ts'
 import type { ScheduleKind } from './schedule-kind.ts'
+import { spreadSchedules } from './spread/spread-schedules.ts'
 import { storeSchedules } from './store/store-schedules.ts'
 
 /** All kinds, in the order in which they run. */
@@ -17,6 +18,7 @@ export const scheduleKinds: readonly ScheduleKind[] = [
   clusterSchedules,
   raftSchedules,
   kafkaSchedules,
+  spreadSchedules,
   grpcSchedules,
   retentionSchedules,
   queueSchedules,

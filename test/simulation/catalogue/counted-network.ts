@@ -1,8 +1,7 @@
 import { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net.ts'
 import type { Connection, Net, NetSecurity } from '#ternmq/base/host.ts'
-import { FrameReader } from '#ternmq/protocol/frame/frame.ts'
-import { HeaderScan } from '#ternmq/protocol/frame/header-scan.ts'
 import { requestCodeName } from '#ternmq/protocol/frame/request-code.ts'
+import { tapFrames } from '../machine/tapped-frames.ts'
 
 const REMOTING_PORTS = [9876, 10_911]
 
@@ -13,7 +12,6 @@ export type Traffic = { requests: number; bytes: number }
 export class CountedNetwork extends SimulatedNetwork {
   /** By the name of the request. An attempt to connect counts as `connect`. */
   readonly traffic = new Map<string, Traffic>()
-  readonly #header = new HeaderScan()
 
   override net(address: string, security?: NetSecurity): Net {
     const net = super.net(address, security)
@@ -28,32 +26,18 @@ export class CountedNetwork extends SimulatedNetwork {
   }
 
   #tapped(connection: Connection): Connection {
-    const [write, start] = [connection.write.bind(connection), connection.start.bind(connection)]
     const names = new Map<number, string>()
-    const sent = this.#frames(({ code, opaque }, bytes) => {
-      const name = requestCodeName(code) ?? String(code)
-      names.set(opaque, name)
-      this.#add(name, 1, bytes)
+    return tapFrames(connection, {
+      written: ({ code, opaque }, bytes) => {
+        const name = requestCodeName(code) ?? String(code)
+        names.set(opaque, name)
+        this.#add(name, 1, bytes)
+      },
+      read: ({ opaque }, bytes) => {
+        this.#add(names.get(opaque) ?? 'from a server', 0, bytes)
+        names.delete(opaque)
+      },
     })
-    const received = this.#frames(({ opaque }, bytes) => {
-      this.#add(names.get(opaque) ?? 'from a server', 0, bytes)
-      names.delete(opaque)
-    })
-    connection.write = (bytes) => write(sent(bytes))
-    connection.start = (events) => start({ ...events, data: (chunk) => events.data(received(chunk)) })
-    return connection
-  }
-
-  /** @returns passes the chunks of one direction through */
-  #frames(onFrame: (header: HeaderScan, bytes: number) => void): (chunk: Buffer) => Buffer {
-    const reader = new FrameReader()
-    return (chunk) => {
-      for (reader.push(chunk); reader.next(); ) {
-        this.#header.read(reader.buffer, reader.headerAt, reader.headerEnd, reader.serializeType)
-        onFrame(this.#header, 8 + reader.bodyEnd - reader.headerAt)
-      }
-      return chunk
-    }
   }
 
   #add(name: string, requests: number, bytes: number): void {

@@ -1,3 +1,4 @@
+import type { FaultyDisk } from '#ternmq/base/host/simulated/faulty-disk.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
 // a later `import()` then reads no file, and takes no simulated time
 import '#ternmq/cluster/catalogue-code.ts'
@@ -13,6 +14,9 @@ const FLAGS = {
   ...flags,
   connectionsPerAddressMax: '1000',
   autoCreateTopicEnable: 'false',
+} as const
+
+const USER_FLAGS = {
   authenticationEnabled: 'true',
   initAuthenticationUser: JSON.stringify({ username: ROOT.accessKey, password: ROOT.secretKey }),
   innerClientAuthenticationCredentials: '{"accessKey":"inner","secretKey":"inner-secret"}',
@@ -26,20 +30,32 @@ export interface Group {
   readonly machines: readonly ServerMachine[]
 }
 
-/** A NameServer and the groups of one catalogue, with authentication. Each server has its own machine. */
+interface Options {
+  readonly isSyncFlush?: boolean
+  /** For all servers. Default: those for authentication. */
+  readonly flags?: Readonly<Record<string, string>>
+  /** Brokers at these addresses start with a copy of the disk. */
+  readonly disks?: ReadonlyMap<string, FaultyDisk> | undefined
+}
+
+/** A NameServer and the groups of one catalogue. Each server has its own machine. */
 export class JoinedGroups {
   readonly namesrv: ServerMachine
   readonly groups: Group[] = []
   /** Otherwise a power loss can take messages from a single broker, but no change of the catalogue. */
   readonly isSyncFlush: boolean
   readonly #world: World
+  readonly #flags: Readonly<Record<string, string>>
+  readonly #disks: Options['disks']
 
-  constructor(world: World, { isSyncFlush = false } = {}) {
+  constructor(world: World, { disks, flags: more = USER_FLAGS, isSyncFlush = false }: Options = {}) {
+    this.#flags = { ...FLAGS, ...more }
+    this.#disks = disks
     this.isSyncFlush = isSyncFlush
     this.#world = world
     this.namesrv = new ServerMachine(world, NAMESRV, {
       part: 'namesrv',
-      flags: FLAGS,
+      flags: this.#flags,
       capacityBytes: CAPACITY_BYTES,
     })
     this.namesrv.start()
@@ -73,7 +89,7 @@ export class JoinedGroups {
     return (
       this.machines.every(isCurrent) &&
       this.groups.every(leaderOf) &&
-      this.namesrv.system?.users !== undefined
+      (this.#flags.authenticationEnabled ? this.namesrv.system?.users : this.namesrv.system) !== undefined
     )
   }
 
@@ -87,7 +103,7 @@ export class JoinedGroups {
   }
 
   /** Starts a group. The first one founds the catalogue. */
-  add(name: string, shape: Group['shape']): Group {
+  add(name: string, shape: Group['shape'], more: Options['flags'] = {}): Group {
     const number = 256 + this.groups.length
     const hosts = Array.from(
       { length: SIZES[shape] },
@@ -99,16 +115,22 @@ export class JoinedGroups {
           part: 'broker',
           capacityBytes: CAPACITY_BYTES,
           flags: {
-            ...{ ...FLAGS, namesrvAddr: `${NAMESRV}:9876`, haSecret: 'secret' },
+            ...{ ...this.#flags, namesrvAddr: `${NAMESRV}:9876`, haSecret: 'secret' },
             ...{ brokerName: name, catalogueGroup: this.groups[0]?.name ?? name },
             ...(this.isSyncFlush && shape !== 'raft' && { flushDiskType: 'SYNC_FLUSH' }),
+            ...(shape === 'raft' && { raftAckFrom: 'DISK' }),
+            ...more,
             ...roleFlags(shape, hosts, index),
           },
         }),
     )
     const group = { name, shape, machines }
     this.groups.push(group)
-    for (const machine of machines) machine.start()
+    for (const machine of machines) {
+      const disk = this.#disks?.get(machine.address)
+      if (disk) machine.replaceDisk(disk)
+      machine.start()
+    }
     return group
   }
 
@@ -141,7 +163,6 @@ function roleFlags(shape: Group['shape'], hosts: readonly string[], index: numbe
     enableDLegerCommitLog: 'true',
     dLegerPeers,
     dLegerSelfId: `n${index}`,
-    raftAckFrom: 'DISK',
     raftLingerMs: '500',
   }
 }

@@ -2,59 +2,66 @@ import assert from 'node:assert/strict'
 import { ErrorCode } from '#ternmq/gateways/kafka/codec/error-code.ts'
 import { Fetch, type PartitionResponse } from '#ternmq/gateways/kafka/fetch/fetch-api.ts'
 import { ListOffsets, Wanted } from '#ternmq/gateways/kafka/fetch/list-offsets-api.ts'
-import {
-  fetchedBatches,
-  fetchedRecords,
-  fetchOf,
-  partitionsOf,
-} from '#ternmq/gateways/kafka/test-kit/test-fetches.ts'
+import { fetchedBatches, fetchedRecords, partitionsOf } from '#ternmq/gateways/kafka/test-kit/test-fetches.ts'
 import { committedRecords } from '#ternmq/gateways/kafka/test-kit/test-transactions.ts'
 import type { Content, Read } from './kafka-ledger.ts'
-import { KafkaLink } from './kafka-link.ts'
-import { type KafkaStage, type Program, TOPICS, type TopicName, watched } from './kafka-stage.ts'
+import { KafkaLink, worstCodeOf } from './kafka-link.ts'
+import { type KafkaStage, type Program, type TopicName, watched } from './kafka-stage.ts'
 
 /** Reads the partitions of a topic as a read_committed consumer. */
 export class Reader {
   readonly offsets: number[]
-  /** Of the last response. */
-  partitions: PartitionResponse[] = []
+  /** Of the last responses. */
+  readonly partitions: PartitionResponse[] = []
   readonly #link: KafkaLink
   readonly #topic: TopicName
 
   constructor(link: KafkaLink, topic: TopicName) {
     this.#link = link
     this.#topic = topic
-    this.offsets = Array.from({ length: TOPICS[topic] }, () => 0)
+    this.offsets = Array.from({ length: link.partitionCountOf(topic) }, () => 0)
   }
 
   /** A partition begins above 0 if a power loss has taken its first records. */
   async seekToEarliest(): Promise<void> {
-    const partitions = this.offsets.map((_, partition) => ({ partition, timestamp: Wanted.EARLIEST }))
-    const { topics } = await this.#link.get(
-      ListOffsets,
-      { topics: [{ topic: this.#topic, partitions }] },
-      (each) =>
-        Math.max(...each.topics.flatMap((topic) => topic.partitions.map(({ errorCode }) => errorCode))),
-    )
-    for (const { offset, partition } of topics[0]?.partitions ?? []) this.offsets[partition] = offset
+    for (const list of await this.#link.partitionsByLeader(this.#topic)) {
+      const partitions = list.map((partition) => ({ partition, timestamp: Wanted.EARLIEST }))
+      const { topics } = await this.#link.get(
+        ListOffsets,
+        { topics: [{ topic: this.#topic, partitions }] },
+        (each) => worstCodeOf(each.topics[0]?.partitions ?? []),
+      )
+      for (const { offset, partition } of topics[0]?.partitions ?? []) this.offsets[partition] = offset
+    }
   }
 
   /** @returns undefined if an offset is beyond the end of its partition */
   async next(maxWaitMs: number): Promise<Content | undefined> {
-    const request = fetchOf(this.#topic, this.offsets, {
-      isolationLevel: 1,
-      maxWaitMs,
-      partitionMaxBytes: 1500,
-    })
-    const response = await this.#link.get(Fetch, request, (each) =>
-      Math.max(each.errorCode, ...partitionsOf(each).map(({ errorCode }) => errorCode)),
-    )
-    this.partitions = partitionsOf(response)
+    const lists = await this.#link.partitionsByLeader(this.#topic)
+    for (const list of lists) await this.#fetch(list, Math.ceil(maxWaitMs / lists.length))
     if (this.partitions.some(({ errorCode }) => errorCode === ErrorCode.OFFSET_OUT_OF_RANGE)) return undefined
     return this.partitions.map((partition, index) => {
       this.offsets[index] = fetchedBatches(partition).at(-1)?.nextOffset ?? (this.offsets[index] as number)
       return committedRecords(partition)
     })
+  }
+
+  async #fetch(list: readonly number[], maxWaitMs: number): Promise<void> {
+    const partitions = list.map((partition) => ({
+      partition,
+      fetchOffset: this.offsets[partition] ?? 0,
+      partitionMaxBytes: 1500,
+    }))
+    const request = {
+      minBytes: 1,
+      isolationLevel: 1,
+      maxWaitMs,
+      topics: [{ topic: this.#topic, partitions }],
+    }
+    const response = await this.#link.get(Fetch, request, (each) =>
+      worstCodeOf([each, ...partitionsOf(each)]),
+    )
+    for (const each of partitionsOf(response)) this.partitions[each.partition] = each
   }
 }
 

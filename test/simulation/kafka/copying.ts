@@ -1,16 +1,16 @@
+import assert from 'node:assert/strict'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import { ErrorCode } from '#ternmq/gateways/kafka/codec/error-code.ts'
 import { Heartbeat, JoinGroup, SyncGroup } from '#ternmq/gateways/kafka/groups/member-calls.ts'
 import { OffsetFetch } from '#ternmq/gateways/kafka/groups/offset-fetch.ts'
+import { TxnOffsetCommit } from '#ternmq/gateways/kafka/transactions/commit-offsets.ts'
 import type { ClientMachine } from '../cluster/client-machine.ts'
 import { Reader } from './consuming.ts'
-import { KafkaLink } from './kafka-link.ts'
+import type { Content } from './kafka-ledger.ts'
+import { KafkaLink, worstCodeOf } from './kafka-link.ts'
 import { type KafkaStage, type Program, watched } from './kafka-stage.ts'
 import { Session } from './producing.ts'
 
-export const COPYING_GROUP = 'copiers'
-
-const groupId = COPYING_GROUP
 const SESSION_MS = 2000
 const OWNER = Buffer.from('in')
 
@@ -18,10 +18,24 @@ const codeOf = ({ errorCode }: { readonly errorCode: number }): number => errorC
 
 /**
  * Copies `in` to `copy` exactly once, as Kafka Streams does: each worker has its own transactional id, and the
- * group gives the partition to one of them.
+ * group gives all partitions to one of them.
  */
 export function copying(stage: KafkaStage, id: string): Program {
   return watched(stage, (machine) => new Worker(stage, machine, id).run())
+}
+
+/** The offsets of the workers in `in`, once no transaction has pending ones. -1: none. */
+export async function stableOffsets(link: KafkaLink, groupId: string): Promise<number[]> {
+  const partitions = Array.from({ length: link.partitionCountOf('in') }, (_, partition) => partition)
+  const asked = { groups: [{ groupId, topics: [{ name: 'in', partitions }] }], requireStable: true }
+  const offsets: number[] = []
+  const code = await link.ask(OffsetFetch, asked, ({ groups }) => {
+    const found = groups[0]?.topics[0]?.partitions ?? []
+    for (const { offset, partition } of found) offsets[partition] = offset
+    return worstCodeOf([...groups, ...found])
+  })
+  assert.equal(code, ErrorCode.NONE, 'the result of OffsetFetch')
+  return offsets
 }
 
 class Worker {
@@ -47,9 +61,10 @@ class Worker {
     }
   }
 
-  /** @returns whether it has got the partition; undefined if it must join again */
+  /** @returns whether it has got the partitions; undefined if it must join again */
   async #join(): Promise<boolean | undefined> {
     const link = this.#link
+    const { groupId } = this.#stage
     const protocols = [{ name: 'one', metadata: Buffer.alloc(0) }]
     const timeouts = { sessionTimeoutMs: SESSION_MS, rebalanceTimeoutMs: SESSION_MS }
     const request = { groupId, ...timeouts, memberId: this.#member.memberId, protocolType: 'copy', protocols }
@@ -68,32 +83,30 @@ class Worker {
   }
 
   async #isMember(): Promise<boolean> {
-    const code = await this.#link.ask(Heartbeat, { groupId, ...this.#member }, codeOf)
+    const code = await this.#link.ask(Heartbeat, { groupId: this.#stage.groupId, ...this.#member }, codeOf)
     return code === ErrorCode.NONE && !this.#machine.isStopped
   }
 
-  /** It asks for its offset once, and then goes on from its own position. */
+  /** It asks for its offsets once, and then goes on from its own positions. */
   async #work(): Promise<void> {
-    const link = this.#link
-    const asked = { groups: [{ groupId, topics: [{ name: 'in', partitions: [0] }] }], requireStable: true }
-    const { groups } = await link.get(OffsetFetch, asked, ({ groups: [group] }) =>
-      group?.errorCode === ErrorCode.NONE ? group.topics[0]?.partitions[0]?.errorCode : group?.errorCode,
-    )
-    const reader = new Reader(link, 'in')
-    const committed = groups[0]?.topics[0]?.partitions[0]?.offset ?? -1
-    if (committed < 0) await reader.seekToEarliest()
-    else reader.offsets[0] = committed
+    const committed = await stableOffsets(this.#link, this.#stage.groupId)
+    const reader = new Reader(this.#link, 'in')
+    if (committed.includes(-1)) await reader.seekToEarliest()
+    for (const [partition, offset] of committed.entries()) if (offset >= 0) reader.offsets[partition] = offset
     while (await this.#isMember()) {
-      const [reads] = (await reader.next(500)) ?? []
-      if (!reads) return
-      const values = reads.map(({ value }) => value)
-      const offset = reader.offsets[0] ?? 0
-      if (values.length > 0 && !(await this.#copy(values, offset))) return
+      const content = await reader.next(500)
+      if (!content || !(await this.#copy(content, reader.offsets))) return
     }
   }
 
-  async #copy(values: readonly string[], offset: number): Promise<boolean> {
-    const session = this.#session
+  async #copy(content: Content, offsets: readonly number[]): Promise<boolean> {
+    const values = content.flat().map(({ value }) => value)
+    if (values.length === 0) return true
+    const [session, { groupId }] = [this.#session, this.#stage]
+    const partitions = offsets.flatMap((offset, partition) =>
+      content[partition]?.length ? { partition, offset } : [],
+    )
+    const commit = { groupId, ...this.#member, topics: [{ name: 'in', partitions }] }
     const halves = [values.slice(0, 1), values.slice(1)]
     let isGood = await session.does((producer) => producer.add('copy', [0, 1]))
     for (const [partition, half] of halves.entries())
@@ -101,15 +114,21 @@ class Worker {
         half.length === 0 || (await session.does((producer) => producer.send('copy', partition, half)))
     await this.#dawdle()
     isGood &&= await session.does((producer) => producer.addGroup(groupId))
-    isGood &&= await session.does((producer) => producer.commitOffset(groupId, 'in', offset, this.#member))
+    isGood &&= await session.does(({ producerEpoch, producerId, transactionalId }) =>
+      this.#link.ask(
+        TxnOffsetCommit,
+        { ...commit, transactionalId, producerId, producerEpoch },
+        ({ topics }) => worstCodeOf(topics[0]?.partitions ?? []),
+      ),
+    )
     await this.#dawdle()
     isGood &&= await session.does((producer) => producer.end(true))
-    this.#stage.log.info({ ...this.#member, values, offset, isGood }, 'COPIED')
+    this.#stage.log.info({ ...this.#member, values, partitions, isGood }, 'COPIED')
     this.#stage.tally.add(isGood ? 'copied' : 'not copied')
     return isGood
   }
 
-  /** Now and then for so long that the other worker gets the partition. */
+  /** Now and then for so long that the other worker gets the partitions. */
   #dawdle(): Promise<void> {
     const isSlow = !this.#stage.isCalm && this.#machine.happens(0.04)
     return this.#link.pause(below(this.#machine.random, isSlow ? 3 * SESSION_MS : 150))

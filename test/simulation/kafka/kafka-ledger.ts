@@ -13,6 +13,8 @@ export type Content = readonly (readonly Read[])[]
 export interface Transaction {
   readonly name: string
   readonly values: string[]
+  /** The step of the ledger at its start. */
+  readonly begun: number
   outcome: 'open' | 'aborted' | 'unknown' | 'committed'
 }
 
@@ -65,7 +67,8 @@ export class KafkaLedger {
   }
 
   begin(): Transaction {
-    const transaction: Transaction = { name: `t${this.next()}`, values: [], outcome: 'open' }
+    const begun = this.next()
+    const transaction: Transaction = { name: `t${begun}`, values: [], begun, outcome: 'open' }
     this.#transactions.set(transaction.name, transaction)
     return transaction
   }
@@ -101,31 +104,37 @@ export class KafkaLedger {
   }
 
   /**
-   * @param hasLost whether acknowledged commits may be lost
+   * @param lostAt the acknowledged commit of a transaction that has begun before this step may be lost
    * @param hasLostSeen whether others may be, after consumers have seen them
    */
-  checkTransactions(out: Content, hasLost: boolean, hasLostSeen: boolean): void {
+  checkTransactions(out: Content, lostAt: number, hasLostSeen: boolean): void {
     const places = placesOf(out, 'I19')
     for (const [value, place] of places) {
       this.checkVisible(value)
       assert.equal(place, this.#acknowledged.get(value) ?? place, `I19: the place of ${value}`)
     }
-    for (const { name, outcome, values } of this.#transactions.values()) {
+    for (const { begun, name, outcome, values } of this.#transactions.values()) {
       const count = values.filter((value) => places.has(value)).length
       assert(
         count === 0 || count === values.length,
         `I19: ${count} of ${values.length} records of ${name} are committed`,
       )
       assert(
-        count > 0 || hasLost || outcome !== 'committed',
+        count > 0 || begun < lostAt || outcome !== 'committed',
         `I19: the acknowledged commit of ${name} is lost`,
       )
     }
     if (hasLostSeen) return
     for (const [value, place] of this.#seen) assert.equal(places.get(value), place, `I19: ${value} was seen`)
+  }
+
+  checkDelivered(out: Content): void {
     assert.deepEqual(
       [...this.delivered].sort(),
-      [...places.keys()].sort(),
+      out
+        .flat()
+        .map(({ value }) => value)
+        .sort(),
       'I22: what the RocketMQ consumer got',
     )
   }

@@ -16,17 +16,19 @@ import type { Notes } from '../schedule-kind.ts'
 import { timedLog } from '../timed-log.ts'
 import { watchedLog } from '../watched-log.ts'
 import { consumingAsRocketmq, observing, readAll } from './consuming.ts'
-import { COPYING_GROUP, copying } from './copying.ts'
+import { copying } from './copying.ts'
 import { FaultSteps, NAMESRV } from './fault-steps.ts'
 import { GroupServers } from './group-servers.ts'
 import { checkCopied, KafkaLedger } from './kafka-ledger.ts'
 import { KAFKA_PORT, KafkaLink } from './kafka-link.ts'
-import { type KafkaStage, TOPICS, TRANSACTION_TIMEOUT_MS } from './kafka-stage.ts'
+import type { KafkaStage } from './kafka-stage.ts'
 import { MasterServers } from './master-servers.ts'
 import { sendingIdempotently, transacting } from './producing.ts'
 import type { Servers } from './servers.ts'
 
 const START_MS = 1_795_000_000_000
+const TOPICS = { in: 1, out: 3, copy: 2 } as const
+const TRANSACTION_TIMEOUT_MS = 8000
 
 /** Lines of the brokers' logs that show which paths a run has taken. */
 export const COUNTED_LINES = [
@@ -36,7 +38,7 @@ export const COUNTED_LINES = [
 ] as const
 
 /** Lines that report a bug, unless the disk has failed. */
-const FAILURE =
+export const FAILURE =
   /a request of a Kafka client has failed|could not store a batch|could not find the open|failed unexpectedly/
 
 /** Simulates Kafka's producers and consumers with one broker, a master and its slave, or a Raft group. */
@@ -86,6 +88,7 @@ export class KafkaSchedule {
       ...notes,
       log,
       hosts,
+      ...{ partitionCounts: TOPICS, transactionTimeoutMs: TRANSACTION_TIMEOUT_MS, groupId: 'copiers' },
       mayRetire: () => servers.mayRetire,
       ledger: new KafkaLedger(),
       isSending: true,
@@ -158,7 +161,8 @@ export class KafkaSchedule {
     await this.#steps.until(isFollowed, 'the consumer with leader epochs has all records (I30)')
     const isDelivered = (): boolean => out.flat().every(({ value }) => stage.ledger.delivered.has(value))
     if (!servers.hasLostSeen) await this.#steps.until(isDelivered, 'the RocketMQ consumer has all commits')
-    stage.ledger.checkTransactions(out, servers.hasLost, servers.hasLostSeen)
+    stage.ledger.checkTransactions(out, servers.hasLost ? stage.ledger.next() : 0, servers.hasLostSeen)
+    if (!servers.hasLostSeen) stage.ledger.checkDelivered(out)
     stage.tally.add(`${servers.shape} ${servers.hasLost ? 'with' : 'without'} losses`)
     for (const client of [...this.#clients, this.#operator]) client.crashAs('kill')
     const stops = [...servers.machines, this.#namesrv].map(({ system }) => system?.close())
@@ -168,7 +172,7 @@ export class KafkaSchedule {
   get #isSettled(): boolean {
     const broker = this.#servers.leader
     if (!broker?.producers.isKnown() || broker.producers.openTransactions().length > 0) return false
-    const offset = broker.offsets.find(COPYING_GROUP, 'in')?.get(0) ?? 0
+    const offset = broker.offsets.find(this.#stage.groupId, 'in')?.get(0) ?? 0
     const input = broker.store.queues.existing('in', 0)
     // offsets of lost records have nothing to copy
     for (let at = offset; input && at < input.nextOffset; at++)

@@ -3,20 +3,26 @@ import type { ClientMachine } from '../cluster/client-machine.ts'
 import type { Notes } from '../schedule-kind.ts'
 import type { KafkaLedger } from './kafka-ledger.ts'
 
-/** The partitions of each topic. An idempotent producer fills `in`, which workers copy to `copy`. Transactions fill `out`. */
-export const TOPICS = { in: 1, out: 3, copy: 2 } as const
-
-export type TopicName = keyof typeof TOPICS
-
-export const TRANSACTION_TIMEOUT_MS = 8000
+/** An idempotent producer fills `in`, which workers copy to `copy`. Transactions fill `out`. */
+export type TopicName = 'in' | 'out' | 'copy'
 
 /** State shared by all programs. */
 export interface KafkaStage extends Notes {
   readonly ledger: KafkaLedger
+  readonly partitionCounts: Readonly<Record<TopicName, number>>
+  readonly transactionTimeoutMs: number
+  /** The group of the workers. */
+  readonly groupId: string
+  /** Called when a client has sent a request to this host, and when it has the response. */
+  readonly onCall?: (call: string, moment: 'sent' | 'confirmed', host: string) => void
+  /** Called while a producer has nothing to do. */
+  readonly onIdle?: (machine: ClientMachine) => void
   /** Addresses of the machines that may have a broker. */
   readonly hosts: () => readonly string[]
   /** See `Servers`. */
   readonly mayRetire: () => boolean
+  /** Whether a partition may have lost the records of ended transactions, unnoticed by their coordinator. */
+  readonly mayLackSequences?: () => boolean
   isSending: boolean
   /** Whether all faults have ended. */
   isCalm: boolean

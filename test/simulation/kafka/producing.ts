@@ -5,7 +5,7 @@ import { TestProducer } from '#ternmq/gateways/kafka/test-kit/test-transactions.
 import type { ClientMachine } from '../cluster/client-machine.ts'
 import type { Init, Transaction } from './kafka-ledger.ts'
 import { KafkaLink } from './kafka-link.ts'
-import { type KafkaStage, type Program, TOPICS, TRANSACTION_TIMEOUT_MS, watched } from './kafka-stage.ts'
+import { type KafkaStage, type Program, watched } from './kafka-stage.ts'
 
 const { NONE } = ErrorCode
 
@@ -27,7 +27,7 @@ export class Session {
   constructor(stage: KafkaStage, link: KafkaLink, id: string) {
     this.#stage = stage
     this.producer = new TestProducer(link.ask, id)
-    this.producer.timeoutMs = TRANSACTION_TIMEOUT_MS
+    this.producer.timeoutMs = stage.transactionTimeoutMs
   }
 
   /** Begins the next epoch: by naming the present one (KIP-360), or else as a new program does. */
@@ -63,7 +63,8 @@ export class Session {
     assert(!isZombie || code !== NONE, `I20: a fenced producer of ${id} has succeeded`)
     if (code === NONE) return true
     log.info({ id, code }, 'REFUSED')
-    assert(FAILURES.has(code), `a transaction of ${id} got error ${code}`)
+    const isGap = code === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER && this.#stage.mayLackSequences?.()
+    assert(FAILURES.has(code) || isGap, `a transaction of ${id} got error ${code}`)
     assert(
       code !== ErrorCode.UNKNOWN_PRODUCER_ID || this.#stage.mayRetire(),
       `I29: the producer of ${id} is retired`,
@@ -82,14 +83,15 @@ export function sendingIdempotently(stage: KafkaStage, hasLost: () => boolean): 
     assert.equal(await producer.init(), NONE)
     stage.ledger.gotId(producer.producerId, name)
     for (let number = 0; !machine.isStopped; await link.pause(below(machine.random, 600))) {
-      if (!stage.isSending) continue
+      await link.whenSending()
       const values = Array.from({ length: 1 + below(machine.random, 4) }, () => `${name}/${number++}`)
-      const code = await producer.send('in', 0, values)
-      stage.log.info({ values, code, offset: producer.baseOffset }, 'SENT')
+      const partition = below(machine.random, stage.partitionCounts.in)
+      const code = await producer.send('in', partition, values)
+      stage.log.info({ values, code, partition, offset: producer.baseOffset }, 'SENT')
       stage.trail.count(producer.baseOffset)
       if (code === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER && hasLost()) return
       assert.equal(code, NONE, `I18: the result of ${values}`)
-      stage.ledger.acknowledged(values, 0, producer.baseOffset)
+      stage.ledger.acknowledged(values, partition, producer.baseOffset)
       stage.tally.add('idempotent batch')
     }
   })
@@ -102,7 +104,7 @@ export function transacting(stage: KafkaStage, id: string, onCommit: () => void)
     const session = new Session(stage, link, id)
     await session.renew()
     for (; !machine.isStopped; await link.pause(below(machine.random, 400))) {
-      if (!stage.isSending) continue
+      await link.whenSending()
       const transaction = stage.ledger.begin()
       const isEnded =
         (await fill(stage, { machine, link, session }, transaction)) &&
@@ -118,7 +120,8 @@ export function transacting(stage: KafkaStage, id: string, onCommit: () => void)
   })
 }
 
-async function fill(
+/** Sends the records of a transaction. @returns whether all were accepted */
+export async function fill(
   stage: KafkaStage,
   { link, machine, session }: { link: KafkaLink; machine: ClientMachine; session: Session },
   transaction: Transaction,
@@ -126,7 +129,7 @@ async function fill(
   const { random } = machine
   const added = new Set<number>()
   for (let left = 1 + below(random, 4); left > 0; left--) {
-    const partition = below(random, TOPICS.out)
+    const partition = below(random, stage.partitionCounts.out)
     if (!added.has(partition) && !(await session.does((producer) => producer.add('out', [partition]))))
       return false
     added.add(partition)
@@ -139,7 +142,7 @@ async function fill(
     if (!(await session.does((producer) => producer.send('out', partition, values)))) return false
     stage.ledger.acknowledged(values, partition, session.producer.baseOffset)
     const isSlow = !stage.isCalm && machine.happens(0.01)
-    await link.pause(isSlow ? TRANSACTION_TIMEOUT_MS : below(random, 200))
+    await link.pause(isSlow ? stage.transactionTimeoutMs : below(random, 200))
   }
   return true
 }

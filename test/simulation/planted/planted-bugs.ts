@@ -8,6 +8,7 @@ export interface PlantedBug {
     | 'cluster'
     | 'raft'
     | 'kafka'
+    | 'spread'
     | 'grpc'
     | 'queues'
     | 'mqtt'
@@ -343,7 +344,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a group keeps the offsets of Kafka transactions that the log has lost',
     part: 'kafka',
-    seed: 34,
+    seed: 112,
     file: 'broker/metadata/logged-table.js',
     find: 'lost?.takeBack(log);',
     replace: '',
@@ -355,6 +356,30 @@ export const plantedBugs: readonly PlantedBug[] = [
     file: 'gateways/kafka/state/producer-transactions.js',
     find: '(slaves) => retireProducers(this.#parts, this.all, slaves)',
     replace: 'undefined',
+  },
+  {
+    name: 'a Kafka branch votes before it is durable',
+    part: 'spread',
+    seed: 514,
+    file: 'gateways/kafka/transactions/branches/branches.js',
+    find: 'await whenDurable(broker, prepared.minCopies);',
+    replace: '',
+  },
+  {
+    name: 'a Kafka coordinator tells its decision before that is durable',
+    part: 'spread',
+    seed: 427,
+    file: 'gateways/kafka/transactions/branches/participants.js',
+    find: 'whenDurable(this.#parts.broker, state.minCopies).then',
+    replace: 'Promise.resolve().then',
+  },
+  {
+    name: 'a Kafka coordinator serves slots that are moving',
+    part: 'spread',
+    seed: 139,
+    file: 'gateways/kafka/state/slots.js',
+    find: ' || sealed.has(slot)',
+    replace: '',
   },
   {
     name: 'a late EndTxn ends the next transaction',
