@@ -35,6 +35,8 @@ async function spreadKafka(t: TestContext, previous: string): Promise<void> {
   await kafka.write(server)
   for (const main of [MAIN, previous, MAIN]) {
     await server.restart({ main })
+    // without a catalogue, a shard knows only the registered ones
+    await eventually(async () => assert.equal((await cli.rows('broker', 'list')).length, 2))
     await kafka.check(server)
     assert.deepEqual(await listedPorts(server), [ports.kafka])
     assert.equal(await accepts(ports.kafka + 1), false)
@@ -48,7 +50,7 @@ async function spreadKafka(t: TestContext, previous: string): Promise<void> {
   assert.equal(await eventually(() => partitionsOf('spread')), 4)
   await kafka.check(server)
   await server.restart()
-  assert.deepEqual(await listedPorts(server), both)
+  await eventually(async () => assert.deepEqual(await listedPorts(server), both))
   await kafka.check(server)
   await server.stop()
 }
