@@ -308,8 +308,7 @@ export class ProducerTransactions {
   /** Lets the present producers continue at a slave that has joined. */
   #renewPromises(): void {
     const { confirmations, ids } = this.#parts
-    if (!this.#isActive || this.all.size === 0 || confirmations.connectedCount < confirmations.usualCopies)
-      return
+    if (!this.#isActive || confirmations.connectedCount < confirmations.usualCopies) return
     const sinceMs = this.nowMs - RENEWED_IDLE_MS_MAX
     const isDue = (state: TransactionState): boolean =>
       (state.status === 'open' || state.changedMs > sinceMs) &&

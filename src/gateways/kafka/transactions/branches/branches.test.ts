@@ -104,6 +104,19 @@ describe('a Kafka transaction across groups', () => {
       await stage.expect(['two'], 2)
     })
 
+  it('gets a new producer id if a participant has lost the aborted one before it', async (t) => {
+    const stage = await BranchStage.open(t)
+    const { cluster, producer } = stage
+    await stage.commit('one', 1)
+    await stage.fill('two', 2)
+    assert.equal(await producer.end(false), NONE)
+    await cluster.restart('c', 'lost')
+    assert.equal(await stage.repeated(() => producer.add('out', [2])), UNKNOWN_PRODUCER_ID)
+    assert.deepEqual([await producer.end(false), await producer.init()], [NONE, NONE])
+    await stage.commit('three', 3)
+    await stage.expect(['one', 'three'], 3)
+  })
+
   it('ends the branches that its coordinator has lost', async (t) => {
     const stage = await BranchStage.open(t)
     await stage.fill('one', 1)

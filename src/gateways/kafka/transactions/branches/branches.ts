@@ -126,9 +126,12 @@ export class Branches {
   async #begin(known: TransactionState | undefined, call: Extension): Promise<Extended> {
     const { ageMs, epoch, id, producerId, timeoutMs } = call
     if (known?.status === 'open') return { result: 'occupied', stamp: stampOf(known) }
-    if (known?.producerId === producerId && known.epoch > epoch) return IS_LOST
+    const { producerIds } = this.#parts.state
+    const last = known?.producerId === producerId ? known : undefined
+    // lost records of an aborted transaction leave a gap in the sequences of this epoch
+    if (last && (last.epoch > epoch || (last.epoch === epoch && producerIds.isRetired(last)))) return IS_LOST
     const { nowMs } = this.#transactions
-    const stamp = this.#parts.state.producerIds.stamp()
+    const stamp = producerIds.stamp()
     const times = { timeoutMs, beganMs: nowMs - ageMs, changedMs: nowMs }
     return this.#add(
       { id, producerId, epoch, stamp, heir: undefined, status: 'open', ...times, ...NOTHING_OPEN },
