@@ -10,6 +10,7 @@ from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource
 from clients import SECONDS_MAX, check, equal, eventually, expect, numbered, refused, result, run_checks, send, take
 
 TRUST = {'ssl.ca.location': os.environ['KAFKA_CA']}
+CONSUMER_PROTOCOL = {'group.protocol': 'consumer'}
 FILLER = b'x' * 20_000
 
 
@@ -162,6 +163,61 @@ def group_static(clients):
     going.close()
     equal(partitions, clients.member({'group.instance.id': 'going'}).having(2).partitions)
     equal(revoked, staying.revoked)
+
+
+def migration(clients, strategy):
+    """A running group changes to the consumer protocol, and back. Each record arrives once."""
+    topic, producer, admin = clients.topic(4), clients.producer(), clients.admin()
+    classic = {'partition.assignment.strategy': strategy}
+    sent = []
+    for settings, kind in [(classic, 'CLASSIC'), (CONSUMER_PROTOCOL, 'CONSUMER'), (classic, 'CLASSIC')]:
+        member = clients.member(settings)
+        for former in clients.members[-2:-1]:
+            member.having(2)
+            former.having(2).close()
+        member.having(4)
+
+        def listed():
+            groups = admin.list_consumer_groups().result(SECONDS_MAX).valid
+            return [(each.type.name, each.state.name) for each in groups if each.group_id == topic]
+
+        eventually([(kind, 'STABLE')], listed)
+        for partition, value in enumerate(numbered(len(clients.members), 4)):
+            send(producer, topic, [value], partition)
+            sent.append(value)
+        eventually(sent, lambda: sorted(value for each in clients.members for value in each.values))
+
+
+@check
+def consumer_from_eager(clients):
+    migration(clients, 'range')
+
+
+@check
+def consumer_from_cooperative(clients):
+    migration(clients, 'cooperative-sticky')
+
+
+@check
+def consumer_static(clients):
+    clients.topic(4)
+    static = {**CONSUMER_PROTOCOL, 'group.instance.id': 'going'}
+    staying = clients.member(CONSUMER_PROTOCOL).having(4)
+    going = clients.member(static).having(2)
+    partitions = set(going.partitions)
+    going.close()
+    equal(partitions, clients.member(static).having(2).partitions)
+    equal(partitions, set(staying.revoked))
+
+
+@check
+def consumer_pattern(clients):
+    send(clients.producer(), clients.topic(), [b'a'])
+    consumer = clients.consumer(CONSUMER_PROTOCOL)
+    consumer.subscribe([f'^{clients.name[:-1]}[a-z]'])
+    expect(consumer, [b'a'])
+    equal([1], [each.offset for each in consumer.commit(asynchronous=False)])
+    consumer.close()
 
 
 @check

@@ -146,7 +146,8 @@ class Member:
         self.revoked = []
         self.values = []
         self.is_closed = False
-        consumer = clients.consumer({'enable.auto.commit': True, 'heartbeat.interval.ms': 300, **settings})
+        timing = {} if 'group.protocol' in settings else {'heartbeat.interval.ms': 300}
+        consumer = clients.consumer({'enable.auto.commit': True, **timing, **settings})
         consumer.subscribe([clients.name], on_assign=self.on_assign, on_revoke=self.on_revoke)
         self.thread = threading.Thread(target=self.poll, args=[consumer])
         self.thread.start()

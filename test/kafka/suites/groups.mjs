@@ -5,8 +5,11 @@ import { join } from 'node:path'
 import { commandLineOf } from '../runner/cluster.mjs'
 import { scenarioSuite } from '../runner/scenarios.mjs'
 
+const CLASSIC = ['--assignment-strategy', 'org.apache.kafka.clients.consumer.CooperativeStickyAssignor']
+const CONSUMER = ['--group-protocol', 'consumer']
+
 /** Starts a consumer that commits after each poll, in a group and a topic with the name of the check. */
-async function startMember(scenario) {
+async function startMember(scenario, flags) {
   const { cluster, dir, name, topics } = scenario
   await topics.create(name, 2)
   // by default the client forgets its metadata while no broker responds, and may then join again by itself
@@ -14,7 +17,7 @@ async function startMember(scenario) {
   const { until } = scenario.start('org.apache.kafka.tools.VerifiableConsumer', [
     ...['--bootstrap-server', cluster.plain, '--topic', name, '--group-id', name],
     ...['--command-config', 'client.properties'],
-    ...['--assignment-strategy', 'org.apache.kafka.clients.consumer.CooperativeStickyAssignor'],
+    ...flags,
   ])
   const events = async (kind) => {
     const lines = (await readFile(join(dir, 'VerifiableConsumer.log'), 'utf8')).split('\n').slice(0, -1)
@@ -31,34 +34,39 @@ async function startMember(scenario) {
   return { until, events, commands, consumes }
 }
 
-const checks = {
-  async 'broker-killed'(scenario) {
-    const { cluster, name, topics } = scenario
-    const { consumes, events } = await startMember(scenario)
-    await topics.send(name, ['a', 'b', 'c'])
-    await consumes(3)
-    await cluster.target.killAndStart()
-    await topics.send(name, ['d', 'e'])
-    await consumes(5)
-    assert.equal((await events('partitions_assigned')).length, 1)
-    assert.ok((await events('offsets_committed')).every(({ success }) => success))
-  },
+async function brokerKilled(scenario, flags) {
+  const { cluster, name, topics } = scenario
+  const { consumes, events } = await startMember(scenario, flags)
+  await topics.send(name, ['a', 'b', 'c'])
+  await consumes(3)
+  await cluster.target.killAndStart()
+  await topics.send(name, ['d', 'e'])
+  await consumes(5)
+  assert.equal((await events('partitions_assigned')).length, 1)
+  assert.ok((await events('offsets_committed')).every(({ success }) => success))
+}
 
-  async 'paused-for-reset'(scenario) {
-    const { name, topics } = scenario
-    const { commands, consumes, until } = await startMember(scenario)
-    await topics.send(name, ['a', 'b', 'c'])
-    await consumes(3)
-    const [member] = await commands.value('group', 'clients', name)
-    assert.deepEqual([member.protocol, member.language], ['kafka', 'JAVA'])
-    const reset = ['offset', 'reset', name, name, '--to', 'earliest']
-    assert.match(await commands.fail(...reset), /while it has Kafka members/)
-    await commands.values('group', 'create', name, '--enable', 'false')
-    await until(async () => assert.deepEqual(await commands.value('group', 'members', name), []))
-    await commands.values(...reset)
-    await commands.values('group', 'create', name, '--enable', 'true')
-    await consumes(6)
-  },
+async function pausedForReset(scenario, flags) {
+  const { name, topics } = scenario
+  const { commands, consumes, until } = await startMember(scenario, flags)
+  await topics.send(name, ['a', 'b', 'c'])
+  await consumes(3)
+  const [member] = await commands.value('group', 'clients', name)
+  assert.deepEqual([member.protocol, member.language], ['kafka', 'JAVA'])
+  const reset = ['offset', 'reset', name, name, '--to', 'earliest']
+  assert.match(await commands.fail(...reset), /while it has Kafka members/)
+  await commands.values('group', 'create', name, '--enable', 'false')
+  await until(async () => assert.deepEqual(await commands.value('group', 'members', name), []))
+  await commands.values(...reset)
+  await commands.values('group', 'create', name, '--enable', 'true')
+  await consumes(6)
+}
+
+const checks = {
+  'broker-killed': (scenario) => brokerKilled(scenario, CLASSIC),
+  'paused-for-reset': (scenario) => pausedForReset(scenario, CLASSIC),
+  'consumer-broker-killed': (scenario) => brokerKilled(scenario, CONSUMER),
+  'consumer-paused-for-reset': (scenario) => pausedForReset(scenario, CONSUMER),
 }
 
 export const groupsSuite = scenarioSuite({

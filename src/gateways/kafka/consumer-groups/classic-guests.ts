@@ -30,6 +30,9 @@ import type { Roster } from './roster.ts'
 /** The assignor of Kafka Streams, whose members cannot work with partitions alone. */
 const STREAMS = 'stream'
 
+/** librdkafka copies a member's user data into the assignments of this assignor, and does not read it there. */
+const COOPERATIVE = 'cooperative-sticky'
+
 type Topics = Pick<ConsumerGroupOwner, 'topicOf'>
 
 /**
@@ -156,7 +159,8 @@ export class ClassicGuests implements ClassicCalls {
 export function guestsFrom(group: ClassicGroup, topics: Topics): SavedGroup | undefined {
   const { generation: epoch, protocolType } = group
   const { all } = group.members
-  if (protocolType !== CONSUMER || all.some(({ assignment }) => hasUserData(assignment))) return undefined
+  const isPlain = group.protocol === COOPERATIVE || !all.some(({ assignment }) => hasUserData(assignment))
+  if (protocolType !== CONSUMER || !isPlain) return undefined
   const taken = new Set<string>()
   const take = (named: Assigned): Partitions =>
     filtered(withIds(topics, named), (id, partition) => taken.size < taken.add(`${id} ${partition}`).size)

@@ -81,7 +81,8 @@ export class ConsumerGroup implements CoordinatedGroup {
     member.knownEpoch = beat.epoch
     reconciler.update(member, beat.declared)
     reconciler.review(nowMs)
-    if (beat.owned) member.hasConfirmed = !isJoin && areSame(beat.owned, member.assigned)
+    if (isJoin) member.hasConfirmed = false
+    else if (beat.owned) member.hasConfirmed = areSame(beat.owned, member.assigned)
     reconciler.advance(member, isJoin ? NO_PARTITIONS : beat.owned, nowMs)
     reconciler.save()
     return member

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import type { Principal } from '../../../auth/authority.ts'
-import { RELEASE_0_2 } from '../../../base/release.ts'
+import { RELEASE, RELEASE_0_2 } from '../../../base/release.ts'
+import { GROUPS } from '../../../protocol/catalogue/groups.ts'
 import { subscriptionGroupConfig } from '../../../protocol/model/subscription-group-config.ts'
 import { ApiVersions } from '../api-versions.ts'
 import type { RequestOf, ResponseOf } from '../codec/api.ts'
@@ -16,7 +17,9 @@ import { OffsetFetch } from '../groups/offset-fetch.ts'
 import { SaslAuthenticate, SaslHandshake } from '../sasl/sasl-api.ts'
 import { kafkaState } from '../state/kafka-state.ts'
 import { TestKafka } from '../test-kit/test-kafka.ts'
+import { TestKafkaCluster } from '../test-kit/test-kafka-cluster.ts'
 import { cooperativeSubscription } from '../test-kit/test-subscriptions.ts'
+import { CreateTopics } from '../topics/create-topics.ts'
 import { DeleteTopics } from '../topics/delete-topics.ts'
 import { ConsumerGroupDescribe, ConsumerGroupHeartbeat } from './consumer-api.ts'
 
@@ -117,9 +120,42 @@ describe('the consumer protocol', () => {
     assert.deepEqual([await a.beat(kafka), a.heartbeatMs], [2, 5000])
     await kafka.test.clock.advance(30_000)
     assert.deepEqual(await beats(kafka, a, b), [4, 'UNKNOWN_MEMBER_ID'])
+    await a.beat(kafka)
+    assert.equal(await new Member('a').beat(kafka, { owned: null }), 4)
     await a.beat(kafka, { epoch: -1 })
     assert.equal(await listed(kafka), 'consumer Empty')
     assert.equal(kafka.test.broker.clients.consumerGroup(groupId), undefined)
+  })
+
+  it('continues a revocation after a move of its slot and a kill of the new coordinator', async (t) => {
+    const cluster = await TestKafkaCluster.open(t)
+    const topics = [{ name: TOPIC, partitionCount: 4, replicationFactor: -1 }]
+    await cluster.at('a').ask(CreateTopics, { topics })
+    await cluster.clock.advance(5000)
+    const from = cluster.stateOf('a').slots.ownerOf(groupId)
+    const to = from === 'a' ? 'b' : 'a'
+    const [a, b] = [new Member('a'), new Member('b', { names: null, pattern: 'orders.*' })]
+    assert.deepEqual(await beats(cluster.at(from), a, b, a), [4, 0, 2])
+    await cluster.catalogue.run(
+      cluster
+        .at('a')
+        .test.broker.catalogue.change((draft) =>
+          draft.set(GROUPS, from, { ...(draft.get(GROUPS, from) ?? assert.fail()), takesTopics: false }),
+        ),
+    )
+    await cluster.clock.advance(5000)
+    assert.deepEqual([await b.beat(cluster.at(from)), await b.beat(cluster.at(to))], ['NOT_COORDINATOR', 0])
+    assert.ok(
+      cluster
+        .at(to)
+        .test.broker.store.features.refusalOf({
+          ...RELEASE,
+          features: RELEASE.features.filter((name) => name !== 'consumer-protocol'),
+        }),
+    )
+    const kafka = await cluster.restart(to, 'kill')
+    await cluster.clock.advance(5000)
+    assert.deepEqual([await beats(kafka, b, a, b), a.epoch], [[0, 2, 2], 2])
   })
 
   it('writes only the changed members, in lines that can be replayed over any later state', async (t) => {

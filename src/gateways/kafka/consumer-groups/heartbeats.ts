@@ -63,7 +63,10 @@ export class Heartbeats {
     if (!isJoin && !before) throw refusalOf('UNKNOWN_MEMBER_ID')
     const declared = await this.#withMatches(name, subscriptionOf(request, caller, before), caller)
     if (this.#coordinator.isPaused(name, declared.names)) return this.#turnAway(name, request, declared)
-    if (isJoin) return this.#beat(this.#admit(name, request, declared), request, declared)
+    if (isJoin)
+      return this.#coordinator.surveyed(name, () =>
+        this.#beat(this.#admit(name, request, declared), request, declared),
+      )
     const moreBytes = subscriptionBytesOf(declared) - subscriptionBytesOf(before ?? declared)
     const denial =
       moreBytes > 0 && this.#coordinator.sizeDenial((live?.group.members.bytes ?? 0) + moreBytes, moreBytes)

@@ -6,7 +6,7 @@ import { type GroupType, NEW_KAFKA_GROUP } from '../state/kafka-groups.ts'
 import type { CoordinatedGroup } from './coordinated-group.ts'
 import { FetchingGroups } from './fetching-groups.ts'
 import { FIND_GROUP, hasConsumers, type Presence } from './group-presence.ts'
-import type { Claim, GroupError } from './group-requests.ts'
+import type { Claim, CommitClaim, GroupError } from './group-requests.ts'
 import { warnOfLeftMessages } from './left-messages.ts'
 import { type GroupKind, LiveGroup } from './live-group.ts'
 import { MemberNotices } from './member-notices.ts'
@@ -174,7 +174,7 @@ export class GroupCoordinator {
    * Whether a client may commit offsets for a group, also within a transaction (KIP-447). Creates the group if
    * it is new. The offsets themselves go to `KafkaOffsets`.
    */
-  checkCommit(name: string, claim: Claim, isTransactional: boolean): GroupError {
+  checkCommit(name: string, claim: CommitClaim, isTransactional: boolean): GroupError {
     const live = this.find(name)
     const denial =
       this.#typeDenial(name, 'classic', 'GROUP_ID_NOT_FOUND') ??

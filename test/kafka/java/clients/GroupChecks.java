@@ -24,8 +24,8 @@ final class GroupChecks {
     static List<Check> all() {
         return List.of(
                 together("session-timeout", GroupChecks::sessionTimeout),
-                together("group-eager", context -> rebalance(context, RangeAssignor.class, 4)),
-                together("group-cooperative", context -> rebalance(context, CooperativeStickyAssignor.class, 2)),
+                together("group-eager", context -> rebalance(context, strategy(RangeAssignor.class), 4)),
+                together("group-cooperative", context -> rebalance(context, strategy(CooperativeStickyAssignor.class), 2)),
                 together("group-static", GroupChecks::staticMembers),
                 together("group-static-fenced", GroupChecks::fenced),
                 together("group-commit", GroupChecks::commit),
@@ -34,14 +34,14 @@ final class GroupChecks {
     }
 
     /** A second member comes and goes. @param revokedCount what the first one gives up for it */
-    private static void rebalance(Context context, Class<?> assignor, int revokedCount) throws Exception {
+    static void rebalance(Context context, String setting, int revokedCount) throws Exception {
         context.topic(4);
         var producer = context.producer();
-        var first = new Member(context, strategy(assignor)).having(4);
+        var first = new Member(context, setting).having(4);
         sendToEach(context, producer, "a");
         Expect.eventually("records", 4, first.values::size);
 
-        var second = new Member(context, strategy(assignor)).having(2);
+        var second = new Member(context, setting).having(2);
         first.having(2);
         Expect.equal("revoked partitions", revokedCount, first.revoked.size());
         sendToEach(context, producer, "b");
@@ -133,11 +133,11 @@ final class GroupChecks {
         Expect.equal("revoked partitions", List.of(), member.revoked);
     }
 
-    private static String strategy(Class<?> assignor) {
+    static String strategy(Class<?> assignor) {
         return "partition.assignment.strategy=" + assignor.getName();
     }
 
-    private static void sendToEach(Context context, Producer<String, String> producer, String stem) throws Exception {
+    static void sendToEach(Context context, Producer<String, String> producer, String stem) throws Exception {
         for (int at = 0; at < 4; at++) send(producer, new TopicPartition(context.name, at), stem + at);
     }
 

@@ -11,6 +11,7 @@ public final class Main {
                 Stream.of(
                                 TransactionChecks.all(),
                                 GroupChecks.all(),
+                                ConsumerProtocolChecks.all(),
                                 QuotaChecks.all(),
                                 ProducerChecks.all(),
                                 ConsumerChecks.all(),

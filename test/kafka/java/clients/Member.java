@@ -22,7 +22,9 @@ final class Member implements AutoCloseable, ConsumerRebalanceListener {
     private final Thread thread;
 
     Member(Context context, String... settings) {
-        var eager = Context.with(settings, "heartbeat.interval.ms=300", "enable.auto.commit=true");
+        var eager = Context.with(settings, "enable.auto.commit=true");
+        if (!List.of(settings).contains(ConsumerProtocolChecks.PROTOCOL))
+            eager = Context.with(eager, "heartbeat.interval.ms=300");
         var consumer = context.consumer(context.inGroup(eager));
         consumer.subscribe(List.of(context.name), this);
         thread = new Thread(() -> poll(consumer));
