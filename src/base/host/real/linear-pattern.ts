@@ -1,11 +1,11 @@
 import { MqError, messageOf } from '../../errors.ts'
 import { installed } from './installed-package.ts'
 
-/** Compilation takes one step, and its time grows with this size. */
-const EXPANDED_LENGTH_MAX = 50_000
-
-/** RE2 refuses nested repetitions beyond this product. */
-const REPEATS_MAX = 1000
+/** Compilation and each match block the thread for a time that grows with the cost. A plain character costs 1. */
+const COST_MAX = 10_000
+const REPEAT_COST = 8
+/** Unicode classes are large, and case folding visits each character of a range. */
+const UNICODE_COST = 1000
 
 interface Re2Package {
   readonly RE2JS: { compile(pattern: string): { testExact(text: string): boolean } }
@@ -17,10 +17,10 @@ interface Re2Package {
  * @throws MqError invalidParameter; notSupported without the package re2js
  */
 export function linearPattern(pattern: string): (text: string) => boolean {
-  if (expandedLengthOf(pattern) > EXPANDED_LENGTH_MAX)
+  if (costOf(pattern) > COST_MAX)
     throw new MqError(
       'invalidParameter',
-      `with its repetitions, it may exceed ${EXPANDED_LENGTH_MAX} characters`,
+      'it is too long, or has too many repetitions or Unicode classes',
     )
   const re2 = installed('re2js') as Re2Package | undefined
   if (!re2) throw new MqError('notSupported', 'regular expressions require the package re2js')
@@ -33,12 +33,14 @@ export function linearPattern(pattern: string): (text: string) => boolean {
 }
 
 /** An upper bound that needs no parser: a repeated group counts as the whole pattern. An empty `\Q\E` can follow one. */
-function expandedLengthOf(pattern: string): number {
-  let [length, factor] = [pattern.length, 1]
+function costOf(pattern: string): number {
+  const unicodeCount = pattern.match(/\\[pP]|\\x\{|[^ -~]/g)?.length ?? 0
+  const repeatCount = pattern.match(/[?*+]/g)?.length ?? 0
+  let [cost, factor] = [pattern.length + unicodeCount * UNICODE_COST + repeatCount * REPEAT_COST, 1]
   for (const [, groupEnd, min, max] of pattern.matchAll(/(\)|\\E)?\{(\d+)(?:,(\d*))?\}/g)) {
     const count = Math.max(Number(max || min), 1)
     if (groupEnd) factor *= count
-    else length += count
+    else cost += count * REPEAT_COST
   }
-  return length * Math.min(factor, REPEATS_MAX)
+  return cost * factor
 }

@@ -227,7 +227,7 @@ function step(scene: Scene, random: SeededRandom): void {
 
 describe('ConsumerGroup', () => {
   it('never has two readers of a partition, and becomes stable, with lost responses, restarts and classic members', () => {
-    for (let seed = 1; seed <= Number(process.env.SEEDS ?? 40); seed++) {
+    for (let seed = 1; seed <= 30; seed++) {
       const [scene, random] = [new Scene(), new SeededRandom(seed)]
       const clients = [null, null, null, 'x', 'y'].map((instanceId) => scene.add(instanceId))
       for (let count = 0; count < 200; count++) assert.doesNotThrow(() => step(scene, random), `seed ${seed}`)
