@@ -1,6 +1,7 @@
 import { connect } from 'amqplib'
 import kafkajs from 'kafkajs'
 import { RealNet } from '#ternmq/base/host/real/real-net.ts'
+import { ConsumerGroupHeartbeat } from '#ternmq/gateways/kafka/consumer-groups/consumer-api.ts'
 import { ShareGroupHeartbeat } from '#ternmq/gateways/kafka/share/member-calls.ts'
 import { TestKafkaClient } from '#ternmq/gateways/kafka/test-kit/test-client.ts'
 import type { BrokerProcess } from '../harness/broker-process.ts'
@@ -10,6 +11,7 @@ import { FaultLog } from '../harness/test-system.ts'
 import { clientOf, listedPorts } from './kafka-state.ts'
 
 const TOPIC = 'events'
+const MEMBER = { groupId: 'workers', memberId: 'one', names: [TOPIC] }
 
 /** The other features have level 4. */
 export const LEVELS: Readonly<Record<string, number>> = {
@@ -19,6 +21,7 @@ export const LEVELS: Readonly<Record<string, number>> = {
   catalogue: 7,
   'kafka-cluster': 8,
   'share-groups': 8,
+  'consumer-protocol': 8,
 }
 
 /** What first uses a feature. `hashed-users` and `separate-retries` have their own tests. */
@@ -48,14 +51,11 @@ export const FIRST_USES: Record<string, (broker: BrokerProcess) => Promise<unkno
     // a new group serves Kafka clients when it has entered
     await listedPorts(broker)
   },
-  'share-groups': async ({ host, ports }) => {
-    const client = new TestKafkaClient(
-      await new RealNet(new FaultLog()).connect({ host, port: ports.kafka }, 10_000),
-    )
-    await client
-      .ask(ShareGroupHeartbeat, { groupId: 'workers', memberId: 'one', names: [TOPIC] })
-      .finally(() => client.close())
-  },
+  'share-groups': (broker) => withClient(broker, (client) => client.ask(ShareGroupHeartbeat, MEMBER)),
+  'consumer-protocol': (broker) =>
+    withClient(broker, (client) =>
+      client.ask(ConsumerGroupHeartbeat, { ...MEMBER, rebalanceTimeoutMs: 1000 }),
+    ),
   'long-names': (broker) => new TestCli(broker).json('topic', 'create', 'x'.repeat(249)),
   'client-pull-quotas': (broker) =>
     new TestCli(broker).json('broker', 'set', 'quotas', 'pull client:* 1MiB/s'),
@@ -67,6 +67,16 @@ export const FIRST_USES: Record<string, (broker: BrokerProcess) => Promise<unkno
     const resources = [{ type: kafkajs.ConfigResourceTypes.TOPIC, name: TOPIC, configEntries }]
     await admin.alterConfigs({ resources, validateOnly: false }).finally(() => admin.disconnect())
   },
+}
+
+async function withClient(
+  { host, ports }: BrokerProcess,
+  use: (client: TestKafkaClient) => Promise<unknown>,
+): Promise<void> {
+  const client = new TestKafkaClient(
+    await new RealNet(new FaultLog()).connect({ host, port: ports.kafka }, 10_000),
+  )
+  await use(client).finally(() => client.close())
 }
 
 function foundCatalogue(broker: BrokerProcess): Promise<unknown> {

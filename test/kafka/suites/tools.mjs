@@ -106,6 +106,29 @@ const checks = {
     assertLine(await groups('--delete --group tools.group'), /was successful/)
   },
 
+  async 'consumer-protocol'(scenario) {
+    const groups = tool(scenario, `${TOOLS}.consumer.group.ConsumerGroupCommand`)
+    await scenario.topics.create('modern')
+    await scenario.topics.send('modern', ['a', 'b', 'c'])
+    const { stop, until } = scenario.start(`${TOOLS}.consumer.ConsoleConsumer`, [
+      ...['--bootstrap-server', scenario.cluster.plain, '--topic', 'modern', '--group', 'modern'],
+      ...['--command-property', 'group.protocol=consumer'],
+    ])
+    await until(async () =>
+      assertLine(
+        await groups('--describe --group modern --members --verbose'),
+        / 1 \d modern:0 \d modern:0$/,
+      ),
+    )
+    assertLine(await tool(scenario, `${TOOLS}.GroupsCommand`)('--list'), /^modern Consumer consumer$/)
+    await stop('SIGTERM')
+    assertLine(
+      await groups('--reset-offsets --group modern --topic modern --shift-by -2 --execute'),
+      /^modern modern 0 1$/,
+    )
+    assertLine(await groups('--delete --group modern'), /was successful/)
+  },
+
   async 'kafka-configs'(scenario) {
     const configs = tool(scenario, 'kafka.admin.ConfigCommand')
     await scenario.topics.create('configured')
