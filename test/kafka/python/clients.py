@@ -6,7 +6,7 @@ import time
 import traceback
 from concurrent.futures import ThreadPoolExecutor
 
-from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition, libversion
 from confluent_kafka.admin import AdminClient, NewTopic, OffsetSpec
 
 SECONDS_MAX = 90
@@ -194,6 +194,9 @@ def run_check(name):
 def run_checks():
     """Runs the checks that the arguments name, or all."""
     names = [name for name in checks if name in sys.argv[1:] or len(sys.argv) == 1]
+    # the early access of the consumer protocol has no patterns, and replaces assignments without calling on_revoke
+    if libversion()[0].startswith('2.6.'):
+        names = [name for name in names if not name.startswith('consumer-')]
     report('@plan ' + ' '.join(names))
     with ThreadPoolExecutor(SIDE_BY_SIDE) as threads:
         threads.map(run_check, names)
