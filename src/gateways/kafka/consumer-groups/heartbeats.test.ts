@@ -155,7 +155,8 @@ describe('the consumer protocol', () => {
     )
     const kafka = await cluster.restart(to, 'kill')
     await cluster.clock.advance(5000)
-    assert.deepEqual([await beats(kafka, b, a, b), a.epoch], [[0, 2, 2], 2])
+    // each new coordinator has computed the unfinished targets again, under a new epoch
+    assert.deepEqual([await beats(kafka, b, a, b), a.epoch], [[0, 2, 2], 4])
   })
 
   it('writes only the changed members, in lines that can be replayed over any later state', async (t) => {
