@@ -21,7 +21,6 @@ import {
   withDefault,
 } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
-import { topicOf } from '../kafka-topic.ts'
 import { kafkaTopicOf, storedTopicOf } from '../names.ts'
 import { Refusal } from '../refusal.ts'
 import { findGroup, READS } from './group-access.ts'
@@ -31,6 +30,7 @@ import {
   type FoundOffsets,
   NO_COMMIT,
   READ_OFFSETS,
+  topicForOffsets,
   type WantedOffsets,
 } from './owned-offsets.ts'
 
@@ -209,7 +209,7 @@ class OffsetReading {
   /** By owner. Leaves out the partitions that do not exist. */
   #split({ name, partitions }: Asked): Map<string, WantedOffsets> {
     const byOwner = new Map<string, WantedOffsets & { partitions: number[] }>()
-    const topic = topicOf(this.#parts.broker, storedTopicOf(name) ?? '')
+    const topic = topicForOffsets(this.#parts.broker, storedTopicOf(name) ?? '')
     if (!topic) return byOwner
     for (const partition of new Set(partitions)) {
       const owner = topic.placeOf(partition)?.group

@@ -7,7 +7,7 @@ import { type KafkaTopic, topicOf } from '../kafka-topic.ts'
 import { isVisible } from '../partitions.ts'
 import { Refusal } from '../refusal.ts'
 import type { OwnerLinks } from './owner-links.ts'
-import { defineQuestion } from './owner-questions.ts'
+import { defineQuestion, tryAgain } from './owner-questions.ts'
 
 const commit = { partition: int32, offset: int64, leaderEpoch: int32, metadata: string }
 /** Topics have their stored names. The id tells a topic from a deleted one of that name. */
@@ -80,6 +80,16 @@ export function adoptGroup({ broker, state }: GatewayParts, group: string): void
   state.kafkaGroups.adopt(group)
 }
 
+/**
+ * Like `topicOf`. Consumers of a topic that seems to have no offsets would apply `auto.offset.reset`.
+ * @throws Refusal if it may be in a page of the catalogue that has not arrived
+ */
+export function topicForOffsets(broker: GatewayParts['broker'], stored: string): KafkaTopic | undefined {
+  const topic = topicOf(broker, stored)
+  if (topic || broker.catalogue.table.log.isWhole) return topic
+  throw tryAgain(`${broker.catalogue.group} is still copying the catalogue`)
+}
+
 function readOffsets(
   parts: GatewayParts,
   group: string,
@@ -102,7 +112,7 @@ function readOffsets(
 
 function* committedBy({ broker }: GatewayParts, group: string): Generator<WantedOffsets> {
   for (const name of broker.offsets.topicsOf(group)) {
-    const [topic, state] = [topicOf(broker, name), broker.offsets.find(group, name)]
+    const [topic, state] = [topicForOffsets(broker, name), broker.offsets.find(group, name)]
     if (!topic?.local || !state || !isVisible(topic.local)) continue
     const queueIds = [...state.offsets.keys()].filter((queueId) => state.get(queueId) !== undefined)
     yield {
@@ -117,6 +127,6 @@ function meantTopic(
   { broker }: GatewayParts,
   meant: { topic: string; topicId: string },
 ): KafkaTopic | undefined {
-  const topic = topicOf(broker, meant.topic)
+  const topic = topicForOffsets(broker, meant.topic)
   return topic?.id === meant.topicId ? topic : undefined
 }

@@ -196,6 +196,20 @@ describe('offsets at other broker groups', () => {
     assert.deepEqual(await stage.fetch(), [4, 2])
   })
 
+  for (const name of ['b', 'c'])
+    it(`make clients try again while ${name} has only a part of the catalogue`, async (t) => {
+      const stage = await Stage.open(t)
+      const { cluster, coordinator, groupId } = stage
+      await stage.commit(1, 2)
+      await cluster.stop('a')
+      cluster.cutCatalogue(name)
+      await cluster.restart('b')
+      const asked = { groupId, topics: [{ name: 'T', partitions: [1] }] }
+      assert.equal((await coordinator.ask(OffsetFetch, asked, 7)).errorCode, AGAIN)
+      await cluster.start('a')
+      assert.deepEqual(await stage.fetch(1), [2])
+    })
+
   const events: Record<string, (stage: Stage) => Promise<unknown>> = {
     'a timeout': async () => undefined,
     'a restart of the owner': ({ cluster }) => cluster.restart('b'),

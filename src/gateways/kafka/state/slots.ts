@@ -32,6 +32,7 @@ export class Slots {
   /** What the fields above were made from. */
   #inputs: readonly unknown[] = []
   #confirmed: SlotMap | undefined
+  #hasSeenCatalogue = false
 
   constructor(broker: Broker, peers: Peers) {
     this.#broker = broker
@@ -46,7 +47,7 @@ export class Slots {
     return this.#map
   }
 
-  /** Empty for a moment after the removal of the owner. */
+  /** Empty for a moment after the removal of the owner, and until the broker has a whole catalogue. */
   ownerOf(id: string): string {
     return this.#names.get(this.#tenures[slotOf(id)]?.owner ?? NOBODY) ?? ''
   }
@@ -104,6 +105,9 @@ export class Slots {
 
   #update(): void {
     const { applied, log } = this.#broker.catalogue.table
+    // a broker that starts between two pages must not take itself for alone
+    if (!log.isWhole && !this.#hasSeenCatalogue) this.#serveNone()
+    this.#hasSeenCatalogue = true
     if (!log.isWhole) return
     const { groups, own } = this.#peers
     const member = log.get(KAFKA_GROUPS, own)
@@ -120,6 +124,12 @@ export class Slots {
     )
     this.#serve(isDurable)
     for (const watcher of [...this.#watchers]) watcher()
+  }
+
+  #serveNone(): void {
+    this.#inputs = [undefined]
+    this.#names = new Map()
+    this.#servedSinceMs.fill(NEVER)
   }
 
   /** A slot is given up at once, but taken only by a durable entry: a crash of the keeper can undo any other. */

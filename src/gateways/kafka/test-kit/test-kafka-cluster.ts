@@ -13,6 +13,7 @@ import { Clearance } from '../../../cluster/clearance.ts'
 import { shareDefinitions } from '../../../cluster/topics/share-topics.ts'
 import { GROUPS } from '../../../protocol/catalogue/groups.ts'
 import { KAFKA_MEMBERSHIP } from '../../../protocol/catalogue/kafka-cluster.ts'
+import { TOPICS } from '../../../protocol/catalogue/topics.ts'
 import type { RemotingCommand } from '../../../protocol/frame/remoting-command.ts'
 import { type Handler, Request } from '../../../protocol/frame/request.ts'
 import { GroupViews, VIEW } from '../cluster/group-views.ts'
@@ -135,6 +136,15 @@ export class TestKafkaCluster {
     if (how === 'stop') await this.stop(group)
     else this.crash(group, how)
     return this.start(group)
+  }
+
+  /** Leaves a group's copy of the catalogue without the pages from its first topic on, until the next call to the keeper. */
+  cutCatalogue(group: string): void {
+    const { table } = this.at(group).test.broker.catalogue
+    const all = table.log.entries()
+    const revision = (all.find(({ kind }) => kind === TOPICS.name) ?? assert.fail('no topic')).revision - 1
+    const entries = all.filter((each) => each.revision <= revision)
+    table.take({ after: 0, entries, position: { ...table.log.position, revision } })
   }
 
   #join(group: string, kafka: TestKafka, clock: PausableClock): void {

@@ -274,7 +274,7 @@ export class Participants {
 
   #isRemoved(group: string): boolean {
     const { peers } = this.#parts.state
-    return peers.isMember && !peers.has(group)
+    return peers.isMember && !peers.has(group) && this.#parts.broker.catalogue.table.log.isWhole
   }
 
   /** @throws MqError messageIllegal; else busy, so that clients repeat their request here */
