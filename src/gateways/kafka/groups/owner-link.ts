@@ -5,7 +5,6 @@ import { Refusal } from '../refusal.ts'
 import {
   BATCH_BYTES_MAX,
   BATCH_MS_MAX,
-  confirmLeadership,
   NO_GROUP,
   type Outcome,
   OWNER_BATCH,
@@ -94,7 +93,7 @@ export class OwnerLink {
   }
 
   async #deliver(batch: readonly Waiting[]): Promise<void> {
-    const { broker, state } = this.#parts
+    const { state } = this.#parts
     let questions = batch
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       questions = questions.filter((each) => this.#keeps(each))
@@ -113,7 +112,7 @@ export class OwnerLink {
       }
       if (lossEpoch > 0) this.#handleLoss()
       // a deposed leader must not take the ticket of its successor
-      await confirmLeadership(broker)
+      await state.peers.confirmLeadership(BATCH_MS_MAX)
       this.#ticket = ticket
       if (lossEpoch === 0) continue
       this.#lossEpoch = lossEpoch

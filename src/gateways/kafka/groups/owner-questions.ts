@@ -1,6 +1,5 @@
 // What the coordinator of a consumer group sends to the owners of its partitions, in Kafka's flexible encoding.
 import { MqError } from '../../../base/errors.ts'
-import type { Broker } from '../../../broker/broker.ts'
 import type { PeerCall } from '../../../protocol/peer/peer-call.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import {
@@ -90,18 +89,4 @@ export function tooLarge(): Refusal {
     ErrorCode.INVALID_REQUEST,
     `a call may have at most ${BATCH_BYTES_MAX} bytes for one broker: name fewer partitions`,
   )
-}
-
-/**
- * Waits until a Raft group has committed all changes so far, which also proves that this broker still led it.
- * @throws MqError timeout
- */
-export async function confirmLeadership({ replication, scope, settings }: Broker): Promise<void> {
-  let isConfirmed = false
-  const confirming = replication?.committed?.().then(() => {
-    isConfirmed = true
-  })
-  if (!confirming) return
-  await scope.sleep(BATCH_MS_MAX, confirming)
-  if (!isConfirmed) throw new MqError('timeout', `${settings.brokerName} has no quorum`)
 }

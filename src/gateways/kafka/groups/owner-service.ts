@@ -5,9 +5,9 @@ import type { GatewayParts } from '../kafka-parts.ts'
 import { errorFieldsOf, Refusal } from '../refusal.ts'
 import {
   BATCH_BYTES_MAX,
+  BATCH_MS_MAX,
   type Batch,
   bytesOf,
-  confirmLeadership,
   NO_GROUP,
   type Outcome,
   type Question,
@@ -50,7 +50,7 @@ export class OwnerService {
   }
 
   async handle(batch: Batch): Promise<Reply> {
-    const { broker } = this.#parts
+    const { broker, state } = this.#parts
     const { from, questions } = batch
     const next = this.#tickets.get(from) ?? { prefix: broker.host.random.bytes(8).toString('hex'), count: 0 }
     this.#tickets.set(from, next)
@@ -61,7 +61,7 @@ export class OwnerService {
     const room = { bytes: BATCH_BYTES_MAX }
     const outcomes = await Promise.all(questions.map((each) => this.#outcomeOf(each, from, room)))
     if (questions.some(({ name }) => !this.#served.get(name)?.question.isSoft))
-      await confirmLeadership(broker)
+      await state.peers.confirmLeadership(BATCH_MS_MAX)
     return { ticket, lossEpoch, outcomes }
   }
 

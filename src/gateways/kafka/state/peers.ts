@@ -78,7 +78,7 @@ export class Peers {
       return await served.handle(call)
     } finally {
       // a refusal reports the state too, and a former leader has an old one
-      if (served.awaitsCommit) await this.#committed(timeoutMs)
+      if (served.awaitsCommit) await this.confirmLeadership(timeoutMs)
     }
   }
 
@@ -134,7 +134,11 @@ export class Peers {
     this.#changed()
   }
 
-  async #committed(withinMs: number): Promise<void> {
+  /**
+   * Waits until a Raft group has committed all changes so far, which also proves that this broker still led it.
+   * @throws MqError timeout
+   */
+  async confirmLeadership(withinMs: number): Promise<void> {
     const { replication, scope } = this.#broker
     if (!replication?.committed) return
     let isCommitted = false

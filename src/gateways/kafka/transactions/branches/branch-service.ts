@@ -1,7 +1,17 @@
 import type { Scope } from '../../../../base/scope.ts'
 import type { LeaderParts } from '../../kafka-parts.ts'
 import { isUnsettled, type TransactionState } from '../../state/transaction-state.ts'
-import { ASK, END, EXTEND, PREPARE, SECURE, SETTLE } from './branch-calls.ts'
+import {
+  ASK,
+  CALL_MS,
+  END,
+  EXTEND,
+  type Extended,
+  PREPARE,
+  SECURE,
+  SETTLE,
+  type Vote,
+} from './branch-calls.ts'
 import { Branches } from './branches.ts'
 import { participantsOf } from './participants.ts'
 import { Reminders } from './reminders.ts'
@@ -43,11 +53,16 @@ export function serveBranches(parts: LeaderParts, scope: Scope): void {
     if (before?.participants.length && state.status !== 'open') participants.tell(state, before.participants)
   }
   slots.addCargo(new TransactionCargo(parts))
-  // these wait for their own records. A former leader that has none to write can only refuse a commit
+  // these wait for their own records
   const atOnce = { awaitsCommit: false }
+  // a former leader lacks the branches of its successor, and must not abort their transactions
+  const confirmLoss = async <Result extends Extended | Vote>(answer: Result): Promise<Result> => {
+    if (answer.result === 'lost') await peers.confirmLeadership(CALL_MS)
+    return answer
+  }
   const stops = [
-    peers.serve(EXTEND, (call) => branches.extend(call), atOnce),
-    peers.serve(PREPARE, (call) => branches.prepare(call, false), atOnce),
+    peers.serve(EXTEND, (call) => branches.extend(call).then(confirmLoss), atOnce),
+    peers.serve(PREPARE, (call) => branches.prepare(call, false).then(confirmLoss), atOnce),
     peers.serve(SECURE, (call) => branches.prepare(call, true)),
     peers.serve(END, (outcome) => branches.end(outcome).then(() => ({})), atOnce),
     peers.serve(SETTLE, (outcome) => branches.settle(outcome).then(() => ({}))),
