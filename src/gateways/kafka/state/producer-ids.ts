@@ -77,10 +77,13 @@ export class ProducerIds {
     this.table.set(CLUSTER_PREFIX + id, { end: 0, validFrom: 0 })
   }
 
-  /** Returns a producer id that no other group of the cluster gives out. */
-  take({ isMember, number }: Pick<Peers, 'isMember' | 'number'>): number {
+  /**
+   * Returns a producer id that no other group of the cluster gives out.
+   * @param above the id that it replaces, perhaps of another group. Only their order tells a fenced producer from a lost one
+   */
+  take({ isMember, number }: Pick<Peers, 'isMember' | 'number'>, above = -1): number {
     if (!isMember) return this.stamp()
-    if (this.#end - this.#next < GROUPS_MAX) this.#reserve(0, false)
+    if (this.#end - this.#next < GROUPS_MAX || this.#next <= above) this.#reserve(above + 1, false)
     this.#next += (number + GROUPS_MAX - (this.#next % GROUPS_MAX)) % GROUPS_MAX
     return this.#next++
   }

@@ -92,7 +92,8 @@ async function nextEpoch(
     if (!isOld && state.epoch < EPOCH_MAX) return state
   }
   const begin = (): Promise<TransactionState> => {
-    const first = { id, producerId: producerIds.take(peers), epoch: 0, heir, timeoutMs, beganMs: 0 }
+    const newId = producerIds.take(peers, known?.producerId)
+    const first = { id, producerId: newId, epoch: 0, heir, timeoutMs, beganMs: 0 }
     return producerTransactions.change({
       ...first,
       ...NOTHING_OPEN,
