@@ -19,6 +19,7 @@ import {
   isClosing,
   isUnsettled,
   type LoggedState,
+  mayGrow,
   NOTHING_OPEN,
   offsetKeyOf,
   type ProducerEpoch,
@@ -401,7 +402,7 @@ export class ProducerTransactions {
   }
 
   #checkRoom(state: TransactionState): void {
-    if (state.status === 'open' && !isClosing(state) && this.#open.weight > OPEN_BYTES_MAX)
+    if (mayGrow(state) && this.#open.weight > OPEN_BYTES_MAX)
       throw new MqError('busy', 'the open transactions have too many partitions and offsets. Try again')
   }
 

@@ -42,6 +42,9 @@ export interface StampedProducer extends ProducerEpoch {
 /** The stamp of a producer whose work another group may have lost. */
 export const LOST = -1
 
+/** The term of a branch that a move of its slot has left, until its coordinator calls. */
+export const NO_TERM = -1
+
 /** Identifies a branch: the part of one transaction in a broker group that is not its coordinator. */
 export type BranchName = { readonly owner: string; readonly stamp: number }
 
@@ -118,9 +121,9 @@ export const TRANSACTION_TABLE: LoggedSpec<TransactionState> = {
   keyOf: ({ id }) => id,
   summaryOf: (state) => (state.status === 'open' ? state : { ...state, ...NOTHING_OPEN }),
   // an open transaction holds up consumers, and the records that would free a full disk
-  isEnding: (state) => state.status === 'committed' || state.status === 'aborted' || isClosing(state),
+  isEnding: (state) => state.status !== 'empty' && !mayGrow(state),
   checkSize: (state, bytes) => {
-    if (state.status === 'open' && !isClosing(state) && bytes > STATE_BYTES_MAX)
+    if (mayGrow(state) && bytes > STATE_BYTES_MAX)
       throw new MqError(
         'messageIllegal',
         'the transaction has too many partitions and offsets: commit it earlier',
@@ -135,6 +138,11 @@ export function offsetKeyOf({ group, queueId, topic }: TopicQueue & { readonly g
 /** Whether an open transaction waits for its commit. It takes no more messages, and cannot time out. */
 export function isClosing({ branch, isCommitting }: TransactionState): boolean {
   return isCommitting === true || branch?.isPrepared === true
+}
+
+/** Whether a record can add to an open transaction. No limit may refuse its other records, or it could never end. */
+export function mayGrow(state: TransactionState): boolean {
+  return state.status === 'open' && !isClosing(state) && state.branch?.term !== NO_TERM
 }
 
 /** Whether another group may still need a commit of this id. */

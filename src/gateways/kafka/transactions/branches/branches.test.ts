@@ -302,6 +302,59 @@ describe('a Kafka transaction across groups', () => {
       await stage.expect([], -1, 7000)
     })
 
+  it('commits after its coordinator has moved away from a full disk', async (t) => {
+    const stage = await BranchStage.open(t)
+    await stage.fill('one', 1)
+    await squeeze(stage.cluster.at('b').test, 500_000)
+    await stage.moveTo('c')
+    assert.equal(stage.ownerOf(stage.id), 'c')
+    assert.equal(await stage.producer.end(true), NONE)
+    await stage.expect(['one'], 1)
+  })
+
+  it('is not aborted by a participant that starts with a part of the catalogue', async (t) => {
+    const stage = await BranchStage.open(t)
+    const { cluster } = stage
+    lose(stage, [END, ASK, SETTLE])
+    await stage.commit('one', 1)
+    await cluster.clock.advance(50)
+    await cluster.stop('a')
+    cluster.cutCatalogue('c')
+    await cluster.restart('c')
+    await cluster.clock.advance(125_000)
+    const isServed = cluster.stateOf('c').slots.isServed(stage.id)
+    lose(stage, [])
+    await cluster.start('a')
+    await stage.expect(['one'], 1, 3000)
+    assert.deepEqual([isServed, cluster.stateOf('c').slots.isServed(stage.group)], [false, true])
+  })
+
+  it('is not declared lost by a former Raft leader', async (t) => {
+    const { cluster, id } = await BranchStage.open(t)
+    const { broker } = cluster.at('c').test
+    const committed = (): Promise<void> => new Promise(() => undefined)
+    broker.replication = { isMasterUp: true, status: () => assert.fail(), committed }
+    const voting = cluster.stateOf('b').peers.call('c', PREPARE, { id, term: 1, stamp: 1, sequence: 1 }, 1000)
+    await assert.rejects(cluster.catalogue.run(voting), { kind: 'timeout' })
+    broker.replication = undefined
+  })
+
+  it('keeps a producer fenced whose id is from an earlier coordinator', async (t) => {
+    const stage = await BranchStage.open(t)
+    const { cluster, id, producer } = stage
+    await stage.commit('one', 1)
+    await cluster.clock.advance(3000)
+    await cluster.restart('b', 'lost')
+    assert.equal(await producer.init(), NONE)
+    await cluster.clock.advance(3000)
+    await cluster.restart('b', 'lost')
+    await stage.moveTo('c')
+    assert.equal(await new TestProducer(producer.ask, id).init(), NONE)
+    await cluster.clock.advance(3000)
+    await cluster.restart('c', 'lost')
+    assert.equal(await stage.repeated(() => producer.init()), ErrorCode.PRODUCER_FENCED)
+  })
+
   it('keeps a vote when the rows of a cancelled move arrive late', async (t) => {
     const stage = await BranchStage.open(t)
     const [source, target] = ['b', 'c'].map((owner) =>

@@ -4,7 +4,13 @@ import { JsonFields } from '../../../../protocol/json/json-fields.ts'
 import type { LeaderParts } from '../../kafka-parts.ts'
 import type { ProducerTransactions } from '../../state/producer-transactions.ts'
 import type { CargoRow, IdFilter, SlotCargo } from '../../state/slot-cargo.ts'
-import { LOST, stampOf, TRANSACTION_TABLE, type TransactionState } from '../../state/transaction-state.ts'
+import {
+  LOST,
+  NO_TERM,
+  stampOf,
+  TRANSACTION_TABLE,
+  type TransactionState,
+} from '../../state/transaction-state.ts'
 import { isArriving, isIntact } from './branches.ts'
 import { whenDurable } from './durable.ts'
 import { participantsOf, statusOf } from './participants.ts'
@@ -73,7 +79,7 @@ export class TransactionCargo implements SlotCargo {
           ...dropped,
           isCommitting: undefined,
           status,
-          branch: { term: 0, isPrepared: false },
+          branch: { term: NO_TERM, isPrepared: false },
         })
       }),
     )
