@@ -55,11 +55,27 @@ const checks = {
     await scene.step(`send ${TOPIC}`, 'NOT_ENOUGH_REPLICAS')
   },
 
+  async 'share-group'(scene) {
+    const cluster = await scene.start({ shape: 'raft' }, { raftLingerMs: 0 })
+    const shared = await scene.share()
+    // the fetch that gets a record has acknowledged those before it
+    for (const values of [numbered('early', 20), ['next'], ['last']]) {
+      await scene.put(values)
+      await shared(values)
+    }
+    await (await cluster.leader()).kill()
+    await cluster.settled()
+    await scene.put(numbered('late', 20))
+    const lines = await shared(numbered('late', 20))
+    assert.equal(lines.filter((line) => line.startsWith('early')).length, 20)
+  },
+
   async restore(scene) {
     const broker = (await scene.start({ shape: 'single' }, {}, 2)).broker()
     const [backup, restored] = [join(scene.dir, 'backup'), join(scene.dir, 'restored')]
     await scene.step(`send ${TOPIC}`)
     assert.match(JSON.stringify(await scene.commands.run('doctor')), /Warning: min.insync.replicas of orders/)
+    const shared = await scene.share()
     await scene.program('backup', backup, '--store-path-root-dir', broker.dir)
     // the backup lacks the epoch of the lost records
     await broker.restart()
@@ -68,6 +84,7 @@ const checks = {
       await scene.program('restore', backup, '--store-path-root-dir', restored)
       await broker.start({ settings: { storePathRootDir: restored } })
     })
+    await shared(numbered('new', 8))
   },
 }
 
@@ -90,6 +107,7 @@ class Scene {
   ending = new Ending()
   #cluster
   #clients
+  #bootstrap
 
   constructor(dir, layout) {
     this.layout = layout
@@ -112,6 +130,7 @@ class Scene {
       },
     }
     this.#cluster = cluster
+    this.#bootstrap = bootstrap
     this.#clients = Object.entries(programs).map(([name, program]) => {
       const lines = []
       const child = new Child({
@@ -135,6 +154,25 @@ class Scene {
       `min.insync.replicas=${minInsync}`,
     )
     return cluster
+  }
+
+  /** Starts a share consumer. @returns a function that waits for values, and returns all that it has got */
+  async share() {
+    const { dir } = this
+    const lines = []
+    const args = ['--bootstrap-server', this.#bootstrap, '--topic', TOPIC]
+    const child = new Child({
+      ...java({ main: 'org.apache.kafka.tools.consumer.ConsoleShareConsumer', args, dir }),
+      ...{ name: 'share', logFile: join(dir, 'share.log'), onLine: (line) => lines.push(line) },
+    })
+    this.ending.after(() => child.stop('SIGKILL'))
+    const having = (values) => {
+      for (const value of values) assert.ok(lines.includes(value), `the share consumer lacks ${value}`)
+      return lines
+    }
+    // it begins at the end of the partition
+    await eventually(() => this.put(['first']).then(() => having(['first'])))
+    return (values) => eventually(() => having(values))
   }
 
   async step(text, expected = 'NONE') {

@@ -18,12 +18,15 @@ import { Fetch } from '../fetch/fetch-api.ts'
 import { ListOffsets } from '../fetch/list-offsets-api.ts'
 import { OffsetCommit } from '../groups/offset-commit.ts'
 import { SaslAuthenticate, SaslHandshake } from '../sasl/sasl-api.ts'
+import { ShareGroupHeartbeat } from '../share/member-calls.ts'
+import { ShareFetch } from '../share/share-api.ts'
 import { ALL_ACLS, aclOf, upsertionOf } from '../test-kit/test-admin.ts'
 import { fetchOf } from '../test-kit/test-fetches.ts'
 import { TestKafka } from '../test-kit/test-kafka.ts'
 import { AlterConfigs } from '../topics/alter-configs.ts'
 import { DescribeCluster } from '../topics/cluster-calls.ts'
 import { CreatePartitions } from '../topics/create-topics.ts'
+import { ResourceType } from '../topics/describe-configs.ts'
 import { CreateAcls, DeleteAcls, DescribeAcls } from './acl-api.ts'
 import { AlterClientQuotas, DescribeClientQuotas } from './client-quotas.ts'
 import { AlterReplicaLogDirs, DescribeLogDirs } from './log-dirs.ts'
@@ -324,4 +327,29 @@ it('an offset commit needs Sub or Update on the topic, and a Deny stops only its
   assert.equal(await commit(), '')
   assert.equal(await add('Deny Alter on Topic:a', 'Deny AlterConfigs on Topic:a'), '')
   assert.equal(await commit(), 'TOPIC_AUTHORIZATION_FAILED')
+})
+
+it('a share fetch needs Sub on group and topic, also after it has waited', async (t) => {
+  const { add, annsClient, asAnn, kafka } = await secured(t)
+  const member = { groupId: 'g', memberId: 'ann' }
+  const { assignment } = await kafka.ask(ShareGroupHeartbeat, { ...member, names: ['a'] })
+  const request = {
+    ...member,
+    maxRecords: 1,
+    topics: [{ topicId: assignment?.topics[0]?.topicId, partitions: [{}] }],
+  }
+  assert.equal(await asAnn(ShareFetch, request), 'GROUP_AUTHORIZATION_FAILED')
+  await add('Allow Read on Group:g')
+  assert.equal(await asAnn(ShareFetch, request), 'TOPIC_AUTHORIZATION_FAILED')
+  assert.equal(
+    await asAnn(AlterConfigs, { resources: [{ type: ResourceType.GROUP, name: 'g' }] }),
+    'GROUP_AUTHORIZATION_FAILED',
+  )
+  await add('Allow Read on Topic:a')
+  assert.equal(await asAnn(ShareFetch, request), '')
+  const waiting = annsClient.ask(ShareFetch, { ...request, maxWaitMs: 60_000 })
+  await kafka.test.clock.advance(100)
+  await add('Deny Read on Topic:a')
+  await kafka.test.send({ topic: 'a' })
+  assert.equal(errorsIn(await kafka.settled(waiting)), 'TOPIC_AUTHORIZATION_FAILED')
 })

@@ -100,7 +100,8 @@ export class UnusedGroups {
     const nowMs = Math.floor(broker.host.clock.nowMs())
     const stored = state.kafkaGroups.table.get(name)
     if (!stored) return
-    const retentionMs = settings.kafkaGroupRetentionMs
+    // as in Kafka, the offsets of a share group never expire
+    const retentionMs = stored.type === 'share' ? -1 : settings.kafkaGroupRetentionMs
     const ages = !wasUsed && retentionMs >= 0 && (stored.expires || settings.kafkaExpireExistingGroups)
     if (stored.members !== '' || !(ages || stored.isAutoCreated)) return state.kafkaGroups.endIdle(name)
     const idleMs = nowMs - (stored.idleSinceMs ?? nowMs)

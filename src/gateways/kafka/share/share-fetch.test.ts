@@ -16,6 +16,7 @@ import { AckType, AcquireMode } from './share-api.ts'
 const { ACCEPT, REJECT, RELEASE, RENEW } = AckType
 const { INVALID_RECORD_STATE, INVALID_REQUEST, NONE } = ErrorCode
 const EARLIEST = { 'auto.offset.reset': 'earliest' }
+const COMPACTED = { 'cleanup.policy': 'compact', 'segment.ms': 1000, 'min.cleanable.dirty.ratio': 0.001 }
 const EXACTLY = { acquireMode: AcquireMode.RECORD_LIMIT }
 
 type Settings = Record<string, string | number>
@@ -148,12 +149,7 @@ describe('a share fetch', () => {
   })
 
   itInBothForms('passes the gaps of compaction, also those of released records', async (t, form) => {
-    const [kafka, ann] = await opened(
-      t,
-      form,
-      {},
-      { 'cleanup.policy': 'compact', 'segment.ms': 1000, 'min.cleanable.dirty.ratio': 0.001 },
-    )
+    const [kafka, ann] = await opened(t, form, {}, COMPACTED)
     const records = Array.from({ length: 300 }, (_, i) => ({ key: i === 290 ? 'once' : 'often', value: 'v' }))
     const request = produceOf('in', [batchOf(records, { compression: 'gzip' })])
     await kafka.ask(PRODUCE, request)
@@ -162,6 +158,17 @@ describe('a share fetch', () => {
     await kafka.ask(PRODUCE, request)
     await kafka.test.clock.advance(11_000)
     assert.deepEqual([await ann.fetch({ maxRecords: 2 }), offsetOf(kafka)], ['590-590x1 599-599x1', 590])
+  })
+
+  itInBothForms('skips no record of a compacted topic in small fetches', async (t, form) => {
+    const [kafka, ann] = await opened(t, form, {}, COMPACTED)
+    const offsets = [...Array(60).keys()]
+    const records = offsets.map((i) => ({ key: i % 4 === 3 ? 'often' : `k${i}`, value: 'v' }))
+    for (const from of [0, 20, 40])
+      await kafka.ask(PRODUCE, produceOf('in', [batchOf(records.slice(from, from + 20))]))
+    await kafka.test.clock.advance(11_000)
+    for (const offset of offsets.filter((i) => i % 4 < 3 || i === 59))
+      assert.equal(await ann.fetch({ maxRecords: 1, ...EXACTLY }), `${offset}-${offset}x1`)
   })
 
   itInBothForms('passes deleted records, and keeps their locks', async (t, form) => {

@@ -78,6 +78,16 @@ describe('a share group', () => {
     assert.equal(kafka.test.broker.claims.holderOf(groupId), undefined)
   })
 
+  it('keeps its offsets while it is unused', async (t) => {
+    const { kafka } = await Stage.open(t)
+    const topics = [{ name: 'in', partitions: [{ offset: 3 }] }]
+    kafka.settings.kafkaGroupRetentionMs = 0
+    await kafka.ask(AlterShareGroupOffsets, { groupId, topics })
+    await kafka.ask(OffsetCommit, { groupId: 'other', topics })
+    await kafka.test.clock.advance(4_300_000)
+    assert.deepEqual(kafka.test.broker.offsets.groupsOf('in'), [groupId])
+  })
+
   it('cannot use the name of a consumer group', async (t) => {
     const { kafka } = await Stage.open(t)
     const other = { groupId: 'other' }
