@@ -73,7 +73,7 @@ final class SecurityChecks {
         consumer.commitSync();
     }
 
-    private static String[] as(String user, String mechanism) {
+    static String[] as(String user, String mechanism) {
         return login(user, user + "-secret", mechanism);
     }
 

@@ -167,14 +167,9 @@ public final class ShareChecks {
         refused(GroupIdNotFoundException.class, () -> admin.describeShareGroups(List.of(name)).all().get());
     }
 
-    private static void permissions(Context context) {
-        String[] reader = {
-            "bootstrap.servers=" + System.getenv("KAFKA_SASL"),
-            "security.protocol=SASL_PLAINTEXT",
-            "sasl.mechanism=PLAIN",
-            "sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required"
-                    + " username=\"reader\" password=\"reader-secret\";"
-        };
+    private static void permissions(Context context) throws Exception {
+        Context.create(context.admin(SecurityChecks.as("operator", "PLAIN")), "readable", 1);
+        var reader = SecurityChecks.as("reader", "PLAIN");
         refused(TopicAuthorizationException.class, () -> poll(member(context, Context.with(reader, "group.id=readable"))));
         var stranger = member(context, reader);
         stranger.subscribe(List.of("readable"));
