@@ -7,10 +7,10 @@ import type { Plan } from '../scenario.ts'
 import { JOBS, TallyJobs } from './tally-jobs.ts'
 import { type Member, ThreeGroups } from './three-groups.ts'
 
-const COMMIT = 'extended recorded preparing prepare-stored prepared voted decided decision-durable ended'.split(' ')
+const COMMIT = 'extended recorded preparing prepare-stored accepted prepared voted decided decision-durable ended'.split(' ')
 
 /** The last steps need a pause after a commit. Only Flink has one, because each of its transactions has a new id. */
-const STEPS = { streams: COMMIT, flink: [...COMMIT, 'end-durable', 'forgotten'] }
+const STEPS = { streams: COMMIT, flink: [...COMMIT, 'end-durable', 'settled'] }
 
 /** Long enough for an election. */
 const AWAY_ELECTIONS = 3
