@@ -7,10 +7,16 @@ import type { Plan } from '../scenario.ts'
 import { JOBS, TallyJobs } from './tally-jobs.ts'
 import { type Member, ThreeGroups } from './three-groups.ts'
 
-const COMMIT = 'extended recorded preparing prepare-stored accepted prepared voted decided decision-durable ended'.split(' ')
+const COMMIT =
+  'extended recorded preparing prepare-stored accepted prepared voted decided decision-durable ended'.split(
+    ' ',
+  )
 
 /** The last steps need a pause after a commit. Only Flink has one, because each of its transactions has a new id. */
 const STEPS = { streams: COMMIT, flink: [...COMMIT, 'end-durable', 'settled'] }
+
+/** Most faults meet jobs that have not caught up yet. */
+const FAULTS_IN_A_ROW = 10
 
 /** Long enough for an election. */
 const AWAY_ELECTIONS = 3
@@ -42,7 +48,7 @@ export async function exactlyOnce(lab: Lab, plan: Plan): Promise<void> {
   for (const job of JOBS) await jobs.progress(job)
   const cases = casesOf(plan.seed)
   const count = plan.changeCount ?? Object.keys(FAULTS).length
-  await lab.check('the jobs continue after each fault', async () => {
+  await lab.check('the jobs continue under the faults', async () => {
     for (let index = 0; index < count; index++) {
       const [job, step, fault] = cases[index % cases.length] ?? assert.fail('there is no case')
       const victim = await groups.trap(job, step)
@@ -55,7 +61,7 @@ export async function exactlyOnce(lab: Lab, plan: Plan): Promise<void> {
       )
       await FAULTS[fault]?.(victim, groups.members, plan)
       await groups.recover()
-      await jobs.progress(job)
+      if (index % FAULTS_IN_A_ROW === 0) for (const each of JOBS) await jobs.progress(each)
     }
     return `${count} faults`
   })
