@@ -1,6 +1,6 @@
 import { groupAccess } from '../../../auth/accesses.ts'
 import type { Action } from '../../../auth/policy.ts'
-import { MqError, messageOf } from '../../../base/errors.ts'
+import { MqError } from '../../../base/errors.ts'
 import { setNewest } from '../../../base/newest.ts'
 import type { KafkaCaller } from '../call.ts'
 import { isStreams } from '../client-kinds.ts'
@@ -8,7 +8,7 @@ import { ErrorCode } from '../codec/error-code.ts'
 import { int16, int64, string } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { storedGroupOf } from '../names.ts'
-import { Refusal } from '../refusal.ts'
+import { errorFieldsOf, Refusal } from '../refusal.ts'
 import {
   EPOCH_MAX,
   type ProducerEpoch,
@@ -121,11 +121,14 @@ export class Coordinator {
         return work(state)
       })
     } catch (error) {
+      const { errorCode, errorMessage } = errorFieldsOf(error, 'coordinator')
+      // routine after a slot move or a leader change: the client looks for the coordinator again
+      if (errorCode === ErrorCode.NOT_COORDINATOR) throw error
       // the responses of these calls have no text
       const fields = {
         transactionalId: id.slice(0, 200),
         peer: caller.connection.address,
-        reason: messageOf(error),
+        reason: errorMessage,
       }
       if (!caller.connection.isClosed) log.warn(fields, 'refused a request of a Kafka transaction')
       throw error

@@ -12,6 +12,7 @@ import { SaslAuthenticate, SaslHandshake } from '../sasl/sasl-api.ts'
 import { kafkaState } from '../state/kafka-state.ts'
 import { EPOCH_MAX } from '../state/transaction-state.ts'
 import { itInBothForms } from '../test-kit/both-forms.ts'
+import { BranchStage } from '../test-kit/branch-stage.ts'
 import { fetchOf, partitionsOf } from '../test-kit/test-fetches.ts'
 import { TestProducer } from '../test-kit/test-transactions.ts'
 import { commit, fill, Stage, squeeze } from '../test-kit/transaction-stage.ts'
@@ -54,6 +55,19 @@ describe('Producer ids', () => {
 })
 
 describe('Kafka transactions', () => {
+  it('log a refusal, unless the client only has to find its coordinator', async (t) => {
+    const { cluster, id, producer } = await BranchStage.open(t)
+    const other = cluster.at('a')
+    const logs = new Set([other, cluster.at('b')].map(({ test }) => test.host.log))
+    const warnings = [...logs].map((log) => t.mock.method(log, 'warn').mock)
+    const logged = (): unknown[] => warnings.flatMap(({ calls }) => calls.map((call) => call.arguments[1]))
+    const stray = new TestProducer(async (api, request, codeOf) => codeOf(await other.ask(api, request)), id)
+    assert.equal(await stray.init(), ErrorCode.NOT_COORDINATOR)
+    assert.deepEqual(logged(), [])
+    assert.equal(await producer.end(true), ErrorCode.INVALID_TXN_STATE)
+    assert.deepEqual(logged(), ['refused a request of a Kafka transaction'])
+  })
+
   for (const cause of ['a successor', 'a timeout'])
     it(`report a fenced producer as such while the abort by ${cause} waits for its copies`, async (t) => {
       const stage = await Stage.open(t)
