@@ -56,7 +56,7 @@ func saramaLogSizes(ctx context.Context, name string) {
 	produce(ctx, name, count, size)
 	admin := saramaAdmin(plain)
 	defer admin.Close()
-	id := must(admin.Controller()).ID()
+	id := must(admin.DescribeTopics([]string{name}))[0].Partitions[0].Leader
 	var bytes int64
 	for _, topic := range must(admin.DescribeLogDirs([]int32{id}))[id][0].Topics {
 		if topic.Topic == name {

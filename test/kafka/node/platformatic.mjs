@@ -214,10 +214,11 @@ await runTogether({
 
   async 'admin-topics'(name) {
     const configs = [{ name: 'retention.ms', value: '3600000' }]
-    const [created] = await admin.createTopics({ topics: [name], partitions: 2, replicas: 1, configs })
+    const replicas = Number(process.env.KAFKA_REPLICAS)
+    const [created] = await admin.createTopics({ topics: [name], partitions: 2, replicas, configs })
     assert.deepEqual(
       [created.partitions, created.replicas, created.configuration['retention.ms']],
-      [2, 1, '3600000'],
+      [2, replicas, '3600000'],
     )
     await assert.rejects(admin.createTopics({ topics: [name] }), (error) =>
       hasCause(error, /TOPIC_ALREADY_EXISTS/),

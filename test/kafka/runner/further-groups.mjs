@@ -1,7 +1,9 @@
 // For suites that start a group of their own shape: the other groups that `--shards` and `--replicas` ask for.
+import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { BrokerProcess } from '#ternmq/test/harness/broker-process.ts'
 import { startCluster } from '#ternmq/test/harness/cluster.ts'
+import { eventually } from '#ternmq/test/harness/eventually.ts'
 
 const ONE_MASTER = { shape: 'master-slave', brokerCount: 1 }
 
@@ -29,4 +31,17 @@ export async function startAmongOthers(dir, { shards = 1, replicas = 1 }, option
       each: (index) => ({ logPath: join(dir, `other-${number}-${index}.log`) }),
     })
   return start(options)
+}
+
+/** Faults prove nothing if the load avoids their group. So each group must have records of these topics. */
+export async function assertSpread(cluster, { shards = 1 }, topics) {
+  const client = await cluster.client()
+  for (const topic of topics)
+    await eventually(async () => {
+      const groups = new Set()
+      for (const queue of await client.admin.queues(topic))
+        if ((await client.admin.maxOffset(queue)) > 0) groups.add(queue.brokerName)
+      assert.equal(groups.size, shards, `only ${[...groups]} has records of ${topic}`)
+    })
+  await client.close()
 }

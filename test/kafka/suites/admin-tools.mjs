@@ -50,7 +50,8 @@ function send(scenario, username, topic, value = 'v') {
 }
 
 function create(scenario, ...names) {
-  const topics = names.map((topic) => ({ topic, numPartitions: 2 }))
+  const replicationFactor = scenario.cluster.layout.replicas ?? 1
+  const topics = names.map((topic) => ({ topic, numPartitions: 2, replicationFactor }))
   return asUser(scenario, { username: 'operator' }, (admin) =>
     admin.createTopics({ topics, waitForLeaders: false }),
   )
@@ -130,10 +131,19 @@ const checks = {
     await create(scenario, 'sized.topic')
     await eventually(() => send(scenario, 'operator', 'sized.topic', 'v'.repeat(10_000)))
     const output = await tool(scenario, `${TOOLS}.LogDirsCommand`)('--describe --topic-list sized.topic')
-    const [{ error, partitions }] = JSON.parse(output.slice(output.indexOf('{'))).brokers[0].logDirs
-    assert.equal(error, null)
-    const kilobytes = partitions.map(({ partition, size }) => [partition, Math.floor(size / 1000)])
-    assert.deepEqual(Object.fromEntries(kilobytes), { 'sized.topic-0': 10, 'sized.topic-1': 0 })
+    const dirs = JSON.parse(output.slice(output.indexOf('{'))).brokers.flatMap(({ logDirs }) => logDirs)
+    const { shards = 1, replicas = 1 } = scenario.cluster.layout
+    assert.deepEqual(
+      dirs.map(({ error }) => error),
+      Array(shards * replicas).fill(null),
+    )
+    const kilobytes = dirs
+      .flatMap(({ partitions }) => partitions)
+      .map(({ partition, size }) => `${partition} ${Math.floor(size / 1000)}`)
+    assert.deepEqual(
+      kilobytes.sort(),
+      ['sized.topic-0 10', 'sized.topic-1 0'].flatMap((each) => Array(replicas).fill(each)),
+    )
   },
 
   async 'reassignments-and-elections'(scenario) {

@@ -1,5 +1,5 @@
-// The brokers of the suite `faults`. Each shape has `bootstrap`, `keepsTables` (see FaultLedger), and `faults`: functions
-// that cause one, and resolve when all brokers run again.
+// The brokers of the suite `faults`. Each shape has `cluster`, `bootstrap`, `keepsTables` (see FaultLedger), and `faults`:
+// functions that cause one, and resolve when all brokers run again.
 import assert from 'node:assert/strict'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -20,18 +20,17 @@ const SLAVE_SUSPENDED_MS = 8000
 
 /** @param ending kills the servers */
 export async function single(dir, ending, layout) {
-  const {
-    brokers: [broker],
-  } = await startAmongOthers(dir, layout, {
+  const cluster = await startAmongOthers(dir, layout, {
     t: ending,
     shape: 'single',
     each: () => placeIn(dir),
     protocols: ['kafka'],
     settings: COMMON,
   })
+  const broker = cluster.broker()
   const kill = () => broker.kill().then(() => broker.start())
   const faults = { kill, restart: () => broker.restart() }
-  return { bootstrap: kafkaAddressOf(broker), keepsTables: true, faults }
+  return { cluster, bootstrap: kafkaAddressOf(broker), keepsTables: true, faults }
 }
 
 export async function raft(dir, ending, layout) {
@@ -53,7 +52,7 @@ export async function raft(dir, ending, layout) {
       (broker) => broker.process.signal('SIGCONT'),
     ),
   }
-  return { bootstrap: brokers.bootstrap, keepsTables: true, faults }
+  return { cluster: brokers.cluster, bootstrap: brokers.bootstrap, keepsTables: true, faults }
 }
 
 export async function slave(dir, ending, layout) {
@@ -76,7 +75,7 @@ export async function slave(dir, ending, layout) {
     server.signal('SIGCONT')
   }
   const faults = { handOver: () => brokers.handOver('--force'), killSlave, suspendSlave, takeOver }
-  return { bootstrap: brokers.bootstrap, keepsTables: false, faults }
+  return { cluster: brokers.cluster, bootstrap: brokers.bootstrap, keepsTables: false, faults }
 }
 
 /** Puts the log and the store of a server into a folder of the run, which keeps logs after a failure. */
@@ -97,6 +96,7 @@ function isMaster({ role }) {
 
 /** Brokers of one name, and their NameServer. */
 class Brokers {
+  cluster
   #all
   #commands
 
@@ -110,6 +110,7 @@ class Brokers {
       each: (index) => placeIn(join(dir, `broker-${index}`)),
     })
     const brokers = new Brokers()
+    brokers.cluster = cluster
     brokers.#all = cluster.brokers
     brokers.#commands = await commandLineOf(cluster)
     await brokers.whole()

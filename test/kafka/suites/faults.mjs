@@ -5,6 +5,7 @@ import { until } from '#ternmq/test/harness/eventually.ts'
 import { Ending } from '#ternmq/test/harness/test-end.ts'
 import { Child } from '../../interop/runner/processes.mjs'
 import { inSuite, java } from '../runner/build.mjs'
+import { assertSpread } from '../runner/further-groups.mjs'
 import { FaultLedger } from './fault-ledger.mjs'
 import { raft, single, slave } from './fault-shapes.mjs'
 
@@ -71,6 +72,7 @@ async function runCheck({ dir, layout, shape, client, faults }) {
     const place = { name: client, logFile: join(dir, 'load.log'), onLine: (line) => ledger.take(line) }
     load = new Child({ ...loads[client]([brokers.bootstrap], dir), ...place })
     await progress(load, ledger, 'the start')
+    await assertSpread(brokers.cluster, layout, ['numbers', 'copies'])
     for (const [index, fault] of faults.entries()) {
       await brokers.faults[fault]()
       await progress(load, ledger, `fault ${index + 1} (${fault})`)

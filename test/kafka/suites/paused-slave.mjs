@@ -6,6 +6,7 @@ import { Ending } from '#ternmq/test/harness/test-end.ts'
 import { eventually } from '../../connectors/runner/eventually.mjs'
 import { Child } from '../../interop/runner/processes.mjs'
 import { inSuite } from '../runner/build.mjs'
+import { assertSpread } from '../runner/further-groups.mjs'
 import { slave } from './fault-shapes.mjs'
 
 const CHECK = 'librdkafka-producers'
@@ -40,7 +41,7 @@ async function sendThroughPause(dir, layout) {
     )
   }
   try {
-    const { bootstrap, faults } = await slave(dir, ending, layout)
+    const { bootstrap, cluster, faults } = await slave(dir, ending, layout)
     load = new Child({
       name: 'librdkafka',
       command: inSuite('python/target/bin/python'),
@@ -49,6 +50,7 @@ async function sendThroughPause(dir, layout) {
       onLine: (line) => lines.push(line),
     })
     await progress()
+    await assertSpread(cluster, layout, ['defaults', 'impatient'])
     await faults.suspendSlave()
     await progress()
     load.write('stop')

@@ -13,6 +13,7 @@ import org.apache.kafka.common.errors.*;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.stream.IntStream;
 
 /** Calls of the admin client. Kafka shows some changes only after a moment, so the checks wait for them. */
 final class AdminChecks {
@@ -31,12 +32,16 @@ final class AdminChecks {
     private static void cluster(Context context) throws Exception {
         var cluster = admin().describeCluster();
         var nodes = List.copyOf(cluster.nodes().get());
-        var addresses = nodes.stream().map(node -> node.host() + ":" + node.port()).toList();
-        Expect.equal("addresses", List.of(Context.BOOTSTRAP), addresses);
-        Expect.equal("controller", nodes.get(0), cluster.controller().get());
+        var addresses = nodes.stream().map(node -> node.host() + ":" + node.port()).sorted().toList();
+        var first = Context.BOOTSTRAP.split(":");
+        var expected = IntStream.range(0, Context.NODES).mapToObj(at -> first[0] + ":" + (Integer.parseInt(first[1]) + at));
+        Expect.equal("addresses", expected.sorted().toList(), addresses);
+        Expect.equal("the controller is a node", true, nodes.contains(cluster.controller().get()));
         Expect.equal("the id is empty", false, cluster.clusterId().get().isEmpty());
-        var broker = new ConfigResource(ConfigResource.Type.BROKER, nodes.get(0).idString());
-        Expect.equal("auto.create.topics.enable", "true", config(broker, "auto.create.topics.enable"));
+        for (var node : nodes) {
+            var broker = new ConfigResource(ConfigResource.Type.BROKER, node.idString());
+            Expect.equal("auto.create.topics.enable", "true", config(broker, "auto.create.topics.enable"));
+        }
     }
 
     private static void topics(Context context) throws Exception {
@@ -44,7 +49,8 @@ final class AdminChecks {
         var partition = Context.create(admin(), name, 3);
         Expect.equal("listed", true, admin().listTopics().names().get().contains(name));
         for (var each : describe(name).partitions()) {
-            Expect.equal("replicas", List.of(each.leader()), each.replicas());
+            Expect.equal("replicas", (int) Context.REPLICAS, each.replicas().size());
+            Expect.equal("first replica", each.leader(), each.replicas().get(0));
             Expect.equal("replicas in sync", each.replicas(), each.isr());
         }
         admin().createPartitions(Map.of(name, NewPartitions.increaseTo(5))).all().get();

@@ -23,6 +23,8 @@ import java.util.concurrent.ConcurrentLinkedDeque;
  */
 final class Context implements AutoCloseable {
     static final String BOOTSTRAP = System.getenv("KAFKA_PLAIN");
+    static final short REPLICAS = Short.parseShort(System.getenv().getOrDefault("KAFKA_REPLICAS", "1"));
+    static final int NODES = REPLICAS * Integer.parseInt(System.getenv().getOrDefault("KAFKA_GROUPS", "1"));
 
     /** Name of the check, and of its topic, group and transactional id. */
     final String name;
@@ -40,7 +42,7 @@ final class Context implements AutoCloseable {
 
     static TopicPartition create(Admin admin, String topic, int partitions, String... configs)
             throws Exception {
-        var wanted = new NewTopic(topic, partitions, (short) 1).configs(pairs(configs));
+        var wanted = new NewTopic(topic, partitions, REPLICAS).configs(pairs(configs));
         admin.createTopics(List.of(wanted)).all().get();
         // Kafka responds before its broker leads the partitions
         for (int at = 0; at < partitions; at++) {
