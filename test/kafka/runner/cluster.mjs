@@ -13,6 +13,9 @@ export const targetKinds = Object.keys(starts)
 /** KafkaSetup.java has the same for the real Kafka. */
 const QUOTAS = 'send topic:quota-send 32KiB/s; pull topic:quota-fetch 32KiB/s'
 
+/** Many brokers share the machine with JVMs. A leader that waits for the CPU must not be replaced. */
+const RAFT = { raftLingerMs: 0, raftElectionTimeoutMs: 3000, haSecret: 'a secret of the Kafka tests' }
+
 /**
  * Starts a cluster, passes it to `use` and kills it afterwards. The cluster has:
  *     plain, tls      addresses without users
@@ -68,7 +71,7 @@ async function startBroker(dir, settings, stops, signer) {
   const all = {
     kafkaListenPort,
     grpcServerPort,
-    ...(settings.replicas && { raftLingerMs: 0, haSecret: 'a secret of the Kafka tests' }),
+    ...(settings.replicas && RAFT),
     ...tlsServer,
     ...settings,
   }
