@@ -47,13 +47,22 @@ const checks = {
 
   async 'kafka-topics'(scenario) {
     const topics = tool(scenario, `${TOOLS}.TopicCommand`)
+    const { replicas = 1 } = scenario.cluster.layout
     await topics(
-      '--create --topic tools.topic --partitions 2 --replication-factor 1 --config cleanup.policy=compact',
+      `--create --topic tools.topic --partitions 2 --replication-factor ${replicas} --config cleanup.policy=compact`,
     )
     await topics('--alter --topic tools.topic --partitions 3')
     const described = await topics('--describe --topic tools.topic')
-    assertLine(described, /PartitionCount: 3 ReplicationFactor: 1 Configs: .*cleanup.policy=compact/)
-    assertLine(described, /^Topic: tools.topic Partition: 2 Leader: (\d+) Replicas: \1 Isr: \1/)
+    assertLine(
+      described,
+      new RegExp(`PartitionCount: 3 ReplicationFactor: ${replicas} Configs: .*cleanup.policy=compact`),
+    )
+    assertLine(
+      described,
+      new RegExp(
+        String.raw`^Topic: tools.topic Partition: 2 Leader: (\d+) Replicas: (\1(,\d+){${replicas - 1}}) Isr: \2`,
+      ),
+    )
     assertLine(await topics('--list'), /^tools\.topic$/)
     await topics('--delete --topic tools.topic')
     assert.ok(!(await topics('--list')).includes('tools.topic'))
