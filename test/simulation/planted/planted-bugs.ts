@@ -392,7 +392,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'the new owner of a partition does not wait for pending offsets',
     part: 'kafka',
-    seed: 6,
+    seed: 0,
     file: 'gateways/kafka/state/pending-offsets.js',
     find: 'return this.#listOf(group, queue) !== undefined;',
     replace: 'return false;',
