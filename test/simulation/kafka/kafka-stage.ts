@@ -21,8 +21,6 @@ export interface KafkaStage extends Notes {
   readonly hosts: () => readonly string[]
   /** See `Servers`. */
   readonly mayRetire: () => boolean
-  /** Whether a partition may have lost the records of ended transactions, unnoticed by their coordinator. */
-  readonly mayLackSequences?: () => boolean
   isSending: boolean
   /** Whether all faults have ended. */
   isCalm: boolean

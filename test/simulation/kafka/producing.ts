@@ -63,8 +63,7 @@ export class Session {
     assert(!isZombie || code !== NONE, `I20: a fenced producer of ${id} has succeeded`)
     if (code === NONE) return true
     log.info({ id, code }, 'REFUSED')
-    const isGap = code === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER && this.#stage.mayLackSequences?.()
-    assert(FAILURES.has(code) || isGap, `a transaction of ${id} got error ${code}`)
+    assert(FAILURES.has(code), `a transaction of ${id} got error ${code}`)
     assert(
       code !== ErrorCode.UNKNOWN_PRODUCER_ID || this.#stage.mayRetire(),
       `I29: the producer of ${id} is retired`,

@@ -20,7 +20,6 @@ export class SpreadFaults {
   readonly #stage: Stage & KafkaStage
   readonly #ends: (() => void)[] = []
   readonly #slowed = new WeakSet<object>()
-  #faultCount = 0
 
   constructor(stage: Stage & KafkaStage) {
     this.#stage = stage
@@ -61,7 +60,6 @@ export class SpreadFaults {
     const targets = role === 'all' ? site.machines : [this.#targetOf(aim, step)]
     log.info({ ...step, fault, role, targets: targets.map(({ address }) => address) }, 'EVENT')
     note(this.#stage, nameOf(aim))
-    this.#faultCount++
     if (fault === 'late' && step.hold) world.clock.after(below(random, 1500), step.hold())
     for (const machine of targets) {
       if (fault === 'kill') machine.crash('kill')
@@ -119,8 +117,6 @@ export class SpreadFaults {
   /** The master returns as an empty slave. */
   #promote({ machines: [master, slave] }: Group): void {
     this.hasPromoted = true
-    // a producer that has begun while the slave was away may not name it yet
-    this.mayRetire ||= this.#faultCount > 1
     note(this.#stage, 'slave promoted')
     master?.configure({ brokerRole: 'SLAVE', brokerId: '1' })
     master?.loseDisk()

@@ -67,7 +67,6 @@ export class SpreadSchedule {
       transactionTimeoutMs: anyOf(random, [2000, 2000, 6000]),
       hosts: () => site.machines.map(({ address }) => address),
       mayRetire: () => this.#faults.mayRetire,
-      mayLackSequences: () => this.#faults.lostAt > 0,
       onIdle: (client) => this.#stage.isCalm && this.#senders.delete(client),
       onCall: (call, moment, host) => onStep({ name: `${call} ${moment}`, host }),
     }
@@ -84,11 +83,6 @@ export class SpreadSchedule {
   async run(): Promise<void> {
     const stage = this.#stage
     await this.#until(() => stage.site.isSettled, 'the brokers are ready')
-    for (const pair of stage.site.groups.filter(({ shape }) => shape === 'pair'))
-      await this.#until(
-        () => leaderOf(pair)?.confirmations.caughtUpIds.length === 1,
-        'the slave has caught up',
-      )
     for (const client of this.#clients) client.start()
     await this.#advance(below(stage.random, 700))
     await this.#runFaults()
