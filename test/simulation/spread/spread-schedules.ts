@@ -10,7 +10,7 @@ export const spreadSchedules: ScheduleKind = {
   count: 1000,
   shortCount: 20,
   expected: ['transaction committed', 'transaction aborted', 'copied', 'resumed commit'],
-  rare: [...LAYOUTS.map(({ name }) => name), 'request of a zombie', 'coordinator moved'],
+  rare: [...LAYOUTS.map(({ name }) => name), 'request of a zombie', 'coordinator moved', 'slave promoted'],
   summary: coverageOf,
   run: async (seed, notes) => new SpreadSchedule(seed, notes, await preparedDisks(layoutOf(seed))).run(),
 }

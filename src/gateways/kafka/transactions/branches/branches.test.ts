@@ -117,6 +117,16 @@ describe('a Kafka transaction across groups', () => {
     await stage.expect(['one', 'three'], 3)
   })
 
+  it('keeps its producer id in the epoch after a branch that a promoted slave has spared', async (t) => {
+    const stage = await BranchStage.open(t)
+    await stage.fill('one', 1)
+    const { producerIds, producerTransactions } = stage.cluster.stateOf('c')
+    producerIds.retire(producerIds.stamp(), [...producerTransactions.all.values()])
+    assert.equal(await stage.producer.init(), NONE)
+    await stage.commit('two', 2)
+    await stage.expect(['two'], 2)
+  })
+
   it('ends the branches that its coordinator has lost', async (t) => {
     const stage = await BranchStage.open(t)
     await stage.fill('one', 1)

@@ -87,7 +87,11 @@ export class Branches {
       const isOverdue = this.#transactions.nowMs - known.changedMs > known.timeoutMs + STALE_MS
       if (status === 'aborted' && !isOverdue) checkTerm(known, term)
       const epoch = Math.max(known.epoch, producerId === known.producerId ? outcome.epoch : 0)
-      await this.#transactions.end({ ...known, epoch }, status === 'committed')
+      // a promoted slave spares a stamp for one epoch only, and the next branch must not take that for a loss
+      const { producerIds } = this.#parts.state
+      const isOutgrown = producerIds.isRetired({ ...known, epoch }) && !producerIds.isRetired(known)
+      const next = { ...known, epoch, stamp: isOutgrown ? producerIds.stamp() : stamp }
+      await this.#transactions.end(next, status === 'committed')
       noteStep(this.#parts, id, 'ended')
     })
   }
