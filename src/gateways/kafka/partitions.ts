@@ -28,10 +28,12 @@ export function isTopic(found: KafkaTopic | ErrorFields): found is KafkaTopic {
 /**
  * Returns the topic that Kafka clients know by a name, or why they cannot use it. Check the user's permission
  * first, because the result shows whether the topic exists.
+ * @param retryCode for a topic that may be in a missing page of the catalogue. Clients expect another one in each call
  */
 export function findTopic(
   parts: Pick<GatewayParts, 'broker' | 'cluster' | 'log' | 'watcher'>,
   name: string,
+  retryCode: number = ErrorCode.LEADER_NOT_AVAILABLE,
 ): KafkaTopic | ErrorFields {
   const { broker, cluster, log } = parts
   const stored = storedTopicOf(name)
@@ -61,6 +63,8 @@ export function findTopic(
       errorCode: ErrorCode.LEADER_NOT_AVAILABLE,
       errorMessage: `this broker does not know topic ${name}, and could not ask the leader. Try again`,
     }
+  if (!broker.catalogue.table.log.isWhole)
+    return { errorCode: retryCode, errorMessage: 'this broker is still copying the catalogue. Try again' }
   return { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, errorMessage: `topic ${name} does not exist` }
 }
 

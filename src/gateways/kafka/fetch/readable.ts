@@ -21,7 +21,7 @@ export function permittedTopic(
   anyOf: readonly Action[],
 ): KafkaTopic | number {
   if (!caller.mayUseTopic(name, anyOf)) return ErrorCode.TOPIC_AUTHORIZATION_FAILED
-  const found = findTopic(parts, name)
+  const found = findTopic(parts, name, ErrorCode.NOT_LEADER_OR_FOLLOWER)
   return isTopic(found) ? found : found.errorCode
 }
 

@@ -176,9 +176,11 @@ export class OffsetChanges<Item extends { readonly partition: number }> {
   readonly #byOwner = new Map<string, (OffsetChange & Outcome)[]>()
 
   constructor(parts: GatewayParts, caller: KafkaCaller, asked: readonly Named<Item>[], decide: Decide<Item>) {
+    const retryCode = ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
     const topics = asked.map(({ name, partitions }) => {
-      const found = caller.mayUseTopic(name, COMMITS) ? findTopic(parts, name) : undefined
+      const found = caller.mayUseTopic(name, COMMITS) ? findTopic(parts, name, retryCode) : undefined
       if (found && isTopic(found)) return { name, partitions: this.#add(found, partitions, decide) }
+      if (found?.errorCode === retryCode) throw new Refusal(retryCode, found.errorMessage)
       const errorCode = found ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : ErrorCode.TOPIC_AUTHORIZATION_FAILED
       return { name, partitions: partitions.map(({ partition }) => ({ partition, errorCode })) }
     })

@@ -24,7 +24,7 @@ export function admitted(parts: GatewayParts, sent: SentBatch): AdmittedBatch {
   const { bytes, index, owner, topicName } = sent
   if (!owner.call.mayUseTopic(topicName, PUB))
     throw new MqError('noPermission', `the user has no permission to send to topic ${topicName}`)
-  const found = findTopic(parts, topicName)
+  const found = findTopic(parts, topicName, ErrorCode.NOT_LEADER_OR_FOLLOWER)
   if (!isTopic(found)) throw new Refusal(found.errorCode, found.errorMessage)
   const queueId = requireQueue(found, index)
   const topic = found.local as Topic

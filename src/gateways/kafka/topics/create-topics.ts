@@ -200,7 +200,8 @@ async function create(
   const { broker, settings, state } = parts
   const { name } = wanted
   requireRight(caller, name, ['Create'])
-  const found = findTopic(parts, name)
+  // the change waits for the whole catalogue
+  const found = findTopic(parts, name, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
   if (isTopic(found)) throw alreadyExists(name)
   if (found.errorCode !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
     throw new Refusal(found.errorCode, found.errorMessage)

@@ -122,7 +122,7 @@ export function queuesOf(
   action: 'Pub' | 'Sub',
 ): (partition: number) => Owned<TopicQueue> | number {
   if (!caller.mayUseTopic(name, [action])) return () => ErrorCode.TOPIC_AUTHORIZATION_FAILED
-  const topic = findTopic(parts, name)
+  const topic = findTopic(parts, name, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
   if (!isTopic(topic)) return () => topic.errorCode
   return (partition) => {
     const place = topic.placeOf(partition)
