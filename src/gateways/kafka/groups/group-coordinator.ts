@@ -216,7 +216,8 @@ export class GroupCoordinator {
 
   #evictReadersOf(owner: string): void {
     const { broker, state } = this.#parts
-    const isThere = (topic: string): boolean => topicOf(broker, topic)?.groups.includes(owner) === true
+    const isThere = (topic: string): boolean =>
+      topicOf(broker, topic)?.groups.includes(owner) ?? !broker.catalogue.table.log.isWhole
     for (const name of state.kafkaGroups.table.all.keys())
       if (this.groupOf(name)?.members.all.some(({ declared }) => declared.topics.some(isThere)))
         this.#evict(name, `the log of ${owner} may have lost its end`)

@@ -1,8 +1,8 @@
 import { MqError } from '../../../base/errors.ts'
-import { isAfterLoss } from '../../../broker/offsets/log-epochs.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { errorFieldsOf, Refusal } from '../refusal.ts'
+import { unhandledLoss } from '../state/owner-losses.ts'
 import {
   BATCH_BYTES_MAX,
   BATCH_MS_MAX,
@@ -54,7 +54,7 @@ export class OwnerService {
     const { from, questions } = batch
     const next = this.#tickets.get(from) ?? { prefix: broker.host.random.bytes(8).toString('hex'), count: 0 }
     this.#tickets.set(from, next)
-    const lossEpoch = this.#unhandledLoss(batch)
+    const lossEpoch = unhandledLoss(broker, from, batch.lossEpoch)
     if (lossEpoch > 0 || batch.ticket !== next.prefix + next.count)
       return { ticket: next.prefix + next.count, lossEpoch, outcomes: null }
     const ticket = next.prefix + ++next.count
@@ -63,16 +63,6 @@ export class OwnerService {
     if (questions.some(({ name }) => !this.#served.get(name)?.question.isSoft))
       await state.peers.confirmLeadership(BATCH_MS_MAX)
     return { ticket, lossEpoch, outcomes }
-  }
-
-  /** Members may have read records that this log has lost, and their offsets would skip the new ones. */
-  #unhandledLoss({ from, lossEpoch }: Batch): number {
-    const { history, store } = this.#parts.broker
-    const loss = history.epochs.list.findLast(isAfterLoss)
-    if (!loss || loss.start < store.expiredEnd) return 0
-    const reader = `coordinator ${from}`
-    if (lossEpoch === loss.number) history.epochs.noteChecked(reader, loss)
-    return history.epochs.checkedOf(reader) < loss.number ? loss.number : 0
   }
 
   async #outcomeOf(sent: SentQuestion, from: string, room: { bytes: number }): Promise<Outcome> {

@@ -6,9 +6,12 @@ import type { BrokerFixture } from '../../../broker/test-kit/broker-fixture.ts'
 import { GROUPS } from '../../../protocol/catalogue/groups.ts'
 import { ApiVersions } from '../api-versions.ts'
 import { ErrorCode } from '../codec/error-code.ts'
+import { Fetch } from '../fetch/fetch-api.ts'
+import { fetchOf, partitionsOf } from '../test-kit/test-fetches.ts'
 import type { TestKafka } from '../test-kit/test-kafka.ts'
 import { TestKafkaCluster } from '../test-kit/test-kafka-cluster.ts'
 import { CreateTopics } from '../topics/create-topics.ts'
+import { Metadata } from '../topics/metadata.ts'
 import { assignedPartitions, encodeAssignment, encodeSubscription } from './consumer-protocol.ts'
 import { DeleteGroups, DescribeGroups, ListGroups } from './group-admin.ts'
 import { Heartbeat, JoinGroup, LeaveGroup, SyncGroup } from './member-calls.ts'
@@ -41,8 +44,15 @@ class Stage {
     await cluster.clock.advance(5000)
     for (const name of ['a', 'b'])
       for (let count = 0; count < 5; count++) await cluster.at(name).test.send({ topic: 'T' })
+    return Stage.at(cluster, 'c')
+  }
+
+  static at(cluster: TestKafkaCluster, coordinator: string): Stage {
     const ids = Array.from({ length: 50 }, (_, index) => `g${index}`)
-    return new Stage(cluster, ids.find((id) => cluster.stateOf('c').slots.isServed(id)) ?? assert.fail())
+    return new Stage(
+      cluster,
+      ids.find((id) => cluster.stateOf(coordinator).slots.isServed(id)) ?? assert.fail(),
+    )
   }
 
   get coordinator(): TestKafka {
@@ -120,15 +130,22 @@ class Stage {
     return rows
   }
 
-  async moveSlot(): Promise<void> {
+  async restoreOwner(): Promise<void> {
+    const { cluster, owner } = this
+    await cluster.stop('b')
+    owner.host.disk.openSync(RESTORED_FILE.pathIn(owner.broker.store.settings.rootDir), 'create').closeSync()
+    await cluster.start('b')
+  }
+
+  async moveSlot(targets = ['a', 'b']): Promise<void> {
     const { cluster, groupId } = this
     const entry = { state: 'active', isRaft: false, takesTopics: false, members: [] } as const
     await cluster.catalogue.run(
-      cluster.at('a').test.broker.catalogue.change((draft) => draft.set(GROUPS, 'c', entry)),
+      cluster.at('a').test.broker.catalogue.change((draft) => {
+        for (const name of NAMES) if (!targets.includes(name)) draft.set(GROUPS, name, entry)
+      }),
     )
-    await cluster
-      .at('a')
-      .until(() => ['a', 'b'].some((name) => cluster.stateOf(name).slots.isServed(groupId)))
+    await cluster.at('a').until(() => targets.some((name) => cluster.stateOf(name).slots.isServed(groupId)))
   }
 
   /** Holds up the next batch for `b`. @returns delivers it */
@@ -206,6 +223,14 @@ describe('offsets at other broker groups', () => {
       await cluster.restart('b')
       const asked = { groupId, topics: [{ name: 'T', partitions: [1] }] }
       assert.equal((await coordinator.ask(OffsetFetch, asked, 7)).errorCode, AGAIN)
+      const named = { name: 'T', partitions: [{ partition: 1, offset: 3 }] }
+      const committed = await coordinator.ask(OffsetCommit, { groupId, generation: -1, topics: [named] })
+      const described = await cluster.at(name).ask(Metadata, { topics: [{ name: 'T' }], mayCreate: false })
+      const [fetched] = partitionsOf(await cluster.at(name).ask(Fetch, fetchOf('T', [0]), 12))
+      assert.deepEqual(
+        [committed.topics[0]?.partitions[0]?.errorCode, described.topics[0]?.errorCode, fetched?.errorCode],
+        [AGAIN, ErrorCode.LEADER_NOT_AVAILABLE, ErrorCode.NOT_LEADER_OR_FOLLOWER],
+      )
       await cluster.start('a')
       assert.deepEqual(await stage.fetch(1), [2])
     })
@@ -245,12 +270,10 @@ describe('offsets at other broker groups', () => {
 
   it('are not committed by members that may have read lost records', async (t) => {
     const stage = await Stage.open(t)
-    const { cluster, owner } = stage
+    const { cluster } = stage
     await stage.join()
     await stage.commit(1, 1)
-    await cluster.stop('b')
-    owner.host.disk.openSync(RESTORED_FILE.pathIn(owner.broker.store.settings.rootDir), 'create').closeSync()
-    await cluster.start('b')
+    await stage.restoreOwner()
     assert.notDeepEqual(await stage.commit(1, 4), [0, 0])
     assert.deepEqual(
       [await stage.heartbeat(), await stage.join(), await stage.fetch()],
@@ -260,6 +283,37 @@ describe('offsets at other broker groups', () => {
     await stage.owner.send({ topic: 'T' })
     for (const name of ['b', 'c']) await cluster.restart(name)
     assert.deepEqual(await stage.commit(2, 2), [0, 0])
+  })
+
+  for (const [target, isCutOff] of [
+    ['a', false],
+    ['a', true],
+    ['b', false],
+  ] as const)
+    it(`are not committed by such members after a move to ${target}${isCutOff ? ' without the owner' : ''}`, async (t) => {
+      const stage = await Stage.open(t)
+      const { cluster } = stage
+      await stage.join()
+      await stage.commit(1, 1)
+      cluster.intercept = ({ from, to }) => from === 'c' && to === 'b' && 'lost'
+      await stage.restoreOwner()
+      const other = Stage.at(cluster, 'a')
+      assert.deepEqual([await other.fetch(1), await other.fetch(1)], [AGAIN, [-1]])
+      if (isCutOff) cluster.intercept = ({ to }) => to === 'b' && 'lost'
+      await stage.moveSlot([target])
+      cluster.intercept = () => undefined
+      assert.deepEqual(await stage.commit(1, 4), [UNKNOWN_MEMBER_ID, UNKNOWN_MEMBER_ID])
+    })
+
+  it('are not committed by such members if their coordinator lacks the page with their topic', async (t) => {
+    const stage = await Stage.open(t)
+    const { cluster, coordinator, groupId } = stage
+    await stage.join()
+    await cluster.stop('a')
+    cluster.cutCatalogue('c')
+    await stage.restoreOwner()
+    await cluster.clock.advance(3 * RENEWAL_MS)
+    assert.equal((await coordinator.ask(Heartbeat, { groupId, ...stage.claim })).errorCode, UNKNOWN_MEMBER_ID)
   })
 })
 

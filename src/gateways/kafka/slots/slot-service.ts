@@ -8,7 +8,7 @@ import { SlotTarget } from './slot-target.ts'
 /** Keeps the coordinator slots spread over the groups (docs/internals/kafka-slots.md). */
 export function moveSlots(parts: LeaderParts, scope: Scope): void {
   const store = new SlotStore(parts, scope)
-  parts.state.slots.addCargo(groupCargo(parts))
+  parts.state.slots.addCargo(groupCargo(parts, scope))
   new SlotSource(parts, scope, store).start()
   new SlotTarget(parts, scope, store).start()
 }
