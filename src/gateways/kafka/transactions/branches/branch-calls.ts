@@ -60,12 +60,14 @@ export interface Extension extends FromCoordinator, ProducerEpoch, Addition {
   readonly ageMs: number
 }
 
-const EXTENSION_RESULTS = ['stored', 'occupied', 'lost'] as const
+const EXTENSION_RESULTS = ['stored', 'occupied', 'overtaken', 'lost'] as const
 
 export interface Extended {
   /** `occupied`: the branch with this stamp must end before another begins. */
   readonly result: (typeof EXTENSION_RESULTS)[number]
   readonly stamp: number
+  /** For `overtaken`: the last number that a call has used. */
+  readonly sequence?: number
 }
 
 export interface Preparation extends FromCoordinator {
@@ -100,7 +102,11 @@ export const EXTEND = jsonCall<Extension, Extended>(
     queues: fields.objects('queues', readQueue),
     offsets: fields.objects('offsets', readOffset),
   }),
-  (fields) => ({ result: fields.word('result', EXTENSION_RESULTS), stamp: fields.integer('stamp') }),
+  (fields) => ({
+    result: fields.word('result', EXTENSION_RESULTS),
+    stamp: fields.integer('stamp'),
+    sequence: fields.integer('sequence', 0),
+  }),
 )
 
 export const PREPARE = jsonCall<Preparation, Vote>(31341, readPreparation, readVote)

@@ -273,6 +273,21 @@ describe('a Kafka transaction across groups', () => {
       await stage.expect(['two'], 2)
     })
 
+  for (const lostCount of [0, 2])
+    it(`keeps its last offsets when a failed call arrives late, after ${lostCount} lost responses`, async (t) => {
+      const stage = await BranchStage.open(t)
+      const commitOffset = (offset: number) => stage.producer.commitOffset(stage.group, 'in', offset)
+      await stage.fill('one', 1)
+      lose(stage, [EXTEND], 'response')
+      for (let count = 0; count < lostCount; count++) assert.notEqual(await commitOffset(2), NONE)
+      const deliver = hold(stage, EXTEND)
+      assert.notEqual(await commitOffset(2), NONE)
+      assert.equal(await commitOffset(3), NONE)
+      await deliver()
+      assert.equal(await stage.producer.end(true), NONE)
+      await stage.expect(['one'], 3)
+    })
+
   it('can be aborted after a beginning whose response was lost', async (t) => {
     const stage = await BranchStage.open(t)
     await stage.commit('one', 1)

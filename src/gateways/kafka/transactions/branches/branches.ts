@@ -49,9 +49,10 @@ export class Branches {
         !isIntact(this.#parts, known, { stamp: call.stamp, sequence: call.sequence - 1 })
       )
         return IS_LOST
-      if (call.sequence < (known.sequence ?? 0))
-        throw new MqError('busy', 'a later call has overtaken this one')
       checkTerm(known, call.term)
+      // a failed call and the next one have the same number, and can arrive in either order
+      const { sequence = 0 } = known
+      if (call.sequence <= sequence) return { result: 'overtaken', stamp: call.stamp, sequence }
       return this.#add(known, call)
     })
   }

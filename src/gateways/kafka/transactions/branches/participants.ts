@@ -226,7 +226,6 @@ export class Participants {
   ): Promise<Participant | undefined> {
     const { beganMs, epoch, id, producerId, timeoutMs } = state
     const known = state.participants.find((each) => each.owner === owner)
-    const sequence = (known?.sequence ?? 0) + 1
     const ageMs = Math.round(this.#transactions.nowMs - beganMs)
     const call = {
       id,
@@ -234,7 +233,7 @@ export class Participants {
       producerId,
       epoch,
       stamp: known?.stamp,
-      sequence,
+      sequence: (known?.sequence ?? 0) + 1,
       timeoutMs,
       ageMs,
       ...addition,
@@ -243,10 +242,14 @@ export class Participants {
     if (extended.result === 'occupied') {
       await this.#call(owner, END, await this.#durableOutcomeOf(id, state, { owner, stamp: extended.stamp }))
       extended = await this.#call(owner, EXTEND, call)
+    } else if (extended.result === 'overtaken') {
+      call.sequence = (extended.sequence ?? 0) + 1
+      extended = await this.#call(owner, EXTEND, call)
     }
-    if (extended.result === 'occupied')
-      throw new MqError('busy', `${owner} still has another transaction of ${id}`)
     if (extended.result === 'lost') return undefined
+    if (extended.result !== 'stored')
+      throw new MqError('busy', `${owner} is busy with earlier calls for ${id}`)
+    const { sequence } = call
     return { owner, stamp: extended.stamp, sequence, queues: [...(known?.queues ?? []), ...addition.queues] }
   }
 
