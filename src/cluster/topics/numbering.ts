@@ -1,4 +1,5 @@
 // Keeps `TopicEntry.partitions` in step with the shares.
+
 import { MqError } from '../../base/errors.ts'
 import { firstFew } from '../../base/written/first-few.ts'
 import type { Draft } from '../../broker/catalogue/section.ts'
@@ -9,38 +10,48 @@ import {
   queueCountOf,
   runsOf,
 } from '../../protocol/catalogue/partition-map.ts'
-import { pinOf } from '../../protocol/catalogue/pins.ts'
+import { fixedIn } from '../../protocol/catalogue/pins.ts'
 import { type PartitionRun, TOPICS, type TopicEntry } from '../../protocol/catalogue/topics.ts'
 
 /** Records a topic whose queues may have changed. */
 export function setTopic(draft: Draft, name: string, next: TopicEntry): void {
   const before = draft.get(TOPICS, name)
-  draft.set(TOPICS, name, numbered(before, next, pinOf(draft, name, before) !== undefined))
+  draft.set(TOPICS, name, numbered(before, next, fixedIn(draft, name, before)))
 }
 
 /**
- * Gives new queues the next numbers. In a pinned topic, a partition that has lost its queue keeps its number, and gets
- * the next new queue. Other topics close such gaps.
+ * Gives new queues the next numbers. A fixed partition that has lost its queue keeps its number, and gets the next new
+ * queue that is fixed too. Other gaps are closed.
  */
-export function numbered(before: TopicEntry | undefined, next: TopicEntry, isPinned: boolean): TopicEntry {
+export function numbered(
+  before: TopicEntry | undefined,
+  next: TopicEntry,
+  isFixed: (group: string) => boolean = () => false,
+): TopicEntry {
   if (staysAlone(before, next)) return next
   const map = new PartitionMap(before ? runsOf(before) : [])
   const added: Place[] = []
   for (const share of next.shares)
     for (let queueId = 0; queueId < queueCountOf(share); queueId++)
       if (map.partitionOf(share.group, queueId) < 0) added.push({ group: share.group, queueId })
-  const kept = isPinned
-    ? map.places.map((place) => (hasQueue(next, place) ? place : (added.shift() ?? place)))
-    : map.places.filter((place) => hasQueue(next, place))
-  return withPlaces(next, [...kept, ...added])
+  const hasClients = next.shares.some(({ group }) => isFixed(group))
+  const spare = added.filter(({ group }) => isFixed(group))
+  const kept = map.places.flatMap((place) => {
+    if (hasQueue(next, place)) return place
+    return hasClients && isFixed(place.group) ? (spare.shift() ?? place) : []
+  })
+  return withPlaces(next, [...kept, ...spare, ...added.filter(({ group }) => !isFixed(group))])
 }
 
 /** @throws MqError refused if a partition of a pinned topic would lose its queue */
 export function checkPartitionsStay(draft: Draft, name: string, next: TopicEntry, clients: string): void {
   const before = draft.get(TOPICS, name)
-  if (!before || next.shares.length === 0 || staysAlone(before, next) || !pinOf(draft, name, before)) return
+  if (!before || next.shares.length === 0 || staysAlone(before, next)) return
+  const isFixed = fixedIn(draft, name, before)
   const lost = placesOf(before).flatMap((place, partition) =>
-    hasQueue(before, place) && !hasQueue(next, place) ? `${partition} (${place.group})` : [],
+    hasQueue(before, place) && !hasQueue(next, place) && isFixed(place.group)
+      ? `${partition} (${place.group})`
+      : [],
   )
   if (lost.length > 0)
     throw new MqError(

@@ -5,7 +5,7 @@ import type { Draft } from '../../broker/catalogue/section.ts'
 import type { TopicState } from '../../broker/retention/topic-retention.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import { hasQueue, queueCountOf } from '../../protocol/catalogue/partition-map.ts'
-import { PINS, pinOf } from '../../protocol/catalogue/pins.ts'
+import { fixedIn, PINS, pinOf } from '../../protocol/catalogue/pins.ts'
 import {
   DELETED_SHARES,
   type Share,
@@ -147,7 +147,7 @@ export class TopicChanges {
   lay(draft: Draft, entry: TopicEntry | undefined, topic: NextTopic, layout: Layout): readonly Share[] {
     const name = topic.config.topicName
     const pin = pinOf(draft, name, entry)
-    const present = entry ? placesOf(numbered(entry, entry, pin !== undefined)) : []
+    const present = entry ? placesOf(numbered(entry, entry, fixedIn(draft, name, entry))) : []
     if (entry && !present.every((place) => hasQueue(entry, place)))
       throw new MqError(
         'invalidParameter',

@@ -3,7 +3,7 @@ import type { NextTopic } from '../../broker/admin/shared-definitions.ts'
 import type { Draft } from '../../broker/catalogue/section.ts'
 import { idFrom } from '../../broker/metadata/topic-ids.ts'
 import { hasQueue, queueCountOf } from '../../protocol/catalogue/partition-map.ts'
-import { PINS, pinOf } from '../../protocol/catalogue/pins.ts'
+import { fixedIn, PINS } from '../../protocol/catalogue/pins.ts'
 import {
   DELETED_SHARES,
   idOfShare,
@@ -101,11 +101,14 @@ export function replaceShare(
   if (!entry || !own) return
   const others = entry.shares.filter((share) => share !== own)
   const rest = { ...entry, shares: others.length > 0 ? others : [{ ...own, ...heir }] }
-  const places = placesOf(numbered(entry, rest, pinOf(draft, name, entry) !== undefined))
+  const isFixed = fixedIn(draft, name, entry)
+  const places = placesOf(numbered(entry, rest, isFixed))
   const lostCount = places.filter((place) => !hasQueue(rest, place)).length
-  const shares = rest.shares.map((share, index) =>
-    withMoreQueues(share, Math.ceil((lostCount - index) / rest.shares.length)),
-  )
+  const growing = rest.shares.filter((share) => isFixed(share.group))
+  const shares = rest.shares.map((share) => {
+    const index = growing.indexOf(share)
+    return index < 0 ? share : withMoreQueues(share, Math.ceil((lostCount - index) / growing.length))
+  })
   setTopic(draft, name, { ...entry, shares })
 }
 

@@ -6,7 +6,7 @@ import { idOf } from '../../broker/metadata/topic-ids.ts'
 import type { TopicState } from '../../broker/retention/topic-retention.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import { runsOf } from '../../protocol/catalogue/partition-map.ts'
-import { pinOf } from '../../protocol/catalogue/pins.ts'
+import { fixedIn, pinOf } from '../../protocol/catalogue/pins.ts'
 import {
   DELETED_SHARES,
   type Share,
@@ -75,7 +75,7 @@ export class TopicView {
     const [entry, groups] = [this.#entryOf(name), definitions.pinningGroups()]
     if (!entry) return undefined
     const isPinned = pinOf(catalogue, name, entry) !== undefined
-    return { runs: runsOf(numbered(entry, entry, isPinned)), groups, isPinned }
+    return { runs: runsOf(numbered(entry, entry, fixedIn(catalogue, name, entry))), groups, isPinned }
   }
 
   isNew(name: string, withinMs: number): boolean {

@@ -2,6 +2,7 @@ import type { Scope } from '../../base/scope.ts'
 import type { LeaderParts } from './kafka-parts.ts'
 import { moveSlots } from './slots/slot-service.ts'
 import { announceTopics } from './topics/announced-topics.ts'
+import { pinUsedTopics } from './topics/earlier-pins.ts'
 import { serveBranches } from './transactions/branches/branch-service.ts'
 
 /**
@@ -12,4 +13,5 @@ export const LEADER_SERVICES: readonly ((parts: LeaderParts, scope: Scope) => vo
   serveBranches,
   moveSlots,
   announceTopics,
+  pinUsedTopics,
 ]

@@ -5,6 +5,7 @@ import { TopicAdmin } from '../../broker/admin/topic-admin.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { Edit } from '../../broker/catalogue/section.ts'
 import { replaceShare, withShare } from '../../cluster/topics/topic-entries.ts'
+import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import { PINS } from '../../protocol/catalogue/pins.ts'
 import { TOPICS } from '../../protocol/catalogue/topics.ts'
 import type { ChangeScope } from '../../protocol/model/change-scope.ts'
@@ -174,6 +175,28 @@ describe('partitions over groups', () => {
       stage.catalogue.run(stage.broker('b').definitions.deleteTopic('T', 'broker')),
       /would lose partition 2/,
     )
+  })
+
+  it('are pinned by use that only the tables of a group show, as under release 0.8.0', async (t) => {
+    const stage = await Stage.of(t)
+    await stage.put('a', 2, 'cluster')
+    stage.stateOf('b').topicForms.table.set('T', true)
+    await stage.restart('b')
+    await stage.clock.advance(2000)
+    await assert.rejects(stage.put('a', 1), /would lose partition 1/)
+    assert.ok(stage.stateOf('a').topicForms.isMarked('T'))
+  })
+
+  it('can be removed without a trace from a group outside the Kafka cluster', async (t) => {
+    const stage = await Stage.of(t)
+    await stage.create(2)
+    const outside = await stage.catalogue.start('x')
+    t.after(() => stage.catalogue.stop('x'))
+    await stage.edit((draft) => draft.set(GROUPS, 'x', draft.get(GROUPS, 'b') ?? assert.fail()))
+    await stage.put('a', 1, 'spread')
+    await stage.put('b', 2, 'broker')
+    await stage.catalogue.run(outside.broker.definitions.deleteTopic('T', 'broker'))
+    assert.equal(await stage.places(), 'a0 b0 b1')
   })
 
   it('keep their numbers when other partitions lose their queues', async (t) => {

@@ -1,4 +1,6 @@
 import type { Kind } from './entry.ts'
+import { GROUPS } from './groups.ts'
+import { KAFKA_GROUPS } from './kafka-cluster.ts'
 import type { TopicEntry } from './topics.ts'
 
 /** Says that clients depend on the numbers of a topic's partitions. */
@@ -15,11 +17,25 @@ export const PINS: Kind<Pin> = {
   read: (fields) => ({ id: fields.text('id'), hasWholeBatches: fields.flag('hasWholeBatches') }),
 }
 
-export function pinOf(
-  catalogue: { get<Value>(kind: Kind<Value>, key: string): Value | undefined },
-  name: string,
-  entry: TopicEntry | undefined,
-): Pin | undefined {
+interface Entries {
+  get<Value>(kind: Kind<Value>, key: string): Value | undefined
+}
+
+export function pinOf(catalogue: Entries, name: string, entry: TopicEntry | undefined): Pin | undefined {
   const pin = entry && catalogue.get(PINS, name)
   return pin?.id === entry?.id ? pin : undefined
+}
+
+/**
+ * Whether clients depend on the numbers of a topic's partitions at a group, which may be removed. They are refused a topic
+ * while it has queues outside their cluster, so they have never seen the numbers of those.
+ */
+export function fixedIn(
+  catalogue: Entries,
+  name: string,
+  entry: TopicEntry | undefined,
+): (group: string) => boolean {
+  const isPinned = pinOf(catalogue, name, entry) !== undefined
+  return (group) =>
+    isPinned && (catalogue.get(KAFKA_GROUPS, group) !== undefined || !catalogue.get(GROUPS, group))
 }

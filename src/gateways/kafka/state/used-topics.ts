@@ -44,14 +44,19 @@ export class UsedTopics {
 
   /** Called when a Kafka client creates a topic, produces to it, or fetches from it. */
   note(topic: string): void {
-    const { catalogue, definitions, role } = this.#broker
+    const { catalogue, role } = this.#broker
     if (!catalogue.isJoined) this.#unsaved.add(topic)
     if (!catalogue.isJoined || role.isSlave || this.#pinned.has(topic)) return
     if (!this.table.get(topic)) this.table.set(topic, true)
-    // an adoption records the topic after the group has joined
-    if (!definitions.shared?.view.sharesOf(topic)) return
-    definitions.shared.pins.pin(topic, this.#forms.isMarked(topic))
-    this.#pinned.add(topic)
+    if (this.pin(topic)) this.#pinned.add(topic)
+  }
+
+  /** @returns false if the catalogue lacks the topic. An adoption records it after the group has joined */
+  pin(topic: string): boolean {
+    const { shared } = this.#broker.definitions
+    if (!shared?.view.sharesOf(topic)) return false
+    shared.pins.pin(topic, this.#forms.isMarked(topic))
+    return true
   }
 
   /** Includes earlier use that has left a trace: whole batches, committed offsets, or idempotent producers. */

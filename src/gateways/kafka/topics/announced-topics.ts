@@ -67,6 +67,6 @@ function record({ broker }: LeaderParts, draft: Draft, name: string): void {
   const shares = [...byGroup.values()].filter((share) => draft.get(GROUPS, share.group))
   const configs = topic ? recordOf(broker.policies.of(name).configs) : before?.configs
   const id = shares[0]?.id
-  if (id !== undefined) draft.set(ANNOUNCED_TOPICS, name, numbered(before, { id, shares, configs }, false))
+  if (id !== undefined) draft.set(ANNOUNCED_TOPICS, name, numbered(before, { id, shares, configs }))
   else if (before) draft.delete(ANNOUNCED_TOPICS, name)
 }
