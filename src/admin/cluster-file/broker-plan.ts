@@ -25,6 +25,7 @@ import { type ApplyRules, type Change, changesOf } from './file-changes.ts'
 import { entryOf, type Named } from './file-entries.ts'
 import { type FileGroup, groupOfEntry, NEW_GROUP } from './group-entry.ts'
 import { type Held, heldAt } from './held-state.ts'
+import { isKafkaMember, withPresentQueues } from './partition-counts.ts'
 import { topicOfEntry } from './topic-entry.ts'
 
 const RIGHT_KINDS = [
@@ -43,6 +44,8 @@ interface PlanParts {
   readonly hashed: ReadonlySet<string>
   /** Whether it gets users and permissions from the catalogue, through another broker. Default: false. */
   readonly isRepresented?: boolean | undefined
+  /** Whether the user has chosen this broker alone. */
+  readonly isChosen: boolean
   /** Only for a slave or a NameServer: selects the changes of users and permissions. It gets no others. */
   readonly accepts?: (change: Change, username: string) => boolean
 }
@@ -58,6 +61,8 @@ export class BrokerPlan {
    * create it again, with the password of the settings.
    */
   readonly keptInitialUser: string | undefined
+  /** Whether it is in a Kafka cluster that can span groups. Known only if there are `kafkaTopics`. */
+  isKafkaMember = false
   readonly #made = new Set<string>()
   readonly #parts: PlanParts
   readonly #held: Held
@@ -68,14 +73,15 @@ export class BrokerPlan {
     parts: PlanParts,
     held: Held,
     acl: FileAcl | undefined,
-    initialUser: string | undefined,
+    {
+      foreign,
+      initialUser,
+      wanted,
+    }: { foreign: readonly string[]; initialUser: string | undefined; wanted: ClusterFile },
   ) {
     this.#parts = parts
     this.#held = held
     this.#acl = acl
-    const foreign = [...parts.hashed].filter((name) => !entryOf(acl?.users, name))
-    const assumed = foreign.map((name) => [name, { type: 'Normal', status: 'enable' }] as const)
-    const known = acl && { ...acl, users: { ...acl.users, ...Object.fromEntries(assumed) } }
     const applies = (change: Change): boolean => {
       const { what, name } = change
       if (what === 'topic' || what === 'group') return !this.isUsersOnly
@@ -83,7 +89,7 @@ export class BrokerPlan {
       const username = what === 'user' ? name : usernameOf(partsOf(name)[0])
       return !foreign.includes(username) && (parts.accepts?.(change, username) ?? true)
     }
-    this.#wanted = parts.file.of(held, known, parts.rules.prune)
+    this.#wanted = wanted
     this.broker = parts.broker
     const all = changesOf({ held, acl, wanted: this.#wanted }, parts.rules).filter(applies)
     const harmless = all.filter((change) => !this.#locksOut(change))
@@ -133,7 +139,7 @@ export class BrokerPlan {
    * Compares a broker with the file. Changes nothing.
    * @throws MqError invalidParameter with the place of a mistake; ClientError
    */
-  static async of(parts: PlanParts, held?: Held): Promise<BrokerPlan> {
+  static async of(parts: PlanParts, given?: Held): Promise<BrokerPlan> {
     const { cluster, broker, file } = parts
     const acl = file.hasAcl ? await heldAcl(cluster, broker.address) : undefined
     if (file.hasAcl && !acl)
@@ -142,7 +148,18 @@ export class BrokerPlan {
         `${broker.brokerName} has no users and permissions: set authenticationEnabled and authorizationEnabled on it`,
       )
     const initialUser = acl && parts.rules.prune ? await initialUserAt(cluster, broker.address) : undefined
-    return new BrokerPlan(parts, held ?? (await heldAt(cluster, broker.address)), acl, initialUser)
+    const held = given ?? (await heldAt(cluster, broker.address))
+    const foreign = [...parts.hashed].filter((name) => !entryOf(acl?.users, name))
+    const assumed = foreign.map((name) => [name, { type: 'Normal', status: 'enable' }] as const)
+    const known = acl && { ...acl, users: { ...acl.users, ...Object.fromEntries(assumed) } }
+    const read = file.of(held, known, parts.rules.prune)
+    const topics =
+      parts.isChosen || parts.accepts
+        ? read.topics
+        : await withPresentQueues(cluster, broker.address, held, read.topics)
+    const plan = new BrokerPlan(parts, held, acl, { foreign, initialUser, wanted: { ...read, topics } })
+    plan.isKafkaMember = plan.kafkaTopics.length > 0 && (await isKafkaMember(cluster, broker.address))
+    return plan
   }
 
   /** Like `of`, for only the users and permissions of a slave or a NameServer. */

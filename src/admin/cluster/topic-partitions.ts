@@ -25,6 +25,16 @@ export async function partitionsAt(
   return found?.map.groups.every((group) => found.groups.includes(group)) ? found : undefined
 }
 
+/** Undefined unless Kafka's clients depend on the numbers. */
+export async function pinnedAt(
+  cluster: Cluster,
+  address: string,
+  topic: string,
+): Promise<PartitionMap | undefined> {
+  const found = await partitionsAt(cluster, address, topic)
+  return found?.isPinned ? found.map : undefined
+}
+
 /** Like `partitionsAt`, also for a topic with queues on other groups. */
 export async function describedAt(
   cluster: Cluster,
@@ -54,7 +64,8 @@ export async function spreadPartitionsOf(
   return undefined
 }
 
-function isPlain({ groups, places }: PartitionMap): boolean {
+/** Whether partition n is queue n of one group. */
+export function isPlain({ groups, places }: PartitionMap): boolean {
   return groups.length <= 1 && places.every(({ queueId }, partition) => queueId === partition)
 }
 

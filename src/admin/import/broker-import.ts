@@ -1,3 +1,4 @@
+import type { Place } from '../../protocol/catalogue/partition-map.ts'
 import { groupOfTopic } from '../../protocol/model/names.ts'
 import { isWritable } from '../../protocol/model/permission.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
@@ -92,8 +93,13 @@ export class BrokerImport {
    * Finds out what to copy. Changes nothing.
    * @param sources those whose queues this broker gets
    * @param topics the chosen topics of all sources
+   * @param partitions see `PartitionImport.read`
    */
-  async plan(sources: readonly SourceBroker[], topics: ReadonlySet<string>): Promise<void> {
+  async plan(
+    sources: readonly SourceBroker[],
+    topics: ReadonlySet<string>,
+    partitions: ReadonlyMap<string, readonly Place[]>,
+  ): Promise<void> {
     const { cluster, broker } = this.target
     const before = this.#held.configs
     if (this.#hasPlanned) this.#held = await heldAt(cluster, broker.address)
@@ -113,8 +119,33 @@ export class BrokerImport {
           const config = source.held.configs.get(copy.topic)
           return config ? [{ source, config }] : []
         }),
+        partitions.get(copy.topic),
       )
     await mapTogether(this.topics, (copy) => this.#forTopic(copy.topic, () => copy.measure(this.#job)))
+  }
+
+  /** The queue here for one of the source. */
+  queueIdOf(topic: string, { group, queueId }: Place): number | undefined {
+    return this.#queueOf({ brokerName: group }, { topic, queueId })?.queueId
+  }
+
+  /**
+   * Creates only the first queues of topics.
+   * @param counts by topic
+   * @returns the names of the new topics
+   */
+  async createQueues(counts: ReadonlyMap<string, number>): Promise<readonly string[]> {
+    const { broker, cluster } = this.target
+    const configs = [...counts].flatMap(([topic, count]) => {
+      const config = this.#topics.get(topic)?.config
+      if (!config || count <= (this.#held.configs.get(topic)?.readQueueNums ?? 0)) return []
+      return { ...config, readQueueNums: count, writeQueueNums: Math.min(count, config.writeQueueNums) }
+    })
+    if (configs.length === 0) return []
+    const { created, refused } = await importTopics(this.#job, { broker, held: this.#held }, configs)
+    for (const name of refused) this.#names.refusedTopics.add(name)
+    this.#held = await heldAt(cluster, broker.address)
+    return created
   }
 
   /**
@@ -182,7 +213,10 @@ export class BrokerImport {
     )
   }
 
-  #queueOf({ brokerName }: SourceBroker, { topic, queueId }: TopicQueue): QueueCopy | undefined {
+  #queueOf(
+    { brokerName }: Pick<SourceBroker, 'brokerName'>,
+    { topic, queueId }: TopicQueue,
+  ): QueueCopy | undefined {
     return this.#names.refusedTopics.has(topic)
       ? undefined
       : this.#topics.get(topic)?.queueOf(brokerName, queueId)

@@ -9,6 +9,7 @@ import type { DelayImport } from './delay-import.ts'
 import { attempt, type ImportJob } from './import-job.ts'
 import { surveyBroker, surveyGroups } from './left-behind.ts'
 import { importQueueLists } from './order-import.ts'
+import { PartitionImport } from './partition-import.ts'
 import { Selection } from './selection.ts'
 import { readSource, type SourceBroker } from './source-broker.ts'
 import { surveyPops } from './source-pops.ts'
@@ -31,6 +32,7 @@ export class ImportSession {
   readonly pairs: BrokerPairs
   readonly #job: ImportJob
   readonly #brokers: BrokerImport[] = []
+  readonly #partitions: PartitionImport
   #sources: readonly SourceBroker[] = []
   #selection: Selection
   #hasQueueLists = false
@@ -38,6 +40,7 @@ export class ImportSession {
   private constructor(job: ImportJob, pairs: BrokerPairs) {
     this.#job = job
     this.pairs = pairs
+    this.#partitions = new PartitionImport(job, this.#brokers)
     this.#selection = new Selection(job.options, [])
   }
 
@@ -62,7 +65,8 @@ export class ImportSession {
     const { context, options, report } = this.#job
     await this.#readSources()
     const topics = topicsToImport(this.#job, this.#sources, this.#selection)
-    await this.#eachBroker((broker) => broker.plan(this.#sourcesOf(broker), topics))
+    const partitions = await this.#partitions.read(this.#sources, topics)
+    await this.#eachBroker((broker) => broker.plan(this.#sourcesOf(broker), topics, partitions))
     if (!context.signal.aborted) await this.#createTables()
     const behind = this.#brokers.reduce((sum, broker) => sum + broker.behind, 0)
     const before = options.dryRun ? 0 : report.counts.messages
@@ -151,8 +155,9 @@ export class ImportSession {
       const unreadable = [...new Set(entries.flatMap((entry) => entry.unreadable))]
       groups.set(name, { ...(entries[0] as FileGroup), modes, unreadable })
     }
+    const numbered = await this.#partitions.create()
     const created = await this.#eachBroker((broker) => broker.createTables(groups))
-    const newTopics = new Set(created.flatMap(({ topics }) => topics)).size
+    const newTopics = new Set([...numbered, ...created.flatMap(({ topics }) => topics)]).size
     report.counts.topics += newTopics
     report.counts.groups += new Set(created.flatMap((names) => names.groups)).size
     const placed = this.#brokers.flatMap(({ target, topics }) =>

@@ -1,3 +1,5 @@
+import type { Place } from '../../protocol/catalogue/partition-map.ts'
+
 /** The queues that a topic has on one broker of the source. */
 export interface QueueCounts {
   readonly brokerName: string
@@ -15,11 +17,13 @@ export function queueKey(brokerName: string, queueId: number): string {
  * in which producers see them. So a key stays in the queue that has its earlier messages.
  * @param sources sorted by name
  * @param taken queues that have their place from earlier runs
+ * @param partitions the queues in the order of Kafka's producers, which then counts instead
  * @returns ids at the target, by `queueKey`
  */
 export function placeQueues(
   sources: readonly QueueCounts[],
   taken: ReadonlyMap<string, number>,
+  partitions: readonly Place[] = [],
 ): Map<string, number> {
   const keysOf = (brokerName: string, from: number, end: number): string[] =>
     Array.from({ length: Math.max(end - from, 0) }, (_, index) => queueKey(brokerName, from + index))
@@ -29,6 +33,8 @@ export function placeQueues(
       keysOf(brokerName, writeQueueNums, readQueueNums),
     ),
   ]
+  const ranks = new Map(partitions.map(({ group, queueId }, rank) => [queueKey(group, queueId), rank]))
+  keys.sort((one, other) => (ranks.get(one) ?? ranks.size) - (ranks.get(other) ?? ranks.size))
   const places = new Map(taken)
   const used = new Set(taken.values())
   const place = (key: string, queueId: number): void => {

@@ -1,6 +1,7 @@
 import { highestOf } from '../../base/lists.ts'
 import { ClientError } from '../../client/client-error.ts'
 import type { QueueProgress } from '../../protocol/body/import-bodies.ts'
+import type { Place } from '../../protocol/catalogue/partition-map.ts'
 import { groupOfTopic } from '../../protocol/model/names.ts'
 import { isReadable } from '../../protocol/model/permission.ts'
 import type { TopicConfig } from '../../protocol/model/topic-config.ts'
@@ -68,10 +69,10 @@ export class TopicCopy {
   }
 
   /** Gives new queues of the source their places. */
-  update(parts: readonly TopicPart[]): void {
+  update(parts: readonly TopicPart[], partitions: readonly Place[] | undefined): void {
     this.parts = parts
     const counts = parts.map(({ source: { brokerName }, config }) => ({ ...config, brokerName }))
-    this.#places = placeQueues(counts, this.#places)
+    this.#places = placeQueues(counts, this.#places, partitions)
     for (const [key, queueId] of this.#places) {
       const from = { topic: this.topic, queueId: Number.parseInt(key, 10) }
       if (!this.#queues.has(key)) this.#queues.set(key, new QueueCopy(from, queueId, this.#progress[queueId]))

@@ -10,6 +10,7 @@ import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { Failover, type QueuePlace } from '../cluster/failover.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 import { statusAt } from '../cluster/refused-brokers.ts'
+import { spreadPartitionsOf } from '../cluster/topic-partitions.ts'
 import { storedOf } from '../dialects/message-content.ts'
 import type { Partitioning, QueueRange } from '../dialects/partitioning.ts'
 import { clientCount, consumeStatsOf } from '../groups/group-progress.ts'
@@ -153,7 +154,10 @@ export async function rescue(context: VerbContext, order: RescueOrder): Promise<
       backlog.queue.brokerName,
       await failover.run(backlog, () => prepareTarget(context, order, backlog)),
     )
-  const isOneBroker = new Set(backlogs.map(({ queue }) => queue.brokerName)).size === 1
+  // Kafka's producers keep each key on one broker
+  const isOneBroker =
+    new Set(backlogs.map(({ queue }) => queue.brokerName)).size === 1 ||
+    (await spreadPartitionsOf(cluster, order.topic))?.isPinned === true
   const movers = backlogs.map((backlog) => {
     const range = { count: queueCounts.get(backlog.queue.brokerName) || order.queueCount, isOneBroker }
     return new BacklogMover(context, { ...order, range }, backlog, failover)

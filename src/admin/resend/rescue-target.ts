@@ -63,7 +63,7 @@ async function groupsAt(
   return new Set(lists.flat())
 }
 
-/** The names of those that decide how long records are kept. A topic of Kafka clients is on one broker. */
+/** The names of those that decide how long records are kept. They are equal at all groups of a Kafka cluster. */
 async function kafkaSettingsOf(
   cluster: Cluster,
   [broker]: readonly BrokerAddress[],

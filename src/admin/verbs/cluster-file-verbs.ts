@@ -5,6 +5,7 @@ import { ScopedCluster } from '../cluster/scoped-cluster.ts'
 import type { BrokerPlan } from '../cluster-file/broker-plan.ts'
 import { differenceOf, exportedParts } from '../cluster-file/exported-parts.ts'
 import { type Change, jsonRowOf, shownRowsOf } from '../cluster-file/file-changes.ts'
+import { unevenNote } from '../cluster-file/partition-counts.ts'
 import { flag, required, text } from '../option.ts'
 import { counted } from '../output/rows.ts'
 import { entryChanges, warnOfNotes } from '../topics/topic-settings.ts'
@@ -49,6 +50,8 @@ const exporting = verb('', 'export', {
       const risk = `Export each broker with --broker, and apply this file with --broker ${brokerName}: on the others, --prune deletes what it lacks.`
       warn([`Only ${brokerName} is exported, and the brokers differ.`, ...lines, risk].join('\n  '))
     }
+    const uneven = await unevenNote(cluster, masters, Object.keys(parts.topics ?? {}))
+    if (uneven) warn(uneven)
     if (input.file === undefined)
       return done(
         yamlLines(parts),
@@ -139,12 +142,17 @@ async function previewTable(
 
 type ShownPlan = Pick<BrokerPlan, 'broker' | 'changes'> &
   Partial<
-    Pick<BrokerPlan, 'keptPasswords' | 'keepsCaller' | 'keptInitialUser' | 'kafkaTopics' | 'isUsersOnly'>
+    Pick<
+      BrokerPlan,
+      'keptPasswords' | 'keepsCaller' | 'keptInitialUser' | 'kafkaTopics' | 'isKafkaMember' | 'isUsersOnly'
+    >
   >
 
 /** See docs/kafka/clusters.md#several-broker-names. */
 function spreadNote(plans: readonly ShownPlan[]): string {
-  const topics = new Set(plans.flatMap(({ kafkaTopics }) => kafkaTopics ?? []))
+  const topics = new Set(
+    plans.flatMap(({ isKafkaMember, kafkaTopics = [] }) => (isKafkaMember ? [] : kafkaTopics)),
+  )
   if (plans.filter(({ isUsersOnly }) => !isUsersOnly).length < 2 || topics.size === 0) return ''
   return `Kafka clients cannot use topics that are on several brokers: ${firstFew([...topics]).join(', ')}. Apply these with --broker, and delete them on the others.`
 }

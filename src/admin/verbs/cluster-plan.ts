@@ -42,12 +42,22 @@ export class ClusterPlan {
     const servers = file.hasAcl ? await UserServers.of(context, input) : undefined
     const whole = new ClusterPlan(context, servers)
     const { plans } = whole
+    const isChosen = input.broker !== undefined
     const hashed = await hashedUsersAt(cluster, servers?.masters ?? [])
     for (const broker of servers?.chosenMasters ?? (await cluster.masters(input)))
       try {
         const isRepresented = servers?.isRepresented(broker)
         plans.push(
-          await BrokerPlan.of({ cluster, broker, file, rules: input, caller, hashed, isRepresented }),
+          await BrokerPlan.of({
+            cluster,
+            broker,
+            file,
+            rules: input,
+            caller,
+            hashed,
+            isRepresented,
+            isChosen,
+          }),
         )
       } catch (error) {
         if (!isSilence(error)) throw error
