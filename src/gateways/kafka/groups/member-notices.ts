@@ -35,11 +35,14 @@ export const NOTE_MEMBERS = defineQuestion({
   isSoft: true,
 })
 
-/** Renews the notices of a lease. The answer has their number, and the groups that have RocketMQ members there. */
+/**
+ * Renews the notices of a lease. The answer has their number, the groups that have RocketMQ members there, and how many
+ * renewals the coordinator may leave out.
+ */
 export const RENEW_MEMBERS = defineQuestion({
   name: 'renew members',
   ask: string,
-  answer: struct({ count: int32, contested: array(string) }),
+  answer: struct({ count: int32, contested: array(string), skips: int32 }),
   isSoft: true,
 })
 
@@ -48,6 +51,7 @@ interface Receiver {
   /** Groups whose members it has got under this lease, and those that it still must get. */
   readonly sent: Set<string>
   readonly due: Set<string>
+  skips: number
   isRenewalDue: boolean
   isBusy: boolean
 }
@@ -99,6 +103,7 @@ export class MemberNotices {
         lease: '',
         sent: new Set(),
         due: new Set(),
+        skips: 0,
         isRenewalDue: false,
         isBusy: false,
       }
@@ -109,7 +114,7 @@ export class MemberNotices {
     this.#isRenewing = true
     this.#scope.every(RENEWAL_MS, () => {
       for (const [owner, receiver] of this.#receivers) {
-        receiver.isRenewalDue = receiver.sent.size + receiver.due.size > 0
+        receiver.isRenewalDue = receiver.due.size > 0 || (receiver.sent.size > 0 && --receiver.skips < 0)
         if (receiver.isRenewalDue) this.#wake(owner, receiver)
       }
     })
@@ -144,6 +149,7 @@ export class MemberNotices {
   async #sendRound(owner: string, receiver: Receiver): Promise<void> {
     const names: string[] = []
     for (const name of receiver.due) if (names.push(name) === ROUND_GROUPS_MAX) break
+    receiver.skips = 0
     const outcomes = await Promise.allSettled(names.map((name) => this.#send(owner, receiver, name)))
     for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason
   }
@@ -167,7 +173,8 @@ export class MemberNotices {
 
   async #renew(owner: string, receiver: Receiver): Promise<void> {
     receiver.isRenewalDue = false
-    const { contested, count } = await this.#owners.ask(owner, RENEW_MEMBERS, NO_GROUP, receiver.lease)
+    const { contested, count, skips } = await this.#owners.ask(owner, RENEW_MEMBERS, NO_GROUP, receiver.lease)
+    receiver.skips = skips
     for (const name of contested) this.#groups.evict(name, `the group has RocketMQ members at ${owner}`)
     if (count !== receiver.sent.size) this.#beginLease(receiver)
   }

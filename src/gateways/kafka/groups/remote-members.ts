@@ -10,8 +10,11 @@ import type { OwnerLinks } from './owner-links.ts'
 /** A notice outlasts its last renewal by the longest session of its members, but at least by this. */
 const KEPT_MS_MIN = 10_000
 
+const SKIPS_MAX = 29
+
 interface RemoteGroup {
   readonly notice: Notice
+  /** Includes the renewals that the coordinator may leave out. */
   renewedMs: number
   /** The revision of the catalogue when the notice was applied. */
   revision: number
@@ -79,7 +82,7 @@ export class RemoteMembers {
   }
 
   #apply(name: string, { listed, members, notice }: RemoteGroup): void {
-    const { clients, topics } = this.#parts.broker
+    const { clients } = this.#parts.broker
     if (members.size === 0 && clients.consumerGroup(name)) return
     if (members.size === 0) warnOfLeftMessages(this.#parts, name)
     const next = new Map(notice.members.map((member) => [member.id, member]))
@@ -90,10 +93,14 @@ export class RemoteMembers {
       members.set(id, member)
       listed.put(member)
     }
-    if (notice.members.some(({ declared }) => declared.topics.some((topic) => topics.get(topic))))
-      this.#adopt(name)
+    if (this.#hasTopicOf(notice)) this.#adopt(name)
     listed.assigned((id) => next.get(id)?.assigned ?? [])
     this.#storeClaim(name, notice.sessionMs)
+  }
+
+  #hasTopicOf({ members }: Notice): boolean {
+    const { topics } = this.#parts.broker
+    return members.some(({ declared }) => declared.topics.some((topic) => topics.get(topic)))
   }
 
   #adopt(group: string): void {
@@ -113,14 +120,18 @@ export class RemoteMembers {
     if (stored?.members === '' && stored.sessionMs !== sessionMs) table.set(name, { ...stored, sessionMs })
   }
 
-  #renew(lease: string): { count: number; contested: string[] } {
+  #renew(lease: string): { count: number; contested: string[]; skips: number } {
     const { catalogue, host } = this.#parts.broker
-    const answer = { count: 0, contested: [] as string[] }
-    for (const [name, group] of this.#groups) {
-      const { listed, members, notice, revision } = group
-      if (notice.lease !== lease) continue
-      answer.count++
-      group.renewedMs = host.clock.monoMs()
+    const leased = [...this.#groups].filter(([, { notice }]) => notice.lease === lease)
+    const isOwner = leased.some(
+      ([, { listed, notice }]) => listed.lacksPartitions || this.#hasTopicOf(notice),
+    )
+    // all others only keep the claim, so together they get about one renewal per round
+    const skips = isOwner ? 0 : Math.min(Math.max(this.#parts.state.peers.groups.length - 2, 0), SKIPS_MAX)
+    const answer = { count: leased.length, contested: [] as string[], skips }
+    for (const [name, group] of leased) {
+      const { listed, members, revision } = group
+      group.renewedMs = host.clock.monoMs() + skips * RENEWAL_MS
       group.revision = catalogue.applied
       // a notice can be ahead of the topics here
       if (members.size === 0 || (listed.lacksPartitions && revision !== catalogue.applied))
