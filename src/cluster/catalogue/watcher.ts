@@ -1,4 +1,5 @@
 import { MqError } from '../../base/errors.ts'
+import { RELEASE } from '../../base/release.ts'
 import { Scope } from '../../base/scope.ts'
 import { waitUntil } from '../../base/wait-until.ts'
 import type { Edit } from '../../broker/catalogue/section.ts'
@@ -107,6 +108,7 @@ export class Watcher {
     return {
       from: this.#startsOver ? NOWHERE : this.log.position,
       kinds: [CLUSTER.name, GROUPS.name, ...kinds],
+      level: RELEASE.level,
       waitMs: POLL_MS,
       report: name
         ? { name, isGroup: false, address, applied, isCleared: this.isCaughtUp, problem: '' }

@@ -23,6 +23,8 @@ export type Report = {
 export type ReadCall = {
   readonly from: Position
   readonly kinds?: readonly string[] | undefined
+  /** The feature level of a watcher's program. Release 0.8.0 sends none. */
+  readonly level?: number | undefined
   readonly waitMs: number
   readonly report?: Report | undefined
 }
@@ -51,6 +53,7 @@ export const READ = jsonCall(
   (fields): ReadCall => ({
     from: readPosition(fields.object('from')),
     kinds: fields.has('kinds') ? fields.texts('kinds') : undefined,
+    level: fields.optionalInteger('level'),
     waitMs: fields.integer('waitMs'),
     report: fields.has('report') ? readReport(fields.object('report')) : undefined,
   }),
