@@ -5,6 +5,7 @@ import type { Edit } from '../../broker/catalogue/section.ts'
 import { jsonCall } from '../../protocol/catalogue/calls.ts'
 import { CLUSTER } from '../../protocol/catalogue/cluster.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
+import { VIEW } from './cluster/group-views.ts'
 import { Refusal } from './refusal.ts'
 import { TestKafkaCluster } from './test-kit/test-kafka-cluster.ts'
 import { DescribeCluster } from './topics/cluster-calls.ts'
@@ -49,6 +50,17 @@ describe('the groups of a Kafka cluster', () => {
     assert.equal(cluster.at('a').cluster.viewOf('b').leaderId, 1)
     await cluster.clock.advance(3000)
     assert.equal(cluster.at('a').cluster.viewOf('b').leaderId, -1)
+  })
+
+  it('log once that two brokers have one node id', async (t) => {
+    const cluster = await TestKafkaCluster.open(t)
+    const warn = t.mock.method(cluster.at('a').test.broker.host.log, 'warn')
+    cluster.stateOf('b').peers.serve(VIEW, () => cluster.at('a').cluster.viewOf('a'))
+    for (const _ of ['first', 'second']) await described(cluster, 'a')
+    assert.equal(
+      warn.mock.calls.filter((call) => /same Kafka node id/.test(String(call.arguments[1]))).length,
+      1,
+    )
   })
 
   it('stay alone until the upgrade, which names the first', async (t) => {

@@ -1,4 +1,6 @@
 import { messageOf } from '../../../base/errors.ts'
+import { groupedBy } from '../../../base/lists.ts'
+import { endpointText } from '../../../base/written/address.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { jsonCall } from '../../../protocol/catalogue/calls.ts'
 import { readInteger } from '../../../protocol/json/json-fields.ts'
@@ -46,6 +48,8 @@ export class GroupViews {
   readonly #broker: Pick<Broker, 'host' | 'scope'>
   readonly #peers: Pick<Peers, 'call' | 'groups' | 'own'>
   readonly #watched = new Map<string, Watched>()
+  /** Node ids about which it has warned. */
+  readonly #doubled = new Set<string>()
   #all: { readonly groups: readonly string[]; readonly own: GroupView; readonly view: GroupView } | undefined
 
   constructor(broker: Pick<Broker, 'host' | 'scope'>, peers: Pick<Peers, 'call' | 'groups' | 'own'>) {
@@ -68,6 +72,7 @@ export class GroupViews {
       nodes: views.flatMap(({ nodes }) => nodes),
       downIds: views.flatMap(({ downIds }) => downIds),
     }
+    this.#checkIds(view)
     this.#all = { groups, own, view }
     return view
   }
@@ -83,6 +88,17 @@ export class GroupViews {
     const present = new Set(this.#peers.groups)
     for (const group of this.#watched.keys()) if (!present.has(group)) this.#watched.delete(group)
     if (hasClients) this.#askOlder(IDLE_FACTOR)
+  }
+
+  #checkIds({ nodes }: GroupView): void {
+    for (const [id, same] of groupedBy(nodes, ({ id }) => String(id))) {
+      if (same.length === 1 || this.#doubled.has(id)) continue
+      this.#doubled.add(id)
+      this.#broker.host.log.warn(
+        { id, addresses: same.map(endpointText).join(', ') },
+        'brokers have the same Kafka node id, so clients reach only one. Change the advertisedKafkaAddress of one, or use Raft member numbers below 1000',
+      )
+    }
   }
 
   #askOlder(factor: number): Promise<void>[] {
