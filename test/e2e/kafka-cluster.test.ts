@@ -1,9 +1,15 @@
 // TERN_CALL_GROUP and TERN_RAISE_CATALOGUE_LEVEL
+
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import kafkajs, { type Admin } from 'kafkajs'
+import { Cluster } from '#ternmq/admin/cluster/cluster.ts'
 import { kafkaState } from '#ternmq/gateways/kafka/state/kafka-state.ts'
-import { jsonCall } from '#ternmq/protocol/catalogue/calls.ts'
+import { jsonCall, READ } from '#ternmq/protocol/catalogue/calls.ts'
+import { CLUSTER } from '#ternmq/protocol/catalogue/cluster.ts'
+import { NOWHERE } from '#ternmq/protocol/catalogue/entry.ts'
+import { valueIn } from '#ternmq/protocol/catalogue/entry-log.ts'
+import { planOf } from '#ternmq/protocol/catalogue/slot-plan.ts'
 import { eventually, until } from '../harness/eventually.ts'
 import { JoinedCluster } from '../harness/joined-cluster.ts'
 import { GUARDED } from './guarded.ts'
@@ -59,6 +65,25 @@ describe('a Kafka cluster of several groups', { concurrency: true }, () => {
     assert.equal(listeners?.holdReason, undefined)
   })
 
+  it('shows the watchers of release 0.8.0 a level that they follow', async (t) => {
+    const cluster = await JoinedCluster.start(t, { a: 1 })
+    const servers = new Cluster(await cluster.client())
+    const report = { name: 'w', isGroup: false, address: '', applied: 0, isCleared: true, problem: '' }
+    const levels: unknown[] = []
+    for (const reader of [{ report }, { report, level: 8 }, {}]) {
+      const call = Buffer.from(JSON.stringify({ from: NOWHERE, waitMs: 0, ...reader }))
+      const { body } = await servers.broker(cluster.leader('a').address, READ.code, {}, call)
+      const { entries } = READ.decodeResult(body)
+      levels.push(
+        valueIn(
+          CLUSTER,
+          entries.find(({ kind }) => kind === CLUSTER.name),
+        )?.level,
+      )
+    }
+    assert.deepEqual(levels, [7, 8, 8])
+  })
+
   it('merges with the upgrade when only one group has clients, and takes in a later port', async (t) => {
     const cluster = await JoinedCluster.start(t, {})
     const run = async (line: string, exitCode = 0): Promise<string> => {
@@ -86,10 +111,18 @@ describe('a Kafka cluster of several groups', { concurrency: true }, () => {
     await c.stop()
     await c.start(KAFKA)
     assert.deepEqual(await described(cluster, 'c'), [clusterId, 3])
+    const slotsOfC = (): number | undefined => planOf(cluster.broker('a').catalogue).countsOf('c')?.owned
+    await until(() => slotsOfC() === 341)
     await c.stop()
     await c.start({ kafkaListenPort: '-1' })
     await eventually(async () =>
       assert.match(await run('doctor --read-only --json', 1), /is in the Kafka cluster but has no port/),
     )
+    await until(() => slotsOfC() === 0)
+    await b.createTopics({ topics: [{ topic: 'later', numPartitions: 3 }], waitForLeaders: false })
+    assert.equal(cluster.broker('c').topics.get('later'), undefined)
+    await c.stop()
+    await c.start(KAFKA)
+    await until(() => slotsOfC() === 341)
   })
 })

@@ -38,8 +38,7 @@ function groupsOutside(brokers: readonly CheckedBroker[]): Problem[] {
       // `replicasWithoutPort` covers a group in which some have it
       const served = members.filter((each) => each.hasPort && each.cluster === cluster)
       if (served.length === 0 || served.some((each) => each.brokerName === brokerName)) return []
-      const finding =
-        'is in the Kafka cluster but has no port, so its partitions and coordinators are unavailable'
+      const finding = 'is in the Kafka cluster but has no port, so its partitions are unavailable'
       return [{ what, finding, todo: 'set kafkaListenPort on its brokers, and restart them' }]
     }
     const isBeforeUpgrade = !hasPort && info.has(`${LATER_PORT_INFO}kafkaListenPort`)

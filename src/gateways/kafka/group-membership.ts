@@ -3,7 +3,7 @@ import { Scope } from '../../base/scope.ts'
 import { SparseLog } from '../../base/sparse-log.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import { enter, forgetRemoved, isEntering } from './cluster/entry.ts'
+import { enter, forgetRemoved, isEntering, recordPort } from './cluster/entry.ts'
 import { linkPeers, type Wire } from './cluster/peer-link.ts'
 import type { KafkaSettings, LeaderParts } from './kafka-parts.ts'
 import { LEADER_SERVICES } from './leader-services.ts'
@@ -57,7 +57,7 @@ export class GroupMembership {
       const scope = new Scope(broker.host.clock)
       this.#services = scope
       for (const start of LEADER_SERVICES) start(this.#parts, scope)
-      scope.every(UPDATE_MS, () => this.#forgetRemoved())
+      scope.every(UPDATE_MS, () => this.#updateEntries())
     }
     if (this.#mustEnter && !this.#isEntering) void this.#enter()
   }
@@ -94,11 +94,13 @@ export class GroupMembership {
     if (isMember) broker.host.log.info({ clusterId, number }, 'entered the Kafka cluster')
   }
 
-  async #forgetRemoved(): Promise<void> {
+  async #updateEntries(): Promise<void> {
     const { log, state } = this.#parts
-    if (state.peers.groups[0] !== state.peers.own) return
-    await forgetRemoved(this.#parts).catch((error) =>
-      log.debug({ error: messageOf(error) }, 'could not delete a removed group from the Kafka cluster'),
-    )
+    try {
+      await recordPort(this.#parts, this.#port.isServed)
+      if (state.peers.groups[0] === state.peers.own) await forgetRemoved(this.#parts)
+    } catch (error) {
+      log.debug({ error: messageOf(error) }, 'could not update the groups of the Kafka cluster')
+    }
   }
 }

@@ -22,10 +22,13 @@ export const KAFKA_CLUSTER: Kind<KafkaClusterEntry> = {
 export const KAFKA_GROUPS_MAX = 1024
 
 /**
- * The groups that are one cluster to Kafka clients, by broker name. An entry never changes, and counts only while its
- * group is in `GROUPS`. The number makes node ids and producer ids unique.
+ * The groups that are one cluster to Kafka clients, by broker name. An entry counts only while its group is in `GROUPS`.
+ * The number never changes, and makes node ids and producer ids unique. `lacksPort` is about the last leader.
  */
-export const KAFKA_GROUPS: Kind<{ readonly number: number }> = {
+export const KAFKA_GROUPS: Kind<{ readonly number: number; readonly lacksPort?: boolean }> = {
   name: 'kafka-group',
-  read: (fields) => ({ number: fields.integer('number') }),
+  read: (fields) => ({
+    number: fields.integer('number'),
+    ...(fields.has('lacksPort') && { lacksPort: fields.flag('lacksPort') }),
+  }),
 }

@@ -36,7 +36,8 @@ export class SlotPlan {
       const [member, group] = [entries.get(KAFKA_GROUPS, name), entries.get(GROUPS, name)]
       if (!member || !group) continue
       this.names.set(member.number, name)
-      if (group.state === 'active') active.push({ number: member.number, takesTopics: group.takesTopics })
+      if (group.state === 'active' && !member.lacksPort)
+        active.push({ number: member.number, takesTopics: group.takesTopics })
     }
     const preferred = active.filter(({ takesTopics }) => takesTopics)
     this.heirs = (preferred.length > 0 ? preferred : active).map(({ number }) => number).sort((a, b) => a - b)

@@ -60,6 +60,22 @@ export async function enter(parts: Parts, waitedMs: number): Promise<void> {
   await catalogue.change((draft) => addMember(draft, parts, waitedMs), { reach: 'here' })
 }
 
+/** The groups that serve clients. The others get no new partitions, and answer no questions about offsets. */
+export function groupsWithPort({ broker: { catalogue }, state: { peers } }: Parts): string[] {
+  return peers.groups.filter((group) => group === peers.own || !catalogue.get(KAFKA_GROUPS, group)?.lacksPort)
+}
+
+/** Records whether this leader has the port, if that has changed. */
+export async function recordPort({ broker: { catalogue } }: Parts, hasPort: boolean): Promise<void> {
+  const { group } = catalogue
+  if (hasPort === !catalogue.get(KAFKA_GROUPS, group)?.lacksPort) return
+  const edit = (draft: Draft): void => {
+    const member = draft.get(KAFKA_GROUPS, group)
+    if (member) draft.set(KAFKA_GROUPS, group, { ...member, lacksPort: !hasPort })
+  }
+  await catalogue.change(edit, { reach: 'here' })
+}
+
 /** Lets a later group with the name of a removed one begin anew. */
 export async function forgetRemoved({ broker: { catalogue } }: Parts): Promise<void> {
   for (const [group] of [...catalogue.all(KAFKA_GROUPS)])

@@ -2,6 +2,7 @@ import { MqError } from '../../../base/errors.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { isLibrdkafka } from '../client-kinds.ts'
+import { groupsWithPort } from '../cluster/entry.ts'
 import { defineApi } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import {
@@ -193,7 +194,7 @@ class OffsetReading {
   async #all(group: string): Promise<Fetched[]> {
     const found = await this.#gather(
       group,
-      new Map(this.#parts.state.peers.groups.map((owner) => [owner, null])),
+      new Map(groupsWithPort(this.#parts).map((owner) => [owner, null])),
     )
     return this.#each(this.#visibleIn(found), (topic) => this.#fetched(topic, found))
   }

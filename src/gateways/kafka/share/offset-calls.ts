@@ -2,6 +2,7 @@ import { WorkSlices } from '../../../base/work-slices.ts'
 import { countOf, without } from '../../../broker/queues/model/runs.ts'
 import { errorIn, groupSubject, offsetsText, topicSubject } from '../audit/audit-items.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
+import { groupsWithPort } from '../cluster/entry.ts'
 import type { RequestOf, ResponseOf } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { array, type Draft, int32, int64, string, struct, type ValueOf } from '../codec/schema.ts'
@@ -139,10 +140,10 @@ async function described(
   caller: KafkaCaller,
   { groupId, topics }: AskedGroup,
 ): Promise<DescribedGroup> {
-  const { peers, slots } = parts.state
+  const { slots } = parts.state
   const group = requireGroup(caller, groupId, READS)
   slots.refuseUnlessServed(group)
-  const owners = coordinator.typeOf(group) === 'share' ? peers.groups : []
+  const owners = coordinator.typeOf(group) === 'share' ? groupsWithPort(parts) : []
   const answers = await coordinator.owners.askEach(
     READ_POSITIONS,
     group,

@@ -3,6 +3,7 @@ import type { Scope } from '../../../base/scope.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
 import { shuttingDown } from '../../../broker/shutting-down.ts'
 import { GROUPS } from '../../../protocol/catalogue/groups.ts'
+import { KAFKA_GROUPS } from '../../../protocol/catalogue/kafka-cluster.ts'
 import { planOf, type SlotPlan, withOwner } from '../../../protocol/catalogue/slot-plan.ts'
 import { NOBODY, SLOTS, type SlotMap, slotOf, type Transfer } from '../../../protocol/catalogue/slots.ts'
 import type { LeaderParts } from '../kafka-parts.ts'
@@ -45,6 +46,7 @@ export class SlotTarget {
     const { broker, state } = this.#parts
     this.#scope.onClose(state.slots.watch(this.#wake))
     broker.catalogue.watch(GROUPS, this.#wake)
+    broker.catalogue.watch(KAFKA_GROUPS, this.#wake)
     this.#wake()
   }
 

@@ -1,6 +1,8 @@
 // Which groups may get the partitions that a Kafka client asks for.
+
 import { lowestOf } from '../../../base/lists.ts'
 import { GROUPS } from '../../../protocol/catalogue/groups.ts'
+import { groupsWithPort } from '../cluster/entry.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { replicaIdsOf } from './cluster-calls.ts'
 
@@ -12,7 +14,7 @@ export function copiesOf({ broker, cluster }: GatewayParts, groups: readonly str
 }
 
 export function groupsWithCopies(parts: GatewayParts, copiesMin: number): string[] {
-  return parts.state.peers.groups.filter((group) => copiesOf(parts, [group]) >= copiesMin)
+  return groupsWithPort(parts).filter((group) => copiesOf(parts, [group]) >= copiesMin)
 }
 
 /**

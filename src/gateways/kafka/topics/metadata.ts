@@ -13,6 +13,7 @@ import {
   operationsIn,
 } from '../authorized-operations.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
+import { groupsWithPort } from '../cluster/entry.ts'
 import { defineApi, type RequestOf, type ResponseOf } from '../codec/api.ts'
 import { type Encoded, encode, orEncoded } from '../codec/encoded.ts'
 import { ErrorCode } from '../codec/error-code.ts'
@@ -301,7 +302,7 @@ class TopicLists {
       topics.checkName(stored)
       topics.createWith(stored, {
         count: settings.kafkaNumPartitions,
-        groups: state.peers.groups,
+        groups: groupsWithPort(this.#parts),
         hasWholeBatches: state.topicForms.defaultOf(undefined, settings),
       })
       state.topicCreated(stored, settings)
