@@ -213,7 +213,7 @@ class ShareMembers {
       type: 'share',
       protocolType: 'share',
       isNew: !before,
-      groupBytes: (live?.group.bytes ?? 0) + moreBytes,
+      groupBytes: (live?.group.memberBytes ?? 0) + moreBytes,
       moreBytes,
     })
     if (!denial) return live ?? this.#coordinator.open(name, SHARE_KIND)

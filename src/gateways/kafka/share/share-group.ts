@@ -13,6 +13,9 @@ import { sharedPartitions } from './share-assignor.ts'
 
 const MEMBER_BYTES = 512
 
+/** Memory for a partition in the assignments of the members that share it. */
+const PARTITION_BYTES = 96
+
 const declaration = struct({
   instanceId: nullable(string),
   rackId: nullable(string),
@@ -59,6 +62,8 @@ export class ShareGroup implements CoordinatedGroup {
     get: (id) => this.#byId.get(id),
   }
   generation: number
+  /** Of the declarations. `bytes` includes the assignments. */
+  memberBytes = 0
   bytes = 0
   deadlineMs = Number.POSITIVE_INFINITY
   readonly #live: LiveGroup
@@ -149,18 +154,20 @@ export class ShareGroup implements CoordinatedGroup {
   #assign(): void {
     const subscribers = new Map<string, ShareMember[]>()
     this.members.all = [...this.#byId.values()]
-    this.bytes = 0
+    this.memberBytes = 0
     for (const member of this.members.all) {
       member.assignment = []
-      this.bytes += declaredBytes(member.declared)
+      this.memberBytes += declaredBytes(member.declared)
       for (const name of member.declared.topics)
         if (!subscribers.get(name)?.push(member)) subscribers.set(name, [member])
     }
     this.#stamps.clear()
+    this.bytes = this.memberBytes
     for (const [name, members] of subscribers) {
       const found = this.#topicOf(name)
       this.#stamps.set(name, stampOf(found))
       if (!found) continue
+      this.bytes += found.count * PARTITION_BYTES
       const named = { topicId: Buffer.from(found.id, 'base64url'), topic: kafkaTopicOf(name) ?? name }
       for (const [index, partitions] of sharedPartitions(members.length, found.count).entries())
         members[index]?.assignment.push({ ...named, partitions })

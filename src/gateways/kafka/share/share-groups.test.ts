@@ -37,6 +37,17 @@ describe('a share group', () => {
       }
   })
 
+  it('counts its partitions against the memory of all groups', async (t) => {
+    const kafka = await TestKafka.open(t)
+    kafka.test.topic('wide', 65_536)
+    const codes = new Set<number>()
+    for (let index = 0; index < 12; index++) {
+      const joining = { ...ANN, groupId: `g${index}`, epoch: 0, names: ['wide'] }
+      codes.add((await kafka.ask(ShareGroupHeartbeat, joining)).errorCode)
+    }
+    assert.deepEqual([...codes], [NONE, ErrorCode.COORDINATOR_NOT_AVAILABLE])
+  })
+
   it('follows its topics, keeps its members over a crash, and removes silent ones', async (t) => {
     const stage = await Stage.open(t)
     const beat = async (epoch: number, names?: string[]): Promise<unknown> => {
