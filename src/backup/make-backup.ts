@@ -27,6 +27,12 @@ import { saveFile } from './state-files.ts'
 import { StoreBackup } from './store-backup.ts'
 import { isIncomplete, refuseNested, type Source, sourcesOf } from './store-layout.ts'
 
+/** How often all stores get a cut, while Kafka transactions commit between the cuts. */
+const ROUNDS_MAX = 10
+
+const SPLIT_COMMIT =
+  'a restore can have a part of a Kafka transaction: commits across shards did not pause for the cuts of this backup. Stop the transactional producers, and back up again'
+
 export interface BackupOrder {
   /** Settings of the broker. */
   readonly config: BackupSettings
@@ -123,15 +129,8 @@ class BackupRun {
     // a lower `keep` is how an operator makes room on a full disk. A damaged backup must not count
     const isOverfull = folder.numbers.length > keep && this.#problems.length === 0
     const early = isOverfull ? folder.prune(keep, this.#unfinished) : { numbers: [], bytes: 0 }
-    const stores: SavedStore[] = []
-    for (const [dir, backup] of await keeperLast(backups)) {
-      const saved = previous?.stores.find((each) => each.dir === dir)
-      const pieces = this.#unfinished[dir]?.filter((each) => 'from' in each) ?? saved?.log?.pieces
-      const segments =
-        this.#unfinished[`${dir}/segments`]?.filter((each) => 'path' in each) ?? saved?.segments?.files
-      stores[[...backups.keys()].indexOf(dir)] = await backup.run(pieces ?? [], segments ?? [])
-      pushAll(this.#problems, backup.problems)
-    }
+    const stores = await this.#saveStores(backups, previous)
+    for (const { problems } of backups.values()) pushAll(this.#problems, problems)
     const manifest: Manifest = {
       ...{ format: formatOf(stores), beganMs, storePathCommitLog: config.storePathCommitLog },
       ...{ storePathRootDir: resolve(config.storePathRootDir), stores },
@@ -153,6 +152,28 @@ class BackupRun {
         ...damageIn(manifest, (each) => !reported.has(keyOf(each))),
       ],
       knownProblems: damageIn(manifest, (each) => reported.has(keyOf(each))),
+    }
+  }
+
+  /** A further round copies little, so its cuts are closer together. */
+  async #saveStores(
+    backups: ReadonlyMap<string, StoreBackup>,
+    previous: Manifest | undefined,
+  ): Promise<SavedStore[]> {
+    for (let round = 1; ; round++) {
+      const cuts = new Map<StoreBackup, SavedStore>()
+      for (const [dir, backup] of await keeperLast(backups)) {
+        const saved = previous?.stores.find((each) => each.dir === dir)
+        const pieces = this.#unfinished[dir]?.filter((each) => 'from' in each) ?? saved?.log?.pieces
+        const segments =
+          this.#unfinished[`${dir}/segments`]?.filter((each) => 'path' in each) ?? saved?.segments?.files
+        cuts.set(backup, await backup.run(pieces ?? [], segments ?? []))
+      }
+      if (await maySplitCommit(cuts)) {
+        if (round < ROUNDS_MAX) continue
+        this.#problems.push(SPLIT_COMMIT)
+      }
+      return [...backups.values()].flatMap((backup) => cuts.get(backup) ?? [])
     }
   }
 
@@ -255,6 +276,13 @@ async function keeperLast(backups: ReadonlyMap<string, StoreBackup>): Promise<[s
   for (const each of all)
     if (await each[1].keepsCatalogue()) return [...all.filter((other) => other !== each), each]
   return all
+}
+
+/** If not, all stores have their commits across groups as they were at the last cut. */
+async function maySplitCommit(cuts: ReadonlyMap<StoreBackup, SavedStore>): Promise<boolean> {
+  const logs = [...cuts].flatMap(([backup, { log }]) => (log ? { backup, end: log.end } : []))
+  for (const { backup, end } of logs.slice(0, -1)) if (await backup.mayHaveCommittedAfter(end)) return true
+  return false
 }
 
 /** All missing segments have the same content. */

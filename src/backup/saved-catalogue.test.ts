@@ -4,12 +4,7 @@ import { replaceAloneSync } from '../base/lone-file.ts'
 import { BROKER_NAME_FILE } from '../broker/broker-name.ts'
 import { Keeper } from '../broker/catalogue/keeper.ts'
 import { BrokerFixture } from '../broker/test-kit/broker-fixture.ts'
-import type { BackupSettings } from './backup-settings.ts'
-import { configOf, TestMachine } from './test-kit/test-backups.ts'
-
-function shardsAt(root: string): BackupSettings {
-  return configOf(root, { storeAt: (dir) => configOf(dir ? `${root}/${dir}` : root).storeAt('') })
-}
+import { shardsAt, TestMachine } from './test-kit/test-backups.ts'
 
 function shard(machine: TestMachine, root: string, index: number): BrokerFixture['broker'] {
   const [rootDir, brokerName] = [`${root}/shard-${index}`, `group-${index}`]

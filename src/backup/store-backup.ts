@@ -6,6 +6,7 @@ import type { Disk } from '../base/host.ts'
 import { SILENT_LOG } from '../base/silent-log.ts'
 import { runToEnd } from '../base/steps.ts'
 import { BROKER_NAME_FILE } from '../broker/broker-name.ts'
+import { PRODUCER_TRANSACTION_TOPIC } from '../protocol/model/names.ts'
 import { exclusionOf } from '../replication/exclusion.ts'
 import { DAMAGE_FILE } from '../store/commit-log/damage-file.ts'
 import { SYNC_FAILED_FILE } from '../store/commit-log/sync-failure-mark.ts'
@@ -13,6 +14,7 @@ import { UNSAVED_FILE } from '../store/commit-log/unsaved-copy.ts'
 import { isBlankFile } from '../store/commit-log/whole-records.ts'
 import { deletedTopicsIn } from '../store/consume-queue/queue-inventory.ts'
 import { offsetName } from '../store/files/file-sequence.ts'
+import { QUEUES_FOLDER } from '../store/files/store-layout.ts'
 import { refuseForeignStore } from '../store/recovery/foreign-store.ts'
 import { findLostLog } from '../store/recovery/lost-log.ts'
 import { POSITIONS_FILE, usablePositions } from '../store/recovery/recovery-positions.ts'
@@ -22,6 +24,7 @@ import { allLogDirs, type StoreSettings } from '../store/store-settings.ts'
 import type { BackupFolder } from './backup-folder.ts'
 import { HeldFiles } from './held-files.ts'
 import type { Job } from './job.ts'
+import { hasLateCommit } from './late-commits.ts'
 import { LiveLog, StoreMoved, whileThere } from './live-log.ts'
 import type { LogMark, Piece, SavedFile, SavedLog, SavedStore, SegmentFile, Stored } from './manifest.ts'
 import { continues, PieceChain } from './piece-chain.ts'
@@ -122,6 +125,14 @@ export class StoreBackup {
 
   async keepsCatalogue(): Promise<boolean> {
     return this.#repeat(async () => this.#withFiles(keeperIn) === this.brokerName)
+  }
+
+  /** See `hasLateCommit`. If the log cannot show it, any store that has had Kafka transactions counts. */
+  async mayHaveCommittedAfter(cutAt: number): Promise<boolean> {
+    const { disk, job } = this.#parts
+    const queueDir = `${QUEUES_FOLDER.pathIn(this.#settings.rootDir)}/${PRODUCER_TRANSACTION_TOPIC}`
+    const found = await this.#repeat(() => this.#withLog((log) => hasLateCommit(log, cutAt, job)))
+    return found ?? disk.statSync(queueDir) !== undefined
   }
 
   /** Whether this is the store of an earlier backup, or a copy of it. */

@@ -49,6 +49,10 @@ export function configOf(rootDir: string, others: Others = {}): BackupSettings {
   }
 }
 
+export function shardsAt(root: string): BackupSettings {
+  return configOf(root, { storeAt: (dir) => configOf(dir ? `${root}/${dir}` : root).storeAt('') })
+}
+
 /** A simulated machine with stores and a folder of backups. */
 export class TestMachine {
   readonly clock = new VirtualClock(TEST_START_MS)
