@@ -20,7 +20,7 @@ export interface KafkaStage extends Notes {
   /** Addresses of the machines that may have a broker. */
   readonly hosts: () => readonly string[]
   /** See `Servers`. */
-  readonly mayRetire: (transactionalId: string) => boolean
+  readonly mayRetire: () => boolean
   isSending: boolean
   /** Whether all faults have ended. */
   isCalm: boolean

@@ -65,7 +65,7 @@ export class Session {
     log.info({ id, code }, 'REFUSED')
     assert(FAILURES.has(code), `a transaction of ${id} got error ${code}`)
     assert(
-      code !== ErrorCode.UNKNOWN_PRODUCER_ID || this.#stage.mayRetire(id),
+      code !== ErrorCode.UNKNOWN_PRODUCER_ID || this.#stage.mayRetire(),
       `I29: the producer of ${id} is retired`,
     )
     tally.add(`transaction refused with error ${code}`)

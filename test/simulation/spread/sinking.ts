@@ -54,7 +54,7 @@ async function commit(
   const isCommitted = await session.does((producer) => producer.end(true))
   stage.log.info({ id, name: transaction.name, ...epoch, code: session.code }, 'RESUMED')
   assert(
-    isCommitted || stage.mayRetire(id),
+    isCommitted || stage.mayRetire(),
     `I56: the resumed commit of ${transaction.name} got error ${session.code}`,
   )
   if (isCommitted) transaction.outcome = 'committed'

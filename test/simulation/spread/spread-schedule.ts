@@ -50,9 +50,8 @@ export class SpreadSchedule {
     const failed = (error: unknown): void => {
       this.#stage.failure ??= error
     }
-    const timedOut = new Set<string>()
     const onStep = (occurrence: Occurrence): void => this.#faults.onStep(occurrence)
-    const log = watchedLog(stepLog(timedLog(notes.log, clock), onStep, timedOut), {
+    const log = watchedLog(stepLog(timedLog(notes.log, clock), onStep), {
       counted: COUNTED_LINES,
       failure: FAILURE,
       tally: notes.tally,
@@ -67,7 +66,7 @@ export class SpreadSchedule {
       ...{ isSending: true, isCalm: false, failure: undefined },
       transactionTimeoutMs: anyOf(random, [2000, 2000, 6000]),
       hosts: () => site.machines.map(({ address }) => address),
-      mayRetire: (id) => this.#faults.mayRetire || timedOut.has(id),
+      mayRetire: () => this.#faults.mayRetire,
       onIdle: (client) => this.#stage.isCalm && this.#senders.delete(client),
       onCall: (call, moment, host) => onStep({ name: `${call} ${moment}`, host }),
     }

@@ -1,12 +1,8 @@
 import type { Logger } from '#ternmq/base/host.ts'
 import { type Occurrence, STEPS } from './steps.ts'
 
-/** Reports the steps that brokers log. @param timedOut gets the ids of which a participant has aborted a branch */
-export function stepLog(
-  log: Logger,
-  onStep: (occurrence: Occurrence) => void,
-  timedOut: Set<string>,
-): Logger {
+/** Reports the steps that brokers log. */
+export function stepLog(log: Logger, onStep: (occurrence: Occurrence) => void): Logger {
   /** By role and transactional id: the host of the last step. */
   const hosts = new Map<string, string>()
   return {
@@ -26,12 +22,6 @@ export function stepLog(
         host,
         other: hosts.get(`${at === 'coordinator' ? 'participant' : 'coordinator'} ${id}`),
       })
-    },
-    warn: (fields, text) => {
-      log.warn(fields, text)
-      if (text !== 'aborted a Kafka transaction that has timed out') return
-      const { on: host, transactionalId: id } = fields as Record<'on' | 'transactionalId', string>
-      if (host !== (hosts.get(`coordinator ${id}`) ?? host)) timedOut.add(id)
     },
     info: (fields, text) => {
       log.info(fields, text)

@@ -15,7 +15,7 @@ import {
   type TransactionState,
   withOffsets,
 } from '../state/transaction-state.ts'
-import type { Addition } from './branches/branch-calls.ts'
+import { type Addition, type Break, isBreak } from './branches/branch-calls.ts'
 import { type Participants, participantsOf } from './branches/participants.ts'
 import { noteStep } from './branches/steps.ts'
 import { IdLimit } from './id-limit.ts'
@@ -168,7 +168,7 @@ export class Coordinator {
     const { failure, participants } = isLocal
       ? { ...state, failure: undefined }
       : await this.participants.extend(state, additions)
-    if (failure === 'lost') return this.retire(state, client)
+    if (isBreak(failure)) return this.abort(state, failure, client)
     const next = {
       ...state,
       participants,
@@ -184,12 +184,12 @@ export class Coordinator {
   }
 
   /**
-   * See `Participants.retire`.
+   * See `Participants.abort`.
    * @throws Refusal, MqError
    */
-  async retire(state: TransactionState, client: Client): Promise<never> {
-    await this.participants.retire(state)
-    throw retired(client)
+  async abort(state: TransactionState, cause: Break, client: Client): Promise<never> {
+    await this.participants.abort(state, cause)
+    throw cause === 'lost' ? retired(client) : fenced()
   }
 
   /** Like `withId`, if the request comes from the present producer of the id. */

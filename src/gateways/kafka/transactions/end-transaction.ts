@@ -29,7 +29,10 @@ export function endTxn(parts: GatewayParts, coordinator: Coordinator): AnyHandle
     const state = { ...known, minCopies: minCopiesOf(parts, known) }
     if (!isCommit || state.participants.length === 0)
       await parts.state.producerTransactions.end(state, isCommit)
-    else if (!(await participants.commit(state))) await coordinator.retire(state, call)
+    else {
+      const cause = await participants.commit(state)
+      if (cause) await coordinator.abort(state, cause, call)
+    }
   }
   const end = async (
     known: TransactionState | undefined,

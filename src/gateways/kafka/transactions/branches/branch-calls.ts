@@ -60,7 +60,16 @@ export interface Extension extends FromCoordinator, ProducerEpoch, Addition {
   readonly ageMs: number
 }
 
-const EXTENSION_RESULTS = ['stored', 'occupied', 'overtaken', 'lost'] as const
+const BREAKS = ['lost', 'aborted'] as const
+
+/** Why a branch cannot commit. `aborted`: its group has ended it, as after a timeout, and has lost nothing. */
+export type Break = (typeof BREAKS)[number]
+
+export function isBreak(result: unknown): result is Break {
+  return BREAKS.some((each) => each === result)
+}
+
+const EXTENSION_RESULTS = ['stored', 'occupied', 'overtaken', ...BREAKS] as const
 
 export interface Extended {
   /** `occupied`: the branch with this stamp must end before another begins. */
@@ -75,7 +84,7 @@ export interface Preparation extends FromCoordinator {
   readonly sequence: number
 }
 
-const VOTES = ['durable', 'stored', 'lost'] as const
+const VOTES = ['durable', 'stored', ...BREAKS] as const
 
 export interface Vote {
   /** `stored`: as durable as a message of the group, so a power loss can still undo it. */

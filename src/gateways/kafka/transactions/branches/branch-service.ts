@@ -7,6 +7,7 @@ import {
   END,
   EXTEND,
   type Extended,
+  isBreak,
   PREPARE,
   SECURE,
   SETTLE,
@@ -57,7 +58,7 @@ export function serveBranches(parts: LeaderParts, scope: Scope): void {
   const atOnce = { awaitsCommit: false }
   // a former leader lacks the branches of its successor, and must not abort their transactions
   const confirmLoss = async <Result extends Extended | Vote>(answer: Result): Promise<Result> => {
-    if (answer.result === 'lost') await peers.confirmLeadership(CALL_MS)
+    if (isBreak(answer.result)) await peers.confirmLeadership(CALL_MS)
     return answer
   }
   const stops = [

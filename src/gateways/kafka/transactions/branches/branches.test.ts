@@ -1,8 +1,11 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { GROUPS } from '../../../../protocol/catalogue/groups.ts'
+import { PRODUCER_TRANSACTION_TOPIC } from '../../../../protocol/model/names.ts'
+import { isSharedCommit } from '../../../../protocol/model/shared-commits.ts'
 import { ErrorCode } from '../../codec/error-code.ts'
 import { JoinGroup, SyncGroup } from '../../groups/member-calls.ts'
+import { TAKE_CARGO } from '../../slots/cargo-call.ts'
 import { isUnsettled } from '../../state/transaction-state.ts'
 import { BranchStage, OWNERS } from '../../test-kit/branch-stage.ts'
 import { TestProducer } from '../../test-kit/test-transactions.ts'
@@ -67,6 +70,19 @@ describe('a Kafka transaction across groups', () => {
     await stage.cluster.clock.advance(3000)
     assert.deepEqual(await stage.read(), [[], ['one'], []])
     assert.equal(transactions.position, position + 2)
+  })
+
+  it('has records by which a backup finds its commit at each group', async (t) => {
+    const stage = await BranchStage.open(t)
+    const showsCommit = async (owner: string): Promise<boolean> =>
+      (await stage.cluster.at(owner).test.messages(PRODUCER_TRANSACTION_TOPIC))
+        .slice(-1)
+        .some(({ body }) => isSharedCommit(body))
+    await stage.fill('one', 1)
+    for (const owner of OWNERS) assert.equal(await showsCommit(owner), false)
+    assert.equal(await stage.producer.end(true), NONE)
+    await stage.expect(['one'], 1)
+    for (const owner of OWNERS) assert.equal(await showsCommit(owner), true)
   })
 
   it('has producer ids that no other group gives out', async (t) => {
@@ -325,6 +341,29 @@ describe('a Kafka transaction across groups', () => {
       await stage.moveTo('c')
       assert.equal(await stage.producer.end(true), UNKNOWN_PRODUCER_ID)
       await stage.expect([], -1, 7000)
+    })
+
+  for (const [partition, isCommit] of [
+    [0, false],
+    [0, true],
+    [2, true],
+  ] as const)
+    it(`fences ${isCommit ? 'a commit' : 'an addition'} after a timeout at ${OWNERS[partition]} during a move to c`, async (t) => {
+      const stage = await BranchStage.open(t)
+      const { cluster, id, producer } = stage
+      await producer.add('out', [partition])
+      await stage.send(partition, 'one')
+      await cluster.clock.advance(58_000)
+      const deliver = hold(stage, TAKE_CARGO)
+      await stage.moveTo('c')
+      await cluster.clock.advance(3500)
+      await deliver()
+      assert.equal(stage.ownerOf(id), 'c')
+      const code = await stage.repeated(() => (isCommit ? producer.end(true) : producer.add('in', [0])))
+      assert.equal(code, ErrorCode.PRODUCER_FENCED)
+      assert.equal(await producer.init(), NONE)
+      await stage.commit('two', 2)
+      await stage.expect(['two'], 2)
     })
 
   it('commits after its coordinator has moved away from a full disk', async (t) => {

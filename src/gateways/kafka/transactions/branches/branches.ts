@@ -11,9 +11,11 @@ import {
 import { minCopiesOf } from '../transaction-copies.ts'
 import {
   ASK,
+  type Break,
   CALL_MS,
   type Extended,
   type Extension,
+  isBreak,
   type Outcome,
   type Preparation,
   type Vote,
@@ -48,7 +50,7 @@ export class Branches {
         known.branch?.isPrepared ||
         !isIntact(this.#parts, known, { stamp: call.stamp, sequence: call.sequence - 1 })
       )
-        return IS_LOST
+        return { result: breakOf(this.#parts, known, call.stamp), stamp: call.stamp }
       checkTerm(known, call.term)
       // a failed call and the next one have the same number, and can arrive in either order
       const { sequence = 0 } = known
@@ -63,7 +65,8 @@ export class Branches {
     const prepared = await this.#withBranch(id, async (known) => {
       // a promoted slave can lack the decision of its master
       if (known?.status === 'committed' && stampOf(known) === stamp) return known
-      if (!known || !isIntact(this.#parts, known, { stamp, sequence })) return undefined
+      if (!known || !isIntact(this.#parts, known, { stamp, sequence }))
+        return breakOf(this.#parts, known, stamp)
       if (needsSync && known.branch?.isPrepared) return known
       checkTerm(known, term)
       // the move may be cancelled already, and its rows would then undo the vote
@@ -72,7 +75,7 @@ export class Branches {
       noteStep(this.#parts, id, 'prepare-stored')
       return state
     })
-    if (!prepared) return { result: 'lost' }
+    if (isBreak(prepared)) return { result: prepared }
     if (!needsSync && isLazy(broker, prepared.minCopies)) return { result: 'stored' }
     await whenDurable(broker, prepared.minCopies)
     noteStep(this.#parts, id, 'prepared')
@@ -169,6 +172,12 @@ export function isIntact(
 ): boolean {
   if (state.status !== 'open' || stampOf(state) !== stamp || (state.sequence ?? 0) < sequence) return false
   return state.branch?.isPrepared === true || !parts.state.producerIds.isRetired(state)
+}
+
+/** Why a branch is not intact. */
+export function breakOf(parts: LeaderParts, state: TransactionState | undefined, stamp: number): Break {
+  const isAborted = state?.status === 'aborted' && stampOf(state) === stamp
+  return isAborted && !parts.state.producerIds.isRetired(state) ? 'aborted' : 'lost'
 }
 
 /** Whether the slot of an id is on its way to this group. */

@@ -11,9 +11,11 @@ import {
 } from '../../state/transaction-state.ts'
 import {
   type Addition,
+  type Break,
   CALL_MS,
   END,
   EXTEND,
+  isBreak,
   type Outcome,
   PREPARE,
   SECURE,
@@ -29,8 +31,8 @@ const FENCE_MS_MAX = 1000
 
 interface Extensions {
   readonly participants: readonly Participant[]
-  /** `lost`: the transaction cannot commit any more. */
-  readonly failure: MqError | 'lost' | undefined
+  /** After a `Break`, the transaction cannot commit any more. */
+  readonly failure: MqError | Break | undefined
 }
 
 const byState = new WeakMap<KafkaState, Participants>()
@@ -86,8 +88,8 @@ export class Participants {
     const failure = await failureOf(
       others.map(async ([owner, addition]) => {
         const extended = await this.#extendAt(owner, state, addition)
-        if (extended) participants.set(owner, extended)
-        return extended !== undefined
+        if (!isBreak(extended)) participants.set(owner, extended)
+        return extended
       }),
     )
     return { participants: [...participants.values()], failure }
@@ -95,12 +97,12 @@ export class Participants {
 
   /**
    * Collects the votes, and stores the commit. If a vote is not durable yet, `complete` must follow.
-   * @returns false if a branch is lost
+   * @returns why a branch cannot commit, if so
    * @throws MqError if a vote is missing. The transaction stays open
    */
-  async commit(state: TransactionState): Promise<boolean> {
+  async commit(state: TransactionState): Promise<Break | undefined> {
     const { id, participants } = state
-    if (participants.some(({ owner }) => this.#isRemoved(owner))) return false
+    if (participants.some(({ owner }) => this.#isRemoved(owner))) return 'lost'
     noteStep(this.#parts, id, 'preparing')
     const vote = await this.#weakestVote(state, PREPARE)
     if (vote === 'durable') await this.#decide(state)
@@ -108,7 +110,7 @@ export class Participants {
       await this.#transactions.change({ ...state, isCommitting: true })
       noteStep(this.#parts, id, 'accepted')
     }
-    return vote !== 'lost'
+    return isBreak(vote) ? vote : undefined
   }
 
   /** Ends a transaction that `isCommitting`. Its id need not be served, because it cannot move before. */
@@ -117,7 +119,7 @@ export class Participants {
       if (!known?.isCommitting) return
       const state = { ...known, isCommitting: undefined }
       if ((await this.#weakestVote(state, SECURE)) === 'durable') return this.#decide(state)
-      await this.retire(state)
+      await this.abort(state, 'lost')
       this.#parts.log.warn(
         { transactionalId: id },
         'an acknowledged Kafka transaction is aborted: one of its groups has lost the end of its log',
@@ -125,10 +127,13 @@ export class Participants {
     })
   }
 
-  /** Aborts a transaction that has lost a branch. Its producer needs a new id, as after a loss at this group. */
-  async retire(state: TransactionState): Promise<void> {
+  /** Aborts a transaction with a broken branch. For its producer, that is like a loss or a timeout at this group. */
+  async abort(state: TransactionState, cause: Break): Promise<void> {
     const { epoch, producerId } = state
-    await this.#transactions.fence({ ...state, stamp: LOST }, { producerId, epoch })
+    await this.#transactions.fence(cause === 'lost' ? { ...state, stamp: LOST } : state, {
+      producerId,
+      epoch,
+    })
   }
 
   /** Sends a stored decision to its branches, once. */
@@ -179,7 +184,6 @@ export class Participants {
           if (!this.#isRemoved(branch.owner))
             await this.#call(branch.owner, SETTLE, await this.#durableOutcomeOf(id, state, branch))
           settled.push(branch)
-          return true
         }),
     )
     if (settled.length > 0)
@@ -198,13 +202,13 @@ export class Participants {
     let isDurable = true
     const failure = await failureOf(
       participants.map(async ({ owner, sequence, stamp }) => {
-        if (this.#isRemoved(owner)) return true
+        if (this.#isRemoved(owner)) return 'durable'
         const { result } = await this.#call(owner, kind, { id, term, stamp, sequence })
         isDurable &&= result === 'durable'
-        return result !== 'lost'
+        return result
       }),
     )
-    if (failure === 'lost') return failure
+    if (isBreak(failure)) return failure
     if (failure) throw failure
     return isDurable ? 'durable' : 'stored'
   }
@@ -218,12 +222,7 @@ export class Participants {
     await this.#transactions.end({ ...state, commits: [...kept, ...added] }, true)
   }
 
-  /** @returns undefined if the branch is lost */
-  async #extendAt(
-    owner: string,
-    state: TransactionState,
-    addition: Addition,
-  ): Promise<Participant | undefined> {
+  async #extendAt(owner: string, state: TransactionState, addition: Addition): Promise<Participant | Break> {
     const { beganMs, epoch, id, producerId, timeoutMs } = state
     const known = state.participants.find((each) => each.owner === owner)
     const ageMs = Math.round(this.#transactions.nowMs - beganMs)
@@ -246,7 +245,7 @@ export class Participants {
       call.sequence = (extended.sequence ?? 0) + 1
       extended = await this.#call(owner, EXTEND, call)
     }
-    if (extended.result === 'lost') return undefined
+    if (isBreak(extended.result)) return extended.result
     if (extended.result !== 'stored')
       throw new MqError('busy', `${owner} is busy with earlier calls for ${id}`)
     const { sequence } = call
@@ -301,9 +300,10 @@ function includes(branches: readonly BranchName[], { owner, stamp }: BranchName)
   return branches.some((each) => each.owner === owner && each.stamp === stamp)
 }
 
-/** Waits for all calls, each of which says whether its branch is intact. */
-async function failureOf(calls: readonly Promise<boolean>[]): Promise<Extensions['failure']> {
+/** Waits for all calls. A loss comes before another `Break`, and that before an error. */
+async function failureOf(calls: readonly Promise<unknown>[]): Promise<Extensions['failure']> {
   const results = await Promise.allSettled(calls)
-  if (results.some((each) => each.status === 'fulfilled' && !each.value)) return 'lost'
-  return results.find((each) => each.status === 'rejected')?.reason
+  const breaks = results.map((each) => each.status === 'fulfilled' && each.value).filter(isBreak)
+  if (breaks.includes('lost')) return 'lost'
+  return breaks[0] ?? results.find((each) => each.status === 'rejected')?.reason
 }

@@ -11,7 +11,7 @@ import {
   TRANSACTION_TABLE,
   type TransactionState,
 } from '../../state/transaction-state.ts'
-import { isArriving, isIntact } from './branches.ts'
+import { breakOf, isArriving, isIntact } from './branches.ts'
 import { whenDurable } from './durable.ts'
 import { participantsOf, statusOf } from './participants.ts'
 
@@ -113,17 +113,20 @@ export class TransactionCargo implements SlotCargo {
     const status = open && statusOf(row, { owner: peers.own, stamp: stampOf(open) })
     const hasEnded = open && status !== 'open'
     if (hasEnded) await this.#transactions.end(open, status === 'committed')
-    else await this.#transactions.change(this.#joined(row, open))
+    else await this.#join(row, known)
     return !hasEnded
   }
 
   /** Keeps the stamp and sequence of the branch, which it becomes again if the move is cancelled. */
-  #joined(row: TransactionState, branch: TransactionState | undefined): TransactionState {
+  async #join(row: TransactionState, known: TransactionState | undefined): Promise<void> {
     const { peers, producerIds } = this.#parts.state
     const own = row.participants.find(({ owner }) => owner === peers.own)
-    const isLost = row.stamp === LOST || (own && !(branch && isIntact(this.#parts, branch, own)))
+    const branch = known?.status === 'open' ? known : undefined
+    const isBroken = own && !(branch && isIntact(this.#parts, branch, own))
+    const cause = isBroken ? breakOf(this.#parts, known, own.stamp) : undefined
+    const isLost = row.stamp === LOST || cause === 'lost'
     const { minCopies = 1, offsets, promise, queues, sequence } = branch ?? row
-    return {
+    const state = {
       ...row,
       ...{ minCopies, offsets, promise, queues, sequence },
       stamp: isLost ? LOST : (own?.stamp ?? producerIds.stamp()),
@@ -131,6 +134,8 @@ export class TransactionCargo implements SlotCargo {
       commits: row.commits?.filter(({ owner }) => owner !== peers.own),
       beganMs: row.beganMs + this.#transactions.nowMs,
     }
+    if (cause === 'aborted') await participantsOf(this.#parts).abort(state, cause)
+    else await this.#transactions.change(state)
   }
 
   /** No work is under way when it fails, so none can follow the next step of the move. */
