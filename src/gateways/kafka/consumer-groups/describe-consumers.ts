@@ -1,12 +1,11 @@
-import { groupAccess, topicAccess } from '../../../auth/accesses.ts'
+import { topicAccess } from '../../../auth/accesses.ts'
 import { STEPS_PER_READING, WorkSlices } from '../../../base/work-slices.ts'
-import { operationsIn } from '../authorized-operations.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import type { ResponseOf } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { Draft } from '../codec/schema.ts'
-import { findGroup, READS } from '../groups/group-access.ts'
-import { GROUP_OPERATIONS, hostOf } from '../groups/group-admin.ts'
+import { findGroup, groupOperationsOf, READS } from '../groups/group-access.ts'
+import { hostOf } from '../groups/group-admin.ts'
 import type { GroupCoordinator } from '../groups/group-coordinator.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { kafkaTopicOf } from '../names.ts'
@@ -34,11 +33,7 @@ export function describeHandler({ broker, state }: GatewayParts, coordinator: Gr
       ...(group instanceof ConsumerGroup
         ? described(group, caller)
         : { state: 'Empty', epoch, targetEpoch: epoch, assignor: 'uniform' }),
-      ...(withOperations && {
-        authorizedOperations: operationsIn(GROUP_OPERATIONS, (anyOf) =>
-          caller.mayDo(groupAccess(name, anyOf), true),
-        ),
-      }),
+      ...(withOperations && { authorizedOperations: groupOperationsOf(caller, name) }),
     }
   }
   return defineHandler({

@@ -1,6 +1,7 @@
 import { groupAccess } from '../../../auth/accesses.ts'
 import type { Action } from '../../../auth/policy.ts'
 import { GROUP_LENGTH_MAX, isSystemGroup } from '../../../protocol/model/names.ts'
+import { AclOperation, type OperationTable, operationsIn } from '../authorized-operations.ts'
 import type { KafkaCaller } from '../call.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { storedGroupOf } from '../names.ts'
@@ -8,6 +9,17 @@ import { type ErrorFields, Refusal } from '../refusal.ts'
 
 /** The actions that allow to see a group or its offsets. */
 export const READS: readonly Action[] = ['Get', 'Sub', 'List']
+
+const GROUP_OPERATIONS: OperationTable = [
+  [AclOperation.READ, ['Sub']],
+  [AclOperation.DELETE, ['Delete']],
+  [AclOperation.DESCRIBE, READS],
+]
+
+/** The `authorizedOperations` of a group with this stored name. */
+export function groupOperationsOf(caller: KafkaCaller, name: string): number {
+  return operationsIn(GROUP_OPERATIONS, (anyOf) => caller.mayDo(groupAccess(name, anyOf), true))
+}
 
 /** Returns the stored name of a group, or why the caller cannot use it. */
 export function findGroup(

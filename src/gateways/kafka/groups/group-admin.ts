@@ -4,12 +4,7 @@ import { remoteOf } from '../../../base/peer.ts'
 import { STEPS_PER_READING, WorkSlices } from '../../../base/work-slices.ts'
 import { isSystemGroup } from '../../../protocol/model/names.ts'
 import { groupSubject } from '../audit/audit-items.ts'
-import {
-  AclOperation,
-  authorizedOperations,
-  type OperationTable,
-  operationsIn,
-} from '../authorized-operations.ts'
+import { authorizedOperations } from '../authorized-operations.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { defineApi } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
@@ -31,19 +26,13 @@ import { kafkaGroupOf } from '../names.ts'
 import { type ErrorFields, errorFieldsOf, Refusal } from '../refusal.ts'
 import { ClassicGroup } from './classic-group.ts'
 import { CONSUMER, encodeAssignment, encodeSubscription } from './consumer-protocol.ts'
-import { findGroup, READS } from './group-access.ts'
+import { findGroup, groupOperationsOf, READS } from './group-access.ts'
 import type { GroupCoordinator } from './group-coordinator.ts'
 import { FIND_GROUP, hasConsumers, LIST_GROUPS, type Presence, presenceOf } from './group-presence.ts'
 import { defineQuestion, NO_GROUP, NOTHING } from './owner-questions.ts'
 
 /** What Kafka's tools show as the assignment strategy of RocketMQ's consumers. */
 const ROCKETMQ = 'rocketmq'
-
-export const GROUP_OPERATIONS: OperationTable = [
-  [AclOperation.READ, ['Sub']],
-  [AclOperation.DELETE, ['Delete']],
-  [AclOperation.DESCRIBE, READS],
-]
 
 const describedMember = struct({
   memberId: string,
@@ -248,11 +237,7 @@ class GroupAdmin {
     const summary = {
       groupId,
       ...this.#summaryOf(name),
-      ...(withOperations && {
-        authorizedOperations: operationsIn(GROUP_OPERATIONS, (anyOf) =>
-          caller.mayDo(groupAccess(name, anyOf), true),
-        ),
-      }),
+      ...(withOperations && { authorizedOperations: groupOperationsOf(caller, name) }),
     }
     if (this.#coordinator.hasRocketMqMembers(name))
       return {

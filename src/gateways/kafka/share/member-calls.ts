@@ -1,12 +1,12 @@
-import { groupAccess, topicAccess } from '../../../auth/accesses.ts'
+import { topicAccess } from '../../../auth/accesses.ts'
 import { errorFields, invalid } from '../admin/admin-call.ts'
-import { authorizedOperations, operationsIn } from '../authorized-operations.ts'
+import { authorizedOperations } from '../authorized-operations.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { defineApi, type RequestOf, type ResponseOf } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { array, bool, type Draft, int32, nullable, optional, string, struct, uuid } from '../codec/schema.ts'
-import { READS, requireGroup } from '../groups/group-access.ts'
-import { GROUP_OPERATIONS, hostOf } from '../groups/group-admin.ts'
+import { groupOperationsOf, READS, requireGroup } from '../groups/group-access.ts'
+import { hostOf } from '../groups/group-admin.ts'
 import { groupSettingsOf } from '../groups/group-configs.ts'
 import type { GroupCoordinator } from '../groups/group-coordinator.ts'
 import type { LiveGroup } from '../groups/live-group.ts'
@@ -172,11 +172,7 @@ class ShareMembers {
         names: declared.topics.flatMap((stored) => kafkaTopicOf(stored) ?? []),
         assignment: { topics: assignment },
       })),
-      ...(withOperations && {
-        authorizedOperations: operationsIn(GROUP_OPERATIONS, (anyOf) =>
-          caller.mayDo(groupAccess(name, anyOf), true),
-        ),
-      }),
+      ...(withOperations && { authorizedOperations: groupOperationsOf(caller, name) }),
     }
   }
 
