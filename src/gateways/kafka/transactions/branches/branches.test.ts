@@ -22,10 +22,11 @@ function lose({ cluster }: BranchStage, calls: readonly { code: number }[], lost
 }
 
 /** Holds up the next request of a kind. @returns delivers it */
-function hold({ cluster }: BranchStage, call: { code: number }): () => Promise<void> {
+function hold({ cluster }: BranchStage, call: { code: number }, target?: string): () => Promise<void> {
   let release: (() => void) | undefined
-  cluster.intercept = ({ code }) =>
+  cluster.intercept = ({ code, to }) =>
     code === call.code &&
+    to === (target ?? to) &&
     !release &&
     new Promise<void>((resolve) => {
       release = resolve
@@ -354,9 +355,11 @@ describe('a Kafka transaction across groups', () => {
       await producer.add('out', [partition])
       await stage.send(partition, 'one')
       await cluster.clock.advance(58_000)
-      const deliver = hold(stage, TAKE_CARGO)
+      const deliver = hold(stage, TAKE_CARGO, 'b')
       await stage.moveTo('c')
       await cluster.clock.advance(3500)
+      const statusAt = (owner: string) => cluster.stateOf(owner).producerTransactions.all.get(id)?.status
+      assert.deepEqual([statusAt('b'), statusAt(OWNERS[partition])], ['open', 'aborted'])
       await deliver()
       assert.equal(stage.ownerOf(id), 'c')
       const code = await stage.repeated(() => (isCommit ? producer.end(true) : producer.add('in', [0])))
