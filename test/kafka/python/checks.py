@@ -11,6 +11,7 @@ from clients import SECONDS_MAX, check, equal, eventually, expect, numbered, ref
 
 TRUST = {'ssl.ca.location': os.environ['KAFKA_CA']}
 CONSUMER_PROTOCOL = {'group.protocol': 'consumer'}
+NODE_COUNT = int(os.environ['KAFKA_GROUPS']) * int(os.environ['KAFKA_REPLICAS'])
 FILLER = b'x' * 20_000
 
 
@@ -235,7 +236,7 @@ def admin_topics(clients):
     change = ConfigEntry('retention.ms', '7200000', incremental_operation=AlterConfigOpType.SET)
     result(admin.incremental_alter_configs([ConfigResource('topic', topic, incremental_configs=[change])]))
     eventually('7200000', retention)
-    equal(1, len(admin.describe_cluster().result(SECONDS_MAX).nodes))
+    equal(NODE_COUNT, len(admin.describe_cluster().result(SECONDS_MAX).nodes))
     result(admin.delete_topics([topic]))
     eventually(False, lambda: topic in admin.list_topics(timeout=SECONDS_MAX).topics)
 

@@ -30,6 +30,7 @@ import org.apache.kafka.common.errors.InvalidRecordStateException;
 import org.apache.kafka.common.errors.TopicAuthorizationException;
 import org.apache.kafka.common.serialization.StringDeserializer;
 
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
@@ -90,7 +91,7 @@ public final class ShareChecks {
     private static void recordLimit(Context context) throws Exception {
         send(context.producer("linger.ms=1000"), start(context, 1), numbered("v", 10));
         var strict = member(context, EXPLICIT, "max.poll.records=3", "share.acquire.mode=record_limit");
-        Expect.equal("first records", 3, poll(strict).size());
+        Expect.equal("first records", 3, pollOnce(strict).size());
         Expect.equal("rest of the batch", 7, poll(member(context, "max.poll.records=7")).size());
     }
 
@@ -99,7 +100,7 @@ public final class ShareChecks {
         var partition = start(context, 1, "share.record.lock.duration.ms=" + (isTernmq() ? 4000 : 15_000));
         send(context.producer(), partition, "v");
         var slow = member(context, EXPLICIT);
-        var record = poll(slow).get(0);
+        var record = pollOnce(slow).get(0);
         Expect.equal("delivery", "v:2", textOf(poll(member(context, EXPLICIT)).get(0)));
         slow.acknowledge(record);
         refused(InvalidRecordStateException.class, () -> commit(slow));
@@ -180,7 +181,7 @@ public final class ShareChecks {
     private static Check.Claim kill(Context context) throws Exception {
         send(context.producer("linger.ms=1000"), start(context, 1), "a", "b", "c", "d");
         var member = member(context, EXPLICIT);
-        var records = poll(member);
+        var records = pollOnce(member);
         var verdicts = List.of(ACCEPT, RELEASE, REJECT, RELEASE);
         for (int at = 0; at < 4; at++) member.acknowledge(records.get(at), verdicts.get(at));
         commit(member);
@@ -213,6 +214,14 @@ public final class ShareChecks {
         var records = new ArrayList<ConsumerRecord<String, String>>();
         for (int round = 0; records.isEmpty() && round < 10 * Expect.SECONDS_MAX; round++)
             member.poll(POLL).forEach(records::add);
+        Expect.that(!records.isEmpty(), () -> "no record has arrived");
+        return records;
+    }
+
+    /** For a member that must acquire nothing further. The client fetches again if a second call crosses the response. */
+    private static List<ConsumerRecord<String, String>> pollOnce(ShareConsumer<String, String> member) {
+        var records = new ArrayList<ConsumerRecord<String, String>>();
+        member.poll(Duration.ofSeconds(Expect.SECONDS_MAX)).forEach(records::add);
         Expect.that(!records.isEmpty(), () -> "no record has arrived");
         return records;
     }
