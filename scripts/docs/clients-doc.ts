@@ -42,7 +42,7 @@ These are recorded results with builds up to TernMQ 0.2.0. TernMQ's suites do no
 
 The Java tests ran with \`enablePropertyFilter=true\`. Two gRPC tests got a closed loopback port as their wrong address.
 
-franz-go's loads had 20,000 records instead of 500,000. Six skipped tests need share groups or KIP-848, and one needs a
+franz-go's loads had 20,000 records instead of 500,000. Six skipped tests need share groups or KIP-848, which the tested release lacked. One needs a
 broker without old Produce versions. These fail:
 
 | test | it expects |

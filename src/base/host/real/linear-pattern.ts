@@ -18,10 +18,7 @@ interface Re2Package {
  */
 export function linearPattern(pattern: string): (text: string) => boolean {
   if (costOf(pattern) > COST_MAX)
-    throw new MqError(
-      'invalidParameter',
-      'it is too long, or has too many repetitions or Unicode classes',
-    )
+    throw new MqError('invalidParameter', 'it is too long, or has too many repetitions or Unicode classes')
   const re2 = installed('re2js') as Re2Package | undefined
   if (!re2) throw new MqError('notSupported', 'regular expressions require the package re2js')
   try {

@@ -146,12 +146,10 @@ describe('the consumer protocol', () => {
     await cluster.clock.advance(5000)
     assert.deepEqual([await b.beat(cluster.at(from)), await b.beat(cluster.at(to))], ['NOT_COORDINATOR', 0])
     assert.ok(
-      cluster
-        .at(to)
-        .test.broker.store.features.refusalOf({
-          ...RELEASE,
-          features: RELEASE.features.filter((name) => name !== 'consumer-protocol'),
-        }),
+      cluster.at(to).test.broker.store.features.refusalOf({
+        ...RELEASE,
+        features: RELEASE.features.filter((name) => name !== 'consumer-protocol'),
+      }),
     )
     const kafka = await cluster.restart(to, 'kill')
     await cluster.clock.advance(5000)
