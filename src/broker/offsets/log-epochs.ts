@@ -15,6 +15,8 @@ export interface LogEpoch {
   readonly cause: (typeof CAUSES)[number]
   /** Log offset of the dropped epochs just before it. Their records count for this one. */
   readonly droppedStart?: number
+  /** Set if a master confirms its messages before their sync. See `bootMarkOf`. */
+  readonly unsyncedBoot?: string
 }
 
 export const NO_EPOCH = -1
@@ -47,6 +49,7 @@ const entries = jsonEntries<Entry>({
           start: each.integer('start'),
           cause: each.word('cause', CAUSES),
           ...(each.has('droppedStart') && { droppedStart: each.integer('droppedStart') }),
+          ...(each.has('unsyncedBoot') && { unsyncedBoot: each.text('unsyncedBoot') }),
         })),
   write: (entry): FastJsonObject =>
     typeof entry === 'number' ? { checked: entry } : { epochs: entry.map((each) => ({ ...each })) },
@@ -92,17 +95,21 @@ export class LogEpochs {
     return this.list.at(-1)?.number ?? NO_EPOCH
   }
 
-  begin(start: number, cause: LogEpoch['cause']): void {
+  begin(start: number, cause: LogEpoch['cause'], unsyncedBoot = ''): void {
     const number = Math.max(this.last + 1, this.#byClock, NUMBER_MIN)
     // the table can be ahead of the log
     const before = this.list.map((each) => ({ ...each, start: Math.min(each.start, start) }))
-    this.table.set(LIST, trimmed([...before, { number, start, cause }]))
+    this.table.set(
+      LIST,
+      trimmed([...before, { number, start, cause, ...(unsyncedBoot !== '' && { unsyncedBoot }) }]),
+    )
   }
 
   /** Begins an epoch above one of a rival or lost master. Only the clock raises numbers, so no client can use them up. */
   outbid(number: number, logEnd: number): void {
     if (this.list.at(-1)?.cause === 'conflict' && this.#byClock < this.last + CONFLICT_PAUSE_SECONDS) return
-    if (number > this.last && number < this.#byClock) this.begin(logEnd, 'conflict')
+    if (number > this.last && number < this.#byClock)
+      this.begin(logEnd, 'conflict', this.list.at(-1)?.unsyncedBoot)
   }
 
   /** The epoch of a record. One of an unknown epoch counts for the next known one, so that its number never goes down. */

@@ -1,3 +1,4 @@
+import { bootMarkOf, isPresentBoot } from '../../base/boot-mark.ts'
 import type { Host } from '../../base/host.ts'
 import { StoreFile } from '../../base/store-file.ts'
 import type { MessageStore } from '../../store/message-store.ts'
@@ -37,6 +38,7 @@ export class LogTakeover implements BrokerFeature {
   /** End of the log at the takeover. */
   #start: number | undefined
   #wantsEpochs = false
+  #wasSlave = false
   #taken: { isIncomplete: boolean; compared?: readonly string[] | undefined } = { isIncomplete: false }
   /** The epoch before one that a Raft group has not committed yet. */
   #committedEpoch: number | undefined
@@ -56,7 +58,8 @@ export class LogTakeover implements BrokerFeature {
   /** Called by a protocol whose clients use epochs. Otherwise a log has none before its first loss. */
   useEpochs(): void {
     this.#wantsEpochs = true
-    if (this.#start !== undefined && this.epochs.list.length === 0) this.epochs.begin(this.#start, 'start')
+    if (this.#start !== undefined && this.epochs.list.length === 0)
+      this.epochs.begin(this.#start, 'start', this.#unsyncedBoot)
   }
 
   /** Called with an epoch that a client or another broker knows. */
@@ -66,6 +69,7 @@ export class LogTakeover implements BrokerFeature {
 
   follow(kind: ReplicaKind): void {
     if (kind !== 'slave') return
+    this.#wasSlave = true
     this.ownCommits.isIncomplete = true
     this.caughtUp.follow()
   }
@@ -83,17 +87,18 @@ export class LogTakeover implements BrokerFeature {
     const recovery = this.#parts.settings.isRaftMember ? undefined : store.recovery
     const isIncomplete = this.ownCommits.isIncomplete && !isElected
     const isRestored = this.#takeRestored()
-    const mayHaveLost = isInDoubt || isIncomplete || isRestored || (recovery?.lostCountMax ?? 0) > 0
+    const hasCrashed = recovery?.wasCleanStop === false
+    const mayBeCut = (recovery?.lostCountMax ?? 0) > 0 || (hasCrashed && this.#hasLostPageCache)
+    const mayHaveLost = isInDoubt || isIncomplete || isRestored || mayBeCut
     const compared = this.caughtUp.take()
     this.#taken = { isIncomplete, compared }
     this.#start = log.end
     if (mayHaveLost) {
       const cause = isRestored ? 'restore' : 'loss'
-      this.epochs.begin(log.end, cause)
+      this.epochs.begin(log.end, cause, this.#unsyncedBoot)
       readersAhead.expect(log.end, cause)
     } else this.#continueEpochs(log.end)
     this.ownCommits.isIncomplete = false
-    const hasCrashed = recovery?.wasCleanStop === false
     const isUnsynced = hasCrashed && settings.flushDiskType === 'ASYNC_FLUSH'
     const ownId = this.#parts.replication()?.replicaId
     const coveredSlaves = isIncomplete && compared && ownId !== undefined ? [ownId, ...compared] : []
@@ -107,11 +112,22 @@ export class LogTakeover implements BrokerFeature {
     this.caughtUp.giveBack(this.#taken.compared)
   }
 
+  get #unsyncedBoot(): string {
+    const { host, settings, store } = this.#parts
+    return !settings.isRaftMember && store.settings.flushDiskType === 'ASYNC_FLUSH' ? bootMarkOf(host) : ''
+  }
+
+  /** A power loss can take whole records without a trace in the log. A slave has the epochs of another machine. */
+  get #hasLostPageCache(): boolean {
+    const boot = this.epochs.list.at(-1)?.unsyncedBoot
+    return boot !== undefined && !this.#wasSlave && !isPresentBoot(this.#parts.host, boot)
+  }
+
   /** Each start begins an epoch, because it cannot see that a disk has gone back to a snapshot. */
   #continueEpochs(logEnd: number): void {
     const { last, list } = this.epochs
     if (list.length === 0 && !this.#wantsEpochs) return
-    this.epochs.begin(logEnd, 'start')
+    this.epochs.begin(logEnd, 'start', this.#unsyncedBoot)
     const committed = list.length > 0 ? this.#parts.replication()?.committed?.() : undefined
     if (!committed) return
     this.#committedEpoch = last

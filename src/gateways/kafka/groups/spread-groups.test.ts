@@ -285,6 +285,17 @@ describe('offsets at other broker groups', () => {
     assert.deepEqual(await stage.commit(2, 2), [0, 0])
   })
 
+  for (const name of ['b', 'c'])
+    it(`are not committed by such members after a power loss of ${name} that leaves no trace`, async (t) => {
+      const stage = await Stage.open(t)
+      await stage.join()
+      await stage.cluster.restart(name, 'kill')
+      assert.deepEqual(await stage.commit(1, 1), [0, 0])
+      await stage.cluster.restart(name, 'lost')
+      assert.notDeepEqual(await stage.commit(1, 4), [0, 0])
+      assert.equal(await stage.heartbeat(), UNKNOWN_MEMBER_ID)
+    })
+
   for (const [target, isCutOff] of [
     ['a', false],
     ['a', true],
