@@ -219,13 +219,23 @@ export class ProducerTransactions {
       minCopies: 1,
       promise: undefined,
       orders: undefined,
+      ...(state.participants.length > 0 && {
+        unfenced: state.participants.map(({ owner, stamp }) => ({ owner, stamp })),
+      }),
     })
   }
 
   /** Ends an open transaction or branch, or stores its end again. Like `change`. */
   end(state: TransactionState, isCommit: boolean): Promise<TransactionState> {
     const status = isCommit ? 'committed' : 'aborted'
-    return this.change({ ...state, ...NOTHING_OPEN, status, offsets: isCommit ? state.offsets : [] })
+    const aborted = !isCommit && state.participants.length > 0 && { abortedEpoch: state.epoch }
+    return this.change({
+      ...state,
+      ...NOTHING_OPEN,
+      ...aborted,
+      status,
+      offsets: isCommit ? state.offsets : [],
+    })
   }
 
   /** Ends the epoch of a producer whose promise cannot be kept. Like a timeout. */

@@ -89,6 +89,10 @@ export interface TransactionState extends StampedProducer {
   readonly isCommitting?: boolean | undefined
   /** The last committed branch of each group. Any other open one that is no participant is aborted. */
   readonly commits?: readonly BranchCommit[] | undefined
+  /** Branches that may still take records of a fenced producer. No producer gets an epoch until they have ended. */
+  readonly unfenced?: readonly BranchName[] | undefined
+  /** The last epoch in which the producer has aborted branches. Their records may never have been synced. */
+  readonly abortedEpoch?: number | undefined
   /** The last request with offsets, for a few consumer groups. */
   readonly orders?: readonly OffsetOrder[] | undefined
   /** Set if another group coordinates the id. `term` is the highest that a coordinator has sent. */
@@ -145,9 +149,9 @@ export function mayGrow(state: TransactionState): boolean {
   return state.status === 'open' && !isClosing(state) && state.branch?.term !== NO_TERM
 }
 
-/** Whether another group may still need a commit of this id. */
-export function isUnsettled({ commits }: TransactionState): boolean {
-  return commits?.some(({ isSettled }) => !isSettled) === true
+/** Whether another group may still need a commit or a fence of this id. */
+export function isUnsettled({ commits, unfenced = [] }: TransactionState): boolean {
+  return unfenced.length > 0 || commits?.some(({ isSettled }) => !isSettled) === true
 }
 
 export function stampOf({ producerId, stamp }: StampedProducer): number {
@@ -216,6 +220,8 @@ function readState(fields: JsonFields): TransactionState {
     ...(fields.has('wasOld') && { wasOld: fields.flag('wasOld') }),
     ...(fields.has('isCommitting') && { isCommitting: fields.flag('isCommitting') }),
     ...(fields.has('commits') && { commits: fields.objects('commits', readCommit) }),
+    ...(fields.has('unfenced') && { unfenced: fields.objects('unfenced', readBranchName) }),
+    ...(fields.has('abortedEpoch') && { abortedEpoch: fields.integer('abortedEpoch') }),
     ...(fields.has('orders') && { orders: fields.objects('orders', readOrder) }),
     ...(fields.has('sequence') && { sequence: fields.integer('sequence') }),
     ...(branch && { branch: { term: branch.integer('term'), isPrepared: branch.flag('isPrepared') } }),

@@ -85,10 +85,14 @@ async function nextEpoch(
     const isHeir = isSame(known.heir, init)
     if (heir && !isHeir && !isSame(known, init) && !coordinator.isRetired(known, init)) throw fenced()
     const isOld = producerIds.isOld(known)
+    const { participants } = coordinator
+    // first, so that repeated requests use up no epochs while a group is down
+    const last = await participants.completeFence(known)
     // stored again, because the first record may not be confirmed
-    if (isHeir && !isOld && known.epoch < EPOCH_MAX) return producerTransactions.change(known)
-    const state = await producerTransactions.fence({ ...known, timeoutMs }, heir)
-    if (known.participants.length > 0) await coordinator.participants.whenTold(id)
+    if (isHeir && !isOld && known.epoch < EPOCH_MAX) return producerTransactions.change(last)
+    const state = await participants.completeFence(
+      await producerTransactions.fence({ ...last, timeoutMs }, heir),
+    )
     if (!isOld && state.epoch < EPOCH_MAX) return state
   }
   const begin = (): Promise<TransactionState> => {

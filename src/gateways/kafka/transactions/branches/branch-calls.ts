@@ -58,6 +58,8 @@ export interface Extension extends FromCoordinator, ProducerEpoch, Addition {
   readonly timeoutMs: number
   /** Since the transaction began. The clocks of groups can differ. */
   readonly ageMs: number
+  /** Whether the producer has aborted branches in this epoch. */
+  readonly hasAborted: boolean
 }
 
 const BREAKS = ['lost', 'aborted'] as const
@@ -108,6 +110,7 @@ export const EXTEND = jsonCall<Extension, Extended>(
     sequence: fields.integer('sequence'),
     timeoutMs: fields.integer('timeoutMs'),
     ageMs: fields.integer('ageMs'),
+    hasAborted: fields.flag('hasAborted', false),
     queues: fields.objects('queues', readQueue),
     offsets: fields.objects('offsets', readOffset),
   }),

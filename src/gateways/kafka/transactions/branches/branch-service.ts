@@ -35,7 +35,7 @@ export function serveBranches(parts: LeaderParts, scope: Scope): void {
   const settling = new Reminders(
     scope,
     parts.log,
-    'a committed Kafka transaction waits for one of its groups',
+    'the end of a Kafka transaction waits for one of its groups',
     (id) => participants.settle(id),
   )
   const watch = (state: TransactionState): void => {

@@ -106,6 +106,62 @@ describe('a Kafka transaction across groups', () => {
     await stage.expect([], -1)
   })
 
+  for (const afterMs of [0, 60_100])
+    it(`gets no successor after ${afterMs} ms while a group may take its records`, async (t) => {
+      const stage = await BranchStage.open(t)
+      const successor = new TestProducer(stage.producer.ask, stage.id)
+      await stage.fill('one', 1)
+      lose(stage, [END, ASK, SETTLE])
+      await stage.cluster.clock.advance(afterMs)
+      assert.equal(await successor.init(), COORDINATOR_NOT_AVAILABLE)
+      await stage.cluster.restart('b', 'kill')
+      await stage.moveTo('c')
+      assert.equal(await successor.init(), COORDINATOR_NOT_AVAILABLE)
+      lose(stage, [END, ASK])
+      assert.equal(await stage.repeated(() => successor.init()), NONE)
+      for (const partition of OWNERS.keys()) assert.notEqual(await stage.send(partition, 'late'), NONE)
+      await stage.expect([], -1)
+    })
+
+  it('gets a successor without the groups that have confirmed its timeout', async (t) => {
+    const stage = await BranchStage.open(t)
+    await stage.fill('one', 1)
+    await stage.expect([], -1, 62_000)
+    stage.cluster.crash('c')
+    assert.equal(await stage.producer.init(), NONE)
+  })
+
+  it('logs no warning if the last commit is settled during its votes', async (t) => {
+    const stage = await BranchStage.open(t)
+    const { cluster } = stage
+    const warn = t.mock.method(cluster.at('b').test.host.log, 'warn')
+    await stage.commit('one', 1)
+    await stage.fill('two', 2)
+    cluster.intercept = ({ code, way }) =>
+      code === PREPARE.code && way === 'request' && cluster.at('b').test.broker.scope.sleep(1500)
+    assert.equal(await stage.producer.end(true), NONE)
+    await stage.expect(['one', 'two'], 2, 2000)
+    assert.equal(warn.mock.callCount(), 0)
+  })
+
+  for (const hasAborted of [false, true])
+    it(`${hasAborted ? 'loses' : 'keeps'} its producer id if a participant has lost ${hasAborted ? 'all' : 'nothing'} of its epoch`, async (t) => {
+      const stage = await BranchStage.open(t)
+      const { cluster, producer } = stage
+      await stage.commit('one', 1)
+      await cluster.clock.advance(6000)
+      assert.equal(await producer.init(), NONE)
+      if (hasAborted) {
+        await producer.add('out', [2])
+        assert.deepEqual([await stage.send(2, 'two'), await producer.end(false)], [NONE, NONE])
+      }
+      await cluster.restart('c', 'lost')
+      assert.equal(
+        await stage.repeated(() => producer.add('out', [2])),
+        hasAborted ? UNKNOWN_PRODUCER_ID : NONE,
+      )
+    })
+
   for (const isBeginningKept of [false, true])
     it(`is aborted if a participant has lost ${isBeginningKept ? 'a record' : 'its whole branch'}`, async (t) => {
       const stage = await BranchStage.open(t)

@@ -109,7 +109,7 @@ export class Branches {
     noteStep(this.#parts, outcome.id, 'end-durable')
   }
 
-  /** Asks the coordinator about an open branch. It does not repeat aborts, and may not know the branch. */
+  /** Asks the coordinator about an open branch. It does not repeat all aborts, and may not know the branch. */
   async ask(id: string): Promise<void> {
     const { peers, slots } = this.#parts.state
     const state = this.#transactions.all.get(id)
@@ -137,7 +137,8 @@ export class Branches {
     const { producerIds } = this.#parts.state
     const last = known?.producerId === producerId ? known : undefined
     // lost records of an aborted transaction leave a gap in the sequences of this epoch
-    if (last && (last.epoch > epoch || (last.epoch === epoch && producerIds.isRetired(last)))) return IS_LOST
+    const mayHaveSent = last?.epoch === epoch || call.hasAborted
+    if (last && (last.epoch > epoch || (mayHaveSent && producerIds.isRetired(last)))) return IS_LOST
     const { nowMs } = this.#transactions
     const stamp = producerIds.stamp()
     const times = { timeoutMs, beganMs: nowMs - ageMs, changedMs: nowMs }

@@ -26,9 +26,6 @@ import {
 import { whenDurable } from './durable.ts'
 import { noteStep } from './steps.ts'
 
-/** A new producer waits this long for the groups at which its predecessor can still write. */
-const FENCE_MS_MAX = 1000
-
 interface Extensions {
   readonly participants: readonly Participant[]
   /** After a `Break`, the transaction cannot commit any more. */
@@ -51,11 +48,8 @@ export function participantsOf(parts: LeaderParts): Participants {
 export class Participants {
   readonly #parts: LeaderParts
   readonly #transactions: ProducerTransactions
-  /** Outcomes on their way to the branches, by transactional id. Neither promise rejects. */
-  readonly #telling = new Map<
-    string,
-    { readonly sent: Promise<unknown>; readonly answered: Promise<unknown> }
-  >()
+  /** Outcomes that are not sent to their branches yet, by transactional id. The promise does not reject. */
+  readonly #telling = new Map<string, Promise<unknown>>()
 
   constructor(parts: LeaderParts) {
     this.#parts = parts
@@ -82,7 +76,7 @@ export class Participants {
   /** Adds queues and offsets at the other groups. The result must be stored before the producer learns of it. */
   async extend(state: TransactionState, additions: ReadonlyMap<string, Addition>): Promise<Extensions> {
     // the last branches usually end first then, which saves two calls
-    await this.#telling.get(state.id)?.sent
+    await this.#telling.get(state.id)
     const participants = new Map(state.participants.map((each) => [each.owner, each]))
     const others = [...additions].filter(([owner]) => owner !== this.#parts.state.peers.own)
     const failure = await failureOf(
@@ -144,7 +138,7 @@ export class Participants {
       noteStep(this.#parts, id, 'decision-durable')
       return branches.map((branch) => this.#call(branch.owner, END, this.#outcomeOf(id, state, branch)))
     })
-    const answered = calls
+    calls
       .then((each) => Promise.all(each))
       .catch((error) =>
         this.#parts.log.warn(
@@ -152,14 +146,20 @@ export class Participants {
           'could not end a Kafka transaction at all its groups yet',
         ),
       )
-      .finally(() => this.#telling.get(id)?.answered === answered && this.#telling.delete(id))
-    this.#telling.set(id, { sent: Promise.allSettled([calls]), answered })
+    const sent: Promise<unknown> = Promise.allSettled([calls]).then(
+      () => this.#telling.get(id) === sent && this.#telling.delete(id),
+    )
+    this.#telling.set(id, sent)
   }
 
-  /** Waits briefly until the branches have the last decision. */
-  async whenTold(id: string): Promise<void> {
-    const answered = this.#telling.get(id)?.answered
-    if (answered) await this.#parts.broker.scope.sleep(FENCE_MS_MAX, answered)
+  /**
+   * Ends the `unfenced` branches, within `coordinate`.
+   * @throws MqError if one of their groups does not confirm that
+   */
+  async completeFence(state: TransactionState): Promise<TransactionState> {
+    if (!state.unfenced?.length) return state
+    await Promise.all(state.unfenced.map((branch) => this.#settleAt(branch, state)))
+    return this.#transactions.change({ ...state, unfenced: undefined })
   }
 
   /** Answers a branch. It waits for the request that has begun the branch, and has not stored that yet. */
@@ -171,30 +171,39 @@ export class Participants {
     return this.#durableOutcomeOf(id, state, branch)
   }
 
-  /** Repeats the commits of an id, and notes those that are durable at their groups. */
+  /** Repeats the commits and fences of an id, and notes those that are durable at their groups. */
   async settle(id: string): Promise<void> {
     await this.complete(id)
     const state = this.#transactions.all.get(id)
-    if (!state?.commits || !this.#parts.state.slots.isServed(id)) return
+    const { slots } = this.#parts.state
+    if (!state || !slots.isServed(id)) return
+    const { commits = [], unfenced = [] } = state
     const settled: BranchName[] = []
     const failure = await failureOf(
-      state.commits
-        .filter(({ isSettled }) => !isSettled)
-        .map(async (branch) => {
-          if (!this.#isRemoved(branch.owner))
-            await this.#call(branch.owner, SETTLE, await this.#durableOutcomeOf(id, state, branch))
-          settled.push(branch)
-        }),
+      [...commits.filter(({ isSettled }) => !isSettled), ...unfenced].map(async (branch) => {
+        await this.#settleAt(branch, state)
+        settled.push(branch)
+      }),
     )
     if (settled.length > 0)
-      await this.coordinate(id, async (known) => {
-        const commits = known?.commits?.map((each) =>
-          includes(settled, each) ? { ...each, isSettled: true } : each,
-        )
-        if (known) await this.#transactions.change({ ...known, commits })
+      await this.#transactions.exclusive(id, async (known) => {
+        // a move or the next commit has begun meanwhile. Another run follows it
+        if (!known || known.branch || known.isCommitting || !slots.isServed(id)) return
+        await this.#transactions.change({
+          ...known,
+          commits: known.commits?.map((each) =>
+            includes(settled, each) ? { ...each, isSettled: true } : each,
+          ),
+          unfenced: known.unfenced?.filter((each) => !includes(settled, each)),
+        })
         noteStep(this.#parts, id, 'settled')
       })
     if (failure) throw failure
+  }
+
+  async #settleAt(branch: BranchName, state: TransactionState): Promise<void> {
+    if (this.#isRemoved(branch.owner)) return
+    await this.#call(branch.owner, SETTLE, await this.#durableOutcomeOf(state.id, state, branch))
   }
 
   async #weakestVote({ id, participants }: TransactionState, kind: typeof PREPARE): Promise<Vote['result']> {
@@ -235,6 +244,7 @@ export class Participants {
       sequence: (known?.sequence ?? 0) + 1,
       timeoutMs,
       ageMs,
+      hasAborted: state.abortedEpoch === epoch,
       ...addition,
     }
     let extended = await this.#call(owner, EXTEND, call)

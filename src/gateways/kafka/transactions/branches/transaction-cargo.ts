@@ -72,6 +72,7 @@ export class TransactionCargo implements SlotCargo {
           groups: [],
           participants: [],
           commits: undefined,
+          unfenced: undefined,
           orders: undefined,
         }
         await transactions.change({
@@ -132,6 +133,7 @@ export class TransactionCargo implements SlotCargo {
       stamp: isLost ? LOST : (own?.stamp ?? producerIds.stamp()),
       participants: row.participants.filter((each) => each !== own),
       commits: row.commits?.filter(({ owner }) => owner !== peers.own),
+      unfenced: row.unfenced?.filter(({ owner }) => owner !== peers.own),
       beganMs: row.beganMs + this.#transactions.nowMs,
     }
     if (cause === 'aborted') await participantsOf(this.#parts).abort(state, cause)
