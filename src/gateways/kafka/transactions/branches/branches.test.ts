@@ -136,9 +136,12 @@ describe('a Kafka transaction across groups', () => {
     const { cluster } = stage
     const warn = t.mock.method(cluster.at('b').test.host.log, 'warn')
     await stage.commit('one', 1)
-    await stage.fill('two', 2)
     cluster.intercept = ({ code, way }) =>
-      code === PREPARE.code && way === 'request' && cluster.at('b').test.broker.scope.sleep(1500)
+      [PREPARE.code, SETTLE.code].includes(code) &&
+      way === 'request' &&
+      cluster.at('b').test.broker.scope.sleep(500)
+    await cluster.clock.advance(1200)
+    await stage.fill('two', 2)
     assert.equal(await stage.producer.end(true), NONE)
     await stage.expect(['one', 'two'], 2, 2000)
     assert.equal(warn.mock.callCount(), 0)
