@@ -19,7 +19,7 @@ export function languageOf(library: string): string {
 }
 
 /** Bindings give their own name. Some, such as Karafka, name the library only in their version. */
-export function isLibrdkafka({ software }: KafkaConnection): boolean {
+export function isLibrdkafka({ software }: Pick<KafkaConnection, 'software'>): boolean {
   return /rdkafka|confluent/i.test(`${software.name} ${software.version}`)
 }
 

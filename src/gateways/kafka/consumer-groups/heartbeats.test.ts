@@ -103,6 +103,24 @@ async function joinClassic(
 }
 
 describe('the consumer protocol', () => {
+  for (const [softwareName, holderMs] of [
+    ['confluent-kafka-python', 5000],
+    ['apache-kafka-java', 250],
+  ] as const)
+    it(`gives ${softwareName} an interval of ${holderMs} ms while it has partitions in a rebalance`, async (t) => {
+      const kafka = await open(t)
+      await kafka.ask(ApiVersions, { softwareName, softwareVersion: '1' })
+      const [a, b] = [new Member('a'), new Member('b')]
+      for (const [member, count] of [
+        [a, 4],
+        [b, 0],
+        [a, 2],
+        [a, 2],
+        [b, 2],
+      ] as const)
+        assert.deepEqual([await member.beat(kafka), member.heartbeatMs], [count, count > 0 ? holderMs : 250])
+    })
+
   it('hands partitions over after their revocation, also across a restart', async (t) => {
     const before = await open(t)
     const [a, b] = [new Member('a'), new Member('b')]

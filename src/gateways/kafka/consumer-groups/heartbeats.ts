@@ -2,6 +2,7 @@ import { topicAccess } from '../../../auth/accesses.ts'
 import { MqError } from '../../../base/errors.ts'
 import { CONSUMER_PROTOCOL } from '../../../base/release.ts'
 import type { KafkaCaller } from '../call.ts'
+import { isLibrdkafka } from '../client-kinds.ts'
 import type { RequestOf, ResponseOf } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { Draft } from '../codec/schema.ts'
@@ -109,6 +110,9 @@ export class Heartbeats {
 
   #intervalOf({ group: { reconciler, size }, name, nowMs }: Live, member: ConsumerMember): number {
     const usualMs = groupSettingsOf(this.#parts, name).consumerHeartbeatMs
+    // librdkafka disconnects if a heartbeat takes longer than the interval. If that loses an OffsetFetch during a
+    // revocation, the revocation never ends
+    if (isLibrdkafka(member.declared) && member.assigned.size + member.revoking.size > 0) return usualMs
     if (reconciler.isAtTarget(member) && nowMs >= reconciler.assignedMs + usualMs) return usualMs
     return Math.min(usualMs, Math.max(QUICK_HEARTBEAT_MS, size * QUICK_MS_PER_MEMBER))
   }
