@@ -36,7 +36,7 @@ export type Changing = Promise<ChangedGroups | undefined> | undefined
 
 /**
  * Creates, changes and deletes topics and consumer groups for all protocols and tools. Those that a cluster shares go
- * through its catalogue, and all others into the tables. A change throws as `Catalogue.change`.
+ * through its catalogue, and all others into the tables. See `Catalogue.change` for errors and `untilMs`.
  */
 export class Definitions {
   /** Lists the topics whose clients depend on the numbers of their queues at this group. */
@@ -66,37 +66,42 @@ export class Definitions {
     return this.shared?.view.stateOf(name) ?? this.#broker.topicRetention.stateOf(name)
   }
 
-  *puttingTopics(edits: readonly TopicEdit[], scope?: ChangeScope): Steps<Changing> {
+  *puttingTopics(edits: readonly TopicEdit[], scope?: ChangeScope, untilMs?: number): Steps<Changing> {
     const { held } = this.#broker.catalogue
-    if (held) return held.then(() => runToEnd(this.puttingTopics(edits, scope)))
+    if (held) return held.then(() => runToEnd(this.puttingTopics(edits, scope, untilMs)))
     const { shared } = this
     const [own, common] = yield* splitting(edits, shared?.view)
     yield* forPartsInSteps(own, (part) =>
       this.writeTopics(part.map(({ name, next }) => next(this.#broker.topicRetention.stateOf(name)))),
     )
-    return common.length > 0 ? shared?.topics.put(common, scope) : undefined
+    return common.length > 0 ? shared?.topics.put(common, scope, untilMs) : undefined
   }
 
   /** Sets the settings of a topic, and this group's queues or those of a layout. */
-  putTopic(name: string, next: TopicEdit['next'], layout?: Layout): Changing {
-    return runToEnd(this.puttingTopics([{ name, next, layout }], 'broker'))
+  putTopic(name: string, next: TopicEdit['next'], layout?: Layout, untilMs?: number): Changing {
+    return runToEnd(this.puttingTopics([{ name, next, layout }], 'broker', untilMs))
   }
 
   /** Changes a topic at the groups that have it. @throws MqError topicNotExist */
-  changeTopic(name: string, change: (present: NextTopic) => Partial<NextTopic>, layout?: Layout): Changing {
+  changeTopic(
+    name: string,
+    change: (present: NextTopic) => Partial<NextTopic>,
+    layout?: Layout,
+    untilMs?: number,
+  ): Changing {
     const next: TopicEdit['next'] = ({ config, configs }) => {
       if (!config) throw new MqError('topicNotExist', `topic ${name} does not exist`)
       return { config, configs, ...change({ config, configs }) }
     }
-    return runToEnd(this.puttingTopics([{ name, next, layout }], 'cluster'))
+    return runToEnd(this.puttingTopics([{ name, next, layout }], 'cluster', untilMs))
   }
 
   /** See `Deletions.deleteTopicSafely`. */
-  deleteTopic(name: string, scope?: ChangeScope): Changing {
+  deleteTopic(name: string, scope?: ChangeScope, untilMs?: number): Changing {
     const { held } = this.#broker.catalogue
-    if (held) return held.then(() => this.deleteTopic(name, scope))
+    if (held) return held.then(() => this.deleteTopic(name, scope, untilMs))
     const { shared } = this
-    if (shared?.view.covers(name)) return shared.topics.delete(name, scope)
+    if (shared?.view.covers(name)) return shared.topics.delete(name, scope, untilMs)
     return this.#broker.deletions.deleteTopicSafely(name)?.then(() => undefined)
   }
 

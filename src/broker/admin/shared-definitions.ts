@@ -57,8 +57,8 @@ export interface SharedDefinitions {
     groupNames(): string[]
   }
   readonly topics: {
-    put(edits: readonly TopicEdit[], scope: ChangeScope | undefined): Promise<ChangedGroups>
-    delete(name: string, scope: ChangeScope | undefined): Promise<ChangedGroups>
+    put(edits: readonly TopicEdit[], scope: ChangeScope | undefined, untilMs?: number): Promise<ChangedGroups>
+    delete(name: string, scope: ChangeScope | undefined, untilMs?: number): Promise<ChangedGroups>
   }
   readonly pins: {
     of(name: string): Pin | undefined

@@ -9,6 +9,12 @@ import { LocalDraft } from './local-draft.ts'
 import type { CatalogueObserver } from './observer.ts'
 import type { Edit, Reach, Section } from './section.ts'
 
+interface ChangeOptions {
+  readonly reach?: Reach
+  /** Until this monotonic time, the change waits for a keeper that is slow or down. Default: a few seconds. */
+  readonly untilMs?: number | undefined
+}
+
 /** What all groups of a cluster share (docs/internals/catalogue.md). Reads use this broker's copy. */
 export class Catalogue implements BrokerFeature {
   readonly table: CatalogueTable = new CatalogueTable(() => {
@@ -20,7 +26,7 @@ export class Catalogue implements BrokerFeature {
   /** The name of this broker's group. */
   readonly group: string
   /** Set while this broker leads a joined group. */
-  changes: { run<Result>(edit: Edit<Result>, reach: Reach): Promise<Result> } | undefined
+  changes: { run<Result>(edit: Edit<Result>, reach: Reach, untilMs?: number): Promise<Result> } | undefined
   /** Set when this broker has joined, or tries to. */
   observer: CatalogueObserver | undefined
   readonly #scope: Scope
@@ -120,14 +126,17 @@ export class Catalogue implements BrokerFeature {
    * Changes the catalogue, or only this broker's tables if it is in none. The latter needs no promise, unless a section does.
    * @throws the error of the edit; MqError busy if the keeper is down; see `Reach`
    */
-  change<Result>(edit: Edit<Result>, { reach = 'all' }: { reach?: Reach } = {}): Result | Promise<Result> {
-    if (this.#hold) return this.#hold.then(() => this.change(edit, { reach }))
+  change<Result>(
+    edit: Edit<Result>,
+    { reach = 'all', untilMs }: ChangeOptions = {},
+  ): Result | Promise<Result> {
+    if (this.#hold) return this.#hold.then(() => this.change(edit, { reach, untilMs }))
     if (!this.isJoined) {
       const draft = new LocalDraft(this.sections)
       const result = edit(draft)
       return draft.apply()?.then(() => result) ?? result
     }
-    if (this.changes) return this.changes.run(edit, reach)
+    if (this.changes) return this.changes.run(edit, reach, untilMs)
     throw new MqError(
       'busy',
       `this broker does not lead ${this.group} now, so it cannot change the catalogue`,

@@ -17,12 +17,16 @@ export async function changeEach<Item, Result>(
   { catalogue }: Broker,
   items: readonly Item[],
   edit: (draft: Draft, item: Item) => Result,
+  untilMs?: number,
 ): Promise<Result[]> {
   const results: Result[] = []
   for (let at = 0; at < items.length; at += ITEMS_PER_CHANGE) {
     const part = items.slice(at, at + ITEMS_PER_CHANGE)
     const reach = at + part.length < items.length ? 'here' : 'live'
-    pushAll(results, await catalogue.change((draft) => part.map((item) => edit(draft, item)), { reach }))
+    pushAll(
+      results,
+      await catalogue.change((draft) => part.map((item) => edit(draft, item)), { reach, untilMs }),
+    )
   }
   return results
 }

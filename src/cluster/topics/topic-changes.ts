@@ -46,15 +46,24 @@ export class TopicChanges {
   }
 
   /** @throws MqError invalidParameter if no group can take the queues */
-  async put(edits: readonly TopicEdit[], scope: ChangeScope | undefined): Promise<ChangedGroups> {
-    const shares = await changeEach(this.#broker, edits, (draft, edit) => this.#put(draft, edit, scope))
+  async put(
+    edits: readonly TopicEdit[],
+    scope: ChangeScope | undefined,
+    untilMs?: number,
+  ): Promise<ChangedGroups> {
+    const shares = await changeEach(
+      this.#broker,
+      edits,
+      (draft, edit) => this.#put(draft, edit, scope),
+      untilMs,
+    )
     const groups = new Set<string>()
     for (const ofTopic of shares) for (const { group } of ofTopic) groups.add(group)
     return [...groups]
   }
 
   /** Without a scope, groups that are down lose the topic only if the tool then deletes it at a NameServer. */
-  async delete(name: string, scope: ChangeScope | undefined): Promise<ChangedGroups> {
+  async delete(name: string, scope: ChangeScope | undefined, untilMs?: number): Promise<ChangedGroups> {
     const { catalogue, definitions, deletions, topics } = this.#broker
     const own = catalogue.group
     const edit = (draft: Draft): string[] => {
@@ -71,7 +80,7 @@ export class TopicChanges {
       removeShares(draft, name, groups)
       return groups
     }
-    const groups = await catalogue.change(edit, { reach: 'live' })
+    const groups = await catalogue.change(edit, { reach: 'live', untilMs })
     // offsets and timers can exist without their topic
     if (!topics.get(name)) await deletions.deleteTopicSafely(name, () => !topics.get(name))
     if (!isClusterWide(scope)) await this.#followRest(name, scope)

@@ -25,7 +25,7 @@ import { storedTopicOf, storedTopicsOf } from '../names.ts'
 import { findTopic, isTopic } from '../partitions.ts'
 import { Refusal } from '../refusal.ts'
 import { topicIdOf } from '../topic-ids.ts'
-import { checkChangeable, requireRight, requireTopic, resultsOf } from './each-item.ts'
+import { checkChangeable, deadlineOf, requireRight, requireTopic, resultsOf } from './each-item.ts'
 import { assignedGroups, copiesOf, groupsWithCopies } from './layouts.ts'
 import { allConfigsOf, checkedConfigs, checkFulfilled } from './topic-configs.ts'
 
@@ -116,7 +116,8 @@ export function createTopicsHandler(parts: GatewayParts): AnyHandler {
           ...configs.map((config) => configText(config)),
         ],
       })),
-    handle: async ({ topics: all, validateOnly }, call) => {
+    handle: async ({ topics: all, timeoutMs, validateOnly }, call) => {
+      const untilMs = deadlineOf(parts, timeoutMs)
       const { repeated, topics } = distinct(all)
       await parts.cluster.lookUp?.(storedTopicsOf(topics.map(({ name }) => name)))
       const results = await resultsOf(parts, topics, async (wanted) => {
@@ -126,7 +127,7 @@ export function createTopicsHandler(parts: GatewayParts): AnyHandler {
           CreateTopics,
           call.version,
           createdTopic,
-          await create(parts, wanted, validateOnly, call),
+          await create(parts, wanted, { untilMs, validateOnly }, call),
         )
       })
       return { topics: topics.map(({ name }, index) => ({ name, ...results[index] })) }
@@ -146,7 +147,8 @@ export function createPartitionsHandler(parts: GatewayParts): AnyHandler {
         errorCode: response.topics?.[index]?.errorCode,
         details: [`partitions=${count}`],
       })),
-    handle: async ({ topics, validateOnly }, call) => {
+    handle: async ({ topics, timeoutMs, validateOnly }, call) => {
+      const untilMs = deadlineOf(parts, timeoutMs)
       await parts.cluster.lookUp?.([])
       const errors = await resultsOf(
         parts,
@@ -172,6 +174,7 @@ export function createPartitionsHandler(parts: GatewayParts): AnyHandler {
               return { config: { ...config, readQueueNums: count, writeQueueNums: count } }
             },
             layout,
+            untilMs,
           )
         },
       )
@@ -194,7 +197,7 @@ function distinct(all: readonly Wanted[]): { topics: Wanted[]; repeated: Set<str
 async function create(
   parts: GatewayParts,
   wanted: Wanted,
-  validateOnly: boolean,
+  { untilMs, validateOnly }: { readonly untilMs: number; readonly validateOnly: boolean },
   caller: KafkaCaller,
 ): Promise<Created> {
   const { broker, settings, state } = parts
@@ -226,6 +229,7 @@ async function create(
       return { config, configs: own }
     },
     { count: partitionCount, groups, assigned, hasWholeBatches },
+    untilMs,
   )
   state.topicCreated(stored, settings)
   return { ...created, topicId: topicIdOf(parts, requireTopic(parts, name)) }

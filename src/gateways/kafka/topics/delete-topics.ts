@@ -6,7 +6,7 @@ import { array, int16, int32, nullable, since, string, struct, until, uuid } fro
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
 import { indexingIds, nameWithId, topicIdOf } from '../topic-ids.ts'
-import { checkChangeable, requireRight, requireTopic, resultsOf } from './each-item.ts'
+import { checkChangeable, deadlineOf, requireRight, requireTopic, resultsOf } from './each-item.ts'
 import { nameIn, type TopicReference } from './topic-reference.ts'
 
 export const DeleteTopics = defineApi({
@@ -60,13 +60,14 @@ export function deleteTopicsHandler(parts: GatewayParts): AnyHandler {
         return { subjects: name ? [topicSubject(name)] : [], errorCode }
       }),
     handle: async (request, call) => {
+      const untilMs = deadlineOf(parts, request.timeoutMs)
       const references = referencesOf(request)
       if (references.some((each) => nameIn(each) === undefined)) await indexingIds(parts)
       const results = await resultsOf(parts, references, async (reference): Promise<TopicReference> => {
         const name = deletableNameOf(parts, reference, call)
         const topic = requireTopic(parts, name)
         checkChangeable(parts, topic.name)
-        await broker.definitions.deleteTopic(topic.name, 'cluster')
+        await broker.definitions.deleteTopic(topic.name, 'cluster', untilMs)
         return { name, topicId: topicIdOf(parts, topic) }
       })
       return { topics: references.map((reference, index) => ({ ...reference, ...results[index] })) }

@@ -11,6 +11,14 @@ import { type ErrorFields, errorFieldsOf, Refusal, type Role } from '../refusal.
 /** As many as Kafka's controller takes in one request. */
 const ITEMS_MAX = 10_000
 
+/** The default timeout of Kafka's admin clients. */
+const TIMEOUT_MS_MAX = 60_000
+
+/** The `untilMs` of `Catalogue.change` for all items of a request. */
+export function deadlineOf({ broker }: GatewayParts, timeoutMs: number): number {
+  return broker.host.clock.monoMs() + Math.min(timeoutMs, TIMEOUT_MS_MAX)
+}
+
 /**
  * Does the work of an admin call for each of its items, in slices. The refusal of one does not affect the others.
  * @returns the result or the error of each
