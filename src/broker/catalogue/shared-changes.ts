@@ -55,23 +55,28 @@ export class SharedChanges {
     for (;;) {
       try {
         const committed = await this.#link.commit(commit)
-        if (!doubt || !committed.isConflict) return committed
-        while (!this.#hasCopied(committed.revision)) await this.#copied(committed.revision, untilMs)
-        const { log } = this.#broker.catalogue.table
-        const isUnwritten = ({ key, kind, revision }: Read): boolean =>
-          (log.entry(kind, key)?.revision ?? 0) === revision
-        if (guardsOf(commit).some(isUnwritten)) return committed
-        if (commit.writes.every(({ key, kind, text }) => log.entry(kind, key)?.text === text))
-          return { ...committed, isConflict: false }
+        const outcome = doubt ? await this.#outcomeOf(commit, committed, untilMs) : committed
+        if (outcome) return outcome
         break
       } catch (error) {
-        if (error instanceof MqError && error.kind === 'timeout') doubt = error
-        const isSafe = !doubt || guardsOf(commit).length > 0
-        if (!isSafe || !(await this.#mayRetry(error, untilMs))) throw doubt ?? error
+        if (isTimeout(error)) doubt = error
+        if (!(await this.#mayRetry(error, untilMs, commit))) throw doubt ?? error
       }
     }
     // another change has replaced either this one or what it has read
     throw doubt
+  }
+
+  /** A repeated commit can conflict with its first attempt. @returns undefined if the copy does not show that */
+  async #outcomeOf(commit: Commit, repeated: Committed, untilMs: number): Promise<Committed | undefined> {
+    if (!repeated.isConflict) return repeated
+    while (!this.#hasCopied(repeated.revision)) await this.#copied(repeated.revision, untilMs)
+    const { log } = this.#broker.catalogue.table
+    const isUnwritten = ({ key, kind, revision }: Read): boolean =>
+      (log.entry(kind, key)?.revision ?? 0) === revision
+    if (guardsOf(commit).some(isUnwritten)) return repeated
+    const isWritten = commit.writes.every(({ key, kind, text }) => log.entry(kind, key)?.text === text)
+    return isWritten ? { ...repeated, isConflict: false } : undefined
   }
 
   async #head(untilMs: number): Promise<number> {
@@ -85,7 +90,8 @@ export class SharedChanges {
   }
 
   /** Pauses before it returns true. */
-  async #mayRetry(error: unknown, untilMs: number): Promise<boolean> {
+  async #mayRetry(error: unknown, untilMs: number, commit?: Commit): Promise<boolean> {
+    if (commit && isTimeout(error) && guardsOf(commit).length === 0) return false
     const { catalogue, host, scope } = this.#broker
     const isTransient = error instanceof MqError && (error.kind === 'busy' || error.kind === 'timeout')
     if (!isTransient || host.clock.monoMs() + RETRY_MS >= untilMs) return false
@@ -133,4 +139,8 @@ export class SharedChanges {
 /** The reads that a commit overwrites. Once it is recorded, they make its repetition a conflict. */
 function guardsOf({ reads, writes }: Commit): Read[] {
   return reads.filter((read) => writes.some(({ key, kind }) => key === read.key && kind === read.kind))
+}
+
+function isTimeout(error: unknown): boolean {
+  return error instanceof MqError && error.kind === 'timeout'
 }

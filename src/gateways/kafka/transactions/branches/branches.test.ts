@@ -326,7 +326,9 @@ describe('a Kafka transaction across groups', () => {
     await cluster.start('b')
     await stage.expect([], -1, 7000)
   })
+})
 
+describe('a Kafka transaction across groups, with late calls and moves', () => {
   for (const call of [EXTEND, OFFSETS, PREPARE, END])
     it(`ignores call ${call.code} of an earlier transaction`, async (t) => {
       const stage = await BranchStage.open(t)
