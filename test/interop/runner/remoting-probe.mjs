@@ -4,6 +4,7 @@
 import { createHmac } from 'node:crypto'
 import { connect } from 'node:net'
 
+const DELETE_EXPIRED_COMMITLOG = 329
 const GET_BROKER_RUNTIME_INFO = 28
 const GET_BROKER_CLUSTER_INFO = 106
 const GET_ALL_TOPIC_LIST_FROM_NAMESERVER = 206
@@ -24,6 +25,10 @@ export async function clusterInfo(port, signer) {
  */
 export async function hasRuntimeInfo(port, signer) {
   return (await request(port, GET_BROKER_RUNTIME_INFO, signer)).code === SUCCESS
+}
+
+export async function deleteExpiredLog(port) {
+  await request(port, DELETE_EXPIRED_COMMITLOG)
 }
 
 /** @returns the names of all topics at a NameServer */

@@ -4,6 +4,7 @@ import { mkdtemp, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { eventually } from '../../connectors/runner/eventually.mjs'
+import { deleteExpiredLog } from '../../interop/runner/remoting-probe.mjs'
 import { commandLineOf } from '../runner/cluster.mjs'
 import { scenarioSuite } from '../runner/scenarios.mjs'
 
@@ -100,14 +101,17 @@ async function expireLog({ cluster, topics, name }) {
   await eventually(async () => {
     await topics.send('filler', Array(4).fill('x'.repeat(LOG_FILE_BYTES / 8)))
     await commands.values('broker', 'clean-log')
+    // that command asks only leaders, and followers would wait for `deleteWhen`
+    for (const { address } of await commands.value('broker', 'list'))
+      await deleteExpiredLog(Number(address.split(':')[1]))
     assert.deepEqual(
       (await logFiles()).filter((file) => before.includes(file)),
       [],
       'log files that are left',
     )
+    // so the counts cannot come from the input. Records in segments can outlast their log file
+    for (const { low, high } of await topics.admin.fetchTopicOffsets(`${name}.lines`)) assert.equal(low, high)
   })
-  // so the counts cannot come from the input
-  for (const { low, high } of await topics.admin.fetchTopicOffsets(`${name}.lines`)) assert.equal(low, high)
 }
 
 async function countAfterRetention(scenario, guarantee) {
