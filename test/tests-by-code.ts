@@ -267,6 +267,7 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
     'TERN_SET_KEEPER',
   ],
   'test/e2e/kafka-cluster.test.ts': ['TERN_CALL_GROUP', 'TERN_RAISE_CATALOGUE_LEVEL'],
+  'test/e2e/spread-topic-tools.test.ts': ['TERN_GET_PARTITIONS'],
   'test/e2e/cross-groups.test.ts': ['TERN_POLL_FEEDS', 'TERN_STORE_COPIES'],
   'test/e2e/drain-group.test.ts': [
     'TERN_GET_DRAIN_OBSTACLES',

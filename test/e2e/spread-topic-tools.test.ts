@@ -1,3 +1,4 @@
+// These tools read the partitions with TERN_GET_PARTITIONS.
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { topicOf } from '#ternmq/gateways/kafka/kafka-topic.ts'

@@ -89,21 +89,12 @@ export async function sharedQueuesAt(
   address: string,
   topic: string,
 ): Promise<string[] | undefined> {
-  return (await sharedFieldsAt(cluster, address, topic))?.[SHARED_QUEUES]?.split(';')
-}
-
-/** The header fields in which a broker describes a topic of its catalogue. Undefined if it refuses. */
-export async function sharedFieldsAt(
-  cluster: Cluster,
-  address: string,
-  topic: string,
-): Promise<RemotingCommand['extFields'] | undefined> {
   try {
     const { extFields } = await cluster.broker(address, RequestCode.GET_TOPIC_CONFIG, {
       topic,
       [SCOPE]: 'cluster',
     })
-    return extFields
+    return extFields[SHARED_QUEUES]?.split(';')
   } catch (error) {
     // RocketMQ 4 does not have the request
     if (error instanceof ClientError && error.responseCode !== undefined) return undefined

@@ -1,10 +1,9 @@
 import { ClientError } from '../../client/client-error.ts'
 import { PartitionMap } from '../../protocol/catalogue/partition-map.ts'
 import { readRun } from '../../protocol/catalogue/topics.ts'
+import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
-import { SHARED_PARTITIONS } from '../../protocol/model/change-scope.ts'
 import type { Cluster } from './cluster.ts'
-import { sharedFieldsAt } from './scoped-cluster.ts'
 
 /** How Kafka's clients see a topic of a catalogue. */
 export interface TopicPartitions {
@@ -41,9 +40,11 @@ export async function describedAt(
   address: string,
   topic: string,
 ): Promise<TopicPartitions | undefined> {
-  const text = (await sharedFieldsAt(cluster, address, topic))?.[SHARED_PARTITIONS]
-  if (text === undefined) return undefined
-  const fields = JsonFields.ofBody(Buffer.from(text), SHARED_PARTITIONS)
+  const response = await cluster
+    .broker(address, RequestCode.TERN_GET_PARTITIONS, { topic })
+    .catch(unsupported)
+  if (!response?.body.length) return undefined
+  const fields = JsonFields.ofBody(response.body, 'partitions')
   return {
     map: new PartitionMap(fields.objects('runs', readRun)),
     groups: fields.texts('groups'),
@@ -67,6 +68,12 @@ export async function spreadPartitionsOf(
 /** Whether partition n is queue n of one group. */
 export function isPlain({ groups, places }: PartitionMap): boolean {
   return groups.length <= 1 && places.every(({ queueId }, partition) => queueId === partition)
+}
+
+/** RocketMQ and TernMQ before 0.9 refuse the request. */
+function unsupported(error: unknown): undefined {
+  if (error instanceof ClientError && error.responseCode !== undefined) return undefined
+  throw error
 }
 
 /** The send that follows reports such an error. */

@@ -298,6 +298,7 @@ export const RequestCode = {
   TERN_VACATE_HOSTS: 31_287,
   TERN_CALL_GROUP: 31_300,
   TERN_RAISE_CATALOGUE_LEVEL: 31_302,
+  TERN_GET_PARTITIONS: 31_310,
 } as const
 
 export type RequestCodeName = keyof typeof RequestCode

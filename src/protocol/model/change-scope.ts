@@ -26,9 +26,6 @@ export const JOINED_GROUPS = 'ternJoined'
 /** Header field of a response: the write queues of a topic in the catalogue, such as `broker-a:4;broker-b:4`. */
 export const SHARED_QUEUES = 'ternQueues'
 
-/** Header field of a response: the `SharedPartitions` of a topic, as JSON. */
-export const SHARED_PARTITIONS = 'ternPartitions'
-
 /** It stays out of the catalogue, so that `doctor` can test each broker while the keeper is down. */
 export const DOCTOR_TOPIC = 'TERNMQ_DOCTOR'
 

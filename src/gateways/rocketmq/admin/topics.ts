@@ -17,13 +17,7 @@ import { DELETED_COUNT, ONLY_STATIC, RequestCode, WITH_KAFKA } from '../../../pr
 import type { FastJsonObject } from '../../../protocol/json/fastjson.ts'
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
 import { parseAttributeChanges } from '../../../protocol/model/attributes.ts'
-import {
-  isClusterWide,
-  SHARED_PARTITIONS,
-  SHARED_QUEUES,
-  STATED,
-  scopeOf,
-} from '../../../protocol/model/change-scope.ts'
+import { isClusterWide, SHARED_QUEUES, STATED, scopeOf } from '../../../protocol/model/change-scope.ts'
 import type { DataVersion } from '../../../protocol/model/data-version.ts'
 import { checkedKafkaSetting } from '../../../protocol/model/kafka-settings.ts'
 import { decodeQueueMapping, encodeMappedTopic } from '../../../protocol/model/queue-mapping.ts'
@@ -46,6 +40,7 @@ export const topicRequests = {
   UPDATE_AND_CREATE_STATIC_TOPIC: asChange(onTopic('topic', 'Create')),
   DELETE_TOPIC_IN_BROKER: asLocalChange(onTopic('topic', 'Delete')),
   GET_TOPIC_CONFIG: asQuery(onTopic('topic', 'Get'), { audit: 'lookups' }),
+  TERN_GET_PARTITIONS: asQuery(onTopic('topic', 'Get', 'Pub', 'Sub'), { audit: 'lookups' }),
   GET_TOPIC_STATS_INFO: asQuery(onTopic('topic', 'Get'), { audit: 'lookups' }),
   TERN_GET_TOPIC_ENDS: asQuery(unlessVisibleOnly(onCluster('Get'))),
   GET_SYSTEM_TOPIC_LIST_FROM_BROKER: asQuery(unlessVisibleOnly(onCluster('Get', 'List'))),
@@ -85,6 +80,11 @@ export function topicHandlers(broker: Broker, senders: Senders): HandlerFamily {
     },
     ...tableHandler(broker, senders),
     [RequestCode.GET_TOPIC_CONFIG]: (request) => configResponse(broker, request),
+    [RequestCode.TERN_GET_PARTITIONS]: (request) => {
+      const topic = request.text('topic')
+      const partitions = broker.definitions.shared?.view.partitionsOf(topic)
+      return partitions ? { body: Buffer.from(JSON.stringify(partitions)) } : {}
+    },
     [RequestCode.GET_TOPIC_STATS_INFO]: async (request) => {
       const stats = await admin.stats(request.text('topic'))
       const words = { entries: 'queues', advice: 'ask for the offsets of single queues' }
@@ -121,15 +121,9 @@ function configResponse(broker: Broker, request: Request): Response {
   const config = topics.get(name)?.config ?? view?.stateOf(name)?.config ?? topics.require(name).config
   const mapping = request.boolean('lo') ? mappings.get(name)?.mapping : undefined
   const queues = view?.sharesOf(name)?.map(({ group, write }) => `${group}:${write}`)
-  const partitions = view?.partitionsOf(name)
   return {
     body: encodeMappedTopic({ config: shownTopic(broker, config, request.boolean(WITH_KAFKA)), mapping }),
-    ...(queues && {
-      extFields: {
-        [SHARED_QUEUES]: queues.join(';'),
-        ...(partitions && { [SHARED_PARTITIONS]: JSON.stringify(partitions) }),
-      },
-    }),
+    ...(queues && { extFields: { [SHARED_QUEUES]: queues.join(';') } }),
   }
 }
 

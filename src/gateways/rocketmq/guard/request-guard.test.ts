@@ -324,6 +324,7 @@ describe('the rights to requests', () => {
       'QUERY_CONSUMER_OFFSET',
       'QUERY_MESSAGE',
       'SEARCH_OFFSET_BY_TIMESTAMP',
+      'TERN_GET_PARTITIONS',
       'TERN_GET_PROTOCOLS',
       'TERN_GET_RECORD_KIND',
       'TERN_LIST_KAFKA_TRANSACTIONS',
@@ -342,6 +343,7 @@ describe('the rights to requests', () => {
       'SEND_MESSAGE_V2',
       'SEND_REPLY_MESSAGE',
       'SEND_REPLY_MESSAGE_V2',
+      'TERN_GET_PARTITIONS',
       'TERN_GET_PROTOCOLS',
     ])
     assert.deepEqual(allowed.tenant, [])
