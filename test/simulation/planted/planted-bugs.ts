@@ -280,7 +280,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a leader acknowledges messages before their commit',
     part: 'raft',
-    seed: 3,
+    seed: 5,
     file: 'replication/raft/raft-node.js',
     find: 'if (this.#inbox.copy)\n            this.#parts.store.confirm(position);',
     replace: 'this.#parts.store.confirm(position);\n        if (this.#inbox.copy) return;',
@@ -288,7 +288,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'responses about tables do not wait for the commit',
     part: 'raft',
-    seed: 82,
+    seed: 6,
     file: 'access/commit-barrier.js',
     find: 'this.isStrict || this.isAlwaysStrict ? this.barrier : undefined',
     replace: 'undefined',
@@ -312,7 +312,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a former leader keeps the tables that it has changed',
     part: 'raft',
-    seed: 10,
+    seed: 17,
     file: 'replication/raft/raft-tables.js',
     find: 'const changes = decodeChanges(snapshot.tables);',
     replace: 'const changes = [];',
@@ -344,7 +344,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a group keeps the offsets of Kafka transactions that the log has lost',
     part: 'kafka',
-    seed: 112,
+    seed: 116,
     file: 'broker/metadata/logged-table.js',
     find: 'lost?.takeBack(log);',
     replace: '',
@@ -475,7 +475,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'queues trust their marks after a loss',
     part: 'queues',
-    seed: 63,
+    seed: 111,
     file: 'broker/queues/term.js',
     find: 'state.doubtedEnd = state.coveredEnd',
     replace: 'state.doubtedEnd = 0',
