@@ -2,8 +2,11 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { PRODUCER_TRANSACTION_TOPIC } from '../protocol/model/names.ts'
 import { TestStore, testSettings } from '../store/test-kit/test-store.ts'
+import { StoreMoved } from './live-log.ts'
+import { StoreBackup } from './store-backup.ts'
 import { shardsAt, TestMachine } from './test-kit/test-backups.ts'
 
+const { run } = StoreBackup.prototype
 const VOTE = JSON.stringify({ branch: { isPrepared: true } })
 
 /** Backs up two shards, and adds a record to both in each of the first pauses. */
@@ -32,7 +35,20 @@ describe('a backup of shards', () => {
     assert.deepEqual([problems, ends], [[], [ends[0], ends[0]]])
   })
 
-  it('reports commits that never pause', async () => {
+  it('ends all logs at one moment if commits never pause', async () => {
+    const { ends, problems } = await backUp(PRODUCER_TRANSACTION_TOPIC, VOTE, Number.POSITIVE_INFINITY)
+    assert.deepEqual([problems, ends], [[], [ends[0], ends[0]]])
+  })
+
+  it('reports shards that change too fast for a common cut', async (t) => {
+    t.mock.method(
+      StoreBackup.prototype,
+      'run',
+      async function (this: StoreBackup, ...given: Parameters<typeof run>) {
+        const { extend, store } = await run.apply(this, given)
+        return { store, extend: extend && (() => Promise.reject(new StoreMoved('a topic was deleted'))) }
+      },
+    )
     const { problems } = await backUp(PRODUCER_TRANSACTION_TOPIC, VOTE, Number.POSITIVE_INFINITY)
     assert.match(problems.join(), /^a restore can have a part of a Kafka transaction/)
   })

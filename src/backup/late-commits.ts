@@ -1,8 +1,14 @@
+import type { RecordScan } from '../protocol/message/record-scan.ts'
 import { PRODUCER_TRANSACTION_TOPIC } from '../protocol/model/names.ts'
 import { isSharedCommit } from '../protocol/model/shared-commits.ts'
 import { LogWalk } from '../store/commit-log/log-walk.ts'
 import { CHUNK_BYTES, type Job } from './job.ts'
 import type { LiveLog } from './live-log.ts'
+import type { LogMark } from './manifest.ts'
+
+/** Small reads keep a pass over all logs shorter than the time between two steps. */
+const PASS_READ_BYTES = 4096
+const PASSES_MAX = 10_000
 
 /**
  * Whether a log has a step of a Kafka commit across groups after its cut.
@@ -16,14 +22,55 @@ export async function hasLateCommit(log: LiveLog, cutAt: number, job: Job): Prom
   const { record } = walk
   job.begin('comparing cuts', Math.max(end - cutAt, 0))
   for (let countedEnd = cutAt; walk.end < end && walk.next(); ) {
-    if (
-      record.topic === PRODUCER_TRANSACTION_TOPIC &&
-      isSharedCommit(record.buffer.subarray(record.bodyAt, record.bodyEnd))
-    )
-      return true
+    if (isStep(record)) return true
     if (walk.end - countedEnd < CHUNK_BYTES) continue
     await job.advance(walk.end - countedEnd)
     countedEnd = walk.end
   }
   return walk.end === end ? false : undefined
+}
+
+/**
+ * Follows all logs in turn, until one pass finds no step of a commit across groups. Each log then has the steps that it
+ * had when that pass began, as after a kill of all groups.
+ * @returns the last record of each log; undefined if each pass has found a step
+ * @throws StoreMoved
+ */
+export function commonEndsOf(logs: readonly LiveLog[]): (LogMark | undefined)[] | undefined {
+  const tails = logs.map((log) => new LogTail(log))
+  for (let pass = 0; pass < PASSES_MAX; pass++)
+    if (!tails.map((tail) => tail.follow()).includes(true)) return tails.map(({ last }) => last)
+  return undefined
+}
+
+class LogTail {
+  readonly #log: LiveLog
+  #lastAt: number
+  #end: number
+
+  constructor(log: LiveLog) {
+    this.#log = log
+    this.#lastAt = log.findLastRecord()
+    this.#end = this.#lastAt
+  }
+
+  get last(): LogMark | undefined {
+    return this.#end > this.#lastAt ? this.#log.markOf(this.#lastAt, this.#end) : undefined
+  }
+
+  /** @returns whether one of the new records is a step */
+  follow(): boolean {
+    const walk = new LogWalk(this.#log, this.#end, undefined, PASS_READ_BYTES)
+    let hasStep = false
+    while (walk.next()) {
+      hasStep ||= isStep(walk.record)
+      this.#lastAt = walk.record.physicalOffset
+      this.#end = walk.end
+    }
+    return hasStep
+  }
+}
+
+function isStep({ bodyAt, bodyEnd, buffer, topic }: RecordScan): boolean {
+  return topic === PRODUCER_TRANSACTION_TOPIC && isSharedCommit(buffer.subarray(bodyAt, bodyEnd))
 }

@@ -169,7 +169,11 @@ export class LiveLog implements LogBytes {
     const walk = new LogWalk(this, offset, undefined, CHUNK_BYTES)
     let [from, end] = [0, 0]
     while (walk.next()) [from, end] = [walk.record.physicalOffset, walk.end]
-    return end === 0 ? undefined : { from, end, crc: this.#crcOf(from, end) }
+    return end === 0 ? undefined : this.markOf(from, end)
+  }
+
+  markOf(from: number, end: number): LogMark {
+    return { from, end, crc: this.#crcOf(from, end) }
   }
 
   /** The last record of each file that ends before an offset. A cut of the log within a file changes it. */
@@ -177,9 +181,7 @@ export class LiveLog implements LogBytes {
     return this.files.flatMap(({ start }) => {
       const fileEnd = start + this.fileBytes
       const last = fileEnd <= offset && lastWhole(this, fileEnd - 1, Number.POSITIVE_INFINITY)
-      if (!last) return []
-      const [from, end] = [last.at, last.at + last.bytes]
-      return { from, end, crc: this.#crcOf(from, end) }
+      return last ? this.markOf(last.at, last.at + last.bytes) : []
     })
   }
 

@@ -7,6 +7,7 @@ import { offsetName } from '../store/files/file-sequence.ts'
 import { logEndOf } from '../store/segments/segment-files.ts'
 import { BackupFolder } from './backup-folder.ts'
 import type { BackupSettings } from './backup-settings.ts'
+import { alignCuts, type Cuts, maySplitCommit } from './common-cut.ts'
 import { lockFolder } from './folder-lock.ts'
 import type { Job } from './job.ts'
 import {
@@ -24,14 +25,14 @@ import {
 } from './manifest.ts'
 import { refuseUnfinishedRestore } from './restore-mark.ts'
 import { saveFile } from './state-files.ts'
-import { StoreBackup } from './store-backup.ts'
+import { type SavedCut, StoreBackup } from './store-backup.ts'
 import { isIncomplete, refuseNested, type Source, sourcesOf } from './store-layout.ts'
 
-/** How often all stores get a cut, while Kafka transactions commit between the cuts. */
+/** How often all stores get a cut, while their logs cannot be extended to one moment. */
 const ROUNDS_MAX = 10
 
 const SPLIT_COMMIT =
-  'a restore can have a part of a Kafka transaction: commits across shards did not pause for the cuts of this backup. Stop the transactional producers, and back up again'
+  'a restore can have a part of a Kafka transaction: the shards changed too fast for a common cut. Stop the transactional producers, and back up again'
 
 export interface BackupOrder {
   /** Settings of the broker. */
@@ -160,21 +161,30 @@ class BackupRun {
     backups: ReadonlyMap<string, StoreBackup>,
     previous: Manifest | undefined,
   ): Promise<SavedStore[]> {
+    const storesOf = (cuts: Cuts): SavedStore[] =>
+      [...backups.values()].flatMap((backup) => cuts.get(backup)?.store ?? [])
     for (let round = 1; ; round++) {
-      const cuts = new Map<StoreBackup, SavedStore>()
-      for (const [dir, backup] of await keeperLast(backups)) {
-        const saved = previous?.stores.find((each) => each.dir === dir)
-        const pieces = this.#unfinished[dir]?.filter((each) => 'from' in each) ?? saved?.log?.pieces
-        const segments =
-          this.#unfinished[`${dir}/segments`]?.filter((each) => 'path' in each) ?? saved?.segments?.files
-        cuts.set(backup, await backup.run(pieces ?? [], segments ?? []))
-      }
-      if (await maySplitCommit(cuts)) {
-        if (round < ROUNDS_MAX) continue
-        this.#problems.push(SPLIT_COMMIT)
-      }
-      return [...backups.values()].flatMap((backup) => cuts.get(backup) ?? [])
+      const cuts = await this.#cutAll(backups, previous)
+      if (!(await maySplitCommit(cuts))) return storesOf(cuts)
+      // the tables of the first round can be hours older than the ends of the logs
+      const aligned = round > 1 && (await alignCuts(cuts))
+      if (aligned) return storesOf(aligned)
+      if (round < ROUNDS_MAX) continue
+      this.#problems.push(SPLIT_COMMIT)
+      return storesOf(cuts)
     }
+  }
+
+  async #cutAll(backups: ReadonlyMap<string, StoreBackup>, previous: Manifest | undefined): Promise<Cuts> {
+    const cuts = new Map<StoreBackup, SavedCut>()
+    for (const [dir, backup] of await keeperLast(backups)) {
+      const saved = previous?.stores.find((each) => each.dir === dir)
+      const pieces = this.#unfinished[dir]?.filter((each) => 'from' in each) ?? saved?.log?.pieces
+      const segments =
+        this.#unfinished[`${dir}/segments`]?.filter((each) => 'path' in each) ?? saved?.segments?.files
+      cuts.set(backup, await backup.run(pieces ?? [], segments ?? []))
+    }
+    return cuts
   }
 
   /** The newest backup that can be read. */
@@ -276,13 +286,6 @@ async function keeperLast(backups: ReadonlyMap<string, StoreBackup>): Promise<[s
   for (const each of all)
     if (await each[1].keepsCatalogue()) return [...all.filter((other) => other !== each), each]
   return all
-}
-
-/** If not, all stores have their commits across groups as they were at the last cut. */
-async function maySplitCommit(cuts: ReadonlyMap<StoreBackup, SavedStore>): Promise<boolean> {
-  const logs = [...cuts].flatMap(([backup, { log }]) => (log ? { backup, end: log.end } : []))
-  for (const { backup, end } of logs.slice(0, -1)) if (await backup.mayHaveCommittedAfter(end)) return true
-  return false
 }
 
 /** All missing segments have the same content. */

@@ -61,6 +61,18 @@ interface Cut {
   readonly facts: Pick<SavedLog, 'deletedTopics' | 'queueStarts' | 'shape'>
   /** Offset that the log had reached at a checkpoint before. */
   readonly notedEnd: number
+  /** @throws StoreMoved unless the tables of the cut fit a log that was read later */
+  checkFit(later: LiveLog): void
+}
+
+/** A store in the backup. */
+export interface SavedCut {
+  readonly store: SavedStore
+  /**
+   * Adds the log up to a later record. Undefined without a broker.
+   * @throws StoreMoved
+   */
+  readonly extend?: (log: LiveLog, last: LogMark | undefined) => Promise<SavedStore>
 }
 
 interface Copying {
@@ -135,6 +147,15 @@ export class StoreBackup {
     return found ?? disk.statSync(queueDir) !== undefined
   }
 
+  /** The caller closes it. @throws StoreMoved */
+  openLog(): LiveLog {
+    return new LiveLog(this.#worn, allLogDirs(this.#settings), {
+      rootDir: this.#settings.rootDir,
+      logger: SILENT_LOG,
+      held: this.#held,
+    })
+  }
+
   /** Whether this is the store of an earlier backup, or a copy of it. */
   async isSameAs({ brokerName, log: saved }: SavedStore): Promise<boolean> {
     if (brokerName !== '' && brokerName !== this.brokerName) return false
@@ -146,7 +167,7 @@ export class StoreBackup {
    * @param knownSegments the same for segments
    * @throws MqError busy; the disk's error
    */
-  async run(known: readonly Piece[], knownSegments: readonly SegmentFile[]): Promise<SavedStore> {
+  async run(known: readonly Piece[], knownSegments: readonly SegmentFile[]): Promise<SavedCut> {
     const { disk, folder, job, onCopied } = this.#parts
     const { dir, hasBroker } = this.#source
     const chain = new PieceChain({ folder, job, onCopied: (pieces, piece) => onCopied(piece, pieces) }, known)
@@ -156,9 +177,9 @@ export class StoreBackup {
       { ...source, folder, job, onCopied: (files, file) => onCopied(file, files) },
       knownSegments,
     )
-    return this.#repeat(async (attempt) => {
+    return this.#repeat<SavedCut>(async (attempt) => {
       this.problems = []
-      if (!hasBroker) return { ...store, files: await this.#save(this.#openFiles()) }
+      if (!hasBroker) return { store: { ...store, files: await this.#save(this.#openFiles()) } }
       const isHolding = attempt > UNHELD_ATTEMPTS && copies.list() !== undefined
       // the bulk comes before the cut, so that retention has little time to delete what the cut needs
       await copies.copyAhead()
@@ -173,14 +194,17 @@ export class StoreBackup {
       const copying = { chain, copies, isHolding }
       const cut = await this.#cut(lastAt, copying)
       try {
-        const saved = await this.#saveCut(cut, copying)
+        const saved = { ...store, ...place, ...(await this.#saveCut(cut, copying)) }
         refuseIncomplete(disk, this.#settings.rootDir)
         const exclusion = exclusionOf(disk, this.#settings.rootDir)
         if (exclusion !== undefined)
           this.problems.push(
             `${this.#settings.rootDir} does not copy its group, so back up another replica too: ${exclusion}`,
           )
-        return { ...store, ...place, ...saved }
+        return {
+          store: saved,
+          extend: async (log, last) => ({ ...saved, log: await this.#extend(cut, chain, { log, last }) }),
+        }
       } finally {
         cut.log.close()
         this.#held.release()
@@ -211,16 +235,20 @@ export class StoreBackup {
       // tables forget aborts and carried parts that newer segments have made obsolete
       if (JSON.stringify(copies.list()) !== JSON.stringify(segments))
         throw new StoreMoved('the segments have changed')
-      await job.breathe()
-      return await this.#withLog(async (log) => {
-        const last = log.lastRecordFrom(before.lastAt)
-        if (!last && before.lastAt !== log.firstOffset) throw new StoreMoved('the log was cut')
+      const policyMark = policyMarkOf(files)
+      const checkFit = (log: LiveLog): void => {
         // otherwise old offsets could belong to a new topic of the same name
         if ([...deletions()].join() !== [...deletedTopics].join()) throw new StoreMoved('a topic was deleted')
         // deletions and timers that refer to expired files are forgotten
         if (log.firstOffset !== before.firstOffset) throw new StoreMoved('a file of the log has expired')
-        if (policyMarkOf(files) !== this.#withFiles(policyMarkOf))
+        if (policyMark !== this.#withFiles(policyMarkOf))
           throw new StoreMoved('topic settings or the format have changed')
+      }
+      await job.breathe()
+      return await this.#withLog(async (log) => {
+        const last = log.lastRecordFrom(before.lastAt)
+        if (!last && before.lastAt !== log.firstOffset) throw new StoreMoved('the log was cut')
+        checkFit(log)
         if (isHolding)
           this.#held.hold(
             log.files.map(({ start }) => log.pathOf(start)),
@@ -229,7 +257,7 @@ export class StoreBackup {
         // a held file keeps its records although a cut of the log has deleted it
         const tails = isHolding ? log.fileTailsBefore(last?.from ?? 0) : []
         const facts = await this.#factsOf(log, last, deletedTopics)
-        return { files, log, segments, last, tails, facts, notedEnd }
+        return { files, log, segments, last, tails, facts, notedEnd, checkFit }
       })
     } catch (error) {
       for (const { file } of files) file.closeSync()
@@ -281,18 +309,22 @@ export class StoreBackup {
     cut: Cut,
     { chain, copies }: Copying,
   ): Promise<Pick<SavedStore, 'files' | 'log' | 'segments'>> {
-    const { facts, last, log, tails } = cut
     const files = await this.#save(cut.files)
     const segments = cut.segments && (await copies.save(cut.segments))
-    const end = last?.end ?? log.firstOffset
-    chain.follow(log)
-    await chain.extend(log, end)
-    log.close()
-    if (last && ![...tails, last].every((mark) => log.holds(mark))) throw new StoreMoved('the log was cut')
-    const { pieces } = chain
-    this.problems = [...this.problems, ...this.#lossesOf(cut, pieces)]
-    const logFiles = log.files.filter(({ start }, at) => at === 0 || start < end)
-    return { files, segments, log: { fileBytes: log.fileBytes, files: logFiles, end, pieces, ...facts } }
+    const log = await saveLog(cut, chain)
+    this.problems = [...this.problems, ...this.#lossesOf(cut, log.pieces)]
+    return { files, segments, log }
+  }
+
+  /** @throws StoreMoved */
+  async #extend(cut: Cut, chain: PieceChain, later: Pick<Cut, 'last' | 'log'>): Promise<SavedLog> {
+    await this.#withLog(async (present) => {
+      cut.checkFit(present)
+      // the search for the end could not follow the broker into a new file
+      if (!later.log.has(present.completeEnd) && present.files.length > 0)
+        throw new StoreMoved('the log has other files')
+    })
+    return saveLog({ ...cut, ...later, tails: cut.last ? [cut.last] : [] }, chain)
   }
 
   /** @throws StoreMoved */
@@ -351,11 +383,7 @@ export class StoreBackup {
   }
 
   async #withLog<Result>(use: (log: LiveLog) => Promise<Result>): Promise<Result> {
-    const log = new LiveLog(this.#worn, allLogDirs(this.#settings), {
-      rootDir: this.#settings.rootDir,
-      logger: SILENT_LOG,
-      held: this.#held,
-    })
+    const log = this.openLog()
     try {
       return await use(log)
     } finally {
@@ -379,4 +407,15 @@ export class StoreBackup {
       }
     }
   }
+}
+
+/** @throws StoreMoved */
+async function saveLog({ facts, last, log, tails }: Cut, chain: PieceChain): Promise<SavedLog> {
+  const end = last?.end ?? log.firstOffset
+  chain.follow(log)
+  await chain.extend(log, end)
+  log.close()
+  if (![...tails, last].every((mark) => !mark || log.holds(mark))) throw new StoreMoved('the log was cut')
+  const files = log.files.filter(({ start }, at) => at === 0 || start < end)
+  return { fileBytes: log.fileBytes, files, end, pieces: chain.pieces, ...facts }
 }
