@@ -218,8 +218,10 @@ export class GroupCoordinator {
     const { broker, state } = this.#parts
     const isThere = (topic: string): boolean =>
       topicOf(broker, topic)?.groups.includes(owner) ?? !broker.catalogue.table.log.isWhole
+    // members with a protocol of their own name no topics, and can read any
+    const mayRead = (topics: readonly string[]): boolean => topics.length === 0 || topics.some(isThere)
     for (const name of state.kafkaGroups.table.all.keys())
-      if (this.groupOf(name)?.members.all.some(({ declared }) => declared.topics.some(isThere)))
+      if (this.groupOf(name)?.members.all.some(({ declared }) => mayRead(declared.topics)))
         this.#evict(name, `the log of ${owner} may have lost its end`)
   }
 

@@ -75,10 +75,10 @@ class Stage {
     })
   }
 
-  async join(): Promise<number> {
+  async join(protocolType = 'consumer'): Promise<number> {
     const { coordinator, groupId } = this
     const protocols = [{ name: 'range', metadata: encodeSubscription(['T']) }]
-    const joining = { groupId, sessionTimeoutMs: SESSION_MS, protocolType: 'consumer', protocols }
+    const joining = { groupId, sessionTimeoutMs: SESSION_MS, protocolType, protocols }
     const { errorCode, generation, memberId } = await coordinator.ask(JoinGroup, joining, 3)
     if (errorCode !== 0) return errorCode
     this.claim = { generation, memberId }
@@ -285,10 +285,14 @@ describe('offsets at other broker groups', () => {
     assert.deepEqual(await stage.commit(2, 2), [0, 0])
   })
 
-  for (const name of ['b', 'c'])
-    it(`are not committed by such members after a power loss of ${name} that leaves no trace`, async (t) => {
+  for (const [name, protocol] of [
+    ['b', 'consumer'],
+    ['c', 'consumer'],
+    ['b', 'custom'],
+  ] as const)
+    it(`are not committed by such ${protocol} members after a power loss of ${name} that leaves no trace`, async (t) => {
       const stage = await Stage.open(t)
-      await stage.join()
+      await stage.join(protocol)
       await stage.cluster.restart(name, 'kill')
       assert.deepEqual(await stage.commit(1, 1), [0, 0])
       await stage.cluster.restart(name, 'lost')
