@@ -21,6 +21,7 @@ export class BindingState implements BrokerFeature {
   /** The last packet that each client has sent. It must commit with the message of that packet. */
   readonly receipts: LoggedTable<{ client: string; packet: number }>
   readonly tables: readonly StoredTable[]
+  mayHaveLost = false
 
   constructor(broker: Broker) {
     this.receipts = new LoggedTable(broker, {
@@ -35,7 +36,9 @@ export class BindingState implements BrokerFeature {
   }
 
   start(takeover: Takeover): void {
-    this.receipts.start(takeover)
+    this.receipts.start(takeover, () => {
+      this.mayHaveLost = true
+    })
   }
 }
 

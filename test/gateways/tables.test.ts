@@ -9,6 +9,7 @@ import { eventually, until } from '../harness/eventually.ts'
 import { RaftGroup } from '../harness/raft-group.ts'
 import { TestCli } from '../harness/test-cli.ts'
 import { TestSystem } from '../harness/test-system.ts'
+import { slowSyncs } from '../simulation/catalogue/group-faults.ts'
 import { bindingState } from './binding-state.ts'
 import { lineProtocol } from './line-protocol.ts'
 
@@ -73,6 +74,24 @@ describe('tables that src/ does not know', () => {
       for (const each of [dir, '/store/ternmq/twins'])
         machine.disk.openSync(`${each}/${name}`, 'write').truncateSync(0)
     assert.deepEqual(contentOf(open(machine)), { bindings: [], packet: 2 })
+  })
+
+  it('report no loss after a kill before their first value is confirmed', async () => {
+    const machine = new TestMachine()
+    const { broker } = BrokerFixture.open({
+      host: { ...machine.host, bootId: 'one' },
+      store: { flushDiskType: 'SYNC_FLUSH' },
+      features: [bindingState],
+    })
+    slowSyncs(machine.disk, machine.clock, () => 1000)
+    void stateOf(broker).receipts.put({ client: 'c', packet: 1 })
+    await machine.clock.settle()
+    assert.equal(contentOf(broker).packet, undefined)
+    const next = BrokerFixture.open({
+      host: { ...afterKill(machine).host, bootId: 'one' },
+      features: [bindingState],
+    }).broker
+    assert.deepEqual([contentOf(next).packet, stateOf(next).mayHaveLost], [1, false])
   })
 
   it('lose the entries of a deleted topic or group for good', async () => {

@@ -137,7 +137,10 @@ export class LoggedTable<Value extends object> {
    */
   put(value: Value): Promise<AppendOutcome> {
     this.#values.beforeSet()
-    return this.#log.append(value)
+    const stored = this.#log.append(value)
+    // a kill can leave a record that was never confirmed, and the next start must not take that for a boot
+    if (this.#isStarted) this.#noteBoot()
+    return stored
   }
 
   /** Frees a key without a record, so a crash can bring its value back. `put` a final value first. */
@@ -188,7 +191,6 @@ export class LoggedTable<Value extends object> {
     // effects may reach the journal at the end of the turn, and must be there before this
     this.#parts.addWork(() => this.#note({ next: value.at + 1, logOffset }))
     this.#hooks.stored?.(value)
-    this.#noteBoot()
   }
 
   /**
