@@ -31,6 +31,8 @@ async function start(t: TestContext) {
     await api.expect(201, `admin PUT permissions/%2F/${user}`, { configure: '.*', write: '.*', read: '.*' })
   }
   const { listeners } = cluster.leader('b').system ?? assert.fail()
+  // the Kafka port is not ready while `b` leaves the first place in the Kafka cluster to the keeper
+  await until(() => listeners?.port('kafka').gateway?.holdReason === undefined)
   const addresses = new Map(drivers.map((driver) => [driver, listeners?.port(driver.protocol).address]))
   const connect = (driver: Driver, user: string) =>
     driver.connect(addresses.get(driver) ?? '', { accessKey: user, secretKey: user })

@@ -7,7 +7,7 @@ export const raftSchedules: ScheduleKind = {
   name: 'raft',
   about:
     'a Raft group with its NameServer and clients, with failing machines, disks and networks, and changing members',
-  count: 151,
+  count: 153,
   expected: [
     ...Object.keys({ ...raftFaults, ...memberFaults }).flatMap((fault) => [
       `${fault} of the leader`,
