@@ -1,3 +1,5 @@
+import { SLOTS } from '../protocol/catalogue/slots.ts'
+import { TOPICS } from '../protocol/catalogue/topics.ts'
 import { commonEndsOf } from './late-commits.ts'
 import { type LiveLog, StoreMoved } from './live-log.ts'
 import type { SavedCut, StoreBackup } from './store-backup.ts'
@@ -10,6 +12,25 @@ export async function maySplitCommit(cuts: Cuts): Promise<boolean> {
   const logs = [...cuts].flatMap(([backup, { store }]) => (store.log ? { backup, end: store.log.end } : []))
   for (const { backup, end } of logs.slice(0, -1)) if (await backup.mayHaveCommittedAfter(end)) return true
   return false
+}
+
+/** Sums of revisions in the catalogues of all stores. */
+interface Revisions {
+  /** A group that gets coordinator slots after its cut would own them without their state. */
+  slots: number
+  /** An extended log could have commits in queues that the tables lack. */
+  topics: number
+}
+
+export async function revisionsOf(backups: readonly StoreBackup[]): Promise<Revisions> {
+  const sums = { slots: 0, topics: 0 }
+  if (backups.length === 1) return sums
+  for (const backup of backups) {
+    const catalogue = await backup.readCatalogue()
+    sums.slots += catalogue?.entry(SLOTS.name, '')?.revision ?? 0
+    for (const { revision } of catalogue?.entriesOf(TOPICS.name) ?? []) sums.topics += revision
+  }
+  return sums
 }
 
 /**

@@ -3,11 +3,12 @@ import { errnoOf, isDiskFull, MqError, messageOf } from '../base/errors.ts'
 import type { File, Host } from '../base/host.ts'
 import { pushAll } from '../base/lists.ts'
 import type { LockedDisk } from '../base/locked-disk.ts'
+import { CLUSTER } from '../protocol/catalogue/cluster.ts'
 import { offsetName } from '../store/files/file-sequence.ts'
 import { logEndOf } from '../store/segments/segment-files.ts'
 import { BackupFolder } from './backup-folder.ts'
 import type { BackupSettings } from './backup-settings.ts'
-import { alignCuts, type Cuts, maySplitCommit } from './common-cut.ts'
+import { alignCuts, type Cuts, maySplitCommit, revisionsOf } from './common-cut.ts'
 import { lockFolder } from './folder-lock.ts'
 import type { Job } from './job.ts'
 import {
@@ -28,7 +29,7 @@ import { saveFile } from './state-files.ts'
 import { type SavedCut, StoreBackup } from './store-backup.ts'
 import { isIncomplete, refuseNested, type Source, sourcesOf } from './store-layout.ts'
 
-/** How often all stores get a cut, while their logs cannot be extended to one moment. */
+/** How often all stores get a cut, while the cuts do not fit together. */
 const ROUNDS_MAX = 10
 
 const SPLIT_COMMIT =
@@ -161,17 +162,19 @@ class BackupRun {
     backups: ReadonlyMap<string, StoreBackup>,
     previous: Manifest | undefined,
   ): Promise<SavedStore[]> {
-    const storesOf = (cuts: Cuts): SavedStore[] =>
-      [...backups.values()].flatMap((backup) => cuts.get(backup)?.store ?? [])
+    const all = [...backups.values()]
     for (let round = 1; ; round++) {
+      const before = await revisionsOf(all)
       const cuts = await this.#cutAll(backups, previous)
-      if (!(await maySplitCommit(cuts))) return storesOf(cuts)
+      let common: Cuts | undefined = cuts
       // the tables of the first round can be hours older than the ends of the logs
-      const aligned = round > 1 && (await alignCuts(cuts))
-      if (aligned) return storesOf(aligned)
-      if (round < ROUNDS_MAX) continue
-      this.#problems.push(SPLIT_COMMIT)
-      return storesOf(cuts)
+      if (await maySplitCommit(cuts)) common = round > 1 ? await alignCuts(cuts) : undefined
+      const { slots, topics } = await revisionsOf(all)
+      if (!common || slots !== before.slots || (common !== cuts && topics !== before.topics)) {
+        if (round < ROUNDS_MAX) continue
+        this.#problems.push(SPLIT_COMMIT)
+      }
+      return all.flatMap((backup) => (common ?? cuts).get(backup)?.store ?? [])
     }
   }
 
@@ -284,7 +287,8 @@ async function keeperLast(backups: ReadonlyMap<string, StoreBackup>): Promise<[s
   const all = [...backups]
   if (all.length === 1) return all
   for (const each of all)
-    if (await each[1].keepsCatalogue()) return [...all.filter((other) => other !== each), each]
+    if ((await each[1].readCatalogue())?.get(CLUSTER, '')?.keeper === each[1].brokerName)
+      return [...all.filter((other) => other !== each), each]
   return all
 }
 

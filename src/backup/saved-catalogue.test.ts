@@ -4,6 +4,9 @@ import { replaceAloneSync } from '../base/lone-file.ts'
 import { BROKER_NAME_FILE } from '../broker/broker-name.ts'
 import { Keeper } from '../broker/catalogue/keeper.ts'
 import { BrokerFixture } from '../broker/test-kit/broker-fixture.ts'
+import { FIRST_SLOT_MAP, SLOTS } from '../protocol/catalogue/slots.ts'
+import { TOPICS } from '../protocol/catalogue/topics.ts'
+import { StoreBackup } from './store-backup.ts'
 import { shardsAt, TestMachine } from './test-kit/test-backups.ts'
 
 function shard(machine: TestMachine, root: string, index: number): BrokerFixture['broker'] {
@@ -35,6 +38,36 @@ describe('a backup with a catalogue', () => {
       const { position } = shard(machine, '/copy', 1 - keeping).catalogue
       assert.ok(position.revision > 0)
       assert.equal(new Keeper(shard(machine, '/copy', keeping)).conflictWith(position), undefined)
+    })
+
+  for (const [kind, key, value, hasCommits] of [
+    [SLOTS.name, '', FIRST_SLOT_MAP, false],
+    [TOPICS.name, 'T', { id: 'id', shares: [], attributes: {}, configs: {} }, true],
+  ] as const)
+    it(`takes new cuts while a ${kind} entry changes, and reports changes that do not end`, async (t) => {
+      t.mock.method(StoreBackup.prototype, 'mayHaveCommittedAfter', async () => hasCommits)
+      const machine = new TestMachine()
+      const keeper = new Keeper(shard(machine, '/store', 0))
+      const { catalogue } = shard(machine, '/store', 1)
+      let serial = 0
+      const change = async (): Promise<void> => {
+        const text = JSON.stringify({ ...value, serial: ++serial })
+        const writes = [{ kind, key, text }]
+        await keeper.commit({ position: catalogue.position, reads: [], writes })
+        catalogue.table.take(await keeper.page(catalogue.position))
+      }
+      const backUp = async (serialMax: number): Promise<string> => {
+        machine.meanwhile = async () => {
+          if (serial < serialMax) await machine.clock.advanceUntilSettled(change(), 10_000)
+        }
+        return (await machine.backup({ config: shardsAt('/store') })).problems.join()
+      }
+      await machine.clock.advanceUntilSettled(keeper.found().then(change), 10_000)
+      assert.equal(await backUp(50), '')
+      await machine.restore('/copy', { config: shardsAt('/copy') })
+      for (const index of [0, 1])
+        assert.equal(shard(machine, '/copy', index).catalogue.position.revision, catalogue.position.revision)
+      assert.match(await backUp(Number.POSITIVE_INFINITY), /changed too fast/)
     })
 
   for (const isStopped of [false, true])

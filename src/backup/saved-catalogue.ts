@@ -6,7 +6,7 @@ import { runToEnd } from '../base/steps.ts'
 import { CatalogueTable } from '../broker/catalogue/catalogue-table.ts'
 import { CRC_DIGITS, journalsIn, textsOf } from '../broker/metadata/journal-lines.ts'
 import { isLineOf } from '../broker/metadata/metadata.ts'
-import { CLUSTER } from '../protocol/catalogue/cluster.ts'
+import type { EntryLog } from '../protocol/catalogue/entry-log.ts'
 import { fastJsonBytes } from '../protocol/json/fastjson-writer.ts'
 import { JOURNAL_FOLDER } from '../store/files/store-layout.ts'
 import { contentOf, type OpenFile } from './state-files.ts'
@@ -14,13 +14,13 @@ import { contentOf, type OpenFile } from './state-files.ts'
 const { fileName, journalKind } = new CatalogueTable(() => undefined)
 const TABLE_PATH = `config/${fileName}`
 
-/** The keeper that a store's copy of the catalogue names. Undefined without a readable copy. */
-export function keeperIn(files: readonly OpenFile[]): string | undefined {
+/** A store's copy of the catalogue. Undefined if it cannot be read. */
+export function catalogueIn(files: readonly OpenFile[]): EntryLog | undefined {
   const own = files.filter(({ path }) => path === TABLE_PATH)
   const journals = files
     .filter(({ path }) => path.startsWith(JOURNAL_FOLDER.pattern))
     .sort((one, other) => (one.path < other.path ? -1 : 1))
-  return tableOf(own.map(contentOf)[0], journals.map(contentOf))?.log.get(CLUSTER, '')?.keeper
+  return tableOf(own.map(contentOf)[0], journals.map(contentOf))?.log
 }
 
 /** Makes the brokers of a restored store wait until they have found their cluster. Replicas copy the mark. */

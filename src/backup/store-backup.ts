@@ -6,6 +6,7 @@ import type { Disk } from '../base/host.ts'
 import { SILENT_LOG } from '../base/silent-log.ts'
 import { runToEnd } from '../base/steps.ts'
 import { BROKER_NAME_FILE } from '../broker/broker-name.ts'
+import type { EntryLog } from '../protocol/catalogue/entry-log.ts'
 import { PRODUCER_TRANSACTION_TOPIC } from '../protocol/model/names.ts'
 import { exclusionOf } from '../replication/exclusion.ts'
 import { DAMAGE_FILE } from '../store/commit-log/damage-file.ts'
@@ -29,7 +30,7 @@ import { LiveLog, StoreMoved, whileThere } from './live-log.ts'
 import type { LogMark, Piece, SavedFile, SavedLog, SavedStore, SegmentFile, Stored } from './manifest.ts'
 import { continues, PieceChain } from './piece-chain.ts'
 import { QueueFacts } from './queue-facts.ts'
-import { keeperIn } from './saved-catalogue.ts'
+import { catalogueIn } from './saved-catalogue.ts'
 import { SegmentCopies } from './segment-copies.ts'
 import { faultOf, type OpenFile, openStateFiles, policyMarkOf, saveFile } from './state-files.ts'
 import { raftPlaceOf, refuseIncomplete, type Source } from './store-layout.ts'
@@ -135,8 +136,8 @@ export class StoreBackup {
     )
   }
 
-  async keepsCatalogue(): Promise<boolean> {
-    return this.#repeat(async () => this.#withFiles(keeperIn) === this.brokerName)
+  async readCatalogue(): Promise<EntryLog | undefined> {
+    return this.#repeat(async () => this.#withFiles(catalogueIn))
   }
 
   /** See `hasLateCommit`. If the log cannot show it, any store that has had Kafka transactions counts. */
