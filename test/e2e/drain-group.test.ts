@@ -150,7 +150,7 @@ describe('the drain of a broker group', { concurrency: true }, () => {
     await ok('queue create jobs --vhost shop')
     await refused(
       'cluster drain-group b --allow-reorder',
-      /cannot move: shop.*Kafka clients have used cannot move: web%clicks/s,
+      /cannot move: shop.*Kafka clients have used cannot move: web\.clicks/s,
     )
     const partitionCount = () => topicOf(cluster.broker('a'), 'web%clicks')?.count
     const countBefore = partitionCount()

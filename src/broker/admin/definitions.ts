@@ -39,7 +39,7 @@ export type Changing = Promise<ChangedGroups | undefined> | undefined
  * through its catalogue, and all others into the tables. See `Catalogue.change` for errors and `untilMs`.
  */
 export class Definitions {
-  /** Lists the topics whose clients depend on the numbers of their queues at this group. */
+  /** Lists the topics whose clients depend on the numbers of their queues at this group, as those clients name them. */
   pinnedTopics: () => Promise<string[]> = async () => []
   /** What users call those clients. */
   pinningClients = 'clients'

@@ -4,6 +4,7 @@ import type { BrokerFeature, Takeover } from '../../../broker/lifecycle/broker-f
 import type { StoredTable } from '../../../broker/metadata/metadata.ts'
 import { idFrom } from '../../../broker/metadata/topic-ids.ts'
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
+import { kafkaTopicOf } from '../names.ts'
 import { CopyPromises } from './copy-promises.ts'
 import { KafkaGroups } from './kafka-groups.ts'
 import { KafkaOffsets } from './kafka-offsets.ts'
@@ -62,7 +63,8 @@ export class KafkaState implements BrokerFeature {
     this.slots = slots
     this.topicForms = new TopicForms(broker)
     this.usedTopics = new UsedTopics(broker, kafkaGroups, this.topicForms)
-    broker.definitions.pinnedTopics = () => this.usedTopics.list()
+    broker.definitions.pinnedTopics = async () =>
+      (await this.usedTopics.list()).map((name) => kafkaTopicOf(name) ?? name)
     broker.definitions.pinningClients = 'Kafka clients'
     broker.definitions.pinningGroups = () => this.peers.groups
     this.tables = [
