@@ -189,6 +189,17 @@ describe('storeTool', () => {
     }
   })
 
+  it('leaves the knowledge of a crash to the start after a rebuild', async () => {
+    for (const isKilled of [false, true]) {
+      const host = await stoppedStore()
+      if (isKilled) host.disk.openSync('/store/abort', 'create').closeSync()
+      await storeTool(host).rebuild('/store')
+      const { store } = new TestStore(host, SETTINGS)
+      assert.equal(store.open().wasCleanStop, !isKilled)
+      await store.close()
+    }
+  })
+
   it('sets a message with a wrong queue or offset aside, and then finds no more errors', async () => {
     for (const [byte, xor] of [
       [13, 16],

@@ -90,6 +90,8 @@ export function storeTool(host: Host): StoreTool {
       deleteBelow(disk, `${dir}/index`)
       moveMisplaced({ disk, log: host.log }, dir)
       const { cut, gapCount, scannedRecords } = openForRebuild(store)
+      // only a broker can tell its clients what a crash has taken
+      store.isUnused = true
       await store.close()
       const assumedLevels = delayLevels === undefined ? unknownLevelsIn(delays) : []
       return {
