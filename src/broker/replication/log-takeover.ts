@@ -28,6 +28,13 @@ interface Parts {
   readonly replication: () => Replication | undefined
 }
 
+/** What a takeover has used up. */
+interface Taken {
+  readonly isIncomplete: boolean
+  readonly compared?: readonly string[] | undefined
+  readonly lostBoot?: string | undefined
+}
+
 /** Knows whether the log may have lost its end: in a crash, by a restore, or because it is a slave's copy. */
 export class LogTakeover implements BrokerFeature {
   readonly ownCommits = new OwnCommits()
@@ -39,7 +46,7 @@ export class LogTakeover implements BrokerFeature {
   #start: number | undefined
   #wantsEpochs = false
   #wasSlave = false
-  #taken: { isIncomplete: boolean; compared?: readonly string[] | undefined } = { isIncomplete: false }
+  #taken: Taken = { isIncomplete: false }
   /** The epoch before one that a Raft group has not committed yet. */
   #committedEpoch: number | undefined
 
@@ -88,10 +95,11 @@ export class LogTakeover implements BrokerFeature {
     const isIncomplete = this.ownCommits.isIncomplete && !isElected
     const isRestored = this.#takeRestored()
     const hasCrashed = recovery?.wasCleanStop === false
-    const mayBeCut = (recovery?.lostCountMax ?? 0) > 0 || (hasCrashed && this.#hasLostPageCache)
+    const lostBoot = hasCrashed ? this.#lostBoot : undefined
+    const mayBeCut = (recovery?.lostCountMax ?? 0) > 0 || lostBoot !== undefined
     const mayHaveLost = isInDoubt || isIncomplete || isRestored || mayBeCut
     const compared = this.caughtUp.take()
-    this.#taken = { isIncomplete, compared }
+    this.#taken = { isIncomplete, compared, lostBoot }
     this.#start = log.end
     if (mayHaveLost) {
       const cause = isRestored ? 'restore' : 'loss'
@@ -108,8 +116,10 @@ export class LogTakeover implements BrokerFeature {
 
   /** Called if the features could not start after `takeOver`. The next attempt must know as much as this one. */
   interrupted(): void {
-    this.ownCommits.isIncomplete = this.#taken.isIncomplete
-    this.caughtUp.giveBack(this.#taken.compared)
+    const { compared, isIncomplete, lostBoot } = this.#taken
+    this.ownCommits.isIncomplete = isIncomplete
+    this.caughtUp.giveBack(compared)
+    if (lostBoot !== undefined) this.epochs.begin(this.#parts.store.log.end, 'loss', lostBoot)
   }
 
   get #unsyncedBoot(): string {
@@ -117,10 +127,13 @@ export class LogTakeover implements BrokerFeature {
     return !settings.isRaftMember && store.settings.flushDiskType === 'ASYNC_FLUSH' ? bootMarkOf(host) : ''
   }
 
-  /** A power loss can take whole records without a trace in the log. A slave has the epochs of another machine. */
-  get #hasLostPageCache(): boolean {
+  /**
+   * The mark of an earlier boot in which messages were confirmed before their sync. A power loss can take such records
+   * without a trace in the log. A slave has the epochs of another machine.
+   */
+  get #lostBoot(): string | undefined {
     const boot = this.epochs.list.at(-1)?.unsyncedBoot
-    return boot !== undefined && !this.#wasSlave && !isPresentBoot(this.#parts.host, boot)
+    return boot === undefined || this.#wasSlave || isPresentBoot(this.#parts.host, boot) ? undefined : boot
   }
 
   /** Each start begins an epoch, because it cannot see that a disk has gone back to a snapshot. */

@@ -1,0 +1,45 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import type { Disk } from '../../base/host.ts'
+import { BrokerFixture, testHost } from '../test-kit/broker-fixture.ts'
+
+/** Starts a master with ASYNC_FLUSH in a boot of its machine. */
+function start(disk: Disk, bootId: string): { test: BrokerFixture; mayHaveLost: boolean | undefined } {
+  let mayHaveLost: boolean | undefined
+  const feature = {
+    start: (takeover: { mayHaveLost: boolean }) => {
+      mayHaveLost = takeover.mayHaveLost
+    },
+  }
+  const test = BrokerFixture.open({
+    host: { ...testHost(disk), bootId },
+    store: { flushDiskType: 'ASYNC_FLUSH' },
+    features: [{ name: 'watcher', create: () => feature }],
+  })
+  return { test, mayHaveLost }
+}
+
+describe('a power loss that leaves no trace in the log', () => {
+  it('is known to each attempt to take the log over, until one succeeds', async () => {
+    const { disk } = testHost()
+    const { test } = start(disk, 'first')
+    test.broker.history.useEpochs()
+    await test.broker.close()
+    disk.openSync('/store/abort', 'create').closeSync()
+
+    const interrupted = start(disk, 'second')
+    assert.equal(interrupted.mayHaveLost, true)
+    interrupted.test.broker.history.interrupted()
+    interrupted.test.broker.store.isUnused = true
+    await interrupted.test.close()
+
+    const repeated = start(disk, 'second')
+    assert.equal(repeated.mayHaveLost, true)
+    await repeated.test.close()
+    disk.openSync('/store/abort', 'create').closeSync()
+
+    const afterKill = start(disk, 'second')
+    assert.equal(afterKill.mayHaveLost, false)
+    await afterKill.test.close()
+  })
+})
