@@ -4,6 +4,7 @@ import { readRun } from '../../protocol/catalogue/topics.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import type { Cluster } from './cluster.ts'
+import { isLacking } from './lacking-request.ts'
 
 /** How Kafka's clients see a topic of a catalogue. */
 export interface TopicPartitions {
@@ -52,16 +53,25 @@ export async function describedAt(
   }
 }
 
-/** Asks the first broker of a topic that responds. Undefined also if partition n is queue n of one broker. */
+/**
+ * Asks the first broker of a topic that tells. Undefined also if partition n is queue n of one broker.
+ * @throws ClientError if the topic is on several brokers and none tells, because a guess would move keys
+ */
 export async function spreadPartitionsOf(
   cluster: Cluster,
   topic: string,
 ): Promise<TopicPartitions | undefined> {
-  const brokers = (await cluster.client.admin.route(topic).catch(unknown))?.brokerDatas ?? []
-  for (const address of brokers.flatMap(({ brokerAddrs }) => [...brokerAddrs.values()])) {
-    const found = await partitionsAt(cluster, address, topic).catch(unknown)
-    if (found !== null) return found && !isPlain(found.map) ? found : undefined
-  }
+  const brokers = (await cluster.client.admin.route(topic).catch(missingTopic))?.brokerDatas ?? []
+  let failure: ClientError | undefined
+  for (const address of brokers.flatMap(({ brokerAddrs }) => [...brokerAddrs.values()]))
+    try {
+      const found = await partitionsAt(cluster, address, topic)
+      return found && !isPlain(found.map) ? found : undefined
+    } catch (error) {
+      if (!(error instanceof ClientError)) throw error
+      failure = error
+    }
+  if (failure && brokers.length > 1) throw failure
   return undefined
 }
 
@@ -70,14 +80,14 @@ export function isPlain({ groups, places }: PartitionMap): boolean {
   return groups.length <= 1 && places.every(({ queueId }, partition) => queueId === partition)
 }
 
-/** RocketMQ and TernMQ before 0.9 refuse the request. */
+/** RocketMQ and TernMQ before 0.9 refuse the request. A user whom a broker denies it cannot use the topic there. */
 function unsupported(error: unknown): undefined {
-  if (error instanceof ClientError && error.responseCode !== undefined) return undefined
+  if (isLacking(error) || (error instanceof ClientError && error.code === 'noPermission')) return undefined
   throw error
 }
 
-/** The send that follows reports such an error. */
-function unknown(error: unknown): null {
-  if (error instanceof ClientError) return null
+/** The first send may create the topic. */
+function missingTopic(error: unknown): undefined {
+  if (error instanceof ClientError && error.code === 'topicNotExist') return undefined
   throw error
 }
