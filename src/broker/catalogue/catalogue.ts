@@ -75,8 +75,13 @@ export class Catalogue implements BrokerFeature {
   }
 
   /** Calls back at the leader when it has applied an entry. A new leader does not repeat the earlier ones. */
-  watch({ name }: Kind<unknown>, watcher: (key: string) => void): void {
+  watch({ name }: Kind<unknown>, watcher: (key: string) => void): () => void {
     this.#watchers.set(name, [...this.watchersOf(name), watcher])
+    return () =>
+      this.#watchers.set(
+        name,
+        this.watchersOf(name).filter((each) => each !== watcher),
+      )
   }
 
   watchersOf(kind: string): readonly ((key: string) => void)[] {

@@ -130,8 +130,8 @@ export class TopicTable implements LargeMetadataTable {
   #topics = new Map<string, Topic>()
   /** Increases when a topic is added or removed. */
   #changeCount = 0
-  readonly #followers: ((configs: readonly TopicConfig[]) => void)[] = []
-  readonly #removalFollowers: ((topic: Topic) => void)[] = []
+  readonly #followers = new Set<(configs: readonly TopicConfig[]) => void>()
+  readonly #removalFollowers = new Set<(topic: Topic) => void>()
   /** Topics that sends have created since the start, and that still exist. */
   readonly #autoCreated = new Set<string>()
   #isFound = false
@@ -154,13 +154,15 @@ export class TopicTable implements LargeMetadataTable {
   }
 
   /** Calls `callback` after each change with the created or changed topics. */
-  follow(callback: (configs: readonly TopicConfig[]) => void): void {
-    this.#followers.push(callback)
+  follow(callback: (configs: readonly TopicConfig[]) => void): () => void {
+    this.#followers.add(callback)
+    return () => this.#followers.delete(callback)
   }
 
   /** Calls `callback` with each topic that becomes `isDeleted`, also in the copy of a slave. */
-  followRemovals(callback: (topic: Topic) => void): void {
-    this.#removalFollowers.push(callback)
+  followRemovals(callback: (topic: Topic) => void): () => void {
+    this.#removalFollowers.add(callback)
+    return () => this.#removalFollowers.delete(callback)
   }
 
   /** Whether the table was found at the start, or copied from a master since. */

@@ -45,8 +45,7 @@ export class SlotTarget {
   start(): void {
     const { broker, state } = this.#parts
     this.#scope.onClose(state.slots.watch(this.#wake))
-    broker.catalogue.watch(GROUPS, this.#wake)
-    broker.catalogue.watch(KAFKA_GROUPS, this.#wake)
+    for (const kind of [GROUPS, KAFKA_GROUPS]) this.#scope.onClose(broker.catalogue.watch(kind, this.#wake))
     this.#wake()
   }
 

@@ -6,6 +6,7 @@ import type { TopicPolicy } from '../../../broker/retention/topic-policies.ts'
 import { numbered } from '../../../cluster/topics/numbering.ts'
 import { GROUPS } from '../../../protocol/catalogue/groups.ts'
 import { ANNOUNCED_TOPICS, recordOf } from '../../../protocol/catalogue/topics.ts'
+import type { TopicConfig } from '../../../protocol/model/topic-config.ts'
 import type { LeaderParts } from '../kafka-parts.ts'
 import { isAnnounced } from '../kafka-topic.ts'
 
@@ -18,7 +19,7 @@ export function announceTopics(parts: LeaderParts, scope: Scope): void {
   /** The settings with which each was announced. Undefined if it has changed since. */
   const announced = new Map<string, TopicPolicy | undefined>()
   const changed = (name: string): void => {
-    if (isAnnounced(name) && !scope.isClosed) announced.set(name, undefined)
+    if (isAnnounced(name)) announced.set(name, undefined)
   }
   const round = async (): Promise<void> => {
     const due = [...announced.keys()]
@@ -47,11 +48,12 @@ export function announceTopics(parts: LeaderParts, scope: Scope): void {
       if (shares.some(({ group }) => group === peers.own || !peers.has(group))) changed(name)
   }
   review()
-  parts.state.peers.watch(review)
-  topics.followRemovals(({ name }) => changed(name))
-  topics.follow((configs) => {
+  const configured = (configs: readonly TopicConfig[]): void => {
     for (const { topicName } of configs) changed(topicName)
-  })
+  }
+  scope.onClose(parts.state.peers.watch(review))
+  scope.onClose(topics.followRemovals(({ name }) => changed(name)))
+  scope.onClose(topics.follow(configured))
   void round()
 }
 

@@ -1,4 +1,4 @@
-import type { Topic, TopicTable } from '../../../broker/metadata/topic-table.ts'
+import type { Topic } from '../../../broker/metadata/topic-table.ts'
 import type { HeaderScan } from '../../../protocol/frame/header-scan.ts'
 
 /** Maximum number of topics. At this number the cache is cleared. */
@@ -14,7 +14,7 @@ const SMALL_INTEGER_MASK = 0x3fff_ffff
 export class TopicCache {
   readonly #byHash = new Map<number, Topic>()
 
-  constructor(topics: Pick<TopicTable, 'followRemovals'>) {
+  constructor(topics: { followRemovals(callback: (topic: Topic) => void): void }) {
     topics.followRemovals(({ queues: { topicBytes } }) =>
       this.#byHash.delete(hashOf(topicBytes, 0, topicBytes.length)),
     )
