@@ -1,5 +1,4 @@
 import { topicAccess } from '../../../auth/accesses.ts'
-import { STEPS_PER_READING, WorkSlices } from '../../../base/work-slices.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import type { ResponseOf } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
@@ -9,6 +8,7 @@ import { hostOf } from '../groups/group-admin.ts'
 import type { GroupCoordinator } from '../groups/group-coordinator.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { kafkaTopicOf } from '../names.ts'
+import { resultsOf } from '../topics/each-item.ts'
 import { ConsumerGroupDescribe, toWire } from './consumer-api.ts'
 import { ConsumerGroup, Epoch } from './consumer-group.ts'
 import { type ConsumerMember, isClassic } from './consumer-member.ts'
@@ -17,7 +17,8 @@ import type { Partitions } from './partition-sets.ts'
 type Description = ResponseOf<typeof ConsumerGroupDescribe>['groups'][number]
 type MemberDescription = Description['members'][number]
 
-export function describeHandler({ broker, state }: GatewayParts, coordinator: GroupCoordinator): AnyHandler {
+export function describeHandler(parts: GatewayParts, coordinator: GroupCoordinator): AnyHandler {
+  const { broker, state } = parts
   const describe = (caller: KafkaCaller, groupId: string, withOperations: boolean): Draft<Description> => {
     const name = findGroup(caller, groupId, READS)
     if (typeof name !== 'string') return name
@@ -42,13 +43,10 @@ export function describeHandler({ broker, state }: GatewayParts, coordinator: Gr
     permissions: 'perItem',
     audit: 'none',
     handle: async (request, call) => {
-      const slices = new WorkSlices(broker.host.clock, 4096)
-      const groups: Draft<Description>[] = []
-      for (const groupId of new Set(request.groups)) {
-        if (slices.isDue(STEPS_PER_READING)) await slices.pause()
-        groups.push({ groupId, ...describe(call, groupId, request.includeAuthorizedOperations) })
-      }
-      return { groups }
+      const ids = [...new Set(request.groups)]
+      const work = (id: string): Draft<Description> => describe(call, id, request.includeAuthorizedOperations)
+      const results = await resultsOf(parts, ids, work, 'coordinator')
+      return { groups: results.map((result, index) => ({ groupId: ids[index], ...result })) }
     },
     refuse: ({ groups }, error) => ({ groups: groups.map((groupId) => ({ groupId, ...error })) }),
   })

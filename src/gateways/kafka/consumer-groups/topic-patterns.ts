@@ -1,5 +1,6 @@
 import { MqError } from '../../../base/errors.ts'
 import { linearPattern } from '../../../base/host/real/linear-pattern.ts'
+import { setNewest } from '../../../base/newest.ts'
 import { STEPS_PER_READING, WorkSlices } from '../../../base/work-slices.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { ErrorCode } from '../codec/error-code.ts'
@@ -41,9 +42,7 @@ export class TopicPatterns {
     const isFresh =
       known && (known.version === version || host.clock.monoMs() < known.endedMs + SCAN_INTERVAL_MS)
     const scan = isFresh ? known : this.#begin(pattern, version)
-    this.#scans.delete(pattern)
-    this.#scans.set(pattern, scan)
-    if (this.#scans.size > PATTERNS_MAX) this.#scans.delete(this.#scans.keys().next().value ?? '')
+    setNewest(this.#scans, pattern, scan, PATTERNS_MAX)
     return scan.matches
   }
 

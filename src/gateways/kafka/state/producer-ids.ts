@@ -1,6 +1,7 @@
 import type { Clock, Random } from '../../../base/host.ts'
 import { KeyedTable } from '../../../broker/metadata/keyed-table.ts'
 import { jsonEntries } from '../../../broker/metadata/table-codec.ts'
+import { KAFKA_GROUPS_MAX } from '../../../protocol/catalogue/kafka-cluster.ts'
 import type { Peers } from './peers.ts'
 import { type StampedProducer, stampOf } from './transaction-state.ts'
 
@@ -12,9 +13,6 @@ const TIME_MS_MAX = 2 ** 42
 
 /** Ids that one line of the journal reserves. */
 const BLOCK = 1_000_000
-
-/** In a Kafka cluster, the remainder of an id is the number of its group. */
-const GROUPS_MAX = 1024
 
 const UNNOTED_MIN = 2 ** 52 + 2 ** 50
 
@@ -78,13 +76,13 @@ export class ProducerIds {
   }
 
   /**
-   * Returns a producer id that no other group of the cluster gives out.
+   * Returns a producer id that no other group of the cluster gives out: its remainder is the number of this group.
    * @param above the id that it replaces, perhaps of another group. Only their order tells a fenced producer from a lost one
    */
   take({ isMember, number }: Pick<Peers, 'isMember' | 'number'>, above = -1): number {
     if (!isMember) return this.stamp()
-    if (this.#end - this.#next < GROUPS_MAX || this.#next <= above) this.#reserve(above + 1, false)
-    this.#next += (number + GROUPS_MAX - (this.#next % GROUPS_MAX)) % GROUPS_MAX
+    if (this.#end - this.#next < KAFKA_GROUPS_MAX || this.#next <= above) this.#reserve(above + 1, false)
+    this.#next += (number + KAFKA_GROUPS_MAX - (this.#next % KAFKA_GROUPS_MAX)) % KAFKA_GROUPS_MAX
     return this.#next++
   }
 
