@@ -6,11 +6,12 @@ import { jsonCall } from '../../../protocol/catalogue/calls.ts'
 import { readInteger } from '../../../protocol/json/json-fields.ts'
 import { readKafkaNode } from '../../../protocol/peer/kafka-nodes.ts'
 import type { GroupView } from '../kafka-parts.ts'
+import { CallCode } from '../state/call-code.ts'
 import type { Peers } from '../state/peers.ts'
 import { LISTED_MS } from './member-nodes.ts'
 
 export const VIEW = jsonCall(
-  31_301,
+  CallCode.VIEW,
   () => ({}),
   (fields): GroupView => ({
     leaderId: fields.int32('leaderId'),

@@ -45,8 +45,6 @@ export function storedFormOf(
 class StoringOwner implements ConsumerGroupOwner {
   readonly group: ConsumerGroup
   readonly #live: LiveGroup
-  /** How many characters may be appended before the group is stored as a whole again. */
-  #room = 0
   #loggedEpoch: number
 
   constructor(live: LiveGroup, { generation, members }: StoredKafkaGroup) {
@@ -77,20 +75,12 @@ class StoringOwner implements ConsumerGroupOwner {
     this.#live.left(member, why)
   }
 
-  /** In a rebalance each member changes alone, so storing the whole group each time would cost the square of its size. */
   save(memberIds: ReadonlySet<string>): void {
     const live = this.#live
     const { generation, members, reconciler } = this.group
     const saved = { epoch: generation, members: members.all }
     const records = recordsOf([...memberIds].map((id) => [id, members.get(id)]))
-    this.#room -= records.length
-    if (this.#room > 0 && members.size > 0)
-      live.parts.state.kafkaGroups.table.extend(live.name, storedFormOf(live, saved, records))
-    else {
-      const whole = storedFormOf(live, saved)
-      this.#room = whole.members.length
-      live.store(whole)
-    }
+    live.storeChange(storedFormOf(live, saved, records), () => storedFormOf(live, saved).members)
     live.later(reconciler.pauseMs, this.#report)
   }
 

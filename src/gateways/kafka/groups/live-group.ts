@@ -36,6 +36,8 @@ export class LiveGroup<Group extends CoordinatedGroup = CoordinatedGroup> {
   #timer: Timer | undefined
   #delayed: Timer | undefined
   #timerMs = Number.POSITIVE_INFINITY
+  /** How many characters may be appended before the group is stored as a whole again. */
+  #room = 0
 
   /** @param onTick must call `arm` or `end` */
   constructor(parts: MemberParts, name: string, kind: GroupKind<Group>, onTick: (live: LiveGroup) => void) {
@@ -86,6 +88,20 @@ export class LiveGroup<Group extends CoordinatedGroup = CoordinatedGroup> {
     const { table } = this.parts.state.kafkaGroups
     const { expires, isAutoCreated = false } = table.get(this.name) ?? {}
     table.set(this.name, { ...(type !== 'classic' && { type }), ...members, isAutoCreated, expires })
+  }
+
+  /**
+   * Like `store`, for `MemberRecords`. Members change one by one, so storing all each time would cost the square of their number.
+   * @param changed has only the records of the changed members
+   */
+  storeChange(changed: StoredMembers, allRecords: () => string): void {
+    this.#room -= changed.members.length
+    if (this.#room > 0 && this.group.size > 0) this.parts.state.kafkaGroups.table.extend(this.name, changed)
+    else {
+      const members = allRecords()
+      this.#room = members.length
+      this.store({ ...changed, members })
+    }
   }
 
   /** Called after each change that can bring the next deadline forward. */

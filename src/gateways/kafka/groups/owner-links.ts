@@ -1,6 +1,7 @@
+import { decodeValue, encodeValue } from '../codec/flexible-value.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { OwnerLink } from './owner-link.ts'
-import { bytesOf, OWNER_BATCH, type Question, valueIn } from './owner-questions.ts'
+import { OWNER_BATCH, type Question } from './owner-questions.ts'
 import { type Answerer, OwnerService } from './owner-service.ts'
 
 /** How long `askRunning` waits for a broker group. */
@@ -62,8 +63,13 @@ export class OwnerLinks {
     const link = this.#links.get(owner) ?? new OwnerLink(this.#parts, owner, this.#onLoss)
     this.#links.set(owner, link)
     return link
-      .send({ name: question.name, group, slotEpoch: slots.epochOf(group), body: bytesOf(question.ask, ask) })
-      .then((body) => valueIn(question.answer, body))
+      .send({
+        name: question.name,
+        group,
+        slotEpoch: slots.epochOf(group),
+        body: encodeValue(question.ask, ask),
+      })
+      .then((body) => decodeValue(question.answer, body))
   }
 
   /**

@@ -1,7 +1,9 @@
 // What the coordinator of a consumer group sends to the owners of its partitions, in Kafka's flexible encoding.
+
 import { MqError } from '../../../base/errors.ts'
 import type { PeerCall } from '../../../protocol/peer/peer-call.ts'
 import { ErrorCode } from '../codec/error-code.ts'
+import { decodeValue, encodeValue } from '../codec/flexible-value.ts'
 import {
   array,
   bytes,
@@ -14,9 +16,8 @@ import {
   type Type,
   type ValueOf,
 } from '../codec/schema.ts'
-import { WireReader } from '../codec/wire-reader.ts'
-import { WireWriter } from '../codec/wire-writer.ts'
 import { Refusal } from '../refusal.ts'
+import { CallCode } from '../state/call-code.ts'
 
 /** A kind of request to an owner. A change of its layout needs a new name. */
 export interface Question<Ask, Answer> {
@@ -57,26 +58,14 @@ export type Batch = ValueOf<typeof batch>
 export type Reply = ValueOf<typeof reply>
 
 export const OWNER_BATCH: PeerCall<Batch, Reply> = {
-  code: 31330,
-  encode: (call) => ({ body: bytesOf(batch, call) }),
-  decode: ({ body }) => valueIn(batch, body),
-  encodeResult: (result) => bytesOf(reply, result),
-  decodeResult: (body) => valueIn(reply, body),
+  code: CallCode.OWNER_BATCH,
+  encode: (call) => ({ body: encodeValue(batch, call) }),
+  decode: ({ body }) => decodeValue(batch, body),
+  encodeResult: (result) => encodeValue(reply, result),
+  decodeResult: (body) => decodeValue(reply, body),
   unserved: () => {
     throw new MqError('busy', 'this broker does not serve Kafka clients at present')
   },
-}
-
-const writer = new WireWriter()
-
-export function bytesOf<Value>(type: Type<Value>, value: Value): Buffer {
-  type.write(writer.begin(true), value, 0)
-  return writer.take()
-}
-
-/** @throws MqError badBody */
-export function valueIn<Value>(type: Type<Value>, body: Buffer): Value {
-  return type.read(new WireReader().begin(body, 0, body.length, true), 0)
 }
 
 /** Clients repeat the call, and keep their coordinator. */

@@ -1,5 +1,6 @@
 import { MqError } from '../../../base/errors.ts'
 import { ErrorCode } from '../codec/error-code.ts'
+import { decodeValue, encodeValue } from '../codec/flexible-value.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { errorFieldsOf, Refusal } from '../refusal.ts'
 import { unhandledLoss } from '../state/owner-losses.ts'
@@ -7,7 +8,6 @@ import {
   BATCH_BYTES_MAX,
   BATCH_MS_MAX,
   type Batch,
-  bytesOf,
   NO_GROUP,
   type Outcome,
   type Question,
@@ -15,7 +15,6 @@ import {
   type SentQuestion,
   tooLarge,
   tryAgain,
-  valueIn,
 } from './owner-questions.ts'
 
 /** @param from the broker group of the coordinator */
@@ -69,7 +68,10 @@ export class OwnerService {
     try {
       const { answer, question } = this.#find(sent.name)
       if (sent.group !== NO_GROUP) this.#refuseFormerCoordinator(sent)
-      const body = bytesOf(question.answer, await answer(sent.group, valueIn(question.ask, sent.body), from))
+      const body = encodeValue(
+        question.answer,
+        await answer(sent.group, decodeValue(question.ask, sent.body), from),
+      )
       if (body.length > BATCH_BYTES_MAX) throw tooLarge()
       if (body.length > room.bytes) throw tryAgain('the answers of one batch are too large')
       room.bytes -= body.length

@@ -1,6 +1,5 @@
+import { decodeValue, encodeValue } from '../codec/flexible-value.ts'
 import { array, bytes, int32, nullable, string, struct } from '../codec/schema.ts'
-import { WireReader } from '../codec/wire-reader.ts'
-import { WireWriter } from '../codec/wire-writer.ts'
 import type { StoredKafkaGroup } from '../state/kafka-groups.ts'
 import { subscribedTopics } from './consumer-protocol.ts'
 import type { SettledGroup } from './group-requests.ts'
@@ -30,16 +29,14 @@ export function storedFormOf(group: SettledGroup): StoredMembers {
   const members = group.members.map(({ assignment, declared, id }) => ({ ...declared, id, assignment }))
   const sessionMs = members.reduce((longest, each) => Math.max(longest, each.sessionTimeoutMs), 0)
   if (members.length === 0) return { protocolType, generation, sessionMs, members: '' }
-  const writer = new WireWriter().begin(true)
-  layout.write(writer, { protocol, leaderId, members }, 0)
-  return { protocolType, generation, sessionMs, members: writer.take().toString('base64') }
+  const encoded = encodeValue(layout, { protocol, leaderId, members })
+  return { protocolType, generation, sessionMs, members: encoded.toString('base64') }
 }
 
 /** @throws MqError badBody */
 export function settledGroupOf({ generation, members: text, protocolType }: StoredKafkaGroup): SettledGroup {
-  const encoded = Buffer.from(text, 'base64')
   const { leaderId, members, protocol } =
-    text === '' ? layout.fallback : layout.read(new WireReader().begin(encoded, 0, encoded.length, true), 0)
+    text === '' ? layout.fallback : decodeValue(layout, Buffer.from(text, 'base64'))
   return {
     ...{ generation, protocolType, protocol, leaderId },
     members: members.map(({ assignment, id, ...declared }) => ({

@@ -4,7 +4,7 @@ import type { CoordinatedGroup, Departure, GroupMember } from '../groups/coordin
 import { groupSettingsOf } from '../groups/group-configs.ts'
 import type { GroupError } from '../groups/group-requests.ts'
 import type { GroupKind, LiveGroup } from '../groups/live-group.ts'
-import { bytesOf, valueIn } from '../groups/owner-questions.ts'
+import { MemberRecords } from '../groups/member-records.ts'
 import type { KafkaTopic } from '../kafka-topic.ts'
 import { kafkaTopicOf } from '../names.ts'
 import { findTopic, isTopic } from '../partitions.ts'
@@ -25,8 +25,8 @@ const declaration = struct({
   topics: array(string),
 })
 
-/** The layout of `StoredKafkaGroup.members`. It is part of the store's format. */
-const layout = array(struct({ id: string, declared: declaration }))
+/** The layout is part of the store's format. */
+const records = new MemberRecords(declaration)
 
 export type ShareDeclaration = ValueOf<typeof declaration>
 
@@ -74,8 +74,7 @@ export class ShareGroup implements CoordinatedGroup {
   constructor(live: LiveGroup, { generation, members }: StoredKafkaGroup) {
     this.#live = live
     this.generation = generation
-    for (const { declared, id } of members === '' ? [] : valueIn(layout, Buffer.from(members, 'base64')))
-      this.#put(id, declared)
+    for (const [id, declared] of records.decode(members)) this.#put(id, declared)
     this.#assign()
     // topics may have changed since the stored epoch, so the first heartbeat begins another
     this.#stamps.clear()
@@ -97,7 +96,7 @@ export class ShareGroup implements CoordinatedGroup {
     this.#renew(member)
     this.#live.listed.heard(member)
     if (!isSame || declared.topics.some((name) => this.#stamps.get(name) !== stampOf(this.#topicOf(name))))
-      this.#nextEpoch()
+      this.#nextEpoch([member])
     member.epoch = this.generation
     return member
   }
@@ -107,7 +106,7 @@ export class ShareGroup implements CoordinatedGroup {
       this.#byId.delete(member.id)
       this.#live.left(member, why)
     }
-    if (members.length > 0) this.#nextEpoch()
+    if (members.length > 0) this.#nextEpoch(members)
   }
 
   tick(nowMs: number): void {
@@ -140,15 +139,18 @@ export class ShareGroup implements CoordinatedGroup {
     this.deadlineMs = Math.min(this.deadlineMs, member.dueMs)
   }
 
-  #nextEpoch(): void {
+  #nextEpoch(changed: readonly ShareMember[]): void {
     const { protocolType, size } = this
     this.#assign()
-    this.#live.store({
-      protocolType,
-      generation: ++this.generation,
-      sessionMs: size === 0 ? 0 : this.#sessionMs,
-      members: size === 0 ? '' : bytesOf(layout, this.members.all).toString('base64'),
-    })
+    const sessionMs = size === 0 ? 0 : this.#sessionMs
+    this.#live.storeChange(
+      { protocolType, generation: ++this.generation, sessionMs, members: this.#recordsOf(changed) },
+      () => this.#recordsOf(this.members.all),
+    )
+  }
+
+  #recordsOf(members: readonly ShareMember[]): string {
+    return members.map(({ id }) => records.encode(id, this.#byId.get(id)?.declared)).join('')
   }
 
   #assign(): void {

@@ -6,6 +6,7 @@ import { ErrorCode } from '../codec/error-code.ts'
 import { DeleteGroups } from '../groups/group-admin.ts'
 import { OffsetCommit } from '../groups/offset-commit.ts'
 import { topicOf } from '../kafka-topic.ts'
+import { kafkaState } from '../state/kafka-state.ts'
 import { TestKafka } from '../test-kit/test-kafka.ts'
 import { TestKafkaCluster } from '../test-kit/test-kafka-cluster.ts'
 import { configureShare, SHARE_GROUP as groupId, TestSharer } from '../test-kit/test-sharer.ts'
@@ -76,6 +77,29 @@ describe('a share group', () => {
     assert.deepEqual(
       groups.map(({ errorCode, state }) => errorCode || state),
       ['Empty', GROUP_ID_NOT_FOUND],
+    )
+  })
+
+  it('writes only the members that come and go, and has them after a crash', async (t) => {
+    const stage = await Stage.open(t)
+    const { table } = stage.kafka.test.broker.feature(kafkaState).kafkaGroups
+    const { onChange } = table
+    let writtenLength = 0
+    table.onChange = (line) => {
+      writtenLength += line.length
+      onChange(line)
+    }
+    const ids = Array.from({ length: 60 }, (_, index) => `m${index}`)
+    for (const memberId of ids)
+      await stage.kafka.ask(ShareGroupHeartbeat, { groupId, memberId, epoch: 0, names: ['out'] })
+    for (const memberId of ids.splice(10, 2))
+      await stage.kafka.ask(ShareGroupHeartbeat, { groupId, memberId, epoch: -1 })
+    assert.ok(writtenLength < 4 * (table.get(groupId)?.members.length ?? 0))
+    await stage.restart('kill')
+    const { groups } = await stage.kafka.ask(ShareGroupDescribe, { groups: [groupId] })
+    assert.deepEqual(
+      groups[0]?.members.map(({ memberId }) => memberId),
+      ids,
     )
   })
 

@@ -1,6 +1,7 @@
 import { jsonCall } from '../../../protocol/catalogue/calls.ts'
 import { readInteger } from '../../../protocol/json/json-fields.ts'
 import type { PeerCall } from '../../../protocol/peer/peer-call.ts'
+import { CallCode } from '../state/call-code.ts'
 import type { CargoRow } from '../state/slot-cargo.ts'
 
 export interface CargoOrder {
@@ -23,14 +24,14 @@ export interface CargoPage {
 
 /** Shows that the source runs and follows the catalogue, before its slots are sealed. */
 export const PROBE_SOURCE: PeerCall<{ revision: number }, object> = jsonCall(
-  31320,
+  CallCode.PROBE_SOURCE,
   (fields) => ({ revision: fields.integer('revision') }),
   () => ({}),
 )
 
 /** Reads the state of sealed slots. It changes nothing, so it may arrive late. */
 export const TAKE_CARGO: PeerCall<CargoOrder, CargoPage> = jsonCall(
-  31321,
+  CallCode.TAKE_CARGO,
   (fields): CargoOrder => ({
     to: fields.integer('to'),
     serial: fields.integer('serial'),

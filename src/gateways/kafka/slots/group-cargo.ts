@@ -4,6 +4,7 @@ import type { Scope } from '../../../base/scope.ts'
 import { jsonCall } from '../../../protocol/catalogue/calls.ts'
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
 import type { LeaderParts } from '../kafka-parts.ts'
+import { CallCode } from '../state/call-code.ts'
 import { NEW_KAFKA_GROUP, readKafkaGroup, type StoredKafkaGroup } from '../state/kafka-groups.ts'
 import { unhandledLoss } from '../state/owner-losses.ts'
 import type { SlotCargo } from '../state/slot-cargo.ts'
@@ -13,7 +14,7 @@ const CHECK_MS = 2000
 
 /** Asks an owner of partitions for its `unhandledLoss`. */
 const CHECK_LOSS = jsonCall<{ coordinator: string }, { lossEpoch: number }>(
-  31322,
+  CallCode.CHECK_LOSS,
   (fields) => ({ coordinator: fields.text('coordinator') }),
   (fields) => ({ lossEpoch: fields.integer('lossEpoch') }),
 )

@@ -61,7 +61,7 @@ type Extension = Pick<StoredKafkaGroup, 'generation' | 'sessionMs' | 'members'>
 const EXTENSION = /^\+(\S+) (\d+) (\d+) (\d+) (.*)$/
 
 class GroupTable extends KeyedTable<StoredKafkaGroup> {
-  /** Appends to the members of a group, and writes only that to the journal. Requires the feature `consumer-protocol`. */
+  /** Appends to the members of a group, and writes only that to the journal. Requires a feature of its type. */
   extend(group: string, { generation, members, sessionMs }: Extension): void {
     const line = `+${group} ${this.get(group)?.members.length ?? 0} ${generation} ${sessionMs} ${members}`
     this.replay(line)

@@ -83,7 +83,7 @@ export class Peers {
   }
 
   /**
-   * Handles one kind of call while this broker leads. Its code only has to differ from those of the other kinds here.
+   * Handles one kind of call while this broker leads. Its code is a `CallCode`.
    * @param awaitsCommit whether a Raft leader responds only when its group has committed all changes so far
    * @returns removes the handler, unless another has replaced it
    */

@@ -3,6 +3,7 @@ import { jsonCall } from '../../../protocol/catalogue/calls.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
+import { CallCode } from '../state/call-code.ts'
 import {
   type OffsetOrder,
   type PendingOffset,
@@ -26,7 +27,7 @@ interface PassedOffsets extends ProducerRequest {
 }
 
 export const OFFSETS = jsonCall<PassedOffsets, object>(
-  31344,
+  CallCode.OFFSETS,
   (fields) => ({
     transactionalId: fields.text('transactionalId'),
     producerId: fields.number('producerId'),

@@ -2,6 +2,7 @@ import { jsonCall } from '../../../../protocol/catalogue/calls.ts'
 import type { JsonFields } from '../../../../protocol/json/json-fields.ts'
 import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
 import type { LeaderParts } from '../../kafka-parts.ts'
+import { CallCode } from '../../state/call-code.ts'
 import {
   type BranchName,
   type PendingOffset,
@@ -102,7 +103,7 @@ export interface Outcome extends FromCoordinator, ProducerEpoch {
 }
 
 export const EXTEND = jsonCall<Extension, Extended>(
-  31340,
+  CallCode.EXTEND,
   (fields) => ({
     ...readOrigin(fields),
     ...readProducer(fields),
@@ -121,21 +122,21 @@ export const EXTEND = jsonCall<Extension, Extended>(
   }),
 )
 
-export const PREPARE = jsonCall<Preparation, Vote>(31341, readPreparation, readVote)
+export const PREPARE = jsonCall<Preparation, Vote>(CallCode.PREPARE, readPreparation, readVote)
 
 /** Like `PREPARE`, but never responds with `stored`. */
-export const SECURE = jsonCall<Preparation, Vote>(31346, readPreparation, readVote)
+export const SECURE = jsonCall<Preparation, Vote>(CallCode.SECURE, readPreparation, readVote)
 
-export const END = jsonCall<Outcome, object>(31342, readOutcome, () => ({}))
+export const END = jsonCall<Outcome, object>(CallCode.END, readOutcome, () => ({}))
 
 export const ASK = jsonCall<BranchName & { readonly id: string }, Outcome>(
-  31343,
+  CallCode.ASK,
   (fields) => ({ ...readBranchName(fields), id: fields.text('id') }),
   readOutcome,
 )
 
 /** Like `END`, but responds when the end is durable. */
-export const SETTLE = jsonCall<Outcome, object>(31345, readOutcome, () => ({}))
+export const SETTLE = jsonCall<Outcome, object>(CallCode.SETTLE, readOutcome, () => ({}))
 
 function readOrigin(fields: JsonFields): FromCoordinator {
   return { id: fields.text('id'), term: fields.integer('term') }

@@ -1,0 +1,16 @@
+// Values outside of clients' requests, in Kafka's flexible encoding: in tables, and in calls between groups.
+import type { Draft, Type } from './schema.ts'
+import { WireReader } from './wire-reader.ts'
+import { WireWriter } from './wire-writer.ts'
+
+const writer = new WireWriter()
+
+export function encodeValue<Value>(type: Type<Value>, value: Value | Draft<Value>): Buffer {
+  type.write(writer.begin(true), value, 0)
+  return writer.take()
+}
+
+/** @throws MqError badBody */
+export function decodeValue<Value>(type: Type<Value>, encoded: Buffer): Value {
+  return type.read(new WireReader().begin(encoded, 0, encoded.length, true), 0)
+}

@@ -1,0 +1,28 @@
+// `StoredKafkaGroup.members` of a consumer or share group is a list of records, each in base64 and followed by a space.
+// A change appends the records of its members, and the last record of an id counts. It is part of the store's format.
+import { decodeValue, encodeValue } from '../codec/flexible-value.ts'
+import { optional, string, struct, type Type } from '../codec/schema.ts'
+
+export class MemberRecords<State> {
+  /** A member that has left has no state. */
+  readonly #layout: Type<{ readonly id: string; readonly state: State | null }>
+
+  constructor(state: Type<State>) {
+    this.#layout = struct({ id: string, state: optional(state) })
+  }
+
+  encode(id: string, state: State | undefined): string {
+    return `${encodeValue(this.#layout, { id, state: state ?? null }).toString('base64')} `
+  }
+
+  /** @throws MqError badBody */
+  decode(records: string): Map<string, State> {
+    const states = new Map<string, State>()
+    for (const record of records.split(' ').slice(0, -1)) {
+      const { id, state } = decodeValue(this.#layout, Buffer.from(record, 'base64'))
+      if (state) states.set(id, state)
+      else states.delete(id)
+    }
+    return states
+  }
+}
