@@ -148,7 +148,7 @@ type ShownPlan = Pick<BrokerPlan, 'broker' | 'changes'> &
     >
   >
 
-/** See docs/kafka/clusters.md#several-broker-names. */
+/** See docs/kafka/clusters.md#several-broker-groups. */
 function spreadNote(plans: readonly ShownPlan[]): string {
   const topics = new Set(
     plans.flatMap(({ isKafkaMember, kafkaTopics = [] }) => (isKafkaMember ? [] : kafkaTopics)),
