@@ -10,11 +10,12 @@ import { withTarget } from './targets.mjs'
 const EXAMPLE_MS_MAX = 180_000
 
 /**
- * Maximum number of starts of an example that fails before it has printed anything. Its client
+ * Maximum number of starts of an example that fails before its first result. Its client
  * waits only 3 s for the first response, which a busy machine can miss.
  */
 const STARTS_MAX = 3
 const PACKAGE = 'org.apache.rocketmq.example'
+const TIMED_OUT = 'RemotingTooMuchRequestException'
 const SENT = /sendStatus=SEND_OK/g
 const RECEIVED = /\bqueueOffset=\d+/g
 
@@ -44,9 +45,8 @@ const pulling = [
 
 /** These need a target of their own: the group of PopConsumer must not exist, and simple.PushConsumer uses it too. */
 const popping = [
-  // of its 128 sends, the first may take more than 3 s on a busy machine, and fail
-  { main: 'simple.Producer', pattern: SENT, count: 125, more: true, ends: true },
-  { main: 'simple.PopConsumer', pattern: RECEIVED, count: 125, more: true },
+  { main: 'simple.Producer', pattern: SENT, count: 128, ends: true },
+  { main: 'simple.PopConsumer', pattern: RECEIVED, count: 128, more: true },
 ]
 
 /** Names for `--check`, and the function of the suite. */
@@ -77,7 +77,7 @@ async function runExample({ example, suite, dir, target, report }) {
     const home = join(dir, `${example.main}-${start}`)
     await mkdir(home)
     run = await runOnce({ example, home, target })
-    if (!run.hasThrown || run.printedCount > 0) break
+    if (!run.hasFailedAtOnce) break
   }
   const { how, printedCount, hasThrown } = run
   const countIsRight = example.more ? printedCount >= example.count : printedCount === example.count
@@ -97,8 +97,8 @@ async function runExample({ example, suite, dir, target, report }) {
 }
 
 /**
- * @returns exit status (undefined if it was stopped), number of matching lines, and whether the
- *   main method threw
+ * @returns exit status (undefined if it was stopped), number of matching lines, whether the main
+ *   method threw, and whether it failed before its first result. Some examples print a timeout, and continue
  */
 async function runOnce({ example, home, target }) {
   let printed = ''
@@ -132,5 +132,7 @@ async function runOnce({ example, home, target }) {
     await child.stop()
   }
   clearTimeout(limit)
-  return { how, printedCount, hasThrown }
+  const [beforeResults] = printed.split(example.pattern, 1)
+  const hasFailedAtOnce = (hasThrown && printedCount === 0) || beforeResults.includes(TIMED_OUT)
+  return { how, printedCount, hasThrown, hasFailedAtOnce }
 }
