@@ -157,10 +157,9 @@ export class GroupCalls {
   ): Promise<Map<string, Answer>> {
     const { client, clusterName, namesrvAddrs, scope } = this.#parts
     const answers = new Map<string, Answer>()
-    const asked: Promise<void>[] = []
+    const asked = new Map<string, { readonly way: string | undefined; readonly end: Promise<void> }>()
     const done = new Promise<void>((resolve) => {
-      const ask = async (address: string): Promise<void> => {
-        if (address === '' || answers.has(address)) return
+      const askNow = async (address: string): Promise<void> => {
         answers.set(address, 'unreachable')
         const answer = await askStatus(this.#parts, address, command)
         const isOther =
@@ -168,16 +167,21 @@ export class GroupCalls {
         answers.set(address, isOther ? 'down' : answer)
         if (!isOther && typeof answer === 'object' && isEnough?.(answer)) resolve()
       }
+      // behind a port mapping, a recorded address can refuse until a NameServer has told the direct one
+      const ask = (address: string): void => {
+        const [way, before] = [client.direct?.waysTo(address)[0], asked.get(address)]
+        if (address === '' || (before && before.way === way)) return
+        asked.set(address, { way, end: before ? before.end.then(() => askNow(address)) : askNow(address) })
+      }
       const members = this.#copy().get(GROUPS, group)?.members ?? []
-      for (const address of [...more, ...members.map((member) => member.address)]) asked.push(ask(address))
+      for (const address of [...more, ...members.map((member) => member.address)]) ask(address)
       const lookups = namesrvAddrs.map(async (namesrv) => {
-        for (const address of (await registeredGroup(client, namesrv, group)).values())
-          asked.push(ask(address))
+        for (const address of (await registeredGroup(client, namesrv, group)).values()) ask(address)
       })
       // the registration logs the errors of NameServers
       void scope
         .sleep(NAMESRV_MS, Promise.allSettled(lookups))
-        .then(() => Promise.all(asked))
+        .then(() => Promise.all(Array.from(asked.values(), ({ end }) => end)))
         .then(() => resolve())
     })
     await scope.sleep(withinMs, done)

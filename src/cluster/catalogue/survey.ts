@@ -21,7 +21,7 @@ const SAMPLE_MAX = 12
 export interface SurveyParts {
   readonly host: Pick<Host, 'clock' | 'log' | 'random'>
   readonly scope: Scope
-  readonly client: Pick<RemotingClient, 'invoke' | 'connected'>
+  readonly client: Pick<RemotingClient, 'invoke' | 'connected' | 'direct'>
   readonly namesrvAddrs: readonly string[]
   readonly clusterName: string
   /** Undefined with users. */
