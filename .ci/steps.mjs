@@ -44,12 +44,11 @@ export const stages = [
   [[slow({ name: 'test', command: 'npm test' })]],
   [
     [
-      onNode24('node24-unit', 'scripts/test.mjs --tier unit'),
       onNode24(
         'node24-gateways',
         'scripts/test.mjs e2e/send-and-consume e2e/grpc-port e2e/grpc-cluster e2e/kafka-records',
       ),
-      slow(npm('sweeps', 'test:sweeps')),
+      slow(npm('sweeps', 'test:sweeps -- --short')),
     ],
     [
       npm('replication', 'test:crash -- replication --cycles 1'),
@@ -76,6 +75,8 @@ export const stages = [
   // one lane, because some scenarios depend on the speed of the machine
   [
     [
+      onNode24('node24-unit', 'scripts/test.mjs --tier unit'),
+      npm('sweeps-full', 'test:sweeps'),
       npm('simulation-full', 'test:faults -- simulation'),
       npm('interop-full', 'test:interop'),
       npm('kafka-full', 'test:kafka'),

@@ -21,7 +21,7 @@ const help = `npm run test:faults -- simulation [options]
   --only a,b     run only these parts
   --seed N       run only the schedule of this seed, and print the log; with --count, start with this seed
   --count N      number of schedules per part, or of cells
-  --short        run fewer schedules of each part but raft; CI does
+  --short        run fewer schedules, cells and planted bugs; CI does
   --first        end a part after its first failure
   --keep-going   run a part to its end, and list all seeds that have failed
   --threads N    number of threads for schedules. Default: one per core
@@ -107,7 +107,7 @@ async function main(): Promise<number> {
 }
 
 async function runPart(name: string): Promise<{ passed: number; failed: number }> {
-  if (name === 'planted') return findPlantedBugs(print, values.bug)
+  if (name === 'planted') return findPlantedBugs(print, values.bug, values.short)
   if (name !== 'matrix') return runKind(scheduleKind(name))
   const count = values.count ?? (values.short ? SHORT_CELL_COUNT : undefined)
   const failed = await runMatrix(print, {

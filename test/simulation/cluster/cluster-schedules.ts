@@ -7,7 +7,7 @@ export const clusterSchedules: ScheduleKind = {
   about:
     'a broker with its NameServer and all kinds of clients, in some schedules with a slave, with failing machines and networks',
   count: 500,
-  shortCount: 200,
+  shortCount: 80,
   expected: [
     ...eventNames.map((event) => `${event} of a running broker`),
     ...['send', 'batch', 'delay', 'ordered', 'transaction'].flatMap((kind) =>

@@ -9,6 +9,11 @@ const ROOT = fileURLToPath(new URL('../../../../', import.meta.url))
 
 const FAILURE = /^not ok \w+, seed (\d+): (.*)/m
 
+interface Result {
+  readonly isFound: boolean
+  readonly text: string
+}
+
 /** Whether the copy needs this file of `dist/`. */
 const isPart = (path: string): boolean =>
   !/\/dist\/(program|entry-points|types|bench|examples|admin|nestjs|scripts|test\/(?!simulation))/.test(
@@ -17,11 +22,13 @@ const isPart = (path: string): boolean =>
 
 /**
  * Puts each bug in a copy of the built program and runs the simulation that must find it.
+ * @param isShort runs only the first bug of each part. The others must still fit the program
  * @returns how many bugs were found (`passed`) and not found (`failed`)
  */
 export async function findPlantedBugs(
   print: (line: string) => void,
   only = '',
+  isShort = false,
 ): Promise<{ passed: number; failed: number }> {
   const dir = mkdtempSync(join(tmpdir(), 'ternmq-planted-'))
   let passed = 0
@@ -33,8 +40,11 @@ export async function findPlantedBugs(
     })
     cpSync(join(ROOT, 'package.json'), join(dir, 'package.json'))
     symlinkSync(join(ROOT, 'node_modules'), join(dir, 'node_modules'), 'junction')
-    for (const bug of plantedBugs.filter(({ name }) => name.includes(only))) {
-      const result = await tryOne(bug, dir)
+    const bugs = plantedBugs.filter(({ name }) => name.includes(only))
+    for (const bug of bugs) {
+      const isRun = !isShort || bug === bugs.find(({ part }) => part === bug.part)
+      const result = outdatedResult(bug, dir) ?? (isRun ? await tryOne(bug, dir) : undefined)
+      if (!result) continue
       print(`${result.isFound ? 'ok' : 'not ok'} planted: ${bug.name}: ${result.text}`)
       if (result.isFound) passed++
       else failed++
@@ -45,17 +55,20 @@ export async function findPlantedBugs(
   return { passed, failed }
 }
 
+function outdatedResult({ file, find }: PlantedBug, dir: string): Result | undefined {
+  if (readFileSync(join(dir, 'dist', file), 'utf8').split(find).length === 2) return undefined
+  return {
+    isFound: false,
+    text: `planted-bugs.ts is outdated: dist/${file} must contain this text once: ${find}`,
+  }
+}
+
 async function tryOne(
   { cell = '', file, find, replace, part, seed: known }: PlantedBug,
   dir: string,
-): Promise<{ isFound: boolean; text: string }> {
+): Promise<Result> {
   const path = join(dir, 'dist', file)
   const sound = readFileSync(path, 'utf8')
-  if (sound.split(find).length !== 2)
-    return {
-      isFound: false,
-      text: `planted-bugs.ts is outdated: dist/${file} must contain this text once: ${find}`,
-    }
   writeFileSync(
     path,
     sound.replace(find, () => replace),

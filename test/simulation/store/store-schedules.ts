@@ -8,7 +8,7 @@ export const storeSchedules: ScheduleKind = {
   name: 'store',
   about: 'a store with a failing disk, kills, power losses and clock jumps',
   count: 5000,
-  shortCount: 2000,
+  shortCount: 1000,
   expected: [
     ...works.flatMap((work) =>
       ['kill', 'lost', 'kept', 'torn', 'fullDisk', 'wallJump', 'damage'].map(
