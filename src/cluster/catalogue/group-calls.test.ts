@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { it } from 'node:test'
+import { describe, it } from 'node:test'
 import { MqError } from '../../base/errors.ts'
 import { Scope } from '../../base/scope.ts'
 import { testHost } from '../../broker/test-kit/broker-fixture.ts'
@@ -7,11 +7,28 @@ import type { EntryLog } from '../../protocol/catalogue/entry-log.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import { GroupCalls } from './group-calls.ts'
-import type { Command, SurveyParts } from './survey.ts'
+import type { Answer, Command, SurveyParts } from './survey.ts'
 
 const [MAPPED, DIRECT] = ['127.0.0.1:21921', '127.0.0.1:10921']
 
-it('GroupCalls does not take a broker for down whose direct address it learns during the call', async () => {
+const STATUS = {
+  clusterName: 'c',
+  group: 'b',
+  address: MAPPED,
+  machine: '',
+  zone: '',
+  isLeader: true,
+  leader: MAPPED,
+  isJoined: true,
+  isCleared: true,
+  keeper: 'b',
+  position: { clusterId: 'x', revision: 1, head: 1, epoch: '', pruned: 0 },
+  applied: 1,
+  problem: '',
+}
+
+/** Asks a group of one broker, whose direct address the NameServers tell during the call. */
+async function ask(isMappedOpen: boolean): Promise<{ answer: Answer | undefined; dialled: string[] }> {
   const host = testHost()
   const route = {
     brokerDatas: [{ cluster: 'c', brokerName: 'b', brokerAddrs: { 0: MAPPED } }],
@@ -22,13 +39,11 @@ it('GroupCalls does not take a broker for down whose direct address it learns du
   const client: SurveyParts['client'] = Object.assign(Object.create(null), {
     direct: { waysTo: () => [way] },
     invoke: async (_address: string, { code }: Command) => {
-      if (code === RequestCode.GET_ROUTEINFO_BY_TOPIC) {
-        way = DIRECT
-        return { code: ResponseCode.SUCCESS, body: Buffer.from(JSON.stringify(route)) }
-      }
-      dialled.push(way)
-      if (way === MAPPED) throw new MqError('connectionLost', 'ECONNREFUSED')
-      return { code: ResponseCode.NO_PERMISSION }
+      const isRoute = code === RequestCode.GET_ROUTEINFO_BY_TOPIC
+      if (isRoute) way = DIRECT
+      else dialled.push(way)
+      if (way === MAPPED && !isMappedOpen) throw new MqError('connectionLost', 'ECONNREFUSED')
+      return { code: ResponseCode.SUCCESS, body: Buffer.from(JSON.stringify(isRoute ? route : STATUS)) }
     },
   })
   const copy: EntryLog = Object.assign(Object.create(null), {
@@ -36,6 +51,17 @@ it('GroupCalls does not take a broker for down whose direct address it learns du
   })
   const parts = { host, client, scope: new Scope(host.clock), namesrvAddrs: ['n:1', 'n:2'], clusterName: 'c' }
   const answers = await new GroupCalls(parts, () => copy).statusesOf('b')
-  assert.deepEqual([...answers], [[MAPPED, 'foreign']])
-  assert.deepEqual(dialled, [MAPPED, DIRECT])
+  return { answer: answers.get(MAPPED), dialled }
+}
+
+describe('GroupCalls behind a port mapping', () => {
+  it('asks again at the direct address if the mapped one refuses', async () => {
+    const { answer, dialled } = await ask(false)
+    assert.deepEqual([typeof answer, dialled], ['object', [MAPPED, DIRECT]])
+  })
+
+  it('keeps a status from the mapped address', async () => {
+    const { answer, dialled } = await ask(true)
+    assert.deepEqual([typeof answer, dialled], ['object', [MAPPED]])
+  })
 })

@@ -160,6 +160,7 @@ export class GroupCalls {
     const asked = new Map<string, { readonly way: string | undefined; readonly end: Promise<void> }>()
     const done = new Promise<void>((resolve) => {
       const askNow = async (address: string): Promise<void> => {
+        if (typeof answers.get(address) === 'object') return
         answers.set(address, 'unreachable')
         const answer = await askStatus(this.#parts, address, command)
         const isOther =
