@@ -23,6 +23,7 @@ describe('the partitions of a topic', () => {
 
   it('are not guessed if the brokers fail', async () => {
     await assert.rejects(pinnedAt(refusing('busy'), '0', 'T'), { code: 'busy' })
+    await assert.rejects(spreadPartitionsOf(refusing('busy'), 'T'), { code: 'busy' })
     await assert.rejects(spreadPartitionsOf(refusing('timeout', 'busy'), 'T'), { code: 'busy' })
   })
 })

@@ -55,7 +55,7 @@ export async function describedAt(
 
 /**
  * Asks the first broker of a topic that tells. Undefined also if partition n is queue n of one broker.
- * @throws ClientError if the topic is on several brokers and none tells, because a guess would move keys
+ * @throws ClientError if none tells, because a guess would move keys
  */
 export async function spreadPartitionsOf(
   cluster: Cluster,
@@ -71,7 +71,7 @@ export async function spreadPartitionsOf(
       if (!(error instanceof ClientError)) throw error
       failure = error
     }
-  if (failure && brokers.length > 1) throw failure
+  if (failure) throw failure
   return undefined
 }
 
