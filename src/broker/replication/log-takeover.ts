@@ -13,7 +13,7 @@ import { CaughtUp } from './caught-up.ts'
 import type { Replication } from './replication.ts'
 
 export const RESTORED_FILE = new StoreFile('ternmq/restored', {
-  about: 'left by a restore until a broker accepts messages',
+  about: 'left by a restore, or by a rebuild that has found damage, until a broker accepts messages',
   detectedBy: 'nothing',
   repairedFrom: 'nowhere',
   backup: 'leftOut',

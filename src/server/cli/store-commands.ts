@@ -5,7 +5,9 @@ import { errnoOf, MqError } from '../../base/errors.ts'
 import { withSlashes } from '../../base/host/real/slashes.ts'
 import type { Disk, Host, Logger } from '../../base/host.ts'
 import { LockedDisk } from '../../base/locked-disk.ts'
+import { replaceAloneSync } from '../../base/lone-file.ts'
 import { Turn } from '../../base/turn.ts'
+import { RESTORED_FILE } from '../../broker/replication/log-takeover.ts'
 import { decodeMessage } from '../../protocol/message/message-codec.ts'
 import { LedgerConversion, ledgerLogOf } from '../../replication/dledger/ledger-conversion.ts'
 import { ledgerFolders } from '../../replication/dledger/ledger-store.ts'
@@ -89,9 +91,10 @@ export function storeTool(host: Host): StoreTool {
       // the log does not
       deleteBelow(disk, `${dir}/index`)
       moveMisplaced({ disk, log: host.log }, dir)
-      const { cut, gapCount, scannedRecords } = openForRebuild(store)
-      // only a broker can tell its clients what a crash has taken
+      const { cut, gapCount, lostCountMax, scannedRecords } = openForRebuild(store)
+      // only a broker can tell its clients of a crash or of lost messages
       store.isUnused = true
+      if (lostCountMax > 0) replaceAloneSync(disk, RESTORED_FILE.pathIn(dir), Buffer.alloc(0))
       await store.close()
       const assumedLevels = delayLevels === undefined ? unknownLevelsIn(delays) : []
       return {
