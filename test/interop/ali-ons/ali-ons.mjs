@@ -53,6 +53,8 @@ function consume(topic, group, { filter = '*', handle = () => undefined, ...more
     ...more,
   })
   consumer.on('error', log)
+  // closing removes the listeners of the inner client, although a late request can still connect and fail
+  consumer.on('close', () => consumer._mqClient.on('error', log))
   const seen = []
   consumer.subscribe(topic, filter, async (message) => {
     seen.push({ ...message, text: message.body.toString(), keys: message.keys, tags: message.tags })
