@@ -5,6 +5,7 @@ import { DEDUP_FOLDER } from './dedup/dedup-files.ts'
 import { RESTORED_MARKS_FILE } from './producers/restored-marks.ts'
 import { CAUGHT_UP_FILE } from './replication/caught-up.ts'
 import { RESTORED_FILE } from './replication/log-takeover.ts'
+import { LOSS_MARK_FILE } from './replication/loss-mark.ts'
 import { TIMER_CHECK_FILE } from './timer/timer-rocketmq.ts'
 import { TIMERS_FOLDER } from './timer/timer-snapshot.ts'
 
@@ -14,6 +15,7 @@ export const brokerFiles: readonly StoreFile[] = [
   DEDUP_FOLDER,
   AUDIT_FOLDER,
   RESTORED_FILE,
+  LOSS_MARK_FILE,
   CAUGHT_UP_FILE,
   RESTORED_MARKS_FILE,
   BROKER_NAME_FILE,

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Disk } from '../../base/host.ts'
 import { BrokerFixture, testHost } from '../test-kit/broker-fixture.ts'
+import { markLoss } from './loss-mark.ts'
 
 /** Starts a master with ASYNC_FLUSH in a boot of its machine. */
 function start(disk: Disk, bootId: string): { test: BrokerFixture; mayHaveLost: boolean | undefined } {
@@ -41,5 +42,21 @@ describe('a power loss that leaves no trace in the log', () => {
     const afterKill = start(disk, 'second')
     assert.equal(afterKill.mayHaveLost, false)
     await afterKill.test.close()
+  })
+})
+
+describe('the mark of a loss', () => {
+  it('counts as a loss, not as a restore, until a takeover succeeds', async () => {
+    const { disk } = testHost()
+    await start(disk, 'boot').test.close()
+    markLoss(disk, '/store')
+    const causes = []
+    for (const isInterrupted of [true, false, false]) {
+      const { mayHaveLost, test } = start(disk, 'boot')
+      causes.push(mayHaveLost && test.broker.history.epochs.list.at(-1)?.cause)
+      if (isInterrupted) test.broker.history.interrupted()
+      await test.close()
+    }
+    assert.deepEqual(causes, ['loss', 'loss', false])
   })
 })

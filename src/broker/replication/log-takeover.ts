@@ -10,10 +10,11 @@ import { isAfterLoss, type LogEpochs } from '../offsets/log-epochs.ts'
 import { OwnCommits } from '../offsets/own-commits.ts'
 import type { ReadersAhead } from '../offsets/readers-ahead.ts'
 import { CaughtUp } from './caught-up.ts'
+import { LOSS_MARK_FILE, markLoss } from './loss-mark.ts'
 import type { Replication } from './replication.ts'
 
 export const RESTORED_FILE = new StoreFile('ternmq/restored', {
-  about: 'left by a restore, or by a rebuild that has found damage, until a broker accepts messages',
+  about: 'left by a restore until a broker accepts messages',
   detectedBy: 'nothing',
   repairedFrom: 'nowhere',
   backup: 'leftOut',
@@ -31,6 +32,7 @@ interface Parts {
 /** What a takeover has used up. */
 interface Taken {
   readonly isIncomplete: boolean
+  readonly isMarked?: boolean
   readonly compared?: readonly string[] | undefined
   readonly lostBoot?: string | undefined
 }
@@ -83,7 +85,9 @@ export class LogTakeover implements BrokerFeature {
 
   /** Called before this store founds a Raft group. Another member can be the first to lead it. */
   founding(): void {
-    if (this.#takeRestored()) this.epochs.begin(this.#parts.store.confirmedEnd, 'restore')
+    const [isRestored, isMarked] = [this.#takeRestored(), this.#take(LOSS_MARK_FILE)]
+    if (isRestored || isMarked)
+      this.epochs.begin(this.#parts.store.confirmedEnd, isRestored ? 'restore' : 'loss')
   }
 
   /** Called before the features of a master or leader start. */
@@ -96,10 +100,11 @@ export class LogTakeover implements BrokerFeature {
     const isRestored = this.#takeRestored()
     const hasCrashed = recovery?.wasCleanStop === false
     const lostBoot = hasCrashed ? this.#lostBoot : undefined
-    const mayBeCut = (recovery?.lostCountMax ?? 0) > 0 || lostBoot !== undefined
+    const isMarked = this.#take(LOSS_MARK_FILE)
+    const mayBeCut = isMarked || (recovery?.lostCountMax ?? 0) > 0 || lostBoot !== undefined
     const mayHaveLost = isInDoubt || isIncomplete || isRestored || mayBeCut
     const compared = this.caughtUp.take()
-    this.#taken = { isIncomplete, compared, lostBoot }
+    this.#taken = { isIncomplete, isMarked, compared, lostBoot }
     this.#start = log.end
     if (mayHaveLost) {
       const cause = isRestored ? 'restore' : 'loss'
@@ -116,10 +121,12 @@ export class LogTakeover implements BrokerFeature {
 
   /** Called if the features could not start after `takeOver`. The next attempt must know as much as this one. */
   interrupted(): void {
-    const { compared, isIncomplete, lostBoot } = this.#taken
+    const { host, store } = this.#parts
+    const { compared, isIncomplete, isMarked, lostBoot } = this.#taken
     this.ownCommits.isIncomplete = isIncomplete
+    if (isMarked) markLoss(host.disk, store.settings.rootDir)
     this.caughtUp.giveBack(compared)
-    if (lostBoot !== undefined) this.epochs.begin(this.#parts.store.log.end, 'loss', lostBoot)
+    if (lostBoot !== undefined) this.epochs.begin(store.log.end, 'loss', lostBoot)
   }
 
   get #unsyncedBoot(): string {
@@ -151,13 +158,17 @@ export class LogTakeover implements BrokerFeature {
 
   /** Whether the log is as a restore has left it. */
   #takeRestored(): boolean {
-    const { host, store } = this.#parts
-    const { rootDir } = store.settings
-    if (RESTORED_FILE.existsIn(host.disk, rootDir)) {
-      RESTORED_FILE.deleteIn(host.disk, rootDir)
-      return true
-    }
     const last = this.epochs.list.at(-1)
-    return last?.cause === 'restore' && last.start === store.log.end
+    return (
+      this.#take(RESTORED_FILE) || (last?.cause === 'restore' && last.start === this.#parts.store.log.end)
+    )
+  }
+
+  /** Deletes a mark. @returns whether it was there */
+  #take(mark: StoreFile): boolean {
+    const { host, store } = this.#parts
+    const exists = mark.existsIn(host.disk, store.settings.rootDir)
+    if (exists) mark.deleteIn(host.disk, store.settings.rootDir)
+    return exists
   }
 }

@@ -8,7 +8,7 @@ import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
 import { MemoryDisk, type MemoryFile } from '../../base/host/simulated/memory-disk.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { type Disk, type OpenMode, PAGE_BYTES } from '../../base/host.ts'
-import { RESTORED_FILE } from '../../broker/replication/log-takeover.ts'
+import { LOSS_MARK_FILE } from '../../broker/replication/loss-mark.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
 import { deleteBelow } from '../../store/files/delete-below.ts'
 import { writeAll } from '../../store/files/file-sequence.ts'
@@ -174,7 +174,7 @@ describe('storeTool', () => {
           [[places[index], false]],
         )
         assert.deepEqual(await tool.rebuild('/store'), { records: 49, setAside: 1 })
-        assert(RESTORED_FILE.existsIn(disk, '/store'), 'the next broker learns of the loss')
+        assert(LOSS_MARK_FILE.existsIn(disk, '/store'), 'the next broker learns of the loss')
         const after = tool.check('/store')
         assert.deepEqual([after.records, after.isDamaged], [49, false])
         assert(after.gaps.every(({ isSetAside }) => isSetAside))
@@ -196,7 +196,7 @@ describe('storeTool', () => {
       const host = await stoppedStore()
       if (isKilled) host.disk.openSync('/store/abort', 'create').closeSync()
       await storeTool(host).rebuild('/store')
-      assert(!RESTORED_FILE.existsIn(host.disk, '/store'))
+      assert(!LOSS_MARK_FILE.existsIn(host.disk, '/store'))
       const { store } = new TestStore(host, SETTINGS)
       assert.equal(store.open().wasCleanStop, !isKilled)
       await store.close()

@@ -5,9 +5,8 @@ import { errnoOf, MqError } from '../../base/errors.ts'
 import { withSlashes } from '../../base/host/real/slashes.ts'
 import type { Disk, Host, Logger } from '../../base/host.ts'
 import { LockedDisk } from '../../base/locked-disk.ts'
-import { replaceAloneSync } from '../../base/lone-file.ts'
 import { Turn } from '../../base/turn.ts'
-import { RESTORED_FILE } from '../../broker/replication/log-takeover.ts'
+import { markLoss } from '../../broker/replication/loss-mark.ts'
 import { decodeMessage } from '../../protocol/message/message-codec.ts'
 import { LedgerConversion, ledgerLogOf } from '../../replication/dledger/ledger-conversion.ts'
 import { ledgerFolders } from '../../replication/dledger/ledger-store.ts'
@@ -76,7 +75,7 @@ export function storeTool(host: Host): StoreTool {
       checkLevels(delayLevels)
       const inspector = inspectorOf(dir)
       const settings = settingsFor(host, dir, inspector)
-      const { batchedMessages, delays, misplaced } = inspector.inspect()
+      const { batchedMessages, delays, gaps, isDamaged, misplaced } = inspector.inspect()
       const store = new MessageStore({ ...host, disk }, new Turn(host.clock), {
         ...settings,
         // as it was locked: settings have other separators on Windows
@@ -87,14 +86,16 @@ export function storeTool(host: Host): StoreTool {
         delayLevels: delayLevels ?? withDelays(DELAY_LEVELS_DEFAULT, delays),
       })
       store.logGuard.check()
+      // the rebuild removes the evidence, and can be interrupted
+      if (isDamaged || gaps.length + misplaced.size > 0) markLoss(disk, dir)
       // the folders of queues stay: they have the offsets of expired and damaged messages, which
       // the log does not
       deleteBelow(disk, `${dir}/index`)
       moveMisplaced({ disk, log: host.log }, dir)
       const { cut, gapCount, lostCountMax, scannedRecords } = openForRebuild(store)
-      // only a broker can tell its clients of a crash or of lost messages
+      // only a broker can tell its clients of a crash
       store.isUnused = true
-      if (lostCountMax > 0) replaceAloneSync(disk, RESTORED_FILE.pathIn(dir), Buffer.alloc(0))
+      if (lostCountMax > 0) markLoss(disk, dir)
       await store.close()
       const assumedLevels = delayLevels === undefined ? unknownLevelsIn(delays) : []
       return {

@@ -14,6 +14,7 @@ export const ABSENT: Readonly<Record<string, readonly string[]>> = {
       'ternmq/holes',
       'ternmq/damage.json',
       'ternmq/settled-damage',
+      'ternmq/lost-messages',
       'ternmq/unsaved',
       'ternmq/sync-failed',
     ],
