@@ -169,10 +169,19 @@ export abstract class Lifecycle {
     return !this.scope.isClosed && isSynced()
   }
 
-  /** Syncs the changes of all tables up to the end of this turn. Also resolves after the time, or if the disk fails. */
-  async syncAllTables(withinMs: number): Promise<void> {
+  /**
+   * Syncs the changes of all tables up to the end of this turn, unless the disk fails.
+   * @returns false after the time, or if the broker closes
+   */
+  async syncAllTables(withinMs: number): Promise<boolean> {
     await this.scope.sleep(0)
-    if (!this.scope.isClosed) await this.scope.sleep(withinMs, this.metadata.syncAll())
+    if (this.scope.isClosed) return false
+    let hasEnded = false
+    const syncing = this.metadata.syncAll().then(() => {
+      hasEnded = true
+    })
+    await this.scope.sleep(withinMs, syncing)
+    return hasEnded
   }
 
   /** Drops the waiting requests of a connection, and removes its client from all groups. */

@@ -31,7 +31,6 @@ export class RunningShareFetch {
   readonly #acquisition: Acquisition
   readonly #results = new Map<string, Map<number, Draft<SharedRecords>>>()
   #hasError = false
-  #hasBegun = false
   #isCancelled = false
   /** Whether a partition has changed since this round began. */
   #isWoken = false
@@ -104,6 +103,7 @@ export class RunningShareFetch {
     if (this.#isCancelled) return true
     const nowMs = broker.host.clock.monoMs()
     const isLast = nowMs >= deadlineMs || this.#hasError
+    if (!sources) return isLast || broker.scope.isClosed
     let isWatching = true
     const watch: QueueWatch = {
       queues: sources.map(({ view }) => view.queue),
@@ -135,8 +135,8 @@ export class RunningShareFetch {
     }
   }
 
-  /** The partitions of the session that the group may read now. */
-  async #sources(): Promise<(Source & Place)[]> {
+  /** The partitions of the session that the group may read now. Undefined while the disk is too slow. */
+  async #sources(): Promise<(Source & Place)[] | undefined> {
     const { broker } = this.#parts
     const slices = new WorkSlices(broker.host.clock, 4096)
     const sources: (Source & Place)[] = []
@@ -157,9 +157,9 @@ export class RunningShareFetch {
         })
       if (slices.isDue()) await slices.pause()
     }
-    // after a power loss, the group would begin again at a later offset
-    if (this.#hasBegun && !this.#isCancelled) await broker.syncAllTables(SYNC_MS_MAX)
-    this.#hasBegun = false
+    if (sources.every(({ shared }) => shared.isSynced)) return sources
+    if (!(await broker.syncAllTables(SYNC_MS_MAX))) return undefined
+    for (const { shared } of sources) shared.isSynced = true
     return sources
   }
 
@@ -186,7 +186,6 @@ export class RunningShareFetch {
     try {
       state.usedTopics.note(led.topic.name)
       await partitions.begin(group, led.view, () => !this.#isCancelled && !led.topic.isDeleted)
-      this.#hasBegun = true
     } catch (error) {
       this.#failRead(led, error)
     }

@@ -236,6 +236,29 @@ describe('a share group after a crash', () => {
       assert.equal(await (await TestSharer.join(stage.kafka, 'bob')).fetch(), `${end}-${end + 3}x1`)
     })
 
+  it('has given no member a record before the sync of its first offset', async (t) => {
+    const { disk, kafka } = await Stage.open(t)
+    const members = [await TestSharer.join(kafka, 'ann'), await TestSharer.join(kafka, 'bob')]
+    const { clock } = kafka.test
+    const synced = new Promise<void>((resolve) => clock.after(8000, resolve))
+    disk.slowDown(
+      ({ kind, path }) => kind === 'datasync' && !path.includes('/commitlog/'),
+      () => synced,
+    )
+    const got: string[] = []
+    for (const member of members) {
+      void member
+        .ask({ maxWaitMs: 20_000, maxRecords: 1, ...EXACTLY })
+        .then((each) => got.push(acquiredIn(each)))
+      await clock.advance(100)
+      await produce(kafka, 1)
+    }
+    await clock.advance(7000)
+    assert.deepEqual(got, [])
+    await clock.advance(1000)
+    assert.deepEqual(got.sort(), ['10-10x1', '11-11x1'])
+  })
+
   it('does not begin again at a later end', async (t) => {
     const stage = await Stage.open(t)
     const ann = await TestSharer.join(stage.kafka, 'ann')

@@ -12,6 +12,8 @@ export class SharePartition {
   readonly queue: ConsumeQueue
   /** Fetches that wait for a released record or a free lock. */
   readonly waiters = new Set<() => void>()
+  /** Whether the disk has the offset at which it began. Without that, a power loss would make the group skip records. */
+  isSynced = false
   readonly #parts: GatewayParts
   /** What it has last read from the tables or written there. */
   #start: number
