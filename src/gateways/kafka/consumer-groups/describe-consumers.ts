@@ -1,14 +1,13 @@
-import { topicAccess } from '../../../auth/accesses.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import type { ResponseOf } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { Draft } from '../codec/schema.ts'
-import { findGroup, groupOperationsOf, READS } from '../groups/group-access.ts'
+import { groupOperationsOf, READS, requireGroup, requireSeeing } from '../groups/group-access.ts'
 import { hostOf } from '../groups/group-admin.ts'
 import type { GroupCoordinator } from '../groups/group-coordinator.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { kafkaTopicOf } from '../names.ts'
-import { resultsOf } from '../topics/each-item.ts'
+import { groupResultsOf } from '../topics/each-item.ts'
 import { ConsumerGroupDescribe, toWire } from './consumer-api.ts'
 import { ConsumerGroup, Epoch } from './consumer-group.ts'
 import { type ConsumerMember, isClassic } from './consumer-member.ts'
@@ -20,8 +19,7 @@ type MemberDescription = Description['members'][number]
 export function describeHandler(parts: GatewayParts, coordinator: GroupCoordinator): AnyHandler {
   const { broker, state } = parts
   const describe = (caller: KafkaCaller, groupId: string, withOperations: boolean): Draft<Description> => {
-    const name = findGroup(caller, groupId, READS)
-    if (typeof name !== 'string') return name
+    const name = requireGroup(caller, groupId, READS)
     if (!state.slots.isServed(name)) return { errorCode: ErrorCode.NOT_COORDINATOR }
     // after this error, clients try DescribeGroups
     if (coordinator.typeOf(name) !== 'consumer' || coordinator.hasRocketMqMembers(name)) {
@@ -42,23 +40,16 @@ export function describeHandler(parts: GatewayParts, coordinator: GroupCoordinat
     role: 'coordinator',
     permissions: 'perItem',
     audit: 'none',
-    handle: async (request, call) => {
-      const ids = [...new Set(request.groups)]
-      const work = (id: string): Draft<Description> => describe(call, id, request.includeAuthorizedOperations)
-      const results = await resultsOf(parts, ids, work, 'coordinator')
-      return { groups: results.map((result, index) => ({ groupId: ids[index], ...result })) }
-    },
+    handle: async ({ groups, includeAuthorizedOperations }, call) => ({
+      groups: await groupResultsOf(parts, groups, (id) => describe(call, id, includeAuthorizedOperations)),
+    }),
     refuse: ({ groups }, error) => ({ groups: groups.map((groupId) => ({ groupId, ...error })) }),
   })
 }
 
 function described(group: ConsumerGroup, caller: KafkaCaller): Draft<Description> {
   const { assignor, epoch, members, targetEpoch } = group.reconciler
-  if (![...members.subscribed.keys()].every((topic) => caller.mayDo(topicAccess(topic, READS))))
-    return {
-      errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED,
-      errorMessage: 'no permission for a topic of the group',
-    }
+  requireSeeing(caller, members.subscribed.keys())
   return {
     state: group.state,
     epoch,

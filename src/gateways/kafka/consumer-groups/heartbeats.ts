@@ -11,7 +11,7 @@ import { CONSUMER } from '../groups/consumer-protocol.ts'
 import { READS, requireGroup } from '../groups/group-access.ts'
 import { groupSettingsOf } from '../groups/group-configs.ts'
 import type { GroupCoordinator } from '../groups/group-coordinator.ts'
-import type { GroupError } from '../groups/group-requests.ts'
+import { MEMBER_ID_LENGTH_MAX } from '../groups/group-requests.ts'
 import type { LiveGroup } from '../groups/live-group.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { storedTopicsOf } from '../names.ts'
@@ -31,8 +31,6 @@ type Live = LiveGroup<ConsumerGroup>
 /** Members learn of changes only by heartbeats, so these are more frequent during a rebalance and shortly after it. */
 const QUICK_HEARTBEAT_MS = 250
 const QUICK_MS_PER_MEMBER = 2
-
-const MEMBER_ID_LENGTH_MAX = 255
 
 const REASONS: Readonly<Record<BeatError, string>> = {
   UNKNOWN_MEMBER_ID: 'the group does not have this member. It must give up its partitions and join again',
@@ -71,7 +69,7 @@ export class Heartbeats {
     const moreBytes = subscriptionBytesOf(declared) - subscriptionBytesOf(before ?? declared)
     const denial =
       moreBytes > 0 && this.#coordinator.sizeDenial((live?.group.members.bytes ?? 0) + moreBytes, moreBytes)
-    if (denial) throw this.#denied(name, declared, denial.error, denial.reason)
+    if (denial) throw this.#coordinator.refusalOf(name, declared.address, denial)
     return this.#beat(this.#require(name), request, declared)
   }
 
@@ -152,7 +150,7 @@ export class Heartbeats {
       groupBytes,
       moreBytes,
     })
-    if (denial) throw this.#denied(name, declared, denial.error, denial.reason)
+    if (denial) throw this.#coordinator.refusalOf(name, declared.address, denial)
     if (known) this.#convert(known, declared)
     return live ?? this.#coordinator.open(name, CONSUMER_GROUPS)
   }
@@ -163,7 +161,10 @@ export class Heartbeats {
       this.#parts.broker.store.features.use(CONSUMER_PROTOCOL)
     } catch (error) {
       if (!(error instanceof MqError) || error.kind !== 'notSupported') throw error
-      throw this.#denied(name, declared, 'UNSUPPORTED_VERSION', error.message)
+      throw this.#coordinator.refusalOf(name, declared.address, {
+        error: 'UNSUPPORTED_VERSION',
+        reason: error.message,
+      })
     }
   }
 
@@ -174,7 +175,7 @@ export class Heartbeats {
     if (!saved) {
       const reason =
         'the group has classic members with assignments of their own format, as in Streams or Connect. Stop them first'
-      throw this.#denied(live.name, declared, 'GROUP_ID_NOT_FOUND', reason)
+      throw this.#coordinator.refusalOf(live.name, declared.address, { error: 'GROUP_ID_NOT_FOUND', reason })
     }
     // only then is it known who reads which partition
     if (live.group.state !== 'Stable')
@@ -183,12 +184,6 @@ export class Heartbeats {
         'the classic members of the group are rebalancing',
       )
     live.store(storedFormOf(live, saved), 'consumer')
-  }
-
-  /** librdkafka does not show the message, so it is logged too. */
-  #denied(name: string, { address }: Subscription, error: GroupError, reason: string): Refusal {
-    this.#coordinator.logDenial(name, address, { error, reason })
-    return new Refusal(ErrorCode[error], reason)
   }
 }
 

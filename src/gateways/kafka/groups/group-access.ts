@@ -1,4 +1,4 @@
-import { groupAccess } from '../../../auth/accesses.ts'
+import { groupAccess, topicAccess } from '../../../auth/accesses.ts'
 import type { Action } from '../../../auth/policy.ts'
 import { GROUP_LENGTH_MAX, isSystemGroup } from '../../../protocol/model/names.ts'
 import { AclOperation, type OperationTable, operationsIn } from '../authorized-operations.ts'
@@ -47,4 +47,11 @@ export function requireGroup(caller: KafkaCaller, groupId: string, anyOf: readon
   const found = findGroup(caller, groupId, anyOf)
   if (typeof found === 'string') return found
   throw new Refusal(found.errorCode, found.errorMessage)
+}
+
+/** @throws Refusal unless the caller may see the subscriptions to these stored topics */
+export function requireSeeing(caller: KafkaCaller, topics: Iterable<string>): void {
+  for (const stored of topics)
+    if (!caller.mayDo(topicAccess(stored, READS)))
+      throw new Refusal(ErrorCode.TOPIC_AUTHORIZATION_FAILED, 'no permission for a topic of the group')
 }

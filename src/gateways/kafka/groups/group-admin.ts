@@ -1,5 +1,4 @@
 import { groupAccess } from '../../../auth/accesses.ts'
-import { MqError } from '../../../base/errors.ts'
 import { remoteOf } from '../../../base/peer.ts'
 import { STEPS_PER_READING, WorkSlices } from '../../../base/work-slices.ts'
 import { isSystemGroup } from '../../../protocol/model/names.ts'
@@ -23,10 +22,10 @@ import {
 } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { kafkaGroupOf } from '../names.ts'
-import { type ErrorFields, errorFieldsOf, Refusal } from '../refusal.ts'
+import { groupResultsOf } from '../topics/each-item.ts'
 import { ClassicGroup } from './classic-group.ts'
 import { CONSUMER, encodeAssignment, encodeSubscription } from './consumer-protocol.ts'
-import { findGroup, groupOperationsOf, READS } from './group-access.ts'
+import { groupOperationsOf, READS, requireGroup } from './group-access.ts'
 import type { GroupCoordinator } from './group-coordinator.ts'
 import { FIND_GROUP, hasConsumers, LIST_GROUPS, type Presence, presenceOf } from './group-presence.ts'
 import { defineQuestion, NO_GROUP, NOTHING } from './owner-questions.ts'
@@ -112,12 +111,14 @@ export function groupAdminHandlers(parts: GatewayParts, coordinator: GroupCoordi
           ...parts.broker.groups.configs().map(({ groupName }) => groupName),
           ...elsewhere.map(({ name }) => name),
         ]
-        const all = await admin.each(names, (name) => admin.listed(call, name, consumed.has(name)))
-        return {
-          groups: all
-            .filter((group) => group !== undefined)
-            .filter(({ state, type }) => isOfState(state) && isOfType(type)),
+        const slices = new WorkSlices(parts.broker.host.clock, 4096)
+        const groups: Listed[] = []
+        for (const name of new Set(names)) {
+          if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+          const group = admin.listed(call, name, consumed.has(name))
+          if (group && isOfState(group.state) && isOfType(group.type)) groups.push(group)
         }
+        return { groups }
       },
       // Kafka's tools ask each broker for the groups that it coordinates
       refuse: (_, { errorCode }) => (errorCode === ErrorCode.NOT_COORDINATOR ? {} : { errorCode }),
@@ -128,10 +129,8 @@ export function groupAdminHandlers(parts: GatewayParts, coordinator: GroupCoordi
       permissions: 'perItem',
       audit: 'none',
       handle: async ({ groups, includeAuthorizedOperations }, call) => ({
-        groups: await admin.each(groups, (groupId) =>
-          admin
-            .described(call, groupId, includeAuthorizedOperations)
-            .catch((error) => ({ groupId, ...errorOfItem(error) })),
+        groups: await groupResultsOf(parts, groups, (id) =>
+          admin.described(call, id, includeAuthorizedOperations),
         ),
       }),
       refuse: ({ groups }, error) => ({ groups: groups.map((groupId) => ({ groupId, ...error })) }),
@@ -143,20 +142,13 @@ export function groupAdminHandlers(parts: GatewayParts, coordinator: GroupCoordi
       audit: (_, { results = [] }) =>
         results.map(({ errorCode, groupId = '' }) => ({ subjects: [groupSubject(groupId)], errorCode })),
       handle: async ({ groups }, call) => ({
-        results: await admin.each(groups, async (groupId) => ({
-          groupId,
-          errorCode: await admin.delete(call, groupId).catch((error) => errorOfItem(error).errorCode),
+        results: await groupResultsOf(parts, groups, async (id) => ({
+          errorCode: await admin.delete(call, id),
         })),
       }),
       refuse: ({ groups }, { errorCode }) => ({ results: groups.map((groupId) => ({ groupId, errorCode })) }),
     }),
   ]
-}
-
-/** An expected error concerns only one group of a request. */
-function errorOfItem(error: unknown): ErrorFields {
-  if (error instanceof Refusal || error instanceof MqError) return errorFieldsOf(error, 'coordinator')
-  throw error
 }
 
 /** An empty list allows all. */
@@ -168,6 +160,11 @@ function filterOf(words: readonly string[]): (word: string) => boolean {
 interface Summary {
   readonly state: string
   readonly protocolType: string
+}
+
+interface Listed extends Summary {
+  readonly groupId: string
+  readonly type: string
 }
 
 const OF_ROCKETMQ: Summary = { state: 'Stable', protocolType: CONSUMER }
@@ -187,26 +184,8 @@ class GroupAdmin {
     })
   }
 
-  /** Converts each distinct item, in slices. */
-  async each<Item, Result>(
-    items: readonly Item[],
-    convert: (item: Item) => Result | Promise<Result>,
-  ): Promise<Result[]> {
-    const slices = new WorkSlices(this.#parts.broker.host.clock, 4096)
-    const results: Result[] = []
-    for (const item of new Set(items)) {
-      if (slices.isDue(STEPS_PER_READING)) await slices.pause()
-      results.push(await convert(item))
-    }
-    return results
-  }
-
   /** Undefined if the caller does not see the group. */
-  listed(
-    caller: KafkaCaller,
-    name: string,
-    isConsumedElsewhere: boolean,
-  ): (Summary & { groupId: string; type: string }) | undefined {
+  listed(caller: KafkaCaller, name: string, isConsumedElsewhere: boolean): Listed | undefined {
     const groupId = kafkaGroupOf(name)
     if (groupId === undefined || isSystemGroup(name) || !this.#parts.state.slots.isServed(name))
       return undefined
@@ -216,8 +195,7 @@ class GroupAdmin {
   }
 
   async described(caller: KafkaCaller, groupId: string, withOperations: boolean): Promise<Described> {
-    const name = findGroup(caller, groupId, READS)
-    if (typeof name !== 'string') return { groupId, ...name }
+    const name = requireGroup(caller, groupId, READS)
     return this.#coordinator.surveyed(name, (elsewhere) =>
       this.#described(caller, { groupId, name, withOperations }, elsewhere),
     )
@@ -263,8 +241,7 @@ class GroupAdmin {
   async delete(caller: KafkaCaller, groupId: string): Promise<number> {
     const { broker, state } = this.#parts
     const { owners } = this.#coordinator
-    const name = findGroup(caller, groupId, ['Delete'])
-    if (typeof name !== 'string') return name.errorCode
+    const name = requireGroup(caller, groupId, ['Delete'])
     if (this.#coordinator.groupOf(name)) return ErrorCode.NON_EMPTY_GROUP
     // all must respond: offsets that stayed would return with the next group of this name
     const all = [...(await owners.askOthers(FIND_GROUP, name, {})), presenceOf(this.#parts, name)]

@@ -1,7 +1,9 @@
 import { MqError } from '../../../base/errors.ts'
 import { StepRunner, type Steps } from '../../../base/steps.ts'
+import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { topicOf } from '../kafka-topic.ts'
+import { Refusal } from '../refusal.ts'
 import { type GroupType, NEW_KAFKA_GROUP } from '../state/kafka-groups.ts'
 import type { CoordinatedGroup } from './coordinated-group.ts'
 import { FetchingGroups } from './fetching-groups.ts'
@@ -339,6 +341,12 @@ export class GroupCoordinator {
     if (moreBytes <= 0 || this.#bytes + moreBytes <= ALL_BYTES_MAX) return undefined
     const reason = `the members of all Kafka groups may take at most ${ALL_BYTES_MAX} bytes`
     return { error: 'COORDINATOR_NOT_AVAILABLE', reason }
+  }
+
+  /** librdkafka does not show the message of a refusal, so it is logged too. */
+  refusalOf(group: string, peer: string, denial: Denial): Refusal {
+    this.logDenial(group, peer, denial)
+    return new Refusal(ErrorCode[denial.error], denial.reason)
   }
 
   logDenial(group: string, peer: string | undefined, { error, reason }: Denial): void {

@@ -127,3 +127,6 @@ export function refusedJoin(error: GroupError, memberId: string): JoinResult {
 export function refusedSync(error: GroupError): SyncResult {
   return { error, protocolType: null, protocol: null, assignment: NO_BYTES }
 }
+
+/** For the protocols in which members choose their ids. */
+export const MEMBER_ID_LENGTH_MAX = 255

@@ -1,11 +1,10 @@
-import { topicAccess } from '../../../auth/accesses.ts'
 import { errorFields, invalid } from '../admin/admin-call.ts'
 import { authorizedOperations } from '../authorized-operations.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { defineApi, type RequestOf, type ResponseOf } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { array, bool, type Draft, int32, nullable, optional, string, struct, uuid } from '../codec/schema.ts'
-import { groupOperationsOf, READS, requireGroup } from '../groups/group-access.ts'
+import { groupOperationsOf, READS, requireGroup, requireSeeing } from '../groups/group-access.ts'
 import { hostOf } from '../groups/group-admin.ts'
 import { groupSettingsOf } from '../groups/group-configs.ts'
 import type { GroupCoordinator } from '../groups/group-coordinator.ts'
@@ -13,8 +12,7 @@ import type { LiveGroup } from '../groups/live-group.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { kafkaTopicOf, storedTopicsOf } from '../names.ts'
 import { Refusal } from '../refusal.ts'
-import { resultsOf } from '../topics/each-item.ts'
-import { SEEING } from '../topics/metadata.ts'
+import { groupResultsOf } from '../topics/each-item.ts'
 import { declaredBytes, SHARE_KIND, type ShareDeclaration, type ShareGroup } from './share-group.ts'
 import { requireMemberId, useShareGroups } from './share-parts.ts'
 
@@ -97,12 +95,11 @@ export function shareMemberHandlers(parts: GatewayParts, coordinator: GroupCoord
     defineHandler({
       api: ShareGroupDescribe,
       ...rules,
-      handle: async ({ groups, includeAuthorizedOperations }, call) => {
-        const ids = [...new Set(groups)]
-        const describe = (id: string): Described => members.described(id, call, includeAuthorizedOperations)
-        const results = await resultsOf(parts, ids, describe, 'coordinator')
-        return { groups: ids.map((groupId, index) => ({ groupId, ...results[index] })) }
-      },
+      handle: async ({ groups, includeAuthorizedOperations }, call) => ({
+        groups: await groupResultsOf(parts, groups, (id) =>
+          members.described(id, call, includeAuthorizedOperations),
+        ),
+      }),
       refuse: ({ groups }, error) => ({ groups: groups.map((groupId) => ({ groupId, ...error })) }),
     }),
   ]
@@ -212,9 +209,8 @@ class ShareMembers {
       groupBytes: (live?.group.memberBytes ?? 0) + moreBytes,
       moreBytes,
     })
-    if (!denial) return live ?? this.#coordinator.open(name, SHARE_KIND)
-    this.#coordinator.logDenial(name, declared.address, denial)
-    throw new Refusal(ErrorCode[denial.error], denial.reason)
+    if (denial) throw this.#coordinator.refusalOf(name, declared.address, denial)
+    return live ?? this.#coordinator.open(name, SHARE_KIND)
   }
 
   #leave(name: string, memberId: string): void {
@@ -243,10 +239,4 @@ function declarationOf(
   const topics = [...new Set(storedTopicsOf(names ?? []))].sort()
   requireSeeing(caller, topics)
   return { instanceId: null, rackId: rackId ?? before?.rackId ?? null, clientId, address, software, topics }
-}
-
-function requireSeeing(caller: KafkaCaller, topics: Iterable<string>): void {
-  for (const stored of topics)
-    if (!caller.mayDo(topicAccess(stored, SEEING)))
-      throw new Refusal(ErrorCode.TOPIC_AUTHORIZATION_FAILED, 'no permission for a topic of the group')
 }

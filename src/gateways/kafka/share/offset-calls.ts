@@ -17,7 +17,7 @@ import { type KafkaTopic, topicOf } from '../kafka-topic.ts'
 import { kafkaTopicOf } from '../names.ts'
 import { Refusal } from '../refusal.ts'
 import { topicIdOf } from '../topic-ids.ts'
-import { resultsOf } from '../topics/each-item.ts'
+import { groupResultsOf } from '../topics/each-item.ts'
 import { requireShareGroup } from './member-calls.ts'
 import { AlterShareGroupOffsets, DeleteShareGroupOffsets, DescribeShareGroupOffsets } from './offset-api.ts'
 import { useShareGroups } from './share-parts.ts'
@@ -40,14 +40,12 @@ export function shareOffsetHandlers(parts: GatewayParts, coordinator: GroupCoord
     ...AT_COORDINATOR,
     audit: 'none',
     handle: async (request, call) => {
-      const groups = [...new Map(request.groups.map((each) => [each.groupId, each])).values()]
-      const results = await resultsOf(
-        parts,
-        groups,
-        (each) => described(parts, coordinator, call, each),
-        'coordinator',
-      )
-      return { groups: groups.map(({ groupId }, index) => ({ groupId, ...results[index] })) }
+      const asked = new Map(request.groups.map(({ groupId, topics }) => [groupId, topics]))
+      return {
+        groups: await groupResultsOf(parts, asked.keys(), (groupId) =>
+          described(parts, coordinator, call, { groupId, topics: asked.get(groupId) ?? null }),
+        ),
+      }
     },
     refuse: ({ groups }, error) => ({ groups: groups.map(({ groupId }) => ({ groupId, ...error })) }),
   })
@@ -77,7 +75,7 @@ function alterHandler(parts: GatewayParts, coordinator: GroupCoordinator): AnyHa
           moreBytes: 0,
         }),
       )
-      if (denial) throw new Refusal(ErrorCode[denial.error], denial.reason)
+      if (denial) throw coordinator.refusalOf(group, call.connection.address, denial)
       requireEmpty(coordinator, group)
       const { topics } = await new OffsetChanges(parts, call, request.topics, (_, { offset }) =>
         Number.isSafeInteger(offset) ? { ...NO_COMMIT, offset } : ErrorCode.INVALID_REQUEST,

@@ -3,7 +3,8 @@ import { describe, it } from 'node:test'
 import { subscriptionGroupConfig } from '../../../protocol/model/subscription-group-config.ts'
 import { ListConfigResources } from '../admin/config-resources.ts'
 import { ErrorCode } from '../codec/error-code.ts'
-import { DeleteGroups } from '../groups/group-admin.ts'
+import { ConsumerGroupDescribe } from '../consumer-groups/consumer-api.ts'
+import { DeleteGroups, DescribeGroups } from '../groups/group-admin.ts'
 import { OffsetCommit } from '../groups/offset-commit.ts'
 import { topicOf } from '../kafka-topic.ts'
 import { kafkaState } from '../state/kafka-state.ts'
@@ -193,5 +194,18 @@ describe('a share group', () => {
       [leader.test.broker.offsets.topicsOf(groupId), cluster.stateOf(other).shareStates.table.all.size],
       [[], 0],
     )
+  })
+})
+
+describe('a call that describes groups', () => {
+  it('takes more of them than a controller takes items, as kafka-consumer-groups.sh --all-groups needs', async (t) => {
+    const kafka = await TestKafka.open(t)
+    const request = { groups: Array.from({ length: 10_001 }, (_, index) => `g${index}`) }
+    for (const { groups } of [
+      await kafka.ask(DescribeGroups, request),
+      await kafka.ask(ConsumerGroupDescribe, request),
+      await kafka.ask(ShareGroupDescribe, request),
+    ])
+      assert.deepEqual([groups.at(-1)?.groupId, groups.at(-1)?.errorCode], ['g10000', GROUP_ID_NOT_FOUND])
   })
 })

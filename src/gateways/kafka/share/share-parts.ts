@@ -7,14 +7,13 @@ import type { KafkaCaller } from '../call.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { BatchWriter } from '../fetch/batch-writer.ts'
 import { partitionView, permittedTopic, READ_COMMITTED, unreadableCode } from '../fetch/readable.ts'
+import { MEMBER_ID_LENGTH_MAX } from '../groups/group-requests.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import type { KafkaTopic } from '../kafka-topic.ts'
 import { absenceOf } from '../partitions.ts'
 import { Refusal } from '../refusal.ts'
 import { nameWithId } from '../topic-ids.ts'
 import type { SharePartitions } from './share-partitions.ts'
-
-const MEMBER_ID_LENGTH_MAX = 255
 
 /** What the fetches and acknowledgements of all share groups use. */
 export interface ShareParts extends GatewayParts {

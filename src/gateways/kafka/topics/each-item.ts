@@ -22,7 +22,7 @@ export function deadlineOf({ broker }: GatewayParts, timeoutMs: number): number 
 /**
  * Does the work of an admin call for each of its items, in slices. The refusal of one does not affect the others.
  * @returns the result or the error of each
- * @throws Refusal if there are too many
+ * @throws Refusal if there are too many for a controller
  */
 export async function resultsOf<Item, Result>(
   { broker }: GatewayParts,
@@ -30,7 +30,7 @@ export async function resultsOf<Item, Result>(
   work: (item: Item, index: number) => Result | Promise<Result>,
   role: Role = 'controller',
 ): Promise<(Result | ErrorFields)[]> {
-  if (items.length > ITEMS_MAX)
+  if (role === 'controller' && items.length > ITEMS_MAX)
     throw new Refusal(ErrorCode.POLICY_VIOLATION, `a request may have ${ITEMS_MAX} items: send them in parts`)
   const slices = new WorkSlices(broker.host.clock)
   const results: (Result | ErrorFields)[] = []
@@ -46,6 +46,17 @@ export async function resultsOf<Item, Result>(
     }
   }
   return results
+}
+
+/** Like `resultsOf`, for each distinct group of a call to its coordinator. */
+export async function groupResultsOf<Result>(
+  parts: GatewayParts,
+  groupIds: Iterable<string>,
+  work: (groupId: string) => Result | Promise<Result>,
+): Promise<({ groupId: string } & (Result | ErrorFields))[]> {
+  const ids = [...new Set(groupIds)]
+  const results = await resultsOf(parts, ids, work, 'coordinator')
+  return results.map((result, index) => ({ groupId: ids[index] ?? '', ...result }))
 }
 
 /** @throws Refusal unless the user may do one of these with a topic */
