@@ -358,3 +358,9 @@ function compareBrokers(one: BrokerAddress, other: BrokerAddress): number {
 export function isForbidden(error: unknown): error is ClientError & { readonly code: 'noPermission' } {
   return error instanceof ClientError && error.code === 'noPermission'
 }
+
+/** For `catch`: throws all errors again except that of a missing topic. */
+export function allowMissingTopic(error: unknown): undefined {
+  if (error instanceof ClientError && error.code === 'topicNotExist') return undefined
+  throw error
+}

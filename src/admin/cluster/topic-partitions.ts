@@ -3,7 +3,7 @@ import { PartitionMap } from '../../protocol/catalogue/partition-map.ts'
 import { readRun } from '../../protocol/catalogue/topics.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
-import type { Cluster } from './cluster.ts'
+import { allowMissingTopic, type Cluster, isForbidden } from './cluster.ts'
 import { isLacking } from './lacking-request.ts'
 
 /** How Kafka's clients see a topic of a catalogue. */
@@ -61,7 +61,8 @@ export async function spreadPartitionsOf(
   cluster: Cluster,
   topic: string,
 ): Promise<TopicPartitions | undefined> {
-  const brokers = (await cluster.client.admin.route(topic).catch(missingTopic))?.brokerDatas ?? []
+  // the first send may create the topic
+  const brokers = (await cluster.client.admin.route(topic).catch(allowMissingTopic))?.brokerDatas ?? []
   let failure: ClientError | undefined
   for (const address of brokers.flatMap(({ brokerAddrs }) => [...brokerAddrs.values()]))
     try {
@@ -82,12 +83,6 @@ export function isPlain({ groups, places }: PartitionMap): boolean {
 
 /** RocketMQ and TernMQ before 0.9 refuse the request. A user whom a broker denies it cannot use the topic there. */
 function unsupported(error: unknown): undefined {
-  if (isLacking(error) || (error instanceof ClientError && error.code === 'noPermission')) return undefined
-  throw error
-}
-
-/** The first send may create the topic. */
-function missingTopic(error: unknown): undefined {
-  if (error instanceof ClientError && error.code === 'topicNotExist') return undefined
+  if (isLacking(error) || isForbidden(error)) return undefined
   throw error
 }

@@ -12,7 +12,8 @@ export const partitionerOption: Option<string | undefined> = text(
 /** The queues that a message can go to. */
 export interface QueueRange {
   readonly count: number
-  readonly isOneBroker: boolean
+  /** Whether all messages with one key choose among the same queues of one broker. */
+  readonly keepsKeysTogether: boolean
   /** For a topic whose partitions are on several brokers. */
   readonly partitions?: PartitionRange | undefined
 }
@@ -63,15 +64,15 @@ export class Partitioning {
   }
 
   #indexIn(
-    { count, isOneBroker, partitions }: QueueRange,
-    { needsOneBroker, partitioner }: Dialect,
+    { count, keepsKeysTogether, partitions }: QueueRange,
+    { numbersPartitions, partitioner }: Dialect,
     hash: number,
   ): number | undefined {
-    if (needsOneBroker && partitions) {
+    if (numbersPartitions && partitions) {
       const place = partitions.places[partitioner?.queueOf(hash, partitions.places.length) ?? -1]
       return place && partitions.indexOf(place)
     }
-    return count > 0 && (isOneBroker || this.isChosen || !needsOneBroker)
+    return count > 0 && (keepsKeysTogether || this.isChosen || !numbersPartitions)
       ? partitioner?.queueOf(hash, count)
       : undefined
   }

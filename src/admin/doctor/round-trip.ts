@@ -3,7 +3,7 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { DOCTOR_TOPIC } from '../../protocol/model/change-scope.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import { isReadable, isWritable } from '../../protocol/model/permission.ts'
-import { type BrokerAddress, isForbidden, isSilence } from '../cluster/cluster.ts'
+import { allowMissingTopic, type BrokerAddress, isForbidden, isSilence } from '../cluster/cluster.ts'
 import { QueueReader } from '../queues/queue-reader.ts'
 import { pause, type VerbContext } from '../verb.ts'
 import { type Report, SKIPPED } from './report.ts'
@@ -140,8 +140,7 @@ class RoundTrip {
       const { queueDatas } = await this.#context.cluster.client.admin.route(DOCTOR_TOPIC)
       return queueDatas.find(({ brokerName }) => brokerName === this.#master.brokerName)?.perm
     } catch (error) {
-      if (error instanceof ClientError && error.code === 'topicNotExist') return undefined
-      throw error
+      return allowMissingTopic(error)
     }
   }
 

@@ -51,7 +51,10 @@ export class Destination {
   async #rangeOf(topic: string): Promise<QueueRange> {
     this.#loaded ??= await this.#load(topic)
     const queues = this.#loaded
-    const range = { count: queues.length, isOneBroker: queues[0]?.brokerName === queues.at(-1)?.brokerName }
+    const range = {
+      count: queues.length,
+      keepsKeysTogether: queues[0]?.brokerName === queues.at(-1)?.brokerName,
+    }
     const spread = this.queues ? undefined : await spreadPartitionsOf(this.#cluster, topic)
     if (!spread) return range
     const indexes = new Map(

@@ -155,11 +155,11 @@ export async function rescue(context: VerbContext, order: RescueOrder): Promise<
       await failover.run(backlog, () => prepareTarget(context, order, backlog)),
     )
   // Kafka's producers keep each key on one broker
-  const isOneBroker =
+  const keepsKeysTogether =
     new Set(backlogs.map(({ queue }) => queue.brokerName)).size === 1 ||
     (await spreadPartitionsOf(cluster, order.topic))?.isPinned === true
   const movers = backlogs.map((backlog) => {
-    const range = { count: queueCounts.get(backlog.queue.brokerName) || order.queueCount, isOneBroker }
+    const range = { count: queueCounts.get(backlog.queue.brokerName) || order.queueCount, keepsKeysTogether }
     return new BacklogMover(context, { ...order, range }, backlog, failover)
   })
   for (const mover of movers) {

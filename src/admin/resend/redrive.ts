@@ -4,7 +4,7 @@ import type { Place } from '../../protocol/catalogue/partition-map.ts'
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { dlqTopicOf } from '../../protocol/model/names.ts'
-import type { Cluster } from '../cluster/cluster.ts'
+import { allowMissingTopic, type Cluster } from '../cluster/cluster.ts'
 import { Failover, isOutage, type QueuePlace } from '../cluster/failover.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 import { statusAt, statusIfSupported } from '../cluster/refused-brokers.ts'
@@ -248,10 +248,7 @@ class Redrive implements RedriveResult {
     const key = `${address} ${topic}`
     const known = this.#ranges.get(key)
     if (known) return known
-    const route = await this.#context.cluster.client.admin.route(topic).catch((error: unknown) => {
-      if (error instanceof ClientError && error.code === 'topicNotExist') return undefined
-      throw error
-    })
+    const route = await this.#context.cluster.client.admin.route(topic).catch(allowMissingTopic)
     const [only, second] = route?.queueDatas ?? []
     const own = route?.brokerDatas.find(({ brokerAddrs }) => [...brokerAddrs.values()].includes(address))
     const places = route && (await spreadPartitionsOf(this.#context.cluster, topic))?.map.places
@@ -259,7 +256,7 @@ class Redrive implements RedriveResult {
       group === own?.brokerName ? queueId : undefined
     const range = {
       count: only && !second ? only.writeQueueNums : 0,
-      isOneBroker: true,
+      keepsKeysTogether: true,
       partitions: places && { places, indexOf },
     }
     if (route) this.#ranges.set(key, range)

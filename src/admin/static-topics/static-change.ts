@@ -9,7 +9,7 @@ import {
   type MappedTopic,
   routedQueues,
 } from '../../protocol/model/queue-mapping.ts'
-import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
+import { allowMissingTopic, type BrokerAddress, type Cluster } from '../cluster/cluster.ts'
 import type { VerbContext } from '../verb.ts'
 import { StaticLayout } from './static-layout.ts'
 
@@ -58,7 +58,9 @@ export class StaticChange {
     const known = new Map<string, MappedTopic>()
     for (const { address, brokerName } of masters) {
       const fields = { topic, lo: true }
-      const response = await unlessAbsent(cluster.broker(address, RequestCode.GET_TOPIC_CONFIG, fields))
+      const response = await cluster
+        .broker(address, RequestCode.GET_TOPIC_CONFIG, fields)
+        .catch(allowMissingTopic)
       if (response) known.set(brokerName, decodeMappedTopic(response.body))
     }
     const layout = new StaticLayout(topic, new Map([...known, ...given]))
@@ -124,15 +126,6 @@ export class StaticChange {
 
 /** NameServers keep the queues of brokers that have stopped. */
 async function leadersInRoute(cluster: Cluster, topic: string): Promise<string[]> {
-  const route = await unlessAbsent(cluster.client.admin.route(topic))
+  const route = await cluster.client.admin.route(topic).catch(allowMissingTopic)
   return routedQueues(topic, route?.topicQueueMappingByBroker).flatMap(({ leader }) => leader ?? [])
-}
-
-async function unlessAbsent<Value>(request: Promise<Value>): Promise<Value | undefined> {
-  try {
-    return await request
-  } catch (error) {
-    if (error instanceof ClientError && error.code === 'topicNotExist') return undefined
-    throw error
-  }
 }

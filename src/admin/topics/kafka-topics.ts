@@ -25,7 +25,7 @@ export async function mastersForTopic(
     if (having.length < 2 && (await cluster.topicConfig(master.address, topic))) having.push(master)
   const [only, second] = having
   if (!only || second) return { masters, notes: [] }
-  const dialect = (await dialects.servedAt(only.address)).find(({ needsOneBroker }) => needsOneBroker)
+  const dialect = (await dialects.servedAt(only.address)).find(({ numbersPartitions }) => numbersPartitions)
   if (!dialect) return { masters, notes: [] }
   const shared = await sharedQueuesAt(cluster, only.address, topic)
   if (shared && shared.length > 1) return { masters, notes: [] }

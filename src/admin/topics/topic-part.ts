@@ -1,7 +1,7 @@
 import { ClientError } from '../../client/client-error.ts'
 import type { TopicRouteData } from '../../protocol/body/topic-route-data.ts'
 import { routedQueues } from '../../protocol/model/queue-mapping.ts'
-import type { Cluster } from '../cluster/cluster.ts'
+import { allowMissingTopic, type Cluster } from '../cluster/cluster.ts'
 import { shellWord } from '../output/shell-words.ts'
 import { pause, type VerbContext } from '../verb.ts'
 import { queueListOf } from './queue-lists.ts'
@@ -22,10 +22,7 @@ export interface TopicPart {
 
 /** Undefined if the topic has no route. */
 export function routeOf(cluster: Cluster, topic: string): Promise<TopicRouteData | undefined> {
-  return cluster.client.admin.route(topic).catch((error) => {
-    if (error instanceof ClientError && error.code === 'topicNotExist') return undefined
-    throw error
-  })
+  return cluster.client.admin.route(topic).catch(allowMissingTopic)
 }
 
 /**

@@ -150,7 +150,7 @@ export async function warnIfSpread(
 ): Promise<void> {
   const dialect = changes[0]?.dialect ?? spelling.dialectOf('topic', spelling.known(topic))
   if (
-    dialect?.needsOneBroker &&
+    dialect?.numbersPartitions &&
     brokers.length > 1 &&
     !(address && (await partitionsAt(cluster, address, topic)))
   )

@@ -1,9 +1,8 @@
 import { highestOf } from '../../base/lists.ts'
-import { ClientError } from '../../client/client-error.ts'
 import { decodeTopicStats } from '../../protocol/body/topic-stats.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { encodeTopicConfigList, type TopicConfig } from '../../protocol/model/topic-config.ts'
-import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
+import { allowMissingTopic, type BrokerAddress, type Cluster } from '../cluster/cluster.ts'
 import { mapTogether, putInParts } from '../cluster/many-requests.ts'
 import { consumeStatsOf } from '../groups/group-progress.ts'
 import { groupsOfTopic } from '../groups/topic-groups.ts'
@@ -24,11 +23,10 @@ async function storedFrom(
   address: string,
   { topic, queueId }: { readonly topic: string; readonly queueId: number },
 ): Promise<Stored> {
-  const stats = await cluster.broker(address, RequestCode.GET_TOPIC_STATS_INFO, { topic }).catch((error) => {
-    // only other groups of its catalogue have the topic
-    if (error instanceof ClientError && error.code === 'topicNotExist') return undefined
-    throw error
-  })
+  // maybe only other groups of its catalogue have the topic
+  const stats = await cluster
+    .broker(address, RequestCode.GET_TOPIC_STATS_INFO, { topic })
+    .catch(allowMissingTopic)
   let [messages, end] = [0, queueId]
   for (const [queue, { maxOffset, minOffset }] of stats ? decodeTopicStats(stats.body).offsetTable : []) {
     if (queue.queueId < queueId || maxOffset === minOffset) continue

@@ -2,6 +2,7 @@ import { ClientError } from '../../client/client-error.ts'
 import { reasonOf } from '../../protocol/message/dead-letter-reason.ts'
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { dlqTopicOf } from '../../protocol/model/names.ts'
+import { allowMissingTopic } from '../cluster/cluster.ts'
 import { Failover } from '../cluster/failover.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 import { Partitioning, partitionerOption } from '../dialects/partitioning.ts'
@@ -145,10 +146,7 @@ async function* listedLetters(
     fromMs,
     toMs,
   } as const
-  const scan = await TopicScan.open(context, order).catch((error: unknown) => {
-    if (error instanceof ClientError && error.code === 'topicNotExist') return undefined
-    throw error
-  })
+  const scan = await TopicScan.open(context, order).catch(allowMissingTopic)
   const part: FoundMessage[] = []
   for (let count = 0; count < max; ) {
     const found = await scan?.next()

@@ -12,7 +12,7 @@ export const kafkaDialect: Dialect = {
   name: 'kafka',
   title: 'Kafka',
   checks: kafkaChecks,
-  needsOneBroker: true,
+  numbersPartitions: true,
   names: { aliasOf, nameOf },
   records: { contentOf, isIndexed, propertiesOfKey },
   // that of Kafka's Java producer

@@ -15,7 +15,7 @@ export interface Dialect {
   /** Whether each broker serves it, so that tools need not ask. */
   readonly isAlwaysServed?: boolean
   /** Whether its clients can use only topics that are on one broker, or whose partitions a catalogue numbers. */
-  readonly needsOneBroker?: boolean
+  readonly numbersPartitions?: boolean
   readonly checks?: PortChecks
   readonly names?: Names
   readonly records?: Records
