@@ -265,6 +265,18 @@ describe('a Kafka transaction across groups', () => {
     await stage.expect(['one'], 1)
   })
 
+  it('writes nothing at other groups while the disk of its coordinator is full', async (t) => {
+    const stage = await BranchStage.open(t)
+    await squeeze(stage.cluster.at('b').test, 500_000)
+    const { log } = stage.cluster.at('a').test.broker.store
+    const { end } = log
+    assert.equal(
+      await stage.repeated(() => stage.producer.add('out', [0])),
+      ErrorCode.COORDINATOR_NOT_AVAILABLE,
+    )
+    assert.equal(log.end, end)
+  })
+
   it('drops the offsets of a topic that is deleted after the vote', async (t) => {
     const stage = await BranchStage.open(t)
     lose(stage, [SECURE])
