@@ -1,4 +1,4 @@
-import { type ErrorKind, MqError, messageOf } from '../../base/errors.ts'
+import { type ErrorKind, isDiskFull, MqError, messageOf } from '../../base/errors.ts'
 import { BatchFault } from '../../protocol/batch/batch-fault.ts'
 import { ErrorCode } from './codec/error-code.ts'
 
@@ -99,7 +99,8 @@ export function errorFieldsOf(error: unknown, role: Role): ErrorFields {
   const errorMessage = messageOf(error)
   if (error instanceof Refusal) return { errorCode: error.code, errorMessage }
   if (error instanceof BatchFault) return { errorCode: BATCH_CODES[error.fault], errorMessage }
-  const code = CODES[error instanceof MqError ? error.kind : 'internal']
+  const otherKind = isDiskFull(error) ? 'notWritable' : 'internal'
+  const code = CODES[error instanceof MqError ? error.kind : otherKind]
   return { errorCode: typeof code === 'number' ? code : code[role], errorMessage }
 }
 

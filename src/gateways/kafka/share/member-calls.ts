@@ -14,7 +14,7 @@ import { kafkaTopicOf, storedTopicsOf } from '../names.ts'
 import { Refusal } from '../refusal.ts'
 import { groupResultsOf } from '../topics/each-item.ts'
 import { declaredBytes, SHARE_KIND, type ShareDeclaration, type ShareGroup } from './share-group.ts'
-import { requireMemberId, useShareGroups } from './share-parts.ts'
+import { noShareGroup, requireMemberId, useShareGroups } from './share-parts.ts'
 
 const MemberEpoch = { JOIN: 0, LEAVE: -1 } as const
 
@@ -111,8 +111,7 @@ export function shareMemberHandlers(parts: GatewayParts, coordinator: GroupCoord
  */
 export function requireShareGroup(coordinator: GroupCoordinator, name: string): ShareGroup | undefined {
   const live = coordinator.find(name)
-  if (coordinator.typeOf(name) !== 'share')
-    throw new Refusal(ErrorCode.GROUP_ID_NOT_FOUND, `there is no share group ${name}`)
+  if (coordinator.typeOf(name) !== 'share') throw noShareGroup(name)
   return live?.is(SHARE_KIND) ? live.group : undefined
 }
 

@@ -24,7 +24,7 @@ import {
   type ShareFetchResponse,
 } from './share-api.ts'
 import { SharePartitions } from './share-partitions.ts'
-import { requireMemberId, type ShareParts, useShareGroups } from './share-parts.ts'
+import { noShareGroup, requireMemberId, type ShareParts, useShareGroups } from './share-parts.ts'
 import { type ShareSession, ShareSessions } from './share-sessions.ts'
 
 /** At a Raft leader, both calls wait for the commit of their acknowledgements. */
@@ -121,8 +121,7 @@ function adopt(parts: ShareParts, group: string): void {
     kafkaGroups: { table },
     slots,
   } = parts.state
-  if (slots.isServed(group) && table.get(group)?.type !== 'share')
-    throw new Refusal(ErrorCode.GROUP_ID_NOT_FOUND, `there is no share group ${group}`)
+  if (slots.isServed(group) && table.get(group)?.type !== 'share') throw noShareGroup(group)
   adoptGroup(parts, group)
   const stored = table.get(group)
   if (stored?.protocolType === '') table.set(group, { ...stored, type: 'share', protocolType: 'share' })

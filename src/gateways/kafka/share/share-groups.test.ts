@@ -124,6 +124,20 @@ describe('a share group', () => {
     assert.deepEqual(kafka.test.broker.offsets.groupsOf('in'), [groupId])
   })
 
+  it('lets the first member of a store try again while the disk is full', async (t) => {
+    const { disk, kafka } = await Stage.open(t)
+    const join = async () => (await kafka.ask(ShareGroupHeartbeat, { ...ANN, names: ['in'] })).errorCode
+    const free = disk.fail(({ kind }) => kind === 'write', 'ENOSPC')
+    assert.equal(await join(), ErrorCode.COORDINATOR_NOT_AVAILABLE)
+    free()
+    assert.equal(await join(), NONE)
+  })
+
+  it('has the name of its clients in errors', async (t) => {
+    const { groups } = await (await TestKafka.open(t)).ask(ShareGroupDescribe, { groups: ['no.such'] })
+    assert.equal(groups[0]?.errorMessage, 'there is no share group no.such')
+  })
+
   it('cannot use the name of a consumer group', async (t) => {
     const { kafka } = await Stage.open(t)
     const other = { groupId: 'other' }

@@ -10,6 +10,7 @@ import { partitionView, permittedTopic, READ_COMMITTED, unreadableCode } from '.
 import { MEMBER_ID_LENGTH_MAX } from '../groups/group-requests.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import type { KafkaTopic } from '../kafka-topic.ts'
+import { kafkaGroupOf } from '../names.ts'
 import { absenceOf } from '../partitions.ts'
 import { Refusal } from '../refusal.ts'
 import { nameWithId } from '../topic-ids.ts'
@@ -36,6 +37,10 @@ export function useShareGroups({ broker: { store, topics } }: GatewayParts): voi
       `share groups need feature level ${SHARE_GROUPS.level}. Run: ternmq cluster upgrade`,
     )
   store.features.use(SHARE_GROUPS)
+}
+
+export function noShareGroup(stored: string): Refusal {
+  return new Refusal(ErrorCode.GROUP_ID_NOT_FOUND, `there is no share group ${kafkaGroupOf(stored)}`)
 }
 
 /** @throws Refusal */
