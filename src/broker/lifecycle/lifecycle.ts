@@ -170,18 +170,18 @@ export abstract class Lifecycle {
   }
 
   /**
-   * Syncs the changes of all tables up to the end of this turn, unless the disk fails.
-   * @returns false after the time, or if the broker closes
+   * Syncs the changes of all tables up to the end of this turn.
+   * @returns false after the time, if the disk fails, or if the broker closes
    */
   async syncAllTables(withinMs: number): Promise<boolean> {
     await this.scope.sleep(0)
     if (this.scope.isClosed) return false
-    let hasEnded = false
-    const syncing = this.metadata.syncAll().then(() => {
-      hasEnded = true
+    let isStored = false
+    const syncing = this.metadata.storeAll().then((result) => {
+      isStored = result
     })
     await this.scope.sleep(withinMs, syncing)
-    return hasEnded
+    return isStored
   }
 
   /** Drops the waiting requests of a connection, and removes its client from all groups. */

@@ -397,6 +397,14 @@ export class Metadata {
     if (!(await this.#journal.syncAll())) await this.#checkpointing
   }
 
+  /** Like `syncAll`. @returns false if changes may be only in memory, as on a full disk */
+  async storeAll(): Promise<boolean> {
+    await this.syncAll()
+    // a checkpoint clears the flag when it begins
+    await this.#checkpointing
+    return !this.#hasFailed || this.#changed.size === 0
+  }
+
   /** Whether a broker has used this folder before. */
   get isThere(): boolean {
     return hasMetadata(this.#host.disk, this.#rootDir)

@@ -13,7 +13,7 @@ import type { SharedRecords, ShareFetchRequest, ShareFetchResponse } from './sha
 import { consumedTopic, type LedPartition, ledPartition, type ShareParts } from './share-parts.ts'
 import type { ShareSession } from './share-sessions.ts'
 
-const SYNC_MS_MAX = 5000
+const SYNC_RETRY_MS = 500
 
 interface Place {
   /** In base64url. */
@@ -98,18 +98,19 @@ export class RunningShareFetch {
    * @returns whether to respond
    */
   async #round(deadlineMs: number): Promise<boolean> {
-    const { broker, watches } = this.#parts
-    const sources = await this.#sources()
+    const { broker, partitions, watches } = this.#parts
+    const all = await this.#sources()
+    await partitions.sync(all.map(({ shared }) => shared))
     if (this.#isCancelled) return true
+    const sources = all.filter(({ shared }) => shared.sync === 'done')
     const nowMs = broker.host.clock.monoMs()
     const isLast = nowMs >= deadlineMs || this.#hasError
-    if (!sources) return isLast || broker.scope.isClosed
     let isWatching = true
     const watch: QueueWatch = {
       queues: sources.map(({ view }) => view.queue),
       deadlineMs: sources.reduce(
         (first, each) => Math.min(first, nowMs + (this.#acquisition.quotaWaitMs(each) || WAIT_MS_MAX)),
-        deadlineMs,
+        sources.length < all.length ? Math.min(deadlineMs, nowMs + SYNC_RETRY_MS) : deadlineMs,
       ),
       arrived: this.#wake,
       ended: () => {
@@ -135,8 +136,8 @@ export class RunningShareFetch {
     }
   }
 
-  /** The partitions of the session that the group may read now. Undefined while the disk is too slow. */
-  async #sources(): Promise<(Source & Place)[] | undefined> {
+  /** The partitions of the session that the group may read now. */
+  async #sources(): Promise<(Source & Place)[]> {
     const { broker } = this.#parts
     const slices = new WorkSlices(broker.host.clock, 4096)
     const sources: (Source & Place)[] = []
@@ -157,9 +158,6 @@ export class RunningShareFetch {
         })
       if (slices.isDue()) await slices.pause()
     }
-    if (sources.every(({ shared }) => shared.isSynced)) return sources
-    if (!(await broker.syncAllTables(SYNC_MS_MAX))) return undefined
-    for (const { shared } of sources) shared.isSynced = true
     return sources
   }
 

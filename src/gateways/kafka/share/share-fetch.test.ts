@@ -259,6 +259,28 @@ describe('a share group after a crash', () => {
     assert.deepEqual(got.sort(), ['10-10x1', '11-11x1'])
   })
 
+  for (const [reset, whileFull, afterwards] of [
+    ['latest', '', '10-10x1'],
+    ['earliest', '0-10x1', ''],
+  ] as const)
+    it(`has begun at ${reset} although the tables had no space`, async (t) => {
+      const stage = await Stage.open(t)
+      await configureShare(stage.kafka, { 'auto.offset.reset': reset })
+      const ann = await TestSharer.join(stage.kafka, 'ann')
+      await stage.kafka.test.clock.advance(6000)
+      const free = stage.disk.fail(
+        ({ kind, path }) => kind === 'write' && /journal|config/.test(path),
+        'ENOSPC',
+      )
+      if (reset === 'latest') await ann.fetch()
+      await produce(stage.kafka, 1)
+      assert.equal(await ann.fetch(), whileFull)
+      free()
+      assert.equal(await ann.fetch({ maxWaitMs: 7000 }), afterwards)
+      await stage.restart('kill')
+      assert.equal(offsetOf(stage.kafka), reset === 'latest' ? 10 : 0)
+    })
+
   it('does not begin again at a later end', async (t) => {
     const stage = await Stage.open(t)
     const ann = await TestSharer.join(stage.kafka, 'ann')

@@ -12,8 +12,11 @@ export class SharePartition {
   readonly queue: ConsumeQueue
   /** Fetches that wait for a released record or a free lock. */
   readonly waiters = new Set<() => void>()
-  /** Whether the disk has the offset at which it began. Without that, a power loss would make the group skip records. */
-  isSynced = false
+  /**
+   * The sync of its offset before the first delivery. It is `required` for a first offset that would be a later one after
+   * a crash. Other groups need only an attempt, so that they continue on a full disk.
+   */
+  sync: 'due' | 'required' | 'done' = 'due'
   readonly #parts: GatewayParts
   /** What it has last read from the tables or written there. */
   #start: number

@@ -6,6 +6,8 @@ import { groupSettingsOf } from '../groups/group-configs.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { SharePartition } from './share-partition.ts'
 
+const SYNC_MS_MAX = 5000
+
 /** The partitions of all share groups at this broker. */
 export class SharePartitions {
   readonly #parts: GatewayParts
@@ -43,6 +45,15 @@ export class SharePartitions {
     if (!isWanted() || this.find(group, queue)) return
     state.shareStates.forget(group, queue)
     broker.offsets.of(group, queue.topic).commit(queue.queueId, start)
+    const begun = this.find(group, queue)
+    if (begun && groupSettingsOf(this.#parts, group).shareStart !== 'earliest') begun.sync = 'required'
+  }
+
+  /** See `SharePartition.sync`. */
+  async sync(partitions: readonly SharePartition[]): Promise<void> {
+    if (partitions.every(({ sync }) => sync === 'done')) return
+    const isStored = await this.#parts.broker.syncAllTables(SYNC_MS_MAX)
+    for (const each of partitions) if (isStored || each.sync === 'due') each.sync = 'done'
   }
 
   async #startOf(group: string, view: QueueView, isWanted: () => boolean): Promise<number> {
