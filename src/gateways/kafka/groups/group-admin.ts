@@ -210,10 +210,9 @@ class GroupAdmin {
     if (!exists || this.#typeOf(name) !== 'classic') {
       const errorMessage = `Group ${groupId} ${exists ? 'is not a classic group' : 'not found'}.`
       const error = { errorCode: ErrorCode.GROUP_ID_NOT_FOUND, errorMessage }
-      return { groupId, state: 'Dead', ...(caller.version >= 6 && error) }
+      return { state: 'Dead', ...(caller.version >= 6 && error) }
     }
     const summary = {
-      groupId,
       ...this.#summaryOf(name),
       ...(withOperations && { authorizedOperations: groupOperationsOf(caller, name) }),
     }

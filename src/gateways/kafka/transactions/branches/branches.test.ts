@@ -267,6 +267,8 @@ describe('a Kafka transaction across groups', () => {
 
   it('writes nothing at other groups while the disk of its coordinator is full', async (t) => {
     const stage = await BranchStage.open(t)
+    await stage.commit('one', 1)
+    await stage.expect(['one'], 1, 3000)
     await squeeze(stage.cluster.at('b').test, 500_000)
     const { log } = stage.cluster.at('a').test.broker.store
     const { end } = log
@@ -275,6 +277,7 @@ describe('a Kafka transaction across groups', () => {
       ErrorCode.COORDINATOR_NOT_AVAILABLE,
     )
     assert.equal(log.end, end)
+    assert.equal(await stage.producer.end(false), NONE)
   })
 
   it('drops the offsets of a topic that is deleted after the vote', async (t) => {

@@ -73,13 +73,12 @@ export class Participants {
     })
   }
 
-  /**
-   * Adds queues and offsets at the other groups. The result must be stored before the producer learns of it.
-   * @throws MqError notWritable, because each repetition would leave an aborted branch with its markers
-   */
+  /** Adds queues and offsets at the other groups. The result must be stored before the producer learns of it. */
   async extend(state: TransactionState, additions: ReadonlyMap<string, Addition>): Promise<Extensions> {
     const { refusal } = this.#parts.broker
-    if (refusal !== undefined) throw new MqError('notWritable', refusal)
+    // each repetition would leave an aborted branch with its markers
+    if (refusal !== undefined)
+      return { participants: state.participants, failure: new MqError('notWritable', refusal) }
     // the last branches usually end first then, which saves two calls
     await this.#telling.get(state.id)
     const participants = new Map(state.participants.map((each) => [each.owner, each]))
