@@ -39,7 +39,10 @@ export abstract class Lifecycle {
   /** See `Turn.addWork`. */
   readonly addWork: (callback: () => void) => void
   protected readonly metadata: Metadata
-  protected abstract readonly history: { takeOver(how: { isInDoubt: boolean; isElected: boolean }): LogEnd }
+  protected abstract readonly history: {
+    takeOver(how: { isInDoubt: boolean; isElected: boolean }): LogEnd
+    tookOver(syncTables: (withinMs: number) => Promise<boolean>): void
+  }
   readonly #role: { isSlave: boolean; brokerId: number }
   readonly #features: BrokerFeature[] = []
   readonly #started: BrokerFeature[] = []
@@ -221,6 +224,7 @@ export abstract class Lifecycle {
       // a start that has failed has no state to save
       this.#started.push(feature)
     }
+    this.history.tookOver((withinMs) => this.syncAllTables(withinMs))
   }
 
   *#watchedTopics(): Steps<ReadonlySet<string>> {

@@ -46,7 +46,7 @@ describe('a power loss that leaves no trace in the log', () => {
 })
 
 describe('the mark of a loss', () => {
-  it('counts as a loss, not as a restore, until a takeover succeeds', async () => {
+  it('counts as a loss, not as a restore, until the tables are synced after a takeover', async () => {
     const { disk } = testHost()
     await start(disk, 'boot').test.close()
     markLoss(disk, '/store')
@@ -54,9 +54,18 @@ describe('the mark of a loss', () => {
     for (const isInterrupted of [true, false, false]) {
       const { mayHaveLost, test } = start(disk, 'boot')
       causes.push(mayHaveLost && test.broker.history.epochs.list.at(-1)?.cause)
-      if (isInterrupted) test.broker.history.interrupted()
+      if (!isInterrupted) await test.clock.advance(100)
       await test.close()
     }
     assert.deepEqual(causes, ['loss', 'loss', false])
+  })
+
+  it('reaches the first leader of a group that its store founds', async () => {
+    const { disk } = testHost()
+    const { test } = start(disk, 'boot')
+    markLoss(disk, '/store')
+    test.broker.history.founding()
+    assert.equal(test.broker.history.takeOver({ isElected: true, isInDoubt: false }).mayHaveLost, true)
+    await test.close()
   })
 })

@@ -1,4 +1,5 @@
 import { bootMarkOf, isPresentBoot } from '../../base/boot-mark.ts'
+import { messageOf } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
 import { StoreFile } from '../../base/store-file.ts'
 import type { MessageStore } from '../../store/message-store.ts'
@@ -10,7 +11,7 @@ import { isAfterLoss, type LogEpochs } from '../offsets/log-epochs.ts'
 import { OwnCommits } from '../offsets/own-commits.ts'
 import type { ReadersAhead } from '../offsets/readers-ahead.ts'
 import { CaughtUp } from './caught-up.ts'
-import { LOSS_MARK_FILE, markLoss } from './loss-mark.ts'
+import { LOSS_MARK_FILE } from './loss-mark.ts'
 import type { Replication } from './replication.ts'
 
 export const RESTORED_FILE = new StoreFile('ternmq/restored', {
@@ -19,6 +20,8 @@ export const RESTORED_FILE = new StoreFile('ternmq/restored', {
   repairedFrom: 'nowhere',
   backup: 'leftOut',
 })
+
+const SYNC_MS_MAX = 60_000
 
 interface Parts {
   readonly settings: BrokerSettings
@@ -32,7 +35,6 @@ interface Parts {
 /** What a takeover has used up. */
 interface Taken {
   readonly isIncomplete: boolean
-  readonly isMarked?: boolean
   readonly compared?: readonly string[] | undefined
   readonly lostBoot?: string | undefined
 }
@@ -48,6 +50,7 @@ export class LogTakeover implements BrokerFeature {
   #start: number | undefined
   #wantsEpochs = false
   #wasSlave = false
+  #isMarked = false
   #taken: Taken = { isIncomplete: false }
   /** The epoch before one that a Raft group has not committed yet. */
   #committedEpoch: number | undefined
@@ -86,8 +89,8 @@ export class LogTakeover implements BrokerFeature {
   /** Called before this store founds a Raft group. Another member can be the first to lead it. */
   founding(): void {
     const [isRestored, isMarked] = [this.#takeRestored(), this.#take(LOSS_MARK_FILE)]
-    if (isRestored || isMarked)
-      this.epochs.begin(this.#parts.store.confirmedEnd, isRestored ? 'restore' : 'loss')
+    // the first leader looks only for this cause
+    if (isRestored || isMarked) this.epochs.begin(this.#parts.store.confirmedEnd, 'restore')
   }
 
   /** Called before the features of a master or leader start. */
@@ -100,11 +103,11 @@ export class LogTakeover implements BrokerFeature {
     const isRestored = this.#takeRestored()
     const hasCrashed = recovery?.wasCleanStop === false
     const lostBoot = hasCrashed ? this.#lostBoot : undefined
-    const isMarked = this.#take(LOSS_MARK_FILE)
-    const mayBeCut = isMarked || (recovery?.lostCountMax ?? 0) > 0 || lostBoot !== undefined
+    this.#isMarked = LOSS_MARK_FILE.existsIn(this.#parts.host.disk, settings.rootDir)
+    const mayBeCut = this.#isMarked || (recovery?.lostCountMax ?? 0) > 0 || lostBoot !== undefined
     const mayHaveLost = isInDoubt || isIncomplete || isRestored || mayBeCut
     const compared = this.caughtUp.take()
-    this.#taken = { isIncomplete, isMarked, compared, lostBoot }
+    this.#taken = { isIncomplete, compared, lostBoot }
     this.#start = log.end
     if (mayHaveLost) {
       const cause = isRestored ? 'restore' : 'loss'
@@ -119,14 +122,22 @@ export class LogTakeover implements BrokerFeature {
     return { mayHaveLost, lossEpoch, isUnsynced, hasCrashed, coveredSlaves }
   }
 
+  /** Called when the features have started. The mark of a loss stays until their tables have its effects. */
+  tookOver(syncTables: (withinMs: number) => Promise<boolean>): void {
+    if (!this.#isMarked) return
+    syncTables(SYNC_MS_MAX)
+      .then((isStored) => isStored && this.#take(LOSS_MARK_FILE))
+      .catch((error) =>
+        this.#parts.host.log.warn({ error: messageOf(error) }, `could not delete ${LOSS_MARK_FILE.path}`),
+      )
+  }
+
   /** Called if the features could not start after `takeOver`. The next attempt must know as much as this one. */
   interrupted(): void {
-    const { host, store } = this.#parts
-    const { compared, isIncomplete, isMarked, lostBoot } = this.#taken
+    const { compared, isIncomplete, lostBoot } = this.#taken
     this.ownCommits.isIncomplete = isIncomplete
-    if (isMarked) markLoss(host.disk, store.settings.rootDir)
     this.caughtUp.giveBack(compared)
-    if (lostBoot !== undefined) this.epochs.begin(store.log.end, 'loss', lostBoot)
+    if (lostBoot !== undefined) this.epochs.begin(this.#parts.store.log.end, 'loss', lostBoot)
   }
 
   get #unsyncedBoot(): string {
