@@ -43,6 +43,8 @@ export class GroupTopicState {
   readonly group: string
   readonly topic: string
   isDeleted = false
+  /** Whether a queue has got its first offset since the broker's start, so that the disk may have none. */
+  hasNewOffset = false
   /** The group's subscription according to its pulls and pops: see `rememberSubscription`. */
   implicitSubscription: Pick<SubscriptionData, 'expressionType' | 'subString' | 'subVersion'> | undefined
   /** Fetched messages. */
@@ -184,6 +186,7 @@ export class GroupTopicState {
     const before = this.#offsets[queueId]
     if (before === offset) return
     if (offset < (before ?? UNKNOWN)) this.#listener?.rewinding(this, queueId)
+    this.hasNewOffset ||= (before ?? UNKNOWN) === UNKNOWN
     this.set(queueId, offset)
     this.changedQueues?.add(queueId)
     this.#listener?.committed(this, queueId)

@@ -102,7 +102,7 @@ export class RunningShareFetch {
     const all = await this.#sources()
     await partitions.sync(all.map(({ shared }) => shared))
     if (this.#isCancelled) return true
-    const sources = all.filter(({ shared }) => shared.sync === 'done')
+    const sources = all.filter(({ shared }) => shared.isStored)
     const nowMs = broker.host.clock.monoMs()
     const isLast = nowMs >= deadlineMs || this.#hasError
     let isWatching = true

@@ -259,27 +259,40 @@ describe('a share group after a crash', () => {
     assert.deepEqual(got.sort(), ['10-10x1', '11-11x1'])
   })
 
-  for (const [reset, whileFull, afterwards] of [
-    ['latest', '', '10-10x1'],
-    ['earliest', '0-10x1', ''],
+  const starveTables = ({ disk }: Stage) =>
+    disk.fail(({ kind, path }) => kind === 'write' && /journal|config/.test(path), 'ENOSPC')
+
+  for (const [cause, first] of [
+    ['latest', 10],
+    ['earliest', 0],
+    ['a reset', 4],
   ] as const)
-    it(`has begun at ${reset} although the tables had no space`, async (t) => {
+    it(`has got no record while its first offset, from ${cause}, had no space`, async (t) => {
       const stage = await Stage.open(t)
-      await configureShare(stage.kafka, { 'auto.offset.reset': reset })
+      const { broker, clock } = stage.kafka.test
+      if (cause === 'earliest') await configureShare(stage.kafka, EARLIEST)
       const ann = await TestSharer.join(stage.kafka, 'ann')
-      await stage.kafka.test.clock.advance(6000)
-      const free = stage.disk.fail(
-        ({ kind, path }) => kind === 'write' && /journal|config/.test(path),
-        'ENOSPC',
-      )
-      if (reset === 'latest') await ann.fetch()
+      await clock.advance(6000)
+      const free = starveTables(stage)
+      if (cause === 'a reset') broker.offsets.reset(SHARE_GROUP, 'in', 0, first)
+      assert.equal(await ann.fetch(), '')
       await produce(stage.kafka, 1)
-      assert.equal(await ann.fetch(), whileFull)
+      assert.equal(await ann.fetch(), '')
       free()
-      assert.equal(await ann.fetch({ maxWaitMs: 7000 }), afterwards)
+      assert.equal(await ann.fetch({ maxWaitMs: 7000 }), `${first}-10x1`)
       await stage.restart('kill')
-      assert.equal(offsetOf(stage.kafka), reset === 'latest' ? 10 : 0)
+      assert.equal(offsetOf(stage.kafka), first)
     })
+
+  it('continues at its stored offset while the tables have no space', async (t) => {
+    const stage = await Stage.open(t)
+    await (await TestSharer.join(stage.kafka, 'ann')).fetch()
+    await produce(stage.kafka, 1)
+    await stage.restart('kill')
+    const free = starveTables(stage)
+    assert.equal(await (await TestSharer.join(stage.kafka, 'bob')).fetch(), '10-10x1')
+    free()
+  })
 
   it('does not begin again at a later end', async (t) => {
     const stage = await Stage.open(t)

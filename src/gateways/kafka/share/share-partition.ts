@@ -12,11 +12,8 @@ export class SharePartition {
   readonly queue: ConsumeQueue
   /** Fetches that wait for a released record or a free lock. */
   readonly waiters = new Set<() => void>()
-  /**
-   * The sync of its offset before the first delivery. It is `required` for a first offset that would be a later one after
-   * a crash. Other groups need only an attempt, so that they continue on a full disk.
-   */
-  sync: 'due' | 'required' | 'done' = 'due'
+  /** Whether the disk has an offset. Without one, a crash could make the group begin after records that it has got. */
+  isStored: boolean
   readonly #parts: GatewayParts
   /** What it has last read from the tables or written there. */
   #start: number
@@ -27,6 +24,7 @@ export class SharePartition {
     this.#parts = parts
     this.offsets = offsets
     this.queue = queue
+    this.isStored = !offsets.hasNewOffset
     this.#start = start
     this.#progress = parts.state.shareStates.get(offsets.group, queue)
     this.cursor = new ShareCursor(start, this.#progress)

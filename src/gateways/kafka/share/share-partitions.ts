@@ -45,15 +45,13 @@ export class SharePartitions {
     if (!isWanted() || this.find(group, queue)) return
     state.shareStates.forget(group, queue)
     broker.offsets.of(group, queue.topic).commit(queue.queueId, start)
-    const begun = this.find(group, queue)
-    if (begun && groupSettingsOf(this.#parts, group).shareStart !== 'earliest') begun.sync = 'required'
   }
 
-  /** See `SharePartition.sync`. */
+  /** Tries to store first offsets. */
   async sync(partitions: readonly SharePartition[]): Promise<void> {
-    if (partitions.every(({ sync }) => sync === 'done')) return
-    const isStored = await this.#parts.broker.syncAllTables(SYNC_MS_MAX)
-    for (const each of partitions) if (isStored || each.sync === 'due') each.sync = 'done'
+    if (partitions.every(({ isStored }) => isStored)) return
+    if (await this.#parts.broker.syncAllTables(SYNC_MS_MAX))
+      for (const each of partitions) each.isStored = true
   }
 
   async #startOf(group: string, view: QueueView, isWanted: () => boolean): Promise<number> {
