@@ -1,3 +1,4 @@
+import { MqError } from '../../../base/errors.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
 import { countOf, without } from '../../../broker/queues/model/runs.ts'
 import { errorIn, groupSubject, offsetsText, topicSubject } from '../audit/audit-items.ts'
@@ -25,6 +26,9 @@ import { useShareGroups } from './share-parts.ts'
 /** The topic has its Kafka name. */
 const position = struct({ name: string, partition: int32, offset: int64, lag: int64 })
 const READ_POSITIONS = defineQuestion({ name: 'read share offsets', ask: NOTHING, answer: array(position) })
+const STORE_OFFSETS = defineQuestion({ name: 'store share offsets', ask: NOTHING, answer: NOTHING })
+
+const SYNC_MS_MAX = 2000
 
 type Position = ValueOf<typeof position>
 type AskedGroup = RequestOf<typeof DescribeShareGroupOffsets>['groups'][number]
@@ -35,6 +39,10 @@ const AT_COORDINATOR = { role: 'coordinator', permissions: 'perItem' } as const
 /** The calls of admins for the start offsets of share groups. */
 export function shareOffsetHandlers(parts: GatewayParts, coordinator: GroupCoordinator): AnyHandler[] {
   coordinator.owners.serve(READ_POSITIONS, (group) => positionsOf(parts, group))
+  coordinator.owners.serve(STORE_OFFSETS, async () => {
+    if (await parts.broker.syncAllTables(SYNC_MS_MAX)) return {}
+    throw new MqError('notWritable', 'the offsets are not on the disk yet, which is full or slow')
+  })
   const describing = defineHandler({
     api: DescribeShareGroupOffsets,
     ...AT_COORDINATOR,
@@ -52,7 +60,7 @@ export function shareOffsetHandlers(parts: GatewayParts, coordinator: GroupCoord
   return [describing, alterHandler(parts, coordinator), deleteHandler(parts, coordinator)]
 }
 
-/** As in Kafka, it creates the group. */
+/** As in Kafka, it creates the group. The offsets must be stored, or a crash would let such a group begin at the end. */
 function alterHandler(parts: GatewayParts, coordinator: GroupCoordinator): AnyHandler {
   return defineHandler({
     api: AlterShareGroupOffsets,
@@ -80,12 +88,17 @@ function alterHandler(parts: GatewayParts, coordinator: GroupCoordinator): AnyHa
       const { topics } = await new OffsetChanges(parts, call, request.topics, (_, { offset }) =>
         Number.isSafeInteger(offset) ? { ...NO_COMMIT, offset } : ErrorCode.INVALID_REQUEST,
       ).send(coordinator.owners, group)
-      return {
-        topics: topics.map((each) => ({
-          ...each,
-          ...idOf(parts, permittedTopic(parts, call, each.name, COMMITS)),
-        })),
-      }
+      const owners = new Map<string, object>()
+      const results = topics.map((each) => {
+        const found = permittedTopic(parts, call, each.name, COMMITS)
+        for (const { errorCode, partition } of each.partitions) {
+          const place = errorCode || typeof found === 'number' ? undefined : found.placeOf(partition)
+          if (place) owners.set(place.group, {})
+        }
+        return { ...each, ...idOf(parts, found) }
+      })
+      await coordinator.owners.askEach(STORE_OFFSETS, group, owners)
+      return { topics: results }
     },
     refuse: (_, error) => error,
   })

@@ -133,6 +133,20 @@ describe('a share group', () => {
     assert.equal(await join(), NONE)
   })
 
+  it('confirms a reset only when the disk has it', async (t) => {
+    const stage = await Stage.open(t)
+    const reset = async (offset: number) => {
+      const topics = [{ name: 'in', partitions: [{ partition: 0, offset }] }]
+      return (await stage.kafka.ask(AlterShareGroupOffsets, { groupId, topics })).errorCode
+    }
+    assert.equal(await reset(3), NONE)
+    await stage.restart('lost')
+    assert.deepEqual(await positionsAt(stage.kafka), [[0, 3, 7]])
+    const free = stage.disk.fail(({ kind }) => kind === 'write', 'ENOSPC')
+    assert.equal(await reset(1), ErrorCode.COORDINATOR_NOT_AVAILABLE)
+    free()
+  })
+
   it('has the name of its clients in errors', async (t) => {
     const { groups } = await (await TestKafka.open(t)).ask(ShareGroupDescribe, { groups: ['no.such'] })
     assert.equal(groups[0]?.errorMessage, 'there is no share group no.such')
