@@ -43,8 +43,8 @@ export class GroupTopicState {
   readonly group: string
   readonly topic: string
   isDeleted = false
-  /** Whether a queue has got its first offset since the broker's start, so that the disk may have none. */
-  hasNewOffset = false
+  /** Commits of a first or a lower offset since the broker's start. Only their loss can skip messages. */
+  startCount = 0
   /** The group's subscription according to its pulls and pops: see `rememberSubscription`. */
   implicitSubscription: Pick<SubscriptionData, 'expressionType' | 'subString' | 'subVersion'> | undefined
   /** Fetched messages. */
@@ -186,7 +186,7 @@ export class GroupTopicState {
     const before = this.#offsets[queueId]
     if (before === offset) return
     if (offset < (before ?? UNKNOWN)) this.#listener?.rewinding(this, queueId)
-    this.hasNewOffset ||= (before ?? UNKNOWN) === UNKNOWN
+    if (before === undefined || before === UNKNOWN || offset < before) this.startCount++
     this.set(queueId, offset)
     this.changedQueues?.add(queueId)
     this.#listener?.committed(this, queueId)

@@ -21,13 +21,14 @@ import { topicIdOf } from '../topic-ids.ts'
 import { groupResultsOf } from '../topics/each-item.ts'
 import { requireShareGroup } from './member-calls.ts'
 import { AlterShareGroupOffsets, DeleteShareGroupOffsets, DescribeShareGroupOffsets } from './offset-api.ts'
-import { useShareGroups } from './share-parts.ts'
+import { type ShareParts, useShareGroups } from './share-parts.ts'
 
 /** The topic has its Kafka name. */
 const position = struct({ name: string, partition: int32, offset: int64, lag: int64 })
 const READ_POSITIONS = defineQuestion({ name: 'read share offsets', ask: NOTHING, answer: array(position) })
 const STORE_OFFSETS = defineQuestion({ name: 'store share offsets', ask: NOTHING, answer: NOTHING })
 
+/** The commits of other groups wait behind this sync. */
 const SYNC_MS_MAX = 2000
 
 type Position = ValueOf<typeof position>
@@ -37,10 +38,10 @@ type DescribedGroup = Draft<ResponseOf<typeof DescribeShareGroupOffsets>['groups
 const AT_COORDINATOR = { role: 'coordinator', permissions: 'perItem' } as const
 
 /** The calls of admins for the start offsets of share groups. */
-export function shareOffsetHandlers(parts: GatewayParts, coordinator: GroupCoordinator): AnyHandler[] {
+export function shareOffsetHandlers(parts: ShareParts, coordinator: GroupCoordinator): AnyHandler[] {
   coordinator.owners.serve(READ_POSITIONS, (group) => positionsOf(parts, group))
-  coordinator.owners.serve(STORE_OFFSETS, async () => {
-    if (await parts.broker.syncAllTables(SYNC_MS_MAX)) return {}
+  coordinator.owners.serve(STORE_OFFSETS, async (group) => {
+    if (await parts.partitions.store(group, SYNC_MS_MAX)) return {}
     throw new MqError('notWritable', 'the offsets are not on the disk yet, which is full or slow')
   })
   const describing = defineHandler({

@@ -13,6 +13,7 @@ import type { SharedRecords, ShareFetchRequest, ShareFetchResponse } from './sha
 import { consumedTopic, type LedPartition, ledPartition, type ShareParts } from './share-parts.ts'
 import type { ShareSession } from './share-sessions.ts'
 
+const SYNC_MS_MAX = 5000
 const SYNC_RETRY_MS = 500
 
 interface Place {
@@ -100,7 +101,7 @@ export class RunningShareFetch {
   async #round(deadlineMs: number): Promise<boolean> {
     const { broker, partitions, watches } = this.#parts
     const all = await this.#sources()
-    await partitions.sync(all.map(({ shared }) => shared))
+    if (all.some(({ shared }) => !shared.isStored)) await partitions.store(this.#session.group, SYNC_MS_MAX)
     if (this.#isCancelled) return true
     const sources = all.filter(({ shared }) => shared.isStored)
     const nowMs = broker.host.clock.monoMs()

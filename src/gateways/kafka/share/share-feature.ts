@@ -50,7 +50,7 @@ export function shareFeature(given: GatewayParts, coordinator: GroupCoordinator)
       fetchHandler(parts, sessions),
       acknowledgeHandler(parts, sessions),
       ...shareMemberHandlers(given, coordinator),
-      ...shareOffsetHandlers(given, coordinator),
+      ...shareOffsetHandlers(parts, coordinator),
     ],
     connectionClosed: (connection) => sessions.connectionClosed(connection),
     stop: () => {

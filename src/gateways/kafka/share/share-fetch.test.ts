@@ -11,6 +11,7 @@ import { Stage } from '../test-kit/transaction-stage.ts'
 import { CreateTopics } from '../topics/create-topics.ts'
 import { DeleteRecords } from '../topics/delete-records.ts'
 import { DeleteTopics } from '../topics/delete-topics.ts'
+import { AlterShareGroupOffsets } from './offset-api.ts'
 import { AckType, AcquireMode } from './share-api.ts'
 
 const { ACCEPT, REJECT, RELEASE, RENEW } = AckType
@@ -283,6 +284,19 @@ describe('a share group after a crash', () => {
       await stage.restart('kill')
       assert.equal(offsetOf(stage.kafka), first)
     })
+
+  it('has followed a rewind only when that was stored', async (t) => {
+    const stage = await Stage.open(t)
+    const topics = [{ name: 'in', partitions: [{ partition: 0, offset: 8 }] }]
+    await stage.kafka.ask(AlterShareGroupOffsets, { groupId: SHARE_GROUP, topics })
+    const free = starveTables(stage)
+    const ann = await TestSharer.join(stage.kafka, 'ann')
+    assert.equal(await ann.fetch(), '8-9x1')
+    stage.kafka.test.broker.offsets.reset(SHARE_GROUP, 'in', 0, 2)
+    assert.equal(await ann.fetch(), '')
+    free()
+    assert.equal(await ann.fetch({ maxWaitMs: 7000 }), '2-9x1')
+  })
 
   it('continues at its stored offset while the tables have no space', async (t) => {
     const stage = await Stage.open(t)

@@ -12,8 +12,8 @@ export class SharePartition {
   readonly queue: ConsumeQueue
   /** Fetches that wait for a released record or a free lock. */
   readonly waiters = new Set<() => void>()
-  /** Whether the disk has an offset. Without one, a crash could make the group begin after records that it has got. */
-  isStored: boolean
+  /** Whether the disk has its offset or a lower one. Otherwise a crash could make the group skip records. */
+  isStored = false
   readonly #parts: GatewayParts
   /** What it has last read from the tables or written there. */
   #start: number
@@ -24,7 +24,6 @@ export class SharePartition {
     this.#parts = parts
     this.offsets = offsets
     this.queue = queue
-    this.isStored = !offsets.hasNewOffset
     this.#start = start
     this.#progress = parts.state.shareStates.get(offsets.group, queue)
     this.cursor = new ShareCursor(start, this.#progress)

@@ -6,13 +6,13 @@ import { groupSettingsOf } from '../groups/group-configs.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { SharePartition } from './share-partition.ts'
 
-const SYNC_MS_MAX = 5000
-
 /** The partitions of all share groups at this broker. */
 export class SharePartitions {
   readonly #parts: GatewayParts
   /** By queue id. A deleted group or topic takes them with it. */
   readonly #loaded = new WeakMap<GroupTopicState, Map<number, SharePartition>>()
+  /** The `startCount` that the disk has. */
+  readonly #storedStarts = new WeakMap<GroupTopicState, number>()
 
   constructor(parts: GatewayParts) {
     this.#parts = parts
@@ -30,6 +30,7 @@ export class SharePartitions {
     // a new leader corrects offsets beyond the end in the background
     if (start > queue.nextOffset) offsets.commit(queueId, queue.maxOffset)
     const partition = new SharePartition(this.#parts, offsets, queue, offsets.get(queueId) ?? start)
+    partition.isStored = offsets.startCount === (this.#storedStarts.get(offsets) ?? 0)
     this.#loaded.set(offsets, loaded.set(queueId, partition))
     return partition
   }
@@ -47,11 +48,16 @@ export class SharePartitions {
     broker.offsets.of(group, queue.topic).commit(queue.queueId, start)
   }
 
-  /** Tries to store first offsets. */
-  async sync(partitions: readonly SharePartition[]): Promise<void> {
-    if (partitions.every(({ isStored }) => isStored)) return
-    if (await this.#parts.broker.syncAllTables(SYNC_MS_MAX))
-      for (const each of partitions) each.isStored = true
+  /** @returns whether the disk has the present offsets of a group */
+  async store(group: string, withinMs: number): Promise<boolean> {
+    const { broker } = this.#parts
+    const states = broker.offsets.topicsOf(group).map((topic) => broker.offsets.of(group, topic))
+    const counts = new Map(states.map((each) => [each, each.startCount]))
+    const partitions = states.flatMap((each) => [...(this.#loaded.get(each)?.values() ?? [])])
+    if (!(await broker.syncAllTables(withinMs))) return false
+    for (const [state, count] of counts) this.#storedStarts.set(state, count)
+    for (const each of partitions) each.isStored = true
+    return true
   }
 
   async #startOf(group: string, view: QueueView, isWanted: () => boolean): Promise<number> {
