@@ -87,9 +87,6 @@ export interface CopyRule {
   whenCommitted?(): Promise<boolean>
 }
 
-/** Unsynced bytes from which on a sync starts at once. Until it is done, they use memory: more would outgrow that of the tail. */
-const FLUSH_BYTES = 16 * 1024 * 1024
-
 /**
  * ASYNC_FLUSH: confirms messages when the kernel has the bytes. Syncs them every `intervalMs`, or
  * sooner if there are many.
@@ -114,7 +111,7 @@ class KernelDurability implements Durability {
   written(writtenEnd: number): void {
     this.#events.confirmed(writtenEnd)
     if (this.#isFlushing || this.#isStopped) return
-    if (this.#log.undurableBytes > FLUSH_BYTES) void this.#flush()
+    if (this.#log.isSyncDue) void this.#flush()
     else this.#timer ??= this.#clock.after(this.#intervalMs, () => void this.#flush())
   }
 

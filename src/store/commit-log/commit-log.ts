@@ -9,6 +9,9 @@ import { type LogPart, writeAgain } from './unsaved-copy.ts'
 /** Written bytes that are collected for the observer. They are still in the processor's cache then. */
 const SHOWN_BYTES = 64 * 1024
 
+/** Unsynced bytes stay in memory. More than this would outgrow that of the tail. */
+const SYNC_DUE_BYTES = 16 * 1024 * 1024
+
 /** Gets each written byte of a log once, in order, before it is durable. */
 export interface WrittenBytes {
   /** @param source has the range, and begins at log offset `sourceOffset`. Undefined for the zeros that end a file */
@@ -88,6 +91,11 @@ export class CommitLog {
   /** Bytes not confirmed by a datasync yet. All of them are in memory. */
   get undurableBytes(): number {
     return this.end - this.durableEnd
+  }
+
+  /** Whether a sync should begin at once, also if messages are confirmed without it. */
+  get isSyncDue(): boolean {
+    return this.undurableBytes > SYNC_DUE_BYTES
   }
 
   /**

@@ -3,9 +3,6 @@ import type { MessageStore } from '../../../store/message-store.ts'
 import type { RaftLog } from './raft-log.ts'
 import type { SyncTimes } from './sync-times.ts'
 
-/** Unsynced bytes from which on a member that confirms from the page cache syncs at once. */
-const FLUSH_BYTES = 32 * 1024 * 1024
-
 interface Parts {
   readonly clock: Clock
   readonly log: RaftLog
@@ -80,7 +77,7 @@ export class Persistence {
   #syncLater(): void {
     const { clock, log, store } = this.#parts
     if (this.#syncing || !log.isDirty) return
-    if (store.log.undurableBytes > FLUSH_BYTES) this.#sync()
+    if (store.log.isSyncDue) this.#sync()
     else this.#timer ??= clock.after(store.settings.flushIntervalMs, () => this.#sync())
   }
 
