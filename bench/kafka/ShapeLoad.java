@@ -22,6 +22,8 @@ import org.apache.kafka.clients.admin.*;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.common.Metric;
+import org.apache.kafka.common.MetricName;
 import org.apache.kafka.common.acl.*;
 import org.apache.kafka.common.resource.*;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
@@ -145,6 +147,7 @@ public final class ShapeLoad {
         String name = shape.name + ": " + window;
         var group = groups.get(0);
         double bytesBefore = group.incomingBytes();
+        double requestsBefore = requests();
         long countBefore = group.count;
         boolean isOfDisk = window.equals("disk");
         mark("begin", name, isOfDisk);
@@ -152,8 +155,19 @@ public final class ShapeLoad {
         long count = load.call();
         double seconds = nowS() - beginS;
         mark("end", name, isOfDisk);
-        System.out.printf(Locale.ROOT, "{\"result\":\"%s\",\"count\":%d,\"seconds\":%f,\"fetchedBytes\":%f}%n", name, count, seconds,
-                (group.incomingBytes() - bytesBefore) / Math.max(group.count - countBefore, 1));
+        System.out.printf(Locale.ROOT, "{\"result\":\"%s\",\"count\":%d,\"seconds\":%f,\"fetchedBytes\":%f,\"requests\":%f}%n",
+                name, count, seconds, (group.incomingBytes() - bytesBefore) / Math.max(group.count - countBefore, 1),
+                (requests() - requestsBefore) / count);
+    }
+
+    private double requests() {
+        return metric(producer.metrics(), "producer-metrics", "request-total")
+                + groups.stream().mapToDouble(each -> metric(each.consumer.metrics(), "consumer-metrics", "request-total")).sum();
+    }
+
+    private static double metric(Map<MetricName, ? extends Metric> metrics, String group, String name) {
+        return metrics.entrySet().stream().filter(each -> each.getKey().group().equals(group) && each.getKey().name().equals(name))
+                .mapToDouble(each -> (Double) each.getValue().metricValue()).findFirst().orElseThrow();
     }
 
     /** Returns when the bench has taken its readings. */
@@ -273,9 +287,7 @@ public final class ShapeLoad {
         }
 
         double incomingBytes() {
-            return consumer.metrics().entrySet().stream()
-                    .filter(each -> each.getKey().group().equals("consumer-metrics") && each.getKey().name().equals("incoming-byte-total"))
-                    .mapToDouble(each -> (Double) each.getValue().metricValue()).findFirst().orElseThrow();
+            return metric(consumer.metrics(), "consumer-metrics", "incoming-byte-total");
         }
     }
 }

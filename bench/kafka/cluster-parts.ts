@@ -5,8 +5,8 @@ import { processTree } from '../measure/process-stats.ts'
 import { type Bench, withServers } from '../parts/bench.ts'
 import { kafkaNodes } from '../peer/kafka.ts'
 import { ServerProcesses } from '../peer/server-processes.ts'
-import { javaLoad, type LoadedServer, type WindowFigures } from './java-load.ts'
-import { shapeLoad } from './shape-load.ts'
+import { javaLoad, type LoadedServer } from './java-load.ts'
+import { type ShapeFigures, type ShapeWindow, shapeLoad } from './shape-load.ts'
 import { CLUSTER_SHAPES } from './shapes.ts'
 
 const START_MS_MAX = 120_000
@@ -24,8 +24,9 @@ interface Server extends LoadedServer {
 export function measureGroups(bench: Bench<Label>): Promise<void> {
   const start = (t: TestEnd, label: Label): Promise<Server> =>
     startTernmq(t, bench, label === 'ternmq' ? { shards: 2 } : {})
-  return inTurns(bench, start, (label, window, { cpuUsPerMessage, processesS }) => {
+  return inTurns(bench, start, (label, window, { cpuUsPerMessage, processesS, requests }) => {
     bench.note(label, `two groups, ${window}: CPU us/record`, cpuUsPerMessage, 'at most 1.1')
+    bench.note(label, `two groups, ${window}: requests/1,000 records`, 1000 * requests)
     if (label === 'base') return
     const [most = 0, next = 0] = processesS.toSorted((one, other) => other - one)
     bench.note(
@@ -73,23 +74,22 @@ export async function measureCommits(bench: Bench<Label>): Promise<void> {
 function inTurns(
   { labels, runs, scaled }: Bench<Label>,
   start: (t: TestEnd, label: Label) => Promise<Server>,
-  note: (label: Label, window: string, figures: WindowFigures) => void,
+  note: (label: Label, window: string, figures: ShapeWindow) => void,
 ): Promise<void> {
   return withServers(async (t) => {
     const servers: [Label, Server][] = []
     for (const label of labels) servers.push([label, await start(t, label)])
-    const load = async ([label, server]: [Label, Server], warmS: number): Promise<void> => {
+    const load = (server: Server, warmS: number): Promise<ShapeFigures[]> => {
       const times = { warmS: scaled(warmS), laterWarmS: scaled(1.5), windowS: scaled(WINDOW_S), settleS: 0 }
-      for (const { backlog, live, name, produce } of await shapeLoad(
-        { ...server, ...times },
-        CLUSTER_SHAPES,
-        server.isTernmq,
-      ))
-        for (const [window, figures] of Object.entries({ produce, backlog, live }))
-          if (figures) note(label, `${name}, ${window}`, figures)
+      return shapeLoad({ ...server, ...times }, CLUSTER_SHAPES, server.isTernmq)
     }
-    for (const each of servers) await load(each, each[1].isTernmq ? 10 : 45)
-    for (let run = 1; run < runs; run++) for (const each of servers.reverse()) await load(each, 1)
+    // each process compiles the code of a load during its first pass
+    for (const [, server] of servers) await load(server, server.isTernmq ? 10 : 45)
+    for (let run = 0; run < runs; run++)
+      for (const [label, server] of servers.reverse())
+        for (const { backlog, live, name, produce } of await load(server, 1))
+          for (const [window, figures] of Object.entries({ produce, backlog, live }))
+            if (figures) note(label, `${name}, ${window}`, figures)
   })
 }
 

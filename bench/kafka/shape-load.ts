@@ -6,7 +6,9 @@ import type { Shape } from './shapes.ts'
 /** Time until the size on disk is read. TernMQ writes its indexes every 10 s. */
 const SETTLE_S = 11
 
-interface Fetched {
+export interface ShapeWindow extends WindowFigures {
+  /** Of all clients, per record. */
+  readonly requests: number
   /** What a consumer has received over the network, per record. */
   readonly fetchedBytes: number
 }
@@ -14,11 +16,11 @@ interface Fetched {
 export interface ShapeFigures {
   readonly name: string
   readonly diskBytes: number
-  readonly produce: WindowFigures
+  readonly produce: ShapeWindow
   /** Per delivery. */
-  readonly backlog: WindowFigures & Fetched
+  readonly backlog: ShapeWindow
   /** The CPU time is per record, with its producer and all its deliveries. */
-  readonly live: (WindowFigures & Fetched) | undefined
+  readonly live: ShapeWindow | undefined
 }
 
 /**
@@ -38,7 +40,7 @@ export async function shapeLoad(
   })
   const ca = shapes.some(({ isSecure }) => isSecure) ? CA_FILE : ''
   const times = [options.warmS, options.laterWarmS, options.windowS, options.settleS ?? SETTLE_S]
-  const window = await javaLoad<Fetched>('ShapeLoad.java', options, [ca, ...times, ...words])
+  const window = await javaLoad<ShapeWindow>('ShapeLoad.java', options, [ca, ...times, ...words])
   return shapes.map(({ livePerS, name }) => ({
     name,
     diskBytes: window(`${name}: disk`).diskBytes,
