@@ -7,9 +7,9 @@ import type { PolicyEdits } from '../../../cluster/other-servers.ts'
 import type { AuditItem } from '../audit/audit-items.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { ErrorCode } from '../codec/error-code.ts'
+import { resultsOf } from '../item-results.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { type ErrorFields, Refusal } from '../refusal.ts'
-import { resultsOf } from '../topics/each-item.ts'
 import {
   type AclFilter,
   AclResource,

@@ -6,9 +6,9 @@ import { clusterAccess } from '../authorized-operations.ts'
 import type { KafkaCaller } from '../call.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { array, int16, int32, nullable, string, struct } from '../codec/schema.ts'
+import { resultsOf } from '../item-results.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { type ErrorFields, Refusal } from '../refusal.ts'
-import { resultsOf } from '../topics/each-item.ts'
 
 export const errorFields = { errorCode: int16, errorMessage: nullable(string) }
 export const topicPartitions = array(struct({ name: string, partitions: array(int32) }))

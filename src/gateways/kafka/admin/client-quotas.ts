@@ -7,9 +7,9 @@ import { type AnyHandler, defineHandler } from '../call.ts'
 import { defineApi, type RequestOf, type ResponseOf } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { array, bool, float64, int8, int32, nullable, string, struct } from '../codec/schema.ts'
+import { resultsOf } from '../item-results.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { type ErrorFields, Refusal } from '../refusal.ts'
-import { resultsOf } from '../topics/each-item.ts'
 import {
   CHANGE,
   DESCRIBING,

@@ -20,9 +20,9 @@ import {
   struct,
   type ValueOf,
 } from '../codec/schema.ts'
+import { groupResultsOf } from '../item-results.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { kafkaGroupOf } from '../names.ts'
-import { groupResultsOf } from '../topics/each-item.ts'
 import { ClassicGroup } from './classic-group.ts'
 import { CONSUMER, encodeAssignment, encodeSubscription } from './consumer-protocol.ts'
 import { groupOperationsOf, READS, requireGroup } from './group-access.ts'

@@ -17,10 +17,11 @@ import {
 } from '../codec/schema.ts'
 import { requireGroup } from '../groups/group-access.ts'
 import { changeGroupConfigs } from '../groups/group-configs.ts'
+import { resultsOf } from '../item-results.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { type ErrorFields, Refusal } from '../refusal.ts'
 import { ResourceType } from './describe-configs.ts'
-import { checkChangeable, requireRight, requireTopic, resultsOf } from './each-item.ts'
+import { checkChangeable, requireRight, requireTopic } from './each-item.ts'
 import { checkedConfig, checkedConfigs, checkFulfilled, configOf, ownConfigsOf } from './topic-configs.ts'
 
 export const Operation = { SET: 0, DELETE: 1, APPEND: 2, SUBTRACT: 3 } as const

@@ -19,13 +19,14 @@ import {
   uuid,
   withDefault,
 } from '../codec/schema.ts'
+import { resultsOf } from '../item-results.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { topicOf } from '../kafka-topic.ts'
 import { storedTopicOf, storedTopicsOf } from '../names.ts'
 import { findTopic, isTopic } from '../partitions.ts'
 import { Refusal } from '../refusal.ts'
 import { topicIdOf } from '../topic-ids.ts'
-import { checkChangeable, deadlineOf, requireRight, requireTopic, resultsOf } from './each-item.ts'
+import { checkChangeable, deadlineOf, requireRight, requireTopic } from './each-item.ts'
 import { assignedGroups, copiesOf, groupsWithCopies } from './layouts.ts'
 import { allConfigsOf, checkedConfigs, checkFulfilled } from './topic-configs.ts'
 

@@ -4,10 +4,11 @@ import { type AnyHandler, defineHandler } from '../call.ts'
 import { defineApi } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { array, int16, int32, int64, string, struct } from '../codec/schema.ts'
+import { resultsOf } from '../item-results.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { requireQueue } from '../partitions.ts'
 import { Refusal } from '../refusal.ts'
-import { requireRight, requireTopic, resultsOf } from './each-item.ts'
+import { requireRight, requireTopic } from './each-item.ts'
 
 export const DeleteRecords = defineApi({
   key: 21,

@@ -3,10 +3,11 @@ import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { defineApi, type RequestOf } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { array, int16, int32, nullable, since, string, struct, until, uuid } from '../codec/schema.ts'
+import { resultsOf } from '../item-results.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
 import { indexingIds, nameWithId, topicIdOf } from '../topic-ids.ts'
-import { checkChangeable, deadlineOf, requireRight, requireTopic, resultsOf } from './each-item.ts'
+import { checkChangeable, deadlineOf, requireRight, requireTopic } from './each-item.ts'
 import { nameIn, type TopicReference } from './topic-reference.ts'
 
 export const DeleteTopics = defineApi({

@@ -6,11 +6,12 @@ import { ErrorCode } from '../codec/error-code.ts'
 import { array, bool, int8, int16, int32, nullable, since, string, struct, until } from '../codec/schema.ts'
 import { READS, requireGroup } from '../groups/group-access.ts'
 import { GROUP_CONFIG_RULES } from '../groups/group-configs.ts'
+import { resultsOf } from '../item-results.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
 import { ResponseBudget } from '../response-budget.ts'
 import { replicaIdsOf } from './cluster-calls.ts'
-import { requireRight, requireTopic, resultsOf } from './each-item.ts'
+import { requireRight, requireTopic } from './each-item.ts'
 import { SEEING } from './metadata.ts'
 import {
   allConfigsOf,
