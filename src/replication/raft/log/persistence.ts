@@ -5,7 +5,7 @@ import type { SyncTimes } from './sync-times.ts'
 
 interface Parts {
   readonly clock: Clock
-  readonly log: RaftLog
+  readonly log: Pick<RaftLog, 'isDirty' | 'isRosterChanging' | 'sync' | 'write'>
   readonly store: MessageStore
   readonly isLazy: boolean
   readonly syncTimes: SyncTimes
