@@ -76,6 +76,11 @@ function inTurns(
   start: (t: TestEnd, label: Label) => Promise<Server>,
   note: (label: Label, window: string, figures: ShapeWindow) => void,
 ): Promise<void> {
+  const noteAll = (label: Label, shapes: readonly ShapeFigures[]): void => {
+    for (const { backlog, live, name, produce } of shapes)
+      for (const [window, figures] of Object.entries({ produce, backlog, live }))
+        if (figures) note(label, `${name}, ${window}`, figures)
+  }
   return withServers(async (t) => {
     const servers: [Label, Server][] = []
     for (const label of labels) servers.push([label, await start(t, label)])
@@ -86,10 +91,7 @@ function inTurns(
     // each process compiles the code of a load during its first pass
     for (const [, server] of servers) await load(server, server.isTernmq ? 10 : 45)
     for (let run = 0; run < runs; run++)
-      for (const [label, server] of servers.reverse())
-        for (const { backlog, live, name, produce } of await load(server, 1))
-          for (const [window, figures] of Object.entries({ produce, backlog, live }))
-            if (figures) note(label, `${name}, ${window}`, figures)
+      for (const [label, server] of servers.reverse()) noteAll(label, await load(server, 1))
   })
 }
 
