@@ -2,17 +2,16 @@ import { MqError } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
 import type { Scope } from '../../base/scope.ts'
 import type { Position } from '../../protocol/catalogue/entry.ts'
+import { type MaybeLeader, syncRaftJournal } from '../metadata/raft-sync.ts'
 import type { Catalogue } from './catalogue.ts'
 
 const SYNC_MS_MAX = 5000
 
 /** The parts of a leading broker that the catalogue uses. */
-export interface CatalogueHolder {
+export interface CatalogueHolder extends MaybeLeader {
   readonly catalogue: Catalogue
   readonly host: Pick<Host, 'clock' | 'log' | 'random'>
   readonly scope: Scope
-  readonly replication: { committed?(): Promise<void> } | undefined
-  readonly store: { readonly copyRule: { whenKept?(): Promise<void> } | undefined }
   syncTables(withinMs: number): Promise<boolean>
 }
 
@@ -48,12 +47,10 @@ export class DurableCopy {
     )
   }
 
-  /** A Raft member restores its tables from its Raft journal, which a commit with PAGE_CACHE does not sync. */
   async #sync(): Promise<boolean> {
-    const { replication, store } = this.#broker
     const [isSynced] = await Promise.all([
       this.#broker.syncTables(SYNC_MS_MAX),
-      replication?.committed?.().then(() => store.copyRule?.whenKept?.()),
+      syncRaftJournal(this.#broker),
     ])
     return isSynced
   }

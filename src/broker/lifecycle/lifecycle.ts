@@ -12,6 +12,7 @@ import type { RecoveryReport } from '../../store/recovery/recovery.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
 import type { LogEnd } from '../metadata/logged-table.ts'
 import { Metadata, type StoredTable } from '../metadata/metadata.ts'
+import { type MaybeLeader, syncRaftJournal } from '../metadata/raft-sync.ts'
 import type { Role } from '../role.ts'
 import type { BrokerFeature } from './broker-feature.ts'
 
@@ -38,11 +39,13 @@ export abstract class Lifecycle {
   readonly longRequests: LongRequests
   /** See `Turn.addWork`. */
   readonly addWork: (callback: () => void) => void
+  abstract readonly replication: MaybeLeader['replication']
   protected readonly metadata: Metadata
   protected abstract readonly history: {
     takeOver(how: { isInDoubt: boolean; isElected: boolean }): LogEnd
     tookOver(syncTables: (withinMs: number) => Promise<boolean>): void
   }
+  readonly #turn: Turn
   readonly #role: { isSlave: boolean; brokerId: number }
   readonly #features: BrokerFeature[] = []
   readonly #started: BrokerFeature[] = []
@@ -66,6 +69,7 @@ export abstract class Lifecycle {
       syncLog: () => store.log.datasync(),
       useFeature: (feature) => store.features.use(feature),
     })
+    this.#turn = turn
     this.#role = { ...role }
     this.#bootMonoMs = bootMonoMs
     if (this.#role.isSlave) store.refuseOwn()
@@ -177,10 +181,11 @@ export abstract class Lifecycle {
    * @returns false after the time, if the disk fails, or if the broker closes
    */
   async syncAllTables(withinMs: number): Promise<boolean> {
-    await this.scope.sleep(0)
+    // the journal has the changes only then, and a timer could come earlier
+    await new Promise<void>((resolve) => this.#turn.addSend(resolve))
     if (this.scope.isClosed) return false
     let isStored = false
-    const syncing = this.metadata.storeAll().then((result) => {
+    const syncing = Promise.all([this.metadata.storeAll(), syncRaftJournal(this)]).then(([result]) => {
       isStored = result
     })
     await this.scope.sleep(withinMs, syncing)

@@ -121,6 +121,8 @@ export class Metadata {
   #waits = 0
   /** Whether a write has failed or had no space. The journals may lack changes then, so all files are due. */
   #hasFailed = false
+  /** Whether the last checkpoint of all files has cleared that flag at its beginning. It may still fail. */
+  #isRetry = false
   #timer: Timer | undefined
   #checkpointing: Promise<void> = Promise.resolve()
   #isStopped = false
@@ -400,8 +402,7 @@ export class Metadata {
   /** Like `syncAll`. @returns false if changes may be only in memory, as on a full disk */
   async storeAll(): Promise<boolean> {
     await this.syncAll()
-    // a checkpoint clears the flag when it begins
-    await this.#checkpointing
+    if (this.#isRetry) await this.#checkpointing
     return !this.#hasFailed || this.#changed.size === 0
   }
 
@@ -504,6 +505,7 @@ export class Metadata {
     this.#syncedBytes = this.#journal.addedBytes
     if (isWhole) {
       this.#foldedBytes = this.#journal.addedBytes
+      this.#isRetry = this.#hasFailed
       this.#hasFailed = false
       this.#taken.clear()
     }
