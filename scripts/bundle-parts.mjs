@@ -11,6 +11,7 @@ const PARTS = {
   machine: 'dist/server/machine/machine-code.js',
   otlp: 'dist/server/http/otlp-code.js',
   raft: 'dist/cluster/raft/running-member.js',
+  tier: 'dist/server/system/tier-code.js',
   ...Object.fromEntries(
     readdirSync('src/gateways')
       .filter((name) => existsSync(`src/gateways/${name}/gateway-code.ts`))

@@ -80,10 +80,11 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   nestjs: ['base', 'client'],
   security: ['base', 'protocol', 'auth', 'broker', 'gateways/rocketmq', 'admin'],
   backup: ['base', 'protocol', 'store', 'replication', 'broker', 'admin'],
+  tiering: ['base', 'protocol', 'store', 'replication', 'broker', 'backup'],
   alerts: ['base', 'protocol', 'broker', 'admin'],
   monitoring: ['base', 'protocol', 'transport', 'store', 'broker'],
   server: [
-    ...['security', 'backup', 'alerts', 'monitoring'],
+    ...['security', 'backup', 'tiering', 'alerts', 'monitoring'],
     ...[
       'base',
       'protocol',
@@ -142,6 +143,7 @@ const withoutPackages = [
   'gateways/mqtt',
   'dashboard',
   'backup',
+  'tiering',
   'alerts',
 ]
 

@@ -35,6 +35,10 @@ export class FileCatalogue {
     return this.find(path)?.rules.backup ?? 'copied'
   }
 
+  isSecret(path: string): boolean {
+    return this.find(path)?.rules.secrets?.test(path) ?? false
+  }
+
   removedBy(removal: LogRemoval): StoreFile[] {
     return this.all.filter(({ rules }) => rules.removedBy === removal)
   }

@@ -1,3 +1,4 @@
+import type { OpenBucket } from './bucket.ts'
 import type { Buffers } from './buffers.ts'
 import type { FileRepairs } from './file-repairs.ts'
 import type { Release } from './release.ts'
@@ -19,6 +20,8 @@ export interface Host {
   readonly net: Net
   /** Returns the IP addresses of a host name. Omitted if the network has no names. */
   readonly lookup?: (name: string) => Promise<readonly string[]>
+  /** Default: real buckets, whose code is loaded on demand. */
+  readonly openBucket?: OpenBucket
   readonly log: Logger
   /** Omitted outside of a server, where nothing reports them. */
   readonly fileRepairs?: FileRepairs
@@ -107,6 +110,8 @@ export interface FileStat {
   /** Time of the last change of the content, wall clock. */
   readonly modifiedMs: number
   readonly isDirectory: boolean
+  /** For a folder: differs from that of its copies. Omitted by disks that cannot tell. */
+  readonly id?: string
 }
 
 export interface DiskSpace {

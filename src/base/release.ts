@@ -21,8 +21,8 @@ export interface Release {
 
 /** This program. A test compares the version with package.json. */
 export const RELEASE: Release = {
-  version: '0.9.0',
-  level: 8,
+  version: '0.10.0',
+  level: 9,
   features: [
     'catalogue',
     'client-pull-quotas',
@@ -36,6 +36,7 @@ export const RELEASE: Release = {
     'segments',
     'separate-retries',
     'share-groups',
+    'tiered',
     'time-type-ranges',
     'whole-batches',
   ],
@@ -58,6 +59,7 @@ export const FIRST_VERSIONS: Readonly<Record<number, string>> = {
   6: '0.7.0',
   7: '0.8.0',
   8: '0.9.0',
+  9: '0.10.0',
 }
 
 /** Returns `TernMQ 0.2.0` or `RocketMQ`. */

@@ -42,6 +42,8 @@ export interface FileRules extends Protection {
   readonly about: string
   /** Default: `copied`. */
   readonly backup?: BackupFate
+  /** Matches the paths below the store that must not reach a bucket. Default: none. */
+  readonly secrets?: RegExp
   /** Default: the file stays. */
   readonly removedBy?: LogRemoval
   /**

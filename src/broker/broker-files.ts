@@ -6,6 +6,7 @@ import { RESTORED_MARKS_FILE } from './producers/restored-marks.ts'
 import { CAUGHT_UP_FILE } from './replication/caught-up.ts'
 import { RESTORED_FILE } from './replication/log-takeover.ts'
 import { LOSS_MARK_FILE } from './replication/loss-mark.ts'
+import { SEAT_FILE } from './tier/tier-state.ts'
 import { TIMER_CHECK_FILE } from './timer/timer-rocketmq.ts'
 import { TIMERS_FOLDER } from './timer/timer-snapshot.ts'
 
@@ -20,4 +21,5 @@ export const brokerFiles: readonly StoreFile[] = [
   RESTORED_MARKS_FILE,
   BROKER_NAME_FILE,
   TIMER_CHECK_FILE,
+  SEAT_FILE,
 ]

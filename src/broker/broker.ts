@@ -85,6 +85,8 @@ import { Sessions } from './sessions/sessions.ts'
 import { QueueMappings } from './static-topics/queue-mappings.ts'
 import { BrokerCounters } from './stats/broker-counters.ts'
 import { BrokerStats } from './stats/broker-stats.ts'
+import { TierState } from './tier/tier-state.ts'
+import type { Tiering } from './tier/tier-status.ts'
 import { MessageRecall } from './timer/message-recall.ts'
 import { timerDiversion } from './timer/timer-message.ts'
 import { TimerSchedule } from './timer/timer-schedule.ts'
@@ -131,6 +133,7 @@ export class Broker extends Lifecycle {
   readonly announcedDeletions = new AnnouncedDeletions()
   readonly deletions: Deletions = new Deletions(this)
   readonly definitions: Definitions = new Definitions(this)
+  readonly tierState = new TierState(this.store)
   readonly stats: BrokerStats
   readonly producers: Producers
   readonly retained: RetainedRecords
@@ -176,6 +179,8 @@ export class Broker extends Lifecycle {
   readonly lite: LiteTopics
   /** Set if the process checks for alerts. */
   alerting: Alerting | undefined
+  /** Set if the broker has a bucket. */
+  tiering: Tiering | undefined
   /** The metrics of the protocols that serve this broker. */
   gatewayMetrics: readonly Metric<undefined>[] = []
   /** Set if the broker has slaves or a master. */
@@ -303,7 +308,11 @@ export class Broker extends Lifecycle {
     // replicas get the tables in this order, and features start and stop in it
     this.register({ tables: [topics, policies.table, retained.starts.table, mappings, groups, offsets] })
     this.register({ checkTables: () => refuseLostPolicies(store, policies) })
-    this.register({ tables: [this.offsetChanges] }, new Leftovers({ ...core, pops: this.pops }))
+    this.register(
+      this.tierState,
+      { tables: [this.offsetChanges] },
+      new Leftovers({ ...core, pops: this.pops }),
+    )
     this.register(this.tableCopies.feature, this.startMover, carrier, offsetsAhead(core))
     this.register(timeSwitches(core), systemNames(core), this.closingQueues, this.stats, this.devices)
     this.register(this.delays, this.timers, this.transactions, this.dedup, consumerFilters)

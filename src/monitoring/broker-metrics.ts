@@ -19,7 +19,6 @@ import {
   poppedTopicOf,
   SystemTopic,
 } from '../protocol/model/names.ts'
-import { reservedMsOf } from '../store/retention/retention-plan.ts'
 import { alertMetrics } from './alert-metrics.ts'
 import { catalogueMetrics } from './catalogue-metrics.ts'
 import { groupLabels, type Lag, lagsOf, retryLabels } from './consumer-lags.ts'
@@ -228,7 +227,7 @@ export const brokerMetrics: readonly Metric<Scrape>[] = [
     },
   ),
   gauge('ternmq_retention_seconds', 'Time for which messages are kept', [], ({ broker: { store } }) =>
-    one(reservedMsOf(store.settings.retention) / 1000),
+    one(store.keptMs / 1000),
   ),
   gauge('ternmq_log_size_bytes', 'Bytes of the log', [], ({ broker: { store } }) =>
     one(store.log.end - store.log.minOffset),

@@ -4,7 +4,6 @@ import type { Broker } from '../broker/broker.ts'
 import { shownRetention } from '../broker/retention/retention-rule.ts'
 import type { Size, StoreSize } from '../broker/retention/topic-sizes.ts'
 import type { Retention } from '../protocol/body/topic-retention.ts'
-import { reservedMsOf } from '../store/retention/retention-plan.ts'
 
 /** After this time a scrape takes the sizes of the one before. The measurement continues. */
 const WAIT_MS_MAX = 1000
@@ -72,7 +71,7 @@ function ofTopics(
   value: (size: Size, retention: Retention) => number,
 ): Metric<Source> {
   const samples = async ({ broker: { policies, store }, sizes }: Source): Promise<Samples> => {
-    const brokerMs = reservedMsOf(store.settings.retention)
+    const brokerMs = store.keptMs
     return (await sizes).topics.map(([topic, size]) => ({
       labels: { topic },
       value: value(size, shownRetention(policies.of(topic), brokerMs)),

@@ -2,12 +2,14 @@ import { StoreFile } from '../base/store-file.ts'
 
 export const AUTH_FOLDER = new StoreFile('auth/', {
   about: 'users and permissions, with their journal and the key of their passwords',
+  secrets: /\/secret\.key/,
   detectedBy: 'twin',
   repairedFrom: 'twin',
 })
 
 export const NAMESRV_AUTH_FOLDER = new StoreFile('namesrv/auth/', {
   about: 'as `auth/`, for a NameServer without a broker',
+  secrets: /\/secret\.key/,
   detectedBy: 'twin',
   repairedFrom: 'twin',
 })
@@ -15,6 +17,7 @@ export const NAMESRV_AUTH_FOLDER = new StoreFile('namesrv/auth/', {
 export const CERTIFICATE_FILE = new StoreFile('tls/self-signed.pem', {
   about:
     'certificate and key [for gRPC](../operations/security.md#the-port-for-grpc), if none is set. It may be deleted',
+  secrets: /./,
   detectedBy: 'nothing',
   repairedFrom: 'scratch',
 })

@@ -25,7 +25,7 @@ import { POSITIONS_FILE } from './recovery/recovery-positions.ts'
 import { salvagingSegments } from './recovery/segment-salvage.ts'
 import { SETTLED_DAMAGE_FILE } from './recovery/settled-damage.ts'
 import type { DueStep } from './retention/disk-watch.ts'
-import { logSpaceOf } from './retention/retention-plan.ts'
+import { logSpaceOf, reservedMsOf } from './retention/retention-plan.ts'
 import { checkStoreFormat } from './store-format.ts'
 import { StoreParts } from './store-parts.ts'
 
@@ -412,6 +412,18 @@ export class MessageStore extends StoreParts {
     return this.retention.expiryTime(retentionMs)
   }
 
+  /** Time for which a topic without a setting keeps its messages. */
+  get keptMs(): number {
+    const { retention } = this.settings
+    return Math.max(reservedMsOf(retention), this.tier?.isOn ? (retention.tieredHours ?? 0) * 3_600_000 : 0)
+  }
+
+  /** Called when `tier` has new history, or a new refusal. */
+  tierChanged(): void {
+    this.intake.update()
+    this.retention.hurry()
+  }
+
   /** See `Retention.needsSpace`. */
   get needsSpace(): boolean {
     return this.retention.needsSpace
@@ -498,7 +510,7 @@ export class MessageStore extends StoreParts {
 
   #stored(position: number): void {
     this.storedEnd = position
-    if (this.keeper?.needsSpareSpace) this.watch.checkIfGrown()
+    if (this.tier || this.keeper?.needsSpareSpace) this.watch.checkIfGrown()
     if (this.copyRule) this.copyRule.stored(position)
     else this.pipeline.confirm(position)
   }

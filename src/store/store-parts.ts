@@ -54,6 +54,7 @@ import { Retention } from './retention/retention.ts'
 import type { Scrubber } from './scrub/scrubber.ts'
 import { storeScrubber } from './scrub/store-scrubber.ts'
 import type { Segments } from './segments/segments.ts'
+import type { Tier } from './segments/tier.ts'
 import { storeLogFiles } from './store-log-files.ts'
 import { storeQueueLog } from './store-queue-log.ts'
 import { storeSegments } from './store-segments.ts'
@@ -108,6 +109,8 @@ export abstract class StoreParts {
   waitingFrom: (minOffset: number, isForced: boolean) => Promise<number> = async (minOffset) => minOffset
   /** Set by the broker. Default: all records expire with their log files. */
   keeper: Keeper | undefined
+  /** Set before `open` if the broker has a bucket. */
+  tier: Tier | undefined
   /** Called when a failed write has removed messages, after their producers were told. Set by the broker. */
   onRolledBack: () => void = () => undefined
   /**
@@ -258,6 +261,7 @@ export abstract class StoreParts {
       settings,
       log,
       onChange: () => this.intake.update(),
+      mustSort: () => this.tier?.isOn === true,
       onMeasured: (freeBytes) => this.retention.measured(freeBytes),
     })
     const parts = { host, log, segments, queues, index, settings, checksums, entryChecksums }
@@ -377,6 +381,7 @@ export abstract class StoreParts {
       rewriter: this.rewriter,
       mark: this.checkpointer.mark,
       fullDisk: () => this.watch.refusalWith(this.retention),
+      fenced: () => this.tier?.refusal,
       onRefusal: () => this.copyRule?.refuses?.(),
     })
   }

@@ -8,6 +8,7 @@ import type { HandlePool } from './files/handle-pool.ts'
 import { SEGMENTS, usesSegments } from './segments/segment-files.ts'
 import { storedKeysOf } from './segments/segment-keys.ts'
 import { Segments } from './segments/segments.ts'
+import type { Tier } from './segments/tier.ts'
 import type { StoreSettings } from './store-settings.ts'
 
 interface Store {
@@ -15,6 +16,7 @@ interface Store {
   readonly features: FeatureLevel
   readonly log: CommitLog
   readonly damage: LogDamage
+  readonly tier: Tier | undefined
   /** These two are created after the segments. */
   readonly queues: ConsumeQueueTable
   readonly deletions: TopicDeletions
@@ -28,6 +30,7 @@ export function storeSegments(host: Host, store: Store, handles: HandlePool): Se
     deletedEnd: (topic) => store.deletions.all.get(topic),
     reaches: ({ queueId, topic }, offset) => store.queues.reaches(topic, queueId, offset),
     hasReplicas: () => damage.hasReplicas(),
+    tier: () => store.tier,
     keysOf: settings.index && storedKeysOf,
     beforeUse: () => {
       if (usesSegments(store)) return

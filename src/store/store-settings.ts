@@ -8,6 +8,8 @@ export type FlushDiskType = 'ASYNC_FLUSH' | 'SYNC_FLUSH'
 /** RocketMQ's retention settings (docs/protocol/storage.md#retention). */
 export interface RetentionSettings {
   readonly fileReservedHours: number
+  /** Replaces a shorter `fileReservedHours` for the topics that go to a bucket. */
+  readonly tieredHours?: number
   /** Hours of the day at which expired files are deleted. */
   readonly deleteWhen: readonly number[]
   /** Used share of the disk, 0 to 1, above which expired files are deleted at any hour. */

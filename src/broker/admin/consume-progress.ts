@@ -5,7 +5,6 @@ import type { QueueTimeSpan } from '../../protocol/body/consume-time-span.ts'
 import type { QueueMove } from '../../protocol/body/offset-moves.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import { poppedTopicOf } from '../../protocol/model/names.ts'
-import { reservedMsOf } from '../../store/retention/retention-plan.ts'
 import type { Broker } from '../broker.ts'
 import { sortedInSlices } from '../metadata/metadata-page.ts'
 import type { Topic } from '../metadata/topic-table.ts'
@@ -195,7 +194,7 @@ export class ConsumeProgress {
     const { policies, store, views } = this.#broker
     const policy = policies.of(topic)
     const applies = policy.ownsExpiry && (policy.isAdopted || views.scopeOf(group) === 'topic')
-    return applies ? keptMsOf(policy, reservedMsOf(store.settings.retention)) : undefined
+    return applies ? keptMsOf(policy, store.keptMs) : undefined
   }
 
   /**

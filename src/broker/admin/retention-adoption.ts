@@ -2,7 +2,6 @@ import { MqError, messageOf } from '../../base/errors.ts'
 import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
 import { firstFew } from '../../base/written/first-few.ts'
 import type { Adoption } from '../../protocol/body/topic-retention.ts'
-import { reservedMsOf } from '../../store/retention/retention-plan.ts'
 import type { Broker } from '../broker.ts'
 import { usedQueuesOf } from '../retention/retained-queues.ts'
 import {
@@ -35,7 +34,7 @@ export class RetentionAdoption {
   async page(after: string): Promise<Adoption[]> {
     const { host, scope, store, topicRetention } = this.#broker
     const topics = (await this.#topics()).filter((topic) => topic > after).sort()
-    const [brokerMs, endMs] = [reservedMsOf(store.settings.retention), host.clock.monoMs() + PAGE_MS]
+    const [brokerMs, endMs] = [store.keptMs, host.clock.monoMs() + PAGE_MS]
     const page: Adoption[] = []
     for (const topic of topics.slice(0, PAGE_TOPICS)) {
       const rule = retentionRuleOf(topicRetention.adoptedSettingsOf(topic), ADOPTABLE)

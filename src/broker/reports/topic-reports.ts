@@ -1,7 +1,6 @@
 import type { TopicReport } from '../../protocol/body/reports.ts'
 import { groupOfTopic } from '../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
-import { reservedMsOf } from '../../store/retention/retention-plan.ts'
 import type { Broker } from '../broker.ts'
 import type { Topic } from '../metadata/topic-table.ts'
 import type { VisibleNames } from '../metadata/visible-names.ts'
@@ -75,7 +74,7 @@ export class TopicReports {
       keptOffsets: keptOffsets || undefined,
       sizeBytes,
       deadBytes,
-      retention: shownRetention(policies.of(name), reservedMsOf(store.settings.retention)),
+      retention: shownRetention(policies.of(name), store.keptMs),
       unadopted: topicRetention.unadoptedOf(name).join(' ') || undefined,
       inPerSecond: rateOf(puts.tps(host.clock.monoMs())),
       lastStoredMs:

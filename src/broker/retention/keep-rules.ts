@@ -3,20 +3,24 @@ import type { MessageStore } from '../../store/message-store.ts'
 import type { KeepRules } from '../../store/retention/keeper.ts'
 import type { RecordOwner } from './record-owner.ts'
 import type { StartOffsets } from './start-offsets.ts'
+import { tierRulesOf } from './tier-rules.ts'
 import type { TopicPolicies, TopicPolicy } from './topic-policies.ts'
+import type { TopicSizes } from './topic-sizes.ts'
 
 /** The class of the topics that no setting protects. */
 export const DEFAULT_CLASS = 'default'
+export const COMPACTED_CLASS = 'compacted'
 
 interface Parts {
   readonly store: MessageStore
   readonly policies: TopicPolicies
   readonly starts: StartOffsets
   readonly owner: RecordOwner
+  readonly sizes: TopicSizes
 }
 
 /** Copies the policies, start offsets, deletions and the census as they are now. */
-export function keepRulesOf({ owner, policies, starts, store }: Parts): KeepRules {
+export function keepRulesOf({ owner, policies, sizes, starts, store }: Parts): KeepRules {
   const classes = new Map<string, string>()
   for (const topic of policies.topics()) {
     const policy = policies.of(topic)
@@ -25,19 +29,26 @@ export function keepRulesOf({ owner, policies, starts, store }: Parts): KeepRule
   const offsets = new Map(starts.table.all)
   const deletions = new Map(store.deletions.all)
   const { census } = owner
+  const tier = store.tier?.isOn ? tierRulesOf({ policies, sizes, store }) : undefined
+  const hasOwnRule = (topic: string): boolean => topic === owner.topic || classes.has(topic)
   return {
-    hasProtected: classes.size > 0 || owner.isUsed,
+    hasProtected: tier !== undefined || classes.size > 0 || owner.isUsed,
     startOf: ({ queueId, topic }) => {
       if (topic === owner.topic) return census?.liveOf({ topic, queueId })?.first ?? 0
       // a carried part that is still needed holds its files
       return topic === RETAINED_TOPIC ? Number.POSITIVE_INFINITY : (offsets.get(topic)?.get(queueId) ?? 0)
     },
     liveOf: (queue) => census?.liveOf(queue),
-    isProtected: (topic) => topic === owner.topic || classes.has(topic),
+    isProtected: (topic) => hasOwnRule(topic) || (tier?.protects(topic) ?? false),
+    expiryOf: (topic) => (tier && !hasOwnRule(topic) ? tier.expiryMs : 0),
+    isTiered: (queue) => tier?.isTiered(queue) ?? false,
     deletedEnd: (topic) => deletions.get(topic) ?? 0,
     classOf: ({ queueId, topic }) =>
-      topic === owner.topic ? `${topic} ${queueId}` : (classes.get(topic) ?? DEFAULT_CLASS),
+      topic === owner.topic
+        ? `${topic} ${queueId}`
+        : (tier?.classOf(topic, classes.get(topic)) ?? classes.get(topic) ?? DEFAULT_CLASS),
     isOutdated: (topic) =>
+      (tier === undefined && store.tier?.isOn === true) ||
       (topic === owner.topic && owner.census !== census) ||
       deletions.get(topic) !== store.deletions.all.get(topic) ||
       (policies.of(topic).isProtected && !classes.has(topic)) ||
@@ -46,6 +57,6 @@ export function keepRulesOf({ owner, policies, starts, store }: Parts): KeepRule
 }
 
 function classOf({ isCompacted, retentionBytes, retentionMs }: TopicPolicy): string {
-  if (isCompacted) return 'compacted'
+  if (isCompacted) return COMPACTED_CLASS
   return Number.isFinite(retentionBytes) ? 'sized' : `${retentionMs ?? Number.POSITIVE_INFINITY} ms`
 }

@@ -2,7 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import { firstFew } from '../../base/written/first-few.ts'
 import { QUEUES_TOPIC } from '../../protocol/model/names.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import type { Keeper } from '../../store/retention/keeper.ts'
+import { type Keeper, TIERED_CLASS } from '../../store/retention/keeper.ts'
 import { TRACE_TOPIC } from '../../store/segments/run.ts'
 import { DEFAULT_CLASS } from './keep-rules.ts'
 import type { TopicPolicies } from './topic-policies.ts'
@@ -32,7 +32,9 @@ export async function notePolicies({ segments }: MessageStore, keeper: Keeper): 
 export function refuseLostPolicies({ segments, settings }: MessageStore, { table }: TopicPolicies): void {
   if (!table.isUnused) return
   const kept = segments.all.filter(
-    ({ label }) => !PLAIN_LABELS.includes(label) || (label === COPY_LABEL && NOTE in segments.notes),
+    ({ label }) =>
+      !(PLAIN_LABELS.includes(label) || label.startsWith(TIERED_CLASS)) ||
+      (label === COPY_LABEL && NOTE in segments.notes),
   )
   const topics = new Set(kept.flatMap(({ runs }) => runs.map(({ topic }) => topic)))
   topics.delete(TRACE_TOPIC)

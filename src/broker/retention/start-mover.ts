@@ -7,7 +7,6 @@ import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import { UnreadableQueueError } from '../../store/consume-queue/unreadable-queues.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import { reservedMsOf } from '../../store/retention/retention-plan.ts'
 import type { BrokerFeature, ReplicaKind, Takeover } from '../lifecycle/broker-feature.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
 import type { QueueViews } from '../view/queue-views.ts'
@@ -115,10 +114,7 @@ export class StartMover implements BrokerFeature {
     const { retained, policies, sizes, store, topics } = this.#parts
     const [topic, policy] = [topics.get(name), policies.of(name)]
     const { ownsExpiry, retentionBytes } = policy
-    const retentionMs = keptMsOf(
-      policy,
-      ownsExpiry ? reservedMsOf(store.settings.retention) : Number.POSITIVE_INFINITY,
-    )
+    const retentionMs = keptMsOf(policy, ownsExpiry ? store.keptMs : Number.POSITIVE_INFINITY)
     const starts = new Map<number, number>()
     for (const queue of usedQueuesOf(this.#parts, name)) {
       const byTime = await this.#startOf(queue, retentionMs)

@@ -14,7 +14,6 @@ import { DOCTOR_TOPIC } from '../../protocol/model/change-scope.ts'
 import { isLiteParent, liteRulesOf } from '../../protocol/model/lite-attributes.ts'
 import { groupOfTopic, isDlqTopic, isSystemGroup } from '../../protocol/model/names.ts'
 import type { WantedTopic } from '../../protocol/peer/copy-calls.ts'
-import { reservedMsOf } from '../../store/retention/retention-plan.ts'
 import { counted, listed } from './sentences.ts'
 
 /** The search for the last timer ends here. */
@@ -107,7 +106,7 @@ export class Remains {
 
   #keepsHistory(topic: string): boolean {
     const { policies, store } = this.#broker
-    const [policy, brokerMs] = [policies.of(topic), reservedMsOf(store.settings.retention)]
+    const [policy, brokerMs] = [policies.of(topic), store.keptMs]
     return policy.isCompacted || keptMsOf(policy, brokerMs) > brokerMs
   }
 

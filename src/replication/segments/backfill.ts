@@ -27,6 +27,7 @@ export async function backfill(parts: CopyParts, before: number): Promise<boolea
     const list = await reachedList(parts, source, after)
     if (!list) return false
     await takeExpiredEnd(parts, source)
+    if (store.tier) await store.tier.catchUp()
     const queues = await wantedOf(parts, list)
     const holes = await RangeCopy.run(parts, async (copy) => {
       const slices = new WorkSlices(store.clock, SLICE_QUEUES)

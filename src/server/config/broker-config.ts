@@ -187,6 +187,9 @@ export function storeSettingsOf(
       },
     },
     retention: {
+      get tieredHours() {
+        return config.tieredStoreFileReservedTime
+      },
       get fileReservedHours() {
         return config.fileReservedTime
       },

@@ -21,6 +21,7 @@ import { messageRequestModes } from '../../protocol/body/message-request-mode.ts
 import { addressRanges, securitySettings } from '../../security/security-settings.ts'
 import { DELAY_LEVELS_DEFAULT, DelayLevels } from '../../store/consume-queue/delay-levels.ts'
 import { protocols } from '../protocols.ts'
+import { tierSettings } from './tier-settings.ts'
 
 const MIB = 1024 * 1024
 const GIB = 1024 * MIB
@@ -313,6 +314,7 @@ export const settings = {
       'free the space of deleted topics early, which can create segments. RocketMQ cannot open a store with segments',
     ),
   ),
+  ...tierSettings,
   // topics and groups
   autoCreateTopicEnable: flag(
     true,
@@ -650,6 +652,7 @@ export const settingHeadings: Readonly<Partial<Record<SettingName, string>>> = {
   catalogueGroup: 'Catalogue',
   storePathRootDir: 'Store',
   fileReservedTime: 'Retention',
+  tieredStoreUrl: 'Tiered storage',
   autoCreateTopicEnable: 'Topics and groups',
   longPollingEnable: 'Delivery',
   rejectTransactionMessage: 'Transactions',

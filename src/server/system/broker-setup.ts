@@ -1,6 +1,7 @@
 import type { Host } from '../../base/host.ts'
 import { endpointText } from '../../base/written/address.ts'
 import type { Alerting } from '../../broker/alerts/alerting.ts'
+import type { FeatureFactory } from '../../broker/broker.ts'
 import type { BrokerSetup } from '../../cluster/process-parts.ts'
 import type { Auth } from '../../security/auth.ts'
 import { advertisedOf, haAddressOf } from '../config/addresses.ts'
@@ -20,6 +21,8 @@ interface Parts {
   readonly namesrvAddrs: readonly string[]
   /** Undefined if the process does not check for alerts. */
   readonly alerting: Alerting | undefined
+  /** Undefined without a bucket. */
+  readonly tier: FeatureFactory | undefined
   readonly onJoined?: () => void
 }
 
@@ -33,11 +36,12 @@ export function brokerSetupOf({
   onJoined,
   processId,
   startId,
+  tier,
 }: Parts): BrokerSetup {
   const { values } = config
   const history = { wasAccepted: false }
   return {
-    features: config.protocols.flatMap(({ features = [] }) => features),
+    features: [...config.protocols.flatMap(({ features = [] }) => features), ...(tier ? [tier] : [])],
     files: catalogueOf(config.protocols),
     advertised: (port) => advertisedOf(host, values, port),
     storeSettings: () => storeSettingsOf(values, { memoryBytes: host.memoryBytes, processId }),

@@ -12,7 +12,7 @@ import { type Peer, remoteOf } from '../../base/peer.ts'
 import { runToEnd } from '../../base/steps.ts'
 import { Turn } from '../../base/turn.ts'
 import { addressesOf, endpointOf, endpointText, isLoopback } from '../../base/written/address.ts'
-import type { Broker } from '../../broker/broker.ts'
+import type { Broker, FeatureFactory } from '../../broker/broker.ts'
 import { PeerTrust } from '../../cluster/catalogue/peer-trust.ts'
 import { Clearance } from '../../cluster/clearance.ts'
 import type { Competitor } from '../../cluster/master-slave/competitor.ts'
@@ -89,6 +89,7 @@ export class System {
   #userGate: UserGate | undefined
   #histories: Histories | undefined
   #alerts: LazyAlerts | undefined
+  #tier: FeatureFactory | undefined
   #running: RunningBroker | undefined
   /** Runs instead of `#running` in a Raft group. */
   #member: RunningMember | undefined
@@ -133,6 +134,7 @@ export class System {
       )
       if (this.#options.hasNamesrv) await this.#startNamesrv(shared, this.#userGate)
       if (this.#options.hasBroker) {
+        if (shared.config.values.tieredStoreUrl !== '') await this.#loadTier()
         const parts = this.#processParts(shared, await this.#openPorts(shared))
         await (shared.config.values.enableDLegerCommitLog
           ? this.#startMember(parts)
@@ -377,6 +379,11 @@ export class System {
     return this.listeners
   }
 
+  async #loadTier(): Promise<void> {
+    const { tierFeatureOf } = await import('./tier-code.ts')
+    this.#tier = tierFeatureOf(this.#options.host, this.#options.config)
+  }
+
   async #startBroker(parts: ProcessParts, known?: KnownMasters, isEndSettled = false): Promise<void> {
     const running = new RunningBroker({
       ...parts,
@@ -402,7 +409,14 @@ export class System {
     return {
       ...{ host, turn, processId, budget, config, namesrvAddrs },
       groupClock: new GroupClock(host.clock),
-      setup: brokerSetupOf({ ...this.#options, auth, startId, namesrvAddrs, alerting: this.#alerts }),
+      setup: brokerSetupOf({
+        ...this.#options,
+        auth,
+        startId,
+        namesrvAddrs,
+        alerting: this.#alerts,
+        tier: this.#tier,
+      }),
       ports,
       signer: auth.signer,
       direct: new DirectAddresses({}),

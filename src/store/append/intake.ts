@@ -24,12 +24,13 @@ export class Intake {
   readonly #rewriter: LogRewriter
   readonly #mark: SyncFailureMark
   readonly #fullDisk: () => string | undefined
+  readonly #fenced: () => string | undefined
   readonly #onRefusal: () => void
   #isClosed = false
   #isRewriting = false
   #reason: string | undefined
 
-  /** @param parts `fullDisk`: returns which disk is full */
+  /** @param parts `fullDisk`: returns which disk is full. `fenced`: returns who has replaced this store */
   constructor(parts: {
     logger: Logger
     log: CommitLog
@@ -37,6 +38,7 @@ export class Intake {
     rewriter: LogRewriter
     mark: SyncFailureMark
     fullDisk: () => string | undefined
+    fenced: () => string | undefined
     onRefusal: () => void
   }) {
     this.#logger = parts.logger
@@ -45,6 +47,7 @@ export class Intake {
     this.#rewriter = parts.rewriter
     this.#mark = parts.mark
     this.#fullDisk = parts.fullDisk
+    this.#fenced = parts.fenced
     this.#onRefusal = parts.onRefusal
   }
 
@@ -60,13 +63,13 @@ export class Intake {
     pipeline.repair()
     if (pipeline.isBroken) return
     const before = pipeline.refusal
-    pipeline.refusal = this.#reason ?? this.#fullDisk()
+    pipeline.refusal = this.#reason ?? this.#fenced() ?? this.#fullDisk()
     if (before === undefined && pipeline.refusal !== undefined) this.#onRefusal()
   }
 
   /** Whether nothing but a full disk may keep it from accepting messages. */
   get isSound(): boolean {
-    return !this.#pipeline.isBroken && this.#reason === undefined
+    return !this.#pipeline.isBroken && (this.#reason ?? this.#fenced()) === undefined
   }
 
   /** Runs appends that a full disk does not refuse. Other reasons still do. */

@@ -50,7 +50,8 @@ function* replacingManifest({ disk, log }: Host, store: Store, folder: SegmentFo
   const found = new Map<string, Segment>()
   for (const entry of entries) {
     const { directoryBytes, name } = entry
-    const read = folder.sizeOf(name) > 0 && unlessLost(() => folder.directoryOf(entry))
+    const read =
+      (folder.isRemote(entry) || folder.sizeOf(name) > 0) && unlessLost(() => folder.directoryOf(entry))
     if (read) found.set(name, new DescribedSegment(read.directory, directoryBytes, isDeleted))
     else log.error({ path: folder.pathOf(name) }, 'starting without a segment; its messages are lost')
     yield

@@ -18,6 +18,9 @@ const INTERVAL_MS = 1000
 /** See `checkIfGrown`. */
 const GROWTH_PART = 1 / 16
 
+/** Space for sorting one log file, in files. */
+const SORT_FILES = 1.5
+
 const OUT_OF_FILES =
   'no file can be opened, as too many are open: raise ulimit -n, or the limit of the system'
 
@@ -52,6 +55,7 @@ export class DiskWatch {
   readonly #log: CommitLog
   readonly #onChange: () => void
   readonly #onMeasured: ((freeBytes: number) => void) | undefined
+  readonly #mustSort: (() => boolean) | undefined
   #timer: Timer | undefined
   /** The last refusal, while the log says that messages are rejected. */
   #reported: string | undefined
@@ -67,13 +71,14 @@ export class DiskWatch {
   #checkedEnd = 0
 
   /**
-   * @param parts `onChange`: called whenever `refusal` may have changed
+   * @param parts `onChange`: called whenever `refusal` may have changed. `mustSort`: whether only sorting frees log files
    */
   constructor(parts: {
     host: Host
     settings: StoreSettings
     log: CommitLog
     onChange: () => void
+    mustSort?: () => boolean
     onMeasured?: (freeBytes: number) => void
   }) {
     const { rootDir, retention } = parts.settings
@@ -84,6 +89,7 @@ export class DiskWatch {
     this.#startReserve = startReserveOf(parts.host.disk, rootDir)
     this.#log = parts.log
     this.#onChange = parts.onChange
+    this.#mustSort = parts.mustSort
     this.#onMeasured = parts.onMeasured
   }
 
@@ -226,7 +232,8 @@ export class DiskWatch {
       this.#freeBytes = space.freeBytes
       this.#totalBytes = space.totalBytes
       const missingBytes = this.#reserve.sizeBytes > 0 ? 0 : reserveBytesOf(space)
-      this.#gate.measured(space, FREE_BYTES_MIN + missingBytes)
+      const sortBytes = this.#mustSort?.() ? SORT_FILES * this.#log.files.fileBytes : 0
+      this.#gate.measured(space, FREE_BYTES_MIN + missingBytes, sortBytes)
       if (space.freeBytes < FREE_BYTES_MIN) this.#refuse(space.dir)
       if (this.#isGrowthInDoubt && this.#gate.refusal === undefined) {
         this.#growthRefusal = growthProblem(this.#log, FREE_BYTES_MIN + missingBytes)

@@ -17,15 +17,18 @@ import { storedKeysOf } from '../segments/segment-keys.ts'
 import { dryWriter, spaceOf } from '../segments/segment-space.ts'
 import type { SegmentWriter } from '../segments/segment-writer.ts'
 import type { Segments } from '../segments/segments.ts'
+import type { Tier } from '../segments/tier.ts'
 import type { LiveOffsets } from '../sizes/live-offsets.ts'
 import type { StoreSettings } from '../store-settings.ts'
-import type { Keeper, KeepRules } from './keeper.ts'
+import { type Keeper, type KeepRules, TIERED_CLASS } from './keeper.ts'
 import { ReadAhead, STEP_BYTES } from './read-ahead.ts'
 
 /** Each class has a writer with a buffer. Further classes of protected topics share one. */
 const CLASSES_MAX = 8
 const SHARED_CLASS = 'mixed'
 
+/** Each segment in the bucket costs requests, and memory for its runs. */
+const TIERED_FILE_BYTES = 256 * 1024 * 1024
 const STEPS_PER_SLICE = 8192
 const BYTES_PER_STEP = 4096
 
@@ -36,6 +39,7 @@ export interface SortedStore {
   readonly damage: LogDamage
   readonly queues: ConsumeQueueTable
   readonly segments: Segments
+  readonly tier: Tier | undefined
   readonly isOpen: boolean
   recordOf(queue: ConsumeQueue, queueOffset: number): Buffer | undefined
 }
@@ -203,15 +207,17 @@ export class FileSorter {
     const { rules } = this.#job
     const own = topic === TRACE_QUEUE.topic ? topic : rules.classOf(queue)
     const isShared = this.#writers.size >= CLASSES_MAX && !this.#writers.has(own) && rules.isProtected(topic)
-    const label = isShared ? SHARED_CLASS : own
-    const writer = this.#writers.get(label) ?? this.#newWriter(label)
+    const isTiered = rules.isTiered(queue)
+    const sharedClass = isTiered ? TIERED_CLASS : SHARED_CLASS
+    const label = isShared ? sharedClass : own
+    const writer = this.#writers.get(label) ?? this.#newWriter(label, isTiered)
     this.#writers.set(label, writer)
     return writer
   }
 
-  #newWriter(label: string): SegmentWriter {
+  #newWriter(label: string, isTiered: boolean): SegmentWriter {
     const { host, store } = this.#job
-    const options = { logEnd: this.#end, label }
+    const options = { logEnd: this.#end, label, ...(isTiered && { fileBytes: TIERED_FILE_BYTES }) }
     if (!this.#isDry) return store.segments.writer(options)
     const keysOf = store.settings.index && storedKeysOf
     return dryWriter({ random: host.random, slices: this.#slices, keysOf }, options)

@@ -4,6 +4,9 @@ import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { LiveOffsets } from '../sizes/live-offsets.ts'
 import type { Pressure } from './reclaim-plan.ts'
 
+/** Begins the classes of the topics that only the bucket protects. */
+export const TIERED_CLASS = 'tiered'
+
 /** Decides which records are alive. The broker implements it. */
 export interface Keeper {
   /** Whether the group lets this store write segments. */
@@ -68,6 +71,10 @@ export interface KeepRules {
   liveOf(queue: TopicQueue): LiveOffsets | undefined
   /** Whether the records of a topic outlive `MessageStore.expiredEnd`. */
   isProtected(topic: string): boolean
+  /** Store time before which the runs of a protected topic expire; 0 if only its start offsets decide. */
+  expiryOf(topic: string): number
+  /** Whether the records of a queue may leave this machine for the bucket. */
+  isTiered(queue: TopicQueue): boolean
   /** Log offset before which the records of this name belong to a deleted topic. */
   deletedEnd(topic: string): number
   /** Records of one class expire at about the same age, so they share files. */

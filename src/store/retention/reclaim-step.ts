@@ -4,6 +4,7 @@ import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
 import { recordsIn } from '../../protocol/message/record-scan.ts'
 import { type Run, runIndexFrom, type Segment, TRACE_TOPIC } from '../segments/run.ts'
 import type { SegmentWriter } from '../segments/segment-writer.ts'
+import type { Tier } from '../segments/tier.ts'
 import { lifeOfTrace } from './dead-traces.ts'
 import { FileSorter, type SortJob } from './file-sorter.ts'
 import type { SegmentSurvey } from './segment-survey.ts'
@@ -40,6 +41,7 @@ export class ReclaimStep {
       const added = await sorter.write()
       // a power loss must not take back the markers by which transactions were kept or dropped
       if (added.length > 0) await store.log.datasync()
+      await store.tier?.offer(added)
       await this.#commit(added, sorter.topics)
     } finally {
       await sorter.close()
@@ -75,12 +77,19 @@ export class ReclaimStep {
       }
       if (!isWanted()) return []
       const add = await writer.finish()
+      if (store.tier) await this.#upload(store.tier, old, add)
       this.#checkCurrent(runs.map(({ topic }) => topic))
       await segments.commit({ add, dropSegments: old })
       return add
     } finally {
       await writer.abort()
     }
+  }
+
+  /** The next manifest of the bucket lacks the old segments, so it must be able to name the new ones. */
+  async #upload(tier: Tier, old: readonly Segment[], add: readonly Segment[]): Promise<void> {
+    await this.#basis.store.segments.settled()
+    if (old.some(({ object }) => object !== undefined)) await tier.replace(add)
   }
 
   /** Whether two runs can become one. Other runs expire as a whole, so they stay apart. */

@@ -24,6 +24,7 @@ import { ReclaimStep, type StepBasis } from './reclaim-step.ts'
 import { logSpaceOf, usedRatioOf } from './retention-plan.ts'
 import { surveySegments } from './segment-survey.ts'
 import { smallSegmentsOf } from './small-segments.ts'
+import { TierSpace } from './tier-space.ts'
 
 /** How long dead bytes that cannot be freed yet delay the deletion of unexpired messages. */
 const PATIENCE_MS = 60_000
@@ -71,6 +72,7 @@ export class Reclaimer {
   /** Space for sorting the oldest file, by `isExpired`. It is valid while `state` is the same. */
   readonly #measured = new Map<boolean, { readonly state: string; readonly bytes: number }>()
   readonly #traces = new DeadTraces()
+  readonly #tierSpace: TierSpace
   #liveBytes = 0
   /** The confirmed end before `#liveBytes` was measured. Later records must not count as dead. */
   #measuredEnd = 0
@@ -80,6 +82,12 @@ export class Reclaimer {
 
   constructor(parts: ReclaimerParts) {
     this.#parts = parts
+    this.#tierSpace = new TierSpace(parts)
+  }
+
+  /** See `TierSpace.evict`. */
+  evict(): Promise<void> {
+    return this.#tierSpace.evict(() => this.pressure() !== 'none')
   }
 
   /** The keeper, if records can die at another time than their log files. */
@@ -193,6 +201,7 @@ export class Reclaimer {
 
   async #step(keeper: Keeper, isAsked: boolean, deleteFile: () => Promise<void>): Promise<Outcome> {
     const { expiredEnd, log, segments } = this.#parts.store
+    if (this.#parts.store.tier) await this.evict()
     const measured = this.pressure()
     const pressure = isAsked && measured === 'none' ? 'filling' : measured
     if (log.files.fileCount < 2 && segments.isEmpty && pressure === 'none') return 'exhausted'
@@ -201,7 +210,7 @@ export class Reclaimer {
     if (basis.survey.dead.length > 0) return new ReclaimStep(basis).drop().then(() => 'freed')
     const state = this.#stateOf(basis, pressure, measured !== 'none')
     const plan = planReclaim(state)
-    const sorts = plan.sorts && log.files.fileCount > 1
+    const sorts = (plan.sorts && log.files.fileCount > 1) || this.#tierSpace.isSortDue(pressure)
     const sorted = sorts ? await this.#attemptSort(basis, measured !== 'none') : 'exhausted'
     if (sorted === 'freed') return deleteFile().then(() => sorted)
     if (await this.#rewrite(basis, plan.rewrite?.segment)) return 'freed'
@@ -213,7 +222,7 @@ export class Reclaimer {
   async #rewrite(basis: StepBasis, planned: Segment | undefined): Promise<boolean> {
     const { liveBytes } = basis.survey
     const worn = planned ? undefined : [...liveBytes.keys()].find((segment) => this.#needsRenewal(segment))
-    const single = planned ?? worn
+    const single = planned ?? worn ?? this.#tierSpace.wastefulIn(basis.survey)
     const old = single ? [single] : smallSegmentsOf(basis)
     const bytes = old.reduce((sum, segment) => sum + spaceOf(segment, liveBytes.get(segment)), 0)
     if (old.length === 0 || !this.#hasRoom(bytes)) return false
@@ -226,7 +235,7 @@ export class Reclaimer {
   #needsRenewal(segment: Segment): boolean {
     const { segments } = this.#parts.store
     const { damage } = segments
-    if (!damage.worn.includes(segment)) return false
+    if (segment.object !== undefined || !damage.worn.includes(segment)) return false
     const hasLost = segment.runs.some((run) => damage.stateOf(run, run) === 'lost')
     return !hasLost || segments.missingPaths().some((path) => path.endsWith(segment.name))
   }
@@ -246,6 +255,7 @@ export class Reclaimer {
   get #isResting(): boolean {
     const { host, store } = this.#parts
     const isCalm = store.confirmedEnd - this.#measuredEnd < store.log.files.fileBytes / 4
+    if (this.#tierSpace.isSortDue('none')) return false
     return isCalm && host.clock.monoMs() < this.#restsUntilMs && this.pressure() !== 'full'
   }
 
@@ -267,13 +277,16 @@ export class Reclaimer {
     const liveBytes = Math.min(Math.max(this.#liveBytes - survey.messageBytes, 0), logBytes)
     const { totalBytes } = logSpaceOf(this.#parts.host.disk, settings)
     const spareBytes = totalBytes * (1 - settings.retention.warningRatio)
+    const all = [...survey.liveBytes]
+    const remoteBytes = all.reduce((sum, [{ isRemote }, bytes]) => (isRemote ? sum + bytes : sum), 0)
+    const own = all.filter(([{ object }]) => object === undefined)
     return {
       pressure,
       fileBytes,
       storeBytes: logBytes + segments.bytes + (index?.entryBytes ?? 0),
-      liveBytes: liveBytes + survey.messageBytes,
+      liveBytes: liveBytes + survey.messageBytes - remoteBytes,
       log: { liveBytes, deadBytes: logBytes - liveBytes },
-      segments: Array.from(survey.liveBytes, ([segment, bytes]) => ({
+      segments: own.map(([segment, bytes]) => ({
         segment,
         ...this.#usageOf(segment, bytes),
       })),

@@ -106,8 +106,11 @@ export class DiskGate {
     this.refusal = fullText(dir)
   }
 
-  /** @param freeBytesMin free bytes from which on a full disk accepts writes again */
-  measured(space: FolderSpace, freeBytesMin = FREE_BYTES_MIN): void {
+  /**
+   * @param freeBytesMin free bytes from which on a full disk accepts writes again
+   * @param sortBytes space without which no log file could be freed any more
+   */
+  measured(space: FolderSpace, freeBytesMin = FREE_BYTES_MIN, sortBytes = 0): void {
     const usedRatio = usedRatioOf(space)
     const { warningRatio } = this.#settings
     const limit = warningRatio - (this.refusal === undefined ? 0 : RATIO_HYSTERESIS)
@@ -117,7 +120,9 @@ export class DiskGate {
       const rule =
         usedRatio > warningRatio ? `more than ${percent(warningRatio)}` : `must fall below ${percent(limit)}`
       this.refusal = `the disk of ${space.dir} is ${percent(usedRatio)} % full, ${rule} % (diskSpaceWarningLevelRatio)`
-    } else this.refusal = this.#fullDir === undefined ? undefined : fullText(this.#fullDir)
+    } else if (space.freeBytes < sortBytes)
+      this.refusal = `the disk of ${space.dir} needs its last ${Math.ceil(sortBytes / 2 ** 20)} MiB to sort the log for the bucket`
+    else this.refusal = this.#fullDir === undefined ? undefined : fullText(this.#fullDir)
   }
 }
 

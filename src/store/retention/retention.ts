@@ -74,6 +74,7 @@ export class Retention {
   readonly #packer: QueuePacker
   /** Undefined during a periodic run. */
   #timer: Timer | undefined
+  #isHurried = false
   #isStopped = false
   #running: Promise<unknown> = Promise.resolve()
   /** End of the log when the last run began. */
@@ -111,7 +112,8 @@ export class Retention {
   /** What an operator can do about a full disk, to be added to its refusal. */
   get advice(): string {
     if (this.#isFileTooLarge) return `. ${LARGE_FILE_TEXT}`
-    const { keeper } = this.#parts.store
+    const { keeper, tier } = this.#parts.store
+    if (tier?.isOn && tier.problem) return `. Its messages cannot be uploaded: ${tier.problem}`
     const names = keeper?.hasRules ? keeper.largestTopics : ''
     return names && `. The largest topics are ${names}: lower their retention, or add space`
   }
@@ -151,7 +153,13 @@ export class Retention {
     const { end, files } = this.#log
     const hasGrown = end - this.#seenEnd > GROWTH_PART * Math.min(files.fileBytes, freeBytes)
     const isDue = hasGrown || (this.needsSpace && this.#hasFreed)
-    if (!this.#timer || !isDue || !this.#reclaimer.keeper) return
+    if (isDue && this.#timer && this.#reclaimer.keeper) this.hurry()
+  }
+
+  /** Begins the next run as soon as possible. */
+  hurry(): void {
+    this.#isHurried = !this.#timer
+    if (!this.#timer) return
     this.#timer.cancel()
     this.#arm(0)
   }
@@ -160,12 +168,13 @@ export class Retention {
     if (this.#isStopped) return
     this.#timer = this.#host.clock.after(delayMs, () => {
       this.#timer = undefined
+      this.#isHurried = false
       this.run(false)
         .catch((error) => {
           if (!this.#isStopped)
             this.#host.log.warn({ error: messageOf(error) }, 'could not delete expired files; retrying')
         })
-        .finally(() => this.#arm(INTERVAL_MS))
+        .finally(() => this.#arm(this.#isHurried ? 0 : INTERVAL_MS))
     })
   }
 
@@ -198,6 +207,7 @@ export class Retention {
   async #run(isAsked: boolean): Promise<number> {
     const { store } = this.#parts
     if (!this.#log.files.isEmpty) await this.#ages.save()
+    if (store.tier) await this.#reclaimer.evict()
     this.#seenEnd = this.#log.end
     this.#hasFreed = false
     const { minOffset } = this.#log
@@ -304,7 +314,9 @@ export class Retention {
     const { keeper } = this.#parts.store
     const couldSort = keeper?.canSort
     const isOutdated = (): boolean => this.#isStopped || keeper?.canSort !== couldSort
-    const free = await this.#withoutWaiting(ends.slice(0, due), reason !== 'expired')
+    // with a bucket, a full disk costs no waiting message either
+    const isForced = reason !== 'expired' && !this.#parts.store.tier?.isOn
+    const free = await this.#withoutWaiting(ends.slice(0, due), isForced)
     // deletes no more unexpired files than the disk needs
     const isDue = (): boolean => reason === 'expired' || this.usedRatio() > retention.cleanForciblyRatio
     const dir = files.dirOf(files.firstOffset)
@@ -314,7 +326,7 @@ export class Retention {
         const loss = !isOutdated() && isDue() && (await this.#expireTo(end, reason))
         if (!loss) break
         this.#hasFreed = true
-        if ((agesMs[index] ?? 0) < reservedMs) losses.push(loss)
+        if (isForced && (agesMs[index] ?? 0) < reservedMs) losses.push(loss)
       }
     } finally {
       this.#warnAboutUnexpired(dir, losses)
@@ -335,6 +347,7 @@ export class Retention {
     this.#host.log.info({ path: files.pathOf(files.firstOffset), reason }, 'log file deleted')
     this.#parts.beforeFile(files.firstOffset + files.fileBytes)
     await files.deleteFirst()
+    this.#parts.store.tier?.hurry()
     this.#hasFreed = true
   }
 

@@ -39,7 +39,8 @@ export async function surveySegments(
     const expired = expiredOffsetOf(runs, rules, expiredEnd)
     const offset = Math.min(Math.max(rules.startOf(first), expired), runs.at(-1)?.end ?? 0)
     if (offset > first.from) starts.push({ topic, queueId, offset })
-    if (expired > Math.max(rules.startOf(first), first.from)) expiredTopics.add(topic)
+    if (!rules.isProtected(topic) && expired > Math.max(rules.startOf(first), first.from))
+      expiredTopics.add(topic)
     const live = rules.liveOf(first)
     if (live) dyingSingly.push(runs)
     const bytes = live
@@ -89,6 +90,11 @@ async function addSampled(
 
 /** The offset after the last run that has only expired records. */
 function expiredOffsetOf(runs: readonly Run[], rules: KeepRules, expiredEnd: number): number {
-  if (rules.isProtected((runs[0] as Run).topic)) return 0
+  const { topic } = runs[0] as Run
+  if (rules.isProtected(topic)) {
+    const expiryMs = rules.expiryOf(topic)
+    const kept = runs.findIndex(({ lastStoredMs }) => lastStoredMs >= expiryMs)
+    return runs[(kept < 0 ? runs.length : kept) - 1]?.end ?? 0
+  }
   return runs.findLast(({ lastPosition }) => lastPosition < expiredEnd)?.end ?? 0
 }

@@ -14,6 +14,7 @@ const MERGED_BYTES_MAX = 16 * 1024 * 1024
 export function smallSegmentsOf({ store, survey }: StepBasis): Segment[] {
   const bytesMax = Math.min(store.log.files.fileBytes * MERGED_PART, MERGED_BYTES_MAX)
   const bytesOf = ({ queueId, segment, topic }: Run): number =>
+    segment.object === undefined &&
     segment.runs.every(
       (run) => run.topic === topic && run.queueId === queueId && !store.segments.damage.overlaps(run),
     )

@@ -11,6 +11,7 @@ export function segmentScrub(segments: Segments): ScrubCheck {
       for (const segment of left.sort((one, other) => (one.name < other.name ? -1 : 1))) {
         yield { bytes: SEEK_BYTES, position: segment.name }
         segments.mendDirectory(segment)
+        if (segment.isRemote) continue
         for await (const bytes of segments.reads.check(segment)) yield { bytes }
       }
     },

@@ -1,5 +1,6 @@
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import { partOf, type Run, type Segment } from './run.ts'
+import { DescribedSegment, type Directory, type IsDeleted } from './segment-directory.ts'
 
 /** Names the valid segments and runs of a store. */
 export interface Manifest {
@@ -19,6 +20,9 @@ export interface ManifestEntry {
   readonly whole: readonly (readonly [firstIndex: number, endIndex: number])[]
   /** What is left of other runs. */
   readonly parts: readonly (readonly [index: number, from: number, end: number])[]
+  /** See `Segment`. */
+  readonly object?: string | undefined
+  readonly hasDeleted?: boolean | undefined
 }
 
 /** Hides the offsets before `offset`, as long as the log can have them. */
@@ -31,7 +35,21 @@ export interface QueueStart extends TopicQueue {
 /** Lists of runs never change, so a commit only visits the runs of the segments that it changes. */
 const entries = new WeakMap<readonly Run[], ManifestEntry>()
 
-export function entryOf({ bytes, layout, name, named }: Segment, runs = named): ManifestEntry {
+export function entryOf(segment: Segment, runs = segment.named, object = segment.object): ManifestEntry {
+  const entry = runsEntryOf(segment, runs)
+  return object === undefined ? entry : { ...entry, object, ...(segment.hasDeleted && { hasDeleted: true }) }
+}
+
+/** Returns a segment with the runs that an entry names. */
+export function segmentOf(entry: ManifestEntry, directory: Directory, isDeleted: IsDeleted): Segment {
+  const segment = new DescribedSegment(directory, entry.directoryBytes, isDeleted)
+  segment.named = namedRuns(segment.named, entry)
+  segment.object = entry.object
+  segment.hasDeleted = entry.hasDeleted === true
+  return segment
+}
+
+function runsEntryOf({ bytes, layout, name }: Segment, runs: readonly Run[]): ManifestEntry {
   const known = entries.get(runs)
   if (known) return known
   const whole: [number, number][] = []
@@ -48,7 +66,7 @@ export function entryOf({ bytes, layout, name, named }: Segment, runs = named): 
 }
 
 /** Selects from all runs of a directory. */
-export function namedRuns(written: readonly Run[], { parts, whole }: ManifestEntry): Run[] {
+function namedRuns(written: readonly Run[], { parts, whole }: ManifestEntry): Run[] {
   return [
     ...whole.flatMap(([first, end]) => written.slice(first, end)),
     ...parts.flatMap(([index, from, end]) => partOf(written[index] as Run, from, end)),

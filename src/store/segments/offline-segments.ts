@@ -7,12 +7,11 @@ import { messagesOf } from '../../protocol/batch/batch-messages.ts'
 import { RecordScan, recordsIn } from '../../protocol/message/record-scan.ts'
 import { HandlePool } from '../files/handle-pool.ts'
 import type { StorePlace } from '../store-settings.ts'
-import { type Manifest, type ManifestEntry, namedRuns } from './manifest.ts'
+import { type Manifest, type ManifestEntry, segmentOf } from './manifest.ts'
 import { ManifestFile } from './manifest-file.ts'
 import { type Run, type Segment, TRACE_TOPIC } from './run.ts'
 import { RunTable } from './run-table.ts'
 import { SegmentDamage } from './segment-damage.ts'
-import { DescribedSegment } from './segment-directory.ts'
 import { segmentNamesIn } from './segment-files.ts'
 import { SegmentFolder } from './segment-folder.ts'
 import { type Search, SegmentPieces } from './segment-pieces.ts'
@@ -86,10 +85,9 @@ export class OfflineSegments {
 
   #segmentOf(folder: SegmentFolder, entry: ManifestEntry): Segment[] {
     try {
-      const { directory } = folder.directoryOf(entry)
-      const segment = new DescribedSegment(directory, entry.directoryBytes, this.#table.isDeleted)
-      segment.named = namedRuns(segment.named, entry)
-      return [segment]
+      const segment = segmentOf(entry, folder.directoryOf(entry).directory, this.#table.isDeleted)
+      // tools read only what this machine has
+      return folder.isRemote(entry) ? [] : [segment]
     } catch (error) {
       if (!(error instanceof MqError)) throw error
       this.unreadable.set(entry.name, error.message)

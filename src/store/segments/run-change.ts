@@ -1,15 +1,18 @@
 import type { Steps } from '../../base/steps.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
+import { type Range, RangeSet } from '../files/range-set.ts'
 import { byDirectory, entryOf, type Manifest, type QueueStart } from './manifest.ts'
 import { partOf, type QueueRange, type Run, runIndexFrom, type Segment } from './run.ts'
 import type { RunTable, SealedQueue } from './run-table.ts'
 
 export interface SegmentChange {
-  /** Each of their runs replaces what older runs have in its range. */
+  /** Each of their runs replaces what older runs have in its range. Only a segment of the bucket replaces such a one. */
   readonly add?: readonly Segment[]
   /** Applied before `add`. The log serves these offsets again if it has them, and no later run is left. */
   readonly drop?: readonly QueueRange[]
   readonly dropSegments?: readonly Segment[]
+  /** The keys of segments that the bucket now has as history. */
+  readonly objects?: ReadonlyMap<Segment, string>
   /** Raises the first offsets of queues, in segments and in the log. */
   readonly starts?: readonly (TopicQueue & { readonly offset: number })[]
   /** The log is cut here. Drops the segments that depend on the rest. */
@@ -26,6 +29,7 @@ export class RunChange {
   readonly #changed = new Map<Segment, Set<Run>>()
   readonly #segments = new Map<Segment, readonly Run[]>()
   readonly #starts = new Set<QueueStart>()
+  #objects: ReadonlyMap<Segment, string> = new Map()
 
   constructor(table: RunTable) {
     this.#table = table
@@ -45,9 +49,10 @@ export class RunChange {
   }
 
   *take(
-    { add = [], cutAt, drop = [], dropSegments = [] }: SegmentChange,
+    { add = [], cutAt, drop = [], dropSegments = [], objects = new Map() }: SegmentChange,
     starts: readonly QueueStart[],
   ): Steps {
+    this.#objects = objects
     const cutOff = this.#table.segments.filter(({ logEnd }) => cutAt !== undefined && logEnd > cutAt)
     for (const ranges of [...[...dropSegments, ...cutOff].map(({ named }) => named), drop]) {
       for (const range of ranges) yield this.#replace(this.#edit(range), range, [])
@@ -70,18 +75,24 @@ export class RunChange {
       yield
     }
     const left = [...this.#segments].filter(([, runs]) => runs.length > 0)
-    return { segments: left.map(([segment, runs]) => entryOf(segment, runs)), starts: [...this.#starts] }
+    return {
+      segments: left.map(([segment, runs]) => entryOf(segment, runs, this.#objects.get(segment))),
+      starts: [...this.#starts],
+    }
   }
 
   /** @returns the segments that have no run left */
   apply(): Segment[] {
+    for (const [segment, object] of this.#objects) segment.object = object
     this.#table.update(this.#segments, this.#queues.values())
     return [...this.#changed.keys()].filter(({ named }) => named.length === 0)
   }
 
   #add(run: Run): void {
     const queue = this.#editFor(run)
-    if (queue) this.#replace(queue, run, partOf(run, queue.start?.offset ?? 0, run.end))
+    if (!queue) return
+    for (const { end, from } of replacedBy(run, queue.runs))
+      this.#replace(queue, { from, end }, partOf(run, Math.max(queue.start?.offset ?? 0, from), end))
   }
 
   #raise(start: QueueStart): void {
@@ -114,6 +125,7 @@ export class RunChange {
   }
 
   #clear(queue: SealedQueue): void {
+    for (const { segment } of queue.runs) segment.hasDeleted = true
     this.#replace(queue, { from: 0, end: Number.POSITIVE_INFINITY }, [])
     this.#setStart(queue, undefined)
   }
@@ -142,4 +154,12 @@ export class RunChange {
     this.#changed.set(segment, runs)
     return runs
   }
+}
+
+/** Other replicas rely on the runs in the bucket. A run that only this machine has must not displace them. */
+function replacedBy(run: Run, older: readonly Run[]): readonly Range[] {
+  if (run.segment.object !== undefined) return [run]
+  const near = older.slice(runIndexFrom(older, run.from), runIndexFrom(older, run.end) + 1)
+  const shared = near.filter(({ segment }) => segment.object !== undefined)
+  return shared.length > 0 ? new RangeSet(shared).outside(run) : [run]
 }

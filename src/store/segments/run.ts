@@ -52,6 +52,12 @@ export interface Segment {
   /** Belongs to the writer. */
   readonly label: string
   readonly layout: SegmentLayout
+  /** Its key in the bucket, once the manifest there has it as history. */
+  object: string | undefined
+  /** Whether only the bucket has it. */
+  isRemote: boolean
+  /** Whether it has records of a topic whose deletion may be forgotten. */
+  hasDeleted: boolean
   /** The runs that the manifest names, in the order of the directory. Set by `RunTable`. */
   named: readonly Run[]
   /** Those of them whose topic was not deleted. */

@@ -61,6 +61,9 @@ export class DescribedSegment implements Segment {
   readonly logEnd: number
   readonly label: string
   readonly layout: Segment['layout']
+  object: string | undefined
+  isRemote = false
+  hasDeleted = false
   named: readonly Run[]
   readonly #isDeleted: IsDeleted
 

@@ -43,6 +43,11 @@ export function runsPath(rootDir: string, name: string): string {
   return `${RUNS_FOLDER.pathIn(rootDir)}/${name}`
 }
 
+/** A segment in the bucket has no file here that could restore the copy of its directory. */
+export function secondRunsPath(rootDir: string, name: string): string {
+  return `${runsPath(rootDir, name)}.copy`
+}
+
 /** A name has the segment's `logEnd`, and 64 random bits. */
 export function isSegmentName(name: string): boolean {
   return /^\d{20}-[0-9a-f]{16}$/.test(name)

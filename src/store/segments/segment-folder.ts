@@ -13,12 +13,13 @@ import {
   MANIFEST_FOLDER,
   RUNS_FOLDER,
   runsPath,
+  secondRunsPath,
   segmentDirIn,
   segmentDirs,
   segmentNamesIn,
 } from './segment-files.ts'
 
-type FileEntry = Pick<ManifestEntry, 'name' | 'bytes' | 'directoryBytes'>
+type FileEntry = Pick<ManifestEntry, 'name' | 'bytes' | 'directoryBytes' | 'object'>
 type SegmentHost = Pick<Host, 'disk' | 'log'>
 
 /** The files of segments, and the copies of their directories. Methods throw the disk's errors. */
@@ -38,6 +39,8 @@ export class SegmentFolder {
   readonly #writableDirs: readonly string[]
   /** The folders in which files were found, if there are several. */
   readonly #foundDirs = new Map<string, string>()
+  /** A segment of the bucket can return while its files are being deleted. */
+  #sweeping: Promise<void> | undefined
 
   constructor(host: SegmentHost, place: StorePlace, handles: HandlePool, pathOf?: (name: string) => string) {
     this.pathOf = pathOf ?? ((name) => `${this.#dirOf(name)}/${name}`)
@@ -60,6 +63,19 @@ export class SegmentFolder {
   /** 0 if the file is missing. */
   sizeOf(name: string): number {
     return this.#host.disk.statSync(this.pathOf(name))?.sizeBytes ?? 0
+  }
+
+  /** See `Segment.isRemote`. */
+  isRemote({ bytes, name, object }: FileEntry): boolean {
+    return object !== undefined && this.sizeOf(name) < bytes
+  }
+
+  /** Deletes the file of a segment that the bucket has. */
+  async evict(name: string): Promise<void> {
+    const { disk } = this.#host
+    const path = this.pathOf(name)
+    this.reopen(name)
+    if (disk.statSync(path)) await disk.unlink(path)
   }
 
   makeDirs(): void {
@@ -126,6 +142,15 @@ export class SegmentFolder {
     return overwrite(this.#host.disk, runsPath(this.#place.rootDir, name), sealed)
   }
 
+  /** Writes both copies for a segment of the bucket. `syncNames` must follow. */
+  async saveRemoteDirectory(name: string, sealed: Buffer): Promise<void> {
+    await this.#sweeping
+    this.obsolete.delete(name)
+    this.drafts.add(name)
+    await this.saveDirectory(name, sealed)
+    await overwrite(this.#host.disk, secondRunsPath(this.#place.rootDir, name), sealed)
+  }
+
   /** Takes the place of a lost manifest. `directoryOf` shows whether the result is right. */
   guessEntry(name: string): FileEntry {
     const bytes = this.sizeOf(name)
@@ -140,7 +165,7 @@ export class SegmentFolder {
   directoryOf(entry: FileEntry): { directory: Directory; isCopied: boolean } {
     const { name } = entry
     const copy = unsealJson<Directory>(readWorn(this.#host.disk, runsPath(this.#place.rootDir, name)))
-    const directory = copy?.name === name ? copy : unsealJson<Directory>(this.#directoryInFile(entry))
+    const directory = copy?.name === name ? copy : unsealJson<Directory>(this.#spareDirectory(entry))
     if (directory?.name === name) return { directory, isCopied: directory === copy }
     throw new MqError(
       'storeUnreadable',
@@ -148,17 +173,20 @@ export class SegmentFolder {
     )
   }
 
-  /** @returns whether the copy of the directory had to be written */
-  copyDirectory(entry: ManifestEntry): boolean {
+  /** @returns the copies of the directory that had to be written */
+  copyDirectory(entry: ManifestEntry): string[] {
     const { disk } = this.#host
-    const path = runsPath(this.#place.rootDir, entry.name)
-    const sealed = this.#directoryInFile(entry)
-    if (!sealed || readWorn(disk, path)?.subarray(0, sealed.length).equals(sealed)) return false
-    if (unsealJson<Directory>(sealed)?.name !== entry.name) return false
-    if (!disk.statSync(dirname(path))) this.makeDirs()
-    overwriteSync(disk, path, sealed)
-    disk.syncDirSync(dirname(path))
-    return true
+    const sealed = this.#spareDirectory(entry)
+    if (!sealed) return []
+    const paths = this.#copyPathsOf(entry).filter(
+      (path) => !readWorn(disk, path)?.subarray(0, sealed.length).equals(sealed),
+    )
+    for (const path of paths) {
+      if (!disk.statSync(dirname(path))) this.makeDirs()
+      overwriteSync(disk, path, sealed)
+      disk.syncDirSync(dirname(path))
+    }
+    return paths
   }
 
   /** Deletes those of these files that still belong to their writer. Never throws. */
@@ -173,7 +201,13 @@ export class SegmentFolder {
   }
 
   /** Deletes the obsolete files. Never throws: the next sweep tries again. */
-  async sweep(): Promise<void> {
+  sweep(): Promise<void> {
+    const sweep = this.#sweep()
+    this.#sweeping = Promise.all([this.#sweeping, sweep]).then(() => undefined)
+    return sweep
+  }
+
+  async #sweep(): Promise<void> {
     const { disk } = this.#host
     for (const name of this.#takeObsolete()) {
       try {
@@ -208,6 +242,20 @@ export class SegmentFolder {
     this.#host.log.warn({ name, error: messageOf(error) }, 'could not delete a segment; retrying later')
   }
 
+  #spareDirectory(entry: FileEntry): Buffer | undefined {
+    const copies = this.#copyPathsOf(entry)
+    const read = (path: string): Buffer | undefined =>
+      readWorn(this.#host.disk, path)?.subarray(0, entry.directoryBytes)
+    const isOwn = (sealed: Buffer | undefined): boolean => unsealJson<Directory>(sealed)?.name === entry.name
+    const inFile = this.#directoryInFile(entry)
+    return isOwn(inFile) ? inFile : copies.map(read).find(isOwn)
+  }
+
+  #copyPathsOf({ name, object }: FileEntry): string[] {
+    const { rootDir } = this.#place
+    return [runsPath(rootDir, name), ...(object === undefined ? [] : [secondRunsPath(rootDir, name)])]
+  }
+
   #directoryInFile({ bytes, directoryBytes, name }: FileEntry): Buffer | undefined {
     const both = Buffer.alloc(2 * directoryBytes)
     this.readSync(name, both, bytes - both.length)
@@ -224,7 +272,7 @@ export class SegmentFolder {
   }
 
   #pathsOf(name: string): string[] {
-    return this.#dirs.map((dir) => `${dir}/${name}`)
+    return [secondRunsPath(this.#place.rootDir, name), ...this.#dirs.map((dir) => `${dir}/${name}`)]
   }
 
   get #dirs(): string[] {

@@ -10,21 +10,21 @@ import {
   entryOf,
   type Manifest,
   type ManifestEntry,
-  namedRuns,
   type QueueStart,
+  segmentOf,
 } from './manifest.ts'
 import { ManifestFile } from './manifest-file.ts'
+import { RemoteSegments } from './remote-segments.ts'
 import type { Run, Segment } from './run.ts'
 import { RunChange, type SegmentChange } from './run-change.ts'
 import { RunTable } from './run-table.ts'
 import type { KeysOf } from './segment-builder.ts'
 import { SegmentDamage } from './segment-damage.ts'
-import { DescribedSegment } from './segment-directory.ts'
-import { runsPath } from './segment-files.ts'
 import { SegmentFolder } from './segment-folder.ts'
 import { SegmentPieces } from './segment-pieces.ts'
 import { SegmentReads } from './segment-reads.ts'
 import { SegmentWriter, type WriterOptions } from './segment-writer.ts'
+import type { Tier } from './tier.ts'
 
 interface Parts {
   readonly host: Pick<Host, 'clock' | 'disk' | 'fileRepairs' | 'log' | 'random'>
@@ -36,6 +36,7 @@ interface Parts {
   /** Whether a queue has come as far as an offset. */
   readonly reaches?: (queue: TopicQueue, offset: number) => boolean
   readonly hasReplicas?: () => boolean
+  readonly tier?: () => Tier | undefined
   readonly keysOf?: KeysOf | undefined
   /** Called before anything is written. */
   readonly beforeUse?: () => void
@@ -47,6 +48,7 @@ const RUNS_PER_SLICE = 4096
 export class Segments {
   readonly reads: SegmentReads
   readonly damage: SegmentDamage
+  readonly remote: RemoteSegments
   readonly #parts: Parts
   readonly #handles: HandlePool
   readonly #folder: SegmentFolder
@@ -71,6 +73,13 @@ export class Segments {
     this.#table = new RunTable(({ lastPosition, topic }) => lastPosition < (deletedEnd?.(topic) ?? -1))
     this.#pieces = new SegmentPieces(this.#folder)
     this.damage = new SegmentDamage(host.log, hasReplicas)
+    this.remote = new RemoteSegments({
+      log: host.log,
+      table: this.#table,
+      folder: this.#folder,
+      damage: this.damage,
+      prepare: () => this.#prepare(),
+    })
     this.reads = new SegmentReads({
       clock: host.clock,
       table: this.#table,
@@ -88,12 +97,23 @@ export class Segments {
     return this.all.length === 0
   }
 
+  /** Those that have a file on this machine. */
+  get local(): readonly Segment[] {
+    return this.all.filter(({ isRemote }) => !isRemote)
+  }
+
+  /** Size of `local`. */
   get bytes(): number {
-    return this.all.reduce((sum, { bytes }) => sum + bytes, 0)
+    return this.local.reduce((sum, { bytes }) => sum + bytes, 0)
   }
 
   get expiredEnd(): number | undefined {
     return this.#manifest?.expiredEnd
+  }
+
+  /** Each commit replaces it. Undefined if the store has never sorted. */
+  get manifest(): Manifest | undefined {
+    return this.#manifest
   }
 
   get notes(): Manifest['notes'] {
@@ -154,7 +174,7 @@ export class Segments {
   /** Deletions of topics after this log position still hide something, and must not be forgotten. */
   deletionsNeededFrom(): number {
     const { deletedEnd, log } = this.#parts
-    let from = log?.minOffset ?? 0
+    let from = Math.min(log?.minOffset ?? 0, this.#parts.tier?.()?.deletionsFrom ?? Number.POSITIVE_INFINITY)
     for (const queue of this.#table.queues())
       if (this.#table.isHidden(queue)) from = Math.min(from, (deletedEnd?.(queue.topic) ?? 0) - 1)
     return from
@@ -232,6 +252,7 @@ export class Segments {
       await this.#copies.write(manifest)
       this.#committed(manifest, runs.apply())
     })
+    if (change.add?.length) this.#parts.tier?.()?.hurry()
     await this.#folder.sweep()
   }
 
@@ -259,8 +280,8 @@ export class Segments {
 
   /** Writes the copy of a directory again if it is damaged. */
   mendDirectory(segment: Segment): void {
-    if (segment.named.length > 0 && this.#folder.copyDirectory(entryOf(segment)))
-      this.#repaired(runsPath(this.#parts.place.rootDir, segment.name))
+    if (segment.named.length === 0) return
+    for (const path of this.#folder.copyDirectory(entryOf(segment))) this.#repaired(path)
   }
 
   #repaired(path: string): void {
@@ -285,8 +306,8 @@ export class Segments {
 
   #segmentOf(entry: ManifestEntry): Segment {
     const { directory, isCopied } = this.#folder.directoryOf(entry)
-    const segment = new DescribedSegment(directory, entry.directoryBytes, this.#table.isDeleted)
-    segment.named = namedRuns(segment.named, entry)
+    const segment = segmentOf(entry, directory, this.#table.isDeleted)
+    segment.isRemote = this.#folder.isRemote(entry)
     if (!isCopied) this.#uncopied.push(segment)
     return segment
   }
@@ -295,7 +316,7 @@ export class Segments {
     const dropped = this.all
     this.#table.fill(segments, manifest.starts)
     this.#committed(manifest, dropped)
-    for (const segment of segments) {
+    for (const segment of this.local) {
       const bytes = this.#folder.sizeOf(segment.name)
       if (bytes < segment.bytes) this.damage.addWorn(segment)
       // no table is left

@@ -14,9 +14,15 @@ export async function liveBytesOf(reads: SegmentReads, run: Run, live: LiveOffse
   if (count === 0) return 0
   // the lookup table has at least one value for each record. So an untouched backlog is not read
   if (!run.isCut && count >= Math.min(run.end - run.from, run.segment.layout.lookupCount)) return run.bytes
+  if (run.segment.isRemote) return Math.ceil(run.bytes * Math.min(count / recordCountOf(run), 1))
   const { bytes, offsets } = await reads.sample(run)
   const deadCount = offsets.filter((offset) => !live.has(offset)).length
   return Math.max(Math.round(bytes * (1 - deadCount / Math.max(offsets.length, 1))), 1)
+}
+
+/** An estimate that needs no read. */
+function recordCountOf({ bytes, end, from, segment: { layout } }: Run): number {
+  return Math.min(end - from, (layout.lookupCount * bytes) / layout.recordBytes)
 }
 
 /** The live records of a piece of a queue, up to an offset. */

@@ -79,6 +79,7 @@ export class RealDisk implements Disk {
         sizeBytes: stat.size,
         modifiedMs: Math.floor(stat.mtimeMs),
         isDirectory: stat.isDirectory(),
+        ...(stat.isDirectory() && { id: String(stat.ino) }),
       }
     )
   }

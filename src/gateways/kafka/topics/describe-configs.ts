@@ -134,7 +134,7 @@ function brokerConfigsOf(parts: GatewayParts): ConfigEntry[] {
     ofTopics('log.cleanup.policy', 'cleanup.policy'),
     ofTopics('log.message.timestamp.type', 'message.timestamp.type'),
     ofTopics('log.retention.bytes', 'retention.bytes'),
-    entry('log.retention.hours', Math.ceil(broker.store.settings.retention.fileReservedHours)),
+    entry('log.retention.hours', Math.ceil(broker.store.keptMs / 3_600_000)),
     ofTopics('log.retention.ms', 'retention.ms'),
     ofTopics('message.max.bytes', 'max.message.bytes'),
     ofTopics('min.insync.replicas', 'min.insync.replicas'),

@@ -53,7 +53,7 @@ export function configOf(
   // the broker's time does not limit a topic that is compacted, or is never cleaned
   if (name === 'retention.ms' && /compact|^$/.test(own.get('cleanup.policy') ?? 'delete'))
     return { name, value: '-1', type, source: ConfigSource.DEFAULT }
-  const [{ maxMessageSize }, { fileReservedHours }] = [broker.settings, broker.store.settings.retention]
+  const [{ maxMessageSize }, fileReservedHours] = [broker.settings, broker.store.keptMs / 3_600_000]
   const { kafkaMinInsyncReplicas } = settings
   const byDefault =
     typeof fallback === 'string'

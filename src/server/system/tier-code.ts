@@ -1,0 +1,21 @@
+// The entry of the bundle that only a broker with tieredStoreUrl loads (scripts/bundle-parts.mjs).
+import { realBuckets } from '../../base/host/real/buckets/open-bucket.ts'
+import type { Host } from '../../base/host.ts'
+import type { FeatureFactory } from '../../broker/broker.ts'
+import { tierFeature } from '../../tiering/broker-tier.ts'
+import type { LiveConfig } from '../config/live-config.ts'
+import { bucketSettingsOf } from '../config/tier-settings.ts'
+import { catalogueOf } from './catalogue.ts'
+
+export function tierFeatureOf(host: Host, { protocols, values }: LiveConfig): FeatureFactory {
+  const open = host.openBucket ?? realBuckets(process.env)
+  return tierFeature({
+    open: (folder) => open(bucketSettingsOf(values), folder),
+    catalogue: catalogueOf(protocols),
+    settings: {
+      intervalMs: values.tieredStoreUploadIntervalMs,
+      deleteDelayMs: values.tieredStoreDeleteDelayMs,
+      isSingleWriter: values.tieredStoreSingleWriter,
+    },
+  })
+}

@@ -1,0 +1,41 @@
+import type { ByteRange } from '../../base/bucket.ts'
+import type { Feature } from '../../base/release.ts'
+import type { Segment } from './run.ts'
+
+export const TIERED: Feature = { name: 'tiered', level: 9 }
+
+/** What a store needs of its bucket (docs/internals/tiering.md). */
+export interface Tier {
+  /** Whether records stay until they are uploaded. False below the feature level. */
+  readonly isOn: boolean
+  /** Whether this broker writes to the bucket, and its last attempt has succeeded. */
+  readonly isWriting: boolean
+  /** The owner of the bucket has sorted its log up to this offset. */
+  readonly sortedEnd: number
+  /** The bucket can still name runs of the topics that were deleted after this log offset. */
+  readonly deletionsFrom: number
+  /** Time for which dead records stay in an object before it is written again. */
+  readonly deleteDelayMs: number
+  /** Why the store must refuse messages. */
+  readonly refusal: string | undefined
+  /** Why nothing is uploaded. */
+  readonly problem: string | undefined
+  /** See `Bucket.get`. */
+  read(object: string, range: ByteRange): Promise<Buffer | undefined>
+  /** Called with what a read has found wrong with an object, or without a fault after an intact read. */
+  noteRead(object: string, fault?: string): void
+  /** Uploads new segments before their commit, if that is possible now. Never rejects. */
+  offer(segments: readonly Segment[]): Promise<void>
+  /**
+   * Like `offer`, for segments that replace those in the bucket.
+   * @throws MqError busy
+   */
+  replace(segments: readonly Segment[]): Promise<void>
+  /** Called after each commit of new segments, and each deletion of a log file. */
+  hurry(): void
+  /**
+   * Adds the segments of the bucket to this store. Do not call it in `Segments.exclusive`.
+   * @throws MqError busy
+   */
+  catchUp(): Promise<void>
+}

@@ -1,0 +1,314 @@
+import { StoreMoved } from '../backup/live-log.ts'
+import type { Bucket, ByteRange } from '../base/bucket.ts'
+import { MqError, messageOf } from '../base/errors.ts'
+import type { FileCatalogue } from '../base/file-catalogue.ts'
+import type { Random, Timer } from '../base/host.ts'
+import { waitUntil } from '../base/wait-until.ts'
+import type { Broker, FeatureFactory } from '../broker/broker.ts'
+import type { BrokerFeature, ReplicaKind, Takeover } from '../broker/lifecycle/broker-feature.ts'
+import type { Tiering, TierStatus } from '../broker/tier/tier-status.ts'
+import type { Segment } from '../store/segments/run.ts'
+import { TIERED, type Tier } from '../store/segments/tier.ts'
+import { Adoption } from './adoption.ts'
+import { lastNumberIn, readPublished } from './format/manifest-log.ts'
+import type { Published } from './format/tier-manifest.ts'
+import { Ownership } from './owner/ownership.ts'
+import { probeBucket } from './owner/probe.ts'
+import { archiveEndOf, REFUSALS } from './owner/verdict.ts'
+import { Publisher, Superseded } from './upload/publisher.ts'
+
+/** Pause of a replica that waits for history, and the first one after an error. */
+const SHORT_MS = 1000
+/** Time that a stop gives to the last snapshot. */
+const STOP_MS = 3000
+
+export interface TierSettings {
+  readonly intervalMs: number
+  readonly deleteDelayMs: number
+  readonly isSingleWriter: boolean
+}
+
+interface Parts {
+  /** Opens the folder of a broker name. */
+  readonly open: (folder: string) => Bucket
+  readonly catalogue: FileCatalogue
+  readonly settings: TierSettings
+}
+
+/** Gives each broker of a process its bucket. */
+export function tierFeature(parts: Parts): FeatureFactory {
+  return { name: 'tiered storage', create: (broker) => new BrokerTier(broker, parts) }
+}
+
+/** Runs the rounds in which a broker follows or writes its bucket (docs/internals/tiering.md). */
+class BrokerTier implements BrokerFeature, Tier, Tiering {
+  problem: string | undefined
+  readonly #broker: Broker
+  readonly #parts: Parts
+  readonly #bucket: Bucket
+  readonly #random: Random
+  readonly #ownership: Ownership
+  readonly #faults = new Map<string, string>()
+  #adoption: Adoption
+  #publisher: Publisher | undefined
+  /** The last manifest that was read, and the last one of this group. */
+  #read: Published | undefined
+  #own: Published | undefined
+  #isSlave = false
+  #lastJob: Promise<unknown> = Promise.resolve()
+  /** Undefined during a round. */
+  #timer: Timer | undefined
+  #isHurried = false
+  #hurriedMs = Number.NEGATIVE_INFINITY
+  #failures = 0
+  /** When the last snapshot began. */
+  #savedMs: number | undefined
+  #ledSinceMs = 0
+
+  constructor(broker: Broker, parts: Parts) {
+    const { host, settings, store } = broker
+    this.#broker = broker
+    this.#parts = parts
+    this.#bucket = parts.open(settings.brokerName)
+    // a fork would repeat its keys after a restart of a simulated broker
+    this.#random = host.random
+    this.#ownership = new Ownership({ broker, bucket: this.#bucket, random: this.#random, ...parts.settings })
+    this.#adoption = new Adoption(store, this.#bucket)
+    store.tier = this
+    broker.tiering = this
+  }
+
+  get isOn(): boolean {
+    return this.#broker.store.features.state.used.includes(TIERED.name)
+  }
+
+  get isWriting(): boolean {
+    return this.#publisher !== undefined && this.problem === undefined && !this.#broker.scope.isClosed
+  }
+
+  get sortedEnd(): number {
+    return this.#own?.manifest.sortedEnd ?? 0
+  }
+
+  get deletionsFrom(): number {
+    return Math.max(this.sortedEnd - 1, 0)
+  }
+
+  get deleteDelayMs(): number {
+    return this.#parts.settings.deleteDelayMs
+  }
+
+  get refusal(): string | undefined {
+    const { role, tierState } = this.#broker
+    return tierState.claim?.isReplaced && !role.isSlave
+      ? `${this.#bucket.url} ${REFUSALS.replaced}`
+      : undefined
+  }
+
+  opened(): void {
+    // a master that waits for a repair is neither started nor a slave
+    this.#arm(this.#parts.settings.intervalMs)
+  }
+
+  follow(kind: ReplicaKind): void {
+    this.#isSlave = kind === 'slave' && this.#broker.role.brokerId !== 0
+    this.hurry()
+  }
+
+  start({ isElected }: Takeover): void {
+    const { host, store } = this.#broker
+    this.#ledSinceMs = host.clock.monoMs()
+    try {
+      this.#ownership.lead(isElected)
+    } catch (error) {
+      this.#report(messageOf(error))
+    }
+    store.tierChanged()
+    this.#failures = 0
+    this.hurry()
+  }
+
+  /** A Raft group has another leader for that. */
+  async stop(): Promise<void> {
+    const { host, settings } = this.#broker
+    if (!this.#publisher || this.problem !== undefined || settings.isRaftMember) return
+    let isDone = false
+    void this.#inTurn(async () => {
+      await this.#publisher?.confirm()
+      await this.#publisher?.publishSnapshot()
+    })
+      .catch((error) =>
+        host.log.warn({ error: messageOf(error) }, 'the bucket lacks the last messages until the next start'),
+      )
+      .finally(() => {
+        isDone = true
+      })
+    await waitUntil(host.clock, () => isDone, STOP_MS)
+  }
+
+  close(): void {
+    this.#bucket.close()
+  }
+
+  read(object: string, range: ByteRange): Promise<Buffer | undefined> {
+    return this.#bucket.get(object, range)
+  }
+
+  noteRead(object: string, fault?: string): void {
+    if (fault === undefined) return void this.#faults.delete(object)
+    const text = `${this.#bucket.url}/${object} ${fault}`
+    if (!this.#faults.has(object)) this.#broker.host.log.error({}, `${text}. Run: ternmq tier verify`)
+    this.#faults.set(object, text)
+  }
+
+  async offer(segments: readonly Segment[]): Promise<void> {
+    if (this.isWriting)
+      await this.#publisher?.offer(segments).catch((error) => this.#report(messageOf(error)))
+  }
+
+  async replace(segments: readonly Segment[]): Promise<void> {
+    const publisher = this.#publisher
+    await publisher?.replace(segments)
+    if (!publisher || publisher !== this.#publisher)
+      throw new MqError('busy', 'this broker does not own the bucket')
+  }
+
+  hurry(): void {
+    if (this.#failures > 0) return
+    this.#hurriedMs = this.#broker.host.clock.monoMs()
+    this.#isHurried = true
+    if (this.#timer) this.#arm(0)
+  }
+
+  async catchUp(): Promise<void> {
+    if (this.#broker.tierState.claim?.owners.length && !this.#publisher)
+      await this.#inTurn(() => this.#look())
+  }
+
+  status(): TierStatus {
+    const { host, role, store } = this.#broker
+    const history = store.segments.all.filter(({ object }) => object !== undefined)
+    const archiveEnd = this.#own ? archiveEndOf(this.#own) : 0
+    const leads = this.#publisher ? 'owner' : 'waiting'
+    return {
+      url: this.#bucket.url,
+      role: role.isSlave ? 'replica' : leads,
+      problem: this.problem ?? this.#publisher?.sweeper.problem,
+      lagBytes: role.isSlave ? 0 : Math.max(store.confirmedEnd - (archiveEnd || store.log.minOffset), 0),
+      lagMs: role.isSlave ? 0 : Math.round(host.clock.monoMs() - (this.#savedMs ?? this.#ledSinceMs)),
+      historyBytes: history.reduce((sum, { bytes }) => sum + bytes, 0),
+      archiveBytes: this.#own?.manifest.snapshot?.log.pieces.reduce((sum, { bytes }) => sum + bytes, 0) ?? 0,
+      faults: history.flatMap(({ object = '' }) => this.#faults.get(object) ?? []),
+      requests: this.#bucket.requests,
+    }
+  }
+
+  async probe(): Promise<string | undefined> {
+    try {
+      await lastNumberIn(this.#bucket, this.#own?.manifest.number)
+      if (this.#publisher) await probeBucket(this.#bucket, this.#random, this.#parts.settings.isSingleWriter)
+      return undefined
+    } catch (error) {
+      return messageOf(error)
+    }
+  }
+
+  #arm(delayMs: number): void {
+    this.#timer?.cancel()
+    this.#timer = this.#broker.scope.after(delayMs, () => {
+      this.#timer = undefined
+      this.#isHurried = false
+      void this.#inTurn(() => this.#round()).then((pauseMs) =>
+        this.#arm(this.#isHurried && this.#failures === 0 ? 0 : pauseMs),
+      )
+    })
+  }
+
+  #inTurn<Result>(job: () => Promise<Result>): Promise<Result> {
+    const result = this.#lastJob.then(job)
+    this.#lastJob = Promise.allSettled([result])
+    return result
+  }
+
+  /** @returns the pause before the next one */
+  async #round(): Promise<number> {
+    const { intervalMs } = this.#parts.settings
+    try {
+      const pauseMs = await (this.#broker.role.isSlave ? this.#followRound() : this.#leadRound())
+      this.#failures = 0
+      this.#report(undefined)
+      return Math.min(pauseMs, intervalMs)
+    } catch (error) {
+      if (error instanceof Superseded) this.#publisher = undefined
+      if (error instanceof Superseded || error instanceof StoreMoved) return 0
+      this.#report(messageOf(error))
+      return Math.min(SHORT_MS * 2 ** this.#failures++, intervalMs)
+    }
+  }
+
+  async #followRound(): Promise<number> {
+    const { intervalMs } = this.#parts.settings
+    this.#ownership.follow(this.#isSlave, this.#own)
+    await this.#look()
+    // the owner uploads what this replica has just sorted
+    return this.#broker.host.clock.monoMs() - this.#hurriedMs < intervalMs ? SHORT_MS : intervalMs
+  }
+
+  async #look(): Promise<void> {
+    this.#read = await readPublished(this.#bucket, this.#read)
+    if (this.#read && this.#read.manifest.number >= this.#adoption.seenNumber) await this.#adopt(this.#read)
+  }
+
+  /** @returns whether the store has all of its history */
+  async #adopt(published: Published): Promise<boolean> {
+    const { scope, store } = this.#broker
+    const sharedEnd = this.#ownership.sharedEndWith(published)
+    if (sharedEnd === undefined || scope.isClosed) return false
+    const { sortedEnd } = this
+    this.#own = published
+    if (this.sortedEnd > Math.max(sortedEnd, store.log.minOffset)) store.tierChanged()
+    return this.#adoption.apply(published, sharedEnd)
+  }
+
+  async #leadRound(): Promise<number> {
+    const { clock } = this.#broker.host
+    const publisher = this.#publisher ?? (await this.#claim())
+    await publisher.confirm()
+    for (const object of publisher.sweep()) this.noteRead(object, 'is missing')
+    // until then, a new list would lack segments that other replicas rely on
+    const isCurrent = await this.#adopt(publisher.published)
+    const hasMore = isCurrent && (await publisher.publishHistory())
+    await this.#adopt(publisher.published)
+    if (hasMore) return 0
+    const beganMs = clock.monoMs()
+    const dueMs = (): number => (this.#savedMs ?? Number.NEGATIVE_INFINITY) + this.#parts.settings.intervalMs
+    if (beganMs >= dueMs() && (await publisher.publishSnapshot())) this.#savedMs = beganMs
+    this.#own = publisher.published
+    return Math.max(Math.ceil(dueMs() - clock.monoMs()), 0)
+  }
+
+  async #claim(): Promise<Publisher> {
+    const [broker, bucket] = [this.#broker, this.#bucket]
+    this.#ownership.lead()
+    await this.#look()
+    const claimed = await this.#ownership.claim(this.#read, this.#adoption.seenNumber)
+    // what this store has dropped as a replica may be alive for the others
+    this.#adoption = new Adoption(broker.store, bucket)
+    this.#publisher = new Publisher({ ...this.#parts, broker, bucket, random: this.#random }, claimed)
+    broker.store.tierChanged()
+    broker.host.log.info(
+      { url: bucket.url, epoch: claimed.manifest.epoch },
+      'this broker now writes to the bucket',
+    )
+    return this.#publisher
+  }
+
+  #report(problem: string | undefined): void {
+    const { host, scope } = this.#broker
+    if (scope.isClosed || problem === this.problem) return
+    if (problem === undefined) host.log.info({}, 'tiered storage works again')
+    else if (this.problem === undefined || this.#failures % 60 === 0)
+      host.log.error({}, `tiered storage does not work: ${problem}`)
+    this.problem = problem
+  }
+}

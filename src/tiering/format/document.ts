@@ -1,0 +1,22 @@
+// JSON in gzip, twice. So damage of one half loses nothing.
+import { constants, gunzipSync, gzipSync } from 'node:zlib'
+
+export function encodeDocument(value: unknown): Buffer {
+  const half = gzipSync(JSON.stringify(value), { level: constants.Z_BEST_SPEED })
+  return Buffer.concat([half, half])
+}
+
+/** @returns undefined if both halves are damaged */
+export function decodeDocument<Value>(content: Buffer): Value | undefined {
+  const middle = content.length >> 1
+  return decodeHalf<Value>(content.subarray(0, middle)) ?? decodeHalf<Value>(content.subarray(middle))
+}
+
+function decodeHalf<Value>(half: Buffer): Value | undefined {
+  try {
+    return JSON.parse(gunzipSync(half).toString())
+  } catch {
+    // the caller reports the damage, with the key
+    return undefined
+  }
+}

@@ -1,0 +1,116 @@
+import { createHash } from 'node:crypto'
+import { openStateFiles } from '../../backup/state-files.ts'
+import type { FileCatalogue } from '../../base/file-catalogue.ts'
+import type { Clock } from '../../base/host.ts'
+import { sideBySide } from '../../base/side-by-side.ts'
+import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
+import type { ArchivedFile, Extent } from '../format/tier-manifest.ts'
+import { chunksOf, type FilePart, type ObjectWriter, STREAMS } from './object-writer.ts'
+import type { OpenFiles } from './open-files.ts'
+
+/** Smaller changes of one round share an object, and smaller files are always compared by their content. */
+const LARGE_BYTES = 1024 * 1024
+/** A restore needs a request for each extent. A file with more is uploaded whole. */
+const EXTENTS_MAX = 64
+/** A file can change again within the resolution of its time. */
+const SETTLED_MS = 2000
+
+interface Parts {
+  readonly clock: Clock
+  readonly rootDir: string
+  readonly catalogue: FileCatalogue
+  readonly writer: ObjectWriter
+}
+
+interface CutFile extends FilePart {
+  readonly path: string
+  /** Equal for an unchanged large file. */
+  readonly stamp: string | undefined
+}
+
+interface Change {
+  readonly file: ArchivedFile & { readonly extents: Extent[] }
+  /** What its extents lack. */
+  readonly rest: FilePart
+}
+
+/** The copies of tables, journals and the other files besides messages. Of a file that has grown, it uploads the end. */
+export class FileArchive {
+  files: readonly ArchivedFile[]
+  readonly #parts: Parts
+  readonly #stamps = new WeakMap<ArchivedFile, string | undefined>()
+
+  constructor(parts: Parts, known: readonly ArchivedFile[]) {
+    this.#parts = parts
+    this.files = known
+  }
+
+  /** Opens the files as they are now. @returns the upload of their changes */
+  prepare(open: OpenFiles): () => Promise<void> {
+    const { catalogue, clock, rootDir } = this.#parts
+    const slices = new WorkSlices(clock)
+    const all = openStateFiles(open.disk, rootDir, catalogue)
+    for (const { file } of all) open.add(file)
+    const cut = all
+      .filter(({ path }) => !catalogue.isSecret(path))
+      .map(({ bytes, file, path }): CutFile => {
+        const modifiedMs =
+          bytes >= LARGE_BYTES ? open.disk.statSync(`${rootDir}/${path}`)?.modifiedMs : undefined
+        const isSettled = modifiedMs !== undefined && clock.nowMs() - modifiedMs > SETTLED_MS
+        const read = async (target: Buffer, at: number): Promise<number> => {
+          if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+          return file.readSync(target, at)
+        }
+        return { path, bytes, read, stamp: isSettled ? `${bytes} ${modifiedMs}` : undefined }
+      })
+    return () => this.#upload(cut)
+  }
+
+  async #upload(cut: readonly CutFile[]): Promise<void> {
+    const known = new Map(this.files.map((file) => [file.path, file]))
+    const changes: Change[] = []
+    for (const file of cut) {
+      const change = await this.#changeOf(file, known.get(file.path))
+      this.#stamps.set(change.file, file.stamp)
+      changes.push(change)
+    }
+    const small = changes.filter(({ rest }) => rest.bytes > 0 && rest.bytes < LARGE_BYTES)
+    const large = changes.filter(({ rest }) => rest.bytes >= LARGE_BYTES)
+    const groups = [small, ...large.map((each) => [each])].filter(({ length }) => length > 0)
+    await sideBySide(groups, STREAMS, async (group) => {
+      const { key } = await this.#parts.writer.parts(
+        'files',
+        group.map(({ rest }) => rest),
+      )
+      let at = 0
+      for (const { file, rest } of group) {
+        file.extents.push([key, at, rest.bytes])
+        at += rest.bytes
+      }
+    })
+    this.files = changes.map(({ file }) => file)
+  }
+
+  async #changeOf(cut: CutFile, known: ArchivedFile | undefined): Promise<Change> {
+    const { bytes, path, stamp } = cut
+    const change = (sha256: string, kept?: ArchivedFile): Change => ({
+      file: { path, bytes, sha256, extents: [...(kept?.extents ?? [])] },
+      rest: restOf(cut, kept?.bytes ?? 0),
+    })
+    if (known && stamp !== undefined && stamp === this.#stamps.get(known)) return change(known.sha256, known)
+    const hash = createHash('sha256')
+    const knownBytes = Math.min(known?.bytes ?? 0, bytes)
+    for await (const chunk of chunksOf([{ ...cut, bytes: knownBytes }])) hash.update(chunk)
+    const hasGrown =
+      known?.sha256 === hash.copy().digest('hex') &&
+      (knownBytes === bytes || known.extents.length < EXTENTS_MAX)
+    for await (const chunk of chunksOf([restOf(cut, knownBytes)])) hash.update(chunk)
+    const sha256 = hash.digest('hex')
+    // a table becomes its own .bak
+    return change(sha256, hasGrown ? known : this.files.find((file) => file.sha256 === sha256))
+  }
+}
+
+function restOf(part: FilePart, from: number): FilePart {
+  return { bytes: part.bytes - from, read: (target, at) => part.read(target, from + at) }
+}

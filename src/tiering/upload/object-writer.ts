@@ -1,0 +1,78 @@
+import { crc32 } from 'node:zlib'
+import { type Bucket, bodyOf } from '../../base/bucket.ts'
+import type { Random } from '../../base/host.ts'
+import { encodeDocument } from '../format/document.ts'
+import { type ObjectKind, objectKeyOf, type StoredObject } from '../format/tier-manifest.ts'
+
+const CHUNK_BYTES = 1024 * 1024
+/** Uploads of one kind at a time. */
+export const STREAMS = 4
+
+/** Bytes of a file that do not change. */
+export interface FilePart {
+  readonly bytes: number
+  /** As `File.read`, from the start of the part. */
+  read(target: Buffer, at: number): Promise<number>
+}
+
+/** Uploads the objects of one owner. No key is used twice, so a request that arrives late replaces nothing. */
+export class ObjectWriter {
+  /** Keys that are being written. */
+  readonly begun = new Set<string>()
+  readonly #bucket: Bucket
+  readonly #random: Random
+  readonly #epoch: number
+
+  constructor(bucket: Bucket, random: Random, epoch: number) {
+    this.#bucket = bucket
+    this.#random = random
+    this.#epoch = epoch
+  }
+
+  /** @returns its key */
+  async document(value: unknown): Promise<string> {
+    const key = this.#newKey('list')
+    await this.#bucket.put(key, bodyOf(encodeDocument(value)))
+    return key
+  }
+
+  /**
+   * Joins parts of files. It reads them twice, because the checksum precedes them.
+   * @param check gets the chunks of the first pass
+   */
+  async parts(
+    kind: ObjectKind,
+    parts: readonly FilePart[],
+    check?: (chunk: Buffer, at: number) => void,
+  ): Promise<StoredObject> {
+    let [bytes, crc] = [0, 0]
+    for await (const chunk of chunksOf(parts)) {
+      check?.(chunk, bytes)
+      crc = crc32(chunk, crc)
+      bytes += chunk.length
+    }
+    const key = this.#newKey(kind)
+    this.begun.add(key)
+    try {
+      await this.#bucket.put(key, { bytes, crc, chunks: () => chunksOf(parts) })
+      return { key, bytes, crc }
+    } finally {
+      this.begun.delete(key)
+    }
+  }
+
+  #newKey(kind: ObjectKind): string {
+    return objectKeyOf(this.#epoch, kind, this.#random.bytes(8).toString('hex'))
+  }
+}
+
+/** What a file lacks of its size reads as zeros. A chunk is valid until the next one. */
+export async function* chunksOf(parts: readonly FilePart[]): AsyncGenerator<Buffer> {
+  for (const part of parts) {
+    const buffer = Buffer.allocUnsafe(Math.min(part.bytes, CHUNK_BYTES))
+    for (let at = 0; at < part.bytes; at += buffer.length) {
+      const chunk = buffer.subarray(0, Math.min(buffer.length, part.bytes - at))
+      yield chunk.fill(0, await part.read(chunk, at))
+    }
+  }
+}

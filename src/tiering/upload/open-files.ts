@@ -1,0 +1,36 @@
+import { WornDisk } from '../../base/host/worn/worn-disk.ts'
+import type { Disk, File } from '../../base/host.ts'
+import { SILENT_LOG } from '../../base/silent-log.ts'
+import type { FilePart } from './object-writer.ts'
+
+/** Keeps files readable during their upload, although the store may delete them. */
+export class OpenFiles {
+  /** Reads a lost page as zeros, so that it does not stop all uploads. */
+  readonly disk: Disk
+  readonly #byPath = new Map<string, File>()
+  readonly #all: Pick<File, 'closeSync'>[] = []
+
+  static async during<Result>(disk: Disk, use: (files: OpenFiles) => Promise<Result>): Promise<Result> {
+    const files = new OpenFiles(disk)
+    try {
+      return await use(files)
+    } finally {
+      for (const file of files.#all) file.closeSync()
+    }
+  }
+
+  private constructor(disk: Disk) {
+    this.disk = new WornDisk(disk, SILENT_LOG)
+  }
+
+  partOf(path: string, from: number, bytes: number): FilePart {
+    const file = this.#byPath.get(path) ?? this.add(this.disk.openSync(path, 'read'))
+    this.#byPath.set(path, file)
+    return { bytes, read: (target, at) => file.read(target, from + at) }
+  }
+
+  add<Open extends Pick<File, 'closeSync'>>(file: Open): Open {
+    this.#all.push(file)
+    return file
+  }
+}

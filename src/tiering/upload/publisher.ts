@@ -1,0 +1,247 @@
+import type { Bucket } from '../../base/bucket.ts'
+import { MqError } from '../../base/errors.ts'
+import type { FileCatalogue } from '../../base/file-catalogue.ts'
+import type { Random } from '../../base/host.ts'
+import type { Broker } from '../../broker/broker.ts'
+import { COMPACTED_CLASS } from '../../broker/retention/keep-rules.ts'
+import { entryOf } from '../../store/segments/manifest.ts'
+import type { Segment } from '../../store/segments/run.ts'
+import { lastNumberIn, writeManifest } from '../format/manifest-log.ts'
+import { type HistoryEntry, keysOf, type Published, type Snapshot } from '../format/tier-manifest.ts'
+import { FileArchive } from './file-archive.ts'
+import { LogArchive } from './log-archive.ts'
+import { ObjectWriter } from './object-writer.ts'
+import { OpenFiles } from './open-files.ts'
+import { SegmentUploads } from './segment-uploads.ts'
+import { Snapshots } from './snapshots.ts'
+import { Sweeper } from './sweeper.ts'
+
+/** Limits of one step. Its files stay open, and nothing is freed before it ends. */
+const STEP_BYTES = 512 * 1024 * 1024
+const STEP_FILES = 64
+
+interface Parts {
+  readonly broker: Broker
+  readonly bucket: Bucket
+  readonly random: Random
+  readonly catalogue: FileCatalogue
+  readonly settings: { readonly deleteDelayMs: number }
+}
+
+/** Another owner has written a manifest. */
+export class Superseded extends Error {}
+
+/** Writes the manifests of one epoch. Only `offer` and `replace` may run beside other calls. All throw `Superseded` and `BucketError`. */
+export class Publisher {
+  published: Published
+  readonly sweeper: Sweeper
+  readonly #parts: Parts
+  readonly #writer: ObjectWriter
+  readonly #uploads: SegmentUploads
+  readonly #log: LogArchive
+  readonly #files: FileArchive
+  readonly #snapshots: Snapshots
+  /** Segments that replace history, whatever the settings of their topics are now. */
+  readonly #successors = new WeakSet<Segment>()
+  /** Lists that the bucket has lost. */
+  readonly #lost = new Set<string | undefined>()
+  /** A manifest that the bucket may have. */
+  #doubted: Published | undefined
+  /** The segments and deletions from which the published history follows. */
+  #basis: { readonly segments: unknown; readonly rest: string } | undefined
+
+  /** @param claimed the first manifest of the epoch */
+  constructor(parts: Parts, claimed: Published) {
+    const { broker, bucket, catalogue, random, settings } = parts
+    const { host, store } = broker
+    const { epoch, snapshot } = claimed.manifest
+    const writer = new ObjectWriter(bucket, random, epoch)
+    this.published = claimed
+    this.sweeper = new Sweeper({ host, bucket, settings })
+    this.#parts = parts
+    this.#writer = writer
+    this.#uploads = new SegmentUploads(
+      { disk: host.disk, segments: store.segments, writer },
+      claimed.base?.copies ?? {},
+    )
+    this.#log = new LogArchive(store, writer, snapshot && !snapshot.isOutdated ? snapshot.log.pieces : [])
+    this.#files = new FileArchive(
+      { clock: host.clock, rootDir: store.settings.rootDir, catalogue, writer },
+      snapshot?.files ?? [],
+    )
+    this.#snapshots = new Snapshots({
+      broker,
+      writer,
+      log: this.#log,
+      files: this.#files,
+      uploads: this.#uploads,
+    })
+  }
+
+  /** Begins each round. Afterwards `published` is the last manifest. */
+  async confirm(): Promise<void> {
+    const { number } = this.published.manifest
+    if (this.#doubted) return this.#write(this.#doubted)
+    const last = await lastNumberIn(this.#parts.bucket, number)
+    if (last > number) throw new Superseded()
+    if (last < number) await this.#publish(this.published)
+  }
+
+  offer(segments: readonly Segment[]): Promise<void> {
+    return this.#uploads.upload(segments)
+  }
+
+  async replace(segments: readonly Segment[]): Promise<void> {
+    await this.offer(segments)
+    if (!segments.every((segment) => this.#uploads.copies.get(segment)?.isIntact))
+      throw new MqError('busy', 'a new segment is damaged')
+    for (const segment of segments) this.#successors.add(segment)
+  }
+
+  /**
+   * Publishes the segments that may leave this machine. The store must have all of the last history.
+   * @returns whether more is left
+   */
+  async publishHistory(): Promise<boolean> {
+    const { deletions, log, segments } = this.#parts.broker.store
+    const waiting = this.#uploads.missing.filter(this.#historyTest())
+    const step = firstOf(waiting, ({ bytes }) => bytes)
+    await this.#uploads.upload(step)
+    const isHistory = this.#historyTest()
+    const added = new Map(
+      [...this.#uploads.copies].filter(([segment, { isIntact }]) => isIntact && isHistory(segment)),
+    )
+    const basis = { segments: segments.all, rest: `${log.minOffset} ${[...deletions.all].join()}` }
+    const isSame = basis.segments === this.#basis?.segments && basis.rest === this.#basis.rest
+    if (added.size > 0 || !isSame) {
+      const history = segments.all.flatMap((segment) =>
+        historyOf(segment, segment.object ?? added.get(segment)?.key),
+      )
+      await this.#publishHistory(history, log.minOffset)
+      this.#basis = basis
+    }
+    return step.length < waiting.length
+  }
+
+  /** Publishes the store as it is now. @returns false if it has only come closer to that */
+  async publishSnapshot(): Promise<boolean> {
+    if (await this.#uploadAhead()) return false
+    const { manifest } = this.published
+    const last = manifest.snapshot
+    const { base, snapshot } = await this.#snapshots.take(this.#lost.has(last?.base) ? undefined : last?.base)
+    if (!last || contentOf(last) !== contentOf(snapshot))
+      await this.#publish({ ...this.published, base, manifest: { ...manifest, snapshot } })
+    return true
+  }
+
+  /** Call it after `confirm`. @returns the objects of the history that the bucket has lost */
+  sweep(): string[] {
+    this.#uploads.prune()
+    const published = (): Set<string> => keysOf(this.published)
+    const lost = new Set(
+      this.sweeper.step(published, () => ({
+        manifest: this.published.manifest,
+        keys: new Set([...published(), ...this.#unpublished()]),
+      })),
+    )
+    if (lost.size > 0) this.#uploadAgain(lost)
+    return lost.size > 0
+      ? this.published.history.flatMap(({ object }) => (lost.has(object) ? object : []))
+      : []
+  }
+
+  #unpublished(): string[] {
+    const stored = [...this.#uploads.copies.values(), ...this.#log.pieces]
+    const extents = this.#files.files.flatMap((file) => file.extents)
+    return [...this.#writer.begun, ...stored.map(({ key }) => key), ...extents.map(([key]) => key)]
+  }
+
+  #uploadAgain(lost: ReadonlySet<string>): void {
+    const { broker, bucket } = this.#parts
+    broker.host.log.error(
+      { count: lost.size, first: [...lost][0] },
+      `${bucket.url} has lost objects. Remove any rule that expires them`,
+    )
+    this.#log.pieces = this.#log.pieces.filter(({ key }) => !lost.has(key))
+    this.#files.files = this.#files.files.filter(({ extents }) => !extents.some(([key]) => lost.has(key)))
+    for (const [segment, { key }] of this.#uploads.copies)
+      if (lost.has(key) && !this.#successors.has(segment)) this.#uploads.copies.delete(segment)
+    this.#lost.clear()
+    for (const key of lost) this.#lost.add(key)
+    this.#basis = undefined
+  }
+
+  #historyTest(): (segment: Segment) => boolean {
+    const { keeper, store } = this.#parts.broker
+    let rules: ReturnType<typeof keeper.rules> | undefined
+    return (segment) => {
+      if (this.#successors.has(segment)) return true
+      // replicas compact by themselves, and a mix of their results could bring back deleted keys
+      if (segment.logEnd > store.log.minOffset || segment.label === COMPACTED_CLASS) return false
+      rules ??= keeper.rules()
+      return segment.runs.every(rules.isTiered)
+    }
+  }
+
+  async #publishHistory(history: readonly HistoryEntry[], sortedEnd: number): Promise<void> {
+    const { manifest, ...last } = this.published
+    const isSame =
+      !this.#lost.has(manifest.history) && JSON.stringify(history) === JSON.stringify(last.history)
+    if (isSame && sortedEnd === manifest.sortedEnd) return
+    const key = isSame ? manifest.history : await this.#writer.document(history)
+    await this.#publish({ ...last, history, manifest: { ...manifest, history: key, sortedEnd } })
+  }
+
+  /** Uploads a part of what a snapshot needs, if that is too much for one step. @returns whether it has */
+  async #uploadAhead(): Promise<boolean> {
+    const { host, store } = this.#parts.broker
+    const { missing } = this.#uploads
+    const segments = firstOf(missing, ({ bytes }) => bytes)
+    const ranges = this.#log.plan(Math.min(store.confirmedEnd, store.log.durableEnd))
+    // the oldest files may be sorted before their turn
+    const newest = firstOf(ranges.toReversed(), ({ end, from }) => end - from)
+    if (segments.length < missing.length) await this.#uploads.upload(segments)
+    else if (newest.length < ranges.length)
+      await OpenFiles.during(host.disk, (files) => this.#log.prepare(newest, files)())
+    else return false
+    return true
+  }
+
+  #publish(next: Published): Promise<void> {
+    return this.#write({
+      ...next,
+      manifest: { ...next.manifest, number: this.published.manifest.number + 1 },
+    })
+  }
+
+  async #write(next: Published): Promise<void> {
+    this.#doubted = next
+    if (!(await writeManifest(this.#parts.bucket, next.manifest))) throw new Superseded()
+    this.#doubted = undefined
+    this.published = next
+  }
+}
+
+/** A new replica may not know that a topic was deleted. */
+function historyOf(segment: Segment, object: string | undefined): HistoryEntry[] {
+  if (object === undefined) return []
+  const { named, runs } = segment
+  if (runs.length === 0) return []
+  return [
+    { ...entryOf(segment, runs, object), object, ...(runs.length < named.length && { hasDeleted: true }) },
+  ]
+}
+
+function contentOf(snapshot: Snapshot): string {
+  return JSON.stringify({ ...snapshot, atMs: 0 })
+}
+
+/** The items of one step. */
+function firstOf<Item>(items: readonly Item[], bytesOf: (item: Item) => number): Item[] {
+  let bytes = 0
+  return items.slice(0, STEP_FILES).filter((item) => {
+    const fits = bytes < STEP_BYTES
+    bytes += bytesOf(item)
+    return fits
+  })
+}

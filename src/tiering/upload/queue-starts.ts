@@ -1,0 +1,23 @@
+import type { QueueStart } from '../../backup/manifest.ts'
+import { MqError } from '../../base/errors.ts'
+import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
+import type { Broker } from '../../broker/broker.ts'
+import { orIfUnreadable } from '../../store/consume-queue/unreadable-queues.ts'
+
+/** The first offsets that queues have in the log, unless a run ends there. A restored log does not show them. */
+export async function queueStartsOf({ sizes, store }: Broker): Promise<QueueStart[]> {
+  const { clock, log, queues, segments } = store
+  const starts: QueueStart[] = []
+  if (log.minOffset === 0) return starts
+  const slices = new WorkSlices(clock)
+  for (const topic of new Set([...(await queues.folders.listNames(slices)), ...queues.namesInMemory()])) {
+    for (const queueId of store.isOpen && queues.has(topic) ? sizes.queueIdsOf(topic) : []) {
+      if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+      if (!store.isOpen) break
+      const start = orIfUnreadable(0, () => queues.existing(topic, queueId)?.logStart ?? 0)
+      if (start > segments.sealedEnd({ topic, queueId })) starts.push([topic, queueId, start])
+    }
+  }
+  if (!store.isOpen) throw new MqError('shuttingDown', 'the store is closed')
+  return starts
+}

@@ -1,0 +1,74 @@
+import type { Disk } from '../../base/host.ts'
+import { sideBySide } from '../../base/side-by-side.ts'
+import type { Segment } from '../../store/segments/run.ts'
+import type { Segments } from '../../store/segments/segments.ts'
+import type { SegmentCopy } from '../format/tier-manifest.ts'
+import { type FilePart, type ObjectWriter, STREAMS } from './object-writer.ts'
+import { OpenFiles } from './open-files.ts'
+
+interface Parts {
+  readonly disk: Disk
+  readonly segments: Segments
+  readonly writer: ObjectWriter
+}
+
+/** The copies of local segments in the bucket, until they are history. */
+export class SegmentUploads {
+  readonly copies = new Map<Segment, SegmentCopy>()
+  readonly #parts: Parts
+
+  /** @param known those of an earlier owner, by name */
+  constructor(parts: Parts, known: Readonly<Record<string, SegmentCopy>>) {
+    this.#parts = parts
+    for (const segment of parts.segments.all) {
+      const copy = known[segment.name]
+      if (copy) this.copies.set(segment, copy)
+    }
+  }
+
+  /** The segments of the store that the bucket lacks, oldest first. */
+  get missing(): Segment[] {
+    const own = this.#parts.segments.all.filter((each) => each.object === undefined && !this.copies.has(each))
+    return own.sort((one, other) => one.logEnd - other.logEnd)
+  }
+
+  upload(segments: readonly Segment[]): Promise<void> {
+    return OpenFiles.during(this.#parts.disk, (files) => this.prepare(segments, files)())
+  }
+
+  /** Opens segments. @returns their upload */
+  prepare(segments: readonly Segment[], files: OpenFiles): () => Promise<void> {
+    const { remote } = this.#parts.segments
+    const opened = segments.map((segment) => ({
+      segment,
+      part: files.partOf(remote.pathOf(segment), 0, segment.bytes),
+    }))
+    return async () =>
+      void (await sideBySide(opened, STREAMS, ({ part, segment }) => this.#upload(segment, part)))
+  }
+
+  /** Forgets the copies that no later manifest needs, and those of damage that has passed. */
+  prune(): void {
+    const { disk, segments } = this.#parts
+    const all = new Set(segments.all)
+    for (const [segment, { isIntact }] of this.copies) {
+      // one that is not committed yet has its file
+      const isGone = !all.has(segment) && !disk.statSync(segments.remote.pathOf(segment))
+      if (isGone || segment.object !== undefined || (!isIntact && this.#isIntact(segment)))
+        this.copies.delete(segment)
+    }
+  }
+
+  async #upload(segment: Segment, part: FilePart): Promise<void> {
+    const { segments, writer } = this.#parts
+    // all replicas replace their own segments with this one
+    for await (const _bytes of segments.reads.check(segment));
+    const isIntact = this.#isIntact(segment)
+    this.copies.set(segment, { ...(await writer.parts('segment', [part])), isIntact })
+  }
+
+  #isIntact(segment: Segment): boolean {
+    const { damage } = this.#parts.segments
+    return !damage.worn.includes(segment) && segment.named.every((run) => !damage.stateOf(run, run))
+  }
+}
