@@ -24,6 +24,7 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { build } from 'esbuild'
+import { bundleAwsSdk } from './bundle-aws.mjs'
 import { COMMANDS, commandsWhenNeeded, withoutServices, withoutValidator } from './bundle-commands.mjs'
 import { copyAsCommonJs } from './bundle-commonjs.mjs'
 import { splitParts } from './bundle-parts.mjs'
@@ -95,6 +96,7 @@ async function bundleProgram(folder) {
     }),
     ...bundleParts(folder, split),
     bundleWorker(folder, external),
+    bundleAwsSdk(folder, common),
     ...COMMANDS.map(({ entry, name }) =>
       build({
         ...cached,

@@ -1,9 +1,38 @@
+import { resolve } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import type { OpenBucket } from '../../../bucket.ts'
-import { MqError } from '../../../errors.ts'
+import { MqError, messageOf } from '../../../errors.ts'
+import type { Host } from '../../../host.ts'
+import { bucketPlaceOf, hasDotSegment } from '../../../written/bucket-url.ts'
+import { RealClock } from '../real-clock.ts'
+import { RealRandom } from '../real-random.ts'
+import { FolderBucket } from './folder-bucket.ts'
+import { poolLanes } from './pool-lane.ts'
+import { S3Account, type Variables } from './s3-account.ts'
+import { S3Bucket } from './s3-bucket.ts'
 
-/** @param _variables the environment of the process */
-export function realBuckets(_variables: Readonly<Record<string, string | undefined>>): OpenBucket {
-  return ({ url }) => {
-    throw new MqError('badSetting', `${url} has no supported scheme`)
+/** @param variables the environment of the process */
+export function realBuckets(
+  variables: Variables,
+  { clock, random }: Pick<Host, 'clock' | 'random'> = { clock: new RealClock(), random: new RealRandom() },
+): OpenBucket {
+  const lanes = poolLanes(clock, variables.UV_THREADPOOL_SIZE)
+  return (settings, folder = '') => {
+    const place = bucketPlaceOf(settings.url, 'the URL of the bucket')
+    if (hasDotSegment(folder))
+      throw new MqError('badSetting', `${folder} cannot be the name of a folder in a bucket`)
+    if (place.scheme === 'file')
+      return new FolderBucket({ root: pathOf(place.url), folder, clock, random, ...lanes })
+    const prefix = [place.prefix, ...folder.split('/')].map((name) => name && `${name}/`).join('')
+    const account = new S3Account(settings, place.bucket, variables, clock)
+    return new S3Bucket({ bucket: place.bucket, prefix, settings, account, clock, random })
+  }
+}
+
+function pathOf(url: URL): string {
+  try {
+    return resolve(fileURLToPath(url))
+  } catch (cause) {
+    throw new MqError('badSetting', `${url} is not a valid path: ${messageOf(cause)}`, { cause })
   }
 }

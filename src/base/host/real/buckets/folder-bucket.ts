@@ -1,0 +1,263 @@
+import fs, { type FileHandle } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import {
+  type Body,
+  type Bucket,
+  BucketError,
+  type ByteRange,
+  type ListedObject,
+  noRequests,
+  type RequestKind,
+} from '../../../bucket.ts'
+import { errnoOf } from '../../../errors.ts'
+import type { Clock, Random } from '../../../host.ts'
+import { hasDotSegment } from '../../../written/bucket-url.ts'
+import { checkedChunks } from './checked-chunks.ts'
+import { fileProblemOf, makeFolders, readPart, syncFolder, unless } from './folder-files.ts'
+import { OpenCalls } from './open-calls.ts'
+import type { LaneWork, PoolLane } from './pool-lane.ts'
+
+/** Has the incomplete objects. No key has this name. It is never deleted, so its absence shows a lost mount. */
+const UPLOADS = '.uploads~'
+const STALE_MS = 3_600_000
+/** Bounds the time of one sync. */
+const UNSYNCED_BYTES_MAX = 32 << 20
+const NO_HARD_LINKS = ['EPERM', 'ENOTSUP', 'ENOSYS']
+
+interface FolderParts {
+  /** Is never created: without its mount, that would put the objects on the local disk. */
+  readonly root: string
+  readonly folder: string
+  readonly clock: Clock
+  readonly random: Random
+  readonly reads: PoolLane
+  readonly writes: PoolLane
+}
+
+/** A bucket with a file for each object. */
+export class FolderBucket implements Bucket {
+  readonly url: string
+  readonly requests = noRequests()
+  readonly #parts: FolderParts
+  readonly #base: string
+  readonly #uploads: string
+  readonly #calls: OpenCalls
+  readonly #durableFolders = new Set<string>()
+  /** Undefined before the first check. */
+  #hasUploads: boolean | undefined
+  #hasLinks = false
+  #cleanedMs = Number.NEGATIVE_INFINITY
+
+  constructor(parts: FolderParts) {
+    this.#parts = parts
+    this.#base = join(parts.root, parts.folder)
+    this.#uploads = join(this.#base, UPLOADS)
+    this.url = pathToFileURL(this.#base).href
+    this.#calls = new OpenCalls(this.url)
+  }
+
+  async put(key: string, body: Body): Promise<void> {
+    await this.#request('put', () => this.#store(key, body, true))
+  }
+
+  create(key: string, body: Body): Promise<boolean> {
+    return this.#request('put', () => this.#store(key, body, false))
+  }
+
+  get(key: string, range?: ByteRange): Promise<Buffer | undefined> {
+    return this.#request('get', () =>
+      this.#read(async (progress) => {
+        const content = await unless(
+          readPart(this.#pathOf(key), range, progress),
+          'ENOENT',
+          'ENOTDIR',
+          'EISDIR',
+        )
+        if (!content || this.#hasUploads === undefined) await this.#checkMount()
+        this.requests.get.bytes += content?.length ?? 0
+        return content
+      }),
+    )
+  }
+
+  list(prefix: string, after = ''): Promise<ListedObject[]> {
+    return this.#request('list', async () => {
+      const listed: ListedObject[] = []
+      for await (const key of this.#keys(prefix)) {
+        if (key <= after) continue
+        const stats = await this.#read(() => unless(fs.stat(this.#pathOf(key)), 'ENOENT'))
+        if (stats) listed.push({ key, bytes: stats.size })
+      }
+      await this.#read(() => this.#checkMount())
+      return listed.sort((one, other) => (one.key < other.key ? -1 : 1))
+    })
+  }
+
+  folders(): Promise<string[]> {
+    return this.#request('list', async () => {
+      const names: string[] = []
+      for (const entry of await this.#entries(''))
+        if (entry.endsWith('/') && !(await this.#keys(entry).next()).done) names.push(entry.slice(0, -1))
+      await this.#read(() => this.#checkMount())
+      return names.sort()
+    })
+  }
+
+  delete(key: string): Promise<void> {
+    return this.#request('delete', () =>
+      this.#write(async () => {
+        await unless(fs.unlink(this.#pathOf(key)), 'ENOENT', 'ENOTDIR')
+        await this.#checkMount()
+      }),
+    )
+  }
+
+  close(): void {
+    this.#calls.close()
+  }
+
+  /** Each step waits for the lane again, so a manifest does not wait for a whole segment. */
+  async #store(key: string, body: Body, replaces: boolean): Promise<boolean> {
+    const temporary = join(this.#uploads, this.#parts.random.bytes(12).toString('hex'))
+    await this.#write((progress) => this.#prepare(key, progress))
+    let opening: Promise<FileHandle> | undefined
+    try {
+      const file = await this.#write(() => {
+        opening = fs.open(temporary, 'wx', 0o600)
+        return opening
+      })
+      await this.#fill(file, checkedChunks(body, `${this.url}/${key}`))
+      const isStored = await this.#write(() => this.#publish(temporary, this.#pathOf(key), replaces))
+      this.requests.put.bytes += body.bytes
+      return isStored
+    } catch (error) {
+      this.#durableFolders.clear()
+      const discard = async (): Promise<void> => {
+        await (await opening)?.close()
+        await fs.unlink(temporary)
+      }
+      // if this fails too, the file is deleted when it is stale
+      void Promise.allSettled([this.#parts.writes.runEventually(discard)])
+      throw error
+    }
+  }
+
+  async #prepare(key: string, progress: () => void): Promise<void> {
+    const { root, folder, clock } = this.#parts
+    const parent = dirname(this.#pathOf(key))
+    await this.#checkMount()
+    if (!this.#hasUploads) await makeFolders(root, [...folder.split('/'), UPLOADS])
+    this.#hasUploads = true
+    if (!this.#durableFolders.has(parent)) await makeFolders(root, `${folder}/${key}`.split('/').slice(0, -1))
+    this.#durableFolders.add(parent)
+    if (clock.monoMs() - this.#cleanedMs < STALE_MS) return
+    this.#cleanedMs = clock.monoMs()
+    for (const name of await fs.readdir(this.#uploads)) {
+      progress()
+      const path = join(this.#uploads, name)
+      const stats = await unless(fs.stat(path), 'ENOENT')
+      if (stats && clock.nowMs() - stats.mtimeMs > STALE_MS) await unless(fs.unlink(path), 'ENOENT', 'EBUSY')
+    }
+  }
+
+  async #fill(file: FileHandle, chunks: AsyncIterable<Buffer>): Promise<void> {
+    let unsynced = 0
+    for await (const chunk of chunks) {
+      for (let at = 0; at < chunk.length; )
+        at += (await this.#write(() => file.write(chunk, at))).bytesWritten
+      unsynced += chunk.length
+      if (unsynced <= UNSYNCED_BYTES_MAX) continue
+      await this.#write(() => file.datasync())
+      unsynced = 0
+    }
+    await this.#write(() => file.sync().then(() => file.close()))
+  }
+
+  async #publish(temporary: string, path: string, replaces: boolean): Promise<boolean> {
+    const isLinked = replaces ? undefined : await this.#link(temporary, path)
+    await (isLinked === undefined ? fs.rename(temporary, path) : fs.unlink(temporary))
+    await syncFolder(dirname(path))
+    return isLinked ?? true
+  }
+
+  /** Undefined without hard links. The folder then acts as a server that ignores conditions, which the probe finds. */
+  async #link(temporary: string, path: string): Promise<boolean | undefined> {
+    try {
+      await fs.link(temporary, path)
+      this.#hasLinks = true
+      return true
+    } catch (error) {
+      if (errnoOf(error) === 'EEXIST') return false
+      if (!this.#hasLinks && NO_HARD_LINKS.includes(errnoOf(error) ?? '')) return undefined
+      throw error
+    }
+  }
+
+  async *#keys(prefix: string): AsyncGenerator<string> {
+    for (const entry of await this.#entries(prefix.slice(0, prefix.lastIndexOf('/') + 1))) {
+      if (!entry.startsWith(prefix)) continue
+      if (entry.endsWith('/')) yield* this.#keys(entry)
+      else yield entry
+    }
+  }
+
+  /** The keys directly in a folder, and its folders with a final slash. */
+  async #entries(folder: string): Promise<string[]> {
+    const entries = await this.#read(() =>
+      unless(fs.readdir(this.#pathOf(folder), { withFileTypes: true }), 'ENOENT', 'ENOTDIR'),
+    )
+    return (entries ?? [])
+      .filter(({ name }) => name !== UPLOADS && name !== 'lost+found' && !/^\.nfs[\da-f]+$/.test(name))
+      .map((entry) => `${folder}${entry.name}${entry.isDirectory() ? '/' : ''}`)
+  }
+
+  async #checkMount(): Promise<void> {
+    const { root } = this.#parts
+    const hadUploads = this.#hasUploads
+    const hasUploads = (await unless(fs.stat(this.#uploads), 'ENOENT', 'ENOTDIR')) !== undefined
+    this.#hasUploads ||= hasUploads
+    if (hasUploads) return
+    if (hadUploads)
+      throw new Error(
+        'the content of the folder has vanished. Mount it again. If you have emptied it, restart',
+      )
+    const stats = await unless(fs.stat(root), 'ENOENT')
+    if (!stats) throw new Error(`the folder ${root} does not exist. Mount or create it`)
+    if (!stats.isDirectory()) throw new Error(`${root} is not a folder`)
+  }
+
+  #pathOf(key: string): string {
+    if (hasDotSegment(key)) throw new Error(`${key} is not a valid key`)
+    return join(this.#base, key)
+  }
+
+  #read<Result>(work: LaneWork<Result>): Promise<Result> {
+    return this.#step(this.#parts.reads, work)
+  }
+
+  #write<Result>(work: LaneWork<Result>): Promise<Result> {
+    return this.#step(this.#parts.writes, work)
+  }
+
+  async #step<Result>(lane: PoolLane, work: LaneWork<Result>): Promise<Result> {
+    try {
+      return await lane.run((progress) => {
+        this.#calls.check()
+        return work(progress)
+      })
+    } catch (cause) {
+      throw new BucketError(`${this.url}: ${fileProblemOf(cause)}`, { cause })
+    }
+  }
+
+  async #request<Result>(kind: RequestKind, work: () => Promise<Result>): Promise<Result> {
+    this.requests[kind].count++
+    try {
+      return await this.#calls.run(work)
+    } catch (error) {
+      this.requests[kind].failures++
+      throw error
+    }
+  }
+}

@@ -1,0 +1,144 @@
+import { readFileSync } from 'node:fs'
+import { isIP } from 'node:net'
+import type { BucketSettings } from '../../../bucket.ts'
+import { MqError, messageOf } from '../../../errors.ts'
+import type { Clock } from '../../../host.ts'
+import { inTime } from '../../../in-time.ts'
+import { endpointUrlOf } from '../../../written/bucket-url.ts'
+import { awsSdk, type Keys, type Profile } from './s3-packages.ts'
+import { S3Problem, withoutSecrets } from './s3-problems.ts'
+
+export type Variables = Readonly<Record<string, string | undefined>>
+
+const KEYS_TIMEOUT_MS = 8000
+/** Refused keys are fetched again at most this often. */
+const RENEWAL_MS = 10_000
+
+interface Site {
+  /** Of the bucket, with a final slash. */
+  readonly url: URL
+  readonly region: string
+}
+
+export interface Access extends Site {
+  readonly keys: Keys
+}
+
+/** Where requests go, and the keys that sign them: from settings, AWS's variables, a profile or a role. */
+export class S3Account {
+  /** Replaces the trusted certificates. */
+  readonly ca: Buffer | undefined
+  readonly #variables: Variables
+  readonly #clock: Clock
+  readonly #siteOf: (profile: Profile) => Site
+  readonly #fixed: Access | undefined
+  #provider: Promise<() => Promise<Access>> | undefined
+  #renewedMs = Number.NEGATIVE_INFINITY
+
+  /** @throws MqError badSetting */
+  constructor(settings: BucketSettings, bucket: string, variables: Variables, clock: Clock) {
+    this.#variables = variables
+    this.#clock = clock
+    this.#siteOf = (profile) => siteOf(settings, bucket, variables, profile)
+    this.ca = variables.AWS_CA_BUNDLE ? readCertificates(variables.AWS_CA_BUNDLE) : undefined
+    const [site, keys] = [this.#siteOf({}), staticKeysOf(variables)]
+    this.#fixed = keys && { ...site, keys }
+  }
+
+  /** @throws S3Problem */
+  async access(): Promise<Access> {
+    if (this.#fixed) return this.#fixed
+    try {
+      this.#provider ??= this.#newProvider()
+      return await inTime(
+        this.#clock,
+        this.#provider.then((provide) => provide()),
+        KEYS_TIMEOUT_MS,
+      )
+    } catch (error) {
+      this.#provider = undefined
+      if (error instanceof MqError && error.kind === 'badSetting') throw new S3Problem(error.message)
+      // the command line and the output of credential_process can have secrets, and JSON errors quote their input
+      const text = messageOf(error)
+        .replace(/Command failed.*/s, 'credential_process failed')
+        .replace(/.*\bJSON\b.*/s, 'their source returned invalid JSON')
+      const reason = withoutSecrets(text, [this.#variables.AWS_CONTAINER_AUTHORIZATION_TOKEN])
+      throw new S3Problem(
+        `no credentials (${reason}). Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or check the profile or role`,
+      )
+    }
+  }
+
+  /** Drops keys that the server has refused. Returns whether the next ones can differ. */
+  renew(): boolean {
+    if (this.#fixed || this.#clock.monoMs() - this.#renewedMs < RENEWAL_MS) return false
+    this.#renewedMs = this.#clock.monoMs()
+    this.#provider = undefined
+    return true
+  }
+
+  /** The SDK reads the environment of the process itself. */
+  async #newProvider(): Promise<() => Promise<Access>> {
+    const sdk = awsSdk()
+    const name = this.#variables.AWS_PROFILE
+    const profile = (await sdk.parseKnownFiles({ ignoreCache: true }))[name || 'default']
+    if (name && !profile) throw new MqError('badSetting', `the profile ${name} of AWS_PROFILE does not exist`)
+    const site = this.#siteOf(profile ?? {})
+    const requestHandler = { requestTimeout: 5000, throwOnRequestTimeout: true, httpsAgent: { ca: this.ca } }
+    const provide = sdk.defaultProvider({
+      ignoreCache: true,
+      clientConfig: { region: site.region, requestHandler },
+    })
+    return async () => ({ ...site, keys: await provide() })
+  }
+}
+
+/** A secret that was made from a file often ends with a line break. */
+function staticKeysOf(variables: Variables): Keys | undefined {
+  const accessKeyId = variables.AWS_ACCESS_KEY_ID?.trim()
+  const secretAccessKey = variables.AWS_SECRET_ACCESS_KEY?.trim()
+  if (accessKeyId && secretAccessKey)
+    return { accessKeyId, secretAccessKey, sessionToken: variables.AWS_SESSION_TOKEN?.trim() }
+  if (!accessKeyId && !secretAccessKey) return undefined
+  throw new MqError('badSetting', 'AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY must be set together')
+}
+
+function siteOf(settings: BucketSettings, bucket: string, variables: Variables, profile: Profile): Site {
+  const region = (
+    settings.region ||
+    variables.AWS_REGION ||
+    variables.AWS_DEFAULT_REGION ||
+    profile.region ||
+    'us-east-1'
+  ).trim()
+  if (!/^[\w-]+$/.test(region))
+    throw new MqError('badSetting', 'tieredStoreRegion or AWS_REGION must be a name such as eu-west-1')
+  const [name = '', endpoint] =
+    Object.entries({
+      tieredStoreEndpoint: settings.endpoint,
+      AWS_ENDPOINT_URL_S3: variables.AWS_ENDPOINT_URL_S3,
+      AWS_ENDPOINT_URL: variables.AWS_ENDPOINT_URL,
+      'endpoint_url of the profile': profile.endpoint_url,
+    }).find(([, value]) => value) ?? []
+  const aws = `https://s3.${region}.amazonaws.com${region.startsWith('cn-') ? '.cn' : ''}`
+  const { protocol, host, hostname, pathname } = endpoint ? endpointUrlOf(endpoint, name) : new URL(aws)
+  const path = pathname.replace(/\/*$/, '/')
+  // AWS's certificates do not cover bucket names with dots
+  const isInHost =
+    settings.addressing === 'auto' ? !endpoint && /^[a-z\d-]+$/.test(bucket) : settings.addressing === 'host'
+  if (!isInHost) return { region, url: new URL(`${protocol}//${host}${path}${bucket}/`) }
+  if (isIP(hostname) || hostname.startsWith('['))
+    throw new MqError(
+      'badSetting',
+      `tieredStoreAddressing=host requires a host name in ${name}, got an IP address`,
+    )
+  return { region, url: new URL(`${protocol}//${bucket}.${host}${path}`) }
+}
+
+function readCertificates(path: string): Buffer {
+  try {
+    return readFileSync(path)
+  } catch (cause) {
+    throw new MqError('badSetting', `AWS_CA_BUNDLE cannot be read: ${messageOf(cause)}`, { cause })
+  }
+}

@@ -1,0 +1,213 @@
+import http, { type ClientRequest, type IncomingHttpHeaders, type IncomingMessage } from 'node:http'
+import https from 'node:https'
+import { createSecureContext } from 'node:tls'
+import type { ByteRange } from '../../../bucket.ts'
+import type { Clock, Timer } from '../../../host.ts'
+import { ResponseContent } from './s3-content.ts'
+import type { RequestHead } from './s3-packages.ts'
+import { problemOfConnection, S3Problem } from './s3-problems.ts'
+
+/** `timeout` closes unused connections before servers and NAT gateways drop them. */
+const POOL = { keepAlive: true, maxSockets: 64, timeout: 15_000 }
+const CONNECT_MS = 4000
+/** Some proxies never send `100 Continue`. */
+const CONTINUE_MS = 1000
+const FIRST_BYTES = 32 << 10
+const REFUSAL_MS = 250
+
+interface Sending {
+  readonly url: URL
+  readonly head: RequestHead
+  readonly chunks: AsyncIterable<Buffer> | undefined
+  readonly range: ByteRange | undefined
+  readonly isRepeated: boolean
+  /** The longest time without progress. */
+  readonly idleMs: number
+}
+
+export interface Reply {
+  readonly status: number
+  readonly headers: IncomingHttpHeaders
+  readonly content: Buffer
+}
+
+/** The HTTP connections of a bucket. */
+export class S3Connections {
+  readonly #plain = new http.Agent(POOL)
+  readonly #secure: https.Agent
+  readonly #exchanges = new Set<Exchange>()
+  readonly #pool: Pool
+
+  constructor(clock: Clock, ca: Buffer | undefined) {
+    this.#pool = { clock, progressMs: 0 }
+    this.#secure = new https.Agent({ ...POOL, ...(ca && { secureContext: createSecureContext({ ca }) }) })
+  }
+
+  /**
+   * Ends only when the chunks are no longer in use, because the next attempt may share their buffer.
+   * @throws S3Problem, or the error of the chunks
+   */
+  async send(sending: Sending): Promise<Reply> {
+    const exchange = new Exchange(this.#request(sending), sending, this.#pool)
+    this.#exchanges.add(exchange)
+    try {
+      return await exchange.run()
+    } finally {
+      this.#exchanges.delete(exchange)
+    }
+  }
+
+  close(): void {
+    for (const exchange of this.#exchanges) exchange.fail(new S3Problem('closed'))
+    this.#plain.destroy()
+    this.#secure.destroy()
+  }
+
+  #request({ url, head: { method, path, headers } }: Sending): ClientRequest {
+    const [client, agent] = url.protocol === 'https:' ? [https, this.#secure] : [http, this.#plain]
+    try {
+      return client.request(url, { method, path, headers, agent })
+    } catch (error) {
+      throw problemOfConnection(error, url)
+    }
+  }
+}
+
+interface Pool {
+  readonly clock: Clock
+  /** Of any connection. A request waits for a free one for as long as the others make progress. */
+  progressMs: number
+}
+
+/** One request with its response. */
+class Exchange {
+  readonly #request: ClientRequest
+  readonly #sending: Sending
+  readonly #pool: Pool
+  #timer: Timer
+  #progressMs: number
+  #result: Reply | S3Problem | undefined
+  #isRefused = false
+  #wake: (() => void) | undefined
+
+  constructor(request: ClientRequest, sending: Sending, pool: Pool) {
+    this.#request = request
+    this.#sending = sending
+    this.#pool = pool
+    this.#progressMs = pool.clock.monoMs()
+    this.#timer = pool.clock.after(Math.min(sending.idleMs, CONNECT_MS), this.#watch)
+    request.on('error', this.fail)
+    request.on('socket', () => {
+      this.#progressMs = Math.max(this.#progressMs, pool.progressMs)
+    })
+    request.on('response', (response) => this.#guarded(() => this.#receive(response)))
+  }
+
+  async run(): Promise<Reply> {
+    try {
+      await this.#upload()
+      while (!this.#result) await this.#until()
+      if (this.#result instanceof S3Problem) throw this.#result
+      return this.#result
+    } finally {
+      this.#timer.cancel()
+      if (!this.#request.writableEnded) this.#request.destroy()
+    }
+  }
+
+  readonly fail = (error: unknown): void => {
+    this.#end(problemOfConnection(error, this.#sending.url))
+    this.#request.destroy()
+  }
+
+  /**
+   * versitygw sends `100 Continue`, refuses after the first bytes, and closes. A write then fails before Node.js has
+   * read the response. So a repeated upload pauses after its first bytes.
+   */
+  async #upload(): Promise<void> {
+    const { head, chunks = [], isRepeated } = this.#sending
+    if (head.headers.expect) await this.#pause(CONTINUE_MS, (done) => this.#request.once('continue', done))
+    let bytesToPause = isRepeated ? FIRST_BYTES : Number.POSITIVE_INFINITY
+    for await (let chunk of chunks) {
+      if (chunk.length > bytesToPause) {
+        await this.#write(chunk.subarray(0, bytesToPause))
+        await this.#pause(REFUSAL_MS)
+        chunk = chunk.subarray(bytesToPause)
+        bytesToPause = Number.POSITIVE_INFINITY
+      }
+      bytesToPause -= chunk.length
+      if (this.#result || this.#isRefused) return this.#refuseEarlySuccess()
+      await this.#write(chunk)
+    }
+    this.#request.end()
+  }
+
+  async #write(chunk: Buffer): Promise<void> {
+    await this.#until((done) => this.#request.write(chunk, done))
+    if (!this.#result) this.#progress()
+  }
+
+  async #pause(delayMs: number, start?: (done: () => void) => unknown): Promise<void> {
+    const timer = this.#pool.clock.after(delayMs, () => this.#wake?.())
+    await this.#until(start)
+    timer.cancel()
+  }
+
+  #refuseEarlySuccess(): void {
+    if (this.#isRefused || this.#result instanceof S3Problem) return
+    throw new S3Problem(`${this.#sending.url.origin} confirmed an object before it was sent`, 'retryOnce')
+  }
+
+  /** Waits for a callback or the result. */
+  #until(start?: (done: () => void) => unknown): Promise<void> {
+    return new Promise((resolve) => {
+      this.#wake = resolve
+      if (this.#result) resolve()
+      else start?.(resolve)
+    })
+  }
+
+  #receive(response: IncomingMessage): void {
+    const { statusCode: status = 0, headers } = response
+    this.#isRefused = status >= 300
+    this.#progress()
+    response.on('error', this.fail)
+    const content = new ResponseContent(response, this.#sending.range)
+    const end = (): void => this.#guarded(() => this.#end({ status, headers, content: content.end() }))
+    response.on('end', end)
+    response.on('data', (chunk: Buffer) => {
+      this.#progress()
+      if (content.add(chunk)) return
+      end()
+      this.#request.destroy()
+    })
+  }
+
+  #guarded(work: () => void): void {
+    try {
+      work()
+    } catch (error) {
+      this.fail(error)
+    }
+  }
+
+  #end(result: Reply | S3Problem): void {
+    this.#result ??= result
+    this.#timer.cancel()
+    this.#wake?.()
+  }
+
+  #progress(): void {
+    this.#progressMs = this.#pool.clock.monoMs()
+    this.#pool.progressMs = this.#progressMs
+  }
+
+  readonly #watch = (): void => {
+    const { socket } = this.#request
+    const { clock, progressMs } = this.#pool
+    const sinceMs = socket ? this.#progressMs : Math.max(this.#progressMs, progressMs)
+    const restMs = sinceMs + (socket?.connecting ? CONNECT_MS : this.#sending.idleMs) - clock.monoMs()
+    if (restMs > 0) this.#timer = clock.after(restMs, this.#watch)
+    else this.fail(new S3Problem(`${this.#sending.url.origin} does not respond in time`, 'retryOnce'))
+  }
+}

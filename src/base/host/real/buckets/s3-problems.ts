@@ -1,0 +1,147 @@
+import type { IncomingHttpHeaders } from 'node:http'
+import type { RequestKind } from '../../../bucket.ts'
+import { errnoOf, messageOf } from '../../../errors.ts'
+import type { Keys } from './s3-packages.ts'
+
+type Remedy = 'none' | 'retry' | 'retryOnce' | 'newKeys'
+
+/** Why an attempt failed. The text has no secret, and is the same for each attempt. */
+export class S3Problem extends Error {
+  readonly remedy: Remedy
+
+  constructor(message: string, remedy: Remedy = 'none') {
+    super(message)
+    this.remedy = remedy
+  }
+}
+
+/** An error response. The texts are empty without an S3 error document. */
+export interface Refusal {
+  readonly status: number
+  readonly headers: IncomingHttpHeaders
+  readonly code: string
+  readonly message: string
+  readonly region: string
+}
+
+interface Attempt {
+  readonly kind: RequestKind
+  readonly bucket: string
+  readonly url: URL
+  readonly region: string
+  readonly keys: Keys
+  readonly nowMs: number
+}
+
+const PERMISSIONS: Readonly<Record<RequestKind, string>> = {
+  put: 's3:PutObject',
+  // without the second, AWS responds to a missing object with 403
+  get: 's3:GetObject and s3:ListBucket',
+  list: 's3:ListBucket',
+  delete: 's3:DeleteObject',
+}
+const THROTTLED = /SlowDown|Throttl|RequestLimitExceeded|TooManyRequests/
+const TRANSIENT =
+  /^(InternalError|ServiceUnavailable|RequestTimeout|ConditionalRequestConflict|OperationAborted|IncompleteBody|BadDigest|XAmzContentChecksumMismatch)$/
+const SKEW_MS_MAX = 15 * 60_000
+export const CHECK_ENDPOINT = 'Check tieredStoreEndpoint or AWS_ENDPOINT_URL'
+
+export function problemOfRefusal(refusal: Refusal, attempt: Attempt): S3Problem {
+  const { accessKeyId, secretAccessKey, sessionToken } = attempt.keys
+  const hide = (text: string): string => withoutSecrets(text, [sessionToken, secretAccessKey, accessKeyId])
+  const [text, remedy] =
+    transientCause(refusal) ??
+    accountCause(refusal, attempt) ??
+    otherCause({ ...refusal, message: hide(refusal.message) }, attempt)
+  return new S3Problem(`${text} (${`${refusal.status} ${hide(refusal.code)}`.trim()})`, remedy)
+}
+
+type Cause = readonly [text: string, remedy?: Remedy]
+
+function transientCause({ status, code }: Refusal): Cause | undefined {
+  if (status === 429 || THROTTLED.test(code)) return ['the server throttles requests', 'retry']
+  if (status === 507) return ['the server has no space left']
+  if ((status >= 500 && status !== 501) || status === 408 || TRANSIENT.test(code))
+    return ['the server could not complete the request', 'retry']
+  return undefined
+}
+
+function accountCause(refusal: Refusal, { bucket, url, region, nowMs }: Attempt): Cause | undefined {
+  const { status, code, message, headers } = refusal
+  if (code === 'NoSuchBucket' || code === 'InvalidBucketName')
+    return [`the bucket ${bucket} does not exist at ${url.origin}. Create it, or correct the URL`]
+  // the texts are Garage's, which has no codes for these
+  if (code === 'InvalidAccessKeyId' || message.includes('No such key:'))
+    return [
+      `${url.origin} does not know the access key. Check AWS_ACCESS_KEY_ID, or the profile or role`,
+      'newKeys',
+    ]
+  if (/^(ExpiredToken|InvalidToken|TokenRefreshRequired)/.test(code))
+    return [
+      'the session token is invalid or has expired. Check AWS_SESSION_TOKEN, or the profile or role',
+      'newKeys',
+    ]
+  const isSkewed = Math.abs(Date.parse(headers.date ?? '') - nowMs) > SKEW_MS_MAX
+  if (code === 'RequestTimeTooSkewed' || (isSkewed && (status === 400 || status === 403)))
+    return ["the clock of this machine differs too much from the server's. Synchronize both clocks"]
+  if (code === 'SignatureDoesNotMatch' || message.includes('Invalid signature'))
+    return ['the secret key is wrong, or a proxy changes requests. Check AWS_SECRET_ACCESS_KEY', 'newKeys']
+  const named = String(headers['x-amz-bucket-region'] ?? refusal.region)
+  if (status <= 400 && named !== region && /^[a-z\d-]{1,30}$/.test(named))
+    return [`the bucket is in the region ${named}, not ${region}. Set tieredStoreRegion=${named}`]
+  if (
+    /PermanentRedirect|InvalidRegion|IllegalLocation/.test(code) ||
+    (code === 'AuthorizationHeaderMalformed' && /region|scope/i.test(message))
+  )
+    return [`the bucket is not in the region ${region}. Set tieredStoreRegion`]
+  return undefined
+}
+
+function otherCause({ status, code, message }: Refusal, { kind, url }: Attempt): Cause {
+  if (status >= 300 && status < 400)
+    return [`${url.origin} redirects requests, and TernMQ follows no redirect. ${CHECK_ENDPOINT}`]
+  if (status === 413)
+    return [`${url.origin} refuses an object of this size. Raise the limit of the server or its proxy`]
+  if (code === '' || message.includes('API port'))
+    return [`${url.origin} does not respond like an S3 server. ${CHECK_ENDPOINT}`]
+  if (/kms|encrypt/i.test(code + message))
+    return [
+      `encryption failed: ${message}. Check tieredStoreEncryption, tieredStoreKmsKeyId and the key's policy`,
+    ]
+  if (code === 'AccessDenied')
+    return [`access is denied. The credentials need the permission ${PERMISSIONS[kind]}`]
+  if (code === 'InvalidObjectState')
+    return ['an object is archived. Restore it, and remove the lifecycle rule']
+  return [`the server refuses to ${kind}: ${message}`]
+}
+
+export function problemOfConnection(error: unknown, { origin }: URL): S3Problem {
+  if (error instanceof S3Problem) return error
+  const code = errnoOf(error) ?? withoutSecrets(messageOf(error), [])
+  const problem = (text: string, remedy?: Remedy): S3Problem => new S3Problem(`${text} (${code})`, remedy)
+  if (code === 'ERR_INVALID_CHAR')
+    return problem('the access key, session token or KMS key has an invalid character')
+  if (code === 'ERR_TLS_CERT_ALTNAME_INVALID')
+    return problem(
+      `the certificate of ${origin} is for another host. ${CHECK_ENDPOINT}, and tieredStoreAddressing`,
+    )
+  if (code === 'CERT_HAS_EXPIRED' || code === 'CERT_NOT_YET_VALID')
+    return problem(`the certificate of ${origin} is not valid now. Renew it, or correct the clock`)
+  if (/CERT|UNABLE_TO_VERIFY/.test(code))
+    return problem(`the certificate of ${origin} is not trusted. Set AWS_CA_BUNDLE to the file of its CA`)
+  if (/^(EPROTO|ERR_SSL_|HPE_)/.test(code))
+    return problem(`${origin} uses another protocol. ${CHECK_ENDPOINT}, with http or https`, 'retryOnce')
+  if (code === 'ECONNRESET' || code === 'EPIPE')
+    return new S3Problem(`${origin} closed the connection`, 'retry')
+  return problem(`${origin} cannot be reached. ${CHECK_ENDPOINT}, and the server`, 'retryOnce')
+}
+
+/** The first line of a foreign text, without the known secrets and words that look like tokens or request ids. */
+export function withoutSecrets(text: string, secrets: readonly (string | undefined)[]): string {
+  return secrets
+    .reduce<string>((rest, secret) => (secret ? rest.replaceAll(secret, '***') : rest), text)
+    .replace(/[\r\n].*/s, '')
+    .replace(/[\w+/=%-]{16,}/g, (word) => (/\d/.test(word) || /^[^/]{36}/.test(word) ? '***' : word))
+    .slice(0, 300)
+    .replace(/\.$/, '')
+}

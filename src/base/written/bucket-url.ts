@@ -1,0 +1,47 @@
+import { MqError } from '../errors.ts'
+
+export type BucketPlace =
+  | { readonly scheme: 'file'; readonly url: URL }
+  /** The prefix has no slash at its ends. */
+  | { readonly scheme: 's3'; readonly bucket: string; readonly prefix: string }
+
+/**
+ * Reads `s3://bucket/prefix` or `file:///folder`. As in AWS's tools, a prefix is not percent-decoded.
+ * @param name of the setting
+ * @throws MqError badSetting, without the text, which may have a password
+ */
+export function bucketPlaceOf(text: string, name: string): BucketPlace {
+  const refuse = (rule: string): MqError => new MqError('badSetting', `${name} ${rule}`)
+  const [, scheme, host = '', path = ''] = /^(s3|file):\/\/([^/]*)(\P{Cc}*)$/iu.exec(text.trim()) ?? []
+  if (!scheme) {
+    const hint = /^\s*https?:/i.test(text) ? '. The address of a server belongs in tieredStoreEndpoint' : ''
+    throw refuse(`must be s3://bucket/prefix or file:///folder${hint}`)
+  }
+  if (/[?#]/.test(text)) throw refuse('must not contain ? or #')
+  if (scheme.toLowerCase() === 'file') {
+    if (!/^(localhost)?$/i.test(host) || path === '')
+      throw refuse('must have an absolute path, with three slashes: file:///folder')
+    return { scheme: 'file', url: new URL(`file://${path.replace(/%(?![\da-f]{2})/gi, '%25')}`) }
+  }
+  if (/[:@]/.test(host) && text.includes('@')) throw refuse(NO_PASSWORD)
+  if (!/^[a-z\d][\w.-]{0,254}$/i.test(host))
+    throw refuse(
+      'must have a bucket name after s3://. The address of a server belongs in tieredStoreEndpoint',
+    )
+  if (hasDotSegment(path)) throw refuse('must not have . or .. as a part of its prefix')
+  return { scheme: 's3', bucket: host, prefix: path.split('/').filter(Boolean).join('/') }
+}
+
+const NO_PASSWORD = 'must not contain a user or password. Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY'
+
+/** @throws MqError badSetting, without the text */
+export function endpointUrlOf(text: string, name: string): URL {
+  if (text.includes('@')) throw new MqError('badSetting', `${name} ${NO_PASSWORD}`)
+  if (!/^https?:\/\/[^?#%]+$/i.test(text.trim()) || !URL.canParse(text))
+    throw new MqError('badSetting', `${name} must be https://host[:port] or http://host[:port]`)
+  return new URL(text)
+}
+
+export function hasDotSegment(path: string): boolean {
+  return /(^|[/\\])\.\.?($|[/\\])/.test(path)
+}
