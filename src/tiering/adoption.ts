@@ -47,8 +47,9 @@ export class Adoption {
     )
     const isComplete = due.length === history.length
     const objects = new Set(due.map(({ object }) => object))
+    const folded = new Set(add.flatMap(({ members = [] }) => members.map(({ object }) => object)))
     const isGone = ({ object }: Segment): boolean =>
-      isComplete && object !== undefined && !objects.has(object)
+      (isComplete || folded.has(object)) && object !== undefined && !objects.has(object)
     if (add.length > 0) await segments.remote.sync()
     if (add.length > 0 || segments.all.some(isGone))
       await segments.exclusive(() =>
@@ -74,7 +75,10 @@ export class Adoption {
       if (segment && segment.object !== object) objects.set(segment, object)
     }
     if (objects.size > 0) await segments.commit({ objects, notes })
-    for (const segment of objects.keys()) segments.remote.protect(segment)
+    for (const segment of objects.keys()) {
+      segments.remote.protect(segment)
+      if (!segments.damage.isIntact(segment)) segments.remote.dropDamaged(segment)
+    }
     return entries.filter(({ name }) => !own.has(name))
   }
 }

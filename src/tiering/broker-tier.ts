@@ -26,6 +26,7 @@ export interface TierSettings {
   readonly intervalMs: number
   readonly deleteDelayMs: number
   readonly isSingleWriter: boolean
+  readonly runsMax: number
 }
 
 interface Parts {
@@ -48,7 +49,7 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
   readonly #bucket: Bucket
   readonly #random: Random
   readonly #ownership: Ownership
-  readonly #faults = new Map<string, string>()
+  readonly #faults = new Map<string, { readonly at: number; readonly fault: string }>()
   #adoption: Adoption
   #publisher: Publisher | undefined
   /** The last manifest that was read, and the last one of this group. */
@@ -82,8 +83,9 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
     return this.#broker.store.features.state.used.includes(TIERED.name)
   }
 
-  get isWriting(): boolean {
-    return this.#publisher !== undefined && this.problem === undefined && !this.#broker.scope.isClosed
+  /** Undefined during an outage, so that sorting does not wait for it. */
+  get #writing(): Publisher | undefined {
+    return this.problem === undefined && !this.#broker.scope.isClosed ? this.#publisher : undefined
   }
 
   get sortedEnd(): number {
@@ -92,10 +94,6 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
 
   get deletionsFrom(): number {
     return Math.max(this.sortedEnd - 1, 0)
-  }
-
-  get deleteDelayMs(): number {
-    return this.#parts.settings.deleteDelayMs
   }
 
   get refusal(): string | undefined {
@@ -154,16 +152,20 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
     return this.#bucket.get(object, range)
   }
 
-  noteRead(object: string, fault?: string): void {
-    if (fault === undefined) return void this.#faults.delete(object)
-    const text = `${this.#bucket.url}/${object} ${fault}`
-    if (!this.#faults.has(object)) this.#broker.host.log.error({}, `${text}. Run: ternmq tier verify`)
-    this.#faults.set(object, text)
+  noteRead(object: string, at: number, fault?: string): void {
+    const known = this.#faults.get(object)
+    if (fault !== undefined) this.#faults.set(object, { at, fault })
+    else if (known?.at === at) this.#faults.delete(object)
+    if (fault !== undefined && !known)
+      this.#broker.host.log.error({}, `${this.#bucket.url}/${object} ${fault}. Run: ternmq tier verify`)
+  }
+
+  wasteful(liveBytes: ReadonlyMap<Segment, number>): Segment | undefined {
+    return this.#writing?.upkeep.wasteful(liveBytes)
   }
 
   async offer(segments: readonly Segment[]): Promise<void> {
-    if (this.isWriting)
-      await this.#publisher?.offer(segments).catch((error) => this.#report(messageOf(error)))
+    await this.#writing?.offer(segments).catch((error) => this.#report(messageOf(error)))
   }
 
   async replace(segments: readonly Segment[]): Promise<void> {
@@ -187,7 +189,9 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
 
   status(): TierStatus {
     const { host, role, store } = this.#broker
-    const history = store.segments.all.filter(({ object }) => object !== undefined)
+    const history = store.segments.all
+      .filter(({ object }) => object !== undefined)
+      .flatMap((segment) => [segment, ...(segment.members ?? [])])
     const archiveEnd = this.#own ? archiveEndOf(this.#own) : 0
     const leads = this.#publisher ? 'owner' : 'waiting'
     return {
@@ -198,7 +202,12 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
       lagMs: role.isSlave ? 0 : Math.round(host.clock.monoMs() - (this.#savedMs ?? this.#ledSinceMs)),
       historyBytes: history.reduce((sum, { bytes }) => sum + bytes, 0),
       archiveBytes: this.#own?.manifest.snapshot?.log.pieces.reduce((sum, { bytes }) => sum + bytes, 0) ?? 0,
-      faults: history.flatMap(({ object = '' }) => this.#faults.get(object) ?? []),
+      faults: history.flatMap(({ object = '' }) => {
+        const fault = this.#publisher?.sweeper.lost.has(object)
+          ? 'is missing'
+          : this.#faults.get(object)?.fault
+        return fault === undefined ? [] : `${this.#bucket.url}/${object} ${fault}`
+      }),
       requests: this.#bucket.requests,
     }
   }
@@ -274,7 +283,7 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
     const { clock } = this.#broker.host
     const publisher = this.#publisher ?? (await this.#claim())
     await publisher.confirm()
-    for (const object of publisher.sweep()) this.noteRead(object, 'is missing')
+    await publisher.sweep()
     // until then, a new list would lack segments that other replicas rely on
     const isCurrent = await this.#adopt(publisher.published)
     const hasMore = isCurrent && (await publisher.publishHistory())

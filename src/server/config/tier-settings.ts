@@ -35,6 +35,11 @@ export const tierSettings = {
     { min: 1000, max: 6 * 3_600_000, unit: 'ms' },
     'time for which an object stays after its last use',
   ),
+  tieredStoreIndexEntries: integer(
+    100_000,
+    { min: 0, max: 10_000_000 },
+    'entries in memory, one per queue and segment, above which older ones move into indexes in the bucket',
+  ),
   tieredStoreSingleWriter: flag(
     false,
     'accept a server that ignores conditional writes, because only one broker can ever write there',

@@ -15,6 +15,7 @@ export function tierFeatureOf(host: Host, { protocols, values }: LiveConfig): Fe
     settings: {
       intervalMs: values.tieredStoreUploadIntervalMs,
       deleteDelayMs: values.tieredStoreDeleteDelayMs,
+      runsMax: values.tieredStoreIndexEntries,
       isSingleWriter: values.tieredStoreSingleWriter,
     },
   })

@@ -221,11 +221,15 @@ export class Reclaimer {
   /** Rewrites the planned segment, or else a worn one, or else small ones. @returns whether it has */
   async #rewrite(basis: StepBasis, planned: Segment | undefined): Promise<boolean> {
     const { liveBytes } = basis.survey
+    const { segments, tier } = basis.store
     const worn = planned ? undefined : [...liveBytes.keys()].find((segment) => this.#needsRenewal(segment))
-    const single = planned ?? worn ?? this.#tierSpace.wastefulIn(basis.survey)
+    const single = planned ?? worn ?? tier?.wasteful(liveBytes)
     const old = single ? [single] : smallSegmentsOf(basis)
     const bytes = old.reduce((sum, segment) => sum + spaceOf(segment, liveBytes.get(segment)), 0)
     if (old.length === 0 || !this.#hasRoom(bytes)) return false
+    // reading run by run would take a request for each
+    if (tier && single?.isRemote && this.#hasRoom(2 * (bytes + single.bytes)))
+      await segments.remote.download(single, tier)
     for (const added of await new ReclaimStep(basis).rewrite(old, () => !worn || this.#needsRenewal(worn)))
       if (added.runs.some((run) => !basis.rules.liveOf(run))) this.#leftBytes.set(added, undefined)
     return true

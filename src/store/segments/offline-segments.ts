@@ -74,7 +74,7 @@ export class OfflineSegments {
     )
     this.#damage.forget(segment)
     if (lost.length > 0) return `it has lost the messages of ${firstFew(lost).join(', ')}`
-    return this.#pieces.runSync(isIndexIntact(segment))
+    return this.#pieces.runSync(() => isIndexIntact(segment))
       ? undefined
       : 'an index does not match its checksum, but no message is lost'
   }
@@ -102,7 +102,7 @@ export class OfflineSegments {
 
   *#blocksOf(run: Run): Generator<SealedBlock> {
     for (let { from } = run; from < run.end; ) {
-      const block = this.#pieces.runSync(this.#search.block(run, from, run.end))
+      const block = this.#pieces.runSync(() => this.#search.block(run, from, run.end))
       yield block
       from = block.next
     }

@@ -1,13 +1,20 @@
-import { messageOf } from '../../base/errors.ts'
-import type { Logger } from '../../base/host.ts'
+import { MqError, messageOf } from '../../base/errors.ts'
+import type { File, Logger, Random } from '../../base/host.ts'
+import { sideBySide } from '../../base/side-by-side.ts'
+import { writeFully } from './file-writes.ts'
 import { entryOf, type ManifestEntry, segmentOf } from './manifest.ts'
+import type { ObjectReader } from './remote-pieces.ts'
 import type { Segment } from './run.ts'
 import type { RunTable } from './run-table.ts'
 import type { SegmentDamage } from './segment-damage.ts'
 import type { Directory } from './segment-directory.ts'
 import type { SegmentFolder } from './segment-folder.ts'
 
+const CHUNK_BYTES = 4 * 1024 * 1024
+const STREAMS = 4
+
 interface Parts {
+  readonly random: Random
   readonly log: Logger
   readonly table: RunTable
   readonly folder: SegmentFolder
@@ -54,6 +61,46 @@ export class RemoteSegments {
         { error: messageOf(error) },
         'could not copy the directory of a segment; retrying later',
       )
+    }
+  }
+
+  /** The bucket replaces a damaged file, if it has the segment. */
+  dropDamaged(segment: Segment): void {
+    const { log } = this.#parts
+    if (segment.object === undefined || segment.isRemote || segment.named.length === 0) return
+    log.warn({ path: this.pathOf(segment) }, 'a segment is damaged or missing; reading it from the bucket')
+    this.evict(segment).catch((error) =>
+      log.warn({ error: messageOf(error) }, 'could not delete a damaged segment'),
+    )
+  }
+
+  /** Gives a remote segment its file again, for a job that reads all of it. Each read checks the content. */
+  async download(segment: Segment, reader: ObjectReader): Promise<void> {
+    const { bytes, logEnd, name, object = '' } = segment
+    await this.withDraft(logEnd, async (draft) => {
+      const places = Array.from({ length: Math.ceil(bytes / CHUNK_BYTES) }, (_, index) => index * CHUNK_BYTES)
+      await sideBySide(places, STREAMS, async (at) => {
+        const chunk = await reader.read(object, { at, bytes: Math.min(CHUNK_BYTES, bytes - at) })
+        if (!chunk) throw new MqError('busy', `${object} in the bucket is missing; see ternmq doctor`)
+        await writeFully(draft.file, chunk, at)
+      })
+      this.#parts.folder.rename(draft.name, name)
+    })
+    segment.isRemote = false
+  }
+
+  /** Lends a new file. A start deletes it if this call cannot. */
+  async withDraft<Result>(
+    logEnd: number,
+    use: (draft: { name: string; file: File }) => Promise<Result>,
+  ): Promise<Result> {
+    const { folder, prepare, random } = this.#parts
+    prepare()
+    const draft = folder.create(logEnd, random)
+    try {
+      return await use(draft)
+    } finally {
+      await folder.discard([draft.name], draft.file)
     }
   }
 

@@ -45,13 +45,15 @@ export interface Segment {
   readonly name: string
   /** Size of the file. */
   readonly bytes: number
-  /** Size of the records that were written. */
+  /** Size of the records that were written, or that its members have. */
   readonly recordBytes: number
   /** Its content depends on the log before this position. */
   readonly logEnd: number
   /** Belongs to the writer. */
   readonly label: string
   readonly layout: SegmentLayout
+  /** Set for a volume. */
+  readonly members: readonly Segment[] | undefined
   /** Its key in the bucket, once the manifest there has it as history. */
   object: string | undefined
   /** Whether only the bucket has it. */
@@ -63,6 +65,9 @@ export interface Segment {
   /** Those of them whose topic was not deleted. */
   readonly runs: readonly Run[]
 }
+
+/** What a volume knows of one of its segments. */
+export type Member = Pick<Segment, 'bytes' | 'layout' | 'logEnd' | 'name' | 'object'>
 
 /** Returns the part of a run within `[from, end)`, if there is one. */
 export function partOf(run: Run, from: number, end: number): Run[] {

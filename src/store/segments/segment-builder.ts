@@ -11,6 +11,8 @@ import {
   BLOCKS_MAX,
   CELL_BYTES,
   encodePage,
+  fenceIndex,
+  GROUP_VALUES,
   PAGE_VALUES,
   pageSeed,
   positionKey,
@@ -19,6 +21,7 @@ import {
 } from './segment-format.ts'
 import { sortedSet } from './sliced-sort.ts'
 
+const FENCES = 64
 const WRITE_BYTES = 1024 * 1024
 
 /** These limit the memory for the tables of a file. */
@@ -130,7 +133,10 @@ export class SegmentBuilder {
         if (this.isWriteDue) await this.write()
       }
     }
-    const directory = directoryOf({ ...head, recordBytes, lookupCount: lookups.length }, this.#runs)
+    const directory = directoryOf(
+      { ...head, recordBytes, lookupCount: lookups.length, fences: fencesOf(lookups) },
+      this.#runs,
+    )
     const sealed = sealJson(directory)
     this.#append(sealed)
     this.#append(sealed)
@@ -189,4 +195,12 @@ export class SegmentBuilder {
     }
     return rows
   }
+}
+
+function fencesOf(lookups: Float64Array): number[] | undefined {
+  if (lookups.length <= GROUP_VALUES) return undefined
+  return Array.from(
+    { length: FENCES },
+    (_, fence) => lookups[fenceIndex(fence, FENCES, lookups.length)] as number,
+  )
 }

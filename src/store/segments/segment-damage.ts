@@ -58,6 +58,11 @@ export class SegmentDamage {
     return [...new Set([...this.#worn, ...repaired.map(([segment]) => segment)])]
   }
 
+  /** Whether no read has found damage. */
+  isIntact(segment: Segment): boolean {
+    return !this.worn.includes(segment) && segment.named.every((run) => !this.stateOf(run, run))
+  }
+
   overlaps(range: QueueRange): boolean {
     return [...this.waiting, ...this.lost].some((each) => overlap(each, range))
   }
@@ -102,7 +107,7 @@ export class SegmentDamage {
   }
 
   addWorn(segment: Segment): void {
-    if (this.#worn.has(segment) || segment.named.length === 0) return
+    if (segment.isRemote || this.#worn.has(segment) || segment.named.length === 0) return
     this.#worn.add(segment)
     this.#logger.warn({ segment: segment.name }, 'an index of a segment is damaged')
   }

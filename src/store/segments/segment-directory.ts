@@ -1,5 +1,6 @@
-import type { Run, Segment, WrittenRun } from './run.ts'
+import type { Member, Run, Segment, WrittenRun } from './run.ts'
 import { tableEnd, tablesOf } from './segment-format.ts'
+import { memberSegment } from './volume.ts'
 
 type RunRow = readonly [
   topicIndex: number,
@@ -22,6 +23,8 @@ export interface Directory {
   readonly label: string
   readonly recordBytes: number
   readonly lookupCount: number
+  readonly fences?: readonly number[] | undefined
+  readonly members?: readonly Member[]
   readonly topics: readonly string[]
   readonly runs: readonly RunRow[]
 }
@@ -61,6 +64,8 @@ export class DescribedSegment implements Segment {
   readonly logEnd: number
   readonly label: string
   readonly layout: Segment['layout']
+  readonly members: Segment['members']
+  readonly recordBytes: number
   object: string | undefined
   isRemote = false
   hasDeleted = false
@@ -82,12 +87,16 @@ export class DescribedSegment implements Segment {
       directoryBytes,
       firstPosition: runs.reduce((min, run) => Math.min(min, run.firstPosition), this.logEnd),
       lastPosition: runs.reduce((max, run) => Math.max(max, run.lastPosition), 0),
+      firstStoredMs: runs.reduce(
+        (min, run) => (run.bytes > 0 ? Math.min(min, run.firstStoredMs) : min),
+        Number.MAX_SAFE_INTEGER,
+      ),
+      lastStoredMs: runs.reduce((max, run) => Math.max(max, run.lastStoredMs), 0),
+      fences: directory.fences,
     }
+    this.members = directory.members?.map((member) => memberSegment(member, this.label))
+    this.recordBytes = this.members?.reduce((sum, each) => sum + each.recordBytes, 0) ?? directory.recordBytes
     this.bytes = tableEnd(tablesOf(this.layout).blocksCopy) + 2 * directoryBytes
-  }
-
-  get recordBytes(): number {
-    return this.layout.recordBytes
   }
 
   get runs(): readonly Run[] {

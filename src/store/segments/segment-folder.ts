@@ -78,6 +78,12 @@ export class SegmentFolder {
     if (disk.statSync(path)) await disk.unlink(path)
   }
 
+  rename(draft: string, name: string): void {
+    this.refuseClosed()
+    this.#host.disk.renameSync(this.pathOf(draft), `${this.#dirOf(draft)}/${name}`)
+    this.reopen(name)
+  }
+
   makeDirs(): void {
     const { disk } = this.#host
     const dirs = [...this.#writtenDirs, MANIFEST_FOLDER.pathIn(this.#place.rootDir)]

@@ -11,6 +11,10 @@ export interface SegmentLayout {
   /** The lowest and highest log position of its messages. */
   readonly firstPosition: number
   readonly lastPosition: number
+  readonly firstStoredMs: number
+  readonly lastStoredMs: number
+  /** Values of a large lookup table at equal distances, which save requests. See `fenceIndex`. */
+  readonly fences?: readonly number[] | undefined
 }
 
 /** A row of the block table. */
@@ -39,6 +43,8 @@ export const RUN_BYTES = 512
 
 export const ROW_VALUES = 6
 export const PAGE_VALUES = 85 * ROW_VALUES
+/** A search gets up to so many values of a table from the bucket at once. */
+export const GROUP_VALUES = 32 * PAGE_VALUES
 const VALUE_BYTES = 8
 const CRC_BYTES = 4
 
@@ -51,6 +57,10 @@ export const CELL_BYTES = 64
 /** The keys of positions follow the hashes of the key index. */
 export function positionKey(position: number): number {
   return 2 ** 32 + (Math.floor(position / CELL_BYTES) % 2 ** 32)
+}
+
+export function fenceIndex(fence: number, fenceCount: number, valueCount: number): number {
+  return Math.floor((fence * valueCount) / fenceCount)
 }
 
 export function rowValues({ at, bytes, crc, end, from, lastStoredMs }: BlockRow): number[] {

@@ -1,14 +1,8 @@
+import { NotLoaded } from './not-loaded.ts'
+import { ATTEMPTS, DAMAGED, keyOf, type Piece, PieceCache } from './piece-cache.ts'
+import { type ObjectReader, RemotePieces } from './remote-pieces.ts'
 import type { Segment } from './run.ts'
 import type { SegmentFolder } from './segment-folder.ts'
-
-/** A part of a segment that has its own checksum. */
-export interface Piece {
-  readonly segment: Segment
-  readonly kind: 'page' | 'block'
-  readonly at: number
-  readonly bytes: number
-  isIntact(content: Buffer): boolean
-}
 
 /**
  * A search that yields the pieces that it needs, and gets their content, or undefined for damage. So the same code
@@ -19,24 +13,27 @@ export type Search<Result> = Generator<Piece, Result, Buffer | undefined>
 const PAGES_BYTES_MAX = 4 * 1024 * 1024
 const BLOCKS_BYTES_MAX = 16 * 1024 * 1024
 
-/** What a cached piece costs besides its content. */
-const ENTRY_BYTES = 256
-
-/** A disk can return wrong bytes once. */
-const ATTEMPTS = 2
-
-const DAMAGED = Buffer.alloc(0)
+/** The bucket of a running store. */
+interface Bucket {
+  readonly reader: () => ObjectReader | undefined
+  /** Called for a damaged file. It makes the segment remote if it can. */
+  readonly onDamaged: (segment: Segment) => void
+}
 
 /** Runs searches through a cache. Buffers are never reused, so results stay valid. */
 export class SegmentPieces {
+  readonly remote: RemotePieces
   readonly #folder: SegmentFolder
+  readonly #bucket: Bucket | undefined
   /** Separate, so that a large block cannot evict the pages that lead to it. */
   readonly #caches = { page: new PieceCache(PAGES_BYTES_MAX), block: new PieceCache(BLOCKS_BYTES_MAX) }
   readonly #loading = new Map<string, Promise<Buffer>>()
   #version = 0
 
-  constructor(folder: SegmentFolder) {
+  constructor(folder: SegmentFolder, bucket?: Bucket) {
+    this.remote = new RemotePieces(() => bucket?.reader())
     this.#folder = folder
+    this.#bucket = bucket
   }
 
   /** Called when segments are dropped. Searches under way begin again, because their files may be gone. */
@@ -57,12 +54,14 @@ export class SegmentPieces {
     }
   }
 
-  runSync<Result>(search: Search<Result>): Result {
+  /** @throws NotLoaded */
+  runSync<Result>(begin: () => Search<Result>): Result {
+    const search = begin()
     for (let step = search.next(); ; ) {
       if (step.done) return step.value
-      step = search.next(
-        unlessDamaged(this.#cached(step.value) ?? this.#keep(step.value, this.#readSync(step.value))),
-      )
+      const content = this.#cached(step.value) ?? this.#loadSync(step.value)
+      if (!content) throw new NotLoaded(this.run(begin))
+      step = search.next(unlessDamaged(content))
     }
   }
 
@@ -73,27 +72,34 @@ export class SegmentPieces {
     for (let step = search.next(); ; ) {
       if (step.done) return step.value
       const piece = step.value
-      const isKept = keepsBlocks || piece.kind === 'page'
-      const content = this.#cached(piece) ?? (await (isKept ? this.#load(piece) : this.#read(piece)))
-      if (version !== this.#version) return this.run(begin, keepsBlocks)
+      const { isRemote } = piece.segment
+      const content = this.#cached(piece) ?? (await this.#get(piece, keepsBlocks))
+      if (version !== this.#version || isRemote !== piece.segment.isRemote)
+        return this.run(begin, keepsBlocks)
       step = search.next(unlessDamaged(content))
     }
   }
 
-  /** Whether the file has a piece intact, whatever the cache has. */
+  /** Whether the file has a piece intact, whatever the cache has. True if the bucket has replaced the file. */
   async verify(piece: Piece): Promise<boolean> {
     const content = await this.#read(piece)
     if (this.#cached(piece) === DAMAGED) this.#keep(piece, content)
-    return content !== DAMAGED
+    return content !== DAMAGED || piece.segment.isRemote
   }
 
   #cached(piece: Piece): Buffer | undefined {
-    return this.#caches[piece.kind].get(keyOf(piece))
+    return piece.segment.isRemote ? this.remote.cached(piece) : this.#caches[piece.kind].get(keyOf(piece))
   }
 
   #keep(piece: Piece, content: Buffer): Buffer {
-    if (piece.segment.named.length > 0) this.#caches[piece.kind].set(keyOf(piece), content)
+    const { isRemote, named } = piece.segment
+    if (named.length > 0 && !isRemote) this.#caches[piece.kind].set(keyOf(piece), content)
     return content
+  }
+
+  #get(piece: Piece, keepsBlocks: boolean): Promise<Buffer> {
+    if (piece.segment.isRemote) return this.remote.load(piece)
+    return keepsBlocks || piece.kind === 'page' ? this.#load(piece) : this.#read(piece)
   }
 
   async #load(piece: Piece): Promise<Buffer> {
@@ -103,10 +109,17 @@ export class SegmentPieces {
     return this.#keep(piece, await loading)
   }
 
+  /** @returns undefined if the segment is remote, also because of this read */
+  #loadSync(piece: Piece): Buffer | undefined {
+    const content = piece.segment.isRemote ? DAMAGED : this.#readSync(piece)
+    return piece.segment.isRemote ? undefined : this.#keep(piece, content)
+  }
+
   async #read({ at, bytes, isIntact, segment }: Piece): Promise<Buffer> {
     const content = Buffer.allocUnsafeSlow(bytes)
-    for (let attempt = 0; attempt < ATTEMPTS; attempt++)
+    for (let attempt = 0; attempt < ATTEMPTS && !segment.isRemote; attempt++)
       if ((await this.#folder.read(segment.name, content, at)) === bytes && isIntact(content)) return content
+    this.#bucket?.onDamaged(segment)
     return DAMAGED
   }
 
@@ -114,50 +127,11 @@ export class SegmentPieces {
     const content = Buffer.allocUnsafeSlow(bytes)
     for (let attempt = 0; attempt < ATTEMPTS; attempt++)
       if (this.#folder.readSync(segment.name, content, at) === bytes && isIntact(content)) return content
+    this.#bucket?.onDamaged(segment)
     return DAMAGED
   }
 }
 
-function keyOf({ at, segment }: Piece): string {
-  return `${segment.name} ${at}`
-}
-
 function unlessDamaged(content: Buffer): Buffer | undefined {
   return content === DAMAGED ? undefined : content
-}
-
-/** Evicts the least recently used pieces, but never the newest one. */
-class PieceCache {
-  readonly #bytesMax: number
-  readonly #pieces = new Map<string, Buffer>()
-  #bytes = 0
-
-  constructor(bytesMax: number) {
-    this.#bytesMax = bytesMax
-  }
-
-  get(key: string): Buffer | undefined {
-    const content = this.#pieces.get(key)
-    if (content && this.#pieces.delete(key)) this.#pieces.set(key, content)
-    return content
-  }
-
-  set(key: string, content: Buffer): void {
-    this.#delete(key)
-    this.#bytes += content.length + ENTRY_BYTES
-    for (const oldest of this.#pieces.keys()) {
-      if (this.#bytes <= this.#bytesMax) break
-      this.#delete(oldest)
-    }
-    this.#pieces.set(key, content)
-  }
-
-  deleteAll(names: ReadonlySet<string>): void {
-    for (const key of this.#pieces.keys()) if (names.has(key.slice(0, key.indexOf(' ')))) this.#delete(key)
-  }
-
-  #delete(key: string): void {
-    const content = this.#pieces.get(key)
-    if (content && this.#pieces.delete(key)) this.#bytes -= content.length + ENTRY_BYTES
-  }
 }

@@ -2,16 +2,18 @@ import type { Clock } from '../../base/host.ts'
 import { waitUntil } from '../../base/wait-until.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import { AwaitsRepair } from '../commit-log/log-damage.ts'
-import type { QueueRange, Run, Segment } from './run.ts'
+import type { Piece } from './piece-cache.ts'
+import { Prefetcher } from './prefetcher.ts'
+import { type QueueRange, type Run, runIndexFrom, type Segment } from './run.ts'
 import { type RunSample, sampleOf } from './run-sample.ts'
 import type { RunTable } from './run-table.ts'
 import { isSealed } from './sealed-json.ts'
 import type { SegmentDamage } from './segment-damage.ts'
 import type { SegmentFolder } from './segment-folder.ts'
-import { PAGE_VALUES, tablesOf } from './segment-format.ts'
-import type { Piece, SegmentPieces } from './segment-pieces.ts'
-import { type KeyedBlock, type SealedBlock, SegmentSearch } from './segment-search.ts'
-import { blockPiece, pagePiece, SegmentTables } from './segment-tables.ts'
+import { tablesOf } from './segment-format.ts'
+import type { Search, SegmentPieces } from './segment-pieces.ts'
+import { type SealedBlock, SegmentSearch } from './segment-search.ts'
+import { blockPiece, pagePieces, SegmentTables } from './segment-tables.ts'
 
 /** How long a reader waits for a repair before it gets an error, and tries again. */
 const WAIT_MS_MAX = 2000
@@ -30,7 +32,7 @@ interface Parts {
 
 /**
  * Reads stored records: see `SegmentSearch`. Results stay valid, and must not be changed. Methods throw `AwaitsRepair`
- * and the disk's errors.
+ * and the disk's errors. For remote records, they throw MqError busy, and synchronous ones `NotLoaded`.
  */
 export class SegmentReads {
   readonly #parts: Parts
@@ -41,7 +43,23 @@ export class SegmentReads {
   constructor(parts: Parts) {
     this.#parts = parts
     this.#pieces = parts.pieces
-    this.#search = new SegmentSearch(parts.table, parts.damage)
+    const prefetcher = new Prefetcher({
+      clock: parts.clock,
+      remote: parts.pieces.remote,
+      windowAt: (queue, from, bytesMax) => this.find((search) => search.window(queue, from, bytesMax)),
+    })
+    this.#search = new SegmentSearch(parts.table, parts.damage, prefetcher)
+  }
+
+  /** Runs any search. It may begin several times. */
+  find<Result>(begin: (search: SegmentSearch) => Search<Result>): Promise<Result> {
+    return this.#pieces.run(() => begin(this.#search))
+  }
+
+  /** Whether the next record of a queue from this offset on may need the bucket. */
+  isRemote(queue: TopicQueue, offset: number): boolean {
+    const runs = this.#parts.table.runsOf(queue)
+    return runs[runIndexFrom(runs, offset)]?.segment.isRemote ?? false
   }
 
   /** The records that overlap a range, block by block. They do not displace those of consumers from the cache. */
@@ -69,7 +87,7 @@ export class SegmentReads {
   }
 
   blockSync(queue: TopicQueue, from: number, end?: number): SealedBlock {
-    return this.#pieces.runSync(this.#search.block(queue, from, end))
+    return this.#pieces.runSync(() => this.#search.block(queue, from, end))
   }
 
   /** @returns undefined if `load` is needed. Does not throw */
@@ -96,7 +114,12 @@ export class SegmentReads {
         const { next, records } = await this.block(queue, offset)
         bytes += records.length
         offset = next
-      } while (++count < LOAD_BLOCKS_MAX && bytes < bytesMax && offset - from < wanted.countMax)
+      } while (
+        ++count < LOAD_BLOCKS_MAX &&
+        bytes < bytesMax &&
+        offset - from < wanted.countMax &&
+        !this.isRemote(queue, offset)
+      )
     } catch (error) {
       // the reader meets the error of a later block when it gets there
       if (count > 0) return
@@ -112,15 +135,11 @@ export class SegmentReads {
   }
 
   recordAtSync(position: number): Buffer | undefined {
-    return this.#pieces.runSync(this.#search.recordAt(position))
+    return this.#pieces.runSync(() => this.#search.recordAt(position))
   }
 
   firstStored(queue: TopicQueue, fulfils: (storedMs: number) => boolean): Promise<number | undefined> {
     return this.#pieces.run(() => this.#search.firstStored(queue, fulfils))
-  }
-
-  blocksWithKey(segment: Segment, topic: string, hash: number): Promise<KeyedBlock[]> {
-    return this.#pieces.run(() => this.#search.blocksWithKey(segment, topic, hash))
   }
 
   /** Only the first call for a run reads the disk. */
@@ -135,14 +154,15 @@ export class SegmentReads {
   /** Verifies a file, notes its damage, and yields the sizes of the reads. Ends if the segment is dropped. */
   async *check(segment: Segment): AsyncGenerator<number> {
     const { damage, folder } = this.#parts
+    const isOver = (): boolean => segment.named.length === 0 || segment.isRemote
     folder.reopen(segment.name)
     for (const piece of indexPieces(segment)) {
-      if (segment.named.length === 0) return
+      if (isOver()) return
       if (!(await this.#pieces.verify(piece))) damage.addWorn(segment)
       yield piece.bytes
     }
     for (const run of segment.runs) {
-      for (let block = run.firstBlock; block < run.endBlock && segment.named.length > 0; block++)
+      for (let block = run.firstBlock; block < run.endBlock && !isOver(); block++)
         yield await this.#checkBlock(run, block)
     }
   }
@@ -161,8 +181,7 @@ export class SegmentReads {
 }
 
 export function* indexPieces(segment: Segment): Generator<Piece> {
-  for (const table of Object.values(tablesOf(segment.layout)))
-    for (let index = 0; index < table.valueCount; index += PAGE_VALUES) yield pagePiece(segment, table, index)
+  for (const table of Object.values(tablesOf(segment.layout))) yield* pagePieces(segment, table)
   const bytes = segment.layout.directoryBytes
   for (const at of [segment.bytes - 2 * bytes, segment.bytes - bytes])
     yield { segment, kind: 'page', at, bytes, isIntact: isSealed }

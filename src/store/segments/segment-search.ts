@@ -3,12 +3,16 @@ import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
 import { RecordScan, recordsIn } from '../../protocol/message/record-scan.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import { AwaitsRepair } from '../commit-log/log-damage.ts'
-import { type Run, runIndexFrom, type Segment } from './run.ts'
+import type { Range } from '../files/range-set.ts'
+import type { Prefetcher, Window } from './prefetcher.ts'
+import { isAfter } from './remote-pieces.ts'
+import { type QueueRange, type Run, runIndexFrom, type Segment } from './run.ts'
 import type { RunTable } from './run-table.ts'
 import type { SegmentDamage } from './segment-damage.ts'
-import { positionKey } from './segment-format.ts'
+import { type BlockRow, positionKey } from './segment-format.ts'
 import type { Search } from './segment-pieces.ts'
 import { blockPiece, SegmentTables } from './segment-tables.ts'
+import { leavesOf, memberRun } from './volume.ts'
 
 /** Stored records of a queue. The first and the last one can be batches that exceed `[from, next)`. */
 export interface SealedBlock {
@@ -24,14 +28,22 @@ const POSITION_AT = 28
 
 const scan = new RecordScan()
 
+/** A window ends with so many blocks that need a request of their own. */
+const WINDOW_REQUESTS = 16
+
+/** Looks at a block of a run that is not of a volume. A result ends the walk. */
+type Visit<Result> = (tables: SegmentTables, run: Run, block: number) => Search<Result | undefined>
+
 /** Finds stored records in segments. Searches skip lost blocks, and throw `AwaitsRepair` at those that wait. */
 export class SegmentSearch {
   readonly #table: RunTable
   readonly #damage: SegmentDamage
+  readonly #prefetcher: Prefetcher | undefined
 
-  constructor(table: RunTable, damage: SegmentDamage) {
+  constructor(table: RunTable, damage: SegmentDamage, prefetcher?: Prefetcher) {
     this.#table = table
     this.#damage = damage
+    this.#prefetcher = prefetcher
   }
 
   /** The next records of `[from, end)`. There are none only if the range has none; `next` is `end` then. */
@@ -39,32 +51,49 @@ export class SegmentSearch {
     const runs = this.#table.runsOf(queue)
     for (let index = runIndexFrom(runs, from); (runs[index]?.from ?? end) < end; index++) {
       const run = runs[index] as Run
-      const tables = new SegmentTables(run.segment, this.#damage)
       const range = { from: Math.max(from, run.from), end: Math.min(end, run.end) }
-      for (
-        let block = yield* tables.firstBlock(run, (row) => row.end > range.from);
-        block < run.endBlock;
-        block++
-      ) {
-        const found = yield* this.#read(tables, run, block, range)
-        if (found.records.length > 0) return found
-        if (found.next >= range.end) break
-      }
+      const found = yield* this.#walk(
+        run,
+        (row) => row.end > range.from,
+        (...place) => this.#recordsIn(place, range),
+      )
+      if (found && found.records.length > 0) return found
     }
     return { records: NO_RECORDS, from, next: end }
   }
 
+  /** The blocks from an offset on, as far as they are in the bucket. */
+  *window(queue: TopicQueue, from: number, bytesMax: number): Search<Window> {
+    const window: Window = { pieces: [], end: from }
+    let [bytes, requests] = [0, 0]
+    function* add(tables: SegmentTables, run: Run, block: number): Search<true | undefined> {
+      const row = yield* tables.row(block)
+      if (!row || row.from >= run.end) return true
+      const piece = blockPiece(run.segment, row)
+      if (!isAfter(piece, window.pieces.at(-1))) requests++
+      window.pieces.push(piece)
+      window.end = row.end
+      bytes += row.bytes
+      return bytes >= bytesMax || requests >= WINDOW_REQUESTS || undefined
+    }
+    const runs = this.#table.runsOf(queue)
+    for (let index = runIndexFrom(runs, from); runs[index]?.segment.isRemote; index++)
+      if (yield* this.#walk(runs[index] as Run, (row) => row.end > from, add)) break
+    return window
+  }
+
   /** The record that has the message of a log position. */
   *recordAt(position: number): Search<Buffer | undefined> {
-    for (const segment of this.#table.segments) {
-      if (position < segment.layout.firstPosition || position > segment.layout.lastPosition) continue
-      const isMeant = (run: Run): boolean => position >= run.firstPosition && position <= run.lastPosition
-      const tables = new SegmentTables(segment, this.#damage)
-      for (const block of yield* tables.blocksWith(positionKey(position))) {
-        for (const run of this.#runsWith(segment, block).filter(isMeant)) {
-          const record = recordIn(yield* this.#read(tables, run, block, run), position)
-          if (record) return record
-        }
+    const has = ({ layout }: Segment): boolean =>
+      position >= layout.firstPosition && position <= layout.lastPosition
+    const near = this.#table.segments.filter(has)
+    // timers and transactions find their records without the bucket
+    for (const segment of near.sort((one, other) => Number(one.isRemote) - Number(other.isRemote))) {
+      for (const leaf of leavesOf(segment).filter(has)) {
+        const record = yield* leaf === segment
+          ? this.#recordIn(segment, position)
+          : this.#recordInMember(leaf, position)
+        if (record) return record
       }
     }
     return undefined
@@ -74,16 +103,12 @@ export class SegmentSearch {
   *firstStored(queue: TopicQueue, fulfils: (storedMs: number) => boolean): Search<number | undefined> {
     for (const run of this.#table.runsOf(queue)) {
       if (run.bytes === 0 || !fulfils(run.lastStoredMs)) continue
-      const tables = new SegmentTables(run.segment, this.#damage)
-      for (
-        let block = yield* tables.firstBlock(run, (row) => fulfils(row.lastStoredMs));
-        block < run.endBlock;
-        block++
-      ) {
-        const { from, records } = yield* this.#read(tables, run, block, run)
-        for (const record of recordsIn(records))
-          if (fulfils(record.storeTimestampMs)) return Math.max(record.queueOffset, from)
-      }
+      const offset = yield* this.#walk(
+        run,
+        (row) => fulfils(row.lastStoredMs),
+        (...place) => this.#firstIn(place, fulfils),
+      )
+      if (offset !== undefined) return offset
     }
     return undefined
   }
@@ -109,6 +134,87 @@ export class SegmentSearch {
     return found
   }
 
+  /** The rows of a member's blocks that may have a key of its lookup table. */
+  *rowsWith(member: Segment, key: number): Search<BlockRow[]> {
+    const tables = new SegmentTables(member, this.#damage)
+    const rows: BlockRow[] = []
+    for (const block of yield* tables.blocksWith(key)) {
+      const row = yield* tables.row(block)
+      if (row) rows.push(row)
+    }
+    return rows
+  }
+
+  /** Only the records of a member's block show its queue. They may be dead, so read the result again by its offsets. */
+  *rangeOf(member: Segment, row: BlockRow): Search<QueueRange | undefined> {
+    const [first] = recordsIn((yield blockPiece(member, row)) ?? NO_RECORDS)
+    return first && { topic: first.topic, queueId: first.queueId, from: row.from, end: row.end }
+  }
+
+  /** Visits the blocks of a run, from the first that may fulfil a condition as in `SegmentTables.firstBlock`. */
+  *#walk<Result>(
+    run: Run,
+    fulfils: (row: BlockRow) => boolean,
+    visit: Visit<Result>,
+  ): Search<Result | undefined> {
+    const tables = new SegmentTables(run.segment, this.#damage)
+    const first = yield* tables.firstBlock(run, (row) => row.end > run.from && fulfils(row))
+    for (let block = first; block < run.endBlock; block++) {
+      const row = run.segment.members && (yield* tables.row(block))
+      if (row && row.from >= run.end) break
+      const result = yield* row ? this.#walk(memberRun(run, row), fulfils, visit) : visit(tables, run, block)
+      if (result !== undefined) return result
+    }
+    return undefined
+  }
+
+  /** @returns undefined if a later block may have records of the range */
+  *#recordsIn(
+    [tables, run, block]: Parameters<Visit<never>>,
+    { end, from }: Range,
+  ): Search<SealedBlock | undefined> {
+    const found = yield* this.#read(tables, run, block, {
+      from: Math.max(from, run.from),
+      end: Math.min(end, run.end),
+    })
+    return found.records.length > 0 || found.next >= end ? found : undefined
+  }
+
+  *#firstIn(
+    [tables, run, block]: Parameters<Visit<never>>,
+    fulfils: (storedMs: number) => boolean,
+  ): Search<number | undefined> {
+    const { from, records } = yield* this.#read(tables, run, block, run)
+    for (const record of recordsIn(records))
+      if (fulfils(record.storeTimestampMs)) return Math.max(record.queueOffset, from)
+    return undefined
+  }
+
+  *#recordIn(segment: Segment, position: number): Search<Buffer | undefined> {
+    const isMeant = (run: Run): boolean => position >= run.firstPosition && position <= run.lastPosition
+    const tables = new SegmentTables(segment, this.#damage)
+    for (const block of yield* tables.blocksWith(positionKey(position))) {
+      for (const run of this.#runsWith(segment, block).filter(isMeant)) {
+        const record = recordIn(yield* this.#read(tables, run, block, run), position)
+        if (record) return record
+      }
+    }
+    return undefined
+  }
+
+  *#recordInMember(member: Segment, position: number): Search<Buffer | undefined> {
+    for (const row of yield* this.rowsWith(member, positionKey(position))) {
+      const range = yield* this.rangeOf(member, row)
+      for (let { from } = row; range && from < row.end; ) {
+        const block = yield* this.block(range, from, row.end)
+        const record = recordIn(block, position)
+        if (record) return record
+        from = block.next
+      }
+    }
+    return undefined
+  }
+
   /** A run that was split shares its blocks. */
   #runsWith({ named }: Segment, block: number): Run[] {
     const first = firstIndex(0, named.length, (index) => (named[index] as Run).endBlock > block)
@@ -126,6 +232,7 @@ export class SegmentSearch {
     const offsets = row ?? (yield* tables.offsetsAround(run, block))
     const [from, next] = [Math.max(offsets.from, range.from), Math.min(offsets.end, range.end)]
     if (from >= next) return { records: NO_RECORDS, from, next }
+    if (row && run.segment.isRemote) this.#prefetcher?.reading(run, row)
     const content = row && (yield blockPiece(run.segment, row))
     if (content) {
       const at = from > offsets.from ? startOf(content, from) : 0
@@ -141,7 +248,7 @@ export class SegmentSearch {
   }
 }
 
-export type KeyedBlock = Pick<Run, 'topic' | 'queueId' | 'from' | 'end' | 'firstStoredMs' | 'lastStoredMs'>
+type KeyedBlock = Pick<Run, 'topic' | 'queueId' | 'from' | 'end' | 'firstStoredMs' | 'lastStoredMs'>
 
 /** Place of the first record that ends after a queue offset. */
 function startOf(records: Buffer, offset: number): number {

@@ -1,9 +1,13 @@
+import { firstIndex } from '../../base/first-index.ts'
 import { bulkCrc } from '../files/bulk-crc.ts'
+import type { Piece } from './piece-cache.ts'
 import type { Run, Segment } from './run.ts'
 import type { SegmentDamage } from './segment-damage.ts'
 import {
   BLOCKS_MAX,
   type BlockRow,
+  fenceIndex,
+  GROUP_VALUES,
   isPageIntact,
   PAGE_VALUES,
   pageOf,
@@ -14,7 +18,7 @@ import {
   tablesOf,
   valueIn,
 } from './segment-format.ts'
-import type { Piece, Search } from './segment-pieces.ts'
+import type { Search } from './segment-pieces.ts'
 
 /** Searches the tables of one segment. It keeps the last page, so an instance serves one search. */
 export class SegmentTables {
@@ -22,11 +26,20 @@ export class SegmentTables {
   readonly #damage: SegmentDamage
   readonly #tables: ReturnType<typeof tablesOf>
   #last: { readonly table: Table; readonly number: number; readonly page: Buffer | undefined } | undefined
+  /** The values that the present search can still need. */
+  #from = 0
+  #end = 0
 
   constructor(segment: Segment, damage: SegmentDamage) {
     this.#segment = segment
     this.#damage = damage
     this.#tables = tablesOf(segment.layout)
+  }
+
+  /** Names values that will be read, so that one request to the bucket gets them. */
+  expect(from: number, end: number): void {
+    this.#from = from
+    this.#end = end
   }
 
   /** @returns undefined if both copies are damaged */
@@ -42,6 +55,7 @@ export class SegmentTables {
     let [low, high] = [run.firstBlock, run.endBlock]
     while (low < high) {
       const middle = (low + high) >>> 1
+      this.expect(low * ROW_VALUES, high * ROW_VALUES)
       const row = yield* this.#nearest(run, middle, 1)
       if (!row || fulfils(row)) high = middle
       else low = middle + 1
@@ -59,8 +73,12 @@ export class SegmentTables {
   *blocksWith(key: number): Search<number[]> {
     const { lookups } = this.#tables
     const first = key * BLOCKS_MAX
-    let [low, high] = [0, lookups.valueCount]
+    const { fences = [0] } = this.#segment.layout
+    const above = firstIndex(0, fences.length, (fence) => (fences[fence] as number) >= first)
+    let low = fenceIndex(Math.max(above - 1, 0), fences.length, lookups.valueCount)
+    let high = fenceIndex(above, fences.length, lookups.valueCount)
     while (low < high) {
+      this.expect(low, high)
       const middle = (low + high) >>> 1
       const page = yield* this.#page(lookups, middle)
       if (!page) return this.#allBlocks()
@@ -93,15 +111,33 @@ export class SegmentTables {
   *#page(table: Table, index: number): Search<Buffer | undefined> {
     const number = Math.floor(index / PAGE_VALUES)
     if (this.#last?.table === table && this.#last.number === number) return this.#last.page
-    const page = yield pagePiece(this.#segment, table, index)
+    const piece = pagePiece(this.#segment, table, index)
+    const page = yield this.#segment.isRemote ? this.#forBucket(piece, table, index) : piece
     if (!page) this.#damage.addWorn(this.#segment)
     this.#last = { table, number, page }
     return page
   }
+
+  #forBucket(piece: Piece, table: Table, index: number): Piece {
+    const [from, end] = [this.#from, Math.min(this.#end, table.valueCount)]
+    const isExpected = index >= from && index < end && end - from <= GROUP_VALUES
+    const group = (): Piece[] => [...pagePieces(this.#segment, table, from, end)]
+    return { ...piece, hasCopy: table === this.#tables.blocks, group: isExpected ? group : undefined }
+  }
 }
 
-/** The page that has a value of a table. */
-export function pagePiece(segment: Segment, table: Table, index: number): Piece {
+/** The pages that have a range of values. */
+export function* pagePieces(
+  segment: Segment,
+  table: Table,
+  from = 0,
+  end = table.valueCount,
+): Generator<Piece> {
+  for (let index = from - (from % PAGE_VALUES); index < end; index += PAGE_VALUES)
+    yield pagePiece(segment, table, index)
+}
+
+function pagePiece(segment: Segment, table: Table, index: number): Piece {
   const { at, bytes } = pageOf(table, index)
   return {
     segment,

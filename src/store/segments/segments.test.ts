@@ -7,9 +7,9 @@ import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { AwaitsRepair } from '../commit-log/log-damage.ts'
 import { emptyStoreDisk, randomRecords, TestSegments, textsOf } from '../test-kit/test-segments.ts'
 import { testSettings } from '../test-kit/test-store.ts'
+import { querySegments } from './key-query.ts'
 import type { QueueRange } from './run.ts'
 import { runsPath } from './segment-files.ts'
-import { querySegments } from './segment-keys.ts'
 import { sortedSet } from './sliced-sort.ts'
 
 const MANIFESTS = ['/store/ternmq/segment-manifest/a', '/store/ternmq/segment-manifest/b']

@@ -71,10 +71,14 @@ export class Segments {
     this.#folder = new SegmentFolder(host, place, this.#handles)
     this.#copies = new ManifestFile(host.disk, place.rootDir)
     this.#table = new RunTable(({ lastPosition, topic }) => lastPosition < (deletedEnd?.(topic) ?? -1))
-    this.#pieces = new SegmentPieces(this.#folder)
+    this.#pieces = new SegmentPieces(this.#folder, {
+      reader: () => parts.tier?.(),
+      onDamaged: (segment) => this.remote.dropDamaged(segment),
+    })
     this.damage = new SegmentDamage(host.log, hasReplicas)
     this.remote = new RemoteSegments({
       log: host.log,
+      random: host.random,
       table: this.#table,
       folder: this.#folder,
       damage: this.damage,

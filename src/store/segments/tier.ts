@@ -8,22 +8,18 @@ export const TIERED: Feature = { name: 'tiered', level: 9 }
 export interface Tier {
   /** Whether records stay until they are uploaded. False below the feature level. */
   readonly isOn: boolean
-  /** Whether this broker writes to the bucket, and its last attempt has succeeded. */
-  readonly isWriting: boolean
   /** The owner of the bucket has sorted its log up to this offset. */
   readonly sortedEnd: number
   /** The bucket can still name runs of the topics that were deleted after this log offset. */
   readonly deletionsFrom: number
-  /** Time for which dead records stay in an object before it is written again. */
-  readonly deleteDelayMs: number
   /** Why the store must refuse messages. */
   readonly refusal: string | undefined
   /** Why nothing is uploaded. */
   readonly problem: string | undefined
   /** See `Bucket.get`. */
   read(object: string, range: ByteRange): Promise<Buffer | undefined>
-  /** Called with what a read has found wrong with an object, or without a fault after an intact read. */
-  noteRead(object: string, fault?: string): void
+  /** Called with what a read has found wrong at a place of an object, or without a fault after an intact read. */
+  noteRead(object: string, at: number, fault?: string): void
   /** Uploads new segments before their commit, if that is possible now. Never rejects. */
   offer(segments: readonly Segment[]): Promise<void>
   /**
@@ -31,6 +27,8 @@ export interface Tier {
    * @throws MqError busy
    */
   replace(segments: readonly Segment[]): Promise<void>
+  /** Chooses a segment of the bucket that should be written again. @param liveBytes see `SegmentSurvey` */
+  wasteful(liveBytes: ReadonlyMap<Segment, number>): Segment | undefined
   /** Called after each commit of new segments, and each deletion of a log file. */
   hurry(): void
   /**

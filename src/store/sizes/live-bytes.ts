@@ -2,6 +2,7 @@ import { STEPS_PER_READING, type WorkSlices } from '../../base/work-slices.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { Run } from '../segments/run.ts'
 import type { SegmentReads } from '../segments/segment-reads.ts'
+import { leavesOf } from '../segments/volume.ts'
 import type { LiveOffsets } from './live-offsets.ts'
 import { type EntrySum, indexOf, pieceOf } from './queue-bytes.ts'
 
@@ -12,17 +13,18 @@ import { type EntrySum, indexOf, pieceOf } from './queue-bytes.ts'
 export async function liveBytesOf(reads: SegmentReads, run: Run, live: LiveOffsets): Promise<number> {
   const count = run.bytes === 0 ? 0 : live.countIn(run.from, run.end)
   if (count === 0) return 0
+  if (run.segment.isRemote) return Math.ceil(run.bytes * Math.min(count / recordCountOf(run), 1))
   // the lookup table has at least one value for each record. So an untouched backlog is not read
   if (!run.isCut && count >= Math.min(run.end - run.from, run.segment.layout.lookupCount)) return run.bytes
-  if (run.segment.isRemote) return Math.ceil(run.bytes * Math.min(count / recordCountOf(run), 1))
   const { bytes, offsets } = await reads.sample(run)
   const deadCount = offsets.filter((offset) => !live.has(offset)).length
   return Math.max(Math.round(bytes * (1 - deadCount / Math.max(offsets.length, 1))), 1)
 }
 
 /** An estimate that needs no read. */
-function recordCountOf({ bytes, end, from, segment: { layout } }: Run): number {
-  return Math.min(end - from, (layout.lookupCount * bytes) / layout.recordBytes)
+function recordCountOf({ bytes, end, from, segment }: Run): number {
+  const lookupCount = leavesOf(segment).reduce((sum, { layout }) => sum + layout.lookupCount, 0)
+  return Math.min(end - from, (lookupCount * bytes) / segment.recordBytes)
 }
 
 /** The live records of a piece of a queue, up to an offset. */

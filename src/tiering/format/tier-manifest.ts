@@ -97,7 +97,7 @@ export interface Published {
   readonly base?: SnapshotBase | undefined
 }
 
-export type ObjectKind = 'segment' | 'log' | 'files' | 'list' | 'probe'
+export type ObjectKind = 'segment' | 'volume' | 'log' | 'files' | 'list' | 'probe'
 
 export function manifestKeyOf(number: number): string {
   return MANIFESTS + String(number).padStart(16, '0')
@@ -119,7 +119,7 @@ export function epochOf(key: string): number | undefined {
   return digits === undefined ? undefined : Number(digits)
 }
 
-/** All objects that a manifest needs. */
+/** The objects that a manifest names. It also needs `MemberKeys`. */
 export function keysOf({ base, history, manifest }: Published): Set<string> {
   const { snapshot } = manifest
   const keys = [

@@ -14,7 +14,8 @@ import type { RetentionSettings, StoreSettings } from '../../store/store-setting
 import { silentLog, TEST_START_MS, testHost, testSettings } from '../../store/test-kit/test-store.ts'
 import { type TierSettings, tierFeature } from '../broker-tier.ts'
 import { readDocument, readPublished } from '../format/manifest-log.ts'
-import { keysOf, manifestKeyOf, type Published, type SnapshotBase } from '../format/tier-manifest.ts'
+import { MemberKeys } from '../format/member-keys.ts'
+import { manifestKeyOf, type Published, type SnapshotBase } from '../format/tier-manifest.ts'
 
 interface Options {
   readonly capacityBytes?: number
@@ -55,7 +56,13 @@ export class TestTier {
     const tier = tierFeature({
       open: (folder) => bucket.open(folder),
       catalogue: new FileCatalogue([...storeFiles, ...brokerFiles]),
-      settings: { intervalMs: 10_000, deleteDelayMs: 30_000, isSingleWriter: false, ...options.tier },
+      settings: {
+        intervalMs: 10_000,
+        deleteDelayMs: 30_000,
+        isSingleWriter: false,
+        runsMax: 100_000,
+        ...options.tier,
+      },
     })
     this.test = BrokerFixture.open({
       host: { ...testHost(this.disk, clock, { ...silentLog, warn: note, error: note }), random },
@@ -141,10 +148,14 @@ export class TestTier {
   async checkSwept(): Promise<void> {
     await this.clock.advance(180_000)
     const published = await this.published()
-    const listed = await this.bucket.open(this.broker.settings.brokerName).list('')
+    const bucket = this.bucket.open(this.broker.settings.brokerName)
+    const listed = await bucket.list('')
     assert.deepEqual(
       listed.map(({ key }) => key),
-      [manifestKeyOf(published.manifest.number), ...keysOf(published)].sort(),
+      [
+        manifestKeyOf(published.manifest.number),
+        ...(await new MemberKeys(bucket).neededBy(published)),
+      ].sort(),
     )
   }
 }

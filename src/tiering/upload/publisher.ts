@@ -4,10 +4,11 @@ import type { FileCatalogue } from '../../base/file-catalogue.ts'
 import type { Random } from '../../base/host.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { COMPACTED_CLASS } from '../../broker/retention/keep-rules.ts'
-import { entryOf } from '../../store/segments/manifest.ts'
 import type { Segment } from '../../store/segments/run.ts'
 import { lastNumberIn, writeManifest } from '../format/manifest-log.ts'
-import { type HistoryEntry, keysOf, type Published, type Snapshot } from '../format/tier-manifest.ts'
+import { type HistoryEntry, type Published, type Snapshot } from '../format/tier-manifest.ts'
+import { historyOf } from '../history/history-entries.ts'
+import { Upkeep } from '../history/upkeep.ts'
 import { FileArchive } from './file-archive.ts'
 import { LogArchive } from './log-archive.ts'
 import { ObjectWriter } from './object-writer.ts'
@@ -25,7 +26,7 @@ interface Parts {
   readonly bucket: Bucket
   readonly random: Random
   readonly catalogue: FileCatalogue
-  readonly settings: { readonly deleteDelayMs: number }
+  readonly settings: { readonly deleteDelayMs: number; readonly runsMax: number }
 }
 
 /** Another owner has written a manifest. */
@@ -35,6 +36,7 @@ export class Superseded extends Error {}
 export class Publisher {
   published: Published
   readonly sweeper: Sweeper
+  readonly upkeep: Upkeep
   readonly #parts: Parts
   readonly #writer: ObjectWriter
   readonly #uploads: SegmentUploads
@@ -43,8 +45,6 @@ export class Publisher {
   readonly #snapshots: Snapshots
   /** Segments that replace history, whatever the settings of their topics are now. */
   readonly #successors = new WeakSet<Segment>()
-  /** Lists that the bucket has lost. */
-  readonly #lost = new Set<string | undefined>()
   /** A manifest that the bucket may have. */
   #doubted: Published | undefined
   /** The segments and deletions from which the published history follows. */
@@ -57,7 +57,15 @@ export class Publisher {
     const { epoch, snapshot } = claimed.manifest
     const writer = new ObjectWriter(bucket, random, epoch)
     this.published = claimed
-    this.sweeper = new Sweeper({ host, bucket, settings })
+    this.sweeper = new Sweeper({ clock: host.clock, bucket, settings })
+    this.upkeep = new Upkeep({
+      store,
+      bucket,
+      settings,
+      log: host.log,
+      uploadVolume: async (file, bytes) =>
+        (await writer.parts('volume', [{ bytes, read: (target, at) => file.read(target, at) }])).key,
+    })
     this.#parts = parts
     this.#writer = writer
     this.#uploads = new SegmentUploads(
@@ -113,10 +121,15 @@ export class Publisher {
     )
     const basis = { segments: segments.all, rest: `${log.minOffset} ${[...deletions.all].join()}` }
     const isSame = basis.segments === this.#basis?.segments && basis.rest === this.#basis.rest
-    if (added.size > 0 || !isSame) {
-      const history = segments.all.flatMap((segment) =>
-        historyOf(segment, segment.object ?? added.get(segment)?.key),
-      )
+    const { entries = [], old = [] } = this.upkeep.take() ?? {}
+    if (added.size > 0 || old.length > 0 || !isSame) {
+      const kept = segments.all.filter((segment) => !old.includes(segment))
+      const history = [
+        ...kept.flatMap((segment) =>
+          historyOf(segment, { object: segment.object ?? added.get(segment)?.key }),
+        ),
+        ...entries,
+      ]
       await this.#publishHistory(history, log.minOffset)
       this.#basis = basis
     }
@@ -128,35 +141,35 @@ export class Publisher {
     if (await this.#uploadAhead()) return false
     const { manifest } = this.published
     const last = manifest.snapshot
-    const { base, snapshot } = await this.#snapshots.take(this.#lost.has(last?.base) ? undefined : last?.base)
+    const { base, snapshot } = await this.#snapshots.take(
+      this.sweeper.lost.has(last?.base) ? undefined : last?.base,
+    )
     if (!last || contentOf(last) !== contentOf(snapshot))
       await this.#publish({ ...this.published, base, manifest: { ...manifest, snapshot } })
     return true
   }
 
-  /** Call it after `confirm`. @returns the objects of the history that the bucket has lost */
-  sweep(): string[] {
+  /** Call it after `confirm`. */
+  async sweep(): Promise<void> {
+    const { sweeper } = this
+    const { lost } = sweeper
     this.#uploads.prune()
-    const published = (): Set<string> => keysOf(this.published)
-    const lost = new Set(
-      this.sweeper.step(published, () => ({
-        manifest: this.published.manifest,
-        keys: new Set([...published(), ...this.#unpublished()]),
-      })),
-    )
-    if (lost.size > 0) this.#uploadAgain(lost)
-    return lost.size > 0
-      ? this.published.history.flatMap(({ object }) => (lost.has(object) ? object : []))
-      : []
+    await sweeper.step(this.published, () => this.#unpublished())
+    if (sweeper.lost !== lost && sweeper.lost.size > 0) this.#uploadAgain(sweeper.lost)
   }
 
   #unpublished(): string[] {
     const stored = [...this.#uploads.copies.values(), ...this.#log.pieces]
     const extents = this.#files.files.flatMap((file) => file.extents)
-    return [...this.#writer.begun, ...stored.map(({ key }) => key), ...extents.map(([key]) => key)]
+    return [
+      this.upkeep.volumeKey ?? '',
+      ...this.#writer.begun,
+      ...stored.map(({ key }) => key),
+      ...extents.map(([key]) => key),
+    ]
   }
 
-  #uploadAgain(lost: ReadonlySet<string>): void {
+  #uploadAgain(lost: Sweeper['lost']): void {
     const { broker, bucket } = this.#parts
     broker.host.log.error(
       { count: lost.size, first: [...lost][0] },
@@ -166,8 +179,6 @@ export class Publisher {
     this.#files.files = this.#files.files.filter(({ extents }) => !extents.some(([key]) => lost.has(key)))
     for (const [segment, { key }] of this.#uploads.copies)
       if (lost.has(key) && !this.#successors.has(segment)) this.#uploads.copies.delete(segment)
-    this.#lost.clear()
-    for (const key of lost) this.#lost.add(key)
     this.#basis = undefined
   }
 
@@ -186,7 +197,7 @@ export class Publisher {
   async #publishHistory(history: readonly HistoryEntry[], sortedEnd: number): Promise<void> {
     const { manifest, ...last } = this.published
     const isSame =
-      !this.#lost.has(manifest.history) && JSON.stringify(history) === JSON.stringify(last.history)
+      !this.sweeper.lost.has(manifest.history) && JSON.stringify(history) === JSON.stringify(last.history)
     if (isSame && sortedEnd === manifest.sortedEnd) return
     const key = isSame ? manifest.history : await this.#writer.document(history)
     await this.#publish({ ...last, history, manifest: { ...manifest, history: key, sortedEnd } })
@@ -220,16 +231,6 @@ export class Publisher {
     this.#doubted = undefined
     this.published = next
   }
-}
-
-/** A new replica may not know that a topic was deleted. */
-function historyOf(segment: Segment, object: string | undefined): HistoryEntry[] {
-  if (object === undefined) return []
-  const { named, runs } = segment
-  if (runs.length === 0) return []
-  return [
-    { ...entryOf(segment, runs, object), object, ...(runs.length < named.length && { hasDeleted: true }) },
-  ]
 }
 
 function contentOf(snapshot: Snapshot): string {

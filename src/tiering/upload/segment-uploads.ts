@@ -54,7 +54,7 @@ export class SegmentUploads {
     for (const [segment, { isIntact }] of this.copies) {
       // one that is not committed yet has its file
       const isGone = !all.has(segment) && !disk.statSync(segments.remote.pathOf(segment))
-      if (isGone || segment.object !== undefined || (!isIntact && this.#isIntact(segment)))
+      if (isGone || segment.object !== undefined || (!isIntact && segments.damage.isIntact(segment)))
         this.copies.delete(segment)
     }
   }
@@ -63,12 +63,7 @@ export class SegmentUploads {
     const { segments, writer } = this.#parts
     // all replicas replace their own segments with this one
     for await (const _bytes of segments.reads.check(segment));
-    const isIntact = this.#isIntact(segment)
+    const isIntact = segments.damage.isIntact(segment)
     this.copies.set(segment, { ...(await writer.parts('segment', [part])), isIntact })
-  }
-
-  #isIntact(segment: Segment): boolean {
-    const { damage } = this.#parts.segments
-    return !damage.worn.includes(segment) && segment.named.every((run) => !damage.stateOf(run, run))
   }
 }

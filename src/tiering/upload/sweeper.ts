@@ -1,23 +1,17 @@
 import type { Bucket } from '../../base/bucket.ts'
 import { messageOf } from '../../base/errors.ts'
-import type { Host } from '../../base/host.ts'
+import type { Clock } from '../../base/host.ts'
 import { sideBySide } from '../../base/side-by-side.ts'
-import { epochOf, numberOf, type TierManifest } from '../format/tier-manifest.ts'
+import { MemberKeys } from '../format/member-keys.ts'
+import { epochOf, numberOf, type Published, type TierManifest } from '../format/tier-manifest.ts'
 
 const DELETES = 8
 const PAUSE_MS_MAX = 3_600_000
 
 interface Parts {
-  readonly host: Pick<Host, 'clock'>
+  readonly clock: Clock
   readonly bucket: Bucket
   readonly settings: { readonly deleteDelayMs: number }
-}
-
-/** What an owner needs, between two of its rounds. */
-export interface Needs {
-  readonly manifest: TierManifest
-  /** The objects of that manifest, and those that a later one may name. */
-  readonly keys: ReadonlySet<string>
 }
 
 /**
@@ -27,7 +21,10 @@ export interface Needs {
 export class Sweeper {
   /** Of the last sweep. */
   problem: string | undefined
+  /** The objects that the bucket lacked at the last sweep. */
+  lost: ReadonlySet<string | undefined> = new Set()
   readonly #parts: Parts
+  readonly #members: MemberKeys
   #unneededSinceMs = new Map<string, number>()
   #listing: { readonly keys: ReadonlySet<string>; readonly expected: ReadonlySet<string> } | undefined
   #listedMs = Number.NEGATIVE_INFINITY
@@ -35,64 +32,61 @@ export class Sweeper {
 
   constructor(parts: Parts) {
     this.#parts = parts
+    this.#members = new MemberKeys(parts.bucket)
   }
 
   /**
    * Begins a listing, or the deletions that follow from the last one. Both run beside the next rounds.
-   * @param published returns the objects of the last manifest
-   * @returns the needed objects that the bucket has lost
+   * @param published the last manifest. No other may be written during this call
+   * @param unpublished returns the objects that a later one may name
    */
-  step(published: () => ReadonlySet<string>, needs: () => Needs): string[] {
-    const { host, settings } = this.#parts
+  async step(published: Published, unpublished: () => readonly string[]): Promise<void> {
+    const { clock, settings } = this.#parts
     const listing = this.#listing
-    const nowMs = host.clock.monoMs()
-    if (this.#isBusy) return []
+    if (this.#isBusy) return
+    this.#listing = undefined
     if (listing) {
-      const now = needs()
-      this.#listing = undefined
-      this.#begin(this.#delete(this.#dueIn(listing.keys, now)))
-      return [...listing.expected].filter((key) => now.keys.has(key) && !listing.keys.has(key))
+      const needed = await this.#members.neededBy(published).catch(this.#failed)
+      if (!needed) return
+      this.lost = new Set([...listing.expected].filter((key) => needed.has(key) && !listing.keys.has(key)))
+      for (const key of unpublished()) needed.add(key)
+      const unneeded = [...listing.keys].filter((key) => !needed.has(key) && isOld(key, published.manifest))
+      this.#begin(this.#delete(unneeded))
+    } else if (clock.monoMs() - this.#listedMs >= Math.min(settings.deleteDelayMs / 2, PAUSE_MS_MAX)) {
+      this.#listedMs = clock.monoMs()
+      this.#begin(this.#list(published))
     }
-    if (nowMs - this.#listedMs < Math.min(settings.deleteDelayMs / 2, PAUSE_MS_MAX)) return []
-    this.#listedMs = nowMs
-    this.#begin(this.#list(published()))
-    return []
   }
 
-  async #delete(keys: readonly string[]): Promise<void> {
-    await sideBySide(keys, DELETES, (key) => this.#parts.bucket.delete(key))
-    this.problem = undefined
-  }
-
-  async #list(expected: ReadonlySet<string>): Promise<void> {
+  async #list(published: Published): Promise<void> {
+    const expected = await this.#members.neededBy(published)
     const listed = await this.#parts.bucket.list('')
     this.#listing = { expected, keys: new Set(listed.map(({ key }) => key)) }
   }
 
-  #dueIn(listed: ReadonlySet<string>, { keys, manifest }: Needs): string[] {
-    const { host, settings } = this.#parts
-    const nowMs = host.clock.monoMs()
-    const isOld = (key: string): boolean =>
-      (numberOf(key) ?? manifest.number) < manifest.number ||
-      (epochOf(key) ?? Number.POSITIVE_INFINITY) <= manifest.epoch
-    const unneeded = [...listed].filter((key) => isOld(key) && !keys.has(key))
-    // a key must be in two listings, so that no upload can have ended unnoticed
-    const due = unneeded.filter(
-      (key) => nowMs - (this.#unneededSinceMs.get(key) ?? Number.POSITIVE_INFINITY) >= settings.deleteDelayMs,
-    )
+  async #delete(unneeded: readonly string[]): Promise<void> {
+    const { bucket, clock, settings } = this.#parts
+    const nowMs = clock.monoMs()
     this.#unneededSinceMs = new Map(unneeded.map((key) => [key, this.#unneededSinceMs.get(key) ?? nowMs]))
-    return due
+    const due = [...this.#unneededSinceMs].filter(([, sinceMs]) => nowMs - sinceMs >= settings.deleteDelayMs)
+    await sideBySide(due, DELETES, ([key]) => bucket.delete(key))
+    this.problem = undefined
   }
 
-  #begin(work: Promise<unknown>): void {
+  #begin(work: Promise<void>): void {
     this.#isBusy = true
-    void work
-      .catch((error) => {
-        this.problem = `old objects cannot be deleted: ${messageOf(error)}`
-        this.#listedMs = Number.NEGATIVE_INFINITY
-      })
-      .finally(() => {
-        this.#isBusy = false
-      })
+    void work.catch(this.#failed).finally(() => {
+      this.#isBusy = false
+    })
   }
+
+  readonly #failed = (error: unknown): void => {
+    this.problem = `old objects cannot be deleted: ${messageOf(error)}`
+    this.#listedMs = Number.NEGATIVE_INFINITY
+  }
+}
+
+/** False for what a later owner has written, and for the objects of other programs. */
+function isOld(key: string, { epoch, number }: TierManifest): boolean {
+  return (numberOf(key) ?? number) < number || (epochOf(key) ?? Number.POSITIVE_INFINITY) <= epoch
 }

@@ -1,0 +1,159 @@
+import { MqError } from '../../base/errors.ts'
+import type { File } from '../../base/host.ts'
+import { highestOf, lowestOf, pushAll } from '../../base/lists.ts'
+import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
+import type { MessageStore } from '../../store/message-store.ts'
+import { writeFully } from '../../store/segments/file-writes.ts'
+import type { ManifestEntry } from '../../store/segments/manifest.ts'
+import type { Member, Run, Segment, WrittenRun } from '../../store/segments/run.ts'
+import { sealJson } from '../../store/segments/sealed-json.ts'
+import { directoryOf } from '../../store/segments/segment-directory.ts'
+import { logEndOf } from '../../store/segments/segment-files.ts'
+import {
+  encodePage,
+  GROUP_VALUES,
+  isPageIntact,
+  PAGE_VALUES,
+  pageOf,
+  pageSeed,
+  ROW_VALUES,
+  rowValues,
+  tableEnd,
+  valueIn,
+} from '../../store/segments/segment-format.ts'
+import { memberRow } from '../../store/segments/volume.ts'
+import { memberRunsOf } from './member-runs.ts'
+
+/** A member keeps each eighth fence. */
+const FENCE_STEP = 8
+
+/** Writes one volume over segments of the bucket (docs/internals/tiering.md#volumes). */
+export class VolumeWriter {
+  readonly #store: MessageStore
+  readonly #name: string
+  readonly #file: File
+  readonly #members = new Map<Segment, number>()
+  readonly #runs: WrittenRun[] = []
+  readonly #unwritten: number[] = []
+  #rowCount = 0
+  #bytes = 0
+
+  constructor(store: MessageStore, { file, name }: { readonly name: string; readonly file: File }) {
+    this.#store = store
+    this.#name = name
+    this.#file = file
+  }
+
+  /** @throws MqError busy; the disk's error */
+  async write(folded: readonly Segment[]): Promise<ManifestEntry> {
+    const { clock, segments } = this.#store
+    const [name, slices, chosen] = [this.#name, new WorkSlices(clock), new Set(folded)]
+    // all volumes have their queues in this order, so a later fold reads them from start to end
+    for (const topic of segments.topics().sort()) {
+      for (const queueId of segments.queueIdsOf(topic).sort((one, other) => one - other)) {
+        for (const chain of chainsIn(segments.runsOf({ topic, queueId }), chosen)) await this.#add(chain)
+        if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+      }
+    }
+    await this.#writePages(this.#unwritten)
+    await this.#copyTable()
+    const head = {
+      name,
+      logEnd: logEndOf(name),
+      label: folded[0]?.label ?? '',
+      recordBytes: 0,
+      lookupCount: 0,
+    }
+    const sealed = sealJson(
+      directoryOf({ ...head, members: [...this.#members.keys()].map(memberOf) }, this.#runs),
+    )
+    await this.#append([sealed, sealed])
+    return {
+      name,
+      bytes: this.#bytes,
+      directoryBytes: sealed.length,
+      whole: [[0, this.#runs.length]],
+      parts: [],
+    }
+  }
+
+  async #add(chain: readonly Run[]): Promise<void> {
+    const firstBlock = this.#rowCount
+    let [bytes, lastStoredMs] = [0, 0]
+    for (const outer of chain) {
+      for (const run of outer.segment.members ? await memberRunsOf(this.#store.segments, outer) : [outer]) {
+        const member = this.#members.get(run.segment) ?? this.#members.size
+        this.#members.set(run.segment, member)
+        bytes += run.bytes
+        // a run without records has no time
+        lastStoredMs = Math.max(lastStoredMs, run.lastStoredMs)
+        pushAll(this.#unwritten, rowValues({ ...memberRow(run, member), lastStoredMs }))
+        this.#rowCount++
+      }
+    }
+    this.#runs.push({
+      ...(chain[0] as Run),
+      end: (chain.at(-1) as Run).end,
+      firstPosition: lowestOf(chain.map((run) => run.firstPosition)),
+      lastPosition: highestOf(chain.map((run) => run.lastPosition)),
+      firstStoredMs: chain.find((run) => run.bytes > 0)?.firstStoredMs ?? 0,
+      ...{ bytes, lastStoredMs, firstBlock, endBlock: this.#rowCount },
+    })
+    while (this.#unwritten.length >= GROUP_VALUES)
+      await this.#writePages(this.#unwritten.splice(0, GROUP_VALUES))
+  }
+
+  async #copyTable(): Promise<void> {
+    const table = { at: 0, valueCount: this.#rowCount * ROW_VALUES }
+    const group = Buffer.alloc(tableEnd({ at: 0, valueCount: GROUP_VALUES }))
+    for (let first = 0; first < table.valueCount; first += GROUP_VALUES) {
+      const [groupAt, end] = [pageOf(table, first).at, Math.min(first + GROUP_VALUES, table.valueCount)]
+      const values: number[] = []
+      await this.#file.read(group, groupAt)
+      for (let from = first; from < end; from += PAGE_VALUES) {
+        const { at, bytes } = pageOf(table, from)
+        const page = group.subarray(at - groupAt, at - groupAt + bytes)
+        if (!isPageIntact(page, pageSeed(this.#name, at)))
+          throw new MqError('busy', 'the disk has damaged a new index')
+        for (let index = from; index < Math.min(from + PAGE_VALUES, end); index++)
+          values.push(valueIn(page, index))
+      }
+      await this.#writePages(values)
+    }
+  }
+
+  #writePages(values: readonly number[]): Promise<void> {
+    const [all, pages] = [Float64Array.from(values), [] as Buffer[]]
+    for (let first = 0; first < all.length; first += PAGE_VALUES) {
+      const at = tableEnd({ at: this.#bytes, valueCount: first })
+      pages.push(encodePage(all.subarray(first, first + PAGE_VALUES), pageSeed(this.#name, at)))
+    }
+    return this.#append(pages)
+  }
+
+  async #append(parts: readonly Buffer[]): Promise<void> {
+    if (!this.#store.isOpen) throw new MqError('shuttingDown', 'the store is closed')
+    const content = Buffer.concat(parts)
+    await writeFully(this.#file, content, this.#bytes)
+    this.#bytes += content.length
+  }
+}
+
+/** The runs of the chosen segments that follow each other in a queue. */
+function chainsIn(runs: readonly Run[], chosen: ReadonlySet<Segment>): Run[][] {
+  const chains: Run[][] = []
+  for (const [index, run] of runs.entries()) {
+    if (!chosen.has(run.segment)) continue
+    const last = chains.at(-1)
+    if (last && last.at(-1) === runs[index - 1]) last.push(run)
+    else chains.push([run])
+  }
+  return chains
+}
+
+function memberOf({ bytes, layout, logEnd, name, object }: Segment): Member {
+  const { fences } = layout
+  const thinned =
+    fences && fences.length > FENCE_STEP ? fences.filter((_, index) => index % FENCE_STEP === 0) : fences
+  return { name, object, bytes, logEnd, layout: { ...layout, fences: thinned } }
+}
