@@ -79,7 +79,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   mcp: ['base', 'protocol', 'client', 'admin', 'dashboard'],
   nestjs: ['base', 'client'],
   security: ['base', 'protocol', 'auth', 'broker', 'gateways/rocketmq', 'admin'],
-  backup: ['base', 'protocol', 'store', 'replication', 'broker', 'admin'],
+  backup: ['base', 'protocol', 'store', 'auth', 'replication', 'broker', 'admin'],
   tiering: ['base', 'protocol', 'store', 'replication', 'broker', 'backup'],
   alerts: ['base', 'protocol', 'broker', 'admin'],
   monitoring: ['base', 'protocol', 'transport', 'store', 'broker'],

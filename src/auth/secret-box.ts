@@ -13,14 +13,14 @@ const CIPHER = 'aes-256-gcm'
 /** Identifies the format, so that it can change later. */
 const PREFIX = 'gcm1:'
 
-const KEY_CODEC: Codec<Buffer> = {
+const KEY_CODEC = {
   encode: (key) => Buffer.from(`${key.toString('base64')}\n`),
   decode: (content) => {
     const key = Buffer.from(content.toString().trim(), 'base64')
     if (key.length === KEY_BYTES) return key
     throw new MqError('storeUnreadable', `the file does not contain a key of ${KEY_BYTES} bytes`)
   },
-}
+} satisfies Codec<Buffer>
 
 /**
  * Encrypts passwords in tables, so that backups, journals and copies of a file do not reveal them.
@@ -52,6 +52,11 @@ export class SecretBox {
     const key = saved ?? random.bytes(KEY_BYTES)
     if (!saved) file.replaceSync(key)
     return new SecretBox(key, random)
+  }
+
+  /** @throws MqError storeUnreadable if the content is not that of a key file */
+  static ofFile(content: Buffer, random: Pick<Random, 'bytes'>): SecretBox {
+    return new SecretBox(KEY_CODEC.decode(content), random)
   }
 
   /** Returns a secret that cannot be guessed. */

@@ -9,6 +9,7 @@ import type { BackupFolder } from './backup-folder.ts'
 import type { Job } from './job.ts'
 import { damageIn } from './make-backup.ts'
 import { bytesIn, type Manifest, type Piece, type SavedFile } from './manifest.ts'
+import type { Take } from './restore-source.ts'
 
 /** Number of damaged places that are named for one piece. */
 const PLACES_MAX = 5
@@ -89,7 +90,7 @@ function addUses(
 export async function readStored(
   { folder, job }: { readonly folder: BackupFolder; readonly job: Job },
   stored: Piece | SavedFile,
-  how: { readonly fileBytes?: number; readonly take?: (chunk: Buffer, position: number) => void },
+  how: { readonly fileBytes?: number; readonly take?: Take | undefined },
 ): Promise<string | undefined> {
   const path = folder.pathOf(stored)
   const what = `${path} (${'from' in stored ? `log offsets ${stored.from} to ${stored.end}` : stored.path})`

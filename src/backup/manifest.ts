@@ -1,11 +1,12 @@
 import { createHash } from 'node:crypto'
 import { MqError } from '../base/errors.ts'
+import { SEAT_FILE } from '../broker/tier/tier-state.ts'
 import type { Manifest as SegmentList } from '../store/segments/manifest.ts'
 import { isSegmentName } from '../store/segments/segment-files.ts'
 import type { StoreSettings } from '../store/store-settings.ts'
 
 /** Increases with each change of a backup's folder that an earlier version would misread. */
-const BACKUP_FORMAT = 2
+const BACKUP_FORMAT = 3
 
 /** Bytes in a file of the backup. */
 export interface Stored {
@@ -121,7 +122,11 @@ export interface Manifest {
 export function formatOf(stores: readonly SavedStore[]): number {
   const isNew = ({ log, segments }: SavedStore): boolean =>
     segments !== undefined || (log?.pieces ?? []).some(({ batchedMessages }) => batchedMessages !== undefined)
-  return stores.some(isNew) ? BACKUP_FORMAT : 1
+  const isTiered = ({ files, segments }: SavedStore): boolean =>
+    files.some(({ path }) => path === SEAT_FILE.path) ||
+    (segments?.list.segments ?? []).some(({ object }) => object !== undefined)
+  if (stores.some(isTiered)) return BACKUP_FORMAT
+  return stores.some(isNew) ? 2 : 1
 }
 
 export function sha256Of(bytes: Buffer): string {
@@ -161,7 +166,7 @@ export function decodeManifest(content: Buffer, path: string): Manifest | undefi
 
 const STORE_DIR = /^(shard-\d+|(shard-\d+\/)?replica-0)?$/
 
-function isBelow({ path }: SavedFile): boolean {
+export function isBelow({ path }: Pick<SavedFile, 'path'>): boolean {
   return path.split(/[\\/]/).every((name) => name !== '' && name !== '..')
 }
 
@@ -187,7 +192,7 @@ export function storedIn(manifest: Manifest): (Piece | SavedFile | SettingFile)[
   ]
 }
 
-export function bytesIn(all: readonly Stored[]): number {
+export function bytesIn(all: readonly Pick<Stored, 'bytes'>[]): number {
   return all.reduce((sum, { bytes }) => sum + bytes, 0)
 }
 

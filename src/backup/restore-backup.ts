@@ -1,75 +1,28 @@
-import { basename, dirname, resolve } from 'node:path'
-import { backupOf } from '../base/atomic-file.ts'
 import { MqError } from '../base/errors.ts'
-import type { Disk, File, Host } from '../base/host.ts'
-import type { Steps } from '../base/steps.ts'
-import { Turn } from '../base/turn.ts'
-import { TwinnedFile } from '../base/twinned-file.ts'
+import type { Host } from '../base/host.ts'
 import { firstFew } from '../base/written/first-few.ts'
-import { noteRestoredMarks } from '../broker/producers/restored-marks.ts'
-import { RESTORED_FILE } from '../broker/replication/log-takeover.ts'
-import { INVENTORY_FILE } from '../store/consume-queue/queue-inventory.ts'
-import { offsetName, writeAll } from '../store/files/file-sequence.ts'
-import { MessageStore } from '../store/message-store.ts'
-import { ABORT_FILE } from '../store/recovery/abort-file.ts'
-import { logSpaceOf, usedRatioOf } from '../store/retention/retention-plan.ts'
-import { ManifestFile } from '../store/segments/manifest-file.ts'
-import { OfflineSegments } from '../store/segments/offline-segments.ts'
-import { RUNS_FOLDER } from '../store/segments/segment-files.ts'
-import { allLogDirs, type StoreSettings, writableLogDirs } from '../store/store-settings.ts'
 import { BackupFolder } from './backup-folder.ts'
-import type { BackupSettings } from './backup-settings.ts'
 import { readStored } from './check-backup.ts'
-import { lockFolder } from './folder-lock.ts'
 import type { Job } from './job.ts'
 import { damageIn, shortLogsIn } from './make-backup.ts'
-import {
-  bytesIn,
-  type Manifest,
-  type Piece,
-  piecesIn,
-  type SavedFile,
-  type SavedLog,
-  type SavedSegments,
-  type SavedStore,
-  segmentFilesIn,
-  storedIn,
-} from './manifest.ts'
-import { RESTORED_SETTINGS_FOLDER } from './restore-mark.ts'
+import type { Manifest, Piece, SavedFile } from './manifest.ts'
+import { type Restored, RestoreRun, type RunOrder } from './restore-run.ts'
+import { type Content, presenceOf, type RestoreSource } from './restore-source.ts'
 import { RestoreTarget } from './restore-target.ts'
-import { dropCatalogue, markRestored } from './saved-catalogue.ts'
 import { refuseNested } from './store-layout.ts'
 
-/** Steps of the rebuild between two looks at the signal. */
-const STEPS_PER_BREATH = 256
-
-export interface RestoreOrder {
-  /** Says where the store goes. */
-  readonly config: BackupSettings
-  readonly configFile: string | undefined
+export interface RestoreOrder extends RunOrder {
   /** The folder of the backups. */
   readonly dir: string
   /** Undefined for the newest. */
   readonly number: number | undefined
-  /** Whether the restore continues if files of the backup are damaged or missing. */
-  readonly acceptsDamage: boolean
-  /** Whether the restored brokers work without their cluster. Default: false. */
-  readonly leavesCatalogue?: boolean
 }
 
-export interface RestoreResult {
+export interface RestoreResult extends Restored {
   readonly number: number
   readonly manifest: Manifest
-  /** Messages in the restored logs. A batch in a damaged file counts as one. */
-  readonly records: number
-  /** Files that were outside of the store. */
-  readonly settingFiles: readonly { readonly setting: string; readonly was: string; readonly path: string }[]
-  /** Damage of the backup that was accepted. */
-  readonly problems: readonly string[]
   /** Records that were damaged in the store already. */
   readonly knownProblems: readonly string[]
-  /** What a start would do to the restored messages. */
-  readonly warnings: readonly string[]
 }
 
 /**
@@ -79,48 +32,45 @@ export interface RestoreResult {
  */
 export async function restoreBackup(host: Host, job: Job, order: RestoreOrder): Promise<RestoreResult> {
   const { config, configFile, dir } = order
-  const { storePathRootDir: rootDir } = config
   const folder = new BackupFolder(host.disk, dir)
   const { manifest, number } = chosen(folder, order.number)
   refuseNested(host.disk, config, dir)
   const dirs = manifest.stores.map((store) => store.dir)
   const target = new RestoreTarget(config, dirs, configFile)
   target.checkEmpty(host.disk)
-  const run = new RestoreRun(host, job, order, folder)
-  await run.checkAhead(manifest)
-  const disk = await lockFolder(host, rootDir, `a broker or another restore uses ${rootDir}: stop it first`)
-  try {
-    target.checkEmpty(disk)
-    target.begin({ disk, log: host.log })
-    const restored = await run.write(disk, manifest)
-    const warnings = spaceWarnings(host, config, manifest)
-    target.finish(disk)
-    return {
-      number,
-      manifest,
-      ...restored,
-      knownProblems: [...shortLogsIn(manifest), ...damageIn(manifest, () => true)],
-      warnings,
-    }
-  } finally {
-    disk.release()
+  const run = await RestoreRun.checked(host, job, order, sourceOf(folder, job, manifest))
+  const restored = await target.fill(host, (disk) => run.write(disk))
+  return {
+    number,
+    manifest,
+    ...restored,
+    knownProblems: [...shortLogsIn(manifest), ...damageIn(manifest, () => true)],
   }
 }
 
-/** A broker deletes its oldest messages within seconds of its start if their disk is too full. */
-function spaceWarnings({ disk }: Host, config: BackupSettings, { stores }: Manifest): string[] {
-  const percent = (ratio: number): string => `${Math.round(ratio * 100)} %`
-  for (const { dir } of stores.filter(({ log }) => log && log.files.length > 0)) {
-    const settings = config.storeAt(dir)
-    const { cleanForciblyRatio, isCleanForciblyEnabled } = settings.retention
-    const space = logSpaceOf(disk, settings)
-    if (isCleanForciblyEnabled && usedRatioOf(space) > cleanForciblyRatio)
-      return [
-        `Warning: the disk of ${space.dir} is ${percent(usedRatioOf(space))} full. Above ${percent(cleanForciblyRatio)} (diskSpaceCleanForciblyRatio), ` +
-          'the broker deletes the oldest messages. Free space before you start it.',
-      ]
+function sourceOf(folder: BackupFolder, job: Job, { settingFiles, stores }: Manifest): RestoreSource {
+  const readable = <Saved extends Piece | SavedFile>(
+    all: readonly Saved[],
+    fileBytes = 0,
+  ): (Saved & Content)[] =>
+    all.map((saved): Saved & Content => ({
+      ...saved,
+      bytes: saved.bytes,
+      presence: presenceOf(folder.disk.statSync(folder.pathOf(saved))?.sizeBytes, saved.bytes),
+      read: (take) => readStored({ folder, job }, saved, { fileBytes, take }),
+    }))
+  return {
+    streams: 1,
+    settingFiles: readable(settingFiles),
+    stores: stores.map(({ dir, files, log, segments }) => ({
+      dir,
+      files: readable(files),
+      log: log && { ...log, pieces: readable(log.pieces, log.fileBytes) },
+      segments: segments && { ...segments, files: readable(segments.files) },
+    })),
+    refusalOf: (problem) =>
+      `the backup is damaged: ${problem}. Add --accept-damage to restore all that is intact, or choose with --number a backup that ternmq backup --check finds intact`,
   }
-  return []
 }
 
 /** @throws MqError notFound, storeUnreadable */
@@ -138,227 +88,4 @@ function chosen(folder: BackupFolder, wanted: number | undefined): { number: num
     'storeUnreadable',
     `${folder.manifestPathOf(number)} is damaged. Choose another backup with --number; ternmq backup --list shows them`,
   )
-}
-
-class RestoreRun {
-  readonly #host: Host
-  readonly #job: Job
-  readonly #order: RestoreOrder
-  readonly #folder: BackupFolder
-  readonly #problems = new Set<string>()
-  /** Paths in the backup of the damaged files besides the log. */
-  readonly #damaged = new Set<string>()
-  /** Folders whose names are not durable yet. */
-  readonly #dirs = new Set<string>()
-
-  constructor(host: Host, job: Job, order: RestoreOrder, folder: BackupFolder) {
-    this.#host = host
-    this.#job = job
-    this.#order = order
-    this.#folder = folder
-  }
-
-  /** Finds the damage that can be found quickly, before anything is written. */
-  async checkAhead(manifest: Manifest): Promise<void> {
-    const large = new Set<Piece | SavedFile>([...piecesIn(manifest), ...segmentFilesIn(manifest)])
-    const all = storedIn(manifest).filter((stored) => !large.has(stored) || !this.#folder.has(stored))
-    this.#job.begin('checking tables', bytesIn(all))
-    for (const stored of all)
-      if (!(await this.#read(stored, {}))) this.#damaged.add(this.#folder.pathOf(stored))
-  }
-
-  async write(
-    disk: Disk,
-    manifest: Manifest,
-  ): Promise<Pick<RestoreResult, 'records' | 'settingFiles' | 'problems'>> {
-    const { config } = this.#order
-    let records = 0
-    for (const store of manifest.stores) records += await this.#writeStore(disk, store)
-    const settingFiles = []
-    for (const saved of manifest.settingFiles) {
-      const { path: was, setting } = saved
-      const path = `${RESTORED_SETTINGS_FOLDER.pathIn(config.storePathRootDir)}/${setting}/${basename(was.replaceAll('\\', '/'))}`
-      if (await this.#writeFile(disk, saved, path)) settingFiles.push({ setting, was, path: resolve(path) })
-    }
-    if (this.#order.leavesCatalogue) config.unmarkNamesrv?.(disk, settingFiles)
-    for (const dir of this.#dirs) disk.syncDirSync(dir)
-    return { records, settingFiles, problems: [...this.#problems] }
-  }
-
-  /** @returns the number of records */
-  async #writeStore(disk: Disk, { dir, files, log, segments }: SavedStore): Promise<number> {
-    const { config } = this.#order
-    const settings = config.storeAt(dir)
-    const paths = new Set(files.map(({ path }) => path))
-    // a start falls back to the previous version of a file, but might not notice damage of the newest
-    const usable = files.filter(
-      (saved) => !this.#damaged.has(this.#folder.pathOf(saved)) || !paths.has(backupOf(saved.path)),
-    )
-    const writeFiles = async (isForRebuild: boolean): Promise<void> => {
-      const some = usable.filter(
-        ({ path }) => (config.files.backupFateOf(path) === 'restoredFirst') === isForRebuild,
-      )
-      this.#job.begin('restoring tables', bytesIn(some))
-      for (const saved of some) await this.#writeFile(disk, saved, `${settings.rootDir}/${saved.path}`)
-    }
-    await writeFiles(true)
-    if (segments) await this.#writeSegments(disk, settings, segments)
-    const records = log && log.files.length > 0 ? await this.#writeLog(disk, settings, log) : 0
-    await writeFiles(false)
-    if (this.#order.leavesCatalogue) dropCatalogue(disk, settings.rootDir)
-    else markRestored(disk, settings.rootDir)
-    if (log) {
-      const sign = RESTORED_FILE.pathIn(settings.rootDir)
-      this.#makeDir(disk, dirname(sign))
-      await writing(disk, sign, () => Promise.resolve())
-    }
-    return records
-  }
-
-  async #writeSegments(disk: Disk, settings: StoreSettings, { files, list }: SavedSegments): Promise<void> {
-    const dirs = writableLogDirs(settings)
-    for (const dir of dirs) this.#makeDir(disk, dir)
-    const emptier = (one: string, other: string): string =>
-      disk.space(other).freeBytes > disk.space(one).freeBytes ? other : one
-    this.#job.begin('restoring segments', bytesIn(files))
-    for (const saved of files) {
-      const dir = saved.path.startsWith(RUNS_FOLDER.pattern) ? settings.rootDir : dirs.reduce(emptier)
-      await this.#writeFile(disk, saved, `${dir}/${saved.path}`)
-    }
-    const written = new OfflineSegments(disk, settings, { entries: list.segments })
-    written.close()
-    const file = new ManifestFile(disk, settings.rootDir)
-    this.#makeDir(disk, file.dir)
-    // their loss was reported, and no broker would start with them
-    file.writeSync({ ...list, segments: list.segments.filter(({ name }) => !written.unreadable.has(name)) })
-  }
-
-  /** @returns the number of records */
-  async #writeLog(disk: Disk, settings: StoreSettings, log: SavedLog): Promise<number> {
-    const { fileBytes, pieces } = log
-    const dirs = writableLogDirs(settings)
-    const pathOf = (start: number): string =>
-      `${dirs[(start / fileBytes) % dirs.length]}/${offsetName(start)}`
-    for (const dir of allLogDirs(settings)) this.#makeDir(disk, dir)
-    const byFile = new Map<number, Piece[]>(log.files.map(({ start }) => [start, []]))
-    for (const piece of pieces) {
-      const start = piece.from - (piece.from % fileBytes)
-      byFile.set(start, [...(byFile.get(start) ?? []), piece])
-    }
-    this.#job.begin('restoring the log', bytesIn(pieces))
-    let batchedMessages = 0
-    for (const [start, own] of byFile)
-      await writing(disk, pathOf(start), async (file) => {
-        file.truncateSync(fileBytes)
-        for (const piece of own) {
-          const take = (chunk: Buffer, at: number): void => writeAll(file, chunk, piece.from - start + at)
-          if (await this.#read(piece, { fileBytes, take })) batchedMessages += piece.batchedMessages ?? 0
-        }
-      })
-    const records = await this.#rebuild(disk, settings, log)
-    // retention counts from these times
-    for (const { modifiedMs, start } of log.files)
-      if (disk.statSync(pathOf(start))) this.#host.disk.setModifiedSync?.(pathOf(start), modifiedMs)
-    return records + batchedMessages
-  }
-
-  /** Builds queues and key index as `ternmq store rebuild` does. That checks each record again. */
-  async #rebuild(disk: Disk, settings: StoreSettings, log: SavedLog): Promise<number> {
-    const host = { ...this.#host, disk }
-    const { rootDir } = settings
-    this.#makeDir(disk, `${rootDir}/ternmq`)
-    const deletions = log.deletedTopics.map(([topic, logEnd]) => `- ${topic} ${logEnd}\n`)
-    INVENTORY_FILE.in(disk, rootDir).replaceSync(Buffer.from(deletions.join('')))
-    const store = new MessageStore(host, new Turn(host.clock), {
-      ...{ ...settings, ...log.shape, index: log.shape.index, commitLogFileBytes: log.fileBytes },
-      ...{ isRebuild: true, acceptsHole: true, acceptsLostLog: false },
-      // only the broker deletes messages
-      retention: {
-        ...settings.retention,
-        fileReservedHours: Number.MAX_SAFE_INTEGER,
-        isCleanForciblyEnabled: false,
-      },
-    })
-    const saveMarks = noteRestoredMarks(disk, store)
-    const from = log.files[0]?.start ?? 0
-    this.#job.begin('building queues and key index', log.end - from)
-    const doneBytes = (): number => Math.max((store.index?.nextOffset ?? 0) - from, 0)
-    const { scannedRecords } = await this.#run(store.opening(), doneBytes)
-    try {
-      saveMarks()
-      const ends = log.queueStarts.map(([topic, queueId, end]) => ({ topic, queueId, end }))
-      await store.expiredQueues.take(Buffer.from(JSON.stringify({ ends })))
-    } finally {
-      await store.close()
-    }
-    if (!ABORT_FILE.existsIn(disk, rootDir)) return scannedRecords
-    throw new MqError('storeUnreadable', `the queues of ${rootDir} could not be saved: check its disk`)
-  }
-
-  async #run<Result>(steps: Steps<Result | undefined>, doneBytes: () => number): Promise<Result> {
-    try {
-      for (let count = 1; ; count++) {
-        const next = steps.next()
-        if (next.done) return next.value as Result
-        if (count % STEPS_PER_BREATH !== 0) continue
-        this.#job.reach(doneBytes())
-        await this.#job.breathe()
-      }
-    } finally {
-      steps.return(undefined)
-    }
-  }
-
-  /** @returns false if the backup lacks it */
-  async #writeFile(disk: Disk, saved: SavedFile, path: string): Promise<boolean> {
-    if (!disk.statSync(this.#folder.pathOf(saved))) return this.#read(saved, {})
-    // the rebuild of the queues may have written this file
-    new TwinnedFile(disk, path).twin.delete()
-    this.#makeDir(disk, dirname(path))
-    await writing(disk, path, async (file) => {
-      await this.#read(saved, { take: (chunk, at) => writeAll(file, chunk, at) })
-    })
-    return true
-  }
-
-  /**
-   * @returns whether it is intact
-   * @throws MqError storeUnreadable if it is not, unless that is accepted
-   */
-  async #read(stored: Piece | SavedFile, how: Parameters<typeof readStored>[2]): Promise<boolean> {
-    const problem = await readStored({ folder: this.#folder, job: this.#job }, stored, how)
-    if (problem === undefined) return true
-    if (!this.#order.acceptsDamage)
-      throw new MqError(
-        'storeUnreadable',
-        `the backup is damaged: ${problem}. Add --accept-damage to restore all that is intact, or choose with --number a backup that ternmq backup --check finds intact`,
-      )
-    this.#problems.add(problem)
-    return false
-  }
-
-  /** Also notes the folders above it, up to the one that has the store or its log. */
-  #makeDir(disk: Disk, dir: string): void {
-    const { config } = this.#order
-    disk.mkdirSync(dir)
-    const tops = [config.storePathRootDir, ...allLogDirs(config.storeAt(''))]
-    for (
-      let each = dir;
-      tops.some((top) => each.startsWith(top)) && !this.#dirs.has(each);
-      each = dirname(each)
-    )
-      this.#dirs.add(each)
-  }
-}
-
-/** Writes a new file, or replaces the content of one, and syncs it. */
-async function writing(disk: Disk, path: string, write: (file: File) => Promise<void>): Promise<void> {
-  const file = disk.openSync(path, 'create')
-  try {
-    file.truncateSync(0)
-    await write(file)
-    await file.datasync(true)
-  } finally {
-    file.closeSync()
-  }
 }

@@ -12,6 +12,7 @@ import { CHECKPOINT_FILE } from '../store/recovery/rocketmq-checkpoint.ts'
 import { isSegmentName, segmentDirIn } from '../store/segments/segment-files.ts'
 import { allLogDirs } from '../store/store-settings.ts'
 import type { BackupSettings } from './backup-settings.ts'
+import { lockFolder } from './folder-lock.ts'
 import { RESTORE_MARK_FILE, RESTORED_SETTINGS_FOLDER } from './restore-mark.ts'
 
 const BUILT = [RESTORED_SETTINGS_FOLDER, LOG_FOLDER, QUEUES_FOLDER, INDEX_FOLDER, ABORT_FILE, CHECKPOINT_FILE]
@@ -57,8 +58,34 @@ export class RestoreTarget {
     )
   }
 
+  /**
+   * Locks the folders while they are written. No broker starts there unless that has succeeded.
+   * @throws MqError; the disk's error
+   */
+  async fill<Result>(host: Host, write: (disk: Disk) => Promise<Result>): Promise<Result> {
+    const disk = await lockFolder(
+      host,
+      this.#rootDir,
+      `a broker or another restore uses ${this.#rootDir}: stop it first`,
+    )
+    try {
+      this.checkEmpty(disk)
+      this.#begin({ disk, log: host.log })
+      const result = await write(disk)
+      this.#finish(disk)
+      return result
+    } finally {
+      disk.release()
+    }
+  }
+
+  /** Whether the folders have an unfinished restore, which `fill` deletes. */
+  isBegun(disk: Disk): boolean {
+    return this.#begunLogDirs(disk) !== undefined
+  }
+
   /** Marks the store as incomplete, and removes what an unfinished restore has left. */
-  begin({ disk, log }: Pick<Host, 'disk' | 'log'>): void {
+  #begin({ disk, log }: Pick<Host, 'disk' | 'log'>): void {
     const begun = this.#begunLogDirs(disk)
     for (const dir of begun ?? []) this.#emptyLog(disk, dir)
     for (const name of begun ? disk.listSync(this.#rootDir).filter((each) => WRITTEN.test(each)) : [])
@@ -81,7 +108,7 @@ export class RestoreTarget {
   }
 
   /** Called when all files are durable. */
-  finish(disk: Disk): void {
+  #finish(disk: Disk): void {
     for (const dir of this.#storeDirs.toReversed()) {
       disk.syncDirSync(dir)
       disk.unlinkSync(RESTORE_MARK_FILE.pathIn(dir))

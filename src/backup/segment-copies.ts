@@ -3,13 +3,15 @@ import type { Disk, File } from '../base/host.ts'
 import { deletedTopicsIn } from '../store/consume-queue/queue-inventory.ts'
 import type { ManifestEntry, Manifest as SegmentList } from '../store/segments/manifest.ts'
 import { manifestIn, OfflineSegments } from '../store/segments/offline-segments.ts'
-import { RUNS_FOLDER, runsPath, segmentDirs } from '../store/segments/segment-files.ts'
+import { isSealed } from '../store/segments/sealed-json.ts'
+import { RUNS_FOLDER, runsPath, secondRunsPath, segmentDirs } from '../store/segments/segment-files.ts'
 import type { StorePlace } from '../store/store-settings.ts'
 import type { BackupFolder } from './backup-folder.ts'
 import type { HeldFiles } from './held-files.ts'
 import type { Job } from './job.ts'
 import { StoreMoved } from './live-log.ts'
 import type { SavedSegments, SegmentFile } from './manifest.ts'
+import { fileWith, saveFile } from './state-files.ts'
 
 /** The broker overwrites both copies of its list in place, so a read can find both torn. */
 const READS_MAX = 5
@@ -20,8 +22,8 @@ interface Parts {
   readonly held: HeldFiles
   readonly folder: BackupFolder
   readonly job: Job
-  /** Called after each new file, with all files. */
-  readonly onCopied: (files: readonly SegmentFile[], file: SegmentFile) => void
+  /** Called after each new file, with all files if an unfinished backup needs their list. */
+  readonly onCopied: (files: readonly SegmentFile[] | undefined, file: SegmentFile) => void
 }
 
 /** The segments of one store that a backup has so far. A segment never changes, so its name identifies it. */
@@ -53,7 +55,9 @@ export class SegmentCopies {
 
   /** The files that `save` has to read. */
   missingPaths(list: SegmentList | undefined): string[] {
-    return this.#missing(list).map((entry) => this.#find(entry))
+    return this.#missing(list).map((entry) =>
+      entry.object === undefined ? this.#find(entry) : runsPath(this.#parts.place.rootDir, entry.name),
+    )
   }
 
   /** Copies the present segments, except those that the broker drops meanwhile. */
@@ -74,7 +78,10 @@ export class SegmentCopies {
 
   #begin(list: SegmentList | undefined): ManifestEntry[] {
     const missing = this.#missing(list)
-    const totalBytes = missing.reduce((sum, { bytes, directoryBytes }) => sum + bytes + directoryBytes, 0)
+    const totalBytes = missing.reduce(
+      (sum, { bytes, directoryBytes, object }) => sum + (object === undefined ? bytes : 0) + directoryBytes,
+      0,
+    )
     if (missing.length > 0) this.#parts.job.begin('copying segments', totalBytes)
     return missing
   }
@@ -82,10 +89,10 @@ export class SegmentCopies {
   /** @returns false if the broker has dropped it */
   async #copy(entry: ManifestEntry): Promise<boolean> {
     const [path, directoryPath] = pathsOf(entry)
+    if (directoryPath === undefined) return this.#copyRemote(entry, path)
     if (!this.#files.has(path)) {
       const file = await this.#copyFile(this.#find(entry), path, entry.bytes)
-      const isNamed = (): boolean => this.list()?.segments.some(({ name }) => name === entry.name) ?? false
-      if (file.bytes < entry.bytes && !isNamed()) return false
+      if (file.bytes < entry.bytes && !this.#isNamed(entry)) return false
       this.#add({ ...file, fault: this.#faultOf(entry, file) })
     }
     const original = runsPath(this.#parts.place.rootDir, entry.name)
@@ -93,6 +100,33 @@ export class SegmentCopies {
     if (!this.#files.has(directoryPath))
       this.#add(await this.#copyFile(original, directoryPath, entry.directoryBytes))
     return true
+  }
+
+  /** The list of an unfinished backup does not get these files: they are many, and found by their content. */
+  async #copyRemote(entry: ManifestEntry, path: string): Promise<boolean> {
+    const sealed = Buffer.alloc(entry.directoryBytes)
+    const isIntact = [runsPath, secondRunsPath].some(
+      (pathIn) =>
+        this.#read(pathIn(this.#parts.place.rootDir, entry.name), sealed, 0) > 0 && isSealed(sealed),
+    )
+    if (!isIntact && !this.#isNamed(entry)) return false
+    const { isNew, stored } = await saveFile(this.#parts, {
+      path,
+      file: fileWith(sealed),
+      bytes: sealed.length,
+    })
+    const file = { path, ...stored, fault: isIntact ? undefined : 'only the bucket describes this segment' }
+    this.#files.set(path, file)
+    if (isNew) this.#parts.onCopied(undefined, file)
+    return true
+  }
+
+  /** A segment that has got an `object` may have lost its file. */
+  #isNamed(entry: ManifestEntry): boolean {
+    return (
+      this.list()?.segments.some(({ name, object }) => name === entry.name && object === entry.object) ??
+      false
+    )
   }
 
   /** Any of its possible paths if it is missing. */
@@ -153,7 +187,12 @@ export class SegmentCopies {
   }
 }
 
-/** The first is below any folder of the log, the second below the store. */
-function pathsOf({ name }: ManifestEntry): [segment: string, directory: string] {
-  return [`segments/${name}`, RUNS_FOLDER.pattern + name]
+/** A segment is below any folder of the log, a directory below the store. Of a segment in the bucket, only the directory is saved. */
+export function pathsOf({
+  name,
+  object,
+}: ManifestEntry): [segment: string, directory: string] | [directory: string] {
+  return object === undefined
+    ? [`segments/${name}`, RUNS_FOLDER.pattern + name]
+    : [secondRunsPath('', name).slice(1)]
 }

@@ -51,7 +51,7 @@ export function openStateFiles(disk: Disk, rootDir: string, catalogue: FileCatal
   }
 }
 
-function fileWith(content: Buffer): OpenFile['file'] {
+export function fileWith(content: Buffer): OpenFile['file'] {
   return {
     readSync: (target, at) => content.copy(target, 0, at),
     sizeSync: () => content.length,

@@ -43,11 +43,11 @@ export const SEAT_FILE = new StateFile<Seat>('ternmq/tier-seat.json', {
   codec: { encode: INDENTED_JSON.encode, decode: (content) => JSON.parse(content.toString()) },
 })
 
-const KEY = 'claim'
+/** Of the only entry. */
+export const CLAIM_KEY = 'claim'
 
-/** The part of tiered storage that every broker has, because its group may use a bucket. */
-export class TierState implements BrokerFeature {
-  readonly #table = new KeyedTable<GroupClaim>({
+export function newClaimTable(): KeyedTable<GroupClaim> {
+  return new KeyedTable<GroupClaim>({
     fileName: 'tierClaim.json',
     about: 'id of the store in the bucket, and its last owners',
     journalKind: 'B',
@@ -66,6 +66,19 @@ export class TierState implements BrokerFeature {
       write: (claim) => ({ ...claim, owners: claim.owners.map((each) => ({ ...each })) }),
     }),
   })
+}
+
+/** The claim after a start with a log of this end. */
+export function endedAt(claim: GroupClaim, end: number): GroupClaim {
+  return {
+    ...claim,
+    owners: claim.owners.map(({ id, until = end }) => ({ id, until: Math.min(until, end) })),
+  }
+}
+
+/** The part of tiered storage that every broker has, because its group may use a bucket. */
+export class TierState implements BrokerFeature {
+  readonly #table = newClaimTable()
   readonly tables = [this.#table]
   readonly #store: MessageStore
 
@@ -74,12 +87,12 @@ export class TierState implements BrokerFeature {
   }
 
   get claim(): GroupClaim | undefined {
-    return this.#table.get(KEY)
+    return this.#table.get(CLAIM_KEY)
   }
 
   /** @throws MqError notSupported below the feature level */
   set(claim: GroupClaim): void {
-    this.#table.set(KEY, claim)
+    this.#table.set(CLAIM_KEY, claim)
   }
 
   /** Without the bucket, the history would expire after fileReservedTime. */
@@ -92,11 +105,6 @@ export class TierState implements BrokerFeature {
   /** Also without a bucket: a later owner must know up to where the archive is of this log. */
   start(): void {
     const { claim } = this
-    const { end } = this.#store.log
-    if (claim)
-      this.set({
-        ...claim,
-        owners: claim.owners.map(({ id, until = end }) => ({ id, until: Math.min(until, end) })),
-      })
+    if (claim) this.set(endedAt(claim, this.#store.log.end))
   }
 }

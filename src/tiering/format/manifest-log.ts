@@ -18,8 +18,13 @@ import {
 
 /** The bucket has responded, but an object is not as it was written. */
 export class ObjectFault extends BucketError {
+  /** The message without advice. */
+  readonly finding: string
+
   constructor(bucket: Bucket, key: string, content: Buffer | undefined) {
-    super(`${bucket.url}/${key} is ${content ? 'damaged' : 'missing'}. Run: ternmq tier verify`)
+    const finding = `${bucket.url}/${key} is ${content ? 'damaged' : 'missing'}`
+    super(`${finding}. Run: ternmq tier verify`)
+    this.finding = finding
   }
 }
 
@@ -52,13 +57,18 @@ export async function readPublished(bucket: Bucket, known?: Published): Promise<
   }
 }
 
-async function readManifest(bucket: Bucket, number: number): Promise<TierManifest> {
+/** @throws as `readPublished` */
+export async function readManifest(bucket: Bucket, number: number): Promise<TierManifest> {
   const manifest = await readDocument<TierManifest>(bucket, manifestKeyOf(number))
   if (manifest.format <= TIER_FORMAT) return manifest
   throw new MqError('storeTooNew', `${bucket.url} has format ${manifest.format}, which needs a newer TernMQ`)
 }
 
-async function readHistory(bucket: Bucket, { history }: TierManifest): Promise<readonly HistoryEntry[]> {
+/** @throws BucketError */
+export async function readHistory(
+  bucket: Bucket,
+  { history }: TierManifest,
+): Promise<readonly HistoryEntry[]> {
   return history === undefined ? [] : readDocument(bucket, history)
 }
 

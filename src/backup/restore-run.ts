@@ -1,0 +1,327 @@
+import { basename, dirname, resolve } from 'node:path'
+import { backupOf, readFile } from '../base/atomic-file.ts'
+import { MqError } from '../base/errors.ts'
+import type { Disk, File, Host } from '../base/host.ts'
+import { sideBySide } from '../base/side-by-side.ts'
+import type { Steps } from '../base/steps.ts'
+import { Turn } from '../base/turn.ts'
+import { TwinnedFile } from '../base/twinned-file.ts'
+import { noteRestoredMarks } from '../broker/producers/restored-marks.ts'
+import { RESTORED_FILE } from '../broker/replication/log-takeover.ts'
+import { INVENTORY_FILE } from '../store/consume-queue/queue-inventory.ts'
+import { offsetName, writeAll } from '../store/files/file-sequence.ts'
+import { MessageStore } from '../store/message-store.ts'
+import { ABORT_FILE } from '../store/recovery/abort-file.ts'
+import { logSpaceOf, usedRatioOf } from '../store/retention/retention-plan.ts'
+import { ManifestFile } from '../store/segments/manifest-file.ts'
+import { OfflineSegments } from '../store/segments/offline-segments.ts'
+import { RUNS_FOLDER, runsPath, secondRunsPath } from '../store/segments/segment-files.ts'
+import { allLogDirs, type StoreSettings, writableLogDirs } from '../store/store-settings.ts'
+import type { BackupSettings } from './backup-settings.ts'
+import type { Job } from './job.ts'
+import { bytesIn } from './manifest.ts'
+import { type KeyedStore, type KeyOrder, withKeys } from './password-keys.ts'
+import { RESTORED_SETTINGS_FOLDER } from './restore-mark.ts'
+import {
+  bulkOf,
+  type Content,
+  type RestoreSource,
+  type SourceFile,
+  type SourceLog,
+  type SourcePiece,
+  type SourceSegments,
+  type SourceStore,
+  type Take,
+} from './restore-source.ts'
+import { dropCatalogue, markRestored } from './saved-catalogue.ts'
+
+/** Steps of the rebuild between two looks at the signal. */
+const STEPS_PER_BREATH = 256
+
+const SMALL_FILE_BYTES = 16 * 1024 * 1024
+
+export interface RunOrder extends KeyOrder {
+  /** Says where the store goes. */
+  readonly config: BackupSettings
+  readonly configFile: string | undefined
+  /** Whether the restore continues if files of the source are damaged or missing. */
+  readonly acceptsDamage: boolean
+  /** Whether the restored brokers work without their cluster. Default: false. */
+  readonly leavesCatalogue?: boolean
+}
+
+export interface Restored {
+  /** Messages in the restored logs. A batch counts as one, unless an intact piece says more. */
+  readonly records: number
+  /** Files that were outside of the store. */
+  readonly settingFiles: readonly { readonly setting: string; readonly was: string; readonly path: string }[]
+  /** Damage of the source that was accepted. */
+  readonly problems: readonly string[]
+  /** What was left out, and what a start would do to the restored messages. */
+  readonly warnings: readonly string[]
+}
+
+/** A broker deletes its oldest messages within seconds of its start if their disk is too full. */
+function spaceWarnings({ disk }: Host, config: BackupSettings, { stores }: RestoreSource): string[] {
+  const percent = (ratio: number): string => `${Math.round(ratio * 100)} %`
+  for (const { dir } of stores.filter(({ log }) => log && log.files.length > 0)) {
+    const settings = config.storeAt(dir)
+    const { cleanForciblyRatio, isCleanForciblyEnabled } = settings.retention
+    const space = logSpaceOf(disk, settings)
+    if (isCleanForciblyEnabled && usedRatioOf(space) > cleanForciblyRatio)
+      return [
+        `Warning: the disk of ${space.dir} is ${percent(usedRatioOf(space))} full. Above ${percent(cleanForciblyRatio)} (diskSpaceCleanForciblyRatio), ` +
+          'the broker deletes the oldest messages. Free space before you start it.',
+      ]
+  }
+  return []
+}
+
+/** Writes stores into empty folders, and builds their queues and key indexes. */
+export class RestoreRun {
+  readonly #host: Host
+  readonly #job: Job
+  readonly #order: RunOrder
+  readonly #source: RestoreSource
+  /** Those of the source, with their password keys. */
+  readonly #stores: KeyedStore[] = []
+  readonly #problems = new Set<string>()
+  readonly #damaged = new Set<Content>()
+  /** Folders whose names are not durable yet. */
+  readonly #dirs = new Set<string>()
+
+  private constructor(host: Host, job: Job, order: RunOrder, source: RestoreSource) {
+    this.#host = host
+    this.#job = job
+    this.#order = order
+    this.#source = source
+  }
+
+  /**
+   * Finds what can be found quickly, and writes nothing.
+   * @throws MqError storeUnreadable, badSetting
+   */
+  static async checked(host: Host, job: Job, order: RunOrder, source: RestoreSource): Promise<RestoreRun> {
+    const run = new RestoreRun(host, job, order, source)
+    const { settingFiles, stores, streams } = source
+    const all = [
+      ...settingFiles,
+      ...stores.flatMap(({ files }) => files),
+      ...stores.flatMap(bulkOf).filter(({ presence }) => presence !== 'whole'),
+    ]
+    job.begin('checking tables', bytesIn(all))
+    await sideBySide(all, streams, (content) => run.#read(content))
+    for (const store of stores) run.#stores.push(await withKeys(host, store, order))
+    return run
+  }
+
+  /** What is known so far. */
+  get findings(): Pick<Restored, 'problems' | 'warnings'> {
+    return { problems: [...this.#problems], warnings: this.#stores.flatMap(({ warnings }) => warnings) }
+  }
+
+  /** Call it within `RestoreTarget.fill`. */
+  async write(disk: Disk): Promise<Restored> {
+    const { config } = this.#order
+    let records = 0
+    for (const { store } of this.#stores) records += await this.#writeStore(disk, store)
+    const settingFiles = []
+    for (const saved of this.#source.settingFiles) {
+      const { path: was, setting } = saved
+      const path = `${RESTORED_SETTINGS_FOLDER.pathIn(config.storePathRootDir)}/${setting}/${basename(was.replaceAll('\\', '/'))}`
+      if (await this.#writeFile(disk, saved, path)) settingFiles.push({ setting, was, path: resolve(path) })
+    }
+    if (this.#order.leavesCatalogue) config.unmarkNamesrv?.(disk, settingFiles)
+    for (const dir of this.#dirs) disk.syncDirSync(dir)
+    const { problems, warnings } = this.findings
+    return {
+      records,
+      settingFiles,
+      problems,
+      warnings: [...warnings, ...spaceWarnings(this.#host, config, this.#source)],
+    }
+  }
+
+  /** @returns the number of records */
+  async #writeStore(disk: Disk, { dir, files, log, segments }: SourceStore): Promise<number> {
+    const { config } = this.#order
+    const settings = config.storeAt(dir)
+    const paths = new Set(files.map(({ path }) => path))
+    // a start falls back to the previous version of a file, but might not notice damage of the newest
+    const usable = files.filter((saved) => !this.#damaged.has(saved) || !paths.has(backupOf(saved.path)))
+    const writeFiles = async (isForRebuild: boolean): Promise<void> => {
+      const some = usable.filter(
+        ({ path }) => (config.files.backupFateOf(path) === 'restoredFirst') === isForRebuild,
+      )
+      this.#job.begin('restoring tables', bytesIn(some))
+      await sideBySide(some, this.#source.streams, (saved) =>
+        this.#writeFile(disk, saved, `${settings.rootDir}/${saved.path}`),
+      )
+    }
+    await writeFiles(true)
+    if (segments) await this.#writeSegments(disk, settings, segments)
+    const records = log && log.files.length > 0 ? await this.#writeLog(disk, settings, log) : 0
+    await writeFiles(false)
+    if (this.#order.leavesCatalogue) dropCatalogue(disk, settings.rootDir)
+    else markRestored(disk, settings.rootDir)
+    if (log) {
+      const sign = RESTORED_FILE.pathIn(settings.rootDir)
+      this.#makeDir(disk, dirname(sign))
+      await writing(disk, sign, () => Promise.resolve())
+    }
+    return records
+  }
+
+  async #writeSegments(disk: Disk, settings: StoreSettings, { files, list }: SourceSegments): Promise<void> {
+    const dirs = writableLogDirs(settings)
+    for (const dir of dirs) this.#makeDir(disk, dir)
+    const emptier = (one: string, other: string): string =>
+      disk.space(other).freeBytes > disk.space(one).freeBytes ? other : one
+    this.#job.begin('restoring segments', bytesIn(files))
+    await sideBySide(files, this.#source.streams, async (saved) => {
+      const dir = saved.path.startsWith(RUNS_FOLDER.pattern) ? settings.rootDir : dirs.reduce(emptier)
+      await this.#writeFile(disk, saved, `${dir}/${saved.path}`)
+    })
+    await sideBySide(list.segments, this.#source.streams, async ({ name }) => {
+      const sealed = readFile(disk, secondRunsPath(settings.rootDir, name))
+      if (sealed)
+        await writing(disk, runsPath(settings.rootDir, name), async (file) => writeAll(file, sealed, 0))
+    })
+    const written = new OfflineSegments(disk, settings, { entries: list.segments })
+    written.close()
+    const file = new ManifestFile(disk, settings.rootDir)
+    this.#makeDir(disk, file.dir)
+    // their loss was reported, and no broker would start with them
+    file.writeSync({ ...list, segments: list.segments.filter(({ name }) => !written.unreadable.has(name)) })
+  }
+
+  /** @returns the number of records */
+  async #writeLog(disk: Disk, settings: StoreSettings, log: SourceLog): Promise<number> {
+    const { fileBytes, pieces } = log
+    const dirs = writableLogDirs(settings)
+    const pathOf = (start: number): string =>
+      `${dirs[(start / fileBytes) % dirs.length]}/${offsetName(start)}`
+    for (const dir of allLogDirs(settings)) this.#makeDir(disk, dir)
+    const byFile = new Map<number, SourcePiece[]>(log.files.map(({ start }) => [start, []]))
+    for (const piece of pieces) {
+      const start = piece.from - (piece.from % fileBytes)
+      byFile.set(start, [...(byFile.get(start) ?? []), piece])
+    }
+    this.#job.begin('restoring the log', bytesIn(pieces))
+    let batchedMessages = 0
+    const { streams } = this.#source
+    // small log files have one piece each
+    const fileStreams = fileBytes > SMALL_FILE_BYTES ? 1 : streams
+    await sideBySide([...byFile], fileStreams, ([start, own]) =>
+      writing(disk, pathOf(start), async (file) => {
+        file.truncateSync(fileBytes)
+        await sideBySide(own, streams, async (piece) => {
+          const take = (chunk: Buffer, at: number): void => writeAll(file, chunk, piece.from - start + at)
+          if (await this.#read(piece, take)) batchedMessages += piece.batchedMessages ?? 0
+        })
+      }),
+    )
+    const records = await this.#rebuild(disk, settings, log)
+    // retention counts from these times
+    for (const { modifiedMs, start } of log.files)
+      if (disk.statSync(pathOf(start))) this.#host.disk.setModifiedSync?.(pathOf(start), modifiedMs)
+    return records + batchedMessages
+  }
+
+  /** Builds queues and key index as `ternmq store rebuild` does. That checks each record again. */
+  async #rebuild(disk: Disk, settings: StoreSettings, log: SourceLog): Promise<number> {
+    const host = { ...this.#host, disk }
+    const { rootDir } = settings
+    this.#makeDir(disk, `${rootDir}/ternmq`)
+    const deletions = log.deletedTopics.map(([topic, logEnd]) => `- ${topic} ${logEnd}\n`)
+    INVENTORY_FILE.in(disk, rootDir).replaceSync(Buffer.from(deletions.join('')))
+    const store = new MessageStore(host, new Turn(host.clock), {
+      ...{ ...settings, ...log.shape, index: log.shape.index, commitLogFileBytes: log.fileBytes },
+      ...{ isRebuild: true, acceptsHole: true, acceptsLostLog: false },
+      // only the broker deletes messages
+      retention: {
+        ...settings.retention,
+        fileReservedHours: Number.MAX_SAFE_INTEGER,
+        isCleanForciblyEnabled: false,
+      },
+    })
+    const saveMarks = noteRestoredMarks(disk, store)
+    const from = log.files[0]?.start ?? 0
+    this.#job.begin('building queues and key index', log.end - from)
+    const doneBytes = (): number => Math.max((store.index?.nextOffset ?? 0) - from, 0)
+    const { scannedRecords } = await this.#run(store.opening(), doneBytes)
+    try {
+      saveMarks()
+      const ends = log.queueStarts.map(([topic, queueId, end]) => ({ topic, queueId, end }))
+      await store.expiredQueues.take(Buffer.from(JSON.stringify({ ends })))
+    } finally {
+      await store.close()
+    }
+    if (!ABORT_FILE.existsIn(disk, rootDir)) return scannedRecords
+    throw new MqError('storeUnreadable', `the queues of ${rootDir} could not be saved: check its disk`)
+  }
+
+  async #run<Result>(steps: Steps<Result | undefined>, doneBytes: () => number): Promise<Result> {
+    try {
+      for (let count = 1; ; count++) {
+        const next = steps.next()
+        if (next.done) return next.value as Result
+        if (count % STEPS_PER_BREATH !== 0) continue
+        this.#job.reach(doneBytes())
+        await this.#job.breathe()
+      }
+    } finally {
+      steps.return(undefined)
+    }
+  }
+
+  /** @returns false if the source lacks it */
+  async #writeFile(disk: Disk, saved: SourceFile, path: string): Promise<boolean> {
+    if (saved.presence === 'missing') return this.#read(saved)
+    // the rebuild of the queues may have written this file
+    new TwinnedFile(disk, path).twin.delete()
+    this.#makeDir(disk, dirname(path))
+    await writing(disk, path, async (file) => {
+      await this.#read(saved, (chunk, at) => writeAll(file, chunk, at))
+    })
+    return true
+  }
+
+  /**
+   * @returns whether it is intact
+   * @throws MqError storeUnreadable if it is not, unless that is accepted
+   */
+  async #read(content: Content, take?: Take): Promise<boolean> {
+    const problem = await content.read(take)
+    if (problem === undefined) return true
+    if (!this.#order.acceptsDamage) throw new MqError('storeUnreadable', this.#source.refusalOf(problem))
+    this.#damaged.add(content)
+    this.#problems.add(problem)
+    return false
+  }
+
+  /** Also notes the folders above it, up to the one that has the store or its log. */
+  #makeDir(disk: Disk, dir: string): void {
+    const { config } = this.#order
+    disk.mkdirSync(dir)
+    const tops = [config.storePathRootDir, ...allLogDirs(config.storeAt(''))]
+    for (
+      let each = dir;
+      tops.some((top) => each.startsWith(top)) && !this.#dirs.has(each);
+      each = dirname(each)
+    )
+      this.#dirs.add(each)
+  }
+}
+
+/** Writes a new file, or replaces the content of one, and syncs it. */
+async function writing(disk: Disk, path: string, write: (file: File) => Promise<void>): Promise<void> {
+  const file = disk.openSync(path, 'create')
+  try {
+    file.truncateSync(0)
+    await write(file)
+    await file.datasync(true)
+  } finally {
+    file.closeSync()
+  }
+}

@@ -1,0 +1,98 @@
+import { bytesIn } from '../../backup/manifest.ts'
+import { MqError } from '../../base/errors.ts'
+import { sizeText } from '../../base/written/amounts.ts'
+import { logEndOf } from '../../store/segments/segment-files.ts'
+import { type HistoryEntry, keysOf, type Published, TIER_FORMAT } from '../format/tier-manifest.ts'
+import { archiveEndOf } from '../owner/verdict.ts'
+import type { BrokerFolder } from './broker-folders.ts'
+import type { StoppedStore } from './stopped-store.ts'
+import { sizesIn } from './survey.ts'
+
+/** Replicas may have seen more of the lost manifests than this store. A broker needs years for so many. */
+const LOST_NUMBERS = 1_000_000_000
+
+export interface TakeOverPlan {
+  /** What the fence continues. */
+  readonly published: Published
+  /** Why the history is replaced by that of the store. */
+  readonly fault: string | undefined
+  /** What is given up. */
+  readonly losses: readonly string[]
+  /** Segments that only the store still has. */
+  readonly local: readonly HistoryEntry[]
+}
+
+/** @throws MqError refused; BucketError */
+export async function planTakeOver(folder: BrokerFolder, store: StoppedStore): Promise<TakeOverPlan> {
+  const { bucket, survey } = folder
+  const { history, manifest, number } = survey
+  const storeId = store.claim?.storeId
+  if (storeId === undefined || (manifest && ![manifest.storeId, ...manifest.formerIds].includes(storeId)))
+    throw new MqError(
+      'refused',
+      `${store.settings.rootDir} has never owned ${bucket.url}. Check tieredStoreUrl. To replace the broker of that bucket, run ternmq tier restore with an empty folder`,
+    )
+  const isBehind = number < Math.max(store.seenNumber, 1)
+  const fault =
+    survey.fault ??
+    (isBehind ? `${bucket.url} has no manifest${number > 0 ? ` after number ${number}` : ''}` : undefined)
+  if (fault !== undefined || !manifest || !history)
+    return { fault, ...(await planRepair(folder, store, storeId)) }
+  const published = { manifest, history }
+  return { published, fault, losses: lossesOf(published, store), local: [] }
+}
+
+function lossesOf(published: Published, store: StoppedStore): string[] {
+  const validEnd = store.validEndIn(published)
+  const logBytes = archiveEndOf(published) - validEnd
+  const newer = published.history.filter(({ name }) => logEndOf(name) > validEnd)
+  const time = new Date(published.manifest.snapshot?.atMs ?? 0).toISOString()
+  return [
+    ...(logBytes > 0
+      ? [`up to ${sizeText(logBytes)} of messages after log offset ${validEnd}, and the tables of ${time}`]
+      : []),
+    ...(newer.length > 0 ? [`newer history (${amountOf(newer)})`] : []),
+  ]
+}
+
+/** A store drops the segments that the history lacks, and replicas wait for those that it names in vain. */
+async function planRepair(
+  { bucket, name, survey }: BrokerFolder,
+  store: StoppedStore,
+  storeId: string,
+): Promise<Omit<TakeOverPlan, 'fault'>> {
+  const sizes = await sizesIn(bucket)
+  const last = survey.manifest
+  const manifest = {
+    ...{ format: TIER_FORMAT, brokerName: name, storeId, formerIds: [], epoch: 0, owner: '', ...last },
+    number: Math.max(survey.number, store.seenNumber) + LOST_NUMBERS,
+    sortedEnd: store.remoteEnd,
+    // its objects may be deleted, so the next owner must not build on it
+    snapshot: undefined,
+  }
+  const history = store.history.filter(({ object }) => sizes.has(object))
+  const missing = store.history.filter(({ object }) => !sizes.has(object))
+  const lost = missing.filter((entry) => !store.hasFileOf(entry))
+  const needed = keysOf({ manifest, history })
+  const unknown = [...sizes].flatMap(([key, bytes]) =>
+    key.includes('-segment-') && !needed.has(key) ? { bytes } : [],
+  )
+  const losses = [
+    ...(last
+      ? lossesOf({ manifest: last, history: [] }, store)
+      : ['all else in this folder of the bucket, whose owner is unknown']),
+    ...(unknown.length > 0
+      ? [`objects that this store does not name, which can have newer history (${amountOf(unknown)})`]
+      : []),
+    ...(lost.length > 0 ? [`history of this store that is missing in the bucket (${amountOf(lost)})`] : []),
+  ]
+  return {
+    published: { manifest, history },
+    losses,
+    local: missing.filter((entry) => store.hasFileOf(entry)),
+  }
+}
+
+function amountOf(segments: readonly { readonly bytes: number }[]): string {
+  return `${segments.length} ${segments.length === 1 ? 'segment' : 'segments'}, ${sizeText(bytesIn(segments))}`
+}

@@ -1,0 +1,172 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { TestMachine } from '../../backup/test-kit/test-backups.ts'
+import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
+import { manifestKeyOf } from '../format/tier-manifest.ts'
+import { TestTier } from '../test-kit/test-tier.ts'
+import { TestTools } from '../test-kit/test-tools.ts'
+import { dirFor } from './broker-folders.ts'
+
+/** A broker with messages in the history and in the archive. */
+async function filled(tier = new TestTier()) {
+  const old = await tier.send('orders', 60)
+  await tier.offload()
+  const bodies = [...old, ...(await tier.send('orders', 5))]
+  await tier.clock.advance(20_000)
+  return { tier, bodies }
+}
+
+async function checkOwner(tier: TestTier, bodies: readonly string[]) {
+  assert.deepEqual([tier.status.role, tier.status.problem], ['owner', undefined])
+  const more = await tier.send('orders', 1)
+  await tier.checkSwept()
+  const queue = tier.store.queues.existing('orders', 0)
+  assert.deepEqual([queue?.localStart, queue?.nextOffset], [0, bodies.length + more.length])
+}
+
+const stop = (tier: TestTier) => tier.done(tier.test.close())
+const lose = ({ bucket }: TestTier, key = '') => assert.ok(bucket.objects.delete(`broker-a/${key}`))
+const spoil = ({ bucket }: TestTier, key = '', end?: number) =>
+  assert.ok(bucket.objects.get(`broker-a/${key}`)?.fill(7, 0, end))
+
+describe('tier restore', () => {
+  it('takes what a live owner has published before the fence, and makes it refuse sends', async () => {
+    const { bodies, tier } = await filled()
+    const tools = new TestTools(tier)
+    const last = await tier.send('orders', 1)
+    let fences = 0
+    tier.bucket.fateOf = (kind, key) =>
+      kind === 'put' && key.includes('manifests') && fences++ === 0 ? { delayMs: 15_000 } : undefined
+    assert.deepEqual((await tools.restore()).problems, [])
+    await checkOwner(await tools.start(), [...bodies, ...last])
+    assert.match(tier.store.refusal ?? '', /taken over/)
+  })
+
+  it('changes nothing in a dry run, or if a check fails', async () => {
+    const { tier } = await filled()
+    const { clock } = tier
+    const { manifest } = await tier.published()
+    const tools = new TestTools(tier)
+    assert.equal((await tools.restore({ isDryRun: true })).stores[0]?.snapshot.log.end, tier.store.log.end)
+    await assert.rejects(new TestTools(tier, tier.disk.copy({ clock })).restore(), /not empty/)
+    await assert.rejects(
+      new TestTools(tier, new FaultyDisk({ clock, capacityBytes: 8192 })).restore(),
+      /larger disk/,
+    )
+    await assert.rejects(
+      tools.restore({ brokerNames: ['broker'] }),
+      /no manifest of broker\. Its folders: broker-a/,
+    )
+    await assert.rejects(tools.restore({ passwordKeys: ['/key'] }), /does not exist/)
+    lose(tier, manifest.snapshot?.log.pieces[0]?.key)
+    await assert.rejects(tools.restore(), /log offsets .* is missing.*--accept-damage/)
+    for (const [key, content] of [...tier.bucket.objects])
+      tier.bucket.objects.set(key.replace('-a/', '-b/'), content)
+    await assert.rejects(tools.restore(), /broker-a, broker-b: choose/)
+    assert.deepEqual(
+      [(await tier.published()).manifest.storeId, tools.disk.listSync('/store')],
+      [manifest.storeId, []],
+    )
+  })
+
+  it('can be repeated after an interruption at any request', async () => {
+    const { bodies, tier } = await filled()
+    await stop(tier)
+    const tools = new TestTools(tier)
+    for (let [allowed, isDone] = [0, false]; !isDone; allowed++) {
+      let count = 0
+      tier.bucket.fateOf = () => (count++ === allowed ? { fault: 'lost' } : undefined)
+      isDone = await tools
+        .restore()
+        .then(Boolean, (error) => Boolean(assert.match(error.message, /does not respond/)))
+    }
+    tier.setOutage(false)
+    await checkOwner(await tools.start(), bodies)
+  })
+
+  it('continues without damaged objects on request, and leaves an intact bucket', async () => {
+    const { tier } = await filled()
+    await stop(tier)
+    const { history, manifest } = await tier.published()
+    const tools = new TestTools(tier)
+    spoil(tier, manifest.snapshot?.log.pieces[0]?.key, 200)
+    await assert.rejects(tools.restore(), /does not match its checksum/)
+    lose(tier, history[0]?.object)
+    spoil(tier, manifestKeyOf(manifest.number + 1))
+    assert.equal((await tools.restore({ acceptsDamage: true })).problems.length, 3)
+    await (await tools.start()).checkSwept()
+    assert.deepEqual((await new TestTools(tier).restore()).problems, [])
+  })
+
+  it('puts shards and members in their folders', () => {
+    for (const [was, target, dir] of [
+      ['/a', '/b', ''],
+      ['/a/my-shard-1', '/b', ''],
+      ['C:\\a\\shard-1', '/b', 'shard-1'],
+      ['/a/shard-1/replica-2', '/b', 'shard-1/replica-0'],
+      ['/a/shard-1/replica-2', '/b/shard-1/', 'replica-0'],
+      ['/a/replica-2', 'replica-1', ''],
+    ] as const)
+      assert.equal(dirFor(was, target), dir)
+  })
+})
+
+describe('tier take-over', () => {
+  it('gives the bucket back to a replaced store, but not to a running or foreign one', async () => {
+    const { bodies, tier } = await filled()
+    const tools = new TestTools(tier, tier.disk)
+    await new TestTools(tier).restore()
+    const foreign = await new TestTools(tier).start()
+    await assert.rejects(tools.takeOver(), /stop it first/)
+    for (const each of [tier, foreign]) await stop(each)
+    await assert.rejects(new TestTools(tier, foreign.disk).takeOver({ acceptsLoss: true }), /never owned/)
+    await tools.takeOver()
+    await checkOwner(await tools.start(), bodies)
+  })
+
+  it('gives up what is newer than a backup only on request', async () => {
+    const { bodies, tier } = await filled()
+    const machine = new TestMachine()
+    machine.disk = tier.disk.copy({ clock: machine.clock })
+    const { manifest, problems } = await machine.backup()
+    assert.deepEqual([manifest.format, problems], [3, []])
+    await filled(tier)
+    machine.disk.renameSync('/store', '/old')
+    assert.deepEqual((await machine.restore('/store')).problems, [])
+    const tools = new TestTools(tier, machine.disk.copy({ clock: tier.clock }))
+    await assert.rejects(tools.takeOver(), /of messages after log offset.*newer history.*--accept-loss/)
+    await tools.takeOver({ acceptsLoss: true })
+    await checkOwner(await tools.start(), bodies)
+  })
+
+  const damages: Record<string, (key: string) => 'lost' | 'spoiled' | false> = {
+    'damaged manifests': (key) => key.includes('manifests') && 'spoiled',
+    'missing manifests': (key) => key.includes('manifests') && 'lost',
+    'an old manifest': (key) => key.includes('manifests') && !key.endsWith(manifestKeyOf(1)) && 'lost',
+    'missing lists': (key) => key.includes('-list-') && 'lost',
+  }
+  for (const [name, fateOf] of Object.entries(damages))
+    it(`keeps the history after ${name}`, async () => {
+      const { bodies, tier } = await filled()
+      await stop(tier)
+      for (const [key, content] of tier.bucket.objects)
+        if (fateOf(key) === 'lost') tier.bucket.objects.delete(key)
+        else if (fateOf(key)) content.fill(0)
+      const tools = new TestTools(tier, tier.disk)
+      assert.ok((await tools.takeOver({ acceptsLoss: true }))[0]?.fault)
+      await checkOwner(await tools.start(), bodies)
+    })
+
+  it('keeps the local files of a bucket that was emptied', async () => {
+    const tier = new TestTier({ retention: { fileReservedHours: 9 }, tier: { intervalMs: 20_000 } })
+    const bodies = await tier.send('orders', 100)
+    await tier.clock.advance(4_000_000)
+    assert.ok(tier.status.historyBytes > 0)
+    await stop(tier)
+    tier.bucket.objects.clear()
+    const tools = new TestTools(tier, tier.disk)
+    await assert.rejects(tools.takeOver(), /has no manifest/)
+    await tools.takeOver({ acceptsLoss: true })
+    await checkOwner(await tools.start(), bodies)
+  })
+})
